@@ -15,7 +15,8 @@ function(cierzo_test NAME)
   target_link_libraries(${NAME} PRIVATE ${ARG_LIBRARIES} cierzo_options GTest::gtest GTest::gtest_main)
   target_compile_definitions(${NAME} PRIVATE CIERZO_SOURCE_DIR="${CMAKE_SOURCE_DIR}")
   target_compile_options(${NAME} PRIVATE -O0)  # The libraries do the work; this halves the compiler's.
-  gtest_discover_tests(${NAME} TEST_PREFIX ${NAME}. DISCOVERY_TIMEOUT 60 PROPERTIES TIMEOUT ${test_timeout})
+  gtest_discover_tests(${NAME} TEST_PREFIX ${NAME}. DISCOVERY_TIMEOUT ${test_timeout}
+    PROPERTIES TIMEOUT ${test_timeout})
 endfunction()
 
 add_subdirectory(support)

@@ -2,7 +2,7 @@
 
 #include <gtest/gtest.h>
 
-#include <chrono>
+#include <ctime>
 #include <fstream>
 #include <sstream>
 
@@ -83,14 +83,15 @@ TEST(Parse, TooLongATextIsRefusedUnread) {
 }
 
 // Texts made to cost: each must be answered soon. The bound is generous, for sanitizers and slow
-// machines; a reader with quadratic cost takes minutes.
+// machines; a reader with quadratic cost takes minutes. It is of processor time: how long this test
+// waits for a processor says nothing of the reader.
 TEST(Parse, CostlyTextsAreAnsweredSoon) {
   const auto times = [](const std::string& piece) {
     std::string text;
     while (text.size() + piece.size() <= text_max) text += piece;
     return text;
   };
-  const auto begun = std::chrono::steady_clock::now();
+  const std::clock_t begun = std::clock();
   for (const char* piece :
        {"[",           "{",   "(",   "'\\", "\"\\", "/*",           "a",      "a=>", "a/**/",
         "web{'a':a=>", "$x",  "$x=", "}",   "x ",   "\n",           "a => [", "'",   "\"$",
@@ -99,7 +100,7 @@ TEST(Parse, CostlyTextsAreAnsweredSoon) {
     EXPECT_LE(parse(times(piece), "a.pp").diagnostics.size(), diagnostics_max + 1) << piece;
     EXPECT_LE(parse(times(piece), "a.yaml").diagnostics.size(), diagnostics_max + 1) << piece;
   }
-  EXPECT_LT(std::chrono::steady_clock::now() - begun, std::chrono::seconds(120));
+  EXPECT_LT((std::clock() - begun) / CLOCKS_PER_SEC, 120) << "seconds";
 }
 
 TEST(Parse, ALargeManifestIsReadWhole) {
