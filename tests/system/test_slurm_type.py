@@ -18,6 +18,7 @@ from bed.site import REPOSITORY
 SCRIPTS = REPOSITORY / "resources" / "types" / "slurm"
 CONF = pathlib.Path("/etc/slurm/slurm.conf")
 MARK = pathlib.Path("/var/lib/slurm/cierzo.drained")
+OF_THIS_BOOT = pathlib.Path("/run/cierzo.slurmd")
 MEMBERS = pathlib.Path("/var/lib/cierzo/members/head")  # Whom the head was told of by join.
 FOLDERS = [pathlib.Path(name) for name in ("/etc/slurm", "/etc/munge", "/var/lib/slurm",
                                            "/var/lib/cierzo")]
@@ -81,6 +82,7 @@ def fixture_machine(tmp_path):
     for folder in FOLDERS:
         folder.mkdir(parents=True, exist_ok=True)
         subprocess.run(["mount", "-t", "tmpfs", "tmpfs", str(folder)], check=True)
+    OF_THIS_BOOT.unlink(missing_ok=True)
     MEMBERS.mkdir(parents=True)
     for number in (1, 2):
         (MEMBERS / f"q-compute-{number}.compute").touch()
@@ -168,6 +170,8 @@ def test_a_job_that_a_boot_has_ended_is_queued_again(machine):
     began.write_text("2999-01-01T00:00:00\n", encoding="utf-8")
     assert machine.run("start") == (0, "", ["slurmd"])
     began.write_text("2999-01-01T00:00:00\n2001-01-01T00:00:00\n", encoding="utf-8")
+    assert machine.run("start") == (0, "", []), "no boot: the clock was put forward under a job"
+    OF_THIS_BOOT.unlink()
     down = ["update nodename=q-compute-1 state=down reason=cierzo: was booted"]
     assert machine.run("start") == (0, "", down)
 
@@ -177,6 +181,7 @@ def test_what_an_administrator_drained_stays_his(machine):
     assert machine.run("compute-drain") == (0, "", [])
     assert machine.run("start") == (0, "", ["slurmd"])
     (machine.folder / "began").write_text("2001-01-01T00:00:00\n", encoding="utf-8")
+    OF_THIS_BOOT.unlink()
     assert machine.run("start") == (0, "", []), "also where a boot has ended a job"
 
 
