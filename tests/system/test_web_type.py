@@ -4,8 +4,10 @@ Two guests: `front` is balancer and server, `back` is server and database.
 """
 
 import contextlib
+import os
 import shlex
 import socket
+import subprocess
 import time
 import urllib.error
 import urllib.request
@@ -184,3 +186,27 @@ exec busybox httpd -f -p "$CIERZO_ATTRIBUTE_APPLICATION_PORT" -h /srv/shop""",
     assert front.script("server-check", **own)[0] == 1
     broken = {**own, "application": "echo 'no licence' >&2; exit 3"}
     assert front.script("server-start", **broken) == (1, "the application has failed: no licence\n")
+
+
+@pytest.mark.parametrize("shell", ["dash", "bash", "busybox sh"])
+def test_another_application_ends_the_one_before_whichever_shell_a_guest_has(tmp_path, shell):
+    """Not in the guests, which have busybox alone."""
+    def run(script, version):
+        (tmp_path / version).mkdir(exist_ok=True)
+        (tmp_path / version / "index.html").write_text(version, encoding="utf-8")
+        text = (SCRIPTS / script).read_text(encoding="utf-8")
+        for folder in ("/run/", "/var/log/"):
+            text = text.replace(folder, f"{tmp_path}/")
+        subprocess.run([*shell.split(), "-c", text], check=True, timeout=120, env={
+            "PATH": os.environ["PATH"], "CIERZO_ATTRIBUTE_APPLICATION_PORT": "9001",
+            "CIERZO_ATTRIBUTE_APPLICATION_CHECK": "/",
+            "CIERZO_ATTRIBUTE_APPLICATION": f"busybox httpd -h {tmp_path / version} -f -p 9001; :"})
+
+    subprocess.run(["ip", "link", "set", "lo", "up"], check=True)
+    try:
+        for version in ("first", "second"):
+            run("server-start", version)
+            with urllib.request.urlopen("http://127.0.0.1:9001/", timeout=30) as answer:
+                assert answer.read().decode() == version
+    finally:
+        run("server-stop", "second")
