@@ -196,7 +196,8 @@ def ports_open(*ports):
         yield
 
 
-CONTROLLER, DASHBOARD = 17443, 1080
+CONTROLLER = 17443
+DASHBOARD = {"appscale": 1080, "appscale-run-instances": 80}
 
 
 @pytest.mark.parametrize("ends", ["controller-start", "controller-stop"])
@@ -230,7 +231,7 @@ def test_what_cannot_change_while_the_platform_runs_is_refused(master, tools, ch
     master.install([tools])
     roles = {**SIMPLE, "replication": "3", "app_password": "secret", "app_email": "you@x.org"}
     assert master.script("controller-start", **roles) == (0, "")
-    with ports_open(CONTROLLER, DASHBOARD):
+    with ports_open(CONTROLLER, DASHBOARD[tools]):
         assert master.script("controller-start", **roles) == (0, "")
         for _ in range(2):  # Being refused does not make it what runs.
             status, said = master.script("controller-start", **{**roles, **change})

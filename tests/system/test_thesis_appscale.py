@@ -12,7 +12,7 @@ import pytest
 from bed import enclosure, thesis
 from thesis_scenarios import CommonScenarios, Day
 
-DASHBOARD = "http://155.210.155.73:1080/"
+DASHBOARD = "http://155.210.155.73/"  # Of 2012.
 OPEN = ["myappscale-open-1", "myappscale-open-2"]
 MASTER = "myappscale-master-1"
 DAEMONS = [(MASTER, "AppController")]
