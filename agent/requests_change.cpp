@@ -78,8 +78,8 @@ std::string what_of(const api::ApplyRequest& request, const api::ChangeRow& row)
 }
 
 // Has what an agent of the release before this one does not know. As the leader it ignores that,
-// and stores the resource without it when it is scaled; with `holds_data` it cannot read the type,
-// and leaves the whole resource alone.
+// and stores the resource without it when it is scaled; with `holds_data` or `dispensable` it
+// cannot read the type, and leaves the whole resource alone.
 bool is_new_to_older(const DesiredResource& desired) {
   const Resource& resource = *desired.resource;
   const auto& roles = desired.type->roles;
@@ -89,7 +89,7 @@ bool is_new_to_older(const DesiredResource& desired) {
          resource.network != NetworkBy::agent || !resource.ssh.user.empty() ||
          std::any_of(own.begin(), own.end(), is_own) ||
          std::any_of(roles.begin(), roles.end(), [](const RoleType& role) {
-           return role.holds_data && role.on_host_lost != OnHostLost::wait;
+           return role.dispensable || (role.holds_data && role.on_host_lost != OnHostLost::wait);
          });
 }
 

@@ -28,6 +28,7 @@ add_library(cierzo_resources STATIC
   json.cpp
   image.cpp
   leftovers.cpp
+  levels.cpp
   members.cpp
   migrating.cpp
   moving.cpp

@@ -81,9 +81,12 @@ void Planner::remove_leftovers() {
     const std::string why =
         idle ? why_idle(world_.desired[resource], *idle) : "nothing declares it any more";
     if (stop && idle && !comes && retires(resource, *idle, seen)) continue;
+    const Instance* reader = idle && !comes ? needs_data_of(resource, *idle) : nullptr;
     if (stop) {
       const Duration grace = seen.run == RunState::running ? stop_grace : Duration::zero();
-      act(seen.name, seen.host, StopVm{seen.incarnation, grace, removable}, why);
+      act(seen.name, seen.host, StopVm{seen.incarnation, grace, removable && !reader}, why);
+    } else if (reader) {
+      block(seen.name, false, why_data_stays(*reader));
     } else {
       act(seen.name, seen.host, RemoveDisk{}, why);
     }

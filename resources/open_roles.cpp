@@ -27,7 +27,8 @@ using manifests::Value;
 // Fields of a role in a manifest. The others are read as in every type (role_values.hpp).
 constexpr std::array<std::string_view, 5> commands = {"start", "check", "stop", "drain", "metrics"};
 constexpr std::array<std::string_view, 2> lists = {"after", "reads"};
-constexpr std::array<std::string_view, 3> words = {"tries", "on_host_lost", "holds_data"};
+constexpr std::array<std::string_view, 4> words = {"tries", "on_host_lost", "holds_data",
+                                                   "dispensable"};
 constexpr std::array<std::string_view, 2> others = {"edges", "outputs"};
 constexpr std::array<std::string_view, 5> slots = {"ip", "ips", "image", "images", "count"};
 

@@ -110,4 +110,7 @@ struct ResourceStatus {
 
 [[nodiscard]] std::vector<ResourceStatus> status(const World& world, const Plan& plan);
 
+// May this instance lose its disk? Only where every role says so and the disk is its own.
+[[nodiscard]] bool may_be_replaced(const DesiredResource& desired, const Instance& instance);
+
 }  // namespace cierzo

@@ -1,6 +1,6 @@
-// What the parts of plan() share. plan.cpp holds the branches; running.cpp, moving.cpp, turns.cpp,
-// unhealthy.cpp, breaker.cpp, copying.cpp, members.cpp, outputs.cpp, stopping.cpp, retiring.cpp and
-// leftovers.cpp what each of them does. Not for use outside of plan().
+// What the parts of plan() share. plan.cpp holds the branches; running.cpp, levels.cpp, moving.cpp,
+// turns.cpp, unhealthy.cpp, breaker.cpp, copying.cpp, members.cpp, outputs.cpp, stopping.cpp,
+// retiring.cpp and leftovers.cpp what each of them does. Not for use outside of plan().
 #pragma once
 
 #include <map>
@@ -98,10 +98,13 @@ class Planner {
   void serve(const Subject& s, const Observed& copy);
   void wait_for_guest(const Subject& s, const Observed& copy);
   bool start_role(const Subject& s, const Observed& copy, std::size_t role);
-  bool is_ready(const DesiredResource& desired, std::size_t which, std::size_t role);
-  std::optional<InstanceName> first_not_ready(const DesiredResource& desired, const RoleName& role);
   const std::map<HostId, int>& siblings(const DesiredResource& desired, const RoleName& role);
   void remove_stale_disk(const Subject& s);
+
+  // ---- levels.cpp
+  bool is_ready(const DesiredResource& desired, std::size_t which, std::size_t role);
+  [[nodiscard]] bool is_held_up(const Subject& s, const RoleName& role) const;
+  std::optional<InstanceName> first_not_ready(const DesiredResource& desired, const RoleName& role);
 
   // ---- moving.cpp
   void count_moves();
@@ -201,6 +204,7 @@ class Planner {
   bool drains(const DesiredResource& desired, const Instance& instance, const Observed& copy,
               const std::string& why);
   bool is_read(std::size_t resource, const Instance& idle);
+  [[nodiscard]] const Instance* needs_data_of(std::size_t resource, const Instance& idle) const;
   bool leaves(std::size_t resource, const Instance& idle);
   [[nodiscard]] bool still_drains(const DesiredResource& desired, const Joined& joined) const;
 
@@ -252,9 +256,6 @@ class Planner {
 
 // May its image be copied from host to host?
 [[nodiscard]] bool may_be_copied(const Instance& instance);
-
-// May this instance lose its disk? Only where every role says so and the disk is its own.
-[[nodiscard]] bool may_be_replaced(const DesiredResource& desired, const Instance& instance);
 
 // Can this copy leave its host while it runs, as far as they two are concerned?
 [[nodiscard]] bool can_migrate(const HostView& home, const Instance& instance,
@@ -318,6 +319,9 @@ class Planner {
 
 // Why an instance that is declared, or was, is not wanted.
 [[nodiscard]] std::string why_idle(const DesiredResource& desired, const Instance& idle);
+
+// Why one that is not wanted keeps its disk, which `reader` may need; with the ways out.
+[[nodiscard]] std::string why_data_stays(const Instance& reader);
 
 // Does it serve, or did it, without its `stop` having run?
 [[nodiscard]] bool to_be_stopped(const RoleType& role, const Observed& copy);

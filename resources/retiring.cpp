@@ -13,6 +13,21 @@
 #include "resources/planner.hpp"
 
 namespace cierzo {
+namespace {
+
+// Is this role started again when that one comes or goes?
+bool reads(const RoleType& role, const Instance& other) {
+  return role.start && std::any_of(other.roles.begin(), other.roles.end(),
+                                   [&](const RoleName& name) { return role.reads.contains(name); });
+}
+
+}  // namespace
+
+std::string why_data_stays(const Instance& reader) {
+  return "holds data, and " + reader.name.value +
+         " has not started without it: ask for it again, or give its disk up by agentctl stop " +
+         reader.resource.value;
+}
 
 std::optional<Time> drains_until(const RoleType& role, const Observed& copy, Time now) {
   if (!role.drain) return std::nullopt;
@@ -45,37 +60,65 @@ bool Planner::retires(std::size_t resource, const Instance& idle, const Observed
 }
 
 // True: it waits for one that is about to be started without it, such as a balancer that still
-// sends to it. Whoever cannot be started now is not waited for.
+// sends to it. Whoever cannot be started now is not waited for, unless data would go with this
+// one's disk: a start that fails may be the service's way of saying that it needs them.
 bool Planner::is_read(std::size_t resource, const Instance& idle) {
   const DesiredResource& desired = world_.desired[resource];
-  const auto reads_it = [&](const RoleType& role) {
-    return std::any_of(idle.roles.begin(), idle.roles.end(),
-                       [&](const RoleName& own) { return role.reads.count(own) != 0; });
+  const bool needed = needs_data_of(resource, idle) != nullptr;
+  // Not a role whose guests serve, and are only being told that this one is no member any more.
+  const auto takes_its_time = [&](const RoleName& before) {
+    const auto awaited = first_not_ready(desired, before);
+    if (!awaited) return false;
+    const auto found = std::find_if(desired.instances.begin(), desired.instances.end(),
+                                    [&](const Instance& one) { return one.name == *awaited; });
+    const Subject s = subject(desired, static_cast<std::size_t>(found - desired.instances.begin()));
+    const Observed* copy = s.copies.right();
+    return !copy || copy->run != RunState::running || copy->network_digest.empty() ||
+           copy->network_digest == s.wanted.network_digest || is_held_up(s, before);
   };
   for (std::size_t which = 0; which < desired.instances.size(); ++which) {
     const Instance& reader = desired.instances[which];
     for (std::size_t i = 0; i < reader.roles.size(); ++i) {
       const RoleType& role = *desired.type->role(reader.roles[i]);
-      if (!reads_it(role)) continue;
+      if (!reads(role, idle)) continue;
       const Copies copies = index_.copies(resource, which);
       const Observed* copy = copies.right();
-      if (!copy || copy->run != RunState::running || !copy->guest_answers) continue;
       const std::string& inputs = desired.wanted[which].start_digests[i];
-      const RoleObserved& seen = role_of(*copy, role.name);
-      const bool serves_it = !seen.configured_digest.empty() && !is_started(role, *copy, inputs);
-      const bool waits = std::any_of(
-          role.after.begin(), role.after.end(),
-          [&](const RoleName& before) { return first_not_ready(desired, before).has_value(); });
-      if (!serves_it || waits || copy->configure.count > 0 ||
-          seen.start.count >= failures_before_failed ||
-          cierzo::open_breaker(world_, reader.name, role.name, *copy, inputs)) {
-        continue;
-      }
-      block(idle.name, true, "waits for " + reader.name.value + " to be started without it");
+      if (copy && is_started(role, *copy, inputs)) continue;
+      // It may be this one's room that they lack.
+      const bool absent = !copy && copies.unknown.empty();
+      if (absent || std::any_of(role.after.begin(), role.after.end(), takes_its_time)) continue;
+      const bool serves_it = copy && copy->run == RunState::running && copy->guest_answers &&
+                             !role_of(*copy, role.name).configured_digest.empty();
+      const bool fails =
+          copy && (role_of(*copy, role.name).start.count >= failures_before_failed ||
+                   cierzo::open_breaker(world_, reader.name, role.name, *copy, inputs));
+      if (!needed && (!serves_it || copy->configure.count > 0 || fails)) continue;
+      block(idle.name, !fails,
+            fails ? why_data_stays(reader)
+                  : "waits for " + reader.name.value + " to be started without it");
       return true;
     }
   }
   return false;
+}
+
+// Of one whose disk holds data: who reads it, and is not known to run without it; nullptr: nobody.
+// Until then that disk stays, whatever becomes of the VM.
+const Instance* Planner::needs_data_of(std::size_t resource, const Instance& idle) const {
+  const DesiredResource& desired = world_.desired[resource];
+  const bool has_data = idle.disk == Disk::local && holds_data(desired, idle);
+  if (!has_data || desired.resource->ensure != Ensure::running) return nullptr;
+  for (std::size_t which = 0; which < desired.instances.size(); ++which) {
+    const Instance& reader = desired.instances[which];
+    for (std::size_t i = 0; i < reader.roles.size(); ++i) {
+      const RoleType& role = *desired.type->role(reader.roles[i]);
+      if (!reads(role, idle)) continue;
+      const Observed* copy = index_.copies(resource, which).right();
+      if (!copy || !is_started(role, *copy, desired.wanted[which].start_digests[i])) return &reader;
+    }
+  }
+  return nullptr;
 }
 
 // True: its guest is asked to finish its work, or has some time left for it.

@@ -533,35 +533,6 @@ bool Planner::start_role(const Subject& s, const Observed& copy, std::size_t whi
   return true;
 }
 
-// Its network and its inputs are the wanted ones, and its check passes where it has one, if only
-// some of the time: one that flaps must not keep others from being started.
-bool Planner::is_ready(const DesiredResource& desired, std::size_t which, std::size_t role_of_it) {
-  const Instance& instance = desired.instances[which];
-  const RoleType& role = *desired.type->role(instance.roles[role_of_it]);
-  const Copies copies = index_.copies(shared_.resource, which);
-  const Observed* copy = copies.right();
-  const Wanted& wanted = desired.wanted[which];
-  const bool configured =
-      copy && (copy->network_digest == wanted.network_digest || !needs_guest(desired, instance));
-  return configured && copy->run == RunState::running &&
-         is_started(role, *copy, wanted.start_digests[role_of_it]) &&
-         (!role.check || serves(role_of(*copy, role.name).health)) &&
-         outputs_kept(desired, instance, role, *copy);
-}
-
-std::optional<InstanceName> Planner::first_not_ready(const DesiredResource& desired,
-                                                     const RoleName& name) {
-  const auto [found, added] = shared_.not_ready.try_emplace(name);
-  if (!added) return found->second;
-  for (std::size_t which = 0; which < desired.instances.size() && !found->second; ++which) {
-    const Instance& instance = desired.instances[which];
-    for (std::size_t i = 0; i < instance.roles.size(); ++i) {
-      if (instance.roles[i] == name && !is_ready(desired, which, i)) found->second = instance.name;
-    }
-  }
-  return found->second;
-}
-
 // How many instances of the resource with this role each host has, or is about to get.
 const std::map<HostId, int>& Planner::siblings(const DesiredResource& desired,
                                                const RoleName& role) {

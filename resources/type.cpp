@@ -267,7 +267,7 @@ RoleType read_role(const YamlEntry& entry, TypeFields& fields) {
   fields.known_keys(
       node, where,
       {"count", "never_below", "after", "reads", "attributes", "start", "stop", "drain", "metrics",
-       "check", "tries", "edges", "outputs", "on_host_lost", "holds_data"});
+       "check", "tries", "edges", "outputs", "on_host_lost", "holds_data", "dispensable"});
   if (const YamlNode* count = node.find("count")) read_count(*count, where, role, fields);
   // What there is one of, always, is not scaled away.
   if (role.least == 1 && role.most == 1) role.never_below = 1;
@@ -311,6 +311,7 @@ RoleType read_role(const YamlEntry& entry, TypeFields& fields) {
   }
   role.holds_data =
       fields.boolean(node, where, "holds_data") || role.on_host_lost == OnHostLost::wait;
+  role.dispensable = fields.boolean(node, where, "dispensable");
   return role;
 }
 

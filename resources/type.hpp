@@ -97,6 +97,9 @@ struct RoleType {
   // Its disk holds what is nowhere else: another image, which comes with a fresh disk, needs an
   // operator's explicit word. Also true where on_host_lost is `wait`.
   bool holds_data = false;
+  // Once one of its instances is ready, roles that come `after` it wait only for those that are on
+  // their way: not for one that has no room, fails, or is on a host that is away.
+  bool dispensable = false;
 };
 
 struct Type {

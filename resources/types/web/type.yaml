@@ -22,6 +22,7 @@ roles:
     count: 1..
     after: [database]
     reads: [database]
+    dispensable: true  # One that cannot be had must not keep the balancer from the others.
     start: server-start
     check: {run: server-check, every: 2s, timeout: 5s, failures: 3}
     stop: server-stop
