@@ -9,6 +9,8 @@ namespace {
 
 constexpr std::string_view section = "timing.";
 constexpr std::string_view not_of_the_site = "converge";  // Each host's own.
+constexpr Duration plausible = std::chrono::minutes(1);   // Beyond it a length grows at once
+constexpr int growth_most = 10;                           // by this factor at most.
 
 // Every key of `timing:` that is the site's.
 std::vector<const config::Key*> site_keys() {
@@ -30,14 +32,24 @@ std::vector<std::string> unsafe(const election::Timing& from, const election::Ti
   constexpr Part parts[] = {{"heartbeat", &election::Timing::heartbeat},
                             {"lease", &election::Timing::lease},
                             {"permit", &election::Timing::permit},
-                            {"answer", &election::Timing::answer}};
+                            {"answer", &election::Timing::answer},
+                            {"guard_delay", &election::Timing::guard_delay}};
   std::vector<std::string> found;
-  // Where nobody can be elected any more, nobody can change it back.
+  // Where nobody can be elected any more, nobody can change it back; and no guard is never late.
   for (const Part& part : parts) {
     const Duration least = std::min(from.*part.length, election::fast_timing().*part.length);
     if (to.*part.length >= least) continue;
     found.push_back(std::string(part.key) + ": must be at least " + config::length(least) +
                     ", got " + config::length(to.*part.length));
+  }
+  // The longest of these is waited for ever after: "400m" for "400ms" could not be taken back.
+  for (const Part& part : {Part{"permit", &election::Timing::permit},
+                           Part{"destroy_after", &election::Timing::destroy_after}}) {
+    const Duration most = std::max(growth_most * (from.*part.length), plausible);
+    if (to.*part.length <= most) continue;
+    found.push_back(std::string(part.key) + ": at most " + config::length(most) +
+                    " in one step, got " + config::length(to.*part.length) +
+                    ": lost hosts may be waited for that long ever after");
   }
   if (to.drift != from.drift) {
     found.emplace_back(
@@ -86,8 +98,10 @@ TimingJudged judge_timing(const std::vector<api::SettingRow>& settings,
         draft, config::Field(setting.key, value, wrong));
   }
   judged.timing = config::timing_of(draft, in_force);
-  // A profile says nothing of the hosts' clocks, and shortens nothing that may not get shorter.
+  // A profile says nothing of the hosts' clocks and guards, and shortens nothing that may not get
+  // shorter.
   if (!draft.drift) judged.timing.drift = in_force.drift;
+  if (!draft.guard_delay) judged.timing.guard_delay = in_force.guard_delay;
   if (!draft.destroy_after) {
     judged.timing.destroy_after = std::max(judged.timing.destroy_after, in_force.destroy_after);
   }
