@@ -70,7 +70,12 @@ void check_ties(const Member& member, const HostTies& ties, bool force, MembersJ
         "wait until it is lost, or say that it is down: agentctl confirm-lost " + member.name;
     return;
   }
-  if (ties.instances.empty() || (ties.lost && force)) return;
+  if (ties.lost && force) return;
+  if (!ties.disks.empty()) {
+    judged.mistakes.push_back("it may have disks that must not be lost: " + in_a_row(ties.disks));
+    judged.next = "bring it back; or, to begin them on empty disks elsewhere, again with --force";
+  }
+  if (ties.instances.empty()) return;
   const std::string names = in_a_row(ties.instances);
   if (ties.lost) {
     judged.mistakes.push_back("its loss does not prove that it runs no more: " + names);
@@ -100,10 +105,20 @@ void check_witness(const Member& member, const HostTies& ties, bool force, Membe
   }
 }
 
-void set(const api::HostChange& change, Member& member, MembersJudged& judged) {
+void set(const api::HostChange& change, Member& member, const HostTies& ties,
+         MembersJudged& judged) {
   const Member before = member;
   if (change.voter == "yes") member.voter = true;
-  if (change.voter == "no") member.voter = member.witness = false;
+  if (change.voter == "no") {
+    member.voter = false;
+    // Any VM may run on an ordinary host that cannot say what it has: none would be started
+    // anywhere. (rule 18)
+    if (ties.alive) member.witness = false;
+    if (member.witness) {
+      judged.warnings.push_back(member.name + " stays a witness, and runs no VMs: no hypervisor " +
+                                "answers there. Say this again when one does");
+    }
+  }
   if (change.witness) member.voter = member.witness = true;
   if (!change.address.empty()) {
     check_address(change.address, judged);
@@ -211,7 +226,7 @@ MembersJudged judge_change(const api::HostChange& change, const election::Member
       if (change.witness && !found->witness) {
         check_witness(*found, ties(found->id), change.force, judged);
       }
-      set(change, *found, judged);
+      set(change, *found, ties(found->id), judged);
     } else {
       judged.mistakes.push_back("action: unknown: '" + change.action + "'");
       judged.next = "accepted: add, remove, set, replace";

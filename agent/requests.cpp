@@ -98,16 +98,48 @@ std::set<std::string> unproven_on(const World& world, const HostView& lost) {
   return names;
 }
 
-HostTies ties_of(const World& world, HostId host) {
+// What must not lose its disk, and would begin without the one that a lost host may have.
+std::vector<std::string> awaited_from(const World& world, const HostView& lost) {
+  std::set<InstanceName> there;
+  for (const Observed& observed : world.observed) {
+    const bool has = observed.presence != Presence::absent || observed.overlay;
+    if (observed.host == lost.id && has) there.insert(observed.name);
+  }
+  const WorldIndex index(world);
+  std::vector<std::string> names;
+  for (std::size_t resource = 0; resource < world.desired.size(); ++resource) {
+    const DesiredResource& desired = world.desired[resource];
+    if (desired.resource->ensure == Ensure::absent) continue;
+    for (std::size_t which = 0; which < desired.instances.size(); ++which) {
+      const Instance& instance = desired.instances[which];
+      if (instance.disk != Disk::local || may_be_replaced(desired, instance)) continue;
+      const Copies copies = index.copies(resource, which);
+      const bool came = copies.left != nullptr && copies.left->leave.to == lost.id;  // (rule 24)
+      const bool may_have =
+          lost.inventory_known ? there.contains(instance.name) : copies.disks.empty() || came;
+      if (may_have && copies.live.empty()) names.push_back(instance.name.value);
+    }
+  }
+  return names;
+}
+
+HostTies ties_of(const Leader& leader, const std::vector<HostFacts>& hosts, HostId host) {
+  const World world = leader.world();
   HostTies ties;
+  // Of a witness, which is no part of that world.
+  const Report* report = leader.report_of(host);
+  ties.heard = std::any_of(hosts.begin(), hosts.end(), [&](const HostFacts& one) {
+    return one.id == host && one.state == HostState::alive;
+  });
+  ties.alive = ties.heard && report != nullptr && report->surveyed && report->hypervisor_answers;
   std::set<std::string> names;
   for (const HostView& view : world.hosts) {
     if (view.id != host) continue;
     ties.lost = view.state == HostState::lost;
-    ties.heard = view.state == HostState::alive;
     ties.known = ties.heard && view.inventory_known;
     ties.alive = ties.known && view.hypervisor_answers;
     if (!ties.lost) continue;
+    ties.disks = awaited_from(world, view);
     names = unproven_on(world, view);
     ties.instances.assign(names.begin(), names.end());
     return ties;
@@ -296,9 +328,9 @@ void Requests::members(Leader& leader, const std::string& body, const api::Answe
                           answer(api::outcome_unknown(why));
                         });
   }
-  const World world = leader.world();
-  MembersJudged judged = judge_change(change, hooks_.members(),
-                                      [&world](HostId host) { return ties_of(world, host); });
+  MembersJudged judged = judge_change(change, hooks_.members(), [&](HostId host) {
+    return ties_of(leader, hooks_.host_facts(), host);
+  });
   if (!judged.mistakes.empty()) {
     return answer(api::refused(change.action + " " + change.name + ": nothing was changed",
                                std::move(judged.mistakes), judged.next));

@@ -91,7 +91,7 @@ void add_host_verb(CLI::App& app, Options& options) {
   };
   const auto taken_out = [&](CLI::App* made) {
     made->add_flag("--force", change.force,
-                   "it is lost and switched off for good, whatever its loss proves");
+                   "it is lost and switched off for good, with whatever disks it has");
     made->add_flag("--yes", options.yes, "do not ask");
   };
   CLI::App* made = action(

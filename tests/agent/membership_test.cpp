@@ -104,6 +104,21 @@ TEST_F(MembershipTest, AWitnessWithoutAHypervisorNeedsAWord) {
   EXPECT_TRUE(judge(change).mistakes.empty());
 }
 
+// Of an ordinary host that cannot say what it has, nobody knows that a VM does not run there.
+TEST_F(MembershipTest, AWitnessWithoutAHypervisorStaysOneWithoutItsVote) {
+  std::vector<Member> all = members_.all();
+  all.back().witness = true;
+  members_ = Members(all, {}, Stamp{});
+  api::HostChange change = on("set", "node3");
+  change.voter = "no";
+  EXPECT_FALSE(judge(change).members.back().witness) << "its hypervisor answers";
+  ties_[HostId{3}] = {};
+  const MembersJudged judged = judge(change);
+  EXPECT_TRUE(judged.mistakes.empty());
+  EXPECT_FALSE(judged.members.back().voter);
+  EXPECT_TRUE(judged.members.back().witness);
+}
+
 TEST_F(MembershipTest, WhatIsTakenIsRefusedAllAtOnce) {
   api::HostChange change = add("node1", 2);
   change.address = "10.0.0.3";
