@@ -272,7 +272,12 @@ void Agent::housekeeping() {
 void Agent::write_deadline(bool lower_only) {
   const Time deadline = node_.deadline(), written = seams_.guard.deadline();
   if (stood_down_ || deadline == written || (lower_only && deadline > written)) return;
-  seams_.guard.set_lengths(node_.record().longest.permit, node_.timing().destroy_after);
+  // The one in force, since by it the guard measures its patience with an agent that hangs; but
+  // what is left of a longer one before must not look like a deadline that nobody gave.
+  const Duration left = std::max(deadline, written) - now();
+  const Duration permit =
+      std::max(node_.timing().permit, std::min(left, node_.record().longest.permit));
+  seams_.guard.set_lengths(permit, node_.timing().destroy_after);
   seams_.guard.set_deadline(deadline, now());
 }
 
@@ -423,6 +428,10 @@ LeaderHooks Agent::leader_hooks() {
   hooks.prove_lost = [this](const std::set<HostId>& hosts) {
     if (fencer_) fencer_->want(hosts);
   };
+  hooks.held = [this](HostId host) {
+    const std::string key = election::held_key(host);
+    return node_.committed().entries.contains(key) || being_written(key);
+  };
   count(hooks);
   hooks.brake_share = config_.brake_share;
   hooks.starts_max = config_.starts_max;
@@ -519,9 +528,10 @@ void Agent::unhold_returned() {
     const auto& entries = node_.committed().entries;
     const auto mark = entries.find(election::held_key(host.id));
     if (mark == entries.end()) continue;
-    // This host leads, so its agent was started again.
-    const bool back = host.id == config_.self ? mark->second != process_
-                                              : node_.may_unhold(host.id, mark->second, now());
+    // A host leads also without a guard, and then has no permit at whose end its VMs would pause.
+    const bool back = host.id == config_.self
+                          ? mark->second != process_ && node_.permit_valid(now())
+                          : node_.may_unhold(host.id, mark->second, now());
     if (!back) continue;
     events_.add("host", host.name, "host " + host.name + ": back, no longer held");
     write(

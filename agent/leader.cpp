@@ -308,6 +308,11 @@ void Leader::issue(const Action& action) {
     withheld_.insert(action.on);
     return;
   }
+  // The next leader would take the list that came with the mark for all that is there. (rule 14)
+  const bool starts = std::holds_alternative<StartVm>(action.work);
+  const auto* migrate = std::get_if<MigrateVm>(&action.work);
+  const HostId takes = migrate != nullptr ? migrate->to : action.on;
+  if ((starts || migrate != nullptr) && hooks_.held && hooks_.held(takes)) return;
   if (std::holds_alternative<RemoveDisk>(action.work)) {
     const auto disk = unremoved_.find({action.on, action.instance.value});
     const bool waits =
@@ -327,7 +332,6 @@ void Leader::issue(const Action& action) {
   command.state_id = header.state_id;
   command.permit_spell = header.permit_spell;
   sent_[action.on][header.number] = {command, executor_.now()};
-  const bool starts = std::holds_alternative<StartVm>(action.work);
   const bool attends = std::holds_alternative<Attend>(action.work);
   const auto* script = std::get_if<RunScript>(&action.work);
   // Asked every few seconds; that the instance drains is told once, and that it has not drained yet
@@ -340,7 +344,6 @@ void Leader::issue(const Action& action) {
   }
   if (hooks_.issued) hooks_.issued(command.action);
   // First, so that the other host knows of it when it is asked. (rule 24)
-  const auto* migrate = std::get_if<MigrateVm>(&action.work);
   if (migrate != nullptr) hooks_.send(migrate->to, command);
   hooks_.send(action.on, command);
 }

@@ -38,6 +38,8 @@ struct LeaderHooks {
       event;
   // The hosts whose loss must be proved for what they ran to be started elsewhere. (rule 14)
   std::function<void(const std::set<HostId>&)> prove_lost;
+  // The catalog calls this host held, or is about to, whether it is back or not; may be empty.
+  std::function<bool(HostId)> held{};
   // For whoever counts and tells; each may be empty. An action that was sent for the first time;
   // one that ended badly, by its verb (verb_of), or was refused; a breaker that opens; and how
   // things stand, at every plan.

@@ -32,6 +32,8 @@ class SimulatedGuard : public Guard {
   void kill();   // The process; the page stays.
   void start();  // Again.
 
+  [[nodiscard]] const guard::Wishes& wishes() const { return wishes_; }  // What it was told last.
+
   // ---- The seam
   void beat(Time now) override;  // Of the agent: without a guard it pauses what has no permit.
   [[nodiscard]] bool alive(Time) const override { return running_; }

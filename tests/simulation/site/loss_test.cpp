@@ -34,6 +34,14 @@ web:
     database: {ip: 10.1.0.20, image: mini.qcow2}
 )";
 
+constexpr const char* archive = R"(
+generic:
+  archive:
+    ensure: running
+    pool: [node5, node4]
+    store: {ip: 10.2.0.10, image: mini.qcow2, on_host_lost: wait}
+)";
+
 std::set<InstanceName> names() {
   std::set<InstanceName> all{{"shop-balancer-1"}, {"shop-database-1"}};
   for (int i = 1; i <= 4; ++i) all.insert({"shop-server-" + std::to_string(i)});
@@ -88,6 +96,26 @@ class Loss : public testing::Test {
     const auto leader = site.leader();
     return leader &&
            site.agent(*leader)->node().committed().entries.contains(election::lost_key(host));
+  }
+  bool held(HostId host) {
+    const auto leader = site.leader();
+    return leader &&
+           site.agent(*leader)->node().committed().entries.contains(election::held_key(host));
+  }
+  void hand_over(HostId to) {
+    const api::HandOverRequest request{"node" + std::to_string(to.value)};
+    const api::ApiResponse answer = ask("POST", "/v1/leader/handover", api::to_json(request));
+    ASSERT_TRUE(site.run_until([&] { return site.leader() == to; }, 10s)) << answer.body;
+  }
+  api::ApiResponse remove(const std::string& host, bool force) {
+    api::HostChange change;
+    change.action = "remove";
+    change.name = host;
+    change.force = force;
+    return ask("POST", "/v1/hosts/change", api::to_json(change));
+  }
+  int set_timing(const std::string& key, const std::string& value) {
+    return ask("POST", "/v1/site/timing", api::to_json(api::TimingView{{{key, value}}})).status;
   }
   // How many machines run there.
   std::size_t domains(HostId host) {
@@ -248,6 +276,70 @@ TEST_F(Loss, a_confirmed_host_gets_no_command_before_its_mark_is_gone) {
     }
   }
   EXPECT_TRUE(commanded) << "its stale disks are removed";
+}
+
+// An upgrade after which its guard does not start: nothing would pause its VMs.
+TEST_F(Loss, a_held_host_without_a_guard_stays_held_when_it_leads) {
+  begin(shop);
+  ASSERT_GT(domains(n3), 0U);
+  site.befall(fault::StopAgent{n3});
+  site.run_for(5s);
+  site.befall(fault::KillGuard{n3});
+  site.befall(fault::StartAgent{n3});
+  site.run_for(5s);
+  hand_over(n3);
+  site.run_for(5s);
+  EXPECT_TRUE(held(n3));
+  site.befall(fault::Isolate{n3});
+  site.run_for(20s);
+  site.heal();
+  EXPECT_TRUE(site.run_until([this] { return site.leader() && !held(n3); }, 20s));
+}
+
+// The next leader takes the list that came with the mark for all that runs there.
+TEST_F(Loss, nothing_is_started_on_a_host_that_is_back_before_it_is_held_no_more) {
+  begin(shop);
+  site.befall(fault::StopAgent{n5});
+  site.run_for(5s);
+  lose({n5});
+  ASSERT_TRUE(held(n5));
+  for (const HostId voter : {n2, n3}) site.befall(fault::SlowDisk{voter, 300ms});
+  site.befall(fault::Boot{n5});
+  for (int ms = 0; ms < 20'000 && domains(n5) == 0; ++ms) site.run_for(1ms);
+  EXPECT_GT(domains(n5), 0U);
+  EXPECT_FALSE(held(n5));
+}
+
+TEST_F(Loss, a_disk_that_is_waited_for_is_given_up_with_its_host_only_by_force) {
+  ASSERT_TRUE(site.run_until([this] { return site.leader().has_value(); }, 20s));
+  site.run_for(2s);
+  site.apply(n1, archive);
+  site.run_for(10s);
+  ASSERT_EQ(domains(n5), 1U);
+  lose({n5});
+  site.run_for(10s);
+  const std::string refusal = "it may have disks that must not be lost: archive-store-1";
+  EXPECT_NE(remove("node5", false).body.find(refusal), std::string::npos);
+  hand_over(n2);
+  site.run_for(10s);
+  EXPECT_NE(remove("node5", false).body.find(refusal), std::string::npos) << "it never heard it";
+  EXPECT_EQ(domains(n4), 0U);
+  EXPECT_EQ(remove("node5", true).status, 200);
+  EXPECT_TRUE(site.run_until([this] { return domains(n4) == 1; }, 20s));
+}
+
+// By it a guard measures how long its agent may hang: by the longer one its host would be lost.
+TEST_F(Loss, guards_go_by_a_shorter_permit_once_the_longer_ones_have_ended) {
+  begin(shop);
+  ASSERT_EQ(set_timing("permit", "10s"), 200);
+  site.run_for(2s);
+  EXPECT_EQ(site.guard(n5).wishes().permit, 10s);
+  ASSERT_EQ(set_timing("permit", "2s"), 200);
+  site.run_for(12s);
+  for (const HostId host : {n1, n5}) {
+    EXPECT_EQ(site.guard(host).wishes().permit, 2s);
+    EXPECT_EQ(site.guard(host).changes(), 0U) << "nothing was paused";
+  }
 }
 
 }  // namespace
