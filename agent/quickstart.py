@@ -10,6 +10,7 @@ import datetime
 import json
 import os
 import pathlib
+import shlex
 import subprocess
 import sys
 import time
@@ -250,7 +251,8 @@ COMMANDS = """\
   exit                      take everything down (Ctrl-D or Ctrl-C do too)
 Everything else is agentctl's, for example:
   status    hosts    events    plan    types
-  stop myweb    start myweb    apply manifests/examples/web.yaml"""
+  stop myweb    start myweb    apply manifests/examples/web.yaml
+  scale myweb server=1    exec myweb-balancer-1 -- killall nginx"""
 
 
 def play(site, tell):
@@ -260,18 +262,23 @@ def play(site, tell):
     print(COMMANDS)
     while True:
         try:
-            words = input("cierzo> ").split()
+            line = input("cierzo> ")
         except (EOFError, KeyboardInterrupt):
             print()
             return
         try:
+            words = shlex.split(line)
+            if words[:1] == ["agentctl"]:  # As its own hints spell what to do next.
+                del words[0]
             if words == ["exit"]:
                 return
             if words:
                 play_command(site, words)
         except KeyboardInterrupt:
             print()  # It ended the command, not the site.
-        except (CommandFailed, RuntimeError, OSError, LookupError) as error:
+        except urllib.error.URLError as error:
+            print(f"the balancer gives no page: {error.reason}; look with: status")
+        except (CommandFailed, RuntimeError, OSError, LookupError, ValueError) as error:
             print(error)
         except StopIteration:
             print("there are node1, node2 and node3")
