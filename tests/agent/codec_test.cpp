@@ -281,5 +281,41 @@ TEST(Codec, the_fuzzers_seeds_hold_every_kind) {
   }
 }
 
+template <class Value>
+Value filled() {
+  Value value;
+  Filler().fill(value);
+  return value;
+}
+
+// The same for what is stored. Entries that are text have seeds written by hand.
+TEST(Codec, the_fuzzers_seeds_of_records_are_accepted) {
+  const auto seed = [](const char* name, const std::string& fresh, auto read) {
+    const auto file = std::filesystem::path(CIERZO_SOURCE_DIR "/tests/agent/corpus/records") / name;
+    if (std::getenv("CIERZO_REWRITE") != nullptr) std::ofstream(file, std::ios::binary) << fresh;
+    std::ostringstream bytes;
+    bytes << std::ifstream(file, std::ios::binary).rdbuf();
+    std::string error;
+    EXPECT_TRUE(!bytes.str().empty() && read(bytes.str(), error))
+        << file << ": " << error << "; write it anew: CIERZO_REWRITE=1";
+  };
+  const auto resource = filled<Resource>();
+  const InstanceName instance{"web-server-1"};
+  seed("resource", encode_resource(resource), decode_resource);
+  seed("revision",
+       encode_revision({2, "2026-01-01T00:00:00Z", "alice on node2", "scaled", {"3"}, resource}),
+       decode_revision);
+  seed("record", encode_record(filled<election::Record>()), decode_record);
+  seed("command", encode_command(filled<Command>()), decode_command);
+  seed("breaker", encode_breaker(filled<Breaker>()), decode_breaker);
+  seed("move", encode_move(filled<Move>()), decode_move);
+  seed("type", encode_type_files({{"type.yaml", "roles: []\n"}}), decode_type_files);
+  seed("maintenance", encode_maintenance({{instance}, Duration{9}}), decode_maintenance);
+  seed("boots", encode_boots({{{HostId{1}, "a"}}, {HostId{1}}, {resource.name}, Duration{9}}),
+       decode_boots);
+  seed("outputs", encode_outputs({resource.name, {instance, RoleName{"server"}}, {{"port", "80"}}}),
+       decode_outputs);
+}
+
 }  // namespace
 }  // namespace cierzo

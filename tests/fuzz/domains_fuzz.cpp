@@ -1,23 +1,78 @@
-// Any bytes, taken for the metadata that libvirt returns of a domain: nothing crashes, a domain
-// that is taken for ours has a name, and what is read of it can be written and read again.
+// Any bytes, taken for what libvirt says of a domain, and for what another host says that the
+// domain would be there: nothing crashes, a domain that is taken for ours has a name, and what is
+// read of it can be written and read again.
 #include <cstdint>
 #include <cstdio>
 #include <cstdlib>
+#include <stdexcept>
 #include <string>
 
 #include "resources/domain_xml.hpp"
+#include "resources/domain_xml_moved.hpp"
+#include "resources/domain_xml_running.hpp"
+
+namespace {
+
+using namespace cierzo;
+
+void check(bool holds, const char* what, const std::string& xml) {
+  if (holds) return;
+  std::fprintf(stderr, "%s:\n%s\n", what, xml.c_str());
+  std::abort();
+}
+
+void check_metadata(const std::string& xml) {
+  const auto read = read_metadata(xml);
+  if (!read) return;
+  const std::string written = metadata_xml(*read);
+  const auto again = read_metadata(written);
+  check(!read->instance.value.empty() && again && again->instance == read->instance &&
+            again->resource == read->resource && again->roles == read->roles &&
+            again->incarnation == read->incarnation && again->disk == read->disk &&
+            again->on_isolation == read->on_isolation,
+        "another domain", written);
+}
+
+void check_running(const std::string& xml) {
+  for (const Plug& plug : plugs_of(xml))
+    check(!plug.interface.empty() && !plug.bridge.empty(), "half a plug", xml);
+  (void)guest_agent_connected(xml);
+  (void)console_device(xml);
+}
+
+std::string ordinary_domain() {
+  DomainInput input;
+  input.instance.name.value = "a-server-1";
+  input.instance.mac = "52:54:00:00:00:01";
+  input.disk_path = "/disks/a-server-1.qcow2";
+  input.disk_format = "qcow2";
+  input.bridge = "br0";
+  input.virtualization = "qemu";
+  return domain_xml(input);
+}
+
+// Whatever the other host says, what moves is still this domain.
+void check_move(const std::string& xml) {
+  static const std::string ordinary = ordinary_domain();
+  try {
+    (void)has_processor_of_host(xml);
+    (void)disk_target(xml, "/disks/a-server-1.qcow2");
+    (void)moved_disk_id(xml);
+    (void)qemu_user(xml);
+    (void)moved_xml(xml, xml, "disk");
+    const std::string moved = moved_xml(ordinary, xml, "disk");
+    check(moved.find("<name>a-server-1</name>") != std::string::npos, "another name", moved);
+  } catch (const std::invalid_argument& refusal) {
+    check(*refusal.what() != '\0', "refused without a reason", xml);
+  }
+}
+
+}  // namespace
 
 extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size) {
   const std::string xml(reinterpret_cast<const char*>(data), size);
-  const auto read = cierzo::read_metadata(xml);
-  if (!read) return 0;
-  const std::string written = cierzo::metadata_xml(*read);
-  const auto again = cierzo::read_metadata(written);
-  const bool sound = !read->instance.value.empty() && again && again->instance == read->instance &&
-                     again->resource == read->resource && again->roles == read->roles &&
-                     again->incarnation == read->incarnation && again->disk == read->disk &&
-                     again->on_isolation == read->on_isolation;
-  if (sound) return 0;
-  std::fprintf(stderr, "another domain:\n%s\n%s\n", xml.c_str(), written.c_str());
-  std::abort();
+  check_metadata(xml);
+  check_running(xml);
+  check_move(xml);
+  return 0;
 }

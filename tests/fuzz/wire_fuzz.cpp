@@ -7,7 +7,11 @@
 #include <string>
 #include <string_view>
 
+#include "agent/joining.hpp"
 #include "agent/net/codec.hpp"
+#include "agent/net/token.hpp"
+#include "election/catalog.hpp"
+#include "election/members.hpp"
 
 namespace {
 
@@ -33,6 +37,17 @@ void check_roundtrip(std::string_view bytes, const char* what, Decode decode, En
   check(encode(*again) == sent, what, "another message arrived");
 }
 
+// For the entries whose readers give no reason.
+template <class Decode, class Encode>
+void check_entry(std::string_view bytes, const char* what, Decode decode, Encode encode) {
+  const auto with_reason = [&](std::string_view text, std::string& error) {
+    auto got = decode(std::string(text));
+    if (!got) error = "cannot be read";
+    return got;
+  };
+  check_roundtrip(bytes, what, with_reason, encode);
+}
+
 }  // namespace
 
 extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size) {
@@ -43,5 +58,18 @@ extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size
   check_roundtrip(bytes, "held", decode_held, encode_held);
   check_roundtrip(bytes, "record", decode_record, encode_record);
   check_roundtrip(bytes, "command", decode_command, encode_command);
+  check_roundtrip(bytes, "drain", decode_drain, encode_drain);
+  check_roundtrip(bytes, "move", decode_move, encode_move);
+  check_roundtrip(bytes, "maintenance", decode_maintenance, encode_maintenance);
+  check_roundtrip(bytes, "boots", decode_boots, encode_boots);
+  check_roundtrip(bytes, "revision", decode_revision, encode_revision);
+  check_roundtrip(bytes, "outputs", decode_outputs, encode_outputs);
+  check_roundtrip(bytes, "breaker", decode_breaker, encode_breaker);
+  check_roundtrip(bytes, "token", decode_token, encode_token);
+  check_entry(bytes, "invitation", decode_invitation, encode_invitation);
+  const auto as_text = [](const auto& value) { return election::encode(value); };
+  check_entry(bytes, "members", election::decode_members, as_text);
+  check_entry(bytes, "timing", election::decode_timing, as_text);
+  check_entry(bytes, "lost mark", election::decode_lost_mark, as_text);
   return 0;
 }
