@@ -215,8 +215,10 @@ void Leader::observe(World& world) const {
   observe_upkeep(world);
   world.observed = inventory_.observed(hosts, std::move(world.observed));
   world.in_flight.clear();
-  for (const auto& [host, commands] : sent_) {
-    for (const auto& [number, sent] : commands) {
+  for (const HostFacts& host : hosts) {  // One that was removed will never answer.
+    const auto commands = sent_.find(host.id);
+    if (commands == sent_.end()) continue;
+    for (const auto& [number, sent] : commands->second) {
       world.in_flight.push_back({sent.command.action, sent.command.id});
     }
   }

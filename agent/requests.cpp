@@ -79,14 +79,21 @@ Confirmed to_confirm(const std::vector<std::string>& names, const std::vector<Ho
   return made;
 }
 
-// What a lost host may run all the same. One that this leader never heard may run anything that is
-// declared so. (rule 14)
+// What a lost host may run all the same: what it has reported, and what it was told to start since.
+// One that this leader never heard may run anything that is declared so. (rule 14)
 std::set<std::string> unproven_on(const World& world, const HostView& lost) {
   std::set<std::string> names;
   for (const Observed& observed : world.observed) {
     const bool ran = observed.host == lost.id && observed.presence != Presence::absent;
     if (ran && may_run_on(lost, observed.on_isolation, observed.disk)) {
       names.insert(observed.name.value);
+    }
+  }
+  for (const InFlight& sent : world.in_flight) {
+    const auto* start =
+        sent.action.on == lost.id ? std::get_if<StartVm>(&sent.action.work) : nullptr;
+    if (start != nullptr && may_run_on(lost, start->instance.on_isolation, start->instance.disk)) {
+      names.insert(sent.action.instance.value);
     }
   }
   if (lost.inventory_known) return names;

@@ -2,6 +2,7 @@
 // when leaders change and hosts return. (rules 14, 15, 19)
 #include <gtest/gtest.h>
 
+#include "agent/desired.hpp"
 #include "agent/log.hpp"
 #include "agent/net/codec_api.hpp"
 #include "tests/simulation/site/site.hpp"
@@ -326,6 +327,36 @@ TEST_F(Loss, a_disk_that_is_waited_for_is_given_up_with_its_host_only_by_force) 
   EXPECT_EQ(domains(n4), 0U);
   EXPECT_EQ(remove("node5", true).status, 200);
   EXPECT_TRUE(site.run_until([this] { return domains(n4) == 1; }, 20s));
+}
+
+// The start arrives, and the report of it never does.
+TEST_F(Loss, a_host_is_not_removed_while_a_start_that_it_was_sent_may_run_on) {
+  ASSERT_TRUE(site.run_until([this] { return site.leader() == n1; }, 20s));
+  site.run_for(2s);
+  site.befall(fault::Cut{n5, n1});
+  site.apply(n1, stubborn);
+  site.run_for(10s);
+  ASSERT_GT(domains(n5), 0U);
+  const api::ApiResponse answer = remove("node5", false);
+  EXPECT_NE(answer.status, 200);
+  EXPECT_NE(answer.body.find(site.hypervisor(n5).domains().begin()->first.value), std::string::npos)
+      << answer.body;
+  site.run_for(10s);
+}
+
+TEST_F(Loss, a_deletion_waits_for_no_command_to_a_host_that_was_removed) {
+  ASSERT_TRUE(site.run_until([this] { return site.leader() == n1; }, 20s));
+  site.run_for(2s);
+  lose({n5});
+  site.apply(n1, archive);
+  site.run_for(10s);
+  ASSERT_EQ(site.agent(n1)->leader()->may_hold(n5).size(), 1U) << "its start was sent there";
+  ASSERT_EQ(remove("node5", true).status, 200);
+  ASSERT_EQ(ask("DELETE", "/v1/resources/archive").status, 200);
+  const auto forgotten = [this] {
+    return !site.agent(n1)->node().committed().entries.contains(resource_key({"archive"}));
+  };
+  EXPECT_TRUE(site.run_until(forgotten, 60s));
 }
 
 // By it a guard measures how long its agent may hang: by the longer one its host would be lost.
