@@ -5,6 +5,7 @@
 #include <map>
 #include <set>
 
+#include "resources/memory.hpp"
 #include "resources/planner.hpp"
 #include "resources/spec.hpp"
 
@@ -23,13 +24,6 @@ std::string listed(const Texts& texts) {
   }
   if (count > named_max) out += " and " + std::to_string(count - named_max) + " more";
   return out.empty() ? "none" : out;
-}
-
-std::string memory(std::uint64_t kib) {
-  constexpr std::uint64_t mib = 1024, gib = 1024 * mib;
-  if (kib % gib == 0) return std::to_string(kib / gib) + " GiB";
-  if (kib % mib == 0) return std::to_string(kib / mib) + " MiB";
-  return std::to_string(kib) + " KiB";
 }
 
 std::string word(Ensure ensure) {
@@ -111,7 +105,7 @@ std::vector<std::string> details_of_new(const Resource& resource) {
     lines.push_back(role.value + ": " + listed(addresses(slots)) + ", image " +
                     listed(images(slots)));
   }
-  lines.push_back("each VM: " + memory(resource.memory_kib) + " of memory, " +
+  lines.push_back("each VM: " + print_memory(resource.memory_kib) + " of memory, " +
                   many(static_cast<std::size_t>(resource.vcpus), "CPU"));
   return lines;
 }
@@ -136,7 +130,7 @@ std::vector<std::string> details_of(const DesiredResource& from, const DesiredRe
                       (before.count != after.count || before.scaled != after.scaled);
     if (told) details.compare(role.value, count(before), count(after));
   }
-  details.compare("vm_mem", memory(before.memory_kib), memory(after.memory_kib));
+  details.compare("vm_mem", print_memory(before.memory_kib), print_memory(after.memory_kib));
   details.compare("vm_ncpu", std::to_string(before.vcpus), std::to_string(after.vcpus));
   details.compare("network", network_name(before.network), network_name(after.network));
   if (before.cloud_init.user_data != after.cloud_init.user_data)

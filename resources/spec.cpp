@@ -4,6 +4,7 @@
 #include <cstdlib>
 
 #include "resources/digest.hpp"
+#include "resources/memory.hpp"
 
 namespace cierzo {
 namespace {
@@ -14,7 +15,7 @@ constexpr const char* fields[] = {
 constexpr const char* names[] = {"memory",  "vcpus",   "disk", "template",
                                  "network", "channel", "image"};
 constexpr std::size_t field_count = 7;
-constexpr std::size_t network_field = 4, channel_field = 5;
+constexpr std::size_t memory_field = 0, network_field = 4, channel_field = 5;
 
 // Left out where they are `agent`: they are younger than the others.
 bool is_young(std::size_t which) { return which == network_field || which == channel_field; }
@@ -25,6 +26,11 @@ std::string_view field(std::string_view digest, std::size_t which) {
   if (at == std::string_view::npos) return is_young(which) ? "agent" : "";
   digest.remove_prefix(at + begin.size());
   return which + 1 < field_count ? digest.substr(0, digest.find('|')) : digest;
+}
+
+std::string in_words(std::string_view digest, std::size_t which) {
+  if (which == memory_field) return print_memory(size_of(digest).memory_kib);
+  return std::string(field(digest, which));
 }
 
 }  // namespace
@@ -78,14 +84,13 @@ std::string spec_difference(std::string_view running, std::string_view wanted) {
   if (running.empty() || running == wanted) return {};
   std::string text;
   for (std::size_t i = 0; i < field_count; ++i) {
-    const std::string_view old = field(running, i), now = field(wanted, i);
-    if (old == now) continue;
+    if (field(running, i) == field(wanted, i)) continue;
     if (!text.empty()) text += ", ";
     text += names[i];
     text += ' ';
-    text += old;
+    text += in_words(running, i);
     text += " -> ";
-    text += now;
+    text += in_words(wanted, i);
   }
   return text;
 }

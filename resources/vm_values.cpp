@@ -4,6 +4,7 @@
 #include <iterator>
 
 #include "resources/address.hpp"
+#include "resources/memory.hpp"
 #include "resources/spec.hpp"
 
 namespace cierzo {
@@ -25,13 +26,6 @@ std::vector<std::string> lines_of(std::string_view text) {
   return lines;
 }
 
-std::string memory(std::uint64_t kib) {
-  constexpr std::uint64_t mib = 1024, gib = 1024 * mib;
-  if (kib % gib == 0) return std::to_string(kib / gib) + " GiB";
-  if (kib % mib == 0) return std::to_string(kib / mib) + " MiB";
-  return std::to_string(kib) + " KiB";
-}
-
 NetworkBy network_of(std::string_view name) {
   for (const NetworkBy one : {NetworkBy::cloud_init, NetworkBy::image}) {
     if (network_name(one) == name) return one;
@@ -48,7 +42,7 @@ struct Field {
 
 // `channel` has none: without a user for ssh it is the guest agent.
 constexpr Field kept[] = {
-    {"vm_mem", false, [](const Resource& r) { return memory(r.memory_kib); },
+    {"vm_mem", false, [](const Resource& r) { return print_memory(r.memory_kib); },
      [](Instance& i, const std::string& t) {
        i.memory_kib = parse_memory_kib(t).value_or(i.memory_kib);
      }},

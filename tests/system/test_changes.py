@@ -93,7 +93,7 @@ def test_memory_that_changed_is_left_to_a_person_where_the_manifest_says_so(runn
     assert hypervisors() == before
     for row in instances(running, "shop").values():
         assert row["state"] == "running"
-        assert "outdated: memory 131072 -> 163840" in row["reason"], row["reason"]
+        assert "outdated: memory 128 MiB -> 160 MiB" in row["reason"], row["reason"]
 
 
 def test_outdated_machines_are_started_anew_one_at_a_time_on_their_disks(running):
