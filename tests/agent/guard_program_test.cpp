@@ -2,8 +2,13 @@
 // whose guard an administrator stops.
 #include <fcntl.h>
 #include <gtest/gtest.h>
+#include <linux/capability.h>
+#include <sched.h>
+#include <sys/prctl.h>
+#include <sys/resource.h>
 
 #include <csignal>
+#include <fstream>
 #include <string>
 
 #include "tests/agent/guard_bed.hpp"
@@ -11,14 +16,34 @@
 namespace cierzo::test {
 namespace {
 
+enum class Rights { inherited, none };
+
+void give_up_rights() {
+  const rlimit nothing{};
+  setrlimit(RLIMIT_RTPRIO, &nothing);
+  setrlimit(RLIMIT_MEMLOCK, &nothing);
+  prctl(PR_CAPBSET_DROP, CAP_SYS_NICE);
+  prctl(PR_CAPBSET_DROP, CAP_IPC_LOCK);
+}
+
+long locked_kib(pid_t pid) {
+  std::ifstream status("/proc/" + std::to_string(pid) + "/status");
+  long kib = 0;
+  for (std::string word; status >> word;) {
+    if (word == "VmLck:") status >> kib;
+  }
+  return kib;
+}
+
 // The program, with standard error where the test wants it.
 class Program {
  public:
-  Program(const std::string& page, int standard_error) {
+  Program(const std::string& page, int standard_error, Rights rights = Rights::inherited) {
     pid_ = fork();
     if (pid_ == 0) {
       dup2(standard_error, STDERR_FILENO);
       close_range(3, ~0U, 0);
+      if (rights == Rights::none) give_up_rights();
       execl(CIERZO_GUARD, CIERZO_GUARD, "--page", page.c_str(), nullptr);
       _exit(127);
     }
@@ -26,6 +51,7 @@ class Program {
   Program(const Program&) = delete;
   Program& operator=(const Program&) = delete;
   ~Program() { end(SIGKILL); }
+  [[nodiscard]] pid_t pid() const { return pid_; }
   // Returns its exit status; -1: a signal ended it, or it has ended before.
   int end(int number) {
     if (pid_ == 0) return -1;
@@ -61,6 +87,24 @@ class GuardProgram : public GuardProcess {
       return link_->alive(clock_.now());
     })) << link_->error(clock_.now());
   }
+  // All that is in the pipe.
+  std::string read_log() {
+    fcntl(pipe_[0], F_SETFL, O_NONBLOCK);
+    std::string said;
+    char some[4096];
+    for (ssize_t length = 0; (length = read(pipe_[0], some, sizeof some)) > 0;)
+      said.append(some, static_cast<std::size_t>(length));
+    return said;
+  }
+  // What the program says until it is at work.
+  std::string first_words() {
+    std::string said;
+    EXPECT_TRUE(within(10s, [&] {
+      said += read_log();
+      return said.find("looks after this host's VMs\n") != said.npos;
+    })) << said;
+    return said;
+  }
   int pipe_[2] = {};  // Full, and nobody reads it.
 };
 
@@ -78,18 +122,48 @@ TEST_F(GuardProgram, waits_for_nobody_who_does_not_read_its_log) {
   EXPECT_EQ(fcntl(pipe_[1], F_GETFL) & O_NONBLOCK, 0) << "others write there, too";
 }
 
-TEST_F(GuardProgram, says_what_it_does_where_somebody_reads) {
-  char nothing[4096];
-  fcntl(pipe_[0], F_SETFL, O_NONBLOCK);
-  while (read(pipe_[0], nothing, sizeof nothing) > 0) {
+TEST_F(GuardProgram, is_locked_in_memory_and_runs_in_real_time_unless_it_says_otherwise) {
+  (void)read_log();
+  const Program program(page_, pipe_[1]);
+  const std::string said = first_words();
+  const int policy = sched_getscheduler(program.pid());
+  EXPECT_EQ(policy == (SCHED_FIFO | SCHED_RESET_ON_FORK), said.find("no real-time") == said.npos)
+      << said;
+  EXPECT_EQ(locked_kib(program.pid()) > 0, said.find("is not locked") == said.npos) << said;
+}
+
+TEST_F(GuardProgram, without_rights_says_what_to_allow_and_pauses_all_the_same) {
+  (void)read_log();
+  const Program program(page_, pipe_[1], Rights::none);
+  const std::string said = first_words();
+  EXPECT_NE(said.find("allow it: CAP_IPC_LOCK"), said.npos) << said;
+  EXPECT_NE(said.find("allow it: CAP_SYS_NICE"), said.npos) << said;
+  connect_when_it_looks();
+  const Child child;
+  permit(300ms);
+  EXPECT_TRUE(manage("a", child).ok());
+  EXPECT_TRUE(becomes(child, 'T'));
+}
+
+// `guard.program`, for hosts without systemd.
+TEST_F(GuardProgram, is_started_by_the_agent_and_again_when_it_dies) {
+  GuardLinkConfig config = link_config();
+  config.program = CIERZO_GUARD;
+  link_ = std::make_unique<GuardLink>(config);
+  pid_t killed = 0;
+  for (int round = 0; round < 2; ++round) {
+    pid_t looks = 0;
+    ASSERT_TRUE(within(10s, [&] {
+      link_->beat(clock_.now());
+      guard::MappedPage page;
+      if (!link_->alive(clock_.now()) || !open_page(page).empty()) return false;
+      looks = static_cast<pid_t>(page.get()->guard.pid);
+      return looks > 0 && looks != killed;
+    })) << link_->error(clock_.now());
+    ASSERT_EQ(::kill(looks, SIGKILL), 0);
+    killed = looks;
   }
-  Program program(page_, pipe_[1]);
-  std::string said;
-  EXPECT_TRUE(within(10s, [&] {
-    const auto length = read(pipe_[0], nothing, sizeof nothing);
-    if (length > 0) said.append(nothing, static_cast<std::size_t>(length));
-    return said.find("looks after this host's VMs\n") != said.npos;
-  })) << said;
+  EXPECT_EQ(waitpid(killed, nullptr, 0), killed);
 }
 
 // `systemctl stop cierzo-guard` while the host holds a permit: nothing is paused, so nothing is
