@@ -22,7 +22,7 @@ std::vector<election::CatalogChange> forget_deleted(const World& world) {
   };
   if (std::none_of(world.desired.begin(), world.desired.end(), is_going)) return {};
   if (unheard(world) != nullptr) return {};
-  std::set<InstanceName> instances_left;
+  std::set<InstanceName> instances_left = data_out_of_sight(world);
   for (const Observed& seen : world.observed) {
     if (seen.presence != Presence::absent || seen.overlay) instances_left.insert(seen.name);
   }

@@ -9,6 +9,7 @@
 #include <algorithm>
 
 #include "resources/planner.hpp"
+#include "resources/unheard.hpp"
 
 namespace cierzo {
 namespace {
@@ -54,6 +55,7 @@ Planner::Traffic& Planner::traffic() {
   if (traffic_) return *traffic_;
   traffic_.emplace();
   for (const HostView& host : world_.hosts) {
+    if (!tells_of_its_work(&host)) continue;
     for (const ImageCopy& copy : host.copies) {
       if (!copy.under_way) continue;
       ++traffic_->sent[copy.from];
@@ -63,6 +65,7 @@ Planner::Traffic& Planner::traffic() {
   for (const InFlight& command : world_.in_flight) {
     const auto* copy = std::get_if<CopyImage>(&command.action.work);
     if (!copy || traffic_->taken.contains(command.action.on)) continue;
+    if (!tells_of_its_work(index_.host(command.action.on))) continue;
     ++traffic_->sent[copy->from];
     traffic_->taken[command.action.on] = copy->image;
   }

@@ -186,6 +186,8 @@ Rooms::Rooms(const World& world, const WorldIndex& index) : neighbours_(world, i
     if (const auto* start = std::get_if<StartVm>(&command.action.work)) {
       take(command.action.on, start->instance);
     } else if (const auto* migrate = std::get_if<MigrateVm>(&command.action.work)) {
+      // It will not come, and may need that room to start anew.
+      if (room->host->state == HostState::lost) continue;
       // Once it has begun to arrive, that host counts it itself.
       const bool there =
           std::any_of(world.observed.begin(), world.observed.end(), [&](const Observed& seen) {

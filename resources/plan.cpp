@@ -7,6 +7,7 @@
 #include <set>
 
 #include "resources/planner.hpp"
+#include "resources/unheard.hpp"
 
 namespace cierzo {
 
@@ -81,6 +82,7 @@ void Planner::await_proof() {
 void Planner::count_starting() {
   if (world_.starts_max <= 0) return;
   for (const InFlight& command : world_.in_flight) {
+    if (!tells_of_its_work(index_.host(command.action.on))) continue;
     if (std::holds_alternative<StartVm>(command.action.work)) ++starting_;
   }
   for (const Observed& seen : world_.observed) {
@@ -199,9 +201,10 @@ void Planner::act(const InstanceName& instance, HostId on, Work work, std::strin
 }
 
 std::string Planner::under_way(const Action& action) const {
-  const char* const verbs[] = {"its start",  "its stop",       "removing its disk", "its reset",
-                               "its resume", "configuring it", "a script in it",    "its checks",
-                               "its reset",  "its image",      "its migration"};
+  const char* const verbs[] = {
+      "its start",  "its stop",          "removing its disk", "its reset",
+      "its resume", "configuring it",    "a script in it",    "setting up its checks",
+      "its reset",  "copying its image", "its migration"};
   return verbs[action.work.index()] + std::string(" on ") + index_.host_name(action.on) +
          " is under way";
 }

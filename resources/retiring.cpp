@@ -11,6 +11,7 @@
 #include <algorithm>
 
 #include "resources/planner.hpp"
+#include "resources/unheard.hpp"
 
 namespace cierzo {
 namespace {
@@ -19,6 +20,12 @@ namespace {
 bool reads(const RoleType& role, const Instance& other) {
   return role.start && std::any_of(other.roles.begin(), other.roles.end(),
                                    [&](const RoleName& name) { return role.reads.contains(name); });
+}
+
+// Has it data on its own disk, of a resource that runs?
+bool may_be_needed(const DesiredResource& desired, const Instance& idle) {
+  return desired.resource->ensure == Ensure::running && idle.disk == Disk::local &&
+         holds_data(desired, idle);
 }
 
 }  // namespace
@@ -107,8 +114,7 @@ bool Planner::is_read(std::size_t resource, const Instance& idle) {
 // Until then that disk stays, whatever becomes of the VM.
 const Instance* Planner::needs_data_of(std::size_t resource, const Instance& idle) const {
   const DesiredResource& desired = world_.desired[resource];
-  const bool has_data = idle.disk == Disk::local && holds_data(desired, idle);
-  if (!has_data || desired.resource->ensure != Ensure::running) return nullptr;
+  if (!may_be_needed(desired, idle)) return nullptr;
   for (std::size_t which = 0; which < desired.instances.size(); ++which) {
     const Instance& reader = desired.instances[which];
     for (std::size_t i = 0; i < reader.roles.size(); ++i) {
@@ -119,6 +125,20 @@ const Instance* Planner::needs_data_of(std::size_t resource, const Instance& idl
     }
   }
   return nullptr;
+}
+
+std::set<InstanceName> data_out_of_sight(const World& world) {
+  const auto never_heard = [](const HostView& host) {
+    return host.state == HostState::lost && !host.inventory_known;
+  };
+  if (std::none_of(world.hosts.begin(), world.hosts.end(), never_heard)) return {};
+  std::set<InstanceName> names;
+  for (const DesiredResource& desired : world.desired) {
+    for (const auto& [name, idle] : desired.idle) {
+      if (may_be_needed(desired, idle)) names.insert(name);
+    }
+  }
+  return names;
 }
 
 // True: its guest is asked to finish its work, or has some time left for it.

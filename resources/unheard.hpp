@@ -1,10 +1,17 @@
-// Whom a deletion waits for.
+// Hosts that say nothing: what may still be expected of them, and whom a deletion waits for.
 #pragma once
 #include <algorithm>
+#include <set>
 
 #include "resources/world.hpp"
 
 namespace cierzo {
+
+// Will the end of what it has under way be heard of? Of a host that is lost, held or removed (null)
+// not for as long as that lasts: its work must not count against a limit that others share.
+[[nodiscard]] inline bool tells_of_its_work(const HostView* host) {
+  return host != nullptr && host->state != HostState::lost && host->state != HostState::held;
+}
 
 // A host that may still have some of what was deleted, which is not forgotten before it has
 // reported or is lost. None: whatever is not observed is nowhere.
@@ -15,5 +22,10 @@ namespace cierzo {
   });
   return found == world.hosts.end() ? nullptr : &*found;
 }
+
+// Machines that a running resource no longer wants, and whose data may lie on a lost host that this
+// leader never heard. Once forgotten, their disks would be removed when that host is back, although
+// a service may still need them. (retiring.cpp)
+[[nodiscard]] std::set<InstanceName> data_out_of_sight(const World& world);
 
 }  // namespace cierzo
