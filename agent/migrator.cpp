@@ -19,12 +19,16 @@ Outcome overdue(const std::string& what) {
   return {FailureKind::timeout, what + " did not return in time"};
 }
 
+// Not the instance's own: libvirt waits for ever for a process that the guard has stopped, and the
+// command that resumes it must not stand behind such a call.
+std::string leaving_strand(const InstanceName& name) { return "leaving " + name.value; }
+
 }  // namespace
 
 template <class Result>
 void Migrator::call(const InstanceName& name, Duration deadline, std::function<Result()> work,
                     std::function<void(std::optional<Result>)> then) {
-  offload<Result>(executor_, name.value, deadline, std::move(work),
+  offload<Result>(executor_, leaving_strand(name), deadline, std::move(work),
                   [this, weak = std::weak_ptr<bool>(alive_), name, id = moves_.at(name).id,
                    then = std::move(then)](std::optional<Result> result) {
                     if (!weak.lock()) return;
@@ -173,9 +177,15 @@ void Migrator::end(const InstanceName& name, const Outcome& outcome) {
   move.done(outcome);
 }
 
+// The hypervisor is not waited for: without its passage the migration fails as soon as it can.
 void Migrator::abandon(const InstanceName& name) {
+  if (moves_.contains(name)) {
+    later(name, Duration::zero(), [this, name] {
+      end(name, {FailureKind::other, "it was paused: the permit of its host has ended"});
+    });
+  }
   offload<bool>(
-      executor_, name.value, call_deadline,
+      executor_, leaving_strand(name), call_deadline,
       [&provider = provider_, name] {
         provider.abort_migration(name);
         return true;

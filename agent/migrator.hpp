@@ -45,7 +45,7 @@ class Migrator {
   // `may_begin`: asked again when the other host is ready. (rule 17)
   void begin(Stamp id, const MigrateVm& migrate, std::function<bool()> may_begin, Done done);
   void received(HostId from, const VmExpected& answer);
-  // Ends what an earlier process of this agent had begun, whose passage went with it.
+  // Ends what cannot go on: its VM is paused by the guard, or an earlier process has begun it.
   void abandon(const InstanceName& name);
   // What is known of its leaving; times are of this host's clock. Nullptr: nothing.
   [[nodiscard]] const Leave* leave(const InstanceName& name) const;

@@ -440,7 +440,8 @@ void Worker::take_domains(const Survey& survey) {
 // Whoever deletes the file of a disk in use ends nothing: it is gone with the process that has it
 // open. One survey alone may have seen a domain that was just being removed.
 void Worker::note_disk(const InstanceName& name, Local& local) {
-  const bool has_own = local.domain && local.domain->metadata.disk == Disk::local;
+  const bool has_own = local.domain && local.domain->metadata.disk == Disk::local &&
+                       local.domain->arrival == Arrival::no;
   local.diskless = has_own && !local.overlay && !local.unarrived ? local.diskless + 1 : 0;
   if (local.diskless != 2) return;
   hooks_.warn(
@@ -452,6 +453,9 @@ void Worker::note_disk(const InstanceName& name, Local& local) {
 void Worker::note_run(const InstanceName& name, Local& local) {
   if (!local.domain) return;
   const bool stopped = guard_.stopped_under(name) != 0;
+  // A stopped process sends nothing, and is not resumed while a command for it is under way.
+  const Leave* leave = stopped ? migrator_.leave(name) : nullptr;
+  if (leave != nullptr && leave->state == Leave::State::under_way) migrator_.abandon(name);
   const RunState run = stopped ? RunState::paused : local.domain->run;
   const Time now = executor_.now();
   if (local.run == RunState::running && now - local.since > early_end) local.resume = Failure{};

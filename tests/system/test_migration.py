@@ -10,6 +10,7 @@ import time
 
 import pytest
 
+from bed.guard_page import paused
 from bed.machines import hypervisors_of
 from bed.toys import Declared, apply, instances, manifest, settled
 
@@ -144,3 +145,32 @@ def test_a_way_that_is_cut_leaves_one_copy_that_runs(walking):
     assert running_on(walking) == [left_for]
     after, boot_after = count(walking)
     assert boot_after == boot and after > before, "the same machine counts on"
+    walking.agentctl(walking.leader(), "undrain", source.name)
+
+
+def test_a_false_alarm_on_its_way_costs_a_pause(walking):
+    """The switch reboots: the guard stops a hypervisor process that libvirt is busy with."""
+    source = home(walking)
+    before, boot = count(walking)
+    process = hypervisors_of(source)[NAME]
+    source.virsh("migrate-setspeed", NAME, "8")  # MiB/s: it takes several permits.
+    walking.agentctl(source, "drain", source.name, "--yes", "--no-wait")
+    walking.wait_until(lambda: "Memory processed" in source.virsh("domjobinfo", NAME), 60,
+                       "its memory is on its way")
+    for host in walking.hosts:
+        walking.switch.link(host.number, up=False)
+    walking.wait_until(lambda: paused(process), 30, "its guard has paused it")
+    # The source is part of the first majority: nobody takes it for lost.
+    second, third = (host for host in walking.hosts if host is not source)
+    for host in (source, second):
+        walking.switch.link(host.number, up=True)
+    walking.wait_until(lambda: not walking.status(source)["local_view"], 30, "somebody leads")
+    walking.switch.link(third.number, up=True)
+    walking.wait_until(lambda: not paused(process), 90, "it goes on")
+    walking.wait_until(lambda: running_on(walking) in ([second.name], [third.name]), 120,
+                       "it leaves after all")
+    settled(walking, "walker", "running")
+    after, boot_after = count(walking)
+    assert boot_after == boot and after > before, "the same machine counts on"
+    for host in walking.hosts:  # A disk that is on its way is none that somebody has deleted.
+        assert "was deleted" not in (host.folder / "log/agentd.log").read_text(encoding="utf-8")
