@@ -11,6 +11,7 @@
 
 #include "resources/planner.hpp"
 #include "resources/spec.hpp"
+#include "resources/unheard.hpp"
 
 namespace cierzo {
 namespace {
@@ -34,8 +35,7 @@ const std::map<HostId, InstanceName>& Planner::migrating() {
   migrating_.emplace();
   for (const InFlight& command : world_.in_flight) {
     const auto* migrate = std::get_if<MigrateVm>(&command.action.work);
-    const HostView* from = index_.host(command.action.on);
-    if (!migrate || !from || from->state == HostState::lost) continue;
+    if (!migrate || !tells_of_its_work(index_.host(command.action.on))) continue;
     migrating_->emplace(command.action.on, command.action.instance);
     migrating_->emplace(migrate->to, command.action.instance);
   }

@@ -4,6 +4,7 @@
 #include <tuple>
 
 #include "resources/address.hpp"
+#include "resources/unheard.hpp"
 
 namespace cierzo {
 namespace {
@@ -187,7 +188,7 @@ Rooms::Rooms(const World& world, const WorldIndex& index) : neighbours_(world, i
       take(command.action.on, start->instance);
     } else if (const auto* migrate = std::get_if<MigrateVm>(&command.action.work)) {
       // It will not come, and may need that room to start anew.
-      if (room->host->state == HostState::lost) continue;
+      if (!tells_of_its_work(room->host)) continue;
       // Once it has begun to arrive, that host counts it itself.
       const bool there =
           std::any_of(world.observed.begin(), world.observed.end(), [&](const Observed& seen) {

@@ -78,6 +78,24 @@ void Planner::await_proof() {
   }
 }
 
+// It is to run, and does on no host that answers: whose loss must be proved before it may? (rule
+// 14)
+void Planner::want_proof(const Subject& s) {
+  const HostView* unproven = s.copies.unproven;
+  if (const InFlight* command = index_.in_flight(s.instance.name); command && !unproven) {
+    const HostView* on = index_.host(command->action.on);
+    if (on->state == HostState::lost || on->proof_due != Time{}) unproven = on;
+  }
+  if (!unproven) return;
+  // Whoever is booting must not have its power cut for that.
+  const auto& blackout = world_.blackout;
+  if (blackout && world_.now < blackout->until && blackout->missing.contains(unproven->id)) {
+    return look_again(blackout->until);
+  }
+  const bool due = unproven->proof_due <= world_.now && !unproven->maintenance;
+  if (due && !brake_.too_many && !world_.maintenance) plan_.proof_wanted.insert(unproven->id);
+}
+
 // Those whose start is under way, and those whose guests boot: both keep hosts and storage busy.
 void Planner::count_starting() {
   if (world_.starts_max <= 0) return;
@@ -97,8 +115,8 @@ void Planner::count_starting() {
 bool Planner::too_many_starting(const InstanceName& instance) {
   if (world_.starts_max <= 0 || starting_ < world_.starts_max) return false;
   block(instance, true,
-        std::to_string(starting_) + " VMs are starting already, and recovery.starts allows " +
-            std::to_string(world_.starts_max));
+        std::to_string(starting_) + (starting_ == 1 ? " VM is" : " VMs are") +
+            " starting already, and recovery.starts allows " + std::to_string(world_.starts_max));
   return true;
 }
 
@@ -115,6 +133,7 @@ void Planner::decide(std::size_t resource) {
   for (const std::size_t which : in_order(desired)) {
     const InstanceName& name = desired.instances[which].name;
     const Subject s = subject(desired, which);
+    if (run && !s.copies.right()) want_proof(s);
     if (const InFlight* command = index_.in_flight(name)) {
       const auto* migrate = std::get_if<MigrateVm>(&command->action.work);
       block(name, true, migrate ? how_far(s, *migrate) : under_way(command->action));

@@ -77,6 +77,7 @@ class Planner {
   bool backs_off(const InstanceName& instance, const std::string& what, const Failure& failure);
   bool destroy_duplicate(const Subject& s);
   void await_proof();
+  void want_proof(const Subject& s);
   void count_starting();
   bool too_many_starting(const InstanceName& instance);
 

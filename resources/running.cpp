@@ -44,6 +44,14 @@ const Observed* may_be_newer(const std::vector<const Observed*>& disks) {
   return rival == disks.end() ? nullptr : *rival;
 }
 
+// Was that host told to let it go on, and has not reported since?
+bool is_being_resumed(const World& world, const InstanceName& name, HostId on) {
+  return std::any_of(world.in_flight.begin(), world.in_flight.end(), [&](const InFlight& sent) {
+    return sent.action.on == on && sent.action.instance == name &&
+           std::holds_alternative<Resume>(sent.action.work);
+  });
+}
+
 }  // namespace
 
 // The host on which it was last, where nothing of it runs now: by its disk, or, of one whose disk
@@ -66,13 +74,6 @@ void Planner::keep_running(const Subject& s) {
   if (!copy) {
     if (!s.copies.unknown.empty()) {
       const HostView* unproven = s.copies.unproven;
-      // Whoever is booting must not have its power cut for that.
-      const bool boots = unproven && world_.blackout && world_.now < world_.blackout->until &&
-                         world_.blackout->missing.contains(unproven->id);
-      if (boots) look_again(world_.blackout->until);
-      const bool due =
-          unproven && unproven->proof_due <= world_.now && !unproven->maintenance && !boots;
-      if (due && !brake_.too_many && !world_.maintenance) plan_.proof_wanted.insert(unproven->id);
       block(s.instance.name, true, s.copies.unknown + ": unknown, not absent");
       const bool lost = unproven && unproven->state == HostState::lost;
       const bool moves = s.instance.disk == Disk::shared || may_be_replaced(s.desired, s.instance);
@@ -162,7 +163,9 @@ void Planner::start(const Subject& s) {
   }
   // Only what moves while it runs leaves such a disk behind, and then only until it serves.
   const HostView* to = s.copies.left ? index_.host(s.copies.left->leave.to) : nullptr;
-  const bool handed_on = to && to->state == HostState::lost && !to->inventory_known;
+  const bool handed_on =
+      to && to->state == HostState::lost &&
+      (!to->inventory_known || is_being_resumed(world_, s.instance.name, to->id));
   if (disk && s.copies.lost && !may_be_replaced(s.desired, s.instance) &&
       (handed_on || s.copies.lost_newest > disk->incarnation)) {
     block(s.instance.name, false,

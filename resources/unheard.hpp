@@ -7,10 +7,12 @@
 
 namespace cierzo {
 
-// Will the end of what it has under way be heard of? Of a host that is lost, held or removed (null)
-// not for as long as that lasts: its work must not count against a limit that others share.
+// Will the end of what it has under way be heard of soon? Not where it is removed (null), lost,
+// held, silent without a guard, or its hypervisor does not answer. Any of that may last for days,
+// so such work must not count against a limit that others share.
 [[nodiscard]] inline bool tells_of_its_work(const HostView* host) {
-  return host != nullptr && host->state != HostState::lost && host->state != HostState::held;
+  return host != nullptr && host->state != HostState::lost && host->state != HostState::held &&
+         host->proof_due == Time{} && host->hypervisor_answers;
 }
 
 // A host that may still have some of what was deleted, which is not forgotten before it has

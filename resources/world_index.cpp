@@ -199,6 +199,8 @@ void WorldIndex::add_copy(const Observed& seen, const Instance& instance, Copies
       copies.unknown = held_with("its disk", *on);
     }
   } else if (!answers(*on)) {
+    // That it was there once is no copy; a start that it has not answered is in flight.
+    if (seen.presence == Presence::absent && !seen.overlay && seen.arrival == Arrival::no) return;
     copies.unknown = why_silent(*on);
     if (on->proof_due != Time{}) copies.unproven = on;
     copies.suspect = copies.suspect ||
