@@ -61,6 +61,11 @@ def test_what_was_acknowledged_must_be_there():
     assert writer.wrong({"c": [(1, acknowledged), (None, acknowledged)]}, {"c": 1}) != []
 
 
+def test_a_lost_write_is_missed_although_a_later_one_is_there():
+    ledger = {"a": [(1, True), (None, True), (3, True), (4, False)]}
+    assert [last for last in range(7) if not writer.miscounted(ledger, {"a": last})] == [3, 4]
+
+
 def test_a_schedule_is_the_seeds():
     assert schedule.rounds(5, 40, 5) == schedule.rounds(5, 40, 5) != schedule.rounds(6, 40, 5)
     for seed in range(50):

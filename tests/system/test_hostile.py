@@ -8,6 +8,7 @@ agent (descriptors, memory). Every host must have been heard all the while: no h
 import hashlib
 import os
 import pathlib
+import select
 import time
 
 import pytest
@@ -77,6 +78,10 @@ def log_of(host):
     return (host.folder / "log" / "agentd.log").read_text(encoding="utf-8")
 
 
+def has_said_more(process):
+    return bool(select.select([process.stdout], [], [], 0)[0])
+
+
 @pytest.mark.parametrize("kind, seconds, line", [
     ("idle", 4, "connections over which nobody says who he is"),
     ("garbage", 3, None),
@@ -85,7 +90,7 @@ def log_of(host):
     ("flood", 3, "sends far more than an agent does"),
     ("large", 5, None)])
 def test_the_leader_under_attack(running, kind, seconds, line):
-    """For so many seconds, and until the log says what is going on."""
+    """For so many seconds, until the log says what is going on, and until all idlers have come."""
     leader = running.leader()
     liar = next(host for host in reversed(running.hosts) if host is not leader)
     before = grants(running)
@@ -96,8 +101,9 @@ def test_the_leader_under_attack(running, kind, seconds, line):
     with attack(kind, leader, *arguments, key=keys_of(running, liar),
                 server_key=server_key) as process:
         begin = time.monotonic()
-        while time.monotonic() < begin + seconds or (line and line not in log_of(leader)):
-            assert time.monotonic() < begin + 60, "the log says nothing of it"
+        while (time.monotonic() < begin + seconds or (line and line not in log_of(leader))
+               or (kind == "idle" and not has_said_more(process))):
+            assert time.monotonic() < begin + 300, "the log says nothing of it, or it does not end"
             most_descriptors = max(most_descriptors, descriptors(leader))
             most_rss = max(most_rss, rss(leader))
             asked = time.monotonic()
@@ -106,6 +112,7 @@ def test_the_leader_under_attack(running, kind, seconds, line):
         running.wait_until(lambda: descriptors(leader) < DESCRIPTORS_MAX, 30,
                            "strangers hold few descriptors while they are at it")
         assert process.poll() is None, "the attacker was still at it"
+        assert kind != "idle" or process.stdout.readline() == "all opened\n"
     assert grants(running) == before, "the same leader in the same term, the same machines"
     assert disturbances(running, last) == [], "every host was heard all the while"
     assert most_descriptors < (DESCRIPTORS_PASSING_MAX if kind == "idle" else DESCRIPTORS_MAX)

@@ -68,6 +68,7 @@ def _idle(address, _keys, count):
             for number, _ in poll.poll(5):  # Hung up on, or refused.
                 poll.unregister(number)
                 held.pop(number).close()
+    print("all opened", flush=True)
     time.sleep(1000)  # What is still open stays open.
 
 

@@ -2,13 +2,16 @@
 
 Small resources are declared, changed and deleted, one after the other, at one host after the other.
 None has a machine that runs, so the site's work is the catalog's alone. What is declared has a number
-in its address, so an older version of it is told from a newer one.
+in its address, so an older version of it is told from a newer one. A write that is lost would be hidden
+by the next one; but the site numbers the revisions of a resource, across deletions too, so the last
+number says how many have happened.
 
 A write that was not acknowledged may have happened or not, now or later (its request may lie in a
 host that is frozen). So a resource whose last write was not acknowledged is not written again, and
 may then be either way. One that was refused for want of a leader (exit 4) has not happened.
 """
 
+import json
 import random
 import subprocess
 import threading
@@ -37,6 +40,13 @@ def wrong(ledger, found):
     return [f"{name}: {found.get(name, ABSENT)} is there, but {sorted(map(str, may))} was written"
             for name, may in ((name, allowed(writes)) for name, writes in ledger.items())
             if found.get(name, ABSENT) not in may]
+
+
+def miscounted(ledger, revisions):
+    """Where more or fewer writes have happened than were made. `revisions`: name -> last number."""
+    return [f"{name}: {revisions[name]} writes have happened, {sure} were acknowledged"
+            for name, sure in ((name, sum(done for _, done in ledger[name])) for name in ledger)
+            if not sure <= revisions[name] <= len(ledger[name])]
 
 
 def address(slot, version):
@@ -103,6 +113,15 @@ class Writer(threading.Thread):
         return {row["name"]: int(row["instances"][0]["address"].rsplit(".", 1)[1]) - 1
                 for row in self._site.status()["resources"] if row["name"].startswith("note")}
 
+    def _last_revision(self, leader, name):
+        try:
+            said = self._site.agentctl(leader, "--output", "json", "history", name)
+        except CommandFailed:  # It was never declared.
+            return 0
+        return json.loads(said)["revisions"][0]["revision"]
+
     def wrong(self):
         """What is not as it was acknowledged."""
-        return wrong(self.ledger, self.found())
+        leader = self._site.leader()
+        return wrong(self.ledger, self.found()) + miscounted(
+            self.ledger, {name: self._last_revision(leader, name) for name in self.ledger})
