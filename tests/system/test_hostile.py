@@ -109,6 +109,7 @@ def test_the_leader_under_attack(running, kind, seconds, line):
             asked = time.monotonic()
             assert running.status(leader)["leader"]["name"] == leader.name
             assert time.monotonic() - asked < 5, "it answers while it is attacked"
+            time.sleep(0.05)  # Between two looks: the attacker gets only the time that is left.
         running.wait_until(lambda: descriptors(leader) < DESCRIPTORS_MAX, 30,
                            "strangers hold few descriptors while they are at it")
         assert process.poll() is None, "the attacker was still at it"

@@ -184,6 +184,7 @@ class Run:
         """What is not as it was acknowledged, once deletions have come through."""
         with contextlib.suppress(Timeout):
             self.site.wait_until(lambda: not writer.wrong(), CONVERGED_WITHIN, "as written")
+            return []
         return writer.wrong()
 
 
