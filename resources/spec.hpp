@@ -29,7 +29,7 @@ struct Size {
 // The image that a digest of it names; empty where it names none.
 [[nodiscard]] std::string image_of(std::string_view digest);
 
-// "memory 1048576 -> 2097152, image a.qcow2 -> b.qcow2"; empty where nothing differs, or where
+// "memory 1 GiB -> 2 GiB, image a.qcow2 -> b.qcow2"; empty where nothing differs, or where
 // nothing is known of what runs.
 [[nodiscard]] std::string spec_difference(std::string_view running, std::string_view wanted);
 
