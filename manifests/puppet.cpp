@@ -373,6 +373,10 @@ void on_type(std::string_view text, std::size_t offset, Reader& reader) {
     throw Stop{offset, what, std::string(advice)};
   }
   if (!is_type_name(name)) throw Stop{offset, what, "is no name of a type"};
+  if (name.size() > name_max) {
+    throw Stop{offset, "a type of " + std::to_string(name.size()) + " bytes",
+               "at most " + std::to_string(name_max)};
+  }
   reader.model.begin_resource(name, offset);
 }
 
