@@ -66,12 +66,13 @@ std::string escaped(std::string_view text) {
   return out;
 }
 
-// The placeholders become as many letters, so that a place in the result is one in the text.
+// The placeholders become as many characters, so that a place in the result is one in the text; and
+// such as no name may have: a value that is filled in there would not be one either.
 std::string without_placeholders(std::string_view text, const std::vector<Placeholder>& all) {
   std::string xml(text);
   for (const Placeholder& each : all) {
     for (std::size_t i = each.begin; i < each.end; ++i) {
-      if (xml[i] != '\n') xml[i] = 'x';
+      if (xml[i] != '\n') xml[i] = '#';
     }
   }
   return xml;

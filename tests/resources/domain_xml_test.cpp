@@ -305,7 +305,8 @@ TEST(DomainXml, TheUserOfQemuIsSaidByTheHost) {
 
 TEST(DomainXml, WhatIsNoTemplateIsRefused) {
   for (const char* wrong : {"", "text", "<domain>", "<network/>", "<domain><%= vm[:ip] %></domain>",
-                            "<domain><% exit %></domain>", "<domain><%= vm[:name] </domain>"}) {
+                            "<domain><% exit %></domain>", "<domain><%= vm[:name] </domain>",
+                            "<domain a<%= vm[:disk] %>='b'/>"}) {
     EXPECT_FALSE(template_mistakes(wrong, "t", "x").empty()) << wrong;
     DomainInput input = plain();
     input.instance.domain_template = wrong;
