@@ -8,6 +8,7 @@
 #include <array>
 #include <set>
 #include <type_traits>
+#include <utility>
 
 #include "manifests/number.hpp"
 #include "manifests/puppet_advice.hpp"
@@ -60,16 +61,18 @@ struct Reader {
   }
 
   // Where something unexpected follows a string of several lines, that string has swallowed what
-  // was meant to stand behind it: its first line is where the quote is missing.
-  void blame_string(std::size_t offset) const {
+  // was meant to stand behind it: its first line is where the quote is missing. Once only: reading
+  // goes back to there, and may come to this place again.
+  void blame_string(std::size_t offset) {
     if (string_at == nowhere || offset < string_end) return;
     const std::string_view between = source.text().substr(string_end, offset - string_end);
     if (between.find_first_not_of(" \t\r\n") != std::string_view::npos) return;
-    throw Stop{string_at, "a string",
-               std::string("its closing quote (") + source.text()[string_at] +
+    const std::size_t begin = std::exchange(string_at, nowhere);
+    throw Stop{begin, "a string",
+               std::string("its closing quote (") + source.text()[begin] +
                    ") seems to be missing: it goes on to line " +
                    std::to_string(source.at(string_end).line),
-               source.text().find('\n', string_at)};
+               source.text().find('\n', begin)};
   }
 
   void remember_string(std::size_t begin, std::size_t size) {
