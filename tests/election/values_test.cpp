@@ -54,6 +54,7 @@ TEST(TimingTest, DecodesNothingElse) {
   EXPECT_EQ(decode_timing("lease"), std::nullopt);
   EXPECT_EQ(decode_timing(encode(fast_timing()) + " more=1"), std::nullopt);
   EXPECT_EQ(decode_timing(encode(fast_timing()) + " lease=x"), std::nullopt);
+  EXPECT_EQ(decode_timing(encode(fast_timing()) + " lease=5000000000000000000"), std::nullopt);
 }
 
 TEST(LongestTest, KeepsPermitMinusLeaseAsOneValue) {
