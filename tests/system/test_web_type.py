@@ -20,6 +20,7 @@ from bed.site import REPOSITORY
 HOSTS = 2
 SCRIPTS = REPOSITORY / "resources" / "types" / "web"
 FRONT, BACK = "10.77.1.10", "10.77.1.11"
+START_LIMIT = 120  # Seconds, as an agent allows.
 
 
 class WebGuest(Guest):
@@ -43,7 +44,7 @@ class WebGuest(Guest):
         }
         exports = " ".join(f"{key}={shlex.quote(value)}" for key, value in variables.items())
         text = (SCRIPTS / name).read_text(encoding="utf-8")
-        return self.shell(f"export {exports}; sh -c {shlex.quote(text)}")
+        return self.shell(f"export {exports}; sh -c {shlex.quote(text)}", START_LIMIT)
 
 
 @pytest.fixture(scope="module")
@@ -160,6 +161,19 @@ def test_the_balancer_passes_over_a_dead_server_and_forgets_one_that_left(site, 
     assert back.script("server-start") == (0, "")
     assert front.script("balancer-start") == (0, "")
     site.wait_until(lambda: page()["server"] == "back", 10, "the server takes part again")
+
+
+@pytest.mark.parametrize("seconds, restarted", [(2, False), (1000, True)])
+def test_a_balancer_has_started_only_when_it_goes_by_its_new_servers(guests, seconds, restarted):
+    """A server that left is stopped next. nginx's master is late, or hangs, and its workers serve."""
+    front, _ = guests
+    assert front.script("balancer-start", servers=[BACK]) == (0, "")
+    master = int(front.shell("cat /run/nginx.pid")[1])
+    assert front.shell(f"kill -STOP {master}; "
+                       f"(sleep {seconds}; kill -CONT {master}) >/dev/null 2>&1 &") == (0, "")
+    assert front.script("balancer-start", servers=[FRONT]) == (0, "")
+    assert {page()["server"] for _ in range(4)} == {"front"}
+    assert (int(front.shell("cat /run/nginx.pid")[1]) != master) == restarted
 
 
 def test_a_start_that_cannot_work_says_why(guests):
