@@ -20,6 +20,7 @@ from bed.site import REPOSITORY
 HOSTS = 2
 SCRIPTS = REPOSITORY / "resources" / "types" / "web"
 FRONT, BACK = "10.77.1.10", "10.77.1.11"
+SERVERS = "/etc/nginx/conf.d/cierzo-web-servers.conf"
 START_LIMIT = 120  # Seconds, as an agent allows.
 
 
@@ -156,14 +157,17 @@ def test_the_balancer_passes_over_a_dead_server_and_forgets_one_that_left(site, 
     front, back = guests
     assert back.script("server-stop") == (0, "")
     assert {page()["server"] for _ in range(4)} == {"front"}
+    site.wait_until(lambda: front.script("balancer-check")[0] == 0 and
+                    front.shell(f"grep '{BACK}:8080 down' {SERVERS}")[0] == 0, 60, "it is marked")
     assert front.script("balancer-start", servers=[FRONT]) == (0, "")
-    assert front.shell(f"grep -c {BACK} /etc/nginx/conf.d/cierzo-web.conf")[1] == "0\n"
+    assert front.script("balancer-check")[0] == 0  # One that still knows of both.
+    assert front.shell(f"grep -c {BACK} {SERVERS}")[1] == "0\n"
     assert back.script("server-start") == (0, "")
     assert front.script("balancer-start") == (0, "")
     site.wait_until(lambda: page()["server"] == "back", 10, "the server takes part again")
 
 
-@pytest.mark.parametrize("seconds, restarted", [(2, False), (1000, True)])
+@pytest.mark.parametrize("seconds, restarted", [(4, False), (1000, True)])
 def test_a_balancer_has_started_only_when_it_goes_by_its_new_servers(guests, seconds, restarted):
     """A server that left is stopped next. nginx's master is late, or hangs, and its workers serve."""
     front, _ = guests
@@ -171,6 +175,7 @@ def test_a_balancer_has_started_only_when_it_goes_by_its_new_servers(guests, sec
     master = int(front.shell("cat /run/nginx.pid")[1])
     assert front.shell(f"kill -STOP {master}; "
                        f"(sleep {seconds}; kill -CONT {master}) >/dev/null 2>&1 &") == (0, "")
+    assert front.script("balancer-check", servers=[FRONT])[0] == 0  # It is told first.
     assert front.script("balancer-start", servers=[FRONT]) == (0, "")
     assert {page()["server"] for _ in range(4)} == {"front"}
     assert (int(front.shell("cat /run/nginx.pid")[1]) != master) == restarted
