@@ -5,7 +5,6 @@
 #include <set>
 #include <utility>
 
-#include "agent/desired.hpp"
 #include "tests/simulation/site/cluster_faults.hpp"
 #include "tests/simulation/site/operator.hpp"
 
@@ -57,7 +56,7 @@ class Day {
     }
     for (const Declared& resource : cluster_.resources) {
       want(resource, true);
-      ask([&](HostId at) { return site_.apply(at, manifest(resource)); });
+      apply(resource, true);
     }
     if (!site_.run_until([this] { return as_declared(); }, converge_limit)) not_as_declared();
   }
@@ -78,32 +77,26 @@ class Day {
     const std::string path = "/v1/resources/" + name_of(change.resource);
     const auto known = wanted_.find(change.resource.number);
     switch (change.what) {
-      case Change::What::note: {
-        // Never run: only its being stored is looked at.
-        const Declared note{first_note + notes_++, 4};
-        if (ask([&](HostId at) { return site_.apply(at, manifest(note, false)); }))
-          site_.promises().acknowledged(resource_key({name_of(note)}));
-        return;
-      }
+      case Change::What::note:  // Never run: only its being stored is looked at.
+        return apply({first_note + notes_++, 4}, false);
       case Change::What::resize:
         want(change.resource, true);
-        ask([&](HostId at) { return site_.apply(at, manifest(change.resource)); });
-        return;
+        return apply(change.resource, true);
       case Change::What::stop:
       case Change::What::start: {
         if (known == wanted_.end()) return;
         const bool start = change.what == Change::What::start;
         want(known->second.first, start);
-        ask([&](HostId at) {
-          return site_.request(at, "POST", path + (start ? "/start" : "/stop"));
-        });
+        ask({{name_of(change.resource)}, start ? Ensure::running : Ensure::stopped, {}},
+            [&](HostId at) {
+              return site_.request(at, "POST", path + (start ? "/start" : "/stop"));
+            });
         return;
       }
       case Change::What::remove:
         if (known == wanted_.end()) return;
         wanted_.erase(known);
-        ask([&](HostId at) { return site_.request(at, "DELETE", path); });
-        return;
+        return remove(change.resource);
       case Change::What::confirm:
         return operator_.confirm_lost();
       case Change::What::vote:
@@ -134,24 +127,40 @@ class Day {
     wanted_[resource.number] = {resource, running};
   }
 
-  // Again and again until it is stored, at any host. False: nobody would.
-  bool ask(const Operator::Ask& how) {
-    const auto answer = operator_.ask(how, store_limit);
+  void apply(const Declared& resource, bool running) {
+    ask({{name_of(resource)}, running ? Ensure::running : Ensure::stopped, resource.instances},
+        [&](HostId at) { return site_.apply(at, manifest(resource, running)); });
+  }
+
+  void remove(const Declared& resource) {
+    ask({{name_of(resource)}, Ensure::absent, {}}, [&](HostId at) {
+      return site_.request(at, "DELETE", "/v1/resources/" + name_of(resource));
+    });
+  }
+
+  // Again and again until it is stored, at any host.
+  void ask(const Promises::Write& write, const Operator::Ask& how) {
+    const auto noted = [&](HostId at) {
+      if (site_.agent(at) != nullptr) site_.promises().asked(write);
+      return how(at);
+    };
+    const auto answer = operator_.ask(noted, store_limit);
     // Without a majority for so long, when no fault is left that ends: what was asked is asked
     // again when the site has healed.
     if (!answer) nobody_stores_ = true;
-    if (!answer) return false;
-    if (answer->status == 404) return true;  // Removed by a try before.
-    if (answer->status == 200) return ++end_.acknowledged > 0;
+    if (!answer) return;
+    const bool stored = answer->status == 200;
+    site_.promises().answered(write, stored);
+    if (stored) ++end_.acknowledged;
+    if (stored || answer->status == 404) return;  // Or removed, by a try before.
     // What would begin on fresh disks is refused, and it is said what to do first.
     constexpr std::string_view cure = "agentctl undrain node";
     if (const std::size_t at = answer->body.find(cure); at != std::string::npos) {
       const auto host = std::stoul(answer->body.substr(at + cure.size()));
       operator_.drain(HostId{static_cast<std::uint32_t>(host)}, false);
-      return ask(how);
+      return ask(write, how);
     }
     fail("refused: " + answer->body);
-    return false;
   }
 
   [[nodiscard]] std::string difference() const {
@@ -178,14 +187,9 @@ class Day {
       return fail("a machine that is gone for good is not given up: " + operator_.refusal());
     // Some of what was tried in vain may have arrived late: the last word counts.
     operator_.drain_again();
-    for (const auto& [number, want] : wanted_) {
-      const auto& [resource, running] = want;
-      ask([&](HostId at) { return site_.apply(at, manifest(resource, running)); });
-    }
+    for (const auto& [number, want] : wanted_) apply(want.first, want.second);
     for (const Declared& resource : cluster_.resources) {
-      if (wanted_.contains(resource.number)) continue;
-      const std::string path = "/v1/resources/" + name_of(resource);
-      ask([&](HostId at) { return site_.request(at, "DELETE", path); });
+      if (!wanted_.contains(resource.number)) remove(resource);
     }
     if (!good()) return;
     if (!site_.run_until([this] { return as_declared(); }, converge_limit))

@@ -2,6 +2,9 @@
 
 #include <algorithm>
 
+#include "agent/desired.hpp"
+#include "agent/net/codec.hpp"
+
 namespace cierzo::simulation {
 namespace {
 
@@ -11,14 +14,54 @@ std::string name_of(HostIndex host) { return "host " + std::to_string(host + 1);
 
 }  // namespace
 
-void Promises::acknowledged(const std::string& key) { acknowledged_.insert(key); }
+void Promises::acknowledged(const std::string& key) {
+  acknowledged_.insert(key);
+  seen_.reset();
+}
+
+void Promises::asked(const Write& write) {
+  Writes& writes = writes_[write.resource];
+  writes.stored.resource = write.resource;
+  writes.unanswered.push_back(write);
+}
+
+void Promises::answered(const Write& write, bool stored) {
+  Writes& writes = writes_.at(write.resource);
+  writes.unanswered.erase(std::find(writes.unanswered.begin(), writes.unanswered.end(), write));
+  if (stored) writes.stored.ensure = write.ensure;
+  if (stored && write.instances) writes.stored.instances = write.instances;
+  seen_.reset();
+}
+
+void Promises::compare(HostIndex host, const election::Catalog& committed,
+                       const Writes& writes) const {
+  const std::string key = resource_key(writes.stored.resource);
+  Write found;
+  if (const auto entry = committed.entries.find(key); entry != committed.entries.end()) {
+    std::string error;
+    const auto resource = decode_resource(entry->second, error);
+    if (!resource) return fail_("S3: " + name_of(host) + " cannot read " + key + ": " + error);
+    found.ensure = resource->ensure;
+    found.instances = 0;
+    for (const auto& [role, slots] : resource->slots)
+      *found.instances += static_cast<unsigned>(slots.size());
+  }
+  const auto must_be_written = [&](auto Write::*part, const char* what) {
+    const auto says_so = [&](const Write& write) { return write.*part == found.*part; };
+    if (says_so(writes.stored) ||
+        std::any_of(writes.unanswered.begin(), writes.unanswered.end(), says_so))
+      return;
+    fail_("S3: " + name_of(host) + " acts with another " + what + " of " + key +
+          " than was acknowledged");
+  };
+  must_be_written(&Write::ensure, "ensure");
+  if (found.ensure != Ensure::absent) must_be_written(&Write::instances, "size");
+}
 
 void Promises::acts(HostIndex host, const election::Catalog& committed) {
-  if (seen_.host == host && seen_.stamp == committed.stamp &&
-      seen_.acknowledged == acknowledged_.size()) {
-    return;
-  }
-  seen_ = {host, committed.stamp, acknowledged_.size()};
+  if (seen_ == std::pair(host, committed.stamp)) return;
+  seen_ = {host, committed.stamp};
+  for (const auto& [name, writes] : writes_) compare(host, committed, writes);
   for (const std::string& key : acknowledged_) {
     if (!committed.entries.contains(key)) {
       fail_("S3: " + name_of(host) + " acts without " + key + ", which was acknowledged");

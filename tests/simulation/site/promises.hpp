@@ -1,7 +1,8 @@
 // What else must hold on a simulated site, judged from outside like site_checker's S1 and S2: by
 // what clients were told, what crossed the network, what reaches disks and what hypervisors have.
 //
-// S3     A write that was acknowledged is in the catalog of whoever may act from then on.
+// S3     A write that was acknowledged is in the catalog of whoever may act from then on: a
+//        resource is as the last such write left it, or as one says that was never answered.
 // S4     No host takes a command of a term below one whose leader it has heard.
 // Disks  An instance that is started again gets its own disk: the one it had last. It gets another
 //        only by a start that says so (a fresh disk), or when the permit of that one's host ended
@@ -10,6 +11,7 @@
 #pragma once
 #include <functional>
 #include <map>
+#include <optional>
 #include <set>
 #include <string>
 #include <utility>
@@ -30,6 +32,16 @@ class Promises {
   // ---- S3
   // A client was told that this key is stored.
   void acknowledged(const std::string& key);
+  struct Write {
+    ResourceName resource;
+    Ensure ensure = Ensure::absent;
+    std::optional<unsigned> instances;  // None: as many as before.
+    bool operator==(const Write&) const = default;
+  };
+  // Each try of a client, for all writes of a resource or for none. Until it is answered it may
+  // take effect at any time.
+  void asked(const Write& write);
+  void answered(const Write& write, bool stored);
   // What the host that may act has, whenever something happened there.
   void acts(HostIndex host, const election::Catalog& committed);
 
@@ -66,15 +78,17 @@ class Promises {
     Time permit_until{};
     unsigned spell = 0;
   };
+  struct Writes {
+    Write stored;
+    std::vector<Write> unanswered;
+  };
+  void compare(HostIndex host, const election::Catalog& committed, const Writes& writes) const;
   void has(Time now, const InstanceName& name, const SimulatedProvider::Copy& copy, HostIndex host);
 
   const Fail fail_;
   std::set<std::string> acknowledged_;
-  struct Seen {
-    HostIndex host = 0;
-    Stamp stamp;
-    std::size_t acknowledged = 0;
-  } seen_;
+  std::map<ResourceName, Writes> writes_;
+  std::optional<std::pair<HostIndex, Stamp>> seen_;  // The catalog that was judged by these two.
   std::vector<Term> heard_;
   std::set<InstanceName> undeclared_;
   // Of what was undeclared and is declared again: disks from before. Commands of that time may

@@ -33,6 +33,30 @@ TEST_F(Sites, a_leader_hit_in_the_middle_of_something_costs_nothing_but_time) {
   }
 }
 
+// The judge of S3 can fail: it is told of writes that no agent has seen.
+TEST_F(Sites, an_acknowledged_change_that_is_lost_is_noticed) {
+  const Declared shop{1, 4};
+  const auto judged = [&](const Promises::Write& lost, bool answered) {
+    Site site({});
+    EXPECT_TRUE(site.run_until([&] { return site.leader().has_value(); }, 20s));
+    const Promises::Write first{{"r1"}, Ensure::stopped, shop.instances};
+    site.promises().asked(first);
+    const auto reply = site.apply(site.leader().value(), manifest(shop, false));
+    EXPECT_TRUE(site.run_until([&] { return reply->has_value(); }, 5s));
+    site.promises().answered(first, true);
+    site.promises().asked(lost);
+    if (answered) site.promises().answered(lost, true);
+    site.run_for(1s);
+    return joined(site.checker().failures());
+  };
+  for (const Promises::Write& lost :
+       {Promises::Write{{"r1"}, Ensure::running, {}}, Promises::Write{{"r1"}, Ensure::absent, {}},
+        Promises::Write{{"r1"}, Ensure::stopped, 5}, Promises::Write{{"r2"}, Ensure::stopped, 4}}) {
+    EXPECT_EQ(judged(lost, false), "");
+    EXPECT_NE(judged(lost, true).find("S3: "), std::string::npos);
+  }
+}
+
 // A switch reboots: nobody hears anybody for longer than a permit is long. Every guard pauses what
 // its host runs, nobody replaces anything, and when the switch is back everything is resumed.
 TEST_F(Sites, a_false_alarm_costs_a_pause_and_not_a_vm) {
