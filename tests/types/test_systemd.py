@@ -50,6 +50,14 @@ def test_a_web_site_is_served_and_stopped(machine):
         serves(role, f"{name}-start", f"{name}-check")
     page = said(machine, "busybox wget -q -O - http://127.0.0.1/")
     assert re.search(r"^database: q-head-1, visit \d+$", page, re.MULTILINE), page
+    for hangs, port in ((False, 8081), (True, 8082)):
+        master = said(machine, "cat /run/nginx.pid")
+        if hangs:
+            said(machine, f"kill -STOP {master}")
+        changed = Role(machine, "web", "balancer", application_port=str(port))
+        assert changed.run("balancer-start") == (0, "")
+        assert (said(machine, "cat /run/nginx.pid") != master) == hangs, "reloaded, if it can be"
+        assert "502" in machine.shell("busybox wget -q -O - http://127.0.0.1/ 2>&1")[1]
     for name in ("balancer", "server", "database"):
         for _ in range(2):
             assert tiers[name].run(f"{name}-stop") == (0, "")
