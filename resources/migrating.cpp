@@ -165,7 +165,14 @@ bool Planner::tend_arrival(const Subject& s) {
   if (const Observed* runs = copies.right()) {
     return give_up("its migration has failed: it is on " + index_.host_name(runs->host));
   }
-  const bool said = copies.left && copies.left->leave.copy == arrival.incarnation;
+  const bool has_left = copies.left && copies.left->leave.copy == arrival.incarnation;
+  const bool said = has_left && copies.left->leave.to == arrival.host;
+  // What an earlier try brought here has the same incarnation, and lacks all that was written
+  // since.
+  const HostView* went_to = has_left && !said ? index_.host(copies.left->leave.to) : nullptr;
+  if (went_to && went_to->state != HostState::lost) {
+    return give_up("its migration has failed: it has left for " + went_to->name + " since");
+  }
   const auto resume = [&](const std::string& why) {
     act(name, arrival.host, Resume{arrival.incarnation, {}, arrival.paused_under}, why, true);
     return true;
