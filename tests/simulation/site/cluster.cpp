@@ -195,12 +195,9 @@ class Day {
     if (!site_.run_until([this] { return as_declared(); }, converge_limit))
       return not_as_declared();
     end_.healed_after = site_.now() - healed;
-    // And so it stays, but for what a guest that has just booted is told: of one member after the
-    // other, once its first check has passed. (seed 33000)
-    Duration told_within = lead_limit;
-    for (const auto& [number, want] : wanted_) told_within += want.first.instances * 1s;
+    // And so it stays, but for what a guest that has just booted is told.
     site_.run_for(3s);
-    if (!site_.run_until([this] { return as_declared(); }, told_within)) return not_as_declared();
+    if (!site_.run_until([this] { return as_declared(); }, lead_limit)) return not_as_declared();
     const std::string left = operator_.could_leave();
     if (!left.empty()) fail("still on a drained host: " + left);
     const std::string repeated = site_.checker().started_too_often();
