@@ -21,7 +21,6 @@ HOSTS = 2
 SCRIPTS = REPOSITORY / "resources" / "types" / "web"
 FRONT, BACK = "10.77.1.10", "10.77.1.11"
 SERVERS = "/etc/nginx/conf.d/cierzo-web-servers.conf"
-START_LIMIT = 120  # Seconds, as an agent allows.
 
 
 class WebGuest(Guest):
@@ -33,7 +32,7 @@ class WebGuest(Guest):
         status, said = self.shell(f"ip address add {address}/16 dev eth0 && ip link set eth0 up")
         assert status == 0, said
 
-    def script(self, name, servers=(FRONT, BACK), role="", **attributes):
+    def script(self, name, servers=(FRONT, BACK), role="", within=30, **attributes):
         """Runs a script with the environment that the agent gives; (exit status, what it said)."""
         attributes = {"port": 80, "application": "", "application_port": 8080,
                       "application_check": "/alive", "database_password": "it's", **attributes}
@@ -45,7 +44,7 @@ class WebGuest(Guest):
         }
         exports = " ".join(f"{key}={shlex.quote(value)}" for key, value in variables.items())
         text = (SCRIPTS / name).read_text(encoding="utf-8")
-        return self.shell(f"export {exports}; sh -c {shlex.quote(text)}", START_LIMIT)
+        return self.shell(f"export {exports}; sh -c {shlex.quote(text)}", within)
 
 
 @pytest.fixture(scope="module")
@@ -176,7 +175,7 @@ def test_a_balancer_has_started_only_when_it_goes_by_its_new_servers(guests, sec
     assert front.shell(f"kill -STOP {master}; "
                        f"(sleep {seconds}; kill -CONT {master}) >/dev/null 2>&1 &") == (0, "")
     assert front.script("balancer-check", servers=[FRONT])[0] == 0  # It is told first.
-    assert front.script("balancer-start", servers=[FRONT]) == (0, "")
+    assert front.script("balancer-start", servers=[FRONT], within=120) == (0, "")
     assert {page()["server"] for _ in range(4)} == {"front"}
     assert (int(front.shell("cat /run/nginx.pid")[1]) != master) == restarted
 
