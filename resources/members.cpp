@@ -126,18 +126,45 @@ bool Planner::tell_deaf(const Subject& s, const Observed& copy) {
   });
 }
 
+// Nobody is taken in before a check has passed. Unsaid, the plan would be empty with work to come.
+void Planner::tell_joins_ahead(const Subject& s, const Observed& copy) {
+  for (const RoleType& role : s.desired.type->roles) {
+    for (const Edge& edge : role.edges) {
+      if (!edge.join || position_in(s.instance, edge.on) == 0) continue;
+      const bool checked = s.desired.type->role(edge.on)->check.has_value();
+      if (!checked || role_of(copy, edge.on).health != Health::unknown) continue;
+      for (std::size_t which = 0; which < s.desired.instances.size(); ++which) {
+        if (!untold(s, copy, edge.on, role, which)) continue;
+        return block(s.instance.name, true,
+                     "takes " + s.desired.instances[which].name.value + " in once its check of " +
+                         edge.on.value + " has passed");
+      }
+    }
+  }
+}
+
+// The digest of the join that `copy` is owed for that instance; none: it has not come, or is known.
+std::optional<std::string> Planner::untold(const Subject& s, const Observed& copy,
+                                           const RoleName& on, const RoleType& role,
+                                           std::size_t which) const {
+  const Instance& one = s.desired.instances[which];
+  if (position_in(one, role.name) == 0) return std::nullopt;
+  const Copies copies = index_.copies(shared_.resource, which);
+  const Observed* came = copies.right();
+  if (!came || !has_come(s.desired, which, *came, role)) return std::nullopt;
+  std::string digest = join_digest(s.desired.wanted[which], role.name, on, *came);
+  const Joined* known = joined_to(copy, on, one.name, role.name);
+  if (known && known->digest == digest) return std::nullopt;
+  return digest;
+}
+
 bool Planner::take_in(const Subject& s, const Observed& copy, const RoleName& on,
                       const RoleType& role) {
   for (std::size_t which = 0; which < s.desired.instances.size(); ++which) {
+    std::optional<std::string> digest = untold(s, copy, on, role, which);
+    if (!digest) continue;
     const Instance& one = s.desired.instances[which];
-    const int position = position_in(one, role.name);
-    if (position == 0) continue;
-    const Copies copies = index_.copies(shared_.resource, which);
-    const Observed* came = copies.right();
-    if (!came || !has_come(s.desired, which, *came, role)) continue;
-    std::string digest = join_digest(s.desired.wanted[which], role.name, on, *came);
     const Joined* known = joined_to(copy, on, one.name, role.name);
-    if (known && known->digest == digest) continue;
     if (known && known->failure.count > 0 && due(known->failure) > world_.now) {
       look_again(due(known->failure));
       continue;
@@ -151,8 +178,8 @@ bool Planner::take_in(const Subject& s, const Observed& copy, const RoleName& on
     }
     act(s.instance.name, copy.host,
         make_tell(s.desired, s.instance, on, ScriptKind::join,
-                  {one.name, role.name, one.address, position}, copy.incarnation,
-                  std::move(digest)),
+                  {one.name, role.name, one.address, position_in(one, role.name)}, copy.incarnation,
+                  std::move(*digest)),
         std::move(reason));
     return true;
   }

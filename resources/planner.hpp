@@ -194,7 +194,11 @@ class Planner {
   bool let_go(const Subject& s, const Observed& copy);
   bool take_in(const Subject& s, const Observed& copy);
   bool take_in(const Subject& s, const Observed& copy, const RoleName& on, const RoleType& role);
+  [[nodiscard]] std::optional<std::string> untold(const Subject& s, const Observed& copy,
+                                                  const RoleName& on, const RoleType& role,
+                                                  std::size_t which) const;
   bool tell_deaf(const Subject& s, const Observed& copy);
+  void tell_joins_ahead(const Subject& s, const Observed& copy);
 
   // ---- outputs.cpp
   void keep_outputs(std::size_t resource);

@@ -101,6 +101,7 @@ void Planner::keep_running(const Subject& s) {
       serve(s, *copy);
       if (plan_.actions.size() + plan_.blocked.size() == before) tell_move(s);
       if (plan_.actions.size() + plan_.blocked.size() == before) tell_turn(s, *copy);
+      if (plan_.actions.size() + plan_.blocked.size() == before) tell_joins_ahead(s, *copy);
       return;
     }
     case RunState::paused:

@@ -432,6 +432,8 @@ class Story {
       } else if (name == "worn") {  // Neither restarts nor a reset made that role well there.
         copy.resets = resets_max;
         copy.roles[RoleName{value}].restarts = restarts_max;
+      } else if (name == "unchecked") {  // No check of that role has ended since its start.
+        copy.roles[RoleName{value}].health = Health::unknown;
       } else if (name == "answers") {
         copy.guest_answers = value == "yes";
         copy.since = site_.now;
