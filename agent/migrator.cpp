@@ -12,6 +12,7 @@ using namespace std::chrono_literals;
 constexpr Duration call_deadline = 20s;
 constexpr Duration expect_deadline = 60s;  // Of making a disk.
 constexpr Duration answer_deadline = expect_deadline + 10s;
+constexpr Duration ask_every = 1s;
 constexpr Duration look_every = 100ms;  // It stands still from its end until somebody has seen it.
 constexpr Duration stall = 2min;        // Without a byte.
 
@@ -54,7 +55,7 @@ void Migrator::begin(Stamp id, const MigrateVm& migrate, std::function<bool()> m
   if (!able()) return done({FailureKind::other, "no VM can leave this host while it runs"});
   Leave& leave = leaves_[name];
   leave = {Leave::State::under_way, migrate.to, migrate.incarnation, 0, 0, leave.failure};
-  moves_[name] = {id, migrate, std::move(may_begin), std::move(done), false, executor_.now()};
+  moves_[name] = {id, migrate, std::move(may_begin), std::move(done), {}, executor_.now()};
   auto bytes = std::make_shared<std::uint64_t>(0);
   call<Outcome>(
       name, call_deadline,
@@ -62,22 +63,23 @@ void Migrator::begin(Stamp id, const MigrateVm& migrate, std::function<bool()> m
       [this, name, bytes](std::optional<Outcome> outcome) {
         if (!outcome) return end(name, overdue("looking at its disk"));
         if (!outcome->ok()) return end(name, *outcome);
+        moves_.at(name).asked = executor_.now();
         ask(name, *bytes);
       });
 }
 
+// Again and again: the question or its answer is lost while the two hosts connect anew.
 void Migrator::ask(const InstanceName& name, std::uint64_t disk_bytes) {
-  Move& move = moves_.at(name);
+  const Move& move = moves_.at(name);
+  if (!move.asked) return;
+  if (executor_.now() - *move.asked >= answer_deadline) {
+    return end(name, {FailureKind::timeout, move.order.to_name + " did not answer"});
+  }
   StartVm like;
   like.instance = move.order.instance;
   like.incarnation = move.order.incarnation;
-  move.asked = true;
   hooks_.send(move.order.to, ExpectVm{move.id, std::move(like), disk_bytes});
-  later(name, answer_deadline, [this, name] {
-    const Move& waiting = moves_.at(name);
-    if (!waiting.asked) return;
-    end(name, {FailureKind::timeout, waiting.order.to_name + " did not answer"});
-  });
+  later(name, ask_every, [this, name, disk_bytes] { ask(name, disk_bytes); });
 }
 
 void Migrator::received(HostId from, const VmExpected& answer) {
@@ -85,7 +87,7 @@ void Migrator::received(HostId from, const VmExpected& answer) {
   if (found == moves_.end()) return;
   Move& move = found->second;
   if (!move.asked || move.id != answer.id || move.order.to != from) return;
-  move.asked = false;
+  move.asked.reset();
   if (!answer.error.empty()) {
     return end(answer.instance,
                {FailureKind::other, move.order.to_name + " does not take it: " + answer.error});
@@ -205,22 +207,33 @@ void Migrator::forget(const InstanceName& name) {
 // ---- The host that it comes to
 
 void Migrator::announced(const Command& order) {
-  announced_[order.action.on] = {order.id, order.action.instance};
+  Announced& known = announced_[order.action.on];
+  // One that is repeated, or late, must not let anybody in a second time.
+  if (known.id < order.id) known = {order.id, order.action.instance};
+}
+
+void Migrator::answer(HostId to, const VmExpected& answer) {
+  const auto order = announced_.find(to);
+  if (order != announced_.end() && order->second.id == answer.id && order->second.asked) {
+    order->second.answer = answer;
+  }
+  hooks_.send(to, answer);
 }
 
 // Whoever is let in reaches this host's hypervisor: no host is on its own word.
 void Migrator::received(HostId from, const ExpectVm& wanted) {
   const InstanceName name = wanted.like.instance.name;
   const auto order = announced_.find(from);
-  const bool ordered = order != announced_.end() && order->second == std::pair(wanted.id, name);
-  if (ordered) announced_.erase(order);
-  std::string why = !able()    ? "no VM can come to this host while it runs"
-                    : !ordered ? "the leader has not announced it"
-                               : hooks_.why_not(name);
-  if (!why.empty()) {
-    hooks_.send(from, VmExpected{wanted.id, name, std::move(why), {}});
+  const bool ordered =
+      order != announced_.end() && order->second.id == wanted.id && order->second.name == name;
+  if (ordered && std::exchange(order->second.asked, true)) {
+    if (order->second.answer) hooks_.send(from, *order->second.answer);
     return;
   }
+  const std::string why = !able()    ? "no VM can come to this host while it runs"
+                          : !ordered ? "the leader has not announced it"
+                                     : hooks_.why_not(name);
+  if (!why.empty()) return answer(from, {wanted.id, name, why, {}});
   auto there = std::make_shared<std::string>();
   offload<Outcome>(
       executor_, name.value, expect_deadline,
@@ -236,8 +249,8 @@ void Migrator::received(HostId from, const ExpectVm& wanted) {
           passage_->admit(from, name);
           hooks_.expected(name);
         }
-        hooks_.send(from, VmExpected{id, name, outcome->ok() ? std::string() : outcome->text,
-                                     outcome->ok() ? *there : std::string()});
+        answer(from, {id, name, outcome->ok() ? std::string() : outcome->text,
+                      outcome->ok() ? *there : std::string()});
       });
 }
 

@@ -10,6 +10,7 @@
 #include <functional>
 #include <map>
 #include <memory>
+#include <optional>
 #include <string>
 #include <utility>
 
@@ -54,7 +55,8 @@ class Migrator {
 
   // ---- The host that it comes to
 
-  // The leader has told the other host to send it: that one may ask for it, once.
+  // The leader has told the other host to send it: that one is let in for it once, and is
+  // given the same answer however often it asks.
   void announced(const Command& order);
   void received(HostId from, const ExpectVm& wanted);
   // After each survey: whoever has been let run here, or does not come any more, needs no passage.
@@ -66,8 +68,14 @@ class Migrator {
     MigrateVm order;
     std::function<bool()> may_begin;
     Done done;
-    bool asked = false;  // The other host, which has yet to answer.
-    Time moved{};        // When it was seen to go on.
+    std::optional<Time> asked;  // When the other host first was; none once it has answered.
+    Time moved{};               // When it was seen to go on.
+  };
+  struct Announced {
+    Stamp id;
+    InstanceName name;
+    bool asked = false;
+    std::optional<VmExpected> answer{};  // None while its disk is made.
   };
   void ask(const InstanceName& name, std::uint64_t disk_bytes);
   void open(const InstanceName& name, const std::string& there);
@@ -75,6 +83,7 @@ class Migrator {
   void watch(const InstanceName& name);
   void look(const InstanceName& name, const MigrationProgress& progress);
   void end(const InstanceName& name, const Outcome& outcome);
+  void answer(HostId to, const VmExpected& answer);
   // On the pool; `then` only while this object lives, and the same move is under way.
   template <class Result>
   void call(const InstanceName& name, Duration deadline, std::function<Result()> work,
@@ -88,7 +97,7 @@ class Migrator {
   std::map<InstanceName, Move> moves_;
   std::map<InstanceName, Leave> leaves_;
   // By the host that it leaves, which sends one at a time.
-  std::map<HostId, std::pair<Stamp, InstanceName>> announced_;
+  std::map<HostId, Announced> announced_;
   std::map<InstanceName, bool> admitted_;  // Seen by a survey?
   std::shared_ptr<bool> alive_ = std::make_shared<bool>(true);
 };

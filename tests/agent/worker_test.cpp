@@ -381,6 +381,12 @@ TEST_F(WorkerTest, ExpectsAVmOnceAndAsTheLeaderHasAnnouncedIt) {
   EXPECT_EQ(ask(HostId{4}, order.id), 0) << "it comes from another host";
   EXPECT_EQ(ask(HostId{3}, order.id), 1);
   EXPECT_EQ(ask(HostId{3}, order.id), 1) << "once";
+  Command earlier = order;
+  --earlier.id.sequence;
+  for (const Command& again : {order, earlier}) {
+    worker_->command(again);
+    EXPECT_EQ(ask(HostId{3}, again.id), 1) << "an announcement that is repeated, or late";
+  }
   worker_.reset();
 }
 
