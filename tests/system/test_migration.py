@@ -132,6 +132,7 @@ def test_a_drained_host_is_left_by_a_machine_that_runs_on(walking):
 def test_a_way_that_is_cut_leaves_one_copy_that_runs(walking):
     source = home(walking)
     before, boot = count(walking)
+    source.virsh("migrate-setspeed", NAME, "8")  # MiB/s: it does not arrive before the cut.
     walking.agentctl(source, "drain", source.name, "--yes", "--no-wait")
     there = walking.wait_until(lambda: arrives_at(walking, source), 60, "it is on its way",
                                poll=0.02)
@@ -141,6 +142,7 @@ def test_a_way_that_is_cut_leaves_one_copy_that_runs(walking):
     left_for = home(walking, source).name
     walking.wait_until(lambda: running_on(walking) == [left_for], 20, f"it runs on {left_for}")
     walking.switch.link(there.number, up=True)
+    walking.wait_until(lambda: not walking.status(there)["local_view"], 30, "it is led again")
     walking.wait_until(lambda: NAME not in hypervisors_of(there), 60, "what had come is gone")
     assert running_on(walking) == [left_for]
     after, boot_after = count(walking)
