@@ -247,11 +247,14 @@ COMMANDS = """\
   page                      fetch the page through the balancer
   cut node2                 cut the power of a host
   boot node2                give it power again
-  on node3 virsh list       run a command on a host
+  isolate node3             cut a host off the network: its guard pauses its machines
+  connect node3             plug it in again
+  on node3 agentctl status  run a command on a host
   exit                      take everything down (Ctrl-D or Ctrl-C do too)
 Everything else is agentctl's, for example:
   status    hosts    events    plan    types
   stop myweb    start myweb    apply manifests/examples/web.yaml
+  drain node2    undrain node2
   scale myweb server=1    exec myweb-balancer-1 -- killall nginx"""
 
 
@@ -260,6 +263,7 @@ def play(site, tell):
     import readline  # noqa: F401  pylint: disable=unused-import,import-outside-toplevel  (history)
     tell.chapter("The site is yours now. Commands:")
     print(COMMANDS)
+    isolated = set()
     while True:
         try:
             line = input("cierzo> ")
@@ -273,7 +277,7 @@ def play(site, tell):
             if words == ["exit"]:
                 return
             if words:
-                play_command(site, words)
+                play_command(site, words, isolated)
         except KeyboardInterrupt:
             print()  # It ended the command, not the site.
         except urllib.error.URLError as error:
@@ -284,8 +288,8 @@ def play(site, tell):
             print("there are node1, node2 and node3")
 
 
-def play_command(site, words):
-    """One line of the prompt."""
+def play_command(site, words, isolated):
+    """One line of the prompt; `isolated` keeps the names of the hosts that are cut off."""
     verb, rest = words[0], words[1:]
     if verb == "page":
         print(fetch(), end="")
@@ -293,6 +297,7 @@ def play_command(site, words):
         host = site.host(rest[0])
         if host.powered:
             host.power_cut()
+        isolated.discard(host.name)  # It boots with a new link.
         print(f"{host.name} has no power")
     elif verb == "boot" and len(rest) == 1:
         host = site.host(rest[0])
@@ -300,6 +305,21 @@ def play_command(site, words):
             site.boot(host)
             site.wait_until(lambda: site.status(host), 30, f"the agent of {host.name} answers")
         print(f"{host.name} is up")
+    elif verb in ("isolate", "connect", "on") and rest and not site.host(rest[0]).powered:
+        print(f"{rest[0]} has no power; try: boot {rest[0]}")
+    elif verb == "isolate" and len(rest) == 1:
+        host = site.host(rest[0])
+        site.switch.link(host.number, up=False)
+        isolated.add(host.name)
+        print(f"{host.name} is cut off. libvirt does not notice a pause by the guard; ps does, "
+              f"with state T:\n  on {host.name} ps -o state,comm -C qemu-system-x86")
+    elif verb == "connect" and len(rest) == 1:
+        host = site.host(rest[0])
+        site.switch.link(host.number, up=True)
+        isolated.discard(host.name)
+        print(f"{host.name} is connected")
+    elif verb == "on" and rest[1:2] == ["agentctl"]:
+        subprocess.run(site.agentctl_command(site.host(rest[0]), *rest[2:]), check=False)
     elif verb == "on" and len(rest) >= 2:
         subprocess.run([*site.host(rest[0]).enter, *rest[1:]], check=False)
     elif verb == "help":
@@ -309,7 +329,8 @@ def play_command(site, words):
         if not powered:
             print("no host has power; try: boot node1")
             return
-        subprocess.run(site.agentctl_command(powered[0], *words), check=False)
+        asked = min(powered, key=lambda host: host.name in isolated)
+        subprocess.run(site.agentctl_command(asked, *words), check=False)
 
 
 def tell_story(options, tell):
