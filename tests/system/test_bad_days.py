@@ -4,6 +4,7 @@ Each time: a clear line in the log, the safe side (no promise is made that canno
 of the site goes on, and all is well again when the day is over.
 """
 
+import contextlib
 import os
 import pathlib
 import signal
@@ -94,25 +95,34 @@ def test_a_second_agent_with_the_same_state_is_refused(running):
     assert running.leader() is host and host.daemons["agentd"].pid == pid
 
 
+@contextlib.contextmanager
+def full(folder):
+    """Its disk has no room, and gets none: an agent that gives up keeping events removes their
+    journal, which would leave enough for its state if it were not held open here.
+    """
+    with contextlib.ExitStack() as undo:
+        for path in folder.glob("events.db*"):
+            undo.enter_context(open(path, "rb"))
+        filler = undo.enter_context(open(folder / "filler", "wb", buffering=0))
+        undo.callback((folder / "filler").unlink)
+        with pytest.raises(OSError, match="No space left"):
+            while True:
+                filler.write(bytes(4096))
+        yield
+
+
 def test_a_full_disk_stops_the_agent_before_it_promises_anything(running):
     host, before = running.hosts[-1], hypervisors()
     leader = running.leader()
     assert leader is not host
-    filler = inside(host, state_of(host) / "filler")
-    with open(filler, "wb", buffering=0) as file:
-        try:
-            while True:
-                file.write(bytes(4096))
-        except OSError:
-            pass
-    # It need not store before something changes; the others store it by themselves.
-    apply(running, leader, manifest("bare", "more", {"node": "10.77.9.3"}, pool=[leader.name]))
-    ended(running, host)
-    assert "the state cannot be written, so nothing more can be promised" in log_of(host)
-    assert "is the disk full or read-only?" in log_of(host)
-    assert running.leader() is leader
-    assert before.items() <= hypervisors().items()
-    filler.unlink()
+    with full(inside(host, state_of(host))):
+        # It need not store before something changes; the others store it by themselves.
+        apply(running, leader, manifest("bare", "more", {"node": "10.77.9.3"}, pool=[leader.name]))
+        ended(running, host)
+        assert "the state cannot be written, so nothing more can be promised" in log_of(host)
+        assert "is the disk full or read-only?" in log_of(host)
+        assert running.leader() is leader
+        assert before.items() <= hypervisors().items()
     running.start_agent(host)
     all_alive(running)
     settled(running, "more", "running")
