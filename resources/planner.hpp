@@ -83,6 +83,7 @@ class Planner {
 
   // ---- running.cpp
   void keep_running(const Subject& s);
+  void resume(const Observed& copy, std::string reason);
   void start(const Subject& s);
   [[nodiscard]] const HostView* may_boot_with(const Subject& s) const;
   [[nodiscard]] bool gives_up(const Subject& s, const Observed& disk) const;
@@ -206,6 +207,7 @@ class Planner {
 
   // ---- retiring.cpp
   bool retires(std::size_t resource, const Instance& idle, const Observed& copy);
+  bool resumes_its_work(std::size_t resource, const Instance& idle, const Observed& copy);
   bool drains(const DesiredResource& desired, const Instance& instance, const Observed& copy,
               const std::string& why);
   bool is_read(std::size_t resource, const Instance& idle);

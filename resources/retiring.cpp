@@ -7,7 +7,7 @@
 //   stop of its roles; then the VM is shut down, and goes with its disk
 //
 // Which ones go was chosen when it was scaled (scaling.hpp). Several go at once, each at its own
-// pace.
+// pace. A host that is not heard, or a false alarm, ends no drain: others would give up its work.
 #include <algorithm>
 
 #include "resources/planner.hpp"
@@ -26,6 +26,55 @@ bool reads(const RoleType& role, const Instance& other) {
 bool may_be_needed(const DesiredResource& desired, const Instance& idle) {
   return desired.resource->ensure == Ensure::running && idle.disk == Disk::local &&
          holds_data(desired, idle);
+}
+
+// Of a paused copy, whose guest says nothing: until when it may finish the work that it had left
+// when its host asked it last; none: it had none, or that is not known.
+std::optional<Time> paused_work_until(const DesiredResource& desired, const Instance& idle,
+                                      const Observed& copy) {
+  std::optional<Time> until;
+  for (const RoleName& name : idle.roles) {
+    const auto& drain = desired.type->role(name)->drain;
+    const Failure& not_yet = role_of(copy, name).drain;
+    if (drain && not_yet.count > 0) until = std::max(until, {not_yet.last + drain->deadline});
+  }
+  return until;
+}
+
+// Does anything tell of a copy that came after this one?
+bool was_replaced(const Copies& copies, const Observed& copy) {
+  const auto is_newer = [&](const Observed* other) {
+    return other != &copy && other->incarnation >= copy.incarnation;
+  };
+  return copies.lost_newest > copy.incarnation ||
+         std::any_of(copies.tried.begin(), copies.tried.end(), is_newer);
+}
+
+struct Standing {
+  bool let_go = false;                // Its work may have been given to others.
+  const Instance* awaited = nullptr;  // Who may have let it go, and cannot say now.
+};
+
+// Of a member, with those that were told of it.
+Standing standing_of(const WorldIndex& index, const DesiredResource& desired, std::size_t resource,
+                     const Instance& idle) {
+  Standing standing;
+  for (const RoleName& role : idle.roles) {
+    for (const Edge& edge : desired.type->role(role)->edges) {
+      for (std::size_t which = 0; edge.join && which < desired.instances.size(); ++which) {
+        const Instance& told = desired.instances[which];
+        if (position_in(told, edge.on) == 0) continue;
+        const Copies copies = index.copies(resource, which);
+        const Observed* copy = copies.right();
+        // One that is absent is not waited for: it may be this one's room that it lacks.
+        if (!copy && copies.unknown.empty()) return {true};
+        const bool says = copy && copy->run == RunState::running && copy->guest_answers;
+        if (says && !joined_to(*copy, edge.on, idle.name, role)) return {true};
+        if (!says || index.in_flight(told.name)) standing.awaited = &told;
+      }
+    }
+  }
+  return standing;
 }
 
 }  // namespace
@@ -50,7 +99,9 @@ std::optional<Time> drains_until(const RoleType& role, const Observed& copy, Tim
 // True: it has got its action, or waits.
 bool Planner::retires(std::size_t resource, const Instance& idle, const Observed& copy) {
   const DesiredResource& desired = world_.desired[resource];
-  if (desired.resource->ensure != Ensure::running || copy.run != RunState::running) return false;
+  if (desired.resource->ensure != Ensure::running) return false;
+  if (copy.run == RunState::paused) return resumes_its_work(resource, idle, copy);
+  if (copy.run != RunState::running) return false;
   shared_ = Shared{};
   shared_.resource = resource;
   if (is_read(resource, idle) || drains(desired, idle, copy, why_idle(desired, idle)) ||
@@ -64,6 +115,28 @@ bool Planner::retires(std::size_t resource, const Instance& idle, const Observed
     return stop_role(desired, idle, copy, role, why_idle(desired, idle), {});
   }
   return false;
+}
+
+// True: it is let go on, or waits for that. Like any paused copy only where no other may run. (rule
+// 16)
+bool Planner::resumes_its_work(std::size_t resource, const Instance& idle, const Observed& copy) {
+  const DesiredResource& desired = world_.desired[resource];
+  const auto until = paused_work_until(desired, idle, copy);
+  if (!until || *until <= world_.now) return false;
+  const Copies copies = index_.copies(idle);
+  const Standing standing = standing_of(index_, desired, resource, idle);
+  if (standing.let_go || was_replaced(copies, copy)) return false;
+  look_again(*until);
+  if (!copies.unknown.empty()) {
+    block(idle.name, true, "is paused; " + copies.unknown);
+  } else if (standing.awaited) {
+    block(idle.name, true,
+          "is paused; goes on with its work if " + standing.awaited->name.value +
+              " has not let it go");
+  } else {
+    resume(copy, "is paused, and has work left");
+  }
+  return true;
 }
 
 // True: it waits for one that is about to be started without it, such as a balancer that still
@@ -191,15 +264,22 @@ bool Planner::leaves(std::size_t resource, const Instance& idle) {
   return false;
 }
 
+// Also where it cannot be seen: a new leader hears one host after the other. (rules 18, 19)
 bool Planner::still_drains(const DesiredResource& desired, const Joined& joined) const {
-  const Observed* copy = index_.may_run(joined.member.name);
   const auto idle = desired.idle.find(joined.member.name);
-  if (!copy || copy->run != RunState::running || idle == desired.idle.end()) return false;
-  return std::any_of(idle->second.roles.begin(), idle->second.roles.end(),
-                     [&](const RoleName& one) {
-                       const auto until = drains_until(*desired.type->role(one), *copy, world_.now);
-                       return until && *until > world_.now;
-                     });
+  if (idle == desired.idle.end()) return false;
+  const Copies copies = index_.copies(idle->second);
+  const Observed* copy = copies.right();
+  if (copy && copy->run == RunState::paused) {
+    return paused_work_until(desired, idle->second, *copy) > world_.now;
+  }
+  const bool unseen = !copies.unknown.empty() || (brake_.on && copies.lost_unconfirmed);
+  const auto has_time = [&](const RoleName& name) {
+    const RoleType& role = *desired.type->role(name);
+    if (!copy) return unseen && role.drain.has_value();
+    return copy->run == RunState::running && drains_until(role, *copy, world_.now) > world_.now;
+  };
+  return std::any_of(idle->second.roles.begin(), idle->second.roles.end(), has_time);
 }
 
 }  // namespace cierzo

@@ -112,10 +112,8 @@ void Planner::keep_running(const Subject& s) {
         act(s.instance.name, copy->host,
             StopVm{copy->incarnation, Duration::zero(), copy->disk == Disk::local},
             "was replaced: its newer disk is on " + index_.host_name(newer->host));
-      } else if (copy->resume.count < 2 ||  // Once is mended at once.
-                 !backs_off(s.instance.name, "letting it go on", copy->resume)) {
-        act(s.instance.name, copy->host, Resume{copy->incarnation, {}, copy->paused_under},
-            "is paused and was not replaced");
+      } else {
+        resume(*copy, "is paused and was not replaced");
       }
       return;
     case RunState::stopping:
@@ -128,6 +126,12 @@ void Planner::keep_running(const Subject& s) {
                                          : "is shut off; its disk is kept");
       return;
   }
+}
+
+// One failure is mended at once.
+void Planner::resume(const Observed& copy, std::string reason) {
+  if (copy.resume.count >= 2 && backs_off(copy.name, "letting it go on", copy.resume)) return;
+  act(copy.name, copy.host, Resume{copy.incarnation, {}, copy.paused_under}, std::move(reason));
 }
 
 // What holds data is kept: that nothing starts on it may be its host's fault.

@@ -79,6 +79,8 @@ class Reporter {
         row.state = "unknown";
       } else if (stops || copy->run == RunState::stopping) {
         row.state = "stopping";
+      } else if (copy->run == RunState::paused) {
+        row.state = "paused";
       }
       row.reason = planned_for(name);
       if (row.reason.empty()) row.reason = why_idle(desired, idle);

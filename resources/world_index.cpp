@@ -147,7 +147,7 @@ std::vector<const Observed*> WorldIndex::undeclared() const {
     }
   });
   std::sort(all.begin(), all.end(), [](const Observed* a, const Observed* b) {
-    return std::tie(a->name, a->host) < std::tie(b->name, b->host);
+    return std::tie(a->name, a->incarnation, a->host) < std::tie(b->name, b->incarnation, b->host);
   });
   return all;
 }
@@ -238,10 +238,18 @@ void WorldIndex::look_at_silent_hosts(const Instance& instance, Copies& copies) 
 }
 
 Copies WorldIndex::copies(std::size_t resource, std::size_t which) const {
-  const Instance& instance = world_.desired[resource].instances[which];
+  return copies_from(first_of_[offsets_[resource] + which],
+                     world_.desired[resource].instances[which]);
+}
+
+Copies WorldIndex::copies(const Instance& idle) const {
+  return copies_from(by_name_.first(idle.name.value), idle);
+}
+
+// `first`: the first Observed of its name, or npos.
+Copies WorldIndex::copies_from(std::size_t first, const Instance& instance) const {
   Copies copies;
   look_at_silent_hosts(instance, copies);
-  const std::size_t first = first_of_[offsets_[resource] + which];
   if (first == npos) return copies;
   if (!by_name_.has_next(first)) {  // nearly always
     add_copy(world_.observed[first], instance, copies);

@@ -79,7 +79,10 @@ class WorldIndex {
 
   // Of world.desired[resource].instances[which].
   [[nodiscard]] Copies copies(std::size_t resource, std::size_t which) const;
-  // What is seen of instances that nothing declares, by name and host.
+  // The same by its name, which takes longer: for one that is not wanted any more.
+  [[nodiscard]] Copies copies(const Instance& idle) const;
+  // What is seen of instances that nothing declares, by name; of one name the oldest first, so that
+  // it is gone before that which shows that it was replaced.
   [[nodiscard]] std::vector<const Observed*> undeclared() const;
   // A copy of that name that runs or may run on a host that is not lost, whether it is declared or
   // not; nullptr: there is none.
@@ -94,6 +97,7 @@ class WorldIndex {
   [[nodiscard]] static bool answers(const HostView& host);
 
  private:
+  [[nodiscard]] Copies copies_from(std::size_t first, const Instance& instance) const;
   void add_copy(const Observed& seen, const Instance& instance, Copies& copies) const;
   void look_at_silent_hosts(const Instance& instance, Copies& copies) const;
 
