@@ -351,7 +351,9 @@ void GuestWatch::told(const RunScript& run, bool ok) {
     return one.on == run.role && one.member.same_as(run.member);
   });
   if (!joins) {
-    if (ok && known != joined.end()) joined.erase(known);
+    if (known == joined.end()) return;
+    known->digest.clear();
+    if (ok) joined.erase(known);
     return;
   }
   const Joined now{run.role, run.member, ok ? run.input.digest : "", {}};

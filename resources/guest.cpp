@@ -200,7 +200,14 @@ mkdir -p "$folder" && keep - || exit 1
                              R"sh(keep "$inputs"
 )sh"};
 
-constexpr Around around_leave{"", R"sh(rm -f "/var/lib/cierzo/members/$role/$name"
+// Likewise: half of a leave may have given the member's work to others, so its join counts no more.
+constexpr Around around_leave{R"sh(folder=/var/lib/cierzo/members/$role
+if [ -f "$folder/$name" ]; then
+  printf '%s\n' "$cierzo_boot - $member" >"$folder/.new" &&
+    mv -f "$folder/.new" "$folder/$name" || exit 1
+fi
+)sh",
+                              R"sh(rm -f "$folder/$name"
 )sh"};
 
 const Around& around(ScriptKind kind) {

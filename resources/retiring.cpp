@@ -28,23 +28,28 @@ bool may_be_needed(const DesiredResource& desired, const Instance& idle) {
          holds_data(desired, idle);
 }
 
-// Of a paused copy, whose guest says nothing: until when it may finish the work that it had left
-// when its host asked it last; none: it had none, or that is not known.
+// Of a copy that its host's guard has paused, and whose guest says nothing: until when it may be
+// let finish its work; none: it is not. Something must speak for it, since it may be one that was
+// replaced long ago: those that were told of it (below), or else that its host saw it drain.
 std::optional<Time> paused_work_until(const DesiredResource& desired, const Instance& idle,
                                       const Observed& copy) {
+  if (copy.paused_under == 0) return std::nullopt;
+  const auto joins = [](const Edge& edge) { return edge.join.has_value(); };
   std::optional<Time> until;
   for (const RoleName& name : idle.roles) {
-    const auto& drain = desired.type->role(name)->drain;
-    const Failure& not_yet = role_of(copy, name).drain;
-    if (drain && not_yet.count > 0) until = std::max(until, {not_yet.last + drain->deadline});
+    const RoleType& role = *desired.type->role(name);
+    const bool is_known = std::any_of(role.edges.begin(), role.edges.end(), joins) ||
+                          role_of(copy, name).drain.count > 0;
+    if (role.drain && is_known) until = std::max(until, {copy.since + role.drain->deadline});
   }
   return until;
 }
 
-// Does anything tell of a copy that came after this one?
+// Does anything tell of a copy that came after this one? What has only arrived is none. (rule 24)
 bool was_replaced(const Copies& copies, const Observed& copy) {
   const auto is_newer = [&](const Observed* other) {
-    return other != &copy && other->incarnation >= copy.incarnation;
+    return other != &copy && other->arrival == Arrival::no &&
+           other->incarnation >= copy.incarnation;
   };
   return copies.lost_newest > copy.incarnation ||
          std::any_of(copies.tried.begin(), copies.tried.end(), is_newer);
@@ -55,7 +60,8 @@ struct Standing {
   const Instance* awaited = nullptr;  // Who may have let it go, and cannot say now.
 };
 
-// Of a member, with those that were told of it.
+// Of a member, with those that were told of it. Only a join in their present boot counts: whoever
+// has begun a leave, or has been started anew, may have given its work away.
 Standing standing_of(const WorldIndex& index, const DesiredResource& desired, std::size_t resource,
                      const Instance& idle) {
   Standing standing;
@@ -66,10 +72,10 @@ Standing standing_of(const WorldIndex& index, const DesiredResource& desired, st
         if (position_in(told, edge.on) == 0) continue;
         const Copies copies = index.copies(resource, which);
         const Observed* copy = copies.right();
-        // One that is absent is not waited for: it may be this one's room that it lacks.
         if (!copy && copies.unknown.empty()) return {true};
         const bool says = copy && copy->run == RunState::running && copy->guest_answers;
-        if (says && !joined_to(*copy, edge.on, idle.name, role)) return {true};
+        const Joined* known = says ? joined_to(*copy, edge.on, idle.name, role) : nullptr;
+        if (says && (!known || known->digest.empty())) return {true};
         if (!says || index.in_flight(told.name)) standing.awaited = &told;
       }
     }
@@ -102,6 +108,8 @@ bool Planner::retires(std::size_t resource, const Instance& idle, const Observed
   if (desired.resource->ensure != Ensure::running) return false;
   if (copy.run == RunState::paused) return resumes_its_work(resource, idle, copy);
   if (copy.run != RunState::running) return false;
+  // Of two only the right one drains. (rule 16)
+  if (const Observed* right = index_.copies(idle).right(); right && right != &copy) return false;
   shared_ = Shared{};
   shared_.resource = resource;
   if (is_read(resource, idle) || drains(desired, idle, copy, why_idle(desired, idle)) ||
@@ -134,7 +142,7 @@ bool Planner::resumes_its_work(std::size_t resource, const Instance& idle, const
           "is paused; goes on with its work if " + standing.awaited->name.value +
               " has not let it go");
   } else {
-    resume(copy, "is paused, and has work left");
+    resume(copy, "is paused, and may have work left");
   }
   return true;
 }
@@ -205,10 +213,11 @@ std::set<InstanceName> data_out_of_sight(const World& world) {
     return host.state == HostState::lost && !host.inventory_known;
   };
   if (std::none_of(world.hosts.begin(), world.hosts.end(), never_heard)) return {};
+  const bool braked = brake(world.hosts, world.brake_share).on;
   std::set<InstanceName> names;
   for (const DesiredResource& desired : world.desired) {
     for (const auto& [name, idle] : desired.idle) {
-      if (may_be_needed(desired, idle)) names.insert(name);
+      if (braked || may_be_needed(desired, idle)) names.insert(name);
     }
   }
   return names;

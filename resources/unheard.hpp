@@ -27,7 +27,8 @@ namespace cierzo {
 
 // Machines that a running resource no longer wants, and whose data may lie on a lost host that this
 // leader never heard. Once forgotten, their disks would be removed when that host is back, although
-// a service may still need them. (retiring.cpp)
+// a service may still need them. While the brake is on that is all of them: they may have work.
+// (retiring.cpp)
 [[nodiscard]] std::set<InstanceName> data_out_of_sight(const World& world);
 
 }  // namespace cierzo

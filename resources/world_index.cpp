@@ -146,9 +146,12 @@ std::vector<const Observed*> WorldIndex::undeclared() const {
       all.push_back(&world_.observed[i]);
     }
   });
-  std::sort(all.begin(), all.end(), [](const Observed* a, const Observed* b) {
-    return std::tie(a->name, a->incarnation, a->host) < std::tie(b->name, b->incarnation, b->host);
-  });
+  const auto key = [](const Observed* one) {
+    const bool is_disk = one->presence == Presence::absent;
+    return std::tuple(std::string_view(one->name.value), is_disk, one->incarnation, one->host);
+  };
+  std::sort(all.begin(), all.end(),
+            [&](const Observed* a, const Observed* b) { return key(a) < key(b); });
   return all;
 }
 

@@ -81,8 +81,8 @@ class WorldIndex {
   [[nodiscard]] Copies copies(std::size_t resource, std::size_t which) const;
   // The same by its name, which takes longer: for one that is not wanted any more.
   [[nodiscard]] Copies copies(const Instance& idle) const;
-  // What is seen of instances that nothing declares, by name; of one name the oldest first, so that
-  // it is gone before that which shows that it was replaced.
+  // What is seen of instances that nothing declares, by name. Of one name VMs before disks, and the
+  // oldest first: it is gone before that which shows that it was replaced.
   [[nodiscard]] std::vector<const Observed*> undeclared() const;
   // A copy of that name that runs or may run on a host that is not lost, whether it is declared or
   // not; nullptr: there is none.

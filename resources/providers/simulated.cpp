@@ -60,6 +60,10 @@ void SimulatedProvider::end_command(Guest& guest, Command& command) {
   if (kind == Kind::drain && !guest.facts[role].starts_with("drain")) {
     guest.facts[role] = "drain " + role.value + " " + up;
   }
+  if (kind == Kind::leave) {
+    const auto known = guest.joined.find({role, member.name, member.role});
+    if (known != guest.joined.end()) known->second.replace(0, known->second.find(' '), "-");
+  }
   if (command.result.exit_code != 0) return;
   switch (kind) {
     case Kind::configure:

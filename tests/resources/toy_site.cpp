@@ -394,6 +394,7 @@ void ToySite::tell(Observed& copy, const RunScript& work) const {
   }
   if (broken_scripts.count({copy.name.value, std::string(to_string(work.kind))}) != 0) {
     known->failure = {known->failure.count + 1, now, "line one\nno such queue"};
+    known->digest.clear();
   } else if (work.kind == ScriptKind::leave) {
     copy.joined.erase(known);
   } else {
