@@ -13,9 +13,11 @@ class io_context;
 namespace cierzo {
 
 // For calls to the hypervisor: as many as the leader orders of a host at a time. For guests that
-// answer: fewer do, since no call lasts. There is one thread more for surveys, and one for guests
-// that do not answer. Images: to get to know them, to write, to read for others.
-inline constexpr unsigned pool_threads = 8, guest_threads = 4, fence_threads = 2, hook_threads = 2,
+// answer: no call lasts, but one that begins to hang keeps a thread for ten seconds and more, until
+// it is known not to answer. There is one thread more for those, and one for surveys. All these are
+// fewer than libvirtd's own (max_workers, 20), or guests that hang could make it look dead. Images:
+// to get to know them, to write, to read for others.
+inline constexpr unsigned pool_threads = 8, guest_threads = 8, fence_threads = 2, hook_threads = 2,
                           image_threads = 3;
 
 class AsioExecutor : public Executor {

@@ -257,6 +257,7 @@ def test_guests_that_hang_are_unknown_and_hold_up_nobody(site):
     sick = ("failing", "loud", "chatty", "flapping", "slow")
     well = site.inside("well")
     domains = site.host(1).virsh("list", "--name").split()
+    before = well.times("/data/checks")[-1]
     for name in sick:
         site.inside(name).agent("guest-exec", path="/bin/sh", arg=["-c", "(sleep 0.3; kill -STOP $(pidof qemu-ga)) &"])
     for name in sick:
@@ -264,7 +265,7 @@ def test_guests_that_hang_are_unknown_and_hold_up_nobody(site):
     assert site.rows()["chatty"]["state"] == "unknown"
     begin = well.times("/data/checks")[-1]
     site.wait_until(lambda: well.times("/data/checks")[-1] >= begin + 12, 90, "the well was checked for 12 s")
-    times = [time for time in well.times("/data/checks") if time >= begin]
+    times = [time for time in well.times("/data/checks") if time >= before]
     assert longest_pause(times) < 8, times
     assert site.host(1).virsh("list", "--name").split() == domains, "none was reset or replaced"
 
