@@ -291,6 +291,14 @@ void Worker::end_command(Stamp id) {
   hooks_.end(id);
 }
 
+void Worker::end_commands_shown_by(unsigned survey) {
+  const auto is_shown = [survey](const Ended& ended) { return ended.after_survey <= survey; };
+  for (const Ended& ended : ended_) {
+    if (is_shown(ended)) end_command(ended.id);
+  }
+  std::erase_if(ended_, is_shown);
+}
+
 void Worker::event(const DomainEvent& event) {
   if (event.what == DomainEvent::What::died) process_died(event.instance, event.incarnation);
   if (event.what == DomainEvent::What::guest_connected ||
@@ -367,13 +375,11 @@ void Worker::take_survey(std::optional<Survey> survey, unsigned number) {
     take_domains(*survey);
     migrator_.tidy(*survey);
     if (survey->images_unread) copier_.learn();
-    for (const Ended& ended : ended_) {
-      if (ended.after_survey <= number) end_command(ended.id);
-    }
-    std::erase_if(ended_, [number](const Ended& ended) { return ended.after_survey <= number; });
+    end_commands_shown_by(number);
   } else if (config_.fresh_boot && !surveyed_ && survey && survey->disks_known) {
     disks_surveyed_ = true;
-    take_domains(*survey);  // None, and the disks.
+    take_domains(*survey);     // None, and the disks.
+    end_commands_shown_by(0);  // Those of the boot before have left nothing else.
   }
   changed_soon();
   if (survey_wanted_) return this->survey();

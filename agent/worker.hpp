@@ -117,7 +117,7 @@ class Worker {
   };
   struct Ended {  // A command whose effect the next survey will show.
     Stamp id;
-    unsigned after_survey = 0;
+    unsigned after_survey = 0;  // 0: it is of an earlier process.
   };
 
   void process_died(const InstanceName& name, const Incarnation& incarnation);
@@ -136,6 +136,7 @@ class Worker {
   static Failure& counted(Local& local, const RunScript& run);
   void note_outcome(Local& local, const Action& action, const Outcome& outcome);
   void end_command(Stamp id);
+  void end_commands_shown_by(unsigned survey);
   void changed_soon();
   [[nodiscard]] CopierHooks copier_hooks();
   [[nodiscard]] MigratorHooks migrator_hooks();

@@ -209,6 +209,18 @@ TEST_F(WorkerTest, AfterABootItsDisksAreTheInventoryAlsoBeforeTheHypervisorAnswe
   EXPECT_TRUE(seen()->overlay);
 }
 
+// Or its instance would wait for a libvirtd that may never come. In the same boot it has to.
+TEST_F(WorkerTest, NoCommandOutlivesABoot) {
+  provider_.set_hypervisor_answers(false);
+  for (const bool booted : {false, true}) {
+    fresh_boot_ = booted;
+    make_worker({command(1, start_vm(1))});
+    EXPECT_EQ(worker_->report().unfinished.size(), 1U) << "the disk that it made is not seen yet";
+    executor_.run_for(5s);
+    EXPECT_EQ(worker_->report().unfinished.size(), booted ? 0U : 1U);
+  }
+}
+
 TEST_F(WorkerTest, AfterABootItIsNoInventoryBeforeTheDisksWereSeen) {
   executor_.hanging.insert(survey_strand);
   fresh_boot_ = true;
