@@ -224,8 +224,11 @@ std::string Planner::under_way(const Action& action) const {
       "its start",  "its stop",          "removing its disk", "its reset",
       "its resume", "configuring it",    "a script in it",    "setting up its checks",
       "its reset",  "copying its image", "its migration"};
+  const HostView* on = index_.host(action.on);
+  // Until its hypervisor answers, a host cannot see that a command has ended. (rule 17)
+  const bool is_stuck = on && on->state == HostState::alive && !on->hypervisor_answers;
   return verbs[action.work.index()] + std::string(" on ") + index_.host_name(action.on) +
-         " is under way";
+         " is under way" + (is_stuck ? "; " + why_silent(*on) : "");
 }
 
 void Planner::block(const InstanceName& instance, bool waiting, std::string reason) {

@@ -16,22 +16,6 @@ std::string wait_for_proof(const HostView& lost, OnIsolation on_isolation) {
              : "host " + lost.name + " is lost but may not have let go of its shared disk yet";
 }
 
-std::string why_silent(const HostView& host) {
-  if (host.proof_due != Time{}) {
-    return "host " + host.name + " is silent and its guard did not run: only proof tells that it " +
-           "is down (agentctl confirm-lost " + host.name + ")";
-  }
-  if (host.unjoined) {
-    return "host " + host.name + " has not joined the recovered site (see agentctl hosts)";
-  }
-  if (host.state == HostState::suspect) return "host " + host.name + " is suspect, not yet lost";
-  const std::string why = host.hypervisor_error.empty() ? "" : ": " + host.hypervisor_error;
-  if (!host.hypervisor_answers || !why.empty()) {
-    return "the hypervisor of host " + host.name + " does not answer" + why;
-  }
-  return "host " + host.name + " has not reported yet";
-}
-
 std::string under_repair(const HostView& host) {
   return "host " + host.name + " is in maintenance, and lost: what it ran is not replaced before " +
          "that ends";
@@ -50,6 +34,22 @@ bool newer(const Observed* a, const Observed* b) {
 }
 
 }  // namespace
+
+std::string why_silent(const HostView& host) {
+  if (host.proof_due != Time{}) {
+    return "host " + host.name + " is silent and its guard did not run: only proof tells that it " +
+           "is down (agentctl confirm-lost " + host.name + ")";
+  }
+  if (host.unjoined) {
+    return "host " + host.name + " has not joined the recovered site (see agentctl hosts)";
+  }
+  if (host.state == HostState::suspect) return "host " + host.name + " is suspect, not yet lost";
+  const std::string why = host.hypervisor_error.empty() ? "" : ": " + host.hypervisor_error;
+  if (!host.hypervisor_answers || !why.empty()) {
+    return "the hypervisor of host " + host.name + " does not answer" + why;
+  }
+  return "host " + host.name + " has not reported yet";
+}
 
 bool may_run_on(const HostView& lost, OnIsolation on_isolation, Disk disk) {
   switch (lost.lost_proof) {

@@ -72,6 +72,9 @@ class ObservedByName {
 // May a copy with this isolation and disk still run on a lost host? (rule 14)
 [[nodiscard]] bool may_run_on(const HostView& lost, OnIsolation on_isolation, Disk disk);
 
+// For people: why a host that is neither lost nor held does not answer (WorldIndex::answers).
+[[nodiscard]] std::string why_silent(const HostView& host);
+
 // Pointers into the world, which must outlive it.
 class WorldIndex {
  public:
