@@ -108,6 +108,12 @@ TEST_F(WorkerTest, ReportsDrainsAndMembers) {
   worker_->command(command(1, start_vm(1)));
   ASSERT_TRUE(executor_.run_until([this] { return seen() && seen()->guest_answers; }, 10s));
   std::uint64_t number = 1;
+  const auto digests = [this] {
+    const auto now = seen();
+    std::vector<std::string> all;
+    for (const Joined& one : now->joined) all.push_back(one.digest);
+    return all;
+  };
   const auto run = [&](ScriptKind kind, int exit_code) {
     const auto purpose = kind == ScriptKind::drain  ? ScriptPurpose::Kind::drain
                          : kind == ScriptKind::join ? ScriptPurpose::Kind::join
@@ -116,7 +122,10 @@ TEST_F(WorkerTest, ReportsDrainsAndMembers) {
     RunScript script{{term, 1}, app, kind, "", {{}, "", "inputs"}, 10s, {}};
     if (kind != ScriptKind::drain) script.member = {{"f-node-2"}, {"node"}, "10.0.0.12", 2};
     worker_->command(command(++number, script));
-    executor_.run_for(20s);  // Probes included: they say the same.
+    ASSERT_TRUE(executor_.run_until([&] { return answers_.size() == number; }, 10s));
+    const auto at_once = digests();
+    executor_.run_for(20s);
+    EXPECT_EQ(digests(), at_once) << "probes say the same";
   };
   EXPECT_EQ(seen()->roles[app].draining, Draining::no);
   run(ScriptKind::drain, 1);
@@ -139,6 +148,7 @@ TEST_F(WorkerTest, ReportsDrainsAndMembers) {
   EXPECT_EQ(seen()->joined[0].failure.count, 0);
   run(ScriptKind::leave, 1);
   EXPECT_EQ(seen()->joined.at(0).failure.count, 1);
+  EXPECT_EQ(seen()->joined.at(0).digest, "") << "half of a leave undoes the join";
   run(ScriptKind::leave, 0);
   EXPECT_TRUE(seen()->joined.empty());
 }

@@ -189,6 +189,8 @@ TEST_P(Sandbox, who_has_joined_is_on_the_disk_until_it_has_left) {
   set_boot("boot-2");
   EXPECT_EQ(probe().joined, (std::vector<Joined>{{{"server"}, join.member, "", {}}}))
       << "not told in this boot, but it may still have to leave";
+  EXPECT_EQ(run(role_script(about(ScriptKind::leave, "exit 4", "-"))), 4);
+  EXPECT_EQ(probe().joined.size(), 1U) << "it has to leave still";
   ASSERT_EQ(run(role_script(join)), 0);
   EXPECT_EQ(run(role_script(about(ScriptKind::leave, "exit 4", "-"))), 4);
   EXPECT_EQ(probe().joined, (std::vector<Joined>{{{"server"}, join.member, "", {}}}))
