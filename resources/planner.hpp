@@ -210,7 +210,7 @@ class Planner {
   bool resumes_its_work(std::size_t resource, const Instance& idle, const Observed& copy);
   bool drains(const DesiredResource& desired, const Instance& instance, const Observed& copy,
               const std::string& why);
-  bool is_read(std::size_t resource, const Instance& idle);
+  bool is_read(std::size_t resource, const Instance& idle, const Observed& going);
   [[nodiscard]] const Instance* needs_data_of(std::size_t resource, const Instance& idle) const;
   bool leaves(std::size_t resource, const Instance& idle);
   [[nodiscard]] bool still_drains(const DesiredResource& desired, const Joined& joined) const;

@@ -16,6 +16,10 @@
 namespace cierzo {
 namespace {
 
+// For a reader's guest to answer: none does at once after a pause, or to an agent that was
+// restarted.
+constexpr Duration reader_patience = std::chrono::seconds(10);
+
 // Is this role started again when that one comes or goes?
 bool reads(const RoleType& role, const Instance& other) {
   return role.start && std::any_of(other.roles.begin(), other.roles.end(),
@@ -112,7 +116,7 @@ bool Planner::retires(std::size_t resource, const Instance& idle, const Observed
   if (const Observed* right = index_.copies(idle).right(); right && right != &copy) return false;
   shared_ = Shared{};
   shared_.resource = resource;
-  if (is_read(resource, idle) || drains(desired, idle, copy, why_idle(desired, idle)) ||
+  if (is_read(resource, idle, copy) || drains(desired, idle, copy, why_idle(desired, idle)) ||
       leaves(resource, idle)) {
     return true;
   }
@@ -149,10 +153,12 @@ bool Planner::resumes_its_work(std::size_t resource, const Instance& idle, const
 
 // True: it waits for one that is about to be started without it, such as a balancer that still
 // sends to it. Whoever cannot be started now is not waited for, unless data would go with this
-// one's disk: a start that fails may be the service's way of saying that it needs them.
-bool Planner::is_read(std::size_t resource, const Instance& idle) {
+// one's disk: a start that fails may be the service's way of saying that it needs them. One that
+// cannot be seen may still send (rule 18), but holds up no drain that has begun.
+bool Planner::is_read(std::size_t resource, const Instance& idle, const Observed& going) {
   const DesiredResource& desired = world_.desired[resource];
   const bool needed = needs_data_of(resource, idle) != nullptr;
+  const bool may_wait = needed || !is_taken_down(going);
   // Not a role whose guests serve, and are only being told that this one is no member any more.
   const auto takes_its_time = [&](const RoleName& before) {
     const auto awaited = first_not_ready(desired, before);
@@ -173,18 +179,24 @@ bool Planner::is_read(std::size_t resource, const Instance& idle) {
       const Observed* copy = copies.right();
       const std::string& inputs = desired.wanted[which].start_digests[i];
       if (copy && is_started(role, *copy, inputs)) continue;
+      const std::string waits = "waits for " + reader.name.value + " to be started without it";
+      if (!copy && !copies.unknown.empty() && may_wait) {
+        block(idle.name, true, waits + "; " + copies.unknown);
+        return true;
+      }
+      if (copy && !copy->guest_answers && world_.now < copy->since + reader_patience && may_wait) {
+        look_again(copy->since + reader_patience);
+        block(idle.name, true, waits);
+        return true;
+      }
       // It may be this one's room that they lack.
-      const bool absent = !copy && copies.unknown.empty();
-      if (absent || std::any_of(role.after.begin(), role.after.end(), takes_its_time)) continue;
-      const bool serves_it = copy && copy->run == RunState::running && copy->guest_answers &&
+      if (!copy || std::any_of(role.after.begin(), role.after.end(), takes_its_time)) continue;
+      const bool serves_it = copy->run == RunState::running && copy->guest_answers &&
                              !role_of(*copy, role.name).configured_digest.empty();
-      const bool fails =
-          copy && (role_of(*copy, role.name).start.count >= failures_before_failed ||
-                   cierzo::open_breaker(world_, reader.name, role.name, *copy, inputs));
+      const bool fails = role_of(*copy, role.name).start.count >= failures_before_failed ||
+                         cierzo::open_breaker(world_, reader.name, role.name, *copy, inputs);
       if (!needed && (!serves_it || copy->configure.count > 0 || fails)) continue;
-      block(idle.name, !fails,
-            fails ? why_data_stays(reader)
-                  : "waits for " + reader.name.value + " to be started without it");
+      block(idle.name, !fails, fails ? why_data_stays(reader) : waits);
       return true;
     }
   }
