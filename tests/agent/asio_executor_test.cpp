@@ -62,6 +62,22 @@ TEST_F(AsioExecutorTest, BeginsNoCallWhoseDeadlinePassedWhileEveryThreadWasBusy)
   EXPECT_FALSE(begun) << "long after somebody was told that it never began";
 }
 
+// As many as README's limits say.
+TEST_F(AsioExecutorTest, SevenGuestsThatHangHoldUpNoOther) {
+  std::promise<void> release;
+  const std::shared_future<void> released = release.get_future().share();
+  for (int i = 0; i < 7; ++i) {
+    executor_.offload(
+        guest_strand({"hung-" + std::to_string(i)}), 1h, [released] { released.wait(); },
+        [](bool) {});
+  }
+  bool asked = false;
+  executor_.offload(
+      guest_strand({"well"}), 1h, [] {}, [&](bool) { asked = true; });
+  EXPECT_TRUE(eventually([&] { return asked; }));
+  release.set_value();
+}
+
 // Begun in time, it is left to end by itself; that it was late is told once, and before it ends.
 TEST_F(AsioExecutorTest, TellsOfACallThatOverrunsBeforeItEnds) {
   std::promise<void> release;
