@@ -214,9 +214,12 @@ TEST_F(WorkerTest, NoCommandOutlivesABoot) {
   provider_.set_hypervisor_answers(false);
   for (const bool booted : {false, true}) {
     fresh_boot_ = booted;
+    executor_.hanging.insert(survey_strand);
     make_worker({command(1, start_vm(1))});
+    executor_.run_for(20s);
     EXPECT_EQ(worker_->report().unfinished.size(), 1U) << "the disk that it made is not seen yet";
-    executor_.run_for(5s);
+    executor_.hanging.clear();
+    executor_.run_for(20s);
     EXPECT_EQ(worker_->report().unfinished.size(), booted ? 0U : 1U);
   }
 }
