@@ -31,6 +31,8 @@ void Checks::attend(const Attend& attend, Time now) {
     if (const auto before = roles_.find(check.role); before != roles_.end()) {
       attended = before->second;
       attended.under_way = false;
+    } else if (check.without_start) {
+      attended.grace_until = now + startup_grace;
     }
     attended.check = check;
     attended.due = now;
@@ -47,6 +49,7 @@ void Checks::forget(Time now) {
     attended = Attended{};
     attended.check = check;
     attended.restarts = restarts;
+    if (check.without_start) attended.grace_until = now + startup_grace;
     attended.due = now;
   }
 }
@@ -86,6 +89,14 @@ std::optional<Time> Checks::next_due(const std::set<RoleName>& configured) const
   return next;
 }
 
+std::set<RoleName> Checks::roles_without_start() const {
+  std::set<RoleName> names;
+  for (const auto& [role, attended] : roles_) {
+    if (attended.check.without_start) names.insert(role);
+  }
+  return names;
+}
+
 void Checks::finished(const RoleName& role, const Result& result, Time now) {
   const auto found = roles_.find(role);
   if (found == roles_.end() || !found->second.under_way) return;
@@ -103,6 +114,11 @@ void Checks::judge(Attended& attended, const Result& result, Time now) {
     return;
   }
   const bool failed = result.kind == Result::Kind::failed;
+  if (failed && now < attended.grace_until) {
+    attended.error = result.text;
+    return;
+  }
+  attended.grace_until = {};
   attended.results.add(failed);
   if (failed) {
     ++attended.failures;

@@ -17,6 +17,9 @@ namespace cierzo {
 // and fail make it flapping, and that ends when `results_alike` in a row are the same.
 inline constexpr int results_kept = 20, changes_max = 8, results_alike = 10;
 
+// A service that its guest starts has this long to pass its first check before failures count.
+inline constexpr Duration startup_grace = std::chrono::minutes(2);
+
 // The checks of one instance. Consecutive failures up to the threshold make a role failing, one
 // success makes it passing again; a guest that does not answer says nothing about its services
 // (rule 18: unknown is not down). The restarts of a role are forgotten when it has passed for
@@ -47,6 +50,9 @@ class Checks {
   // What came of it says nothing: the guest was changed meanwhile. It is due again at once.
   void overtaken(const RoleName& role, Time now);
 
+  // The roles that have no `start`. They count as configured whenever their guest runs.
+  [[nodiscard]] std::set<RoleName> roles_without_start() const;
+
   [[nodiscard]] const std::string& digest() const { return digest_; }
   [[nodiscard]] bool attends_anything() const { return !roles_.empty(); }
 
@@ -73,7 +79,8 @@ class Checks {
     bool flapping = false;
     Results results;
     std::optional<Time> passing_since;
-    std::string error;  // Of the last failure, while it is failing or flapping.
+    Time grace_until{};  // The end of startup_grace; zero once the check has passed.
+    std::string error;   // Of the last failure, while it is failing or flapping.
   };
   static void judge(Attended& attended, const Result& result, Time now);
 

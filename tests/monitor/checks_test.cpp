@@ -44,6 +44,24 @@ TEST(Checks, AreNotRunBeforeTheirServiceWasStarted) {
   EXPECT_EQ(checks.take_due(configured, 10s).size(), 1U);
 }
 
+TEST(Checks, GiveAServiceThatItsGuestStartsTimeToComeUp) {
+  Checks checks;
+  Attend attend = attend_server(1);
+  attend.checks.front().without_start = true;
+  checks.attend(attend, 0s);
+  EXPECT_EQ(checks.roles_without_start(), configured);
+  run_once(checks, Kind::failed, startup_grace - 5s, "not yet");
+  EXPECT_EQ(observed(checks).health, Health::unknown);
+  EXPECT_EQ(observed(checks).error, "not yet");
+  run_once(checks, Kind::failed, startup_grace);
+  EXPECT_EQ(observed(checks).health, Health::failing);
+
+  checks.forget(1h);  // The guest has rebooted. Its first pass ends the grace period.
+  run_once(checks, Kind::passed, 1h);
+  run_once(checks, Kind::failed, 1h + 2s);
+  EXPECT_EQ(observed(checks).health, Health::failing);
+}
+
 TEST(Checks, FailOnlyAtTheThreshold) {
   Checks checks;
   checks.attend(attend_server(3), 0s);
