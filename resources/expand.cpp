@@ -2,6 +2,7 @@
 #include <set>
 
 #include "resources/address.hpp"
+#include "resources/domain_xml_disks.hpp"
 #include "resources/instance.hpp"
 #include "resources/spec.hpp"
 #include "resources/vm_values.hpp"
@@ -142,6 +143,8 @@ std::vector<Instance> expand(const Resource& resource, const Type& type) {
     instance.ssh = resource.ssh;
     set_vms_of(machine.roles, resource, type, instance);
     instance.spec_digest = spec_digest(instance);
+    instance.stateful = is_stateful(machine.roles, instance.roles, resource, type);
+    instance.external_disks = find_external_disks(instance);
     instances.push_back(std::move(instance));
   }
   return instances;

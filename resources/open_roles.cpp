@@ -27,10 +27,11 @@ using manifests::Value;
 // Fields of a role in a manifest. The others are read as in every type (role_values.hpp).
 constexpr std::array<std::string_view, 5> commands = {"start", "check", "stop", "drain", "metrics"};
 constexpr std::array<std::string_view, 2> lists = {"after", "reads"};
-constexpr std::array<std::string_view, 4> words = {"tries", "on_host_lost", "holds_data",
-                                                   "dispensable"};
+constexpr std::array<std::string_view, 2> words = {"tries", "dispensable"};
+constexpr std::array<std::string_view, 2> deprecated = {"on_host_lost", "holds_data"};
 constexpr std::array<std::string_view, 2> others = {"edges", "outputs"};
-constexpr std::array<std::string_view, 5> slots = {"ip", "ips", "image", "images", "count"};
+constexpr std::array<std::string_view, 6> slots = {"ip",     "ips",   "image",
+                                                   "images", "count", stateful_field};
 
 template <class List>
 bool contains(const List& list, std::string_view word) {
@@ -63,8 +64,8 @@ std::string pair(std::string_view key, const std::string& value) {
 
 bool is_known(std::string_view field) {
   return contains(slots, field) || contains(commands, field) || contains(lists, field) ||
-         contains(words, field) || contains(others, field) || is_rule_field(field) ||
-         is_vm_field(field);
+         contains(words, field) || contains(deprecated, field) || contains(others, field) ||
+         is_rule_field(field) || is_vm_field(field);
 }
 
 class Opener {
@@ -158,7 +159,7 @@ class Opener {
         fields += command(entry.key + "-" + field.key, prefix_ + entry.key, field);
       } else if (contains(lists, field.key)) {
         fields += ", " + pair(field.key, list(field.value));
-      } else if (contains(words, field.key)) {
+      } else if (contains(words, field.key) || contains(deprecated, field.key)) {
         const std::string where = prefix_ + entry.key + "." + field.key;
         fields += ", " + pair(field.key, scalar(field.value, where));
       } else if (field.key == "edges") {

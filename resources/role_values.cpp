@@ -104,6 +104,8 @@ class Reader {
         read_count(entry);
       } else if (is_rule_field(entry.key) && !role_.attributes.contains(entry.key)) {
         read_rule(entry, where_, values.rules, diagnostics_);
+      } else if (entry.key == stateful_field && !role_.attributes.contains(entry.key)) {
+        read_stateful(entry);
       } else if (is_vm_field(entry.key) && !role_.attributes.contains(entry.key)) {
         keep_vm_field(entry);
       } else {
@@ -119,7 +121,7 @@ class Reader {
   [[nodiscard]] bool is_known(const std::string& field) const {
     const bool is_slot = field == "ip" || field == "ips" || field == "image" || field == "images";
     return is_slot || field == "count" || is_rule_field(field) || is_vm_field(field) ||
-           role_.attributes.contains(field);
+           field == stateful_field || role_.attributes.contains(field);
   }
 
   // One string; where several are allowed also a list of them, or a file with one a line.
@@ -158,6 +160,20 @@ class Reader {
     count_at_ = entry.value.at;
   }
 
+  void read_stateful(const Entry& entry) {
+    AttributeType boolean;
+    boolean.kind = AttributeKind::boolean;
+    const auto text = attribute_text(entry.value, boolean);
+    const std::string at = where_ + "." + entry.key;
+    if (!text) {
+      error(entry.value.at, at, "must be true or false, got " + manifests::shown(entry.value));
+    } else if (values.stateful && *values.stateful != (*text == "true")) {
+      error(entry.at, at, "is both true and false; it applies to all VMs of the role");
+    } else {
+      values.stateful = *text == "true";
+    }
+  }
+
   void keep_vm_field(const Entry& entry) {
     if (manifests::find_entry(values.vm, entry.key)) {
       return error(entry.at, where_ + "." + entry.key,
@@ -170,7 +186,7 @@ class Reader {
     const std::string at = where_ + "." + entry.key;
     const auto known = role_.attributes.find(entry.key);
     if (known == role_.attributes.end()) {
-      std::vector<std::string> accepted = {"ip", "ips", "image", "images", "count"};
+      std::vector<std::string> accepted = {"ip", "ips", "image", "images", "count", stateful_field};
       accepted.insert(accepted.end(), rule_fields.begin(), rule_fields.end());
       for (const auto& [name, attribute] : role_.attributes) accepted.push_back(name);
       std::vector<std::string> all = accepted;

@@ -18,6 +18,7 @@ struct RoleValues {
   std::optional<int> count;
   std::map<std::string, std::string> attributes;  // of the role itself
   RoleRules rules;
+  std::optional<bool> stateful;
   std::vector<manifests::Entry> vm;  // what is said of its own VMs (vm_values.hpp)
 };
 

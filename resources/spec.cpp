@@ -15,7 +15,8 @@ constexpr const char* fields[] = {
 constexpr const char* names[] = {"memory",  "vcpus",   "disk", "template",
                                  "network", "channel", "image"};
 constexpr std::size_t field_count = 7;
-constexpr std::size_t memory_field = 0, network_field = 4, channel_field = 5;
+constexpr std::size_t memory_field = 0, disk_field = 2, template_field = 3, network_field = 4,
+                      channel_field = 5;
 
 // Left out where they are `agent`: they are younger than the others.
 bool is_young(std::size_t which) { return which == network_field || which == channel_field; }
@@ -78,6 +79,14 @@ Size size_of(std::string_view digest) {
 
 std::string image_of(std::string_view digest) {
   return std::string(field(digest, field_count - 1));
+}
+
+bool has_same_disks(std::string_view running, std::string_view wanted) {
+  const auto same = [&](std::size_t which) {
+    return field(running, which) == field(wanted, which);
+  };
+  return same(disk_field) && same(template_field) &&
+         (field(wanted, disk_field) == "local" || same(field_count - 1));
 }
 
 std::string spec_difference(std::string_view running, std::string_view wanted) {

@@ -29,6 +29,9 @@ struct Size {
 // The image that a digest of it names; empty where it names none.
 [[nodiscard]] std::string image_of(std::string_view digest);
 
+// True when VMs with these digests have the same external disks.
+[[nodiscard]] bool has_same_disks(std::string_view running, std::string_view wanted);
+
 // "memory 1 GiB -> 2 GiB, image a.qcow2 -> b.qcow2"; empty where nothing differs, or where
 // nothing is known of what runs.
 [[nodiscard]] std::string spec_difference(std::string_view running, std::string_view wanted);

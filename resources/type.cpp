@@ -256,6 +256,28 @@ std::map<std::string, bool> read_outputs(const YamlNode& node, const std::string
   return outputs;
 }
 
+// Types in the catalog and manifests in use still have the two keys that `stateful` replaces.
+void read_stateful(const YamlNode& node, const std::string& where, RoleType& role,
+                   TypeFields& fields) {
+  role.deprecated_stateful = fields.boolean(node, where, "holds_data");
+  if (const YamlNode* lost = node.find("on_host_lost")) {
+    if (lost->text == "wait") {
+      role.deprecated_stateful = true;
+    } else if (lost->text != "replace") {
+      fields.unknown(lost->at, where + ".on_host_lost", lost->text, {"replace", "wait"},
+                     "unknown value '" + lost->text + "'");
+    }
+  }
+  role.stateful = fields.boolean(node, where, "stateful") || role.deprecated_stateful;
+  for (const char* key : {"holds_data", "on_host_lost"}) {
+    const YamlNode* old = node.find(key);
+    if (!old) continue;
+    fields.diagnostics.push_back(manifests::warning(
+        old->at, where + "." + key,
+        role.stateful ? "is deprecated; write stateful: true" : "is deprecated; remove it"));
+  }
+}
+
 RoleType read_role(const YamlEntry& entry, TypeFields& fields) {
   const std::string where = "roles." + entry.key;
   const YamlNode& node = entry.value;
@@ -267,7 +289,8 @@ RoleType read_role(const YamlEntry& entry, TypeFields& fields) {
   fields.known_keys(
       node, where,
       {"count", "never_below", "after", "reads", "attributes", "start", "stop", "drain", "metrics",
-       "check", "tries", "edges", "outputs", "on_host_lost", "holds_data", "dispensable"});
+       "check", "tries", "edges", "outputs", "stateful", "dispensable"},
+      {"on_host_lost", "holds_data"});
   if (const YamlNode* count = node.find("count")) read_count(*count, where, role, fields);
   // What there is one of, always, is not scaled away.
   if (role.least == 1 && role.most == 1) role.never_below = 1;
@@ -301,16 +324,7 @@ RoleType read_role(const YamlEntry& entry, TypeFields& fields) {
   if (const YamlNode* attributes = node.find("attributes")) {
     role.attributes = read_attributes(*attributes, where + ".attributes", fields);
   }
-  if (const YamlNode* lost = node.find("on_host_lost")) {
-    if (lost->text == "wait") {
-      role.on_host_lost = OnHostLost::wait;
-    } else if (lost->text != "replace") {
-      fields.unknown(lost->at, where + ".on_host_lost", lost->text, {"replace", "wait"},
-                     "unknown value '" + lost->text + "'");
-    }
-  }
-  role.holds_data =
-      fields.boolean(node, where, "holds_data") || role.on_host_lost == OnHostLost::wait;
+  read_stateful(node, where, role, fields);
   role.dispensable = fields.boolean(node, where, "dispensable");
   return role;
 }

@@ -66,11 +66,6 @@ struct Edge {
   std::optional<Program> join, leave;
 };
 
-enum class OnHostLost {
-  replace,
-  wait
-};  // `wait`: its disk must not be lost, so it comes back with its host.
-
 struct RoleType {
   RoleName name;
   int least = 1;
@@ -93,10 +88,11 @@ struct RoleType {
   std::map<std::string, bool> outputs;
   int tries = 10;  // Failed starts, or restarts in vain at the ladder's end, before its breaker
                    // opens: with ten, after 20 minutes of trying ever more rarely.
-  OnHostLost on_host_lost = OnHostLost::replace;
-  // Its disk holds what is nowhere else: another image, which comes with a fresh disk, needs an
-  // operator's explicit word. Also true where on_host_lost is `wait`.
-  bool holds_data = false;
+  // Its disk holds data that exists nowhere else, so its VM is never restarted on an empty disk
+  // unless an administrator asks for it. A manifest can override this (Instance::stateful).
+  bool stateful = false;
+  // The type says so with one of the keys of the releases that kept no disk records.
+  bool deprecated_stateful = false;
   // Once one of its instances is ready, roles that come `after` it wait only for those that are on
   // their way: not for one that has no room, fails, or is on a host that is away.
   bool dispensable = false;

@@ -40,9 +40,11 @@ void TypeFields::unknown(const Position& at, const std::string& what, const std:
 }
 
 void TypeFields::known_keys(const YamlNode& node, const std::string& where,
-                            const std::vector<std::string>& keys) {
+                            const std::vector<std::string>& keys,
+                            const std::set<std::string>& deprecated) {
   for (const YamlEntry& entry : entries(node, where)) {
     if (std::find(keys.begin(), keys.end(), entry.key) != keys.end()) continue;
+    if (deprecated.contains(entry.key)) continue;
     const std::string what = where.empty() ? entry.key : where + "." + entry.key;
     unknown(entry.at, what, entry.key, keys, "unknown field");
   }

@@ -4,6 +4,7 @@
 
 #include <map>
 #include <optional>
+#include <set>
 #include <string>
 #include <vector>
 
@@ -29,9 +30,10 @@ class TypeFields {
   void unknown(const manifests::Position& at, const std::string& what, const std::string& name,
                const std::vector<std::string>& known, const std::string& expected);
 
-  // A mapping with these keys and no others.
+  // A mapping with these keys and no others. Deprecated keys are accepted but never suggested.
   void known_keys(const manifests::YamlNode& node, const std::string& where,
-                  const std::vector<std::string>& keys);
+                  const std::vector<std::string>& keys,
+                  const std::set<std::string>& deprecated = {});
   // The entries of a mapping; none, with a complaint, where it is something else.
   const std::vector<manifests::YamlEntry>& entries(const manifests::YamlNode& node,
                                                    const std::string& where);

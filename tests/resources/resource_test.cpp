@@ -61,7 +61,7 @@ generic { 'mail':
   store  => { ip => '10.0.0.5', image => 'web.qcow2', start => "redis-server \"\$1\"\n# \u{20ac}" },
   front  => { ips => '10.0.0.6-7', image => 'web.qcow2', after => 'store', reads => ['store'],
               check => { run => 'postfix status', every => '2s', failures => 5 },
-              stop => 'postfix stop', on_host_lost => wait },
+              stop => 'postfix stop', stateful => true },
 }
 )";
 constexpr const char* generic_in_yaml = R"(
@@ -76,7 +76,7 @@ generic:
         # €
     front: {ips: 10.0.0.6-7, image: web.qcow2, after: store, reads: [store],
             check: {run: postfix status, every: 2s, failures: 5}, stop: postfix stop,
-            on_host_lost: wait}
+            stateful: true}
 )";
 
 // What is written in the manifest is a type of its own: like any other from there on.
@@ -99,7 +99,7 @@ TEST(Resource, RolesWithCommandsInTheManifestMakeATypeOfTheirOwn) {
   EXPECT_EQ(own.scripts.at(front.check->script), "postfix status\n");
   EXPECT_EQ(front.check->every, std::chrono::seconds(2));
   EXPECT_EQ(front.check->failures, 5);
-  EXPECT_EQ(front.on_host_lost, OnHostLost::wait);
+  EXPECT_TRUE(expand(*read.resource, own).back().stateful);
   EXPECT_FALSE(front.start);
 
   // It travels and is stored as files, and the same ones from either syntax.
@@ -426,7 +426,7 @@ TEST(Resource, RolesSayWhatIsWrongWithThem) {
             "w.yaml:6:50: web.w.server.count: is 3 but there are 2 addresses");
   EXPECT_EQ(said("{ips: 10.0.0.11, image: a, cuont: 3}"),
             "w.yaml:6:40: web.w.server.cuont: unknown field; did you mean 'count'? (accepted: ip, "
-            "ips, image, images, count, apart, apart_from, with, vm_mem, ...)");
+            "ips, image, images, count, stateful, apart, apart_from, with, vm_mem, ...)");
   EXPECT_EQ(said("[10.0.0.11, a/b]"),
             "w.yaml:6:25: web.w.server: an image must be an absolute path or the name of a file, "
             "got 'a/b'");

@@ -22,6 +22,7 @@ roles:
   servers: {count: 0..}       # a controller without is a whole platform
   master:
     count: 1
+    stateful: true            # it has the deployment's keys and the uploaded applications
     after: [appengine, compute, database, login, open, zookeeper, memcache,
             rabbitmq, taskqueue, search, search2, load_balancer]
     reads: [master, appengine, compute, database, login, open, zookeeper, memcache,
@@ -31,15 +32,15 @@ roles:
     stop: {run: controller-stop, timeout: 300s}
   appengine: {count: 1.., never_below: 1}
   compute: {count: 1.., never_below: 1}  # what the last tools call appengine
-  database: {count: 1.., never_below: 1, holds_data: true}  # for the tools of 2012 the first is the db_master
+  database: {count: 1.., never_below: 1, stateful: true}  # for the tools of 2012 the first is the db_master
   login: {count: 0..1}
   open: {count: 0..}
-  zookeeper: {count: 0..}
+  zookeeper: {count: 0.., stateful: true}
   memcache: {count: 0..}
-  rabbitmq: {count: 0..}
-  taskqueue: {count: 0..}    # what the last tools call rabbitmq
-  search: {count: 0..}
-  search2: {count: 0..}
+  rabbitmq: {count: 0.., stateful: true}
+  taskqueue: {count: 0.., stateful: true}    # what the last tools call rabbitmq
+  search: {count: 0.., stateful: true}
+  search2: {count: 0.., stateful: true}
   load_balancer: {count: 0..}
   shadow: {count: 0}          # never declared: other roles bring it along
 layouts:

@@ -1,7 +1,7 @@
 # A Grid Engine cluster, of Debian's packages gridengine-master, gridengine-exec, gridengine-client.
 #
-# The head keeps queue and configuration in /var/spool/gridengine and /var/lib/gridengine: on a disk
-# that a reset does not touch and that is not given up when its host is lost (on_host_lost).
+# The head keeps queue and configuration in /var/spool/gridengine and /var/lib/gridengine, so it is
+# stateful.
 type: sge
 summary: Grid Engine batch system - a head that queues and schedules jobs, compute nodes that run them
 attributes:
@@ -13,7 +13,7 @@ roles:
     start: {run: head-start, timeout: 180s}
     check: {run: check, every: 5s, timeout: 15s, failures: 3}
     stop: {run: stop, timeout: 60s}
-    on_host_lost: wait
+    stateful: true
   compute:
     count: 1..
     after: [head]

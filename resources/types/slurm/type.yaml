@@ -1,8 +1,7 @@
 # A Slurm cluster, of Debian's packages slurmctld, slurmd, slurm-client and munge.
 #
-# The head keeps the queue in /var/lib/slurm/slurmctld: a disk of its own (it is not given up for a
-# check that fails: on_host_lost) that a reset does not touch. Every machine has the same key of
-# munge, by which its daemons believe one another.
+# The head keeps the queue in /var/lib/slurm/slurmctld, so it is stateful. Every VM has the same
+# munge key, with which the daemons authenticate one another.
 type: slurm
 summary: Slurm batch system - a head that queues and schedules jobs, compute nodes that run them
 attributes:
@@ -15,7 +14,7 @@ roles:
     start: {run: start, timeout: 120s}
     check: {run: check, every: 5s, timeout: 15s, failures: 3}
     stop: {run: stop, timeout: 60s}
-    on_host_lost: wait
+    stateful: true
   compute:
     count: 1..
     after: [head]

@@ -7,7 +7,7 @@ attributes:
 roles:
   head:
     count: 1
-    holds_data: true
+    stateful: true
     reads: [compute]          # its nodes: `start` creates those it does not have
     start: {run: head-start, timeout: 600s}  # A few commands for each node, of which there may be many.
     check: {run: head-check, every: 5s, timeout: 10s, failures: 3}

@@ -14,7 +14,7 @@ attributes:
 roles:
   database:
     count: 1
-    holds_data: true
+    stateful: true
     start: {run: database-start, timeout: 900s}  # After a power cut a large one takes its time.
     check: {run: database-check, every: 5s, timeout: 3s, failures: 3}
     stop: database-stop

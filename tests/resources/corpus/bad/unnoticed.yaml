@@ -2,7 +2,7 @@
 generic:
   db:
     ensure: running
-    store: {ip: 10.0.0.1, image: w, holds_data:true, on_host_lost:wait}
+    store: {ip: 10.0.0.1, image: w, stateful:true, dispensable:true}
     apart:required:
     empty:
   lists:
@@ -28,6 +28,6 @@ web:
   gone: {ensure: absent}
   shop:
     ensure: running
-    server: {ips: 10.0.1.1, image: w, holds_data:true}
+    server: {ips: 10.0.1.1, image: w, stateful:true}
     database: {ip: 10.0.1.2, image: w}
     balancer: {ip: 10.0.1.3, image: w}

@@ -10,7 +10,7 @@ attributes:
   made: {generate: secret, summary: made up}
 roles:
   first: {count: 1, start: go, stop: {run: go, timeout: 2m}, drain: {run: go, every: 1s, timeout: 2s, deadline: 1m}, metrics: {run: go, every: 10s, timeout: 1s}, outputs: {url: {summary: where}, token: {secret: true}}}
-  second: {count: 0..3, after: [first], reads: [first], check: {run: go, every: 500ms, timeout: 1s, failures: 2}, on_host_lost: wait}
+  second: {count: 0..3, after: [first], reads: [first], check: {run: go, every: 500ms, timeout: 1s, failures: 2}, stateful: true}
   third: {count: 0.., edges: {first: {join: go, leave: go}}, attributes: {weight: {kind: integer}}}
   part: {count: 0}
 layouts: [[first, second], [third]]
