@@ -16,6 +16,7 @@ add_library(cierzo_resources STATIC
   difference.cpp
   digest.cpp
   domain_xml.cpp
+  domain_xml_disks.cpp
   domain_xml_dumped.cpp
   domain_xml_moved.cpp
   domain_xml_nodes.cpp
@@ -53,6 +54,12 @@ add_library(cierzo_resources STATIC
   spec.cpp
   status.cpp
   stopping.cpp
+  storage/conflicts.cpp
+  storage/decisions.cpp
+  storage/planning.cpp
+  storage/records.cpp
+  storage/retention.cpp
+  storage/same_storage.cpp
   type.cpp
   type_fields.cpp
   type_folder.cpp

@@ -90,22 +90,6 @@ void set_virtualization(xml_node domain, const std::string& virtualization) {
   set_attribute(cpu, "mode", virtualization == "kvm" ? "host-passthrough" : "maximum");
 }
 
-// The disk it boots from, which the instance's takes the place of: the one that is first in its
-// order of booting; where none is in it, the first that is no CD-ROM or floppy.
-xml_node own_disk(xml_node devices) {
-  xml_node own;
-  unsigned first = ~0U;
-  for (xml_node disk : devices.children("disk")) {
-    const std::string_view device = disk.attribute("device").value();
-    if (!device.empty() && device != "disk" && device != "lun") continue;
-    const unsigned order = disk.child("boot").attribute("order").as_uint(~0U);
-    if (own && order >= first) continue;
-    own = disk;
-    first = order;
-  }
-  return own;
-}
-
 // Others are kept as they are. Of this one what the guest sees is kept, and how it is driven; not
 // what belongs to the old medium.
 void set_disk(xml_node devices, const DomainInput& input) {
@@ -235,6 +219,7 @@ void fill_metadata(xml_node node, const DomainMetadata& metadata, const std::str
   set_attribute(node, "on_isolation", name_of(metadata.on_isolation));
   set_attribute(node, "disk", name_of(metadata.disk));
   set_attribute(node, "fresh_disk", metadata.fresh_disk ? "yes" : "no");
+  if (metadata.external_disks) set_attribute(node, "external_disks", "yes");
   for (const RoleName& role : metadata.roles) {
     node.append_child((prefix + "role").c_str())
         .append_child(pugi::node_pcdata)
@@ -251,7 +236,8 @@ void set_metadata(xml_node domain, const DomainInput& input) {
   set_attribute(node, ("xmlns:" + std::string(metadata_prefix)).c_str(), metadata_uri);
   fill_metadata(node,
                 {instance.name, instance.resource, instance.roles, input.incarnation,
-                 instance.spec_digest, instance.on_isolation, instance.disk, input.fresh_disk},
+                 instance.spec_digest, instance.on_isolation, instance.disk, input.fresh_disk,
+                 fails_over_with_external_disks(instance)},
                 prefix);
 }
 
@@ -318,6 +304,7 @@ std::optional<DomainMetadata> read_metadata(const std::string& xml) {
   metadata.on_isolation = is("on_isolation", "ignore") ? OnIsolation::ignore : OnIsolation::pause;
   metadata.disk = is("disk", "shared") ? Disk::shared : Disk::local;
   metadata.fresh_disk = is("fresh_disk", "yes");
+  metadata.external_disks = is("external_disks", "yes");
   for (const xml_node& role : node.children()) {
     if (local_name(role) == "role") metadata.roles.push_back(RoleName{role.child_value()});
   }

@@ -38,6 +38,7 @@ struct DomainMetadata {
   OnIsolation on_isolation = OnIsolation::pause;
   Disk disk = Disk::local;
   bool fresh_disk = false;
+  bool external_disks = false;  // fails_over_with_external_disks()
 };
 inline constexpr const char* metadata_uri = "https://cierzo.org/xmlns/instance/1";
 inline constexpr const char* metadata_prefix = "cierzo";

@@ -1,6 +1,7 @@
 #include "resources/domain_xml_nodes.hpp"
 
 #include <pugixml.hpp>
+#include <string_view>
 
 namespace cierzo {
 
@@ -26,6 +27,20 @@ void set_attribute(xml_node node, const char* name, const std::string& value) {
 void remove_all(xml_node parent, const char* name) {
   while (parent.remove_child(name)) {
   }
+}
+
+pugi::xml_node own_disk(pugi::xml_node devices) {
+  pugi::xml_node own;
+  unsigned first = ~0U;
+  for (pugi::xml_node disk : devices.children("disk")) {
+    const std::string_view device = disk.attribute("device").value();
+    if (!device.empty() && device != "disk" && device != "lun") continue;
+    const unsigned order = disk.child("boot").attribute("order").as_uint(~0U);
+    if (own && order >= first) continue;
+    own = disk;
+    first = order;
+  }
+  return own;
 }
 
 }  // namespace cierzo

@@ -7,6 +7,7 @@
 #include <vector>
 
 #include "resources/resource.hpp"
+#include "resources/storage/disk.hpp"
 #include "resources/type.hpp"
 
 namespace cierzo {
@@ -28,8 +29,16 @@ struct Instance {
   Ssh ssh{};
   // Of what a running VM cannot take: image, memory, vcpus, template, disk, network, channel.
   std::string spec_digest;
+  bool stateful = false;  // Its disk holds data that exists nowhere else.
+  std::vector<ExternalDisk> external_disks{};
   bool operator==(const Instance&) const = default;
 };
+
+// True when a VM with a local disk is restarted elsewhere and finds its external disks there. It is
+// then fenced like a VM on a shared disk: pausing it does not release them. (rule 14)
+[[nodiscard]] inline bool fails_over_with_external_disks(const Instance& instance) {
+  return instance.disk == Disk::local && !instance.stateful && !instance.external_disks.empty();
+}
 
 // The instances that a resource wants while it runs. One address with several roles is one VM with
 // all of them; where the images differ the last role's image wins. Composite and taken roles are

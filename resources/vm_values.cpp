@@ -97,9 +97,27 @@ bool is_vm_field(std::string_view name) {
 
 bool is_of_vms(const Type& type, std::string_view attribute) {
   const std::size_t point = attribute.rfind('.');
-  if (point == attribute.npos || !is_vm_field(attribute.substr(point + 1))) return false;
+  if (point == attribute.npos) return false;
+  const std::string_view field = attribute.substr(point + 1);
+  if (!is_vm_field(field) && field != stateful_field) return false;
   const RoleType* role = type.role(RoleName{std::string(attribute.substr(0, point))});
-  return role && !role->attributes.contains(std::string(attribute.substr(point + 1)));
+  return role && !role->attributes.contains(std::string(field));
+}
+
+bool is_stateful(const std::vector<RoleName>& declared, const std::vector<RoleName>& roles,
+                 const Resource& resource, const Type& type) {
+  const auto says = [&](const RoleName& role, const char* value) {
+    const auto found = resource.attributes.find(role.value + "." + stateful_field);
+    return found != resource.attributes.end() && is_of_vms(type, found->first) &&
+           found->second == value;
+  };
+  const auto says_true = [&](const RoleName& role) { return says(role, "true"); };
+  const auto says_false = [&](const RoleName& role) { return says(role, "false"); };
+  if (std::any_of(declared.begin(), declared.end(), says_true)) return true;
+  if (std::all_of(declared.begin(), declared.end(), says_false)) return false;
+  return std::any_of(roles.begin(), roles.end(), [&](const RoleName& role) {
+    return type.role(role)->stateful && !says_false(role);
+  });
 }
 
 void keep_vms_of(const RoleName& role, const Resource& own, const std::set<std::string>& said,

@@ -21,6 +21,16 @@ inline constexpr std::string_view vm_fields[] = {
     "network", "user_data", "ssh_authorized_keys", "channel", "ssh_user", "ssh_key"};
 [[nodiscard]] bool is_vm_field(std::string_view name);
 
+// The role field that overrides RoleType::stateful. It is stored like the fields above.
+inline constexpr const char* stateful_field = "stateful";
+
+// Whether a VM is stateful. `declared` are the roles that have its address in the manifest; `roles`
+// also has the roles that these bring along. One `stateful: true` decides. `stateful: false` must
+// stand on every declared role to overrule the type for the roles that they bring along.
+[[nodiscard]] bool is_stateful(const std::vector<RoleName>& declared,
+                               const std::vector<RoleName>& roles, const Resource& resource,
+                               const Type& type);
+
 // Is this attribute of a resource such a one, and none of its type's?
 [[nodiscard]] bool is_of_vms(const Type& type, std::string_view attribute);
 

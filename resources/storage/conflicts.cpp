@@ -1,0 +1,150 @@
+#include "resources/storage/conflicts.hpp"
+
+#include <algorithm>
+#include <filesystem>
+#include <map>
+#include <set>
+
+#include "resources/placement.hpp"
+#include "resources/storage/same_storage.hpp"
+
+namespace cierzo {
+namespace {
+
+// One VM's use of one source.
+struct Use {
+  const Instance* instance = nullptr;
+  const Places* places = nullptr;
+  std::string source;
+  bool writes = false, shareable = false;
+  bool is_partition = false;  // It writes to a partition of the disk.
+
+  [[nodiscard]] bool is_shared_image() const {
+    return instance->disk == Disk::shared && source == instance->image;
+  }
+};
+
+template <class Call>
+void for_each_instance(const DesiredResource& desired, Call call) {
+  for (const Instance& instance : desired.instances) call(instance);
+  for (const auto& [name, surplus] : desired.idle) call(surplus);
+}
+
+// True when no host can run both. The same path then names two disks, unless hosts say otherwise.
+bool have_disjoint_pools(const Instance& a, const Instance& b) {
+  return !a.pool.empty() && !b.pool.empty() &&
+         std::find_first_of(a.pool.begin(), a.pool.end(), b.pool.begin(), b.pool.end()) ==
+             a.pool.end();
+}
+
+std::string describe(const Use& writer, const Use& other) {
+  const Use& requested = other.places ? other : writer;
+  const auto place = requested.places->addresses.find(requested.instance->address);
+  std::string text = place == requested.places->addresses.end() ? "" : place->second + ": ";
+  const std::string alias = other.source == writer.source ? "" : " (as " + other.source + ")";
+  text += writer.source + " is a writable disk of " + writer.instance->name.value;
+  if (!other.writes && !other.is_partition) {
+    return text + " and the base image of " + other.instance->name.value + alias +
+           ", whose disk it would corrupt; give the writer a file of its own";
+  }
+  if (writer.instance == other.instance) return text + " twice" + alias + "; attach it once";
+  text += " and of " + other.instance->name.value + alias + ", which would corrupt it; ";
+  if (writer.is_shared_image() || other.is_shared_image()) {
+    return text + "with disk: shared, give each VM an image of its own (images: [...])";
+  }
+  return text + "give each VM a disk of its own (<%= vm[:name] %> in its path), or mark the disk " +
+         "<shareable/> if the guests use a cluster file system";
+}
+
+class Finder {
+ public:
+  void add(const Use& use, const std::vector<HostView>& hosts) {
+    const std::string name = std::filesystem::path(use.source).lexically_normal().string();
+    by_name_[name].push_back(use);
+    std::set<std::string> identities;
+    for (const HostView& host : hosts) {
+      const auto found = host.storage.find(use.source);
+      if (found != host.storage.end() && !found->second.empty() && pool_rank(*use.instance, host)) {
+        identities.insert(found->second);
+      }
+    }
+    for (const std::string& identity : identities) {
+      by_identity_[identity].push_back(use);
+      // A partition ("DISK#1") conflicts with its whole disk, but not with another partition.
+      const std::size_t hash = identity.rfind('#');
+      if (!use.writes || hash == std::string::npos || identity.starts_with("dm:")) continue;
+      Use part = use;
+      part.writes = false;
+      part.is_partition = true;
+      by_identity_[identity.substr(0, hash)].push_back(std::move(part));
+    }
+  }
+
+  std::vector<std::string> find() {
+    for (const auto& [name, uses] : by_name_) compare(uses, true);
+    for (const auto& [identity, uses] : by_identity_) compare(uses, false);
+    return std::move(errors_);
+  }
+
+ private:
+  // Reports the first conflict among the uses of one disk.
+  void compare(const std::vector<Use>& uses, bool by_name) {
+    for (const Use& writer : uses) {
+      if (!writer.writes) continue;
+      for (const Use& other : uses) {
+        if (&other == &writer || (!writer.places && !other.places)) continue;
+        if (writer.shareable && other.shareable) continue;
+        const bool may_differ = by_name && !is_network_source(writer.source) &&
+                                !writer.is_shared_image() && !other.is_shared_image();
+        if (may_differ && have_disjoint_pools(*writer.instance, *other.instance)) continue;
+        if (reported_.insert(writer.source).second) errors_.push_back(describe(writer, other));
+        return;
+      }
+    }
+  }
+
+  std::map<std::string, std::vector<Use>> by_name_, by_identity_;
+  std::set<std::string> reported_;
+  std::vector<std::string> errors_;
+};
+
+}  // namespace
+
+std::vector<std::string> find_disk_conflicts(const std::vector<DiskClaimant>& claimants,
+                                             const std::vector<HostView>& hosts) {
+  Finder finder;
+  bool any_writer = false;
+  for (const DiskClaimant& claimant : claimants) {
+    for_each_instance(*claimant.desired, [&](const Instance& instance) {
+      for (const ExternalDisk& disk : instance.external_disks) {
+        finder.add({&instance, claimant.places, disk.source, true, disk.shareable}, hosts);
+        any_writer = true;
+      }
+    });
+  }
+  if (!any_writer) return {};
+  for (const DiskClaimant& claimant : claimants) {
+    for_each_instance(*claimant.desired, [&](const Instance& instance) {
+      if (instance.disk != Disk::local) return;
+      finder.add({&instance, claimant.places, instance.image, false, false}, hosts);
+    });
+  }
+  return finder.find();
+}
+
+std::vector<std::string> sources_to_identify(const std::vector<const DesiredResource*>& resources,
+                                             bool with_images) {
+  std::set<std::string> sources, images;
+  for (const DesiredResource* desired : resources) {
+    for_each_instance(*desired, [&](const Instance& instance) {
+      images.insert(instance.image);
+      for (const ExternalDisk& disk : instance.external_disks) {
+        if (!is_network_source(disk.source)) sources.insert(disk.source);
+      }
+    });
+  }
+  if (with_images && !sources.empty()) sources.merge(images);
+  return {sources.begin(), sources.end()};
+}
+
+}  // namespace cierzo

@@ -1,0 +1,313 @@
+#include "resources/storage/records.hpp"
+
+#include <algorithm>
+#include <set>
+
+#include "resources/spec.hpp"
+#include "resources/storage/same_storage.hpp"
+
+namespace cierzo {
+namespace {
+
+constexpr HostId nobody{};
+// A restore is canceled after this many failures, so that the VM starts on its current disk again.
+constexpr int restore_attempts = 3;
+
+bool answers(const HostView* host) { return host != nullptr && WorldIndex::answers(*host); }
+
+DiskRecord blank_record(const InstanceName& instance) {
+  DiskRecord record;
+  record.instance = instance;
+  return record;
+}
+
+bool needs_record(const Instance& instance) {
+  return has_local_data(instance) || !instance.external_disks.empty();
+}
+
+// True when the report proves that a VM with this incarnation has run. A paused VM proves nothing,
+// because every VM is created paused and may be destroyed before it runs.
+bool has_run(const Observed& seen) {
+  if (seen.arrival != Arrival::no) return false;
+  if (seen.presence != Presence::absent) {
+    return seen.run != RunState::paused && seen.incarnation != Incarnation{};
+  }
+  return seen.disk == Disk::shared || (seen.overlay && !seen.disk_unused);
+}
+
+// True when the disk goes with a deleted resource. If the resource is declared again meanwhile, it
+// must not wait for that disk.
+bool is_being_erased(const World& world, const Observed& seen) {
+  return std::any_of(world.in_flight.begin(), world.in_flight.end(), [&](const InFlight& sent) {
+    if (sent.action.on != seen.host || sent.action.instance != seen.name) return false;
+    const auto* stop = std::get_if<StopVm>(&sent.action.work);
+    const auto* remove = std::get_if<RemoveDisk>(&sent.action.work);
+    return (stop && stop->remove_disk && stop->disposal == Disposal::erase) ||
+           (remove && remove->disposal == Disposal::erase);
+  });
+}
+
+// The newest retained disk on the record's host that has all of the instance's data, or nullptr.
+const RetainedDisk* find_recorded_disk(const HostView& host, const DiskRecord& record) {
+  const RetainedDisk* newest = nullptr;
+  for (const RetainedDisk& disk : host.retained) {
+    if (disk.instance != record.instance || disk.last < record.incarnation) continue;
+    if (!newest || disk.retained_at > newest->retained_at) newest = &disk;
+  }
+  return newest;
+}
+
+// True when the instance may have run without a record: under a release that kept none, or before
+// the cluster was recovered from an older catalog.
+bool may_lack_record(const World& world, const DesiredResource& desired) {
+  const auto& recovered = world.recovered;
+  if (recovered && !recovered->settled.contains(desired.resource->name)) return true;
+  const auto& roles = desired.type->roles;
+  return std::any_of(roles.begin(), roles.end(),
+                     [](const RoleType& role) { return role.deprecated_stateful; });
+}
+
+std::string describe_host(const HostView* host) {
+  if (host == nullptr) return "a host that was removed from the cluster";
+  return host->name + (host->state == HostState::lost ? ", which is lost" : ", which is offline");
+}
+
+}  // namespace
+
+bool is_blank(const DiskRecord& record) {
+  return record.host == nobody && record.next_host == nobody && !record.abandoned &&
+         record.storage.empty() && record.restore.empty();
+}
+
+bool has_local_data(const Instance& instance) {
+  return instance.stateful && instance.disk == Disk::local;
+}
+
+bool is_abandoned(const DiskRecord& record, const Observed& disk) {
+  return record.abandoned && disk.host == record.host && disk.incarnation <= record.incarnation;
+}
+
+const RetainedDisk* find_retained(const HostView* host, const std::string& id) {
+  if (host == nullptr) return nullptr;
+  const auto found = std::find_if(host->retained.begin(), host->retained.end(),
+                                  [&](const RetainedDisk& disk) { return disk.id == id; });
+  return found == host->retained.end() ? nullptr : &*found;
+}
+
+const DiskRecord& DiskRecords::of(const Instance& instance) const {
+  static const DiskRecord blank;
+  if (!needs_record(instance) && !world_.disk_records.contains(instance.name)) return blank;
+  const auto [found, added] = records_.try_emplace(instance.name);
+  if (added) found->second = derive(instance);
+  return found->second;
+}
+
+DiskRecord DiskRecords::derive(const Instance& instance) const {
+  const auto stored = world_.disk_records.find(instance.name);
+  const bool is_stored = stored != world_.disk_records.end();
+  DiskRecord record = is_stored ? stored->second : blank_record(instance.name);
+  record.resource = instance.resource;
+  apply_reports(instance, is_stored, record);
+  end_finished_steps(record);
+  return needs_record(instance) || !record.restore.empty() ? record : blank_record(instance.name);
+}
+
+void DiskRecords::apply_reports(const Instance& instance, bool stored, DiskRecord& record) const {
+  // While the host of a newer VM is silent, a disk on another host may be out of date.
+  const HostId writer = record.next_host != nobody ? record.next_host
+                        : record.abandoned         ? nobody
+                                                   : record.host;
+  const bool writer_known = writer == nobody || answers(index_.host(writer));
+  const std::vector<const Observed*> reports = index_.observed(instance.name);
+  const Observed* newest = nullptr;
+  for (const Observed* seen : reports) {
+    const bool counts = writer_known || seen->presence != Presence::absent ||
+                        seen->host == writer || seen->host == record.restore_host;
+    if (!counts || !has_run(*seen) || (!stored && is_being_erased(world_, *seen))) continue;
+    if (!newest || seen->incarnation > newest->incarnation) newest = seen;
+  }
+  if (newest && (record.host == nobody || newest->incarnation > record.incarnation)) {
+    record.host = newest->host;
+    record.incarnation = newest->incarnation;
+    record.local = newest->disk == Disk::local;
+    record.next_host = nobody;
+    record.abandoned = false;
+  }
+  for (const Observed* seen : reports) {
+    // Without a stored record, nobody has noted these steps before they were taken.
+    if (stored || seen->incarnation < record.incarnation || is_being_erased(world_, *seen))
+      continue;
+    if (seen->leave.state == Leave::State::left) record.next_host = seen->leave.to;
+    const bool paused = seen->presence != Presence::absent && seen->run == RunState::paused;
+    if (paused && seen->arrival == Arrival::no) record.next_host = seen->host;
+  }
+  const HostView* host = index_.host(record.host);
+  if (host == nullptr) return;
+  // A VM that runs with another template or image does not have the declared disks. The last report
+  // of a silent host must not bring back storage that an administrator has given up.
+  const bool has_declared_disks = newest && newest->host == record.host &&
+                                  (!stored || newest->presence == Presence::present) &&
+                                  (newest->presence == Presence::absent ||
+                                   has_same_disks(newest->spec_digest, instance.spec_digest));
+  update_identities(instance, *host, has_declared_disks, record.storage);
+}
+
+void DiskRecords::end_finished_steps(DiskRecord& record) const {
+  if (!record.restore.empty()) {
+    const HostView* host = index_.host(record.restore_host);
+    const auto failure = world_.action_failures.find(
+        action_key(record.instance, record.restore_host, RestoreDisk{record.restore, {}}));
+    const bool failed =
+        host == nullptr || host->state == HostState::lost ||
+        (failure != world_.action_failures.end() && failure->second.count >= restore_attempts);
+    const bool done = answers(host) && !find_retained(host, record.restore);
+    if (failed || (done && !index_.in_flight(record.instance))) {
+      record.restore.clear();
+      record.restore_host = nobody;
+    }
+  }
+  if (!answers(index_.host(record.next_host)) || index_.in_flight(record.instance)) return;
+  const auto reports = index_.observed(record.instance);
+  const bool has_vm = std::any_of(reports.begin(), reports.end(), [&](const Observed* seen) {
+    return seen->host == record.next_host && seen->presence != Presence::absent;
+  });
+  if (has_vm) return;
+  record.next_host = nobody;  // The VM did not run there.
+  if (record.host == nobody) record.storage.clear();
+}
+
+// The record of an instance that is not wanted lasts as long as the data that it points to.
+DiskRecord DiskRecords::derive_surplus(DiskRecord record, bool declared) const {
+  record.restore.clear();
+  record.restore_host = nobody;
+  const auto is_silent = [&](HostId id) {
+    const HostView* host = index_.host(id);
+    return host != nullptr && !answers(host);
+  };
+  const auto reports = index_.observed(record.instance);
+  const bool exists = std::any_of(reports.begin(), reports.end(), [](const Observed* seen) {
+    return seen->presence != Presence::absent || seen->overlay;
+  });
+  const HostView* host = index_.host(record.host);
+  if (exists || index_.in_flight(record.instance) || is_silent(record.host) ||
+      is_silent(record.next_host) || (host && find_recorded_disk(*host, record))) {
+    return record;
+  }
+  if (!declared || record.storage.empty()) return blank_record(record.instance);
+  record.local = false;
+  return record;
+}
+
+void DiskRecords::note_start(const Instance& instance, const HostView& host, bool is_new) {
+  if (!needs_record(instance)) return;
+  (void)of(instance);
+  DiskRecord& record = records_.at(instance.name);
+  // A failover onto storage that is recorded already does not have to wait for the catalog.
+  const bool moves = host.id != record.host || record.abandoned;
+  if (has_local_data(instance) ? moves : record.host == nobody) record.next_host = host.id;
+  if (!is_new) return;
+  if (record.host == nobody) record.storage.clear();
+  update_identities(instance, host, true, record.storage);
+  if (writers_) add_writer(instance, true);
+}
+
+std::vector<DiskRecord> DiskRecords::changes() const {
+  std::vector<DiskRecord> changed;
+  std::set<InstanceName> compared;
+  const auto compare = [&](const DiskRecord& record) {
+    if (record.instance.value.empty() || !compared.insert(record.instance).second) return;
+    const auto stored = world_.disk_records.find(record.instance);
+    const bool is_stored = stored != world_.disk_records.end();
+    if (is_stored ? stored->second != record : !is_blank(record)) changed.push_back(record);
+  };
+  std::set<ResourceName> deleted;
+  for (const DesiredResource& desired : world_.desired) {
+    if (desired.resource->ensure == Ensure::absent) {
+      deleted.insert(desired.resource->name);
+      continue;
+    }
+    for (const Instance& instance : desired.instances) compare(of(instance));
+    for (const auto& [name, surplus] : desired.idle) {
+      if (of(surplus).instance == name) compare(derive_surplus(of(surplus), true));
+    }
+  }
+  for (const auto& [name, record] : world_.disk_records) {
+    if (compared.contains(name) || world_.unreadable.contains(record.resource)) continue;
+    compare(deleted.contains(record.resource) ? blank_record(name) : derive_surplus(record, false));
+  }
+  return changed;
+}
+
+// An instance holds the storage that it declares, and any other that its VM may still have open.
+void DiskRecords::add_writer(const Instance& instance, bool wanted) const {
+  const auto& disks = instance.external_disks;
+  for (const auto& entry : of(instance).storage) {
+    const auto declared = std::find_if(disks.begin(), disks.end(), [&](const ExternalDisk& one) {
+      return one.source == entry.first;
+    });
+    const bool is_declared = declared != disks.end();
+    if (!(wanted && is_declared) && !index_.may_run(instance.name)) continue;
+    writers_->emplace(entry.second,
+                      Writer{&instance, entry.first, is_declared && declared->shareable});
+  }
+}
+
+std::string DiskRecords::find_other_writer(const Instance& instance, const HostView& host) const {
+  if (instance.external_disks.empty()) return {};
+  if (!writers_) {
+    writers_.emplace();
+    for (const DesiredResource& desired : world_.desired) {
+      const bool wanted = desired.resource->ensure != Ensure::absent;
+      for (const Instance& other : desired.instances) add_writer(other, wanted);
+      for (const auto& [name, surplus] : desired.idle) add_writer(surplus, false);
+    }
+  }
+  for (const ExternalDisk& disk : instance.external_disks) {
+    const std::string* identity = identity_on(host, disk.source);
+    if (identity == nullptr) continue;
+    for (auto [at, end] = writers_->equal_range(*identity); at != end; ++at) {
+      const Writer& other = at->second;
+      if (other.instance->name == instance.name || (other.shareable && disk.shareable)) continue;
+      return "its writable disk " + disk.source + " belongs to " + other.instance->name.value +
+             (other.source == disk.source ? "" : " (as " + other.source + ")") +
+             "; give each VM a disk of its own";
+    }
+  }
+  return {};
+}
+
+std::optional<AwaitedDisk> find_awaited_disk(const World& world, const WorldIndex& index,
+                                             const DesiredResource& desired,
+                                             const Instance& instance, const DiskRecord& record,
+                                             const Copies& copies) {
+  if (!has_local_data(instance)) return std::nullopt;
+  if (const HostView* next = index.host(record.next_host);
+      record.next_host != nobody && !answers(next)) {
+    const bool has_older = record.host != nobody && !record.abandoned;
+    return AwaitedDisk{
+        (has_older ? "its newest disk may be on " : "its disk may be on ") + describe_host(next),
+        record.next_host};
+  }
+  if (record.abandoned) return std::nullopt;
+  if (record.host == nobody) {
+    if (!copies.lost || copies.lost->inventory_known || !may_lack_record(world, desired)) {
+      return std::nullopt;
+    }
+    return AwaitedDisk{"its disk may be on " + describe_host(copies.lost), copies.lost->id};
+  }
+  if (!record.local) return std::nullopt;
+  const HostView* host = index.host(record.host);
+  const std::string on_host = "its disk is on " + describe_host(host);
+  if (host != nullptr && !answers(host)) return AwaitedDisk{on_host, record.host};
+  const auto is_current = [&](const Observed* disk) {
+    // An agent of an earlier release does not note which VM used a disk last.
+    const bool undated = disk->incarnation == Incarnation{} && disk->host == record.host;
+    return !disk->disk_unused && (undated || disk->incarnation >= record.incarnation);
+  };
+  if (std::any_of(copies.disks.begin(), copies.disks.end(), is_current)) return std::nullopt;
+  if (host == nullptr) return AwaitedDisk{on_host, record.host};
+  return AwaitedDisk{"its disk is missing on " + host->name, record.host,
+                     find_recorded_disk(*host, record)};
+}
+
+}  // namespace cierzo

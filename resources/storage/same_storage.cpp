@@ -1,0 +1,81 @@
+#include "resources/storage/same_storage.hpp"
+
+#include "resources/storage/host_storage.hpp"
+
+namespace cierzo {
+namespace {
+
+// The prefix of every identity that means "whatever this host has at that source".
+std::string local_to(const HostView& host) {
+  return local_identity + std::to_string(host.id.value) + ":";
+}
+
+// True for two identities of one device-mapper volume: "dm:UUID|DEVICE|DEVICE...". The devices
+// below a volume change when it is extended or moved.
+bool is_same_volume(const std::string& a, const std::string& b) {
+  return a.starts_with("dm:") && a.substr(0, a.find('|')) == b.substr(0, b.find('|'));
+}
+
+}  // namespace
+
+bool is_network_source(const std::string& source) { return source.starts_with("network:"); }
+
+const std::string* identity_on(const HostView& host, const std::string& source) {
+  if (is_network_source(source)) return &source;
+  const auto found = host.storage.find(source);
+  const bool known = found != host.storage.end() && !found->second.starts_with(unmarked_identity);
+  return known ? &found->second : nullptr;
+}
+
+void update_identities(const Instance& instance, const HostView& host, bool in_use,
+                       StorageIdentities& recorded) {
+  StorageIdentities declared;
+  for (const ExternalDisk& disk : instance.external_disks) {
+    auto entry = recorded.find(disk.source);
+    if (entry == recorded.end()) {
+      if (!in_use) continue;
+      entry = recorded.emplace(disk.source, local_to(host) + disk.source).first;
+    }
+    const std::string* now = identity_on(host, disk.source);
+    if (now != nullptr && !now->empty() &&
+        (entry->second.starts_with(local_to(host)) ||
+         entry->second.starts_with(declared_identity) || now->starts_with(declared_identity) ||
+         is_same_volume(entry->second, *now))) {
+      entry->second = *now;
+    }
+    declared.insert(*entry);
+  }
+  if (in_use) recorded = std::move(declared);
+}
+
+std::string storage_problem(const Instance& instance, const DiskRecord& record,
+                            const HostView& host, bool live) {
+  for (const ExternalDisk& disk : instance.external_disks) {
+    const auto recorded = record.storage.find(disk.source);
+    const bool is_bound = recorded != record.storage.end();
+    const bool is_home = is_bound && recorded->second.starts_with(local_to(host));
+    const std::string* there = identity_on(host, disk.source);
+    if (there == nullptr) {
+      if (!host.outdated) return "has not reported its storage at " + disk.source + " yet";
+      if (!live && (!is_bound || is_home || record.host == host.id)) continue;
+      return "cannot identify its storage at " + disk.source + "; upgrade its agent";
+    }
+    if (there->empty()) return "has no disk " + disk.source;
+    // A declaration covers only the hosts that make it.
+    const bool declared = is_bound && recorded->second.starts_with(declared_identity) &&
+                          there->starts_with(declared_identity);
+    if (declared || is_home) continue;
+    if (is_bound ? recorded->second == *there : !live) continue;
+    return "has other storage at " + disk.source + " than the VM has written to";
+  }
+  return {};
+}
+
+const ExternalDisk* find_unreported(const Instance& instance, const HostView& host) {
+  for (const ExternalDisk& disk : instance.external_disks) {
+    if (!host.outdated && identity_on(host, disk.source) == nullptr) return &disk;
+  }
+  return nullptr;
+}
+
+}  // namespace cierzo

@@ -1,0 +1,32 @@
+// Decides whether a host has the storage that an instance's external disks were written to. Pure.
+// (docs/design/STORAGE.md, "External disks")
+#pragma once
+#include <string>
+
+#include "resources/world.hpp"
+
+namespace cierzo {
+
+// True when the source names the same storage on every host, so that no host has to be asked.
+[[nodiscard]] bool is_network_source(const std::string& source);
+
+// The identity of the storage behind `source` on the host; nullptr when it has not reported it.
+// The pointer refers to one of the arguments.
+[[nodiscard]] const std::string* identity_on(const HostView& host, const std::string& source);
+
+// Brings `recorded` up to date with a host where the instance runs or ran. With `in_use`, it has
+// exactly the declared disks afterwards. A recorded identity changes only where the change cannot
+// hide a change of storage.
+void update_identities(const Instance& instance, const HostView& host, bool in_use,
+                       StorageIdentities& recorded);
+
+// Why the instance must not run on the host, as the end of a sentence that starts with the host's
+// name: "has other storage at /dev/vg/data ...". Empty when it may. `live` is true for the target
+// of a live migration.
+[[nodiscard]] std::string storage_problem(const Instance& instance, const DiskRecord& record,
+                                          const HostView& host, bool live);
+
+// The first external disk of the instance that the host is yet to report on, or nullptr.
+[[nodiscard]] const ExternalDisk* find_unreported(const Instance& instance, const HostView& host);
+
+}  // namespace cierzo
