@@ -126,6 +126,8 @@ std::vector<HostView> Inventory::views(const std::vector<HostFacts>& hosts) cons
       view.networks = report->networks;
       view.migrates = report->migrates;
       view.migration_problem = report->migration_problem;
+      view.storage = report->storage;
+      view.retained = report->retained;
       view.outdated = report->level < level_now;
     }
     views.push_back(std::move(view));

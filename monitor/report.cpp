@@ -178,6 +178,15 @@ std::string report_digest(const Report& report) {
     rest.add(seen.disk_unused);
     rest.add(seen.resume);
   }
+  for (const Observed& seen : report.instances) {
+    if (seen.external_disks) rest.add(std::string_view(seen.name.value));
+  }
+  for (const auto& [source, identity] : report.storage) {
+    rest.add(std::string_view(source));
+    rest.add(std::string_view(identity));
+  }
+  // Nothing else about a retained disk changes while the agent runs.
+  for (const RetainedDisk& disk : report.retained) rest.add(std::string_view(disk.id));
   rest.add(report.migrates);
   rest.add(std::string_view(report.migration_problem));
   rest.add(report.level);

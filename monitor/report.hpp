@@ -65,6 +65,8 @@ struct Report {
   std::string migration_problem;  // if not, why, for people.
   std::vector<Observed>
       instances;  // By name. Their times are ages at sending: a clock does not leave its host.
+  StorageIdentities storage;           // For the external disks that a leader has asked about.
+  std::vector<RetainedDisk> retained;  // The oldest first.
   std::uint32_t level = level_now;
   std::string software;  // Its version, for people: "0.1.0"; empty: of level 0.
 };

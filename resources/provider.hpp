@@ -18,6 +18,7 @@
 #include "resources/domain_xml.hpp"
 #include "resources/image_folder.hpp"
 #include "resources/outcome.hpp"
+#include "resources/storage/host_storage.hpp"
 #include "resources/world.hpp"
 
 namespace cierzo {
@@ -51,6 +52,10 @@ struct Survey {
   // Every domain has a process, also where it could not be told. False: libvirt's test driver.
   bool has_processes = true;
   std::map<InstanceName, DiskUse> overlays;  // Of this host's instances, with or without a domain.
+  // The retention area, known together with the overlays. `expires_at` is not filled in.
+  std::vector<RetainedDisk> retained;
+  DiskSpace disk_space;
+  std::int64_t wall_time = 0;  // Seconds since 1970, on the clock of RetainedDisk::retained_at.
   // What expect() made or noted for a domain that is not here (any more), and never ran here. Their
   // disks are no overlays: less than all may be on them. remove_disk() clears it away.
   std::vector<InstanceName> unarrived;
@@ -165,9 +170,12 @@ class Provider {
   // The same images for other hosts, and what comes from them. Lives as long as the provider.
   [[nodiscard]] virtual ImageFolder& image_folder() = 0;
 
+  // The retention area and the external disks. Lives as long as the provider.
+  [[nodiscard]] virtual HostStorage& storage() = 0;
+
   // Creates the (transient) domain, paused: its CPUs do not run before run() (rule 17). Makes the
   // overlay where there is none, or anew with fresh_disk. Fails with already_exists where the name
-  // is taken.
+  // is taken. A disk that the new one supersedes is retained.
   [[nodiscard]] virtual Outcome create(const StartVm& start) = 0;
   // The process of the domain with this incarnation; not ok where there must be one and it cannot
   // be told. The guard gets it before the CPUs run. (rule 17)
@@ -188,8 +196,13 @@ class Provider {
   [[nodiscard]] virtual Outcome destroy(const InstanceName& name,
                                         const Incarnation& incarnation) = 0;
   [[nodiscard]] virtual Outcome reset(const InstanceName& name, const Incarnation& incarnation) = 0;
-  // Removes the overlay; refuses while a domain of that name exists.
-  [[nodiscard]] virtual Outcome remove_disk(const InstanceName& name) = 0;
+  // Retains or deletes the overlay; refuses while a domain of that name exists. An overlay on which
+  // no VM has run is always deleted. `reason` is shown by `agentctl disk list`.
+  [[nodiscard]] virtual Outcome remove_disk(const InstanceName& name, Disposal disposal,
+                                            const std::string& reason) = 0;
+  // Puts a retained disk in the overlay's place; refuses while a domain of that name exists.
+  [[nodiscard]] virtual Outcome restore_disk(const InstanceName& name,
+                                             const RestoreDisk& restore) = 0;
 
   // ---- To another host while it runs (rule 24). As with a guest's commands, none of these waits
   // for the end. A provider that cannot do it says so in Survey::migrates.

@@ -14,6 +14,7 @@ add_library(cierzo_providers STATIC
   libvirt_link.cpp
   libvirt_migration.cpp
   libvirt_provider.cpp
+  libvirt_provider_guest.cpp
   libvirt_room.cpp
   machine.cpp
   process_watch.cpp
@@ -23,9 +24,13 @@ add_library(cierzo_providers STATIC
   simulated.cpp
   simulated_images.cpp
   simulated_migration.cpp
+  simulated_storage.cpp
   snapshots.cpp
   ssh_guests.cpp
   ssh_link.cpp
+  storage/identity.cpp
+  storage/owner_file.cpp
+  storage/retention_area.cpp
   whole_file.cpp)
 target_link_libraries(cierzo_providers
   PUBLIC cierzo_options cierzo_resources

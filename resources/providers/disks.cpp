@@ -1,6 +1,5 @@
 #include "resources/providers/disks.hpp"
 
-#include <fcntl.h>
 #include <sys/stat.h>
 
 #include <algorithm>
@@ -9,10 +8,7 @@
 #include <cstdio>
 #include <filesystem>
 #include <fstream>
-#include <iomanip>
 #include <iterator>
-#include <random>
-#include <sstream>
 #include <system_error>
 #include <utility>
 
@@ -31,13 +27,10 @@ namespace fs = std::filesystem;
 using namespace std::chrono_literals;
 
 constexpr auto overlay_limit = 20s;  // qemu-img needs 5 ms; a slow network disk much more.
+constexpr std::uint64_t full_below = 1 << 20;  // Free bytes.
 constexpr std::string_view overlay_suffix = ".qcow2";
 constexpr std::string_view owner_suffix = ".owner";
 constexpr std::string_view expected_suffix = ".expected";
-constexpr std::string_view fresh_line = "in place of another one";            // In the owner.
-constexpr std::string_view id_key = "id ", previous_id_key = "previous id ";  // Likewise.
-constexpr std::string_view image_key = "image ";  // And its sample, a space, and its path.
-constexpr std::string_view used_key = "last used by ", made_key = "made for ";
 constexpr std::string_view mounted_note = "/disks.mounted";  // In the state folder.
 constexpr std::string_view unfinished_suffix = ".new";
 constexpr std::string_view previous_suffix = ".previous";
@@ -100,25 +93,7 @@ bool there(const std::string& path) {
   return found;
 }
 
-// "3 1 17": term, its owner, sequence.
-std::string in_text(const Incarnation& copy) {
-  return std::to_string(copy.term.counter) + " " + std::to_string(copy.term.owner.value) + " " +
-         std::to_string(copy.sequence);
-}
-
-Incarnation read_incarnation(const std::string& text) {
-  std::istringstream in(text);
-  Incarnation copy;
-  in >> copy.term.counter >> copy.term.owner.value >> copy.sequence;
-  return in ? copy : Incarnation{};
-}
-
-std::string new_id() {
-  std::random_device random;
-  std::ostringstream id;
-  id << std::hex << std::setfill('0') << std::setw(8) << random() << std::setw(8) << random();
-  return id.str();
-}
+std::string new_id() { return random_hex(16); }
 
 // Tells images of the same name from each other, of a size that nobody wants to read for each
 // start: their length, parts from all over them, and where the first partition's file system says
@@ -138,6 +113,16 @@ std::string sample_of(const std::string& path) {
   }
   if (!in) refuse(FailureKind::other, path + ": cannot be read");
   return hash.end().substr(0, 32);
+}
+
+// Refuses when the image is not the one that the disk was created on.
+void check_image(const InstanceName& name, const DiskOwner& owner, const std::string& image,
+                 const std::string& sample) {
+  const auto created_on = owner.samples.find(image);  // None: by an agent of an earlier release.
+  if (created_on == owner.samples.end() || created_on->second == sample) return;
+  refuse(FailureKind::other, image + " was changed since the disk of " + name.value +
+                                 " was begun on it, and they do not fit together any more: " +
+                                 "put back the image there was, and give the new one a new name");
 }
 
 bool is_mounted(const std::string& folder, const std::string& above) {
@@ -192,7 +177,8 @@ Disks::Disks(std::string images_folder, std::string state_folder)
       disks_folder_(state_folder + "/disks"),
       console_folder_(state_folder + "/console"),
       seeds_folder_(state_folder + "/seeds"),
-      nvram_folder_(state_folder + "/nvram") {
+      nvram_folder_(state_folder + "/nvram"),
+      retention_(disks_folder_) {
   make_folder(disks_folder_);
   make_folder(console_folder_);
   make_folder(seeds_folder_);
@@ -222,15 +208,17 @@ void Disks::clear_unfinished() const {
     const std::string path = overlay_path(name);
     std::error_code error;
     fs::remove(path + std::string(unfinished_suffix), error);
-    if (there(path)) continue;
     const std::string previous = path + std::string(previous_suffix);
-    if (!there(previous)) {
+    if (there(previous) && there(path)) {
+      retain_previous(name);
+    } else if (there(previous)) {
+      fs::rename(previous, path, error);
+      if (error) refuse(FailureKind::other, previous + ": " + error.message());
+    } else if (!there(path)) {
       remove(name);
-      continue;
     }
-    fs::rename(previous, path, error);
-    if (error) refuse(FailureKind::other, previous + ": " + error.message());
   }
+  retention_.clear_unfinished();
   cleared_ = true;
 }
 
@@ -291,7 +279,7 @@ std::map<InstanceName, DiskUse> Disks::overlays() const {
   std::map<InstanceName, DiskUse> found;
   for (const InstanceName& name : owned()) {
     if (!there(overlay_path(name)) || there(expected_path(name))) continue;
-    const Owner owner = owner_of(name);
+    const DiskOwner owner = owner_of(name);
     found[name] = {owner.unused ? Incarnation{} : owner.last, owner.unused};
   }
   return found;
@@ -322,23 +310,12 @@ std::string Disks::seed_path(const InstanceName& name) const {
 }
 
 void Disks::change_owner(const InstanceName& name,
-                         const std::function<void(Owner&)>& change) const {
+                         const std::function<void(DiskOwner&)>& change) const {
   const std::lock_guard lock(owners_);
-  const Owner before = owner_of(name);
-  Owner owner = before;
+  const DiskOwner before = owner_of(name);
+  DiskOwner owner = before;
   change(owner);
-  if (owner == before) return;
-  std::ostringstream text;
-  text << "the disk of " << name.value << ", made by cierzo\n";
-  text << id_key << owner.id << "\n" << previous_id_key << owner.previous_id << "\n";
-  for (const auto& [image, sample] : owner.images) {
-    text << image_key << sample << " " << image << "\n";
-  }
-  if (owner.last != Incarnation{}) {
-    text << (owner.unused ? made_key : used_key) << in_text(owner.last) << "\n";
-  }
-  if (owner.fresh) text << fresh_line << "\n";
-  write_whole_file(owner_path(name), text.str());
+  if (owner != before) write_owner(owner_path(name), name, owner);
 }
 
 void Disks::make_overlay(const Image& image, std::optional<std::uint64_t> bytes,
@@ -360,7 +337,7 @@ void Disks::make_overlay(const Image& image, std::optional<std::uint64_t> bytes,
 
 void Disks::note_use(const InstanceName& name, const Incarnation& copy) const {
   if (!there(owner_path(name))) return;
-  change_owner(name, [&](Owner& owner) {
+  change_owner(name, [&](DiskOwner& owner) {
     if (copy < owner.last) return;
     owner.last = copy;
     owner.unused = false;
@@ -371,7 +348,7 @@ void Disks::note_use(const InstanceName& name, const Incarnation& copy) const {
 void Disks::follow_image(const InstanceName& name, const Image& image,
                          const std::string& sample) const {
   const std::string path = overlay_path(name), before = backing_file(path);
-  const auto images = owner_of(name).images;
+  const auto images = owner_of(name).samples;
   const auto begun_on = images.find(before);
   if (before == image.path || begun_on == images.end() || begun_on->second != sample ||
       fs::path(before).filename() != fs::path(image.path).filename()) {
@@ -385,9 +362,47 @@ void Disks::follow_image(const InstanceName& name, const Image& image,
                                  " now: " + ended.output);
 }
 
-bool Disks::prepare(const InstanceName& name, const Image& image, bool fresh,
-                    const Incarnation& copy) const {
+// Returns true when the instance has an overlay of this image afterwards, and false when it needs a
+// new one because the manifest names another image.
+bool Disks::reuse_overlay(const StartVm& start, const Image& image,
+                          const std::string& sample) const {
+  const Instance& instance = start.instance;
+  const InstanceName& name = instance.name;
+  const std::string path = overlay_path(name);
+  fold_snapshots(path);
+  follow_image(name, image, sample);
+  const DiskOwner current = owner_of(name);
+  if (const std::string base = backing_file(path); base == image.path) {
+    check_image(name, current, image.path, sample);
+  } else if (instance.stateful && !current.unused && current.image == instance.image) {
+    // Nobody has asked for another image: the disk is damaged, or the image was exchanged.
+    refuse(FailureKind::other,
+           path + " is based on " + (base.empty() ? "no image" : base) + ", not on " + image.path +
+               "; repair it, or give up its data: agentctl disk abandon " + name.value);
+  } else {
+    const std::vector<RetainedDisk> retained = retention_.list();
+    const auto earlier = std::find_if(retained.rbegin(), retained.rend(), [&](const auto& disk) {
+      return disk.instance == name && retention_.owner(name, disk.id).image_changed &&
+             backing_file(retention_.disk_path(name, disk.id)) == image.path;
+    });
+    if (earlier == retained.rend()) return false;
+    check_image(name, retention_.owner(name, earlier->id), image.path, sample);
+    set_aside(name, instance.stateful, "the image was changed to " + instance.image, true);
+    bring_back(name, earlier->id, current.last);
+  }
+  change_owner(name, [&](DiskOwner& owner) {
+    owner.samples[image.path] = sample;
+    owner.image = instance.image;
+    owner.stateful = instance.stateful;
+  });
+  return true;
+}
+
+bool Disks::prepare(const StartVm& start, const Image& image) const {
+  const Instance& instance = start.instance;
+  const InstanceName& name = instance.name;
   check_mounted();
+  clear_unfinished();
   if (there(expected_path(name))) remove(name);
   const std::string path = overlay_path(name);
   const bool present = there(path);
@@ -395,74 +410,119 @@ bool Disks::prepare(const InstanceName& name, const Image& image, bool fresh,
     refuse(FailureKind::already_exists,
            path + " was not made by this agent: move it away, or name the resource otherwise");
   }
-  if (present && !fresh) fold_snapshots(path);
+  if (!present && start.existing_disk) refuse(FailureKind::not_found, path + " is missing");
   const std::string sample = sample_of(image.path);
-  const auto check_image = [&] {
-    const auto images = owner_of(name).images;
-    const auto begun_on = images.find(image.path);  // None: by an agent of an earlier release.
-    if (begun_on == images.end() || begun_on->second == sample) return;
-    refuse(FailureKind::other, image.path + " was changed since the disk of " + name.value +
-                                   " was begun on it, and they do not fit together any more: " +
-                                   "put back the image there was, and give the new one a new name");
-  };
-  if (!fresh && present) follow_image(name, image, sample);
-  if (!fresh && present && backing_file(path) == image.path) {
-    check_image();
-    change_owner(name, [&](Owner& owner) { owner.images[image.path] = sample; });
-    return false;
-  }
-  const std::string nvram = nvram_path(name);  // It names what is on the disk there was.
-  const std::string previous = path + std::string(previous_suffix);
-  if (!fresh && present && there(previous) && backing_file(previous) == image.path) {
-    check_image();
-    (void)std::remove(nvram.c_str());
-    change_owner(name, [&](Owner& owner) {
-      std::swap(owner.id, owner.previous_id);
-      if (owner.id.empty()) owner.id = new_id();
-      owner.fresh = false;
-    });
-    // At once: neither is ever without its name, whoever is killed meanwhile.
-    if (::renameat2(AT_FDCWD, path.c_str(), AT_FDCWD, previous.c_str(), RENAME_EXCHANGE) == 0)
-      return false;
-    refuse(FailureKind::other, previous + ": cannot change places with " + path + ": " +
-                                   std::generic_category().message(errno));
-  }
-  // Nobody asked for a fresh disk, so what the old one holds is kept until the instance is deleted.
-  const bool keep = !fresh && present;
-  const bool another_stays = keep || there(previous);
-  const auto is_new = [&](Owner& owner) {
-    if (!fresh) owner.previous_id = owner.id;
-    owner.id = new_id();
-    const std::string other = backing_file(keep ? path : previous);
-    std::erase_if(owner.images, [&](const auto& entry) { return entry.first != other; });
-    owner.images[image.path] = sample;
-    owner.fresh = fresh || present;
-    if (another_stays) return;  // Which copy had that one last still counts.
-    owner.last = copy;
-    owner.unused = true;
-  };
-  // Before the first disk, which would be nobody's; but a disk that is there keeps its id as long
-  // as it may have to go on: for another one its cloud-init would begin anew on it.
-  if (!present) change_owner(name, is_new);
-  if (!keep) drop_snapshots(path);
+  const bool image_changed = present && !start.fresh_disk;
+  if (image_changed && reuse_overlay(start, image, sample)) return false;
+
+  DiskOwner owner;
+  owner.id = new_id();
+  owner.image = instance.image;
+  owner.samples[image.path] = sample;
+  owner.fresh = start.fresh_disk || present;
+  owner.stateful = instance.stateful;
+  // The disk of another image takes the old one's place in the catalog's record, even if its first
+  // start fails.
+  const DiskOwner before = owner_of(name);
+  owner.unused = !image_changed || before.unused;
+  owner.last = owner.unused ? start.incarnation : before.last;
+  const auto write = [&] { change_owner(name, [&](DiskOwner& stored) { stored = owner; }); };
+  // The old disk stays in place until the new one exists. No disk is ever without an owner file.
+  if (!present) write();
   const std::string made = path + std::string(unfinished_suffix);
   make_overlay(image, {}, made);
-  std::error_code error;
-  if (present) change_owner(name, is_new);
-  (void)std::remove(nvram.c_str());
-  if (keep) fs::rename(path, previous, error);
-  if (error) refuse(FailureKind::other, path + ": " + error.message());
-  fs::rename(made, path, error);
-  if (error) {
-    const std::string why = error.message();
-    if (keep) fs::rename(previous, path, error);
-    refuse(FailureKind::other, path + ": " + why);
+  if (present) {
+    set_aside(name, instance.stateful,
+              image_changed ? "the image was changed to " + instance.image
+                            : "the VM was restarted on a new disk",
+              image_changed);
+    write();
   }
+  drop_snapshots(path);
+  (void)std::remove(nvram_path(name).c_str());  // It refers to what was on the old disk.
+  std::error_code error;
+  fs::rename(made, path, error);
+  if (error) refuse(FailureKind::other, path + ": " + error.message());
+  sync_folder(disks_folder_);
   return true;
 }
 
-void Disks::expect(const InstanceName& name, const Image& image,
+// Takes the overlay away and leaves its owner file. An overlay without data is deleted.
+void Disks::set_aside(const InstanceName& name, bool stateful, const std::string& reason,
+                      bool image_changed) const {
+  const std::string path = overlay_path(name);
+  if (!there(path) || !there(owner_path(name))) return;
+  DiskOwner owner = owner_of(name);
+  if (owner.unused || there(expected_path(name))) {
+    std::error_code error;
+    fs::remove(path, error);
+    if (error) refuse(FailureKind::other, path + ": " + error.message());
+    return;
+  }
+  owner.stateful = owner.stateful || stateful;
+  owner.reason = reason;
+  owner.image_changed = image_changed;
+  try {
+    retention_.add(name, {path, nvram_path(name)}, owner);
+  } catch (const Refused&) {
+    // Retaining takes a few blocks. If there are none, and no other stateless disk can be evicted,
+    // this one makes way for the VMs that run.
+    const std::vector<RetainedDisk> retained = retention_.list();
+    const DiskSpace space = retention_.space();
+    const bool is_next = std::all_of(retained.begin(), retained.end(),
+                                     [](const RetainedDisk& disk) { return disk.stateful; });
+    const bool is_full = space.total > 0 && space.free < full_below;
+    if (owner.stateful || !is_next || !is_full || std::remove(path.c_str()) != 0) throw;
+    refuse(FailureKind::other, disks_folder_ + " is full, so the stateless disk of " + name.value +
+                                   " was deleted instead of retained");
+  }
+}
+
+// Precondition: the instance has no overlay.
+void Disks::bring_back(const InstanceName& name, const std::string& id,
+                       const Incarnation& last) const {
+  DiskOwner owner = retention_.owner(name, id);
+  owner.last = std::max(owner.last, last);
+  owner.fresh = owner.image_changed = false;
+  owner.retained_at = 0;
+  change_owner(name, [&](DiskOwner& stored) { stored = owner; });
+  retention_.take(name, id, {overlay_path(name), nvram_path(name)});
+}
+
+// Earlier releases kept the disk of the previous image beside the overlay.
+void Disks::retain_previous(const InstanceName& name) const {
+  DiskOwner owner = owner_of(name);
+  owner.id = std::exchange(owner.previous_id, "");
+  owner.last = {};
+  owner.image.clear();
+  owner.stateful = owner.image_changed = true;  // Nothing says that it is stateless.
+  owner.reason = "the image was changed";
+  const std::string previous = overlay_path(name) + std::string(previous_suffix);
+  retention_.add(name, {previous, ""}, std::move(owner));
+}
+
+void Disks::retain(const InstanceName& name, bool stateful, const std::string& reason) const {
+  check_mounted();
+  set_aside(name, stateful, reason, false);
+  remove(name);
+}
+
+void Disks::restore(const InstanceName& name, const RestoreDisk& restore) const {
+  check_mounted();
+  const std::string base = backing_file(retention_.disk_path(name, restore.id));
+  const DiskOwner owner = retention_.owner(name, restore.id);
+  if (there(base)) check_image(name, owner, base, sample_of(base));
+  retain(name, owner.stateful, "disk " + restore.id + " was restored in its place");
+  if (there(overlay_path(name))) {
+    refuse(FailureKind::already_exists,
+           overlay_path(name) + " was not made by this agent: move it away");
+  }
+  bring_back(name, restore.id, restore.incarnation);
+}
+
+void Disks::expect(const Instance& instance, const Image& image,
                    std::optional<std::uint64_t> bytes) const {
+  const InstanceName& name = instance.name;
   const std::string mark = expected_path(name), path = overlay_path(name);
   if (there(mark)) remove(name);
   if (there(path)) refuse(FailureKind::already_exists, "there is a disk of " + name.value);
@@ -470,7 +530,11 @@ void Disks::expect(const InstanceName& name, const Image& image,
   write_whole_file(mark, name.value + " is on its way here from another host\n");
   if (!bytes) return;
   drop_snapshots(path);
-  change_owner(name, [](Owner& owner) { owner.id = new_id(); });
+  change_owner(name, [&](DiskOwner& owner) {
+    owner.id = new_id();
+    owner.image = instance.image;
+    owner.stateful = instance.stateful;
+  });
   make_overlay(image, bytes, path);
 }
 
@@ -485,7 +549,7 @@ bool Disks::is_expected(const InstanceName& name) const { return there(expected_
 void Disks::arrived(const InstanceName& name, const std::string& disk_id) const {
   if (there(seed_path(name))) rename_in_seed(seed_path(name), this->disk_id(name), disk_id);
   if (there(owner_path(name)) && disk_id.size() > name.value.size()) {
-    change_owner(name, [&](Owner& owner) { owner.id = disk_id.substr(name.value.size() + 1); });
+    change_owner(name, [&](DiskOwner& owner) { owner.id = disk_id.substr(name.value.size() + 1); });
   }
   std::error_code error;
   fs::remove(expected_path(name), error);
@@ -495,28 +559,7 @@ void Disks::arrived(const InstanceName& name, const std::string& disk_id) const 
 
 bool Disks::is_fresh(const InstanceName& name) const { return owner_of(name).fresh; }
 
-Disks::Owner Disks::owner_of(const InstanceName& name) const {
-  Owner owner;
-  const std::string path = owner_path(name);
-  if (!there(path)) return owner;
-  std::ifstream in(path);
-  for (std::string line; std::getline(in, line);) {
-    const auto rest = [&line](std::string_view key) { return line.substr(key.size()); };
-    if (line.starts_with(id_key)) owner.id = rest(id_key);
-    if (line.starts_with(previous_id_key)) owner.previous_id = rest(previous_id_key);
-    if (line.starts_with(image_key)) {
-      std::istringstream image(rest(image_key));
-      std::string sample, where;
-      if (image >> sample && std::getline(image >> std::ws, where)) owner.images[where] = sample;
-    }
-    if (line.starts_with(used_key)) owner.last = read_incarnation(rest(used_key));
-    if (line.starts_with(made_key)) owner.last = read_incarnation(rest(made_key));
-    if (line.starts_with(made_key)) owner.unused = true;
-    if (line == fresh_line) owner.fresh = true;
-  }
-  if (!in.eof()) refuse(FailureKind::other, path + ": cannot be read");
-  return owner;
-}
+DiskOwner Disks::owner_of(const InstanceName& name) const { return read_owner(owner_path(name)); }
 
 std::string Disks::disk_id(const InstanceName& name) const {
   const std::string id = owner_of(name).id;
@@ -531,9 +574,8 @@ std::string Disks::make_seed(const InstanceName& name,
 
 void Disks::remove(const InstanceName& name) const {
   const std::string overlay = overlay_path(name);
-  // A shared disk has a console and perhaps a seed, but no overlay and no owner. The previous disk
-  // goes first and the owner last: what is cut short is not taken for a disk to be brought back,
-  // and is gone on with.
+  // A shared disk has a console and perhaps a seed, but no overlay and no owner. The owner goes
+  // last, so that an interrupted removal is continued.
   std::vector<std::string> paths = {console_path(name), seed_path(name), nvram_path(name)};
   // virtlogd begins a new file after 2 MiB, and keeps the last ones as NAME.log.0 and so on.
   for (int i = 0; there(console_path(name) + "." + std::to_string(i)); ++i) {
@@ -541,9 +583,8 @@ void Disks::remove(const InstanceName& name) const {
   }
   if (there(owner_path(name))) {
     drop_snapshots(overlay);
-    paths.insert(paths.end(),
-                 {owner_path(name) + ".new", overlay + std::string(previous_suffix),
-                  overlay + std::string(unfinished_suffix), overlay, owner_path(name)});
+    paths.insert(paths.end(), {owner_path(name) + ".new", overlay + std::string(unfinished_suffix),
+                               overlay, owner_path(name)});
   }
   paths.push_back(expected_path(name));
   for (const auto& path : paths) {

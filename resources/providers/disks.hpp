@@ -9,6 +9,7 @@
 #include <vector>
 
 #include "resources/domain_xml.hpp"
+#include "resources/providers/storage/retention_area.hpp"
 #include "resources/world.hpp"
 
 namespace cierzo {
@@ -52,15 +53,14 @@ class Disks {
   // Of the variables of UEFI. libvirt makes the file; it goes with the disk that it belongs to.
   [[nodiscard]] std::string nvram_path(const InstanceName& name) const;
 
-  // The instance's overlay of the image is there afterwards. True: it was made anew, because there
-  // was none, it was asked for, or the one there was of another image: such a disk cannot be used
-  // with this one, and is kept as NAME.qcow2.previous, in place of an earlier one. Where that one
-  // is of this image it is used again, and the two change places: a rollback finds its data. Whole
-  // or not at all: it is made under another name and renamed. Its mode is 0600. Refuses where
-  // somebody else's file has its name, and where the image was changed since the disk was begun on
-  // it: it holds only what differs, and the two would be neither. `copy`: for which it is.
-  bool prepare(const InstanceName& name, const Image& image, bool fresh,
-               const Incarnation& copy) const;
+  // Makes sure that the instance has an overlay of the image, with mode 0600. Returns true when the
+  // overlay is new: there was none, `fresh_disk` asks for one, or the manifest names another image.
+  // The disk that a new one supersedes is retained. When the manifest goes back to an earlier
+  // image, the retained disk of that image is used again.
+  //
+  // Refuses when a foreign file has the overlay's name, when `existing_disk` is not met, and when
+  // the image was changed under the disk, which holds only the blocks that differ from it.
+  bool prepare(const StartVm& start, const Image& image) const;
 
   // That copy is about to run on the overlay. On the disk when this returns; nothing where a later
   // one is known, or the instance has no overlay here.
@@ -69,7 +69,7 @@ class Disks {
   // Makes ready for a domain that is on its way here, with or without a disk of its own (`bytes`:
   // its size). Until arrived(), what there is of it counts as nothing: overlays() lacks it, and
   // prepare() begins anew. Refuses where there is a disk that did not come so.
-  void expect(const InstanceName& name, const Image& image,
+  void expect(const Instance& instance, const Image& image,
               std::optional<std::uint64_t> bytes) const;
   [[nodiscard]] bool is_expected(const InstanceName& name) const;
   // Durable when it returns: from now on its disk is the true one, and has the name that it had
@@ -92,8 +92,13 @@ class Disks {
   [[nodiscard]] std::string make_seed(const InstanceName& name,
                                       const std::map<std::string, std::string>& files) const;
 
-  // Overlays, seed and console. Success where there are none of ours.
+  // Deletes overlay, seed and console. Success when there are none of ours.
   void remove(const InstanceName& name) const;
+  // Like remove(), but moves an overlay that a VM has run on into the retention area.
+  void retain(const InstanceName& name, bool stateful, const std::string& reason) const;
+  // Exchanges the overlay, if there is one, for a retained disk.
+  void restore(const InstanceName& name, const RestoreDisk& restore) const;
+  [[nodiscard]] const RetentionArea& retention() const { return retention_; }
 
  private:
   [[nodiscard]] std::string owner_path(const InstanceName& name) const;
@@ -105,28 +110,22 @@ class Disks {
   [[nodiscard]] std::vector<InstanceName> owned() const;
   void make_overlay(const Image& image, std::optional<std::uint64_t> bytes,
                     const std::string& path) const;
-  // What an owner says.
-  struct Owner {
-    std::string id, previous_id;  // Of the disk, and of the previous one, which may come back.
-    // What the two were begun on: path -> sample_of() it then. By path, so that it is right also
-    // where the power went between the owner and the disks.
-    std::map<std::string, std::string> images;
-    bool fresh = false;
-    // The last copy that ran on any of the two. `unused`: none did, this one is the first that may.
-    // None: an agent of an earlier release has made the disk.
-    Incarnation last;
-    bool unused = false;
-    bool operator==(const Owner&) const = default;
-  };
-  [[nodiscard]] Owner owner_of(const InstanceName& name) const;
-  // Reads it, and writes what `change` makes of it.
-  void change_owner(const InstanceName& name, const std::function<void(Owner&)>& change) const;
+  [[nodiscard]] DiskOwner owner_of(const InstanceName& name) const;
+  // Reads the owner file, and writes what `change` makes of it.
+  void change_owner(const InstanceName& name, const std::function<void(DiskOwner&)>& change) const;
+  [[nodiscard]] bool reuse_overlay(const StartVm& start, const Image& image,
+                                   const std::string& sample) const;
+  void set_aside(const InstanceName& name, bool stateful, const std::string& reason,
+                 bool image_changed) const;
+  void bring_back(const InstanceName& name, const std::string& id, const Incarnation& last) const;
+  void retain_previous(const InstanceName& name) const;
   void follow_image(const InstanceName& name, const Image& image, const std::string& sample) const;
   void check_mounted() const;
   void clear_unfinished() const;
 
   std::string state_folder_;
   std::string images_folder_, disks_folder_, console_folder_, seeds_folder_, nvram_folder_;
+  RetentionArea retention_;
   mutable std::mutex owners_;  // While one is changed: a survey notes which copies run.
   mutable std::mutex clearing_;
   mutable bool cleared_ = false;

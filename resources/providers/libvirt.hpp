@@ -29,6 +29,7 @@ struct LibvirtConfig {
   std::string process_folder = "/run/libvirt/qemu";  // Where libvirt keeps NAME.pid.
   // For the sockets of domains that move (agent/socket_passage.hpp).
   std::string migration_folder = "/run/libvirt/cierzo";
+  std::vector<std::string> shared_storage;  // `storage.shared` of agentd.yaml.
 };
 
 // Never fails and does not wait: while libvirtd cannot be reached, every call answers

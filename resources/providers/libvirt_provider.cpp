@@ -1,26 +1,16 @@
+#include "resources/providers/libvirt_provider.hpp"
+
 #include <chrono>
 #include <stdexcept>
 #include <thread>
 #include <utility>
 
 #include "resources/providers/bridges.hpp"
-#include "resources/providers/console.hpp"
-#include "resources/providers/disks.hpp"
-#include "resources/providers/image_files.hpp"
-#include "resources/providers/libvirt.hpp"
-#include "resources/providers/libvirt_domains.hpp"
-#include "resources/providers/libvirt_guest.hpp"
-#include "resources/providers/libvirt_link.hpp"
-#include "resources/providers/libvirt_migration.hpp"
-#include "resources/providers/libvirt_room.hpp"
-#include "resources/providers/renewed.hpp"
-#include "resources/providers/ssh_guests.hpp"
 #include "resources/seed.hpp"
 
-namespace cierzo {
+namespace cierzo::libvirt {
 namespace {
 
-using namespace libvirt;
 using namespace std::chrono_literals;
 using std::chrono::steady_clock;
 
@@ -33,112 +23,7 @@ constexpr auto nudge_after = 300ms;
 constexpr auto kill_delay = 3s;
 constexpr auto destroy_limit = 10s;
 
-// Somebody waits for an answer of its process, or for the one who does.
-bool is_file_name(const std::string& name) {
-  return !name.empty() && name.front() != '.' && name.find('/') == std::string::npos &&
-         name.find('\0') == std::string::npos && name.size() <= 200;
-}
-
-class LibvirtProvider : public Provider {
- public:
-  explicit LibvirtProvider(LibvirtConfig config)
-      : config_(std::move(config)),
-        test_driver_(config_.uri.starts_with("test:") || config_.uri.starts_with("test+")),
-        virtualization_(test_driver_                       ? "test"
-                        : config_.virtualization == "auto" ? detect_virtualization()
-                                                           : config_.virtualization),
-        disks_(config_.images_folder, config_.state_folder),
-        image_files_(disks_, config_.images_folder, config_.state_folder),
-        ssh_(config_.state_folder + "/ssh"),
-        renewed_(config_.state_folder + "/renewed"),
-        events_(std::make_shared<EventSink>()),
-        room_(config_.capacity, test_driver_),
-        processes_(config_.process_folder,
-                   [events = events_](const std::string& domain, const Incarnation& incarnation) {
-                     events->emit(DomainEvent::What::died, domain, incarnation);
-                   }),
-        link_(config_.uri, events_) {}
-  LibvirtProvider(const LibvirtProvider&) = delete;
-  LibvirtProvider& operator=(const LibvirtProvider&) = delete;
-  ~LibvirtProvider() override {
-    events_->close();
-    domains_.drop_handles();
-  }
-
-  Survey survey() override;
-  bool has_image(const std::string& path) override;
-  ImageFolder& image_folder() override { return image_files_; }
-  Outcome create(const StartVm& start) override;
-  Outcome find_process(const InstanceName& name, const Incarnation& incarnation,
-                       HypervisorProcess& found) override;
-  Outcome run(const InstanceName& name, const Incarnation& incarnation) override;
-  Outcome renew(const InstanceName& name, const Resume& resume) override;
-  Outcome set_guest_clock(const InstanceName& name) override;
-  Outcome shutdown(const InstanceName& name, const Incarnation& incarnation) override;
-  Outcome destroy(const InstanceName& name, const Incarnation& incarnation) override;
-  Outcome reset(const InstanceName& name, const Incarnation& incarnation) override;
-  Outcome remove_disk(const InstanceName& name) override;
-  Outcome expect(const StartVm& like, std::uint64_t disk_bytes, std::string& there) override;
-  Outcome disk_size(const InstanceName& name, std::uint64_t& bytes) override;
-  Outcome migrate(const InstanceName& name, const Incarnation& copy, const MigrationWay& way,
-                  const std::string& there) override;
-  MigrationProgress migration(const InstanceName& name) override {
-    return migrations_.progress(link_, name);
-  }
-  void abort_migration(const InstanceName& name) override;
-  Outcome guest_answers(const InstanceName& name) override;
-  Outcome guest_start(const InstanceName& name, const GuestCommand& command,
-                      GuestHandle& handle) override;
-  GuestProgress guest_progress(const InstanceName& name, const GuestHandle& handle) override;
-  ConsoleText console_text(const InstanceName& name, std::optional<std::uint64_t> from) override;
-  Outcome console_open(const InstanceName& name, bool take) override;
-  Outcome console_talk(const InstanceName& name, const std::string& input,
-                       std::string& output) override {
-    return consoles_.talk(name, input, output);
-  }
-  void console_close(const InstanceName& name) override { consoles_.close(name); }
-  void listen(std::function<void(DomainEvent)> listener) override {
-    events_->listen(std::move(listener));
-  }
-
- private:
-  [[noreturn]] void refuse_last(const Connection& connection, const std::string& what) {
-    const auto error = last_error();
-    throw Refused{outcome_of(link_, connection, error, what)};
-  }
-
-  // Whatever has that name now.
-  [[nodiscard]] std::optional<DomainFound> find(const Connection& connection,
-                                                const InstanceName& name);
-  // Ours with that incarnation, or Refused.
-  [[nodiscard]] DomainFound must_find(const Connection& connection, const InstanceName& name,
-                                      const Incarnation& incarnation);
-  // Ours, or none: for what is asked many times a minute.
-  [[nodiscard]] std::optional<DomainFound> find_guest(const Connection& connection,
-                                                      const InstanceName& name);
-  void resume_cpus(const Connection& connection, const DomainFound& domain);
-  [[nodiscard]] std::string xml_of(const StartVm& start, const Image& image);
-  [[nodiscard]] bool name_is_dying(const DomainFound& domain);
-  void wait_for_name(const Connection& connection, const InstanceName& name,
-                     steady_clock::time_point until);
-  void create_domain(const Connection& connection, const StartVm& start, const std::string& xml,
-                     steady_clock::time_point until);
-
-  const LibvirtConfig config_;
-  const bool test_driver_;  // libvirt's own, whose host and domains are invented.
-  const std::string virtualization_;
-  const Disks disks_;
-  ImageFiles image_files_;
-  SshGuests ssh_;
-  const Renewed renewed_;
-  Consoles consoles_;
-  const std::shared_ptr<EventSink> events_;
-  HostRoom room_;
-  DomainList domains_;
-  ProcessWatch processes_;
-  Migrations migrations_;
-  Link link_;  // Last: it ends first, and nothing calls back into what is gone.
-};
+}  // namespace
 
 std::optional<DomainFound> LibvirtProvider::find(const Connection& connection,
                                                  const InstanceName& name) {
@@ -209,15 +94,14 @@ Survey LibvirtProvider::survey() {
       (void)guarded(
           [&] { disks_.note_use(domain.metadata.instance, domain.metadata.incarnation); });
     }
-    survey.overlays = disks_.overlays();
-    survey.disks_known = true;
+    storage_.list_disks(survey);
     survey.images = disks_.images();
     survey.contents = image_files_.contents(survey.images, survey.images_unread);
     room_.fill(survey, link_, connection, rows);
   });
   if (survey.outcome.ok()) return survey;
   domains_.drop_handles();
-  survey.disks_known = guarded([&] { survey.overlays = disks_.overlays(); }).ok();
+  survey.disks_known = guarded([&] { storage_.list_disks(survey); }).ok();
   return survey;
 }
 
@@ -318,9 +202,7 @@ Outcome LibvirtProvider::create(const StartVm& start) {
     const auto connection = link_.get();
     wait_for_name(connection, name, until);  // Before the disk that it may still hold is touched.
     const auto image = disks_.find(start.instance.image);
-    if (start.instance.disk == Disk::local) {
-      disks_.prepare(name, image, start.fresh_disk, start.incarnation);
-    }
+    if (start.instance.disk == Disk::local) disks_.prepare(start, image);
     create_domain(connection, start, xml_of(start, image), until);
     const auto made = must_find(connection, name, start.incarnation);
     processes_.follow(made.name, start.incarnation);
@@ -435,18 +317,33 @@ Outcome LibvirtProvider::reset(const InstanceName& name, const Incarnation& inca
   });
 }
 
-Outcome LibvirtProvider::remove_disk(const InstanceName& name) {
+void LibvirtProvider::require_no_domain(const InstanceName& name) {
+  if (!is_file_name(name.value)) {
+    throw Refused{{FailureKind::other, "'" + name.value + "' cannot name a disk"}};
+  }
+  if (find(link_.get(), name)) {
+    throw Refused{{FailureKind::already_exists, "the domain " + name.value + " still exists"}};
+  }
+}
+
+Outcome LibvirtProvider::remove_disk(const InstanceName& name, Disposal disposal,
+                                     const std::string& reason) {
   return guarded([&] {
-    if (!is_file_name(name.value)) {
-      throw Refused{{FailureKind::other, "'" + name.value + "' cannot name a disk"}};
+    require_no_domain(name);
+    if (disposal == Disposal::erase) {
+      disks_.remove(name);
+    } else {
+      disks_.retain(name, disposal == Disposal::retain_stateful, reason);
     }
-    const auto connection = link_.get();
-    if (find(connection, name)) {
-      throw Refused{{FailureKind::already_exists, "the domain " + name.value + " still exists"}};
-    }
-    disks_.remove(name);
     ssh_.forget(name);
     renewed_.forget(name.value);
+  });
+}
+
+Outcome LibvirtProvider::restore_disk(const InstanceName& name, const RestoreDisk& restore) {
+  return guarded([&] {
+    require_no_domain(name);
+    disks_.restore(name, restore);
   });
 }
 
@@ -465,7 +362,7 @@ Outcome LibvirtProvider::expect(const StartVm& like, std::uint64_t disk_bytes, s
     }
     const auto image = disks_.find(instance.image);
     const bool local = instance.disk == Disk::local;
-    disks_.expect(instance.name, image, local ? std::optional(disk_bytes) : std::nullopt);
+    disks_.expect(instance, image, local ? std::optional(disk_bytes) : std::nullopt);
     make_migration_folder(connection, config_.migration_folder);
     there = arrival_text(xml_of(like, image));
   });
@@ -499,100 +396,12 @@ void LibvirtProvider::abort_migration(const InstanceName& name) {
   });
 }
 
-// ---- Guest
+}  // namespace cierzo::libvirt
 
-std::optional<DomainFound> LibvirtProvider::find_guest(const Connection& connection,
-                                                       const InstanceName& name) {
-  auto found = domains_.listed(connection, name.value);
-  if (!found) found = find(connection, name);
-  if (!found || !found->metadata) return std::nullopt;
-  // libvirt would make the call wait until it has cleared the domain away.
-  if (processes_.state(found->name) == ProcessState::dead) return std::nullopt;
-  return found;
-}
-
-Outcome LibvirtProvider::guest_answers(const InstanceName& name) {
-  Outcome outcome{FailureKind::unreachable, {}};  // Also where libvirt does not answer.
-  (void)guarded([&] {
-    const auto connection = link_.get();
-    const auto found = find_guest(connection, name);
-    if (found && ssh_.has(name)) {
-      outcome = guarded([&] { ssh_.answer(name, uuid_of(*found)); });
-    } else if (found && libvirt::guest_answers(*found)) {
-      outcome = {};
-    }
-  });
-  return outcome;
-}
-
-Outcome LibvirtProvider::set_guest_clock(const InstanceName& name) {
-  return guarded([&] {
-    const auto connection = link_.get();
-    const auto found = find_guest(connection, name);
-    if (found && ssh_.has(name)) return ssh_.set_clock(name, uuid_of(*found));
-    if (found && libvirt::set_guest_clock(*found)) return;
-    throw Refused{
-        {FailureKind::unreachable, "the guest agent of " + name.value + " did not set it"}};
-  });
-}
-
-Outcome LibvirtProvider::guest_start(const InstanceName& name, const GuestCommand& command,
-                                     GuestHandle& handle) {
-  return guarded([&] {
-    const auto connection = link_.get();
-    const auto found = find_guest(connection, name);
-    if (!found) {
-      throw Refused{{FailureKind::not_found, "there is no domain " + name.value + " of ours"}};
-    }
-    handle = ssh_.has(name) ? ssh_.start(name, uuid_of(*found), command)
-                            : libvirt::guest_start(link_, connection, *found, command);
-  });
-}
-
-GuestProgress LibvirtProvider::guest_progress(const InstanceName& name, const GuestHandle& handle) {
-  GuestProgress progress;
-  const auto outcome = guarded([&] {
-    const auto connection = link_.get();
-    const auto found = find_guest(connection, name);
-    if (!found) {
-      throw Refused{{FailureKind::not_found, "there is no domain " + name.value + " of ours"}};
-    }
-    progress = ssh_.has(name) ? ssh_.progress(name, handle)
-                              : libvirt::guest_progress(link_, connection, *found, handle);
-  });
-  if (!outcome.ok()) progress.outcome = outcome;
-  return progress;
-}
-
-// ---- Console
-
-ConsoleText LibvirtProvider::console_text(const InstanceName& name,
-                                          std::optional<std::uint64_t> from) {
-  if (!is_file_name(name.value)) return {{FailureKind::not_found, "no such console"}, {}, 0};
-  return read_console(disks_.console_path(name), from);
-}
-
-Outcome LibvirtProvider::console_open(const InstanceName& name, bool take) {
-  std::string device;
-  const auto found = guarded([&] {
-    const auto connection = link_.get();
-    const auto domain = find_guest(connection, name);
-    if (!domain) throw Refused{{FailureKind::not_found, name.value + " has no machine here"}};
-    const libvirt::Text xml(virDomainGetXMLDesc(domain->handle.get(), 0));
-    if (!xml) refuse_last(connection, "asking for its console");
-    device = console_device(xml.get());
-    if (device.empty()) {
-      throw Refused{{FailureKind::other, "the machine of " + name.value +
-                                             " was started without a console that takes keys"}};
-    }
-  });
-  return found.ok() ? consoles_.open(name, device, take) : found;
-}
-
-}  // namespace
+namespace cierzo {
 
 std::unique_ptr<Provider> make_libvirt_provider(LibvirtConfig config) {
-  return std::make_unique<LibvirtProvider>(std::move(config));
+  return std::make_unique<libvirt::LibvirtProvider>(std::move(config));
 }
 
 }  // namespace cierzo

@@ -144,10 +144,7 @@ Survey SimulatedProvider::survey() {
   const Call call(*this, "survey", {});
   Survey survey;
   survey.outcome = call.failure();
-  for (const auto& [name, overlay] : overlays_) {
-    if (!expected_.contains(name)) survey.overlays[name] = overlay.use;
-  }
-  survey.disks_known = true;
+  list_disks(survey);
   if (call.failed()) return survey;
   for (const InstanceName& name : expected_) {
     if (!domains_.contains(name)) survey.unarrived.push_back(name);
@@ -175,9 +172,13 @@ Survey SimulatedProvider::survey() {
   return survey;
 }
 
+bool SimulatedProvider::has(const std::string& image) const {
+  return images_.has(image) || image.starts_with("/shared/");
+}
+
 bool SimulatedProvider::has_image(const std::string& path) {
   const Call call(*this, "", {});
-  return !path.empty() && path.front() == '/' && images_.has(path);
+  return !path.empty() && path.front() == '/' && has(path);
 }
 
 // ---- Domains
@@ -189,27 +190,25 @@ Outcome SimulatedProvider::create(const StartVm& start) {
   if (find(instance.name) != nullptr || names_taken_.contains(instance.name)) {
     return {FailureKind::already_exists, "there is a domain " + instance.name.value + " already"};
   }
-  if (!images_.has(instance.image)) {
+  if (!has(instance.image)) {
     return {FailureKind::not_found, "there is no image " + instance.image};
   }
   bool fresh = start.fresh_disk;
   if (expected_.erase(instance.name) > 0) overlays_.erase(instance.name);
   if (instance.disk == Disk::local) {
-    const auto overlay = overlays_.find(instance.name);
-    // An overlay of another image cannot be used with this one.
-    fresh = fresh || (overlay != overlays_.end() && overlay->second.image != instance.image);
-    if (fresh || overlay == overlays_.end()) {
-      if (disk_full_) return {FailureKind::other, "no space is left for the disk"};
-      const bool beside = overlay != overlays_.end() && !start.fresh_disk;
-      const DiskUse use = beside ? overlay->second.use : DiskUse{{}, true};
-      overlays_[instance.name] = {instance.image, ++disks_made_, fresh, use};
-    }
+    if (Outcome prepared = prepare_disk(start); !prepared.ok()) return prepared;
     fresh = overlays_.at(instance.name).fresh;
   }
   Domain domain;
-  domain.metadata = {
-      instance.name,        start.instance.resource, instance.roles, start.incarnation,
-      instance.spec_digest, instance.on_isolation,   instance.disk,  fresh};
+  domain.metadata = {instance.name,
+                     start.instance.resource,
+                     instance.roles,
+                     start.incarnation,
+                     instance.spec_digest,
+                     instance.on_isolation,
+                     instance.disk,
+                     fresh,
+                     fails_over_with_external_disks(instance)};
   domain.memory_kib = instance.memory_kib;
   domain.vcpus = instance.vcpus;
   domain.process.pid = next_process_++;
@@ -302,16 +301,6 @@ Outcome SimulatedProvider::reset(const InstanceName& name, const Incarnation& in
   Outcome outcome;
   if (Domain* const domain = find(name, incarnation, outcome); domain != nullptr) boot(*domain);
   return outcome;
-}
-
-Outcome SimulatedProvider::remove_disk(const InstanceName& name) {
-  const Call call(*this, "remove_disk", name.value);
-  if (call.failed()) return call.failure();
-  if (find(name) != nullptr) {
-    return {FailureKind::already_exists, "the domain " + name.value + " still exists"};
-  }
-  if (overlays_.erase(name) + expected_.erase(name) > 0) ++changes_;
-  return {};
 }
 
 // ---- Guests
@@ -448,6 +437,7 @@ void SimulatedProvider::set_disk_full(bool is) {
 void SimulatedProvider::lose_disks() {
   const Call call(*this, "", {});
   overlays_.clear();
+  retained_.clear();
   expected_.clear();
   ++changes_;
 }

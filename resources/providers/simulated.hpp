@@ -43,7 +43,7 @@ struct SimulatedConfig {
   std::function<SimulatedProvider*(const std::string& way)> reach{};
 };
 
-class SimulatedProvider : public Provider {
+class SimulatedProvider : public Provider, private HostStorage {
  public:
   SimulatedProvider(SimulatedConfig config, std::function<Time()> now);
 
@@ -51,6 +51,7 @@ class SimulatedProvider : public Provider {
   [[nodiscard]] Survey survey() override;
   [[nodiscard]] bool has_image(const std::string& path) override;
   [[nodiscard]] SimulatedImages& image_folder() override { return images_; }
+  [[nodiscard]] HostStorage& storage() override { return *this; }
   [[nodiscard]] Outcome create(const StartVm& start) override;
   [[nodiscard]] Outcome find_process(const InstanceName& name, const Incarnation& incarnation,
                                      HypervisorProcess& found) override;
@@ -60,7 +61,9 @@ class SimulatedProvider : public Provider {
   [[nodiscard]] Outcome shutdown(const InstanceName& name, const Incarnation& incarnation) override;
   [[nodiscard]] Outcome destroy(const InstanceName& name, const Incarnation& incarnation) override;
   [[nodiscard]] Outcome reset(const InstanceName& name, const Incarnation& incarnation) override;
-  [[nodiscard]] Outcome remove_disk(const InstanceName& name) override;
+  [[nodiscard]] Outcome remove_disk(const InstanceName& name, Disposal disposal,
+                                    const std::string& reason) override;
+  [[nodiscard]] Outcome restore_disk(const InstanceName& name, const RestoreDisk& restore) override;
   [[nodiscard]] Outcome expect(const StartVm& like, std::uint64_t disk_bytes,
                                std::string& there) override;
   [[nodiscard]] Outcome disk_size(const InstanceName& name, std::uint64_t& bytes) override;
@@ -97,6 +100,11 @@ class SimulatedProvider : public Provider {
   void set_disk_full(bool is);                // No disk of an instance can be made.
   void lose_disks();                          // With what is on them. After lose_power().
   void lose_power();                          // All domains are gone, without a word; disks stay.
+  // The space that is free without retained disks; each of them takes `retained_bytes` of it.
+  void set_free_space(std::uint64_t bytes);
+  static constexpr std::uint64_t disk_space_bytes = 100ULL << 30, retained_bytes = 1ULL << 30;
+  // What this host has at the source of an external disk. By default all hosts share it.
+  void set_storage(const std::string& source, const std::string& identity);
   void add_foreign_domain(std::uint64_t memory_kib, int vcpus);
   void set_name_taken(const InstanceName& name, bool is);  // By a domain that is not ours.
 
@@ -133,6 +141,10 @@ class SimulatedProvider : public Provider {
   [[nodiscard]] std::map<InstanceName, Copy> domains() const;
   // Disks of instances, by their number; not those of what has yet to arrive.
   [[nodiscard]] std::map<InstanceName, std::uint64_t> overlays() const;
+  // The application's data on an instance's disk, as a list of writes. A write goes to the disk of
+  // a VM whose CPUs run, and returns false if there is none. Data moves with a live migration.
+  bool write_data(const InstanceName& name, std::uint64_t write);
+  [[nodiscard]] std::vector<std::uint64_t> data(const InstanceName& name) const;
   // Rises with every domain or disk that comes or goes, is paused or let run, but for those that
   // end by themselves: these go when the next call looks.
   [[nodiscard]] std::uint64_t changes() const;
@@ -183,7 +195,17 @@ class SimulatedProvider : public Provider {
   };
   class Call;
 
+  // True for its own images, and for any file below /shared/, which all hosts have mounted.
+  [[nodiscard]] bool has(const std::string& image) const;
   void settle();
+  // simulated_storage.cpp
+  [[nodiscard]] Outcome purge(const InstanceName& instance, const std::string& id) override;
+  [[nodiscard]] std::string identify(const std::string& source, bool mark) override;
+  [[nodiscard]] Outcome prepare_disk(const StartVm& start);
+  void set_aside(const InstanceName& name, bool stateful, const std::string& reason,
+                 bool image_changed);
+  void list_disks(Survey& survey) const;
+  [[nodiscard]] std::int64_t wall_time() const;
   // simulated_migration.cpp
   void settle_migrations();
   void hand_over(const InstanceName& name, Migration& migration, SimulatedProvider& there);
@@ -191,7 +213,8 @@ class SimulatedProvider : public Provider {
   [[nodiscard]] Outcome begin_arrival(const InstanceName& name, const Domain& domain,
                                       const std::shared_ptr<bool>& flows);
   void note_outrun(const InstanceName& name);
-  [[nodiscard]] Outcome end_arrival(const InstanceName& name, const Domain& domain, Time now_there);
+  [[nodiscard]] Outcome end_arrival(const InstanceName& name, const Domain& domain, Time now_there,
+                                    std::vector<std::uint64_t> data);
   void boot(Domain& domain);
   void end_command(Guest& guest, Command& command);
   void remember(DomainEvent::What what, const InstanceName& name,
@@ -219,9 +242,18 @@ class SimulatedProvider : public Provider {
     std::string image;
     std::uint64_t number = 0;  // No two that were ever made on this host have the same.
     bool fresh = false;        // Made in place of another one.
-    // Of this one, or of one of another image, which is kept beside it.
     DiskUse use{};
+    bool stateful = false;
+    std::vector<std::uint64_t> data{};
   };
+  struct Retained {
+    RetainedDisk listed;
+    Overlay overlay;
+    bool image_changed = false;
+  };
+  std::vector<Retained> retained_;  // The oldest first.
+  StorageIdentities storage_;
+  std::uint64_t free_bytes_ = disk_space_bytes;
   std::map<InstanceName, Overlay> overlays_;
   std::set<InstanceName> expected_;  // And never let run here.
   std::map<InstanceName, Migration> migrations_;

@@ -21,12 +21,12 @@ Outcome SimulatedProvider::expect(const StartVm& like, std::uint64_t disk_bytes,
   if (!marked && overlays_.contains(instance.name)) {
     return {FailureKind::already_exists, "there is a disk of " + instance.name.value + " already"};
   }
-  if (!images_.has(instance.image)) {
+  if (!has(instance.image)) {
     return {FailureKind::not_found, "there is no image " + instance.image};
   }
   if (disk_bytes > 0) {
     if (disk_full_) return {FailureKind::other, "no space is left for the disk"};
-    overlays_[instance.name] = {instance.image, ++disks_made_, false};
+    overlays_[instance.name] = {instance.image, ++disks_made_, false, {}, instance.stateful};
   }
   expected_.insert(instance.name);
   there = "simulated";
@@ -113,7 +113,10 @@ void SimulatedProvider::settle_migrations() {
 
 void SimulatedProvider::hand_over(const InstanceName& name, Migration& migration,
                                   SimulatedProvider& there) {
-  const Outcome arrived = there.end_arrival(name, domains_.at(name), now_());
+  const auto disk = overlays_.find(name);
+  const Outcome arrived =
+      there.end_arrival(name, domains_.at(name), now_(),
+                        disk == overlays_.end() ? std::vector<std::uint64_t>{} : disk->second.data);
   if (arrived.kind == FailureKind::timeout) return;  // It is waited for.
   if (!arrived.ok()) return fail(migration, arrived);
   if (auto& ordered = failures_["hand_over"]; !ordered.empty()) {
@@ -150,7 +153,7 @@ Outcome SimulatedProvider::begin_arrival(const InstanceName& name, const Domain&
 }
 
 Outcome SimulatedProvider::end_arrival(const InstanceName& name, const Domain& domain,
-                                       Time now_there) {
+                                       Time now_there, std::vector<std::uint64_t> data) {
   const Call call(*this, "", {});
   Domain* const here = find(name);
   if (here == nullptr || here->arrival != Arrival::coming) {
@@ -164,6 +167,7 @@ Outcome SimulatedProvider::end_arrival(const InstanceName& name, const Domain& d
   here->guest.booted += shift;
   for (auto& [pid, command] : here->guest.commands) command.ends += shift;
   here->arrival = Arrival::whole;
+  if (overlays_.contains(name)) overlays_.at(name).data = std::move(data);
   remember(What::paused, name);
   return {};
 }

@@ -172,12 +172,13 @@ TEST_P(Contract, a_disk_is_not_removed_under_a_domain) {
   const auto start = start_of(1, 1);
   const auto& name = start.instance.name;
   create(start);
-  EXPECT_EQ(provider().remove_disk(name).kind, FailureKind::already_exists);
+  EXPECT_EQ(provider().remove_disk(name, Disposal::erase, "").kind, FailureKind::already_exists);
   EXPECT_TRUE(has_overlay(name));
   EXPECT_TRUE(provider().destroy(name, start.incarnation).ok());
-  EXPECT_TRUE(provider().remove_disk(name).ok());
+  EXPECT_TRUE(provider().remove_disk(name, Disposal::erase, "").ok());
   EXPECT_FALSE(has_overlay(name));
-  EXPECT_TRUE(provider().remove_disk(name).ok()) << "removing what is absent is success";
+  EXPECT_TRUE(provider().remove_disk(name, Disposal::erase, "").ok())
+      << "removing what is absent is success";
 }
 
 // Rule 24: a domain is to come here while it runs elsewhere.
@@ -200,9 +201,9 @@ TEST_P(Contract, what_is_expected_is_no_disk_until_it_has_arrived) {
   EXPECT_EQ(provider().expect(start, 64ULL << 20, there).kind, FailureKind::already_exists);
   EXPECT_TRUE(provider().destroy(name, start.incarnation).ok());
   EXPECT_EQ(provider().expect(start, 64ULL << 20, there).kind, FailureKind::already_exists);
-  EXPECT_TRUE(provider().remove_disk(name).ok());
+  EXPECT_TRUE(provider().remove_disk(name, Disposal::erase, "").ok());
   ASSERT_TRUE(provider().expect(start, 64ULL << 20, there).ok());
-  EXPECT_TRUE(provider().remove_disk(name).ok());
+  EXPECT_TRUE(provider().remove_disk(name, Disposal::erase, "").ok());
   EXPECT_TRUE(provider().survey().unarrived.empty());
 }
 

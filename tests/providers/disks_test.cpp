@@ -9,6 +9,7 @@
 
 #include "resources/providers/program.hpp"
 #include "resources/providers/refused.hpp"
+#include "tests/providers/test_disks.hpp"
 
 namespace cierzo {
 namespace {
@@ -48,12 +49,17 @@ class DisksTest : public testing::Test {
     return found;
   }
   // As another agent finds it, after whatever ended this one.
-  DiskUse use() { return Disks(folder_ / "images", folder_ / "state").overlays().at(name_); }
+  DiskUse use() { return TestDisks(folder_ / "images", folder_ / "state").overlays().at(name_); }
+
+  // The newest disk in the retention area.
+  std::string retained() {
+    return disks_->retention().disk_path(name_, disks_->retention().list().back().id);
+  }
 
   const InstanceName name_{"web-server-1"};
   const Incarnation copy_{{3, {1}}, 7};
   fs::path folder_;
-  std::optional<Disks> disks_;
+  std::optional<TestDisks> disks_;
 };
 
 TEST_F(DisksTest, an_overlay_is_kept_until_a_fresh_one_is_asked_for) {
@@ -68,19 +74,21 @@ TEST_F(DisksTest, an_overlay_is_kept_until_a_fresh_one_is_asked_for) {
   EXPECT_TRUE(disks_->prepare(name_, image, true, copy_));
   EXPECT_FALSE(disks_->prepare(name_, image, false, copy_));
   EXPECT_TRUE(disks_->is_fresh(name_)) << "whatever is started on it";
-  EXPECT_FALSE(fs::exists(overlay + ".previous")) << "what it held was given up on purpose";
+  EXPECT_TRUE(disks_->retention().list().empty()) << "no VM has run on the old one";
   EXPECT_EQ(names(disks_->overlays()), std::vector<InstanceName>{name_});
 }
 
 TEST_F(DisksTest, an_overlay_of_another_image_is_not_used_but_kept) {
   disks_->prepare(name_, disks_->find("a.qcow2"), false, copy_);
+  disks_->note_use(name_, copy_);
   EXPECT_TRUE(disks_->prepare(name_, disks_->find("b.qcow2"), false, copy_));
   EXPECT_TRUE(disks_->is_fresh(name_));
   EXPECT_EQ(backing_file(disks_->overlay_path(name_)), path("b.qcow2"));
-  EXPECT_EQ(backing_file(disks_->overlay_path(name_) + ".previous"), path("a.qcow2"));
+  EXPECT_EQ(backing_file(retained()), path("a.qcow2"));
   EXPECT_EQ(disks_->overlays().size(), 1U);
   disks_->remove(name_);
-  EXPECT_TRUE(fs::is_empty(folder_ / "state/disks"));
+  EXPECT_TRUE(disks_->overlays().empty());
+  EXPECT_TRUE(fs::exists(retained()));
   disks_->remove(name_);  // What is absent is removed.
 }
 
@@ -89,7 +97,7 @@ TEST_F(DisksTest, an_overlay_of_another_image_is_not_used_but_kept) {
 TEST_F(DisksTest, folders_let_pass_and_overlays_are_closed) {
   for (const mode_t mask : {mode_t{0}, mode_t{0077}}) {
     const mode_t before = umask(mask);
-    const Disks disks(folder_ / "images", folder_ / "state");
+    const TestDisks disks(folder_ / "images", folder_ / "state");
     disks.prepare(name_, disks.find("a.qcow2"), true, copy_);
     umask(before);
     const auto mode = [](const fs::path& path) { return fs::status(path).permissions(); };
@@ -103,7 +111,7 @@ TEST_F(DisksTest, what_cannot_be_made_leaves_nothing_behind) {
   write("c.qcow2", "QFI\xfb and then rubbish");
   EXPECT_THROW(disks_->prepare(name_, disks_->find("c.qcow2"), false, copy_), Refused);
   EXPECT_TRUE(disks_->overlays().empty());
-  const Disks next(folder_ / "images", folder_ / "state");
+  const TestDisks next(folder_ / "images", folder_ / "state");
   EXPECT_TRUE(fs::is_empty(folder_ / "state/disks")) << "at the latest when the agent starts again";
 }
 
@@ -117,12 +125,13 @@ TEST_F(DisksTest, the_disk_of_the_image_before_is_used_again) {
     return stat(file.c_str(), &status) == 0 ? status.st_ino : 0;
   };
   const auto first = inode(overlay);
+  disks_->note_use(name_, copy_);
   EXPECT_TRUE(disks_->prepare(name_, disks_->find("b.qcow2"), false, copy_));
   EXPECT_TRUE(disks_->is_fresh(name_));
   const auto second = inode(overlay);
   EXPECT_FALSE(disks_->prepare(name_, disks_->find("a.qcow2"), false, copy_));
   EXPECT_EQ(inode(overlay), first);
-  EXPECT_EQ(inode(overlay + ".previous"), second);
+  EXPECT_EQ(inode(retained()), second);
   EXPECT_FALSE(disks_->is_fresh(name_));
 }
 
@@ -134,7 +143,7 @@ TEST_F(DisksTest, what_was_being_made_when_the_agent_was_killed_is_cleared_away)
                            "others.qcow2.new"}) {
     std::ofstream(disks / file) << "x";
   }
-  const Disks next(folder_ / "images", folder_ / "state");
+  const TestDisks next(folder_ / "images", folder_ / "state");
   EXPECT_FALSE(fs::exists(disks / "web-server-1.owner"));
   EXPECT_FALSE(fs::exists(disks / "web-server-1.qcow2.new"));
   EXPECT_FALSE(fs::exists(disks / "web-server-2.qcow2.new"));
@@ -142,14 +151,14 @@ TEST_F(DisksTest, what_was_being_made_when_the_agent_was_killed_is_cleared_away)
   EXPECT_EQ(names(next.overlays()), std::vector<InstanceName>{whole});
 }
 
-// The image changed, and the agent was killed between the two renames.
+// An earlier release changed the image, and its agent was killed between the two renames.
 TEST_F(DisksTest, a_disk_that_was_being_exchanged_when_the_agent_was_killed_is_put_back) {
   disks_->prepare(name_, disks_->find("a.qcow2"), false, copy_);
   const auto overlay = disks_->overlay_path(name_);
   for (const bool made : {true, false}) {
     fs::rename(overlay, overlay + ".previous");
     if (made) std::ofstream(overlay + ".new") << "x";
-    const Disks next(folder_ / "images", folder_ / "state");
+    const TestDisks next(folder_ / "images", folder_ / "state");
     EXPECT_EQ(names(next.overlays()), std::vector<InstanceName>{name_});
     EXPECT_EQ(backing_file(overlay), path("a.qcow2"));
     EXPECT_FALSE(fs::exists(overlay + ".previous"));
@@ -159,8 +168,6 @@ TEST_F(DisksTest, a_disk_that_was_being_exchanged_when_the_agent_was_killed_is_p
 TEST_F(DisksTest, a_removal_that_was_cut_short_is_gone_on_with) {
   disks_->prepare(name_, disks_->find("a.qcow2"), false, copy_);
   disks_->prepare(name_, disks_->find("b.qcow2"), false, copy_);
-  const auto overlay = disks_->overlay_path(name_);
-  ASSERT_TRUE(fs::exists(overlay + ".previous"));
   fs::create_directory(disks_->console_path(name_));  // The first step fails.
   std::ofstream(disks_->console_path(name_) + "/x") << "x";
   EXPECT_THROW(disks_->remove(name_), Refused);
@@ -230,11 +237,11 @@ TEST_F(DisksTest, a_folder_that_is_not_mounted_is_not_one_without_disks) {
     fs::create_directory_symlink(folder, disks);
   };
   point_to(mounted);
-  const Disks first(folder_ / "images", folder_ / "state");
+  const TestDisks first(folder_ / "images", folder_ / "state");
   first.prepare(name_, first.find("a.qcow2"), false, copy_);
   point_to(here);
-  const Disks next(folder_ / "images", folder_ / "state");
-  for (const Disks* one : {&first, &next}) {
+  const TestDisks next(folder_ / "images", folder_ / "state");
+  for (const TestDisks* one : {&first, &next}) {
     EXPECT_THROW((void)one->overlays(), Refused);
     EXPECT_THROW(one->prepare(name_, one->find("a.qcow2"), false, copy_), Refused);
   }
@@ -249,6 +256,7 @@ TEST_F(DisksTest, a_folder_that_is_not_mounted_is_not_one_without_disks) {
 TEST_F(DisksTest, a_disk_is_not_used_on_an_image_that_was_changed_in_place) {
   const auto image = disks_->find("a.qcow2");
   disks_->prepare(name_, image, false, copy_);
+  disks_->note_use(name_, copy_);
   const std::string id = disks_->disk_id(name_);
   fs::copy_file(path("a.qcow2"), folder_ / "kept");
   fs::copy_file(folder_ / "kept", path("a.qcow2"), fs::copy_options::overwrite_existing);
@@ -259,16 +267,10 @@ TEST_F(DisksTest, a_disk_is_not_used_on_an_image_that_was_changed_in_place) {
   EXPECT_THROW(disks_->prepare(name_, image, false, copy_), Refused);
   disks_->prepare(name_, disks_->find("b.qcow2"), false, copy_);
   EXPECT_THROW(disks_->prepare(name_, image, false, copy_), Refused)
-      << "it is kept beside the other";
+      << "a retained disk needs its image too";
   fs::copy_file(folder_ / "kept", path("a.qcow2"), fs::copy_options::overwrite_existing);
   EXPECT_FALSE(disks_->prepare(name_, image, false, copy_));
   EXPECT_EQ(disks_->disk_id(name_), id);
-  // The power went before they had changed places.
-  const std::string overlay = disks_->overlay_path(name_), previous = overlay + ".previous";
-  fs::rename(overlay, folder_ / "a-disk");
-  fs::rename(previous, overlay);
-  fs::rename(folder_ / "a-disk", previous);
-  EXPECT_FALSE(disks_->prepare(name_, image, false, copy_));
 
   fs::copy_file(path("b.qcow2"), path("a.qcow2"), fs::copy_options::overwrite_existing);
   fs::resize_file(path("a.qcow2"), 1 << 20);
@@ -281,7 +283,7 @@ TEST_F(DisksTest, a_disk_follows_its_image_to_another_folder) {
   disks_->prepare(name_, disks_->find("a.qcow2"), false, copy_);
   const std::string id = disks_->disk_id(name_);
   fs::rename(folder_ / "images", folder_ / "larger");
-  const Disks next(folder_ / "larger", folder_ / "state");
+  const TestDisks next(folder_ / "larger", folder_ / "state");
   const auto image = next.find("a.qcow2");
   EXPECT_FALSE(next.prepare(name_, image, false, copy_));
   EXPECT_EQ(backing_file(next.overlay_path(name_)), image.path);
@@ -347,6 +349,7 @@ TEST_F(DisksTest, a_disk_is_named_as_long_as_it_is_there) {
   disks_->prepare(name_, image, false, copy_);
   EXPECT_EQ(disks_->disk_id(name_), first) << "the same disk is started again";
   disks_->prepare(name_, image, true, copy_);
+  disks_->note_use(name_, copy_);
   const std::string second = disks_->disk_id(name_);
   EXPECT_NE(second, first);
   disks_->prepare(name_, disks_->find("b.qcow2"), false, copy_);
@@ -425,7 +428,7 @@ TEST_F(DisksTest, a_disk_that_is_on_its_way_counts_as_none_until_it_has_arrived)
   EXPECT_EQ(backing_file(disks_->overlay_path(name_)), path("a.qcow2"));
   EXPECT_TRUE(disks_->overlays().empty());
   EXPECT_EQ(disks_->expected(), names);
-  const Disks next(folder_ / "images", folder_ / "state");  // The agent is started anew.
+  const TestDisks next(folder_ / "images", folder_ / "state");  // The agent is started anew.
   EXPECT_TRUE(next.overlays().empty());
   EXPECT_EQ(next.expected(), names);
 
@@ -465,7 +468,7 @@ TEST_F(DisksTest, a_file_that_somebody_else_put_there_is_not_ours_whatever_its_n
     EXPECT_THROW(disks_->prepare(name_, disks_->find("a.qcow2"), fresh, copy_), Refused);
   }
   disks_->remove(name_);
-  const Disks next(folder_ / "images", folder_ / "state");
+  const TestDisks next(folder_ / "images", folder_ / "state");
   std::string text;
   std::getline(std::ifstream(foreign), text);
   EXPECT_EQ(text, "precious");

@@ -190,7 +190,9 @@ TEST_F(ImageFilesTest, nothing_is_written_but_an_image_that_is_not_there) {
 TEST_F(ImageFilesTest, no_other_image_comes_below_a_disk) {
   to_.write("web.raw", std::string(4096, 'a'));
   const InstanceName name{"web-server-1"};
-  ASSERT_TRUE(to_.disks->prepare(name, to_.disks->find("web.raw"), false, {}));
+  StartVm start;
+  start.instance.name = name;
+  ASSERT_TRUE(to_.disks->prepare(start, to_.disks->find("web.raw")));
   fs::remove(to_.images / "web.raw");
   std::uint64_t done = 0;
   const ImageContent content{{{ImagePart::disk, 4, sha256("disk")}}, {}, 0644, {}};
