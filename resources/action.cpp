@@ -22,9 +22,15 @@ std::string sentence(const Action& action) {
           },
           [&](const StopVm& w) {
             const std::string verb = w.grace == Duration::zero() ? "destroy " : "stop ";
-            return verb + name + (w.remove_disk ? " with its disk on " : " on ");
+            if (!w.remove_disk) return verb + name + " on ";
+            const bool erases = w.disposal == Disposal::erase;
+            return verb + name + (erases ? " with its disk on " : " and retain its disk on ");
           },
-          [&](const RemoveDisk&) { return "remove the disk of " + name + " on "; },
+          [&](const RemoveDisk& w) {
+            const bool erases = w.disposal == Disposal::erase;
+            return (erases ? "remove the disk of " : "retain the disk of ") + name + " on ";
+          },
+          [&](const RestoreDisk& w) { return "restore disk " + w.id + " of " + name + " on "; },
           [&](const ResetVm&) { return "reset " + name + " on "; },
           [&](const Resume&) { return "resume " + name + " on "; },
           [&](const Configure&) { return "configure " + name + " on "; },
@@ -66,6 +72,22 @@ bool loads_host(const Work& work) {
   return !std::holds_alternative<Configure>(work) && !std::holds_alternative<RunScript>(work) &&
          !std::holds_alternative<Attend>(work) && !std::holds_alternative<ForgetFailures>(work) &&
          !std::holds_alternative<CopyImage>(work);
+}
+
+ActionKey action_key(const InstanceName& instance, HostId on, const Work& work) {
+  ActionKey key{instance, on, work.index(), {}};
+  if (const auto* script = std::get_if<RunScript>(&work)) {
+    // Other inputs are another action: a corrected manifest does not wait for the faulty one.
+    key.detail = std::string(to_string(script->kind)) + " " + script->role.value + " " +
+                 script->member.name.value + " " + script->input.digest;
+  } else if (const auto* start = std::get_if<StartVm>(&work)) {
+    key.detail = start->instance.spec_digest;
+  } else if (const auto* image = std::get_if<CopyImage>(&work)) {
+    key.detail = image->image;
+  } else if (const auto* restore = std::get_if<RestoreDisk>(&work)) {
+    key.detail = restore->id;
+  }
+  return key;
 }
 
 std::string to_string(const Action& action, const std::string& host) {

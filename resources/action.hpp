@@ -21,6 +21,7 @@ struct StartVm {
   bool fresh_disk = false;
   // In place of what a lost host ran, or of a disk that is given up. For people: it is not sent.
   bool replaces = false;
+  bool existing_disk = false;  // The start fails rather than create the instance's first disk here.
 };
 
 // ACPI shutdown, then destroy when `grace` has passed (0: destroy at once); verified gone. Only the
@@ -30,9 +31,19 @@ struct StopVm {
   Incarnation incarnation;
   Duration grace{};
   bool remove_disk = false;
+  Disposal disposal = Disposal::retain;  // Applies with `remove_disk`.
 };
 
-struct RemoveDisk {};  // The overlay of an instance that has no domain on that host.
+// Removes the local disk of an instance that has no VM on that host.
+struct RemoveDisk {
+  Disposal disposal = Disposal::retain;
+};
+
+// Makes a retained disk the instance's disk on that host, and retains the one that it replaces.
+struct RestoreDisk {
+  std::string id;
+  Incarnation incarnation;  // The disk counts as last used by it, which makes it the newest.
+};
 
 struct ResetVm {
   Incarnation incarnation;
@@ -80,6 +91,7 @@ struct RoleCheck {
   ScriptInput input;
   Duration every{}, timeout{};
   int failures = 3;
+  bool without_start = false;  // The role has no `start`: the guest starts its service itself.
 };
 struct Attend {
   Incarnation incarnation;
@@ -115,7 +127,7 @@ struct MigrateVm {
 };
 
 using Work = std::variant<StartVm, StopVm, RemoveDisk, ResetVm, Resume, Configure, RunScript,
-                          Attend, ForgetFailures, CopyImage, MigrateVm>;
+                          Attend, ForgetFailures, CopyImage, MigrateVm, RestoreDisk>;
 
 // Does the host's hypervisor carry it out? The others are done by the guest itself, and may take as
 // long as a script does, or by the agent, at once.
@@ -127,6 +139,16 @@ struct Action {
   Work work;
   std::string reason;  // "host node1 lost", "declared", "check of server failed 3 times: ..."
 };
+
+// Identifies the repeats of one action, for its backoff.
+struct ActionKey {
+  InstanceName instance;
+  HostId on;
+  std::size_t kind = 0;  // Work::index()
+  std::string detail;    // Which script, image or disk.
+  auto operator<=>(const ActionKey&) const = default;
+};
+[[nodiscard]] ActionKey action_key(const InstanceName& instance, HostId on, const Work& work);
 
 // "start myweb-server-1 on node2: host node1 lost". `host` is the name of action.on.
 [[nodiscard]] std::string to_string(const Action& action, const std::string& host);

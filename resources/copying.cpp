@@ -224,7 +224,7 @@ bool Planner::spread_image(const Subject& s) {
     spread_.insert(image);
     return false;
   }
-  if (!may_be_copied(s.instance) || !may_be_replaced(s.desired, s.instance)) return false;
+  if (!may_be_copied(s.instance) || !may_be_replaced(s.instance)) return false;
   const Supply& from = supply(image);
   if (from.hosts.empty()) return false;
   const HostView* best = nullptr;

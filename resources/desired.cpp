@@ -87,6 +87,8 @@ std::string checks_digest(const Type& type, const Instance& instance,
       append_part(bytes, std::to_string(metrics->every.count()));
       append_part(bytes, std::to_string(metrics->timeout.count()));
     }
+    // A host that got these checks from an earlier release must get them again.
+    if (!role->start) append_part(bytes, "without start");
     append_part(bytes, start_digests[i]);
   }
   return bytes.empty() ? "" : sha256(bytes);
@@ -144,12 +146,12 @@ Attend make_attend(const DesiredResource& desired, std::size_t which, const Inca
                                            instance, name, desired.outputs);
     const auto& scripts = desired.type->scripts;
     if (const auto& check = role->check) {
-      attend.checks.push_back(
-          {name, scripts.at(check->script), input, check->every, check->timeout, check->failures});
+      attend.checks.push_back({name, scripts.at(check->script), input, check->every, check->timeout,
+                               check->failures, !role->start});
     }
     if (const auto& metrics = role->metrics) {
-      attend.metrics.push_back(
-          {name, scripts.at(metrics->script), input, metrics->every, metrics->timeout, 1});
+      attend.metrics.push_back({name, scripts.at(metrics->script), input, metrics->every,
+                                metrics->timeout, 1, !role->start});
     }
   }
   return attend;

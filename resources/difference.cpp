@@ -225,17 +225,28 @@ void add_effects(const DesiredResource& before, const DesiredResource& after, Di
                           : manual ? "when they are stopped and started (update: manual)"
                                    : "one at a time";
   if (!gone.empty()) {
-    to.effects.push_back("go, with their disks: " + listed(gone));
-    to.removes_disks = !shared;
+    to.effects.push_back((shared ? "removed: " : "removed, their disks retained: ") + listed(gone));
   }
   if (!anew.empty())
     to.effects.push_back("started anew on their disks, " + how + ": " + listed(anew));
   if (!fresh.empty()) {
     to.effects.push_back("started anew on fresh disks, " + how +
-                         ", the former kept beside: " + listed(fresh));
+                         ", the former retained: " + listed(fresh));
   }
   if (begins_to_renew(before, after) && !stops)
     to.effects.push_back("what is outdated already is started anew, too, one at a time");
+}
+
+// True when an instance that is declared again would get its old disk back, but not its old image.
+bool has_disk_of_other_image(const World& world, const Instance& instance,
+                             const DiskRecord& record) {
+  for (const HostView& host : world.hosts) {
+    for (const RetainedDisk& disk : host.retained) {
+      const bool is_recorded = disk.instance == instance.name && disk.last >= record.incarnation;
+      if (is_recorded && disk.image != instance.image) return true;
+    }
+  }
+  return false;
 }
 
 }  // namespace
@@ -266,16 +277,48 @@ std::vector<std::string> disks_put_aside(const DesiredResource& before,
     const std::string image = image_of(seen.spec_digest);
     if (begins_to_renew(before, after) && !image.empty()) images[seen.name.value] = image;
   }
-  const ByName old = by_name(before);
-  for (const Instance& now : after.instances) {
-    const auto was = old.find(now.name);
-    if (was == old.end() || !holds_data(after, now)) continue;
-    const auto runs = images.find(now.name.value);
-    const bool same = runs == images.end() || runs->second == now.image;
-    if (same && was->second->image == now.image) continue;
-    if (!all_known || with_disk.contains(now.name.value)) names.push_back(now.name.value);
+  ByName old = by_name(before), all = by_name(after);
+  for (const auto& [name, surplus] : before.idle) old.emplace(name, &surplus);
+  for (const auto& [name, surplus] : after.idle) all.emplace(name, &surplus);
+  for (const auto& [name, now] : all) {
+    if (may_be_replaced(*now)) continue;
+    const auto record = world.disk_records.find(name);
+    const bool recorded = record != world.disk_records.end() && !record->second.abandoned;
+    const auto was = old.find(name);
+    if (was == old.end()) {
+      if (recorded && has_disk_of_other_image(world, *now, record->second)) {
+        names.push_back(name.value);
+      }
+      continue;
+    }
+    const auto runs = images.find(name.value);
+    const bool same = runs == images.end() || runs->second == now->image;
+    const bool keeps_disk = was->second->disk == now->disk || !now->stateful;
+    if (same && keeps_disk && was->second->image == now->image) continue;
+    const bool may_have_disk = !all_known && !before.idle.contains(name);
+    if (recorded || may_have_disk || with_disk.contains(name.value)) names.push_back(name.value);
   }
   return names;
+}
+
+std::vector<std::string> find_renamed_stateful(const DesiredResource& before,
+                                               const DesiredResource& after, const World& world) {
+  std::vector<std::string> errors;
+  if (before.resource->ensure == Ensure::absent || after.resource->ensure == Ensure::absent) {
+    return errors;
+  }
+  std::map<std::string, InstanceName> with_data;  // By address.
+  for (const Instance& old : before.instances) {
+    const bool has_run = world.disk_records.contains(old.name);
+    if (has_local_data(old) && has_run) with_data.emplace(old.address, old.name);
+  }
+  for (const Instance& now : after.instances) {
+    const auto old = with_data.find(now.address);
+    if (!now.stateful || old == with_data.end() || old->second == now.name) continue;
+    errors.push_back(now.address + ": the stateful VM " + old->second.value + " would become " +
+                     now.name.value + ", which does not have its disk");
+  }
+  return errors;
 }
 
 }  // namespace cierzo

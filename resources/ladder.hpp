@@ -3,7 +3,7 @@
 //
 // For an unhealthy role: run `start` again, `restarts_max` times, each after a longer wait; then
 // reset the VM once; then replace it, on a fresh disk and, where there is one, on another host. A
-// role that must keep its disk (`on_host_lost: wait`, shared disks) is not replaced. At the
+// role that must keep its disk (stateful, or shared disks) is not replaced. At the
 // ladder's end `start` is run again at ever longer intervals, and after RoleType::tries of these
 // its breaker opens (breaker.cpp): then it is left alone. What was climbed is forgotten only when
 // the role has been well for a while: one passing check right after a restart says little.

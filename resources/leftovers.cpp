@@ -82,13 +82,18 @@ void Planner::remove_leftovers() {
         idle ? why_idle(world_.desired[resource], *idle) : "nothing declares it any more";
     if (stop && idle && !comes && retires(resource, *idle, seen)) continue;
     const Instance* reader = idle && !comes ? needs_data_of(resource, *idle) : nullptr;
+    const bool deleted = idle && world_.desired[resource].resource->ensure == Ensure::absent;
+    const Disposal disposal = comes || deleted ? Disposal::erase
+                              : idle           ? retention_of(*idle)
+                                               : Disposal::retain;
     if (stop) {
       const Duration grace = seen.run == RunState::running ? stop_grace : Duration::zero();
-      act(seen.name, seen.host, StopVm{seen.incarnation, grace, removable && !reader}, why);
+      act(seen.name, seen.host, StopVm{seen.incarnation, grace, removable && !reader, disposal},
+          why);
     } else if (reader) {
       block(seen.name, false, why_data_stays(*reader));
     } else {
-      act(seen.name, seen.host, RemoveDisk{}, why);
+      act(seen.name, seen.host, RemoveDisk{disposal}, why);
     }
   }
 }

@@ -11,6 +11,7 @@
 
 #include "resources/planner.hpp"
 #include "resources/spec.hpp"
+#include "resources/storage/same_storage.hpp"
 #include "resources/unheard.hpp"
 
 namespace cierzo {
@@ -80,15 +81,24 @@ std::string Planner::why_not_migrated_yet(const Subject& s, const Observed& copy
 // Whether a host has the same image is known once it has read it, soon after its agent's start.
 std::string Planner::still_read(const Subject& s, const HostView& home) const {
   const std::string& image = s.instance.image;
-  if (!may_be_copied(s.instance)) return {};
+  std::string unread;
+  bool has_target = false;
   for (const HostView& host : world_.hosts) {
     const bool counts = host.id == home.id || (host.migrates && host.drain == HostDrain::no);
-    if (counts && WorldIndex::answers(host) && host.images.contains(image) &&
+    if (!counts || !WorldIndex::answers(host)) continue;
+    if (const ExternalDisk* disk = find_unreported(s.instance, host)) {
+      return host.name + " has not reported on " + disk->source + " yet";
+    }
+    if (host.id != home.id) {
+      if (!rooms_.storage_problem(s.instance, host, true).empty()) continue;
+      has_target = true;
+    }
+    if (unread.empty() && may_be_copied(s.instance) && host.images.contains(image) &&
         !host.contents.contains(image)) {
-      return host.name + " has yet to read " + image;
+      unread = host.name + " has yet to read " + image;
     }
   }
-  return {};
+  return has_target || s.instance.external_disks.empty() ? unread : "";
 }
 
 // True: it has got its action. False: it waits for it, and is served as ever. None: it cannot leave
@@ -155,10 +165,12 @@ bool Planner::tend_arrival(const Subject& s) {
   }
   const auto give_up = [&](const std::string& why) {
     if (arrival.presence == Presence::absent) {
-      act(name, arrival.host, RemoveDisk{}, why);
+      act(name, arrival.host, RemoveDisk{Disposal::erase}, why);
     } else {
       act(name, arrival.host,
-          StopVm{arrival.incarnation, Duration::zero(), arrival.disk == Disk::local}, why);
+          StopVm{arrival.incarnation, Duration::zero(), arrival.disk == Disk::local,
+                 Disposal::erase},
+          why);
     }
     return true;
   };
@@ -174,7 +186,7 @@ bool Planner::tend_arrival(const Subject& s) {
     return give_up("its migration has failed: it has left for " + went_to->name + " since");
   }
   const auto resume = [&](const std::string& why) {
-    act(name, arrival.host, Resume{arrival.incarnation, {}, arrival.paused_under}, why, true);
+    act_to_run(s, arrival.host, Resume{arrival.incarnation, {}, arrival.paused_under}, why, true);
     return true;
   };
   if (arrival.arrival == Arrival::whole && said) {
@@ -191,13 +203,7 @@ bool Planner::tend_arrival(const Subject& s) {
     block(name, false, brake_.reason);
     return true;
   }
-  if (copies.lost && !may_be_replaced(s.desired, s.instance)) {
-    block(name, false,
-          "host " + copies.lost->name +
-              " is lost and may hold a newer disk than what has come to " + where +
-              ": waits for that host (on_host_lost: wait)");
-    return true;
-  }
+  if (await_disk(s)) return true;
   return resume("has come whole, and nothing else is left of it");
 }
 

@@ -93,7 +93,8 @@ void Planner::note_move(const Subject& s, const Action& action) {
   if (const auto* migrate = std::get_if<MigrateVm>(&action.work)) {
     leaving.reason = how_far(s, *migrate);
   } else if (!ends_it(action.work)) {
-    leaving.reason = why_bound(s, *copy);
+    leaving.reason = rooms_.why_storage_binds(s.instance, copy->host);
+    if (leaving.reason.empty()) leaving.reason = why_bound(s, *copy);
     leaving.way = leaving.reason.empty() ? Leaving::Way::waits : Leaving::Way::stays;
     if (leaving.reason.empty()) leaving.reason = under_way(action);
   }
@@ -150,7 +151,7 @@ bool Planner::moves_away(const Subject& s, const Observed& copy) {
 // Why it cannot leave its host, however much room there is elsewhere; empty: it can.
 std::string Planner::why_bound(const Subject& s, const Observed& copy) const {
   if (copy.disk == Disk::shared) return {};
-  if (holds_data(s.desired, s.instance)) {
+  if (s.instance.stateful) {
     return "its disk is there alone and must not be lost";
   }
   const HostView* home = index_.host(copy.host);

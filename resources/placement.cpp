@@ -4,6 +4,7 @@
 #include <tuple>
 
 #include "resources/address.hpp"
+#include "resources/storage/same_storage.hpp"
 #include "resources/unheard.hpp"
 
 namespace cierzo {
@@ -170,7 +171,8 @@ Room for_return(Room room) {
   return room;
 }
 
-Rooms::Rooms(const World& world, const WorldIndex& index) : neighbours_(world, index) {
+Rooms::Rooms(const World& world, const WorldIndex& index)
+    : neighbours_(world, index), records_(world, index) {
   rooms_.reserve(world.hosts.size());
   for (const HostView& host : world.hosts) {
     by_id_.emplace(host.id.value, rooms_.size());
@@ -203,6 +205,25 @@ Rooms::Rooms(const World& world, const WorldIndex& index) : neighbours_(world, i
 Room* Rooms::of(HostId id) {
   const auto found = by_id_.find(id.value);
   return found == by_id_.end() ? nullptr : &rooms_[found->second];
+}
+
+std::string Rooms::storage_problem(const Instance& instance, const HostView& host,
+                                   bool live) const {
+  if (instance.external_disks.empty()) return {};
+  return cierzo::storage_problem(instance, records_.of(instance), host, live);
+}
+
+std::string Rooms::why_storage_binds(const Instance& instance, HostId home) const {
+  if (instance.external_disks.empty()) return {};
+  std::string why;
+  for (const Room& room : rooms_) {
+    const HostView& host = *room.host;
+    if (host.id == home || !WorldIndex::answers(host) || !pool_rank(instance, host)) continue;
+    const std::string problem = storage_problem(instance, host);
+    if (problem.empty() || find_unreported(instance, host)) return {};
+    if (why.empty()) why = host.name + " " + problem;
+  }
+  return why;
 }
 
 void Rooms::take(HostId id, const Instance& instance) {
@@ -290,6 +311,13 @@ const Failure* failed_start(const std::vector<const Observed*>& tried, HostId ho
 
 std::string refusal(const Wish& wish, const Rooms& rooms, const Room& room) {
   std::string why = closed(*room.host, &wish);
+  // Storage comes before a missing base image or a lack of memory: fixing those would not help.
+  const Instance& instance = *wish.instance;
+  const bool lacks_shared_image =
+      instance.disk == Disk::shared && !room.host->images.contains(instance.image);
+  if (why.empty() && state_problem(*room.host).empty() && !lacks_shared_image) {
+    why = rooms.storage_problem(instance, *room.host, wish.live_from != nullptr);
+  }
   if (why.empty()) why = live_problem(wish, *room.host);
   const bool returns = wish.home == room.host->id && !wish.live_from;
   if (why.empty()) {
@@ -343,6 +371,7 @@ const HostView* place_copy(const Wish& wish, const Rooms& rooms) {
     const auto rank = pool_rank(instance, host);
     if (!rank || host.outdated || host.images.contains(instance.image) ||
         !closed(host, &wish).empty() || !live_problem(wish, host).empty() ||
+        !rooms.storage_problem(instance, host, wish.live_from != nullptr).empty() ||
         !cannot_take_with_image(room, instance, wish.beside_kept).empty() ||
         !rooms.neighbours().against(instance, host.id).empty()) {
       continue;
@@ -368,6 +397,7 @@ const HostView* place_later(const Wish& wish, const Rooms& rooms) {
   for (const Room& room : rooms.all()) {
     const auto rank = pool_rank(instance, *room.host);
     if (!rank || !closed(*room.host, &wish).empty() || !could_ever_take(*room.host, instance) ||
+        !rooms.storage_problem(instance, *room.host).empty() ||
         !rooms.neighbours().against(instance, room.host->id).empty()) {
       continue;
     }

@@ -8,6 +8,7 @@
 
 #include "resources/ladder.hpp"
 #include "resources/neighbours.hpp"
+#include "resources/storage/records.hpp"
 #include "resources/world_index.hpp"
 
 namespace cierzo {
@@ -39,6 +40,14 @@ class Rooms {
   [[nodiscard]] Room* of(HostId id);
   [[nodiscard]] const std::vector<Room>& all() const { return rooms_; }
   [[nodiscard]] const Neighbours& neighbours() const { return neighbours_; }
+  [[nodiscard]] const DiskRecords& records() const { return records_; }
+  [[nodiscard]] DiskRecords& records() { return records_; }
+  // Why the host's storage rules the instance out; empty when it does not (same_storage.hpp).
+  [[nodiscard]] std::string storage_problem(const Instance& instance, const HostView& host,
+                                            bool live = false) const;
+  // Why storage keeps the instance on this host: "node2 has other storage at ...". Empty when
+  // another host in its pool may have the same storage, or when there is no other host.
+  [[nodiscard]] std::string why_storage_binds(const Instance& instance, HostId home) const;
   void take(HostId id, const Instance& instance);
   void give_back(HostId id, const Instance& instance);  // What take() took.
   // Keeps room for it on that host; forget_kept() ends all that.
@@ -47,6 +56,7 @@ class Rooms {
 
  private:
   Neighbours neighbours_;
+  DiskRecords records_;
   std::vector<Room> rooms_;
   std::unordered_map<std::uint32_t, std::size_t> by_id_;
   bool kept_ = false;

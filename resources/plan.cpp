@@ -6,6 +6,7 @@
 #include <numeric>
 #include <set>
 
+#include "resources/backoff.hpp"
 #include "resources/planner.hpp"
 #include "resources/unheard.hpp"
 
@@ -38,6 +39,7 @@ Plan Planner::make() {
     decide(order[i]);
   }
   tend_move();
+  plan_.disk_records = rooms_.records().changes();
   return std::move(plan_);
 }
 
@@ -140,7 +142,7 @@ void Planner::decide(std::size_t resource) {
       note_move(s, command->action);
       continue;
     }
-    if (tend_arrival(s) || destroy_duplicate(s)) continue;
+    if (tend_arrival(s) || destroy_duplicate(s) || restore_disk(s)) continue;
     if (run)
       keep_running(s);
     else
@@ -184,8 +186,8 @@ Planner::Subject Planner::subject(const DesiredResource& desired, std::size_t wh
   return {desired, which, instance, desired.wanted[which], index_.copies(shared_.resource, which)};
 }
 
-// Every command passes here: this is where the limit per host is kept, and where nothing gets to a
-// host that does not answer. (rule 18)
+// Every command passes here. This enforces the limit per host and the backoff after failures, and
+// sends nothing to a host that does not answer. (rule 18)
 void Planner::act(const InstanceName& instance, HostId on, Work work, std::string reason,
                   bool always) {
   Room* room = rooms_.of(on);
@@ -206,6 +208,18 @@ void Planner::act(const InstanceName& instance, HostId on, Work work, std::strin
     block(instance, true, what + " is in maintenance: nothing is done there");
     return;
   }
+  if (const auto& failures = world_.action_failures; !failures.empty()) {
+    const auto failure = failures.find(action_key(instance, on, work));
+    if (failure != failures.end() && retry_at(failure->second) > world_.now) {
+      const Time next = retry_at(failure->second);
+      look_again(next);
+      block(instance, true,
+            to_string({instance, on, std::move(work), {}}, room->host->name) + " failed " +
+                times(failure->second.count) + ", next try in " + in_words(next - world_.now) +
+                ": " + brief(failure->second.error));
+      return;
+    }
+  }
   const auto* start = std::get_if<StartVm>(&work);
   if (start && too_many_starting(instance)) return;
   if (loads_host(work)) ++room->actions;
@@ -223,7 +237,8 @@ std::string Planner::under_way(const Action& action) const {
   const char* const verbs[] = {
       "its start",  "its stop",          "removing its disk", "its reset",
       "its resume", "configuring it",    "a script in it",    "setting up its checks",
-      "its reset",  "copying its image", "its migration"};
+      "its reset",  "copying its image", "its migration",     "restoring its disk"};
+  static_assert(std::size(verbs) == std::variant_size_v<Work>);
   const HostView* on = index_.host(action.on);
   // Until its hypervisor answers, a host cannot see that a command has ended. (rule 17)
   const bool is_stuck = on && on->state == HostState::alive && !on->hypervisor_answers;
@@ -267,26 +282,14 @@ bool Planner::destroy_duplicate(const Subject& s) {
     return true;
   }
   act(s.instance.name, wrong.host,
-      StopVm{wrong.incarnation, Duration::zero(), wrong.disk == Disk::local},
+      StopVm{wrong.incarnation, Duration::zero(), wrong.disk == Disk::local,
+             retention_of(s.instance)},
       "was replaced: a newer copy is on " + index_.host_name(live.front()->host));
   return true;
 }
 
-bool may_be_replaced(const DesiredResource& desired, const Instance& instance) {
-  if (instance.disk == Disk::shared) return false;
-  for (const RoleName& name : instance.roles) {
-    const RoleType* role = desired.type->role(name);
-    if (role && role->on_host_lost == OnHostLost::wait) return false;
-  }
-  return true;
-}
-
-bool holds_data(const DesiredResource& desired, const Instance& instance) {
-  return !may_be_replaced(desired, instance) ||
-         std::any_of(instance.roles.begin(), instance.roles.end(), [&](const RoleName& name) {
-           const RoleType* role = desired.type->role(name);
-           return role && role->holds_data;
-         });
+bool may_be_replaced(const Instance& instance) {
+  return instance.disk == Disk::local && !instance.stateful;
 }
 
 bool needs_guest(const DesiredResource& desired, const Instance& instance) {

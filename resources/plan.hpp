@@ -55,6 +55,9 @@ struct Plan {
   // Likewise: what roles have said about themselves, and of whom nothing is kept any more.
   std::vector<Said> said;
   std::vector<RoleKey> unsaid;
+  // Disk records to store; a blank one is deleted. An action that needs the hypervisor must not be
+  // sent before the record of its instance is stored.
+  std::vector<DiskRecord> disk_records;
   // Lost hosts that may run what only proof frees, and silent ones that had no guard: to be fenced,
   // where they can be; none while too many are away. (rules 14, 19)
   std::set<HostId> proof_wanted;
@@ -110,7 +113,7 @@ struct ResourceStatus {
 
 [[nodiscard]] std::vector<ResourceStatus> status(const World& world, const Plan& plan);
 
-// May this instance lose its disk? Only where every role says so and the disk is its own.
-[[nodiscard]] bool may_be_replaced(const DesiredResource& desired, const Instance& instance);
+// True when the instance may be restarted on an empty disk: it is stateless and its disk is local.
+[[nodiscard]] bool may_be_replaced(const Instance& instance);
 
 }  // namespace cierzo

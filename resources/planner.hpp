@@ -83,7 +83,8 @@ class Planner {
 
   // ---- running.cpp
   void keep_running(const Subject& s);
-  void resume(const Observed& copy, std::string reason);
+  bool back_off_resume(const Observed& vm);
+  void resume(const Subject& s, const Observed& vm);
   void start(const Subject& s);
   [[nodiscard]] const HostView* may_boot_with(const Subject& s) const;
   [[nodiscard]] bool gives_up(const Subject& s, const Observed& disk) const;
@@ -101,6 +102,12 @@ class Planner {
   void wait_for_guest(const Subject& s, const Observed& copy);
   bool start_role(const Subject& s, const Observed& copy, std::size_t role);
   const std::map<HostId, int>& siblings(const DesiredResource& desired, const RoleName& role);
+
+  // ---- storage/planning.cpp
+  bool await_disk(const Subject& s);
+  bool restore_disk(const Subject& s);
+  bool await_storage_reports(const Subject& s);
+  void act_to_run(const Subject& s, HostId on, Work work, std::string reason, bool always = false);
   void remove_stale_disk(const Subject& s);
 
   // ---- levels.cpp
@@ -268,8 +275,11 @@ class Planner {
 [[nodiscard]] bool can_migrate(const HostView& home, const Instance& instance,
                                const Observed& copy);
 
-// Does its disk hold what is nowhere else, so that another image must not put it aside unasked?
-[[nodiscard]] bool holds_data(const DesiredResource& desired, const Instance& instance);
+// How a superseded disk of the instance is retained.
+[[nodiscard]] Disposal retention_of(const Instance& instance);
+
+// The ways out, as sentences to append, when `refusal` is about other storage; otherwise empty.
+[[nodiscard]] std::string storage_advice(const InstanceName& instance, const std::string& refusal);
 
 // Why a VM that runs is to be started anew on purpose; empty: it is not.
 [[nodiscard]] std::string why_anew(const World& world, const DesiredResource& desired,

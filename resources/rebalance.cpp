@@ -74,6 +74,17 @@ class Balance {
     return lines;
   }
 
+  [[nodiscard]] std::vector<std::string> bound_by_storage() const {
+    std::vector<std::string> lines;
+    for (const Tenant& tenant : tenants_) {
+      const std::string why = rooms_.why_storage_binds(*tenant.instance, tenant.on);
+      if (why.empty()) continue;
+      lines.push_back(tenant.instance->name.value + " stays on " + index_.host_name(tenant.on) +
+                      ": " + why);
+    }
+    return lines;
+  }
+
  private:
   void add(std::size_t resource, std::size_t which) {
     const DesiredResource& desired = world_.desired[resource];
@@ -91,7 +102,7 @@ class Balance {
                         std::none_of(copy->roles.begin(), copy->roles.end(), [](const auto& role) {
                           return role.second.health == Health::failing;
                         });
-      const bool free = instance.disk == Disk::shared || !holds_data(desired, instance);
+      const bool free = !has_local_data(instance);
       tenant.copy = copy->incarnation;
       if (can_migrate(host, instance, *copy)) tenant.live_from = &host;
       tenant.only_live = !free;
@@ -244,6 +255,10 @@ class Balance {
 }  // namespace
 
 std::vector<Better> rebalance(const World& world) { return Balance(world).make(); }
+
+std::vector<std::string> bound_by_storage(const World& world) {
+  return Balance(world).bound_by_storage();
+}
 
 std::vector<std::string> broken_rules(const World& world) { return Balance(world).broken(); }
 

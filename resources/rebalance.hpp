@@ -27,6 +27,9 @@ struct Better {
 // be `with` it.
 [[nodiscard]] std::vector<Better> rebalance(const World& world);
 
+// One line for each VM that cannot leave its host because no other host has its storage.
+[[nodiscard]] std::vector<std::string> bound_by_storage(const World& world);
+
 // "web-server-2 on node1 breaks a rule: node1 runs web-server-1, from which it is kept apart".
 [[nodiscard]] std::vector<std::string> broken_rules(const World& world);
 

@@ -57,8 +57,7 @@ void Rehearsal::put(const Tenant& tenant, HostId on, int count) {
 
 // What waits for its host (start() in running.cpp) needs no room elsewhere.
 bool Rehearsal::would_move(const Tenant& tenant) const {
-  return tenant.instance->disk == Disk::shared ||
-         may_be_replaced(world_.desired[tenant.resource], *tenant.instance);
+  return tenant.instance->disk == Disk::shared || may_be_replaced(*tenant.instance);
 }
 
 // Do its pool and the rules of its role leave any host that is not lost? If not, its manifest wants

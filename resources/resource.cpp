@@ -121,6 +121,10 @@ class ResourceReader {
       }
       if (values.count) resource_.count[role_name] = *values.count;
       if (values.rules != RoleRules{}) resource_.rules[role_name] = std::move(values.rules);
+      if (values.stateful) {
+        resource_.attributes[entry.key + "." + stateful_field] =
+            *values.stateful ? "true" : "false";
+      }
       if (!values.vm.empty()) vms_of_[role_name] = std::move(values.vm);
       for (auto& [name, text] : values.attributes) {
         store(entry.key + "." + name, role->attributes.at(name), std::move(text));

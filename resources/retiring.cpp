@@ -4,7 +4,7 @@
 //   those that read it are started without it
 //   drain, in its guest: asked until it has finished its work, or its time is up
 //   leave, in the guests of those that were told of it (members.cpp)
-//   stop of its roles; then the VM is shut down, and goes with its disk
+//   stop of its roles; then the VM is shut down, and its disk is retained
 //
 // Which ones go was chosen when it was scaled (scaling.hpp). Several go at once, each at its own
 // pace. A host that is not heard, or a false alarm, ends no drain: others would give up its work.
@@ -28,8 +28,7 @@ bool reads(const RoleType& role, const Instance& other) {
 
 // Has it data on its own disk, of a resource that runs?
 bool may_be_needed(const DesiredResource& desired, const Instance& idle) {
-  return desired.resource->ensure == Ensure::running && idle.disk == Disk::local &&
-         holds_data(desired, idle);
+  return desired.resource->ensure == Ensure::running && has_local_data(idle);
 }
 
 // Of a copy that its host's guard has paused, and whose guest says nothing: until when it may be
@@ -145,8 +144,9 @@ bool Planner::resumes_its_work(std::size_t resource, const Instance& idle, const
     block(idle.name, true,
           "is paused; goes on with its work if " + standing.awaited->name.value +
               " has not let it go");
-  } else {
-    resume(copy, "is paused, and may have work left");
+  } else if (!back_off_resume(copy)) {
+    act(idle.name, copy.host, Resume{copy.incarnation, {}, copy.paused_under},
+        "is paused, and may have work left");
   }
   return true;
 }

@@ -44,14 +44,6 @@ const Observed* may_be_newer(const std::vector<const Observed*>& disks) {
   return rival == disks.end() ? nullptr : *rival;
 }
 
-// Was that host told to let it go on, and has not reported since?
-bool is_being_resumed(const World& world, const InstanceName& name, HostId on) {
-  return std::any_of(world.in_flight.begin(), world.in_flight.end(), [&](const InFlight& sent) {
-    return sent.action.on == on && sent.action.instance == name &&
-           std::holds_alternative<Resume>(sent.action.work);
-  });
-}
-
 }  // namespace
 
 // The host on which it was last, where nothing of it runs now: by its disk, or, of one whose disk
@@ -76,7 +68,7 @@ void Planner::keep_running(const Subject& s) {
       const HostView* unproven = s.copies.unproven;
       block(s.instance.name, true, s.copies.unknown + ": unknown, not absent");
       const bool lost = unproven && unproven->state == HostState::lost;
-      const bool moves = s.instance.disk == Disk::shared || may_be_replaced(s.desired, s.instance);
+      const bool moves = s.instance.disk == Disk::shared || may_be_replaced(s.instance);
       const bool starts_later = moves && (lost || s.copies.suspect);
       if (starts_later && s.desired.resource->priority > lowest_priority_) {
         Wish wish = wish_of(s);
@@ -110,10 +102,11 @@ void Planner::keep_running(const Subject& s) {
         block(s.instance.name, true, "is paused; " + s.copies.unknown);
       } else if (const Observed* newer = newer_disk(s.copies, *copy)) {
         act(s.instance.name, copy->host,
-            StopVm{copy->incarnation, Duration::zero(), copy->disk == Disk::local},
+            StopVm{copy->incarnation, Duration::zero(), copy->disk == Disk::local,
+                   retention_of(s.instance)},
             "was replaced: its newer disk is on " + index_.host_name(newer->host));
       } else {
-        resume(*copy, "is paused and was not replaced");
+        resume(s, *copy);
       }
       return;
     case RunState::stopping:
@@ -128,21 +121,32 @@ void Planner::keep_running(const Subject& s) {
   }
 }
 
-// One failure is mended at once.
-void Planner::resume(const Observed& copy, std::string reason) {
-  if (copy.resume.count >= 2 && backs_off(copy.name, "letting it go on", copy.resume)) return;
-  act(copy.name, copy.host, Resume{copy.incarnation, {}, copy.paused_under}, std::move(reason));
+// Returns true, and blocks the instance, while a VM whose disk keeps failing must stay paused. The
+// first failure is retried at once.
+bool Planner::back_off_resume(const Observed& vm) {
+  return vm.resume.count >= 2 && backs_off(vm.name, "letting it go on", vm.resume);
 }
 
-// What holds data is kept: that nothing starts on it may be its host's fault.
+void Planner::resume(const Subject& s, const Observed& vm) {
+  // The VM on the recorded host has the newest data. A VM anywhere else may have been superseded.
+  const DiskRecord& record = rooms_.records().of(s.instance);
+  const HostId recorded = record.next_host == HostId{} ? record.host : record.next_host;
+  if ((vm.host != recorded && await_disk(s)) || back_off_resume(vm)) return;
+  act_to_run(s, vm.host, Resume{vm.incarnation, {}, vm.paused_under},
+             "is paused and was not replaced");
+}
+
+// A disk with data is kept even if nothing starts on it, because that may be its host's fault.
 bool Planner::gives_up(const Subject& s, const Observed& disk) const {
+  if (is_abandoned(rooms_.records().of(s.instance), disk)) return true;
   return is_given_up(disk, knows_breaker(s.instance.name)) &&
-         (disk.disk_unused || !holds_data(s.desired, s.instance));
+         (disk.disk_unused || may_be_replaced(s.instance));
 }
 
-// On a living host it gets the same disk again. A fresh one is made only when its host is lost or
-// the ladder says so. (RESOURCES.md, "Same disk or fresh disk")
+// A VM restarts on its disk while its host is online. A stateless one gets a new disk when its host
+// is lost or its restart policy is exhausted. (STORAGE.md)
 void Planner::start(const Subject& s) {
+  if (await_disk(s) || await_storage_reports(s)) return;
   if (brake_.on && s.copies.lost_unconfirmed) return block(s.instance.name, false, brake_.reason);
   const auto& disks = s.copies.disks;
   const bool has_breaker = knows_breaker(s.instance.name);
@@ -151,7 +155,7 @@ void Planner::start(const Subject& s) {
     // An older one that can be started by now is better than a fresh one.
     const auto older = std::find_if(disks.begin(), disks.end(), [&](const Observed* one) {
       const Room& room = *rooms_.of(one->host);
-      return !is_given_up(*one, has_breaker) && !room.host->maintenance &&
+      return !is_given_up(*one, has_breaker) && !gives_up(s, *one) && !room.host->maintenance &&
              pool_rank(s.instance, *room.host) && cannot_take(for_return(room), s.instance).empty();
     });
     if (older != disks.end()) disk = *older;
@@ -159,38 +163,16 @@ void Planner::start(const Subject& s) {
   // The one that is not chosen is removed once the other serves: where none may be lost, a person
   // decides.
   const Observed* rival = may_be_newer(disks);
-  if (rival && !may_be_replaced(s.desired, s.instance)) {
+  if (rival && !may_be_replaced(s.instance)) {
     block(s.instance.name, false,
           "it has a disk on " + index_.host_name(disk->host) + " and on " +
               index_.host_name(rival->host) +
               ", and nothing says which is newer: remove one by hand");
     return;
   }
-  // Only what moves while it runs leaves such a disk behind, and then only until it serves.
-  const HostView* to = s.copies.left ? index_.host(s.copies.left->leave.to) : nullptr;
-  const bool handed_on =
-      to && to->state == HostState::lost &&
-      (!to->inventory_known || is_being_resumed(world_, s.instance.name, to->id));
-  if (disk && s.copies.lost && !may_be_replaced(s.desired, s.instance) &&
-      (handed_on || s.copies.lost_newest > disk->incarnation)) {
-    block(s.instance.name, false,
-          at_host(*s.copies.lost) + " is lost and may hold a newer disk than " +
-              index_.host_name(disk->host) + ": waits for that host (on_host_lost: wait)");
-    return;
-  }
   if (disk) {
-    const bool left = goes_without(s, *disk) || gives_up(s, *disk);
-    if (!left || !may_be_replaced(s.desired, s.instance))
-      start_on_its_disk(s, *disk);
-    else
-      start_somewhere(s, disk);
-    return;
-  }
-  if (s.copies.lost && s.instance.disk == Disk::local && !may_be_replaced(s.desired, s.instance)) {
-    block(s.instance.name, false,
-          at_host(*s.copies.lost) + " is lost and may hold its disk, which must not be lost: " +
-              "waits for that host (on_host_lost: wait)");
-    return;
+    if (goes_without(s, *disk) || gives_up(s, *disk)) return start_somewhere(s, disk);
+    return start_on_its_disk(s, *disk);
   }
   if (const HostView* late = may_boot_with(s)) {
     const Time until = world_.blackout->until;
@@ -230,9 +212,10 @@ const HostView* Planner::may_boot_with(const Subject& s) const {
 void Planner::keep_room(const Subject& s) {
   if (keep_place(s)) return;
   const auto& disks = s.copies.disks;
-  const bool keeps_disk = !may_be_replaced(s.desired, s.instance);
+  const bool keeps_disk = !may_be_replaced(s.instance);
   // It returns with its host.
-  if (disks.empty() && ((keeps_disk && s.copies.lost) || may_boot_with(s))) return;
+  const bool is_new = has_local_data(s.instance) && is_blank(rooms_.records().of(s.instance));
+  if (disks.empty() && ((keeps_disk && s.copies.lost && !is_new) || may_boot_with(s))) return;
   const HostView* there = nullptr;
   if (!disks.empty() && !gives_up(s, *disks.front())) {
     there = rooms_.of(disks.front()->host)->host;
@@ -308,6 +291,12 @@ Wish Planner::wish_of(const Subject& s) {
   wish.siblings = &siblings(s.desired, s.instance.roles.front());
   wish.tried = &s.copies.tried;
   wish.home = home_of(s.copies);
+  // The catalog names the host of a start before it is sent. Choosing again would cost a write.
+  if (const auto stored = world_.disk_records.find(s.instance.name);
+      stored != world_.disk_records.end() && stored->second.next_host != HostId{} &&
+      !failed_start(s.copies.tried, stored->second.next_host)) {
+    wish.towards = stored->second.next_host;
+  }
   const auto& move = world_.move;
   if (!move || move->instance != s.instance.name) return wish;
   // Started there anew it would lose what it may have to come back to. Where nothing of it is left,
@@ -345,9 +334,12 @@ void Planner::start_on_its_disk(const Subject& s, const Observed& disk) {
           "what is free on " + host + " is kept for " + kept->name.value + ", which comes first");
     return;
   }
+  if (why.empty()) why = rooms_.storage_problem(s.instance, *room.host);
   if (!pool_rank(s.instance, *room.host)) why = "is not in its pool";
   if (!why.empty()) {
-    block(s.instance.name, false, "its disk is on " + host + ", which " + why + kept_for_others());
+    block(s.instance.name, false,
+          "its disk is on " + host + ", which " + why + kept_for_others() +
+              storage_advice(s.instance.name, why));
     return;
   }
   if (backs_off(s.instance.name, "starting it on " + host, disk.start)) return;
@@ -359,7 +351,9 @@ void Planner::start_on_its_disk(const Subject& s, const Observed& disk) {
   } else if (disk.start.count > 0) {
     reason = "the last start failed: " + brief(disk.start.error);
   }
-  act(s.instance.name, disk.host, StartVm{s.instance, {}, false}, std::move(reason));
+  StartVm start{s.instance, {}};
+  start.existing_disk = s.instance.stateful && !disk.disk_unused;
+  act_to_run(s, disk.host, std::move(start), std::move(reason));
 }
 
 // True, and it is blocked, while hosts have yet to say whether they have its image.
@@ -394,7 +388,8 @@ void Planner::start_somewhere(const Subject& s, const Observed* worn) {
     }
   }
   if (!placement.host) {
-    const std::string why = placement.reason + kept_for_others();
+    const std::string why =
+        placement.reason + kept_for_others() + storage_advice(s.instance.name, placement.reason);
     if (!fetch_image(s, wish, why)) block(s.instance.name, false, why);
     return;
   }
@@ -403,13 +398,18 @@ void Planner::start_somewhere(const Subject& s, const Observed* worn) {
   if (failure && backs_off(s.instance.name, "starting it on " + placement.host->name, *failure))
     return;
   std::string reason = "declared";
-  if (const std::string why = worn ? why_leaves(s, *worn) : ""; !why.empty()) {
+  const bool abandoned = rooms_.records().of(s.instance).abandoned;
+  // A stateful instance gets here with a lost host only if it has never had a disk.
+  const bool lost = s.copies.lost && !has_local_data(s.instance);
+  if (abandoned) {
+    reason = "an administrator abandoned its disk";
+  } else if (const std::string why = worn ? why_leaves(s, *worn) : ""; !why.empty()) {
     reason = why;
   } else if (worn) {
     reason = worn_out(*worn)
                  ? "replaced: neither restarts nor a reset made it healthy"
                  : "replaced: it does not start on its disk: " + brief(worn->start.error);
-  } else if (s.copies.lost) {
+  } else if (lost) {
     reason = s.copies.lost_seen
                  ? at_host(*s.copies.lost) + " lost"
                  : "not on any host that answers; " + at_host(*s.copies.lost) + " is lost";
@@ -423,9 +423,9 @@ void Planner::start_somewhere(const Subject& s, const Observed* worn) {
       }
     }
   }
-  const bool fresh = s.instance.disk == Disk::local && (worn || s.copies.lost);
-  act(s.instance.name, on, StartVm{s.instance, {}, fresh, worn || s.copies.lost},
-      std::move(reason));
+  const bool replaces = worn || lost || abandoned;
+  act_to_run(s, on, StartVm{s.instance, {}, replaces && s.instance.disk == Disk::local, replaces},
+             std::move(reason));
 }
 
 // A VM that runs: network, then checks, then its roles in their order, then its health.
@@ -555,21 +555,6 @@ const std::map<HostId, int>& Planner::siblings(const DesiredResource& desired,
     }
   }
   return (*shared_.siblings)[role];
-}
-
-// Once a copy serves on another host, what is left of the old one must not be taken for its disk.
-// Not before: the old disk may be all that is left of what it held.
-void Planner::remove_stale_disk(const Subject& s) {
-  if (s.copies.disks.empty() || !s.copies.unknown.empty()) return;
-  for (const RoleName& name : s.instance.roles) {
-    if (s.desired.type->role(name)->check &&
-        role_of(*s.copies.right(), name).health != Health::passing) {
-      return;
-    }
-  }
-  const Observed& stale = *s.copies.disks.back();
-  act(s.instance.name, stale.host, RemoveDisk{},
-      "was replaced: it runs on " + index_.host_name(s.copies.right()->host));
 }
 
 }  // namespace cierzo

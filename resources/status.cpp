@@ -243,6 +243,10 @@ class Reporter {
       const RoleObserved& seen = role_of(*copy, name);
       const bool well = is_started(*desired.type->role(name), *copy, wanted.start_digests[i]) &&
                         seen.health != Health::failing;
+      if (well && text.empty() && is_check_overdue(*desired.type->role(name), *copy)) {
+        add("the health check of " + name.value + " has not passed yet" +
+            (seen.error.empty() ? "" : ": " + brief(seen.error)));
+      }
       if (well) continue;
       if (!add_failure("start of " + name.value, seen.start) && seen.health == Health::failing &&
           text.find("check of " + name.value) == std::string::npos) {
@@ -262,6 +266,12 @@ class Reporter {
     }
     if (copy->fresh_disk) add("fresh disk");
     return text;
+  }
+
+  // A first health check normally passes within seconds, which needs no explanation.
+  [[nodiscard]] bool is_check_overdue(const RoleType& role, const Observed& vm) const {
+    return role.check && vm.guest_answers && role_of(vm, role.name).health == Health::unknown &&
+           world_.now - vm.since > std::chrono::seconds(10);
   }
 
   // Of the whole: `failed` where nothing serves and something is wrong, `degraded` where the rest

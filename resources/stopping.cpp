@@ -18,7 +18,8 @@ void Planner::keep_stopped(const Subject& s) {
     if (!s.copies.unknown.empty()) {
       block(s.instance.name, true, s.copies.unknown + ": unknown, not stopped");
     } else if (absent && !s.copies.disks.empty()) {
-      act(s.instance.name, s.copies.disks.front()->host, RemoveDisk{}, "its resource is absent");
+      act(s.instance.name, s.copies.disks.front()->host, RemoveDisk{Disposal::erase},
+          "its resource is absent");
     }
     return;
   }
@@ -34,7 +35,7 @@ void Planner::keep_stopped(const Subject& s) {
   }
   const bool remove_disk = absent && copy->disk == Disk::local;
   act(s.instance.name, copy->host,
-      StopVm{copy->incarnation, runs ? stop_grace : Duration::zero(), remove_disk},
+      StopVm{copy->incarnation, runs ? stop_grace : Duration::zero(), remove_disk, Disposal::erase},
       absent ? "its resource is absent" : "its resource is stopped");
 }
 

@@ -60,6 +60,11 @@ Room Planner::room_without(const Observed& copy) {
 std::string Planner::lacks_beside_image(const Subject& s, const Observed& copy) {
   const HostView& home = *index_.host(copy.host);
   std::string why = cannot_take_with_image(room_without(copy), s.instance);
+  if (why.empty()) why = rooms_.storage_problem(s.instance, home);
+  if (why.empty()) {
+    std::string conflict = rooms_.records().find_other_writer(s.instance, home);
+    if (!conflict.empty()) return conflict;
+  }
   if (!pool_rank(s.instance, home)) why = "is not in its pool";
   if (home.maintenance) why = "is in maintenance";
   return why.empty() ? why : home.name + " " + why;

@@ -9,13 +9,20 @@ bool Planner::climb_ladder(const Subject& s, const Observed& copy, std::size_t w
   const std::string detail = brief(seen.error);
   const std::string failing = "check of " + role.name.value + " failed " + times(seen.failures) +
                               (detail.empty() ? "" : ": " + detail);
+  // Nothing holds back a service that its guest starts, so it may fail for lack of a dependency.
+  for (const RoleName& before : role.start ? std::set<RoleName>{} : role.after) {
+    if (const auto not_ready = first_not_ready(s.desired, before)) {
+      block(s.instance.name, true, "waits for " + before.value + " (" + not_ready->value + ")");
+      return true;
+    }
+  }
   // Once: a VM that is no better on a fresh disk would lose one disk after the other.
   // Nor one that holds data: it is there, whatever else is wrong.
-  const bool may_replace = !holds_data(s.desired, s.instance) && !copy.fresh_disk;
+  const bool may_replace = may_be_replaced(s.instance) && !copy.fresh_disk;
   const bool restarts_left = role.start && seen.restarts < restarts_max;
   if (!restarts_left && copy.resets < resets_max) {
     act(s.instance.name, copy.host, ResetVm{copy.incarnation},
-        failing + "; restarted " + times(seen.restarts) + " in vain");
+        role.start ? failing + "; restarted " + times(seen.restarts) + " in vain" : failing);
     return true;
   }
   if (!restarts_left && may_replace) {

@@ -116,6 +116,7 @@ struct Observed {
   std::set<RoleName> role_names;                  // As the domain's metadata has them.
   OnIsolation on_isolation = OnIsolation::pause;  // Likewise: what the host last reported is what
   Disk disk = Disk::local;                        // counts, not what is declared now. (rule 14)
+  bool external_disks = false;                    // fails_over_with_external_disks()
   Failure start;                                  // Of starting the domain on that host.
   Failure configure;                              // Of setting its guest's address.
   Failure resume;  // Of letting it go on, since it ran for a while: its disk fails, or it cannot.
@@ -197,6 +198,8 @@ struct HostView {
   // Its agent is of an earlier release: it gets no images, and starts no guest that is set up
   // otherwise than by its guest agent.
   bool outdated = false;
+  StorageIdentities storage;           // For the external disks that the leader has asked about.
+  std::vector<RetainedDisk> retained;  // Its retention area.
 };
 
 // A command that was sent and not yet seen executed: it counts as executed until proven otherwise.
@@ -273,7 +276,9 @@ struct World {
   // Declared, but not understood by this version: what of them runs or has a disk stays as it is.
   std::set<ResourceName> unreadable;
   std::map<BreakerKey, Breaker> breakers;
-  std::optional<Recovered> recovered;  // None: the site never was.
+  std::map<InstanceName, DiskRecord> disk_records;  // As the catalog has them.
+  std::map<ActionKey, Failure> action_failures;     // Counted by this leader (backoff.hpp).
+  std::optional<Recovered> recovered;               // None: the site never was.
   std::vector<Observed> observed;
   std::vector<HostView> hosts;  // Every host of the site, by id.
   std::vector<InFlight> in_flight;
@@ -281,6 +286,8 @@ struct World {
   // could take it has answered, nothing is placed by such an image. The first to answer would get
   // more than its share.
   std::map<std::string, Time> images_awaited;
+  // The sources of external disks, and until when placement waits for every host to report on them.
+  std::map<std::string, Time> storage_awaited;
   double brake_share = 0.5;  // Of the hosts: with more of them away nothing is replaced. (rule 19)
   int starts_max = 0;        // VMs of the site that may be starting or booting at once; 0: any.
   // Hosts whose loss the others are to have room for (reserve.hpp); none: as large a site wants.

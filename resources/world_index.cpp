@@ -33,6 +33,18 @@ bool newer(const Observed* a, const Observed* b) {
   return a->host < b->host;
 }
 
+bool is_unfenced(const HostView& lost, OnIsolation on_isolation, bool shares_storage) {
+  switch (lost.lost_proof) {
+    case LostProof::proven:
+      return false;
+    case LostProof::disks_released:
+      return on_isolation == OnIsolation::ignore;
+    case LostProof::permit_ended:
+      return on_isolation == OnIsolation::ignore || shares_storage;
+  }
+  return true;
+}
+
 }  // namespace
 
 std::string why_silent(const HostView& host) {
@@ -51,16 +63,13 @@ std::string why_silent(const HostView& host) {
   return "host " + host.name + " has not reported yet";
 }
 
-bool may_run_on(const HostView& lost, OnIsolation on_isolation, Disk disk) {
-  switch (lost.lost_proof) {
-    case LostProof::proven:
-      return false;
-    case LostProof::disks_released:
-      return on_isolation == OnIsolation::ignore;
-    case LostProof::permit_ended:
-      return on_isolation == OnIsolation::ignore || disk == Disk::shared;
-  }
-  return true;
+bool may_run_on(const HostView& lost, const Observed& vm) {
+  return is_unfenced(lost, vm.on_isolation, vm.disk == Disk::shared || vm.external_disks);
+}
+
+bool may_run_on(const HostView& lost, const Instance& instance) {
+  return is_unfenced(lost, instance.on_isolation,
+                     instance.disk == Disk::shared || fails_over_with_external_disks(instance));
 }
 
 ObservedByName::ObservedByName(const std::vector<Observed>& observed)
@@ -122,7 +131,7 @@ WorldIndex::WorldIndex(const World& world) : world_(world), by_name_(world.obser
     if (!on || std::holds_alternative<CopyImage>(command.action.work)) continue;
     if (on->state == HostState::lost) {
       const auto* start = std::get_if<StartVm>(&command.action.work);
-      if (!start || !may_run_on(*on, start->instance.on_isolation, start->instance.disk)) continue;
+      if (!start || !may_run_on(*on, start->instance)) continue;
     }
     in_flight_.emplace(command.action.instance.value, &command);
   }
@@ -164,6 +173,16 @@ const Observed* WorldIndex::may_run(const InstanceName& name) const {
   return nullptr;
 }
 
+std::vector<const Observed*> WorldIndex::observed(const InstanceName& name) const {
+  std::vector<const Observed*> all;
+  for (std::size_t i = by_name_.first(name.value); i != npos; i = by_name_.next(i)) {
+    if (host(world_.observed[i].host)) all.push_back(&world_.observed[i]);
+  }
+  std::sort(all.begin(), all.end(),
+            [](const Observed* a, const Observed* b) { return a->host < b->host; });
+  return all;
+}
+
 const InFlight* WorldIndex::in_flight(const InstanceName& name) const {
   const auto found = in_flight_.find(name.value);
   return found == in_flight_.end() ? nullptr : found->second;
@@ -185,7 +204,7 @@ void WorldIndex::add_copy(const Observed& seen, const Instance& instance, Copies
       copies.lost_newest = std::max(copies.lost_newest, seen.incarnation);
     }
     const bool ran = seen.presence != Presence::absent;
-    if (ran && may_run_on(*on, seen.on_isolation, seen.disk)) {
+    if (ran && may_run_on(*on, seen)) {
       copies.unknown = wait_for_proof(*on, seen.on_isolation);
       copies.unproven = on;
     }
@@ -233,7 +252,7 @@ void WorldIndex::look_at_silent_hosts(const Instance& instance, Copies& copies) 
   for (const HostView* lost : silent_lost_) {
     if (!copies.lost) copies.lost = lost;
     copies.lost_unconfirmed = copies.lost_unconfirmed || !lost->confirmed_lost;
-    if (may_run_on(*lost, instance.on_isolation, instance.disk)) {
+    if (may_run_on(*lost, instance)) {
       copies.unknown = wait_for_proof(*lost, instance.on_isolation);
       copies.unproven = lost;
     }

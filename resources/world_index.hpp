@@ -69,8 +69,9 @@ class ObservedByName {
   std::vector<std::size_t> next_;
 };
 
-// May a copy with this isolation and disk still run on a lost host? (rule 14)
-[[nodiscard]] bool may_run_on(const HostView& lost, OnIsolation on_isolation, Disk disk);
+// True when the VM may still run on a lost host, or still have its shared storage open. (rule 14)
+[[nodiscard]] bool may_run_on(const HostView& lost, const Observed& vm);
+[[nodiscard]] bool may_run_on(const HostView& lost, const Instance& instance);
 
 // For people: why a host that is neither lost nor held does not answer (WorldIndex::answers).
 [[nodiscard]] std::string why_silent(const HostView& host);
@@ -90,6 +91,8 @@ class WorldIndex {
   // A copy of that name that runs or may run on a host that is not lost, whether it is declared or
   // not; nullptr: there is none.
   [[nodiscard]] const Observed* may_run(const InstanceName& name) const;
+  // Everything that the cluster's hosts have reported about the instance, ordered by host.
+  [[nodiscard]] std::vector<const Observed*> observed(const InstanceName& name) const;
   // The command that blocks others for this instance, or nullptr. One on a lost host does not.
   [[nodiscard]] const InFlight* in_flight(const InstanceName& name) const;
   [[nodiscard]] const HostView* host(HostId id) const;

@@ -12,6 +12,7 @@ cierzo_test(resources_test
     resource_test.cpp
     script_input_test.cpp
     seed_test.cpp
+    storage_test.cpp
     toy_site.cpp
     type_test.cpp
     vm_values_test.cpp

@@ -9,7 +9,9 @@
 #include "resources/plan.hpp"
 #include "resources/rebalance.hpp"
 #include "resources/reserve.hpp"
+#include "resources/storage/decisions.hpp"
 #include "tests/resources/toy_site.hpp"
+#include "tests/support/converging.hpp"
 #include "tests/support/transcript.hpp"
 
 namespace cierzo::test {
@@ -79,6 +81,8 @@ class Story {
       set_broken(command, false);
     else if (verb == "reset")
       return reset(command);
+    else if (verb == "abandon")
+      return abandon({command.words.at(0)});
     else if (verb == "scale")
       return site_.scale(command.words.at(0), {command.options.begin(), command.options.end()});
     else if (verb == "retype")  // retype RESOURCE start=TEXT | check=TEXT: that script of its type
@@ -100,7 +104,23 @@ class Story {
     return {};
   }
 
+  // Holds after every command. A minute later, no step is too recent to need an explanation.
+  void expect_reasons(const Command& command) const {
+    World world = site_.world();
+    world.now += std::chrono::minutes(1);
+    for (const ResourceStatus& resource : status(world, plan(world))) {
+      EXPECT_FALSE(converges_without_reason(resource))
+          << resource.name.value << ", after: " << command.text;
+    }
+  }
+
  private:
+  std::string abandon(const InstanceName& instance) {
+    const DiskDecision decision = abandon_disk(site_.world(), instance);
+    if (decision.outcome == DiskDecision::Outcome::changed) site_.store(decision.record);
+    return decision.text + "\n";
+  }
+
   std::string add_host(const Command& c) {
     HostView& host = site_.add_host(c.words.at(0), std::stoull(c.option("memory", "8192")),
                                     std::stoi(c.option("cpus", "8")));
@@ -112,14 +132,13 @@ class Story {
 
   // resource shop myshop ROLE=addresses ... [image=NAME] [image.ROLE=NAME] attribute=value ...
   std::string declare(const Command& c) {
-    const auto type = c.words.at(0) == "vault"    ? vault_type()
-                      : c.words.at(0) == "frail"  ? frail_type()
-                      : c.words.at(0) == "ledger" ? ledger_type()
-                      : c.words.at(0) == "plain"  ? plain_type()
-                      : c.words.at(0) == "farm"   ? farm_type()
-                      : c.words.at(0) == "bell"   ? bell_type()
-                      : c.words.at(0) == "talk"   ? talk_type()
-                                                  : shop_type();
+    const auto type = c.words.at(0) == "vault"   ? vault_type()
+                      : c.words.at(0) == "frail" ? frail_type()
+                      : c.words.at(0) == "plain" ? plain_type()
+                      : c.words.at(0) == "farm"  ? farm_type()
+                      : c.words.at(0) == "bell"  ? bell_type()
+                      : c.words.at(0) == "talk"  ? talk_type()
+                                                 : shop_type();
     manifests::Declaration declaration{c.words.at(0), c.words.at(1), {}, {}};
     for (const auto& [name, text] : c.options) {
       if (name.starts_with("image")) continue;
@@ -281,6 +300,7 @@ class Story {
 
   std::string send() {
     const Plan made = plan(site_.world());
+    for (const DiskRecord& record : made.disk_records) site_.store(record);
     for (const Action& action : made.actions) {
       site_.in_flight.push_back({action, {{1, HostId{1}}, site_.in_flight.size() + 1}});
     }
@@ -516,7 +536,11 @@ class PlanStory : public ::testing::TestWithParam<std::filesystem::path> {};
 
 TEST_P(PlanStory, IsWhatHappens) {
   Story story;
-  run_transcript(GetParam(), [&](const Command& command) { return story.run(command); });
+  run_transcript(GetParam(), [&](const Command& command) {
+    std::string printed = story.run(command);
+    story.expect_reasons(command);
+    return printed;
+  });
 }
 
 INSTANTIATE_TEST_SUITE_P(Plans, PlanStory,

@@ -6,6 +6,7 @@
 
 #include "resources/desired.hpp"
 #include "resources/scaling.hpp"
+#include "resources/storage/records.hpp"
 
 namespace cierzo::test {
 namespace {
@@ -42,18 +43,7 @@ std::shared_ptr<const Type> vault_type() {
   static const auto type = read({{"type.yaml", R"(
 type: vault
 roles:
-  store: {count: 1.., start: go, check: {run: look}, on_host_lost: wait}
-)"},
-                                 {"go", "start"},
-                                 {"look", "check"}});
-  return type;
-}
-
-std::shared_ptr<const Type> ledger_type() {
-  static const auto type = read({{"type.yaml", R"(
-type: ledger
-roles:
-  store: {count: 1.., start: go, check: {run: look}, holds_data: true}
+  store: {count: 1.., start: go, check: {run: look}, stateful: true}
 )"},
                                  {"go", "start"},
                                  {"look", "check"}});
@@ -202,6 +192,18 @@ World ToySite::world() const {
   World world;
   for (const auto& [name, desired] : desired_) world.desired.push_back(desired);
   world.hosts = hosts_;
+  // All VMs name one image here. A shared disk stands for a file of the VM's own, which every host
+  // sees.
+  const auto give_own_disk = [&](Instance& instance) {
+    if (instance.disk != Disk::shared) return;
+    const std::string& source = instance.external_disks.front().source = instance.name.value;
+    for (HostView& host : world.hosts) host.storage.emplace(source, "shared:" + source);
+  };
+  for (DesiredResource& desired : world.desired) {
+    for (Instance& instance : desired.instances) give_own_disk(instance);
+    for (auto& [name, surplus] : desired.idle) give_own_disk(surplus);
+  }
+  world.disk_records = disk_records;
   for (HostView& host : world.hosts) {
     const std::uint64_t used = memory_used(host.id);
     const std::uint64_t machine = host.memory_free_kib + host.memory_kept_kib;
@@ -402,7 +404,13 @@ void ToySite::tell(Observed& copy, const RunScript& work) const {
   }
 }
 
+void ToySite::store(const DiskRecord& record) {
+  disk_records[record.instance] = record;
+  if (is_blank(record)) disk_records.erase(record.instance);
+}
+
 void ToySite::store(const Plan& plan) {
+  for (const DiskRecord& record : plan.disk_records) store(record);
   if (plan.move_over) move.reset();
   for (const Breaker& breaker : plan.opened) breakers[{breaker.instance, breaker.role}] = breaker;
   for (const BreakerKey& key : plan.closed) breakers.erase(key);

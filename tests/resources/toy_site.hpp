@@ -18,8 +18,6 @@ std::shared_ptr<const Type> shop_type();
 std::shared_ptr<const Type> vault_type();
 // One role, `app`, that is tried twice; with start and check.
 std::shared_ptr<const Type> frail_type();
-// A database whose disk holds data, and which begins anew where its host is lost.
-std::shared_ptr<const Type> ledger_type();
 // A head, and nodes that drain; it is told of those that join and leave.
 std::shared_ptr<const Type> farm_type();
 // A board without any script of its own; it is told of its guests.
@@ -51,6 +49,7 @@ class ToySite {
 
   void perform(const Action& action);
   void store(const Plan& plan);  // breakers that open and close, and what was said
+  void store(const DiskRecord& record);
   void reboot_guest(Observed& copy);
   void heal();  // every check that has run passes
 
@@ -58,6 +57,7 @@ class ToySite {
   std::vector<InFlight> in_flight;
   std::set<ResourceName> unreadable;
   std::map<BreakerKey, Breaker> breakers;
+  std::map<InstanceName, DiskRecord> disk_records;
   std::optional<Recovered> recovered;
   std::map<std::string, Time> images_awaited;
   double brake_share = 0.5;
