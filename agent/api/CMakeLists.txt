@@ -12,6 +12,7 @@ target_sources(cierzo_agent PRIVATE
   ../net/codec_changes.cpp
   ../net/codec_join.cpp
   ../net/codec_views.cpp
+  ../net/codec_views_disks.cpp
   ../net/codec_views_look.cpp)
 find_package(OpenSSL REQUIRED)
 target_link_libraries(cierzo_agent PRIVATE OpenSSL::SSL)

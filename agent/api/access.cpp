@@ -107,6 +107,7 @@ Role needed_for(Route route) {
     case Route::version:
     case Route::health:
     case Route::images:
+    case Route::disks:
     case Route::timing:
     case Route::page:
     case Route::metrics:

@@ -70,6 +70,10 @@ enum class Route {
   exec,          // POST /v1/instances/NAME/exec?wait=SECONDS  ExecRequest -> ExecView
   logs,          // POST /v1/instances/NAME/logs     LogsRequest -> LogsView
   console,       // POST /v1/instances/NAME/console  ConsoleRequest -> ConsoleView
+  disks,         // GET /v1/disks  DisksView
+  restore_disk,  // POST /v1/disks/restore  DiskRequest -> ApplyAnswer
+  purge_disk,    // POST /v1/disks/purge    DiskRequest -> ApplyAnswer
+  abandon_disk,  // POST /v1/disks/abandon  DiskRequest -> ApplyAnswer
   // For browsers and Prometheus: page/page.hpp, metrics.hpp, feed.hpp.
   page,     // GET /
   metrics,  // GET /metrics
@@ -78,7 +82,8 @@ enum class Route {
 
 // About one instance, and answered by the host that has it.
 [[nodiscard]] constexpr bool is_of_guest(Route route) {
-  return route == Route::exec || route == Route::logs || route == Route::console;
+  return route == Route::exec || route == Route::logs || route == Route::console ||
+         route == Route::purge_disk;
 }
 
 inline constexpr Duration events_wait_max = std::chrono::seconds(30);

@@ -12,6 +12,7 @@
 #include <string>
 #include <vector>
 
+#include "agent/api/disk_views.hpp"
 #include "resources/resource.hpp"
 
 namespace cierzo::api {
@@ -153,6 +154,7 @@ struct RebalanceView {
   std::string moving;          // The instance that was begun with, until it serves again.
   std::string reason;          // Why that does not serve yet, or why nothing can be moved now.
   bool failed = false;         // That does not get well by itself: nothing else moves.
+  std::vector<std::string> staying{};  // VMs that their storage binds to their host, and why.
 };
 
 // ---- POST /v1/maintenance, POST /v1/leader/handover: answered by an ApplyAnswer
@@ -188,7 +190,7 @@ struct ChangeRow {
   std::string change;  // created changed unchanged removed
   // "vm_mem: 1 GiB -> 2 GiB"; of secrets only that they change.
   std::vector<std::string> details{};
-  std::vector<std::string> effects{};  // On VMs: "go, with their disks: myweb-server-3"
+  std::vector<std::string> effects{};  // On VMs: "removed, their disks retained: myweb-server-3"
   bool removes_disks = false;          // Among the effects.
   std::string ensure{};                // What it is to be: running stopped absent
   // As it is in the catalog, to be given back as ApplyRequest::planned; empty: it is not there.

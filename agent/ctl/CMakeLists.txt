@@ -5,6 +5,7 @@ add_library(cierzo_ctl STATIC
   backup.cpp
   changing.cpp
   command_line.cpp
+  command_line_disks.cpp
   command_line_hosts.cpp
   complete.cpp
   confirm_lost.cpp
@@ -12,6 +13,7 @@ add_library(cierzo_ctl STATIC
   convert.cpp
   declared.cpp
   delete.cpp
+  disk.cpp
   drain.cpp
   describe.cpp
   events.cpp

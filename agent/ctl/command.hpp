@@ -54,6 +54,8 @@ struct Options {
   api::HostChange host;            // host: what to change
   api::RecoverRequest recover;     // site recover
   api::DrainRequest drain;         // drain, undrain
+  api::DiskRequest disk;           // disk
+  bool all = false;                // disk purge
   api::MaintenanceRequest maintenance;
   api::HandOverRequest hand_over;     // leader handover
   std::vector<std::string> counts;    // scale: ROLE=N
@@ -115,6 +117,10 @@ int scale(const Options& options, Terminal& terminal);
 int reset(const Options& options, Terminal& terminal);
 int outputs(const Options& options, Terminal& terminal);
 int images(const Options& options, Terminal& terminal);
+int disk_list(const Options& options, Terminal& terminal);
+int disk_restore(const Options& options, Terminal& terminal);
+int disk_purge(const Options& options, Terminal& terminal);
+int disk_abandon(const Options& options, Terminal& terminal);
 int history(const Options& options, Terminal& terminal);
 int rollback(const Options& options, Terminal& terminal);
 int backup(const Options& options, Terminal& terminal);

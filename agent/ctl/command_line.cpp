@@ -15,25 +15,48 @@ namespace {
 using Verb = int (*)(const Options&, Terminal&);
 
 const std::map<std::string, Verb> verbs = {
-    {"apply", apply},         {"plan", plan},
-    {"validate", validate},   {"status", status},
-    {"hosts", hosts},         {"stop", stop},
-    {"start", start},         {"delete", remove},
-    {"events", events},       {"types", types},
-    {"keygen", keygen},       {"convert", convert},
-    {"version", version},     {"confirm-lost", confirm_lost},
-    {"host", host},           {"site", site},
-    {"scale", scale},         {"reset", reset},
-    {"outputs", outputs},     {"images", images},
-    {"history", history},     {"rollback", rollback},
-    {"backup", backup},       {"restore", restore},
-    {"site init", site_init}, {"host invite", host_invite},
-    {"drain", drain},         {"undrain", undrain},
-    {"leader", leader},       {"maintenance", maintenance},
-    {"rebalance", rebalance}, {"host join", host_join},
-    {"describe", describe},   {"graph", graph},
-    {"logs", logs},           {"exec", exec},
-    {"console", console},     {"site timing", site_timing},
+    {"apply", apply},
+    {"plan", plan},
+    {"validate", validate},
+    {"status", status},
+    {"hosts", hosts},
+    {"stop", stop},
+    {"start", start},
+    {"delete", remove},
+    {"events", events},
+    {"types", types},
+    {"keygen", keygen},
+    {"convert", convert},
+    {"version", version},
+    {"confirm-lost", confirm_lost},
+    {"host", host},
+    {"site", site},
+    {"scale", scale},
+    {"reset", reset},
+    {"outputs", outputs},
+    {"images", images},
+    {"history", history},
+    {"rollback", rollback},
+    {"backup", backup},
+    {"restore", restore},
+    {"site init", site_init},
+    {"host invite", host_invite},
+    {"drain", drain},
+    {"undrain", undrain},
+    {"leader", leader},
+    {"maintenance", maintenance},
+    {"rebalance", rebalance},
+    {"host join", host_join},
+    {"describe", describe},
+    {"graph", graph},
+    {"logs", logs},
+    {"exec", exec},
+    {"console", console},
+    {"site timing", site_timing},
+    {"disk list", disk_list},
+    {"disk restore", disk_restore},
+    {"disk purge", disk_purge},
+    {"disk abandon", disk_abandon},
 };
 
 constexpr const char* about = "agentctl: control a Cierzo site through the agent of this host";
@@ -198,6 +221,7 @@ void add_verbs(CLI::App& app, Options& options, int& seconds) {
 
   add_host_verb(app, options);
   add_upkeep_verbs(app, options, seconds);
+  add_disk_commands(app, options, seconds);
   add_site_verb(app, options);
 
   verb = add(app, "stop", "stop a resource; its disks stay", "agentctl stop myweb");
@@ -334,7 +358,7 @@ VerbHelp read_table(CLI::App& app) {
 void refuse_verb(const std::string& word, Terminal& t) {
   std::vector<std::string> known = {"help"};
   for (const auto& [name, verb] : verbs) {
-    if (name.find(' ') == std::string::npos) known.push_back(name);
+    known.push_back(name.substr(0, name.find(' ')));
   }
   const auto near = manifests::nearest(word, known);
   t.err << "agentctl: unknown verb '" << word << "'"

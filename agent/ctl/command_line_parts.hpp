@@ -15,6 +15,7 @@ CLI::App* add(CLI::App& app, const std::string& name, const std::string& help,
 void add_waiting(CLI::App* verb, Options& options, int& seconds);
 
 void add_host_verb(CLI::App& app, Options& options);
+void add_disk_commands(CLI::App& app, Options& options, int& seconds);
 void add_site_verb(CLI::App& app, Options& options);
 // What an administrator does with hosts before and after he works on them.
 void add_upkeep_verbs(CLI::App& app, Options& options, int& seconds);

@@ -14,6 +14,8 @@
 #include "agent/ctl/exchange.hpp"
 #include "agent/ctl/show.hpp"
 #include "manifests/parse.hpp"
+#include "resources/desired.hpp"
+#include "resources/storage/conflicts.hpp"
 #include "resources/type_folder.hpp"
 
 namespace cierzo::ctl {
@@ -60,6 +62,7 @@ FileReader reader_beside(const std::string& manifest) {
 struct Compared {
   Resource resource;
   Places places;
+  std::optional<DesiredResource> expanded{};  // None when the declaration has errors.
 };
 
 void read_one(const Declaration& declaration, const TypesRead& types, const FileReader& reader,
@@ -86,6 +89,11 @@ void read_one(const Declaration& declaration, const TypesRead& types, const File
     compared.push_back({std::move(read.draft), read.places});
   }
   if (!read.resource) return;
+  if (read.resource->ensure != Ensure::absent) {
+    compared.back().expanded =
+        make_desired(std::make_shared<const Resource>(*read.resource),
+                     std::make_shared<const Type>(read.own_type ? *read.own_type : type->second));
+  }
   out.request.places[read.resource->name.value] = std::move(read.places);
   if (read.own_type) {
     out.request.types[declaration.type + " " + declaration.title] = read.own_type->files;
@@ -156,6 +164,13 @@ Declared read_declared(const Options& options, std::istream& in) {
   std::vector<Claimant> claimants;
   for (const Compared& each : compared) claimants.push_back({&each.resource, &each.places});
   for (std::string& conflict : conflicts(claimants)) out.mistakes.push_back(std::move(conflict));
+  std::vector<DiskClaimant> writers;
+  for (const Compared& each : compared) {
+    if (each.expanded) writers.push_back({&*each.expanded, &each.places});
+  }
+  for (std::string& conflict : find_disk_conflicts(writers, {})) {
+    out.mistakes.push_back(std::move(conflict));
+  }
   // A type that nothing here uses may be broken; that is said, and stops nobody.
   for (const auto& [name, mistakes] : types.unusable) {
     for (Diagnostic diagnostic : mistakes) {

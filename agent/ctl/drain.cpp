@@ -42,7 +42,9 @@ Refusal needs_yes(const Options& options, const api::DrainView& view) {
   command += quoted(options.drain.host);
   std::vector<std::string> said;
   for (const api::LeavingRow& row : view.instances) {
-    if (loses(row)) said.push_back(row.instance + ": what is on its disk would be lost");
+    if (loses(row))
+      said.push_back(row.instance +
+                     ": would restart on an empty disk; its old disk would be retained");
   }
   return {exit_failed,
           {"VMs would lose their disks, and there is no terminal to ask on", std::move(said),
@@ -139,8 +141,8 @@ int drain(const Options& wanted, Terminal& terminal) {
   if (!options.yes && std::any_of(rows.begin(), rows.end(), loses)) {
     if (!terminal.asks) return fail(options, terminal, needs_yes(options, preview));
     terminal.err << show_drain(preview)
-                 << "What is on the disk of one that begins on a fresh one is lost. To leave these "
-                    "there: --keep-disks\n";
+                 << "The old disks are retained (agentctl disk list), but not used. To leave these "
+                    "VMs on the host: --keep-disks\n";
     if (!agreed(terminal, "Drain " + preview.host + "?")) return exit_failed;
   } else if (!options.yes && std::any_of(rows.begin(), rows.end(), is_live)) {
     options.drain.keep_disks = true;

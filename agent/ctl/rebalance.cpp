@@ -98,7 +98,11 @@ std::string show_rebalance(const api::RebalanceView& view) {
   if (!view.moving.empty()) {
     out = view.moving + " is on its way" + (view.reason.empty() ? "" : ": " + view.reason) + "\n";
   }
-  if (view.moves.empty()) return out.empty() ? "nothing to move: the site is balanced\n" : out;
+  for (const std::string& line : view.staying) out += line + "\n";
+  if (view.moves.empty() && !view.moving.empty()) return out;
+  if (view.moves.empty()) {
+    return out + (out.empty() ? "nothing to move: the site is balanced\n" : "nothing to move\n");
+  }
   bool loses = false, stops = false;
   for (const api::MoveRow& row : view.moves) {
     out += "  " + row.instance + " from " + row.from + " to " + row.to +
@@ -113,7 +117,7 @@ std::string show_rebalance(const api::RebalanceView& view) {
   out +=
       "One that does not move while it runs is stopped and started once. They move one after the "
       "other; what holds data stays where it would have to be stopped.";
-  return out + (loses ? " What is on the disk of one that begins on a fresh one is lost.\n" : "\n");
+  return out + (loses ? " The old disks are retained (agentctl disk list).\n" : "\n");
 }
 
 int rebalance(const Options& options, Terminal& terminal) {

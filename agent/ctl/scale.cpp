@@ -21,7 +21,7 @@ std::optional<std::pair<std::string, std::int32_t>> count_of(const std::string& 
   return std::pair{text.substr(0, equals), number};
 }
 
-// "server: 4 -> 2" for each role that gets smaller: its machines go with their disks.
+// "server: 4 -> 2" for each role that gets smaller: its surplus VMs are stopped.
 std::string shrinks(const api::StatusView& status, const std::string& name,
                     const api::ScaleRequest& request) {
   std::string text;
@@ -59,7 +59,8 @@ int scale(const Options& options, Terminal& terminal) {
     if (const auto* refusal = std::get_if<Refusal>(&status))
       return fail(options, terminal, *refusal);
     const std::string less = shrinks(std::get<api::StatusView>(status), options.name, request);
-    const std::string question = less + ": what is too many goes, with its disk, for good. Scale?";
+    const std::string question =
+        less + ": the surplus VMs are stopped and their disks retained. Scale?";
     if (!less.empty() && !agreed(terminal, question)) return exit_failed;
   }
   auto answer = ask_view<api::ApplyAnswer>(options, "POST", resource_path(options.name) + "/scale",

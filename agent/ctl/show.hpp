@@ -22,6 +22,7 @@ struct Look {
 [[nodiscard]] std::string show_hosts(const api::StatusView& view, bool colour);
 [[nodiscard]] std::string show_drain(const api::DrainView& view);
 [[nodiscard]] std::string show_rebalance(const api::RebalanceView& view);
+[[nodiscard]] std::string show_disks(const api::DisksView& view);
 [[nodiscard]] std::string show_images(const api::ImagesView& view);
 [[nodiscard]] std::string show_plan(const api::PlanView& view);
 [[nodiscard]] std::string show_confirmed(const api::ConfirmView& view);

@@ -136,7 +136,7 @@ TEST_F(CtlChanging, ScalingDownAsksOnATerminal) {
   script("POST /v1/resources/mine/scale", api::ApplyAnswer{});
   EXPECT_EQ(run({"scale", "mine", "one=2", "--no-wait"}, "n\n", true), exit_failed);
   EXPECT_EQ(err_,
-            "one: 4 -> 2: what is too many goes, with its disk, for good. Scale? [y/N] "
+            "one: 4 -> 2: the surplus VMs are stopped and their disks retained. Scale? [y/N] "
             "nothing was changed\n");
   EXPECT_EQ(run({"scale", "mine", "one=5", "--no-wait"}, "", true), exit_done) << "nothing goes";
   EXPECT_EQ(run({"scale", "mine", "one=2", "--no-wait"}), exit_done) << "a script has said it";
