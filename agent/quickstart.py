@@ -10,6 +10,7 @@ import datetime
 import json
 import os
 import pathlib
+import re
 import shlex
 import subprocess
 import sys
@@ -25,6 +26,7 @@ from bed.site import BUILD, IMAGES, CommandFailed, Site  # noqa: E402
 
 MANIFEST = "manifests/examples/web.yaml"
 RESOURCE = "myweb"
+DATABASE = "myweb-database-1"
 PAGE = "http://10.77.1.10/"  # The balancer's address in the manifest.
 UP_SECONDS = 180  # For four machines to boot and be configured under emulation, on two slow cores.
 HEAL_SECONDS = 180
@@ -95,6 +97,11 @@ def served():
     return page if complete else None
 
 
+def visit_count(page):
+    """The value of the database's visit counter on a served page."""
+    return int(re.search(r"visit (\d+)", page)[1])
+
+
 def instances(status):
     """The instances of our resource, by name."""
     for resource in status.get("resources", []):
@@ -152,14 +159,13 @@ class Story:
         self.tell.chapter("A site of three hosts: node1, node2, node3")
         self.tell.good("each has a network, mounts, processes and a libvirtd of its own; guests "
                        f"run under {how[self.site.virtualization]}")
-        # node1 first: the lowest number that is up leads, and the manifest prefers node1 for its
-        # machines, so that the power cut below costs both the leader and machines.
-        first = self.site.host(1)
-        self.site.start_agent(first)
-        self.site.wait_until(lambda: self.site.status(first), 10, f"{first.name}'s agent answers")
         self.site.start_agents()
         self.tell.say("an agent (agentd) starts on each; they elect a leader")
         self.tell.good(f"{self.site.leader().name} leads")
+        # The VMs are spread over several hosts only if those hosts are online at apply time.
+        self.site.wait_until(
+            lambda: {host["state"] for host in self.site.status()["hosts"]} == {"alive"}, 30,
+            "all hosts are online")
 
     def apply(self):
         """The manifest becomes a running web site."""
@@ -177,8 +183,28 @@ class Story:
         self.tell.show(page)
         self._status_table()
 
+    def move_leadership_off_the_database_host(self):
+        """Makes sure that the leader runs at least one VM, but not the database."""
+        rows = instances(self.site.status())
+        database_host = rows[DATABASE]["host"]
+        candidates = {row["host"] for row in rows.values()} - {database_host}
+        self.result["database_host"] = database_host
+        self.tell.chapter("Choosing a host to fail: one that does not run the database")
+        self.tell.say(f"The database is stateful, and its only disk is on {database_host}.")
+        self.tell.say(f"If {database_host} failed, the database would wait for it instead of "
+                      "starting on an empty disk.")
+        if not candidates:
+            raise RuntimeError(f"all VMs run on {database_host}, so no failover can be shown")
+        leader = self.site.leader()
+        if leader.name not in candidates:
+            self.tell.say(f"$ agentctl leader handover {min(candidates)}")
+            self.tell.show(self.site.agentctl(leader, "leader", "handover", min(candidates)))
+        self.site.wait_until(lambda: resource_state(self.site.status()) == "running", 30,
+                             f"the leader reports {RESOURCE} as running")
+
     def cut_the_leader(self):
         """Power off the host that leads; measure how the site heals."""
+        visits = [visit_count(self.site.wait_until(served, 30, "the page is served", poll=0.2))]
         before = self.site.status()
         leader = self.site.host(before["leader"]["name"])
         lost = sorted(name for name, instance in instances(before).items()
@@ -203,6 +229,8 @@ class Story:
             nonlocal last_failure, first_success
             page = served()
             now = time.monotonic()
+            if page is not None:
+                visits.append(visit_count(page))
             if page is None:
                 last_failure, first_success = now, None
             elif first_success is None:
@@ -217,12 +245,19 @@ class Story:
         page = self.site.wait_until(healed, HEAL_SECONDS, f"{RESOURCE} runs again", poll=0.2)
         self._measure(cut_time, lost, first_success - cut_at)
         self.tell.show(page)
-        if any("database" in name for name in lost):
-            self.tell.say("the database's disk went with its host: it began to count from 1 again")
+        self._check_visits(visits)
         self._status_table()
         self.tell.say(f"no leader for {self.result['leaderless_ms']} ms; every replacement ordered "
                       f"within {self.result['replace_issued_ms']} ms; the page served again "
                       f"{self.result['served_again_s']:.1f} s after the power cut")
+
+    def _check_visits(self, visits):
+        """Fails unless the visit counter rose with every page, from before the power cut until now."""
+        self.result["visits_before"], self.result["visits_after"] = visits[0], visits[-1]
+        for earlier, later in zip(visits, visits[1:]):
+            if later <= earlier:
+                raise RuntimeError(f"the visit counter went back from {earlier} to {later}")
+        self.tell.good(f"no data was lost: the visit counter rose from {visits[0]} to {visits[-1]}")
 
     def _measure(self, cut_time, lost, served_again):
         """Takes the times of the new leader's events: no polling can be as exact."""
@@ -254,7 +289,7 @@ COMMANDS = """\
 Everything else is agentctl's, for example:
   status    hosts    events    plan    types
   stop myweb    start myweb    apply manifests/examples/web.yaml
-  drain node2    undrain node2
+  drain node2    undrain node2    disk list
   scale myweb server=1    exec myweb-balancer-1 -- killall nginx"""
 
 
@@ -342,6 +377,7 @@ def tell_story(options, tell):
             try:
                 story.bring_up()
                 story.apply()
+                story.move_leadership_off_the_database_host()
                 story.cut_the_leader()
             except Exception:
                 site.save_logs(BUILD / "logs" / "quickstart")

@@ -48,6 +48,18 @@ def test_what_the_dead_host_ran_is_started_elsewhere(run):
     assert told["leaderless_ms"] < told["replace_issued_ms"] < 15000, narration
 
 
+def test_the_database_is_spared_and_the_narration_says_why(run):
+    _, told, narration = run
+    assert told["leader_before"] != told["database_host"], narration
+    assert "myweb-database-1" not in told["replaced"], narration
+    assert "The database is stateful" in narration and "would wait" in narration
+
+
+def test_the_visit_counter_does_not_go_back(run):
+    _, told, narration = run
+    assert 0 < told["visits_before"] < told["visits_after"], narration
+
+
 def test_the_page_is_served_again(run):
     _, told, narration = run
     assert 0 < told["first_served_s"] < 180, narration
