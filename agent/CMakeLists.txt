@@ -61,6 +61,9 @@ add_library(cierzo_agent STATIC
   requests_way.cpp
   site_view.cpp
   socket_passage.cpp
+  storage/leader.cpp
+  storage/requests.cpp
+  storage/watch.cpp
   timing.cpp
   types.cpp
   upkeep_view.cpp

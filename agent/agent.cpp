@@ -86,6 +86,8 @@ Agent::Agent(Config config, std::string boot, AgentSeams seams)
   worker.unfinished = store_.loaded().unfinished;
   worker.mutations = seams_.mutations;
   worker.passage = seams_.passage;
+  worker.name = config_.name;
+  worker.retention = config_.retention;
   worker_ = std::make_unique<Worker>(executor_, seams_.provider, seams_.guard, std::move(worker),
                                      worker_hooks());
 }
@@ -136,6 +138,7 @@ void Agent::received(HostId from, PeerMessage message) {
     if (leader_) leader_->result(from, *result);
   } else if (const auto* request = std::get_if<ReportRequest>(&message)) {
     worker_->ask_images(request->images);
+    worker_->storage().watch(request->storage, request->marked);
     send_report(from);
   } else if (const auto* wanted = std::get_if<ImageRequest>(&message)) {
     worker_->copier().asked(from, *wanted);
@@ -354,6 +357,9 @@ WorkerHooks Agent::worker_hooks() {
   };
   hooks.log = [](const std::string& line) { log::info(line); };
   hooks.warn = [](const std::string& line) { log::warning(line); };
+  hooks.disk_event = [this](const InstanceName& name, const std::string& message) {
+    events_.add("disk", name.value, message);
+  };
   hooks.send = [this](HostId to, const PeerMessage& message) { return seams_.send(to, message); };
   return hooks;
 }

@@ -3,6 +3,7 @@
 #include "agent/clock.hpp"
 #include "agent/net/address.hpp"
 #include "agent/site_view.hpp"
+#include "agent/storage/requests.hpp"
 #include "agent/types.hpp"
 #include "agent/upkeep_view.hpp"
 
@@ -287,7 +288,10 @@ RequestHooks Agent::request_hooks() {
   };
   hooks.hand_over = [this](HostId successor) { perform(node_.hand_over(now(), successor)); };
   hooks.guest = [this](const api::Target& target, const std::string& body,
-                       const api::Answer& answer) { guests_.handle(target, body, answer); };
+                       const api::Answer& answer) {
+    if (target.route != api::Route::purge_disk) return guests_.handle(target, body, answer);
+    purge_here(worker_->storage(), body, answer);
+  };
   hooks.confirm_lost = [this](const std::vector<HostId>& hosts, const WriteDone& done) {
     confirm_lost(hosts, done);
   };

@@ -41,6 +41,7 @@ struct AsioExecutor::State {
       : io(loop),
         surveys(1),
         silent(1),
+        storage(storage_threads),
         fences(fence_threads),
         hooks(hook_threads),
         guests(guest_threads),
@@ -49,6 +50,7 @@ struct AsioExecutor::State {
 
   asio::thread_pool& pool_of(const std::string& strand) {
     if (strand == survey_strand) return surveys;
+    if (strand.starts_with("storage ")) return storage;
     if (strand.starts_with("silent ")) return silent;
     if (strand.starts_with("fence ")) return fences;
     if (strand.starts_with("images ")) return images;
@@ -87,7 +89,7 @@ struct AsioExecutor::State {
   asio::io_context& io;
   Clock clock;
   std::map<std::string, Strand> strands;
-  asio::thread_pool surveys, silent, fences, hooks, guests, images, pool;
+  asio::thread_pool surveys, silent, storage, fences, hooks, guests, images, pool;
 };
 
 AsioExecutor::AsioExecutor(asio::io_context& io) : state_(std::make_unique<State>(io)) {}
@@ -97,6 +99,7 @@ AsioExecutor::~AsioExecutor() {
   state_->guests.join();
   state_->images.join();
   state_->silent.join();
+  state_->storage.join();
   state_->fences.join();
   state_->hooks.join();
   state_->surveys.join();

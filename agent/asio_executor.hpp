@@ -18,7 +18,7 @@ namespace cierzo {
 // fewer than libvirtd's own (max_workers, 20), or guests that hang could make it look dead. Images:
 // to get to know them, to write, to read for others.
 inline constexpr unsigned pool_threads = 8, guest_threads = 8, fence_threads = 2, hook_threads = 2,
-                          image_threads = 3;
+                          image_threads = 3, storage_threads = 4;
 
 class AsioExecutor : public Executor {
  public:

@@ -19,6 +19,7 @@
 #include "resources/capacity.hpp"
 #include "resources/ids.hpp"
 #include "resources/network.hpp"
+#include "resources/storage/retention.hpp"
 
 namespace cierzo {
 
@@ -55,8 +56,10 @@ struct Config {
   std::string images;      // Folder
   std::vector<NetworkConfig> networks;
   Capacity capacity;
-  std::string state;   // Folder
-  std::string socket;  // Path of the control socket.
+  RetentionPolicy retention;
+  std::vector<std::string> shared_storage;  // Sources that are the same storage on every host.
+  std::string state;                        // Folder
+  std::string socket;                       // Path of the control socket.
   // Groups whose members may change the site, and those that may only look (api/access.hpp).
   std::vector<std::string> operators, readers;
   bool operators_given = false;  // Else `operators` is the default, which need not exist.

@@ -21,8 +21,6 @@ namespace {
 
 using manifests::YamlNode;
 
-constexpr double length_most = 86400;  // Seconds; nothing here is longer than a day.
-
 std::string shown(const YamlNode& node) {
   switch (node.kind) {
     case YamlNode::Kind::null:
@@ -116,7 +114,7 @@ std::optional<bool> Field::boolean() const {
   return std::nullopt;
 }
 
-std::optional<Duration> Field::duration() const {
+std::optional<Duration> Field::duration(Duration most) const {
   constexpr const char* wanted = "a length of time with its unit, as 100ms, 2s or 1m";
   const std::string* text = scalar(wanted);
   if (text == nullptr) return std::nullopt;
@@ -127,8 +125,9 @@ std::optional<Duration> Field::duration() const {
                          : unit == "s"  ? 1
                          : unit == "m"  ? 60
                          : unit == "h"  ? 3600
+                         : unit == "d"  ? 86400
                                         : 0;
-  if (number && seconds > 0 && *number * seconds <= length_most) {
+  if (number && seconds > 0 && *number * seconds <= std::chrono::duration<double>(most).count()) {
     // From microseconds, so that 0.1s is 100 ms and not a nanosecond less.
     const auto micros = static_cast<std::int64_t>(*number * seconds * 1e6 + 0.5);
     return std::chrono::microseconds(micros);

@@ -16,6 +16,7 @@ constexpr std::uint32_t host_id_most = 65535;
 constexpr std::uint32_t cpus_most = 65535;
 constexpr std::uint32_t starts_most = 100'000;
 constexpr std::uint32_t reserve_most = 1000;
+constexpr Duration retention_most = std::chrono::hours(3650 * 24);
 
 FenceDevice& fence_of(Draft& draft) {
   auto& fence = draft.hosts.back().host.fence;
@@ -217,8 +218,21 @@ const std::vector<Key>& keys() {
        }},
       {"recovery.boot_wait", "1m",
        "after a power cut of all hosts: how long one that was there may take to boot, before what "
-       "it ran begins elsewhere on fresh disks",
+       "it ran restarts elsewhere on empty disks; stateful VMs wait until it is back",
        [](Draft& d, const Field& f) { keep(f.duration(), d.config.boot_wait); }},
+      {"retention.period", "7d", "how long this host keeps a superseded disk, with m, h or d",
+       [](Draft& d, const Field& f) {
+         keep(f.duration(retention_most), d.config.retention.period);
+       }},
+      {"retention.min_free", "a tenth of the file system, at most 20 GiB",
+       "with less space free for disks, retained stateless disks are deleted early, oldest first",
+       [](Draft& d, const Field& f) {
+         if (const auto kib = f.memory_kib(0)) d.config.retention.min_free = *kib * 1024;
+       }},
+      {"storage.shared", "none",
+       "devices, files or directories that are the same storage on every host, where Cierzo cannot "
+       "detect that (DRBD, for example); a list or one",
+       [](Draft& d, const Field& f) { d.config.shared_storage = f.texts(); }},
       {"types", "none",
        "folders of further types, beside the built-in ones and /etc/cierzo/types; a list or one",
        [](Draft& d, const Field& f) { d.types = f.texts(); }},

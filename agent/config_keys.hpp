@@ -43,7 +43,7 @@ class Field {
   [[nodiscard]] std::optional<std::string> one_of(const std::vector<std::string>& accepted) const;
   [[nodiscard]] std::optional<std::uint32_t> number(std::uint32_t least, std::uint32_t most) const;
   [[nodiscard]] std::optional<bool> boolean() const;
-  [[nodiscard]] std::optional<Duration> duration() const;
+  [[nodiscard]] std::optional<Duration> duration(Duration most = std::chrono::hours(24)) const;
   [[nodiscard]] std::optional<double> share() const;  // "1%" or 0.01
   [[nodiscard]] std::optional<std::uint64_t> memory_kib(std::uint64_t least = 1) const;
   [[nodiscard]] std::vector<std::string> texts() const;  // A list, or one.

@@ -49,6 +49,7 @@ LibvirtConfig provider_config(const Config& config) {
   made.networks = config.networks;
   made.capacity = config.capacity;
   made.virtualization = config.virtualization;
+  made.shared_storage = config.shared_storage;
   return made;
 }
 

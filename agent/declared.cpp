@@ -11,6 +11,7 @@
 #include "resources/generated.hpp"
 #include "resources/placement.hpp"
 #include "resources/scaling.hpp"
+#include "resources/storage/conflicts.hpp"
 #include "resources/world_index.hpp"
 
 namespace cierzo {
@@ -138,11 +139,16 @@ api::ChangeRow change_of(const DesiredResource* before, const DesiredResource& a
 void check_disks(const DesiredResource* before, const DesiredResource& after, const World& world,
                  std::vector<std::string>& mistakes) {
   if (!before) return;
+  for (const std::string& error : find_renamed_stateful(*before, after, world)) {
+    mistakes.push_back(error +
+                       ". Keep the names and the order of roles and addresses; or if that " +
+                       "is intended, add --new-disks");
+  }
   for (const std::string& name : disks_put_aside(*before, after, world)) {
     mistakes.push_back(name +
-                       ": another image gives it a fresh disk, and its type says that its "
-                       "disk holds data: that would be kept beside, and not be used; if "
-                       "that is meant, say --new-disks");
+                       ": the new image or `disk` setting would start it on another disk, without "
+                       "its data. The old disk would be kept, but not used. If that is intended, "
+                       "add --new-disks");
   }
 }
 
@@ -154,7 +160,42 @@ void check_planned(const api::ApplyRequest& request, const api::ChangeRow& row,
                      row.name + ", and plan again");
 }
 
+// False for most resources, which then need not be expanded twice.
+bool may_have_external_disks(const Resource& resource) {
+  const auto names_disk = [](const auto& attribute) {
+    return attribute.first.ends_with(".vm_domain") || attribute.first.ends_with(".disk");
+  };
+  return resource.disk == Disk::shared || !resource.domain_template.empty() ||
+         std::any_of(resource.attributes.begin(), resource.attributes.end(), names_disk);
+}
+
 }  // namespace
+
+std::vector<std::string> storage_to_probe(const api::ApplyRequest& request,
+                                          const Desired& desired) {
+  std::vector<const DesiredResource*> all;
+  for (const auto& [name, stored] : desired.resources()) all.push_back(&stored);
+  const auto is_stored_writer = [](const DesiredResource* one) {
+    return may_have_external_disks(*one->resource);
+  };
+  if (std::none_of(all.begin(), all.end(), is_stored_writer) &&
+      std::none_of(request.resources.begin(), request.resources.end(), may_have_external_disks)) {
+    return {};
+  }
+  std::map<std::string, std::shared_ptr<const Type>> types;
+  for (const auto& [name, files] : request.types) {
+    auto read = read_type(files, name);
+    if (read.type) types.emplace(read.type->digest, std::make_shared<const Type>(*read.type));
+  }
+  std::vector<DesiredResource> requested;
+  for (const Resource& resource : request.resources) {
+    const auto sent = types.find(resource.type_digest);
+    const auto type = sent == types.end() ? desired.type(resource.type_digest) : sent->second;
+    if (type) requested.push_back(make_desired(std::make_shared<const Resource>(resource), type));
+  }
+  for (const DesiredResource& one : requested) all.push_back(&one);
+  return sources_to_identify(all, true);
+}
 
 Declared declared(const api::ApplyRequest& request, const Desired& desired,
                   const SiteAddresses& site, const World& world,
@@ -242,10 +283,19 @@ Declared declared(const api::ApplyRequest& request, const Desired& desired,
            std::any_of(was.idle.begin(), was.idle.end(),
                        [&](const auto& one) { return index.may_run(one.first) != nullptr; });
   };
+  std::map<ResourceName, const DesiredResource*> expanded;
+  for (const auto& [name, resource] : known) expanded[name] = &resource;
+  for (const DesiredResource& one : made.resources) expanded[one.resource->name] = &one;
   std::vector<Claimant> claimants;
+  std::vector<DiskClaimant> disk_claimants;
   for (const auto& [name, claimant] : all) {
-    const bool gone = claimant.resource->ensure == Ensure::absent && !may_run(name);
-    if (!gone) claimants.push_back(claimant);
+    const bool deleted = claimant.resource->ensure == Ensure::absent;
+    if (deleted && !may_run(name)) continue;
+    claimants.push_back(claimant);
+    disk_claimants.push_back({expanded.at(name), deleted ? nullptr : claimant.places});
+  }
+  for (std::string& conflict : find_disk_conflicts(disk_claimants, world.hosts)) {
+    made.mistakes.push_back(std::move(conflict));
   }
   for (std::string& conflict : conflicts(claimants)) made.mistakes.push_back(std::move(conflict));
   for (const DesiredResource& resource : made.resources) {

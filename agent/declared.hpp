@@ -29,4 +29,9 @@ struct Declared {
                                 const SiteAddresses& site, const World& world,
                                 const std::function<std::string()>& fresh_secret);
 
+// The sources of the request's external disks and base images that hosts must identify before
+// declared() can find every disk that two VMs would share.
+[[nodiscard]] std::vector<std::string> storage_to_probe(const api::ApplyRequest& request,
+                                                        const Desired& desired);
+
 }  // namespace cierzo

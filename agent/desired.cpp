@@ -5,6 +5,7 @@
 
 #include "agent/history.hpp"
 #include "resources/desired.hpp"
+#include "resources/storage/records.hpp"
 
 namespace cierzo {
 namespace {
@@ -13,6 +14,7 @@ constexpr const char* resource_prefix = "resource/";
 constexpr const char* type_prefix = "type/";
 constexpr const char* breaker_prefix = "breaker/";
 constexpr const char* outputs_prefix = "outputs/";
+constexpr const char* disk_prefix = "disk/";
 constexpr const char* drain_prefix = "drained/";
 constexpr const char* maintenance_prefix = "maintenance/";
 
@@ -43,6 +45,12 @@ std::string outputs_key(const RoleKey& key) {
   return outputs_prefix + key.first.value + "/" + key.second.value;
 }
 
+election::CatalogChange store_disk_record(const DiskRecord& record) {
+  const std::string key = disk_prefix + record.instance.value;
+  if (is_blank(record)) return {key, std::nullopt};
+  return {key, encode_disk_record(record)};
+}
+
 std::string held_instances_key(HostId host) {
   return "held-instances/" + std::to_string(host.value);
 }
@@ -71,6 +79,7 @@ void Desired::update(const election::Catalog& catalog) {
   unreadable_.clear();
   update_types(catalog);
   update_breakers(catalog);
+  update_disk_records(catalog);
   update_recovered(catalog);
   update_outputs(catalog);
   update_history(catalog);
@@ -128,6 +137,26 @@ void Desired::update_breakers(const election::Catalog& catalog) {
       continue;
     }
     breakers_[{breaker->instance, breaker->role}] = std::move(*breaker);
+  }
+}
+
+// A record that cannot be read becomes one that points to no host of the cluster. Its instance then
+// needs a disk that a host reports, or an administrator's decision.
+void Desired::update_disk_records(const election::Catalog& catalog) {
+  disk_records_.clear();
+  const std::string prefix = disk_prefix;
+  for (auto entry = catalog.entries.lower_bound(prefix);
+       entry != catalog.entries.end() && entry->first.starts_with(prefix); ++entry) {
+    const InstanceName name{entry->first.substr(prefix.size())};
+    std::string error;
+    auto record = decode_disk_record(entry->second, error);
+    if (!record) {
+      mistakes_.push_back("catalog entry " + entry->first + ": " + error);
+      record.emplace().host.value = ~0U;
+      record->local = true;
+    }
+    record->instance = name;
+    disk_records_[name] = std::move(*record);
   }
 }
 

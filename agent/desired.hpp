@@ -5,6 +5,7 @@
 //   breaker/INSTANCE/ROLE   a Breaker       outputs/INSTANCE/ROLE   what it said about itself
 //   held/ID             rule 14             held-instances/ID   what ran there, if it is held
 //   drained/ID          a HostDrain         maintenance/ID, 0: the site   a MaintenanceRecord
+//   disk/INSTANCE       a DiskRecord
 //   move                a Move, of agentctl rebalance
 //   boots               a BootRecord: agent_boots.cpp
 //   settled/NAME        rule 22: declared, or deleted, since the site was recovered
@@ -26,6 +27,8 @@ namespace cierzo {
 [[nodiscard]] std::string type_key(const std::string& digest);
 [[nodiscard]] std::string breaker_key(const BreakerKey& key);
 [[nodiscard]] std::string outputs_key(const RoleKey& key);
+// The change that stores the record, or deletes it if it is blank.
+[[nodiscard]] election::CatalogChange store_disk_record(const DiskRecord& record);
 [[nodiscard]] std::string held_instances_key(HostId host);
 [[nodiscard]] std::string drain_key(HostId host);
 inline constexpr const char* move_key = "move";
@@ -59,6 +62,9 @@ class Desired {
   [[nodiscard]] const std::set<ResourceName>& unreadable() const { return unreadable_; }
 
   [[nodiscard]] const std::map<BreakerKey, Breaker>& breakers() const { return breakers_; }
+  [[nodiscard]] const std::map<InstanceName, DiskRecord>& disk_records() const {
+    return disk_records_;
+  }
   // Where the site was recovered: since when, and what has been said since. (rule 22)
   [[nodiscard]] const std::optional<Recovered>& recovered() const { return recovered_; }
   // What is stored with an administrator's word on that resource, so that what it does not declare
@@ -73,6 +79,7 @@ class Desired {
  private:
   void update_types(const election::Catalog& catalog);
   void update_breakers(const election::Catalog& catalog);
+  void update_disk_records(const election::Catalog& catalog);
   void update_outputs(const election::Catalog& catalog);
   void update_resource(const std::string& key, const std::string& bytes);
   void update_recovered(const election::Catalog& catalog);
@@ -87,6 +94,7 @@ class Desired {
   std::map<ResourceName, DesiredResource> resources_;
   std::map<std::string, std::shared_ptr<const Type>> types_;  // By digest.
   std::map<BreakerKey, Breaker> breakers_;
+  std::map<InstanceName, DiskRecord> disk_records_;
   std::map<ResourceName, std::map<RoleKey, Outputs>> outputs_;
   std::set<std::string> history_types_;
   std::vector<std::string> mistakes_;

@@ -13,8 +13,8 @@ namespace cierzo {
 
 // A strand's name says which threads run its calls, so that what may hang holds up only its like:
 // the survey, by which the whole host is judged, guests that do not answer, guests that do, fence
-// programs, hooks ("hook ..."), files of images ("images ..."), and (every other name) the
-// hypervisor.
+// programs, hooks ("hook ..."), files of images ("images ..."), external disks ("storage ..."), and
+// (every other name) the hypervisor.
 inline constexpr const char* survey_strand = "survey";
 [[nodiscard]] inline std::string guest_strand(const InstanceName& name) {
   return "guest " + name.value;

@@ -229,7 +229,7 @@ void GuestWatch::take_metrics(const RoleName& role, const GuestProgress& progres
   const auto before = loads_;
   loads_.erase(role);
   // One that was drained or stopped meanwhile does not serve any more.
-  if (load && knowledge_.configured.contains(role)) loads_[role] = *load;
+  if (load && configured_roles().contains(role)) loads_[role] = *load;
   if (loads_ != before) changed_();
 }
 
@@ -389,7 +389,8 @@ bool GuestWatch::role_failing(const RoleName& role) const {
 }
 
 std::set<RoleName> GuestWatch::configured_roles() const {
-  std::set<RoleName> roles;
+  std::set<RoleName> roles = checks_.roles_without_start();
+  roles.merge(metrics_.roles_without_start());
   for (const auto& [role, digest] : knowledge_.configured) roles.insert(role);
   return roles;
 }

@@ -52,15 +52,6 @@ std::vector<Kept> all_kept(const std::map<std::string, std::string>& entries) {
   return all;
 }
 
-// By role and address.
-std::map<std::pair<RoleName, std::string>, std::string> images_of(const Resource& resource) {
-  std::map<std::pair<RoleName, std::string>, std::string> images;
-  for (const auto& [role, slots] : resource.slots) {
-    for (const Slot& slot : slots) images[{role, slot.address}] = slot.image;
-  }
-  return images;
-}
-
 }  // namespace
 
 std::vector<Revision> history_of(const election::Catalog& catalog, const ResourceName& name) {
@@ -76,26 +67,6 @@ std::vector<Revision> history_of(const election::Catalog& catalog, const Resourc
   std::sort(revisions.begin(), revisions.end(),
             [](const Revision& a, const Revision& b) { return a.number > b.number; });
   return revisions;
-}
-
-std::set<std::string> disks_dropped(const std::vector<Revision>& history, const Resource& now,
-                                    const Resource& next) {
-  std::set<std::string> dropped;
-  if (now.disk == Disk::shared || next.ensure == Ensure::absent) return dropped;
-  const auto wanted = images_of(next);
-  for (const auto& [slot, image] : images_of(now)) {
-    const auto then = wanted.find(slot);
-    if (then == wanted.end() || then->second == image) continue;
-    for (const Revision& one : history) {  // The newest first.
-      const auto images = images_of(one.resource);
-      const auto before = images.find(slot);
-      if (before == images.end() || before->second == image) continue;
-      // Back to the last one: both disks change places.
-      if (before->second != then->second) dropped.insert(before->second);
-      break;
-    }
-  }
-  return dropped;
 }
 
 api::HistoryView history_view(const std::vector<Revision>& revisions) {

@@ -26,10 +26,6 @@ inline constexpr std::size_t history_bytes_max = 1024 * 1024;  // of all, of the
 // Those of the resource that can be read, the newest first.
 [[nodiscard]] std::vector<Revision> history_of(const election::Catalog& catalog,
                                                const ResourceName& name);
-// What another image costs: of the disks that an instance has had only the last is kept beside its
-// own. Named by their images: those that go for good when `now` becomes `next`.
-[[nodiscard]] std::set<std::string> disks_dropped(const std::vector<Revision>& history,
-                                                  const Resource& now, const Resource& next);
 [[nodiscard]] api::HistoryView history_view(const std::vector<Revision>& revisions);
 
 // What is to be written where a person has changed these resources, all at once: each under its

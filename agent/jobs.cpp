@@ -94,7 +94,8 @@ class Job : public std::enable_shared_from_this<Job> {
 
   void begin(const StartVm& start);
   void begin(const StopVm& stop);
-  void begin(const RemoveDisk&);
+  void begin(const RemoveDisk& remove) { remove_disk(remove.disposal); }
+  void begin(const RestoreDisk& restore);
   void begin(const ResetVm& reset);
   void begin(const Resume& resume);
   void begin(const Configure& configure);
@@ -117,7 +118,7 @@ class Job : public std::enable_shared_from_this<Job> {
   void press(const StopVm& stop, Time deadline, bool again);
   void await_gone(const StopVm& stop, Time deadline, Time press_again);
   void destroy(const StopVm& stop);
-  void remove_disk();
+  void remove_disk(Disposal disposal);
   void script_ended(const RunScript& run, const GuestProgress& progress);
 
   Action action_;
@@ -145,7 +146,8 @@ void Job::hand_over(const StartVm& start) {
         Outcome outcome = provider->find_process(domain.name, start.incarnation, domain.process);
         if (!outcome.ok() || domain.process.pid == 0) return outcome;
         domain.ignore = start.instance.on_isolation == OnIsolation::ignore;
-        domain.shared = start.instance.disk == Disk::shared;
+        domain.shared =
+            start.instance.disk == Disk::shared || fails_over_with_external_disks(start.instance);
         return guard->manage(domain);
       },
       [self = shared_from_this(), start](Outcome outcome) {
@@ -233,21 +235,28 @@ void Job::destroy(const StopVm& stop) {
       },
       [self = shared_from_this(), stop](Outcome outcome) {
         if (!outcome.ok() || !stop.remove_disk) return self->finish(std::move(outcome));
-        self->remove_disk();
+        self->remove_disk(stop.disposal);
       });
 }
 
-void Job::remove_disk() {
+void Job::remove_disk(Disposal disposal) {
   if (!context_.may_begin()) return refuse();
   call(
       "removing the disk", call_deadline,
-      [provider = context_.provider, name = action_.instance] {
-        return provider->remove_disk(name);
+      [provider = context_.provider, name = action_.instance, disposal, reason = action_.reason] {
+        return provider->remove_disk(name, disposal, reason);
       },
       [self = shared_from_this()](Outcome outcome) { self->finish(std::move(outcome)); });
 }
 
-void Job::begin(const RemoveDisk&) { remove_disk(); }
+void Job::begin(const RestoreDisk& restore) {
+  call(
+      "restoring the disk", call_deadline,
+      [provider = context_.provider, name = action_.instance, restore] {
+        return provider->restore_disk(name, restore);
+      },
+      [self = shared_from_this()](Outcome outcome) { self->finish(std::move(outcome)); });
+}
 
 void Job::begin(const ResetVm& reset) {
   call(
@@ -281,7 +290,14 @@ void Job::go_on(const Resume& resume) {
   call(
       "resuming the domain", call_deadline,
       [provider = context_.provider, guard = context_.guard, name = action_.instance, resume] {
-        const Outcome outcome = guard->go_on(name, resume.generation);
+        Outcome outcome = guard->go_on(name, resume.generation);
+        if (outcome.kind == FailureKind::not_found && resume.generation == 0) {
+          // The guard has not paused it and does not hold it. That is right only for a VM without a
+          // process, as under libvirt's test driver. Any other is handed over by the next poll.
+          HypervisorProcess process;
+          const bool found = provider->find_process(name, resume.incarnation, process).ok();
+          if (found && process.pid == 0) outcome = {};
+        }
         return outcome.ok() ? provider->run(name, resume.incarnation) : outcome;
       },
       [self = shared_from_this(), resume](Outcome outcome) {

@@ -5,6 +5,8 @@
 #include <utility>
 
 #include "agent/site_view.hpp"
+#include "resources/backoff.hpp"
+#include "resources/storage/conflicts.hpp"
 
 namespace cierzo {
 namespace {
@@ -16,8 +18,7 @@ constexpr Duration coalesce = 5ms;  // Between two plans: several reports make o
 constexpr Duration coalesce_per_instance = 20us;
 constexpr std::size_t said_max = 256;      // Of each host.
 constexpr Duration send_again_after = 1s;  // A command that no report knows of was lost on the way.
-constexpr Duration remove_again_most = 30s;  // After a disk could not be removed: 1 s, 2 s ...
-constexpr Duration image_patience = 3s;      // Until every host has said whether it has an image.
+constexpr Duration image_patience = 3s;    // Until every host has said whether it has an image.
 
 }  // namespace
 
@@ -55,11 +56,16 @@ void Leader::catalog_changed(const election::Catalog& catalog) {
     types_stored_.insert(entry->first.substr(types.size()));
   }
   std::set<std::string> images;
+  std::vector<const DesiredResource*> resources;
   for (const auto& [name, resource] : desired_.resources()) {
+    resources.push_back(&resource);
     for (const Instance& instance : resource.instances) {
       if (instance.image.starts_with('/')) images.insert(instance.image);
     }
   }
+  storage_declared_ = sources_to_identify(resources, true);
+  storage_marked_ = sources_to_identify(resources, false);
+  update_storage_wanted();
   images_wanted_.assign(images.begin(), images.end());
   for (const std::string& image : images) {
     images_awaited_.emplace(image, executor_.now() + image_patience);
@@ -97,24 +103,31 @@ void Leader::want_report(HostId host, const std::string& digest) {
   // After a refusal it gets no command before it has reported, and the first request for that may
   // have been lost.
   const bool told = report != nullptr && inventory_.digest(host) == digest &&
-                    report->images_asked == images_wanted_ && !refused_.contains(host);
-  if (!told) hooks_.send(host, ReportRequest{images_wanted_});
+                    report->images_asked == images_wanted_ && has_reported_storage(*report) &&
+                    !refused_.contains(host);
+  if (!told) request_report(host);
+}
+
+void Leader::request_report(HostId host) {
+  hooks_.send(host, ReportRequest{images_wanted_, storage_wanted_, storage_marked_});
 }
 
 void Leader::result(HostId host, const CommandResult& result) {
-  if (result.id.term != term_ || result.ok) return;
+  if (result.id.term != term_) return;
   auto& said = said_[host];
-  if (const auto found = said.find(result.id.sequence); found != said.end()) {
+  const auto found = said.find(result.id.sequence);
+  if (result.ok) {
+    if (found != said.end()) failures_.erase(found->second.key);
+    return;
+  }
+  if (found != said.end()) {
     std::string text = (result.refused ? "refused: " : "failed: ") + found->second.what;
     // Where the reason is the failure of the last time, the same one needs no second mention.
     if (!text.ends_with(result.error)) text += ": " + result.error;
     hooks_.event("action", found->second.subject, text);
     if (hooks_.failed) hooks_.failed(found->second.verb, result.refused);
-    if (found->second.verb == verb_of(RemoveDisk{}) && !result.refused) {
-      Unremoved& disk = unremoved_[{host, found->second.subject}];
-      const bool again = disk.failed + 2 * remove_again_most > executor_.now();
-      disk = {executor_.now(), again ? std::min(2 * disk.wait, remove_again_most) : 1s};
-    }
+    Failure& failure = failures_[found->second.key];
+    failure = {failure.count + 1, executor_.now(), result.error};
     said.erase(found);
   }
   if (!result.refused) return;
@@ -123,7 +136,7 @@ void Leader::result(HostId host, const CommandResult& result) {
   ledger_.answered(host, result.id.sequence);
   sent_[host].erase(result.id.sequence);
   refused_.insert(host);
-  hooks_.send(host, ReportRequest{images_wanted_});
+  request_report(host);
   converge_soon();
 }
 
@@ -152,7 +165,7 @@ void Leader::host_heard(HostId host, const std::string& boot, const std::string&
     sent_.erase(host);
   }
   inventory_.forget(host);
-  hooks_.send(host, ReportRequest{images_wanted_});
+  request_report(host);
   converge_soon();
 }
 
@@ -181,6 +194,7 @@ std::string Leader::host_name(HostId host) const {
 World Leader::world(const std::vector<DesiredResource>& changed) const {
   World world;
   world.desired = desired_.list();  // By name, and so it stays.
+  world.disk_records = desired_.disk_records();
   for (const DesiredResource& resource : changed) {
     const auto at = std::lower_bound(world.desired.begin(), world.desired.end(), resource,
                                      [](const DesiredResource& a, const DesiredResource& b) {
@@ -196,11 +210,13 @@ World Leader::world(const std::vector<DesiredResource>& changed) const {
   return world;
 }
 
-// All of it but what is desired.
+// Fills in everything but the desired resources and the disk records.
 void Leader::observe(World& world) const {
   world.now = executor_.now();
   world.unreadable = desired_.unreadable();
   world.breakers = desired_.breakers();
+  world.action_failures = failures_;
+  world.storage_awaited = storage_awaited_;
   world.recovered = desired_.recovered();
   world.images_awaited = images_awaited_;
   world.brake_share = hooks_.brake_share;
@@ -279,12 +295,24 @@ void Leader::converge() {
   if (!hooks_.may_act()) return;
   tend_maintenance();
   // Of a large site most is desired, and that seldom changes.
-  if (std::exchange(desired_changed_, false)) world_.desired = desired_.list();
+  if (std::exchange(desired_changed_, false)) {
+    world_.desired = desired_.list();
+    world_.disk_records = desired_.disk_records();
+  }
+  expire_failures(failures_, executor_.now());
+  if (!storage_probed_.empty()) update_storage_wanted();
   observe(world_);
   const World& now = world_;
   const Plan planned = plan(now);
   withheld_.clear();
-  for (const Action& action : planned.actions) issue(action);
+  // The next leader must know where data may have been written. The stored record makes the plan
+  // that sends the action.
+  std::set<InstanceName> unrecorded;
+  for (const DiskRecord& record : planned.disk_records) unrecorded.insert(record.instance);
+  for (const Action& action : planned.actions) {
+    if (!loads_host(action.work) || !unrecorded.contains(action.instance)) issue(action);
+  }
+  write_disk_records(planned);
   send_again();
   forget_stopped(now);
   write_breakers(planned);
@@ -315,16 +343,18 @@ void Leader::issue(const Action& action) {
   const auto* migrate = std::get_if<MigrateVm>(&action.work);
   const HostId takes = migrate != nullptr ? migrate->to : action.on;
   if ((starts || migrate != nullptr) && hooks_.held && hooks_.held(takes)) return;
-  if (std::holds_alternative<RemoveDisk>(action.work)) {
-    const auto disk = unremoved_.find({action.on, action.instance.value});
-    const bool waits =
-        disk != unremoved_.end() && executor_.now() < disk->second.failed + disk->second.wait;
-    if (waits) return;
+  // An administrator wants everything about the instance tried again now.
+  if (std::holds_alternative<ForgetFailures>(action.work)) {
+    std::erase_if(failures_, [&](const auto& entry) {
+      return entry.first.instance == action.instance && entry.first.kind != action.work.index();
+    });
   }
   Command command;
   command.action = action;
   if (auto* start = std::get_if<StartVm>(&command.action.work)) {
     start->incarnation = ledger_.next_incarnation();
+  } else if (auto* restore = std::get_if<RestoreDisk>(&command.action.work)) {
+    restore->incarnation = ledger_.next_incarnation();
   } else if (auto* resume = std::get_if<Resume>(&command.action.work)) {
     if (!renew(action.instance, *resume)) return;
   }
@@ -353,7 +383,8 @@ void Leader::issue(const Action& action) {
 // Results come after reports, when the command is not listed any more.
 void Leader::remember(HostId host, std::uint64_t number, const Action& action) {
   auto& said = said_[host];
-  said[number] = {action.instance.value, to_string(action, host_name(host)), verb_of(action.work)};
+  said[number] = {action.instance.value, to_string(action, host_name(host)), verb_of(action.work),
+                  action_key(action.instance, action.on, action.work)};
   if (said.size() > said_max) said.erase(said.begin());
 }
 
@@ -377,9 +408,6 @@ void Leader::look_again(const Plan& plan) {
   Time next = now + converge_every_;
   if (plan.look_again) next = std::min(next, *plan.look_again);
   for (const auto& [host, ending] : endings_) next = std::min(next, ending.end);
-  for (const auto& [which, disk] : unremoved_) {
-    if (now < disk.failed + disk.wait) next = std::min(next, disk.failed + disk.wait);
-  }
   for (const auto& [host, commands] : sent_) {
     if (!commands.empty()) next = std::min(next, now + send_again_after);
   }

@@ -85,6 +85,10 @@ class Leader {
   // `digest`, or does not speak of every image that is wanted.
   void want_report(HostId host, const std::string& digest);
 
+  // Asks the hosts about the sources of external disks that a request declares. Returns true while
+  // their answers are worth waiting for, which is at most 1.5 s.
+  bool probe_storage(const std::vector<std::string>& sources);
+
   [[nodiscard]] const Report* report_of(HostId host) const { return inventory_.of(host); }
   [[nodiscard]] std::string hypervisor_error(HostId host) const {
     return inventory_.hypervisor_error(host);
@@ -118,6 +122,11 @@ class Leader {
   void note_maintenance();
   void tend_maintenance();
   void tell_upkeep(const Upkeep& before);
+  // storage/leader.cpp
+  void update_storage_wanted();
+  [[nodiscard]] bool has_reported_storage(const Report& report) const;
+  void write_disk_records(const Plan& plan);
+  void request_report(HostId host);
   void converge_soon();
   void converge();
   void issue(const Action& action);
@@ -175,14 +184,14 @@ class Leader {
   std::set<HostId> lost_;
   std::set<HostId>
       withheld_;  // Of the last plan: they have not acknowledged a permit of this term.
-  struct Unremoved {
-    Time failed{};
-    Duration wait{};
-  };
-  std::map<std::pair<HostId, std::string>, Unremoved> unremoved_;  // Disks that could not be.
+  std::map<ActionKey, Failure> failures_;  // resources/backoff.hpp
+  std::vector<std::string> storage_declared_, storage_marked_, storage_wanted_;  // Sources, sorted.
+  std::map<std::string, Time> storage_awaited_;  // World::storage_awaited
+  std::map<std::string, Time> storage_probed_;   // When a request first named each source.
   std::set<HostId> refused_;  // They refused a command: what was planned for them was out of date.
   struct Said {
     std::string subject, what, verb;
+    ActionKey key;
   };
   std::map<HostId, std::map<std::uint64_t, Said>> said_;  // Of commands, for their results.
   bool converge_pending_ = false;

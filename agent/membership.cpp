@@ -70,10 +70,16 @@ void check_ties(const Member& member, const HostTies& ties, bool force, MembersJ
         "wait until it is lost, or say that it is down: agentctl confirm-lost " + member.name;
     return;
   }
-  if (ties.lost && force) return;
+  if (ties.lost && force) {
+    for (const std::string& name : ties.disks) {
+      judged.warnings.push_back(name + " still waits for its disk on " + member.name +
+                                "; to give up the data: agentctl disk abandon " + name);
+    }
+    return;
+  }
   if (!ties.disks.empty()) {
     judged.mistakes.push_back("it may have disks that must not be lost: " + in_a_row(ties.disks));
-    judged.next = "bring it back; or, to begin them on empty disks elsewhere, again with --force";
+    judged.next = "bring it back, or give up their data first: agentctl disk abandon INSTANCE";
   }
   if (ties.instances.empty()) return;
   const std::string names = in_a_row(ties.instances);

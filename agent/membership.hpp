@@ -21,7 +21,7 @@ struct HostTies {
   std::vector<std::string> instances;
   bool heard = false;  // It is there, whatever its hypervisor says.
   bool known = false;  // And has said what it has, though its hypervisor may be silent now.
-  // Of a lost one: those that wait for it, since it may have their disks (`on_host_lost: wait`).
+  // Of a lost one: those that wait for it, since it may have their disks (stateful roles).
   std::vector<std::string> disks{};
 };
 

@@ -39,7 +39,11 @@ struct CommandResult {
 // Leader -> host: its digest of your report is not the one your acknowledgement carried, or it
 // wants to know of these images as well; say it again.
 struct ReportRequest {
-  std::vector<std::string> images;  // Absolute paths, outside the images' folder or not.
+  std::vector<std::string> images;     // Absolute paths, outside the images' folder or not.
+  std::vector<std::string> storage{};  // Sources to identify, sorted.
+  // Those among them that the catalog declares as external disks. Only these get a marker file: a
+  // user who may only read can make the leader ask about any path.
+  std::vector<std::string> marked{};
 };
 
 // Any agent -> leader and back: an HTTP request of the control socket that only the leader can

@@ -11,9 +11,11 @@
 #include "agent/net/codec_api.hpp"
 #include "agent/net/transport.hpp"
 #include "agent/site_view.hpp"
+#include "agent/storage/requests.hpp"
 #include "agent/upkeep_view.hpp"
 #include "manifests/nearest.hpp"
 #include "resources/reserve.hpp"
+#include "resources/storage/decisions.hpp"
 #include "resources/world_index.hpp"
 
 namespace cierzo {
@@ -85,46 +87,21 @@ std::set<std::string> unproven_on(const World& world, const HostView& lost) {
   std::set<std::string> names;
   for (const Observed& observed : world.observed) {
     const bool ran = observed.host == lost.id && observed.presence != Presence::absent;
-    if (ran && may_run_on(lost, observed.on_isolation, observed.disk)) {
+    if (ran && may_run_on(lost, observed)) {
       names.insert(observed.name.value);
     }
   }
   for (const InFlight& sent : world.in_flight) {
     const auto* start =
         sent.action.on == lost.id ? std::get_if<StartVm>(&sent.action.work) : nullptr;
-    if (start != nullptr && may_run_on(lost, start->instance.on_isolation, start->instance.disk)) {
+    if (start != nullptr && may_run_on(lost, start->instance)) {
       names.insert(sent.action.instance.value);
     }
   }
   if (lost.inventory_known) return names;
   for (const DesiredResource& desired : world.desired) {
     for (const Instance& instance : desired.instances) {
-      if (may_run_on(lost, instance.on_isolation, instance.disk)) names.insert(instance.name.value);
-    }
-  }
-  return names;
-}
-
-// What must not lose its disk, and would begin without the one that a lost host may have.
-std::vector<std::string> awaited_from(const World& world, const HostView& lost) {
-  std::set<InstanceName> there;
-  for (const Observed& observed : world.observed) {
-    const bool has = observed.presence != Presence::absent || observed.overlay;
-    if (observed.host == lost.id && has) there.insert(observed.name);
-  }
-  const WorldIndex index(world);
-  std::vector<std::string> names;
-  for (std::size_t resource = 0; resource < world.desired.size(); ++resource) {
-    const DesiredResource& desired = world.desired[resource];
-    if (desired.resource->ensure == Ensure::absent) continue;
-    for (std::size_t which = 0; which < desired.instances.size(); ++which) {
-      const Instance& instance = desired.instances[which];
-      if (instance.disk != Disk::local || may_be_replaced(desired, instance)) continue;
-      const Copies copies = index.copies(resource, which);
-      const bool came = copies.left != nullptr && copies.left->leave.to == lost.id;  // (rule 24)
-      const bool may_have =
-          lost.inventory_known ? there.contains(instance.name) : copies.disks.empty() || came;
-      if (may_have && copies.live.empty()) names.push_back(instance.name.value);
+      if (may_run_on(lost, instance)) names.insert(instance.name.value);
     }
   }
   return names;
@@ -146,7 +123,7 @@ HostTies ties_of(const Leader& leader, const std::vector<HostFacts>& hosts, Host
     ties.known = ties.heard && view.inventory_known;
     ties.alive = ties.known && view.hypervisor_answers;
     if (!ties.lost) continue;
-    ties.disks = awaited_from(world, view);
+    ties.disks = instances_awaiting(world, host);
     names = unproven_on(world, view);
     ties.instances.assign(names.begin(), names.end());
     return ties;
@@ -232,6 +209,13 @@ void Requests::lead(Leader& leader, const api::ApiRequest& request, const api::T
       return outputs(leader, target, answer);
     case api::Route::images:
       return images(leader, answer);
+    case api::Route::disks:
+      return answer(ok(api::to_json(list_retained_disks(leader.world()))));
+    case api::Route::restore_disk:
+    case api::Route::abandon_disk:
+      return change_disk(leader, request, target, answer);
+    case api::Route::purge_disk:
+      return purge_disk(leader, request, target, answer);
     case api::Route::history:
       return history(target, answer);
     case api::Route::backup:

@@ -69,7 +69,7 @@ struct RequestHooks {
   std::function<std::optional<election::RecoveryRefusal>(const std::set<HostId>& lost)>
       recovery_refused;
   std::function<void(const election::Recovery&)> recover;
-  // exec, logs and console, of an instance whose machine is on this host.
+  // exec, logs and console of a VM on this host, and the purge of a disk that it retains.
   std::function<void(const api::Target&, const std::string& body, const api::Answer&)> guest;
   // For hosts that come by a token: what is committed, seconds since 1970, and what a configuration
   // has that is the same everywhere.
@@ -154,6 +154,13 @@ class Requests {
              const api::Answer& answer);
   void outputs(Leader& leader, const api::Target& target, const api::Answer& answer);
   void images(Leader& leader, const api::Answer& answer);
+  // storage/requests.cpp
+  void change_disk(Leader& leader, const api::ApiRequest& request, const api::Target& target,
+                   const api::Answer& answer);
+  void purge_disk(Leader& leader, const api::ApiRequest& request, api::Target target,
+                  const api::Answer& answer);
+  // Returns true while the request should wait for hosts to report on its external disks.
+  static bool probe_storage(Leader& leader, api::Route route, const std::string& body);
   void confirm_lost(Leader& leader, const std::string& body, const api::Answer& answer);
   void write(std::vector<election::CatalogChange> changes, api::ApplyAnswer accepted,
              const api::Answer& answer);

@@ -78,7 +78,7 @@ std::string what_of(const api::ApplyRequest& request, const api::ChangeRow& row)
 }
 
 // Has what an agent of the release before this one does not know. As the leader it ignores that,
-// and stores the resource without it when it is scaled; with `holds_data` or `dispensable` it
+// and stores the resource without it when it is scaled; with `stateful` or `dispensable` it
 // cannot read the type, and leaves the whole resource alone.
 bool is_new_to_older(const DesiredResource& desired) {
   const Resource& resource = *desired.resource;
@@ -88,9 +88,8 @@ bool is_new_to_older(const DesiredResource& desired) {
   return !resource.rules.empty() || resource.priority != 0 ||
          resource.network != NetworkBy::agent || !resource.ssh.user.empty() ||
          std::any_of(own.begin(), own.end(), is_own) ||
-         std::any_of(roles.begin(), roles.end(), [](const RoleType& role) {
-           return role.dispensable || (role.holds_data && role.on_host_lost != OnHostLost::wait);
-         });
+         std::any_of(roles.begin(), roles.end(),
+                     [](const RoleType& role) { return role.dispensable || role.stateful; });
 }
 
 // Of the site as it will be, and of who may lead it.
@@ -114,22 +113,6 @@ void warn_of_site(const Leader& leader, const election::Members& members, Declar
   if (!lacking.empty()) made.warnings.push_back(std::move(lacking));
 }
 
-// While it can be left.
-void tell_dropped(const election::Catalog& catalog, const Desired& desired, Declared& made) {
-  for (std::size_t i = 0; i < made.resources.size(); ++i) {
-    const Resource& next = *made.resources[i].resource;
-    const auto now = desired.resources().find(next.name);
-    if (now == desired.resources().end()) continue;
-    api::ChangeRow& row = made.changes[i];
-    for (const std::string& image :
-         disks_dropped(history_of(catalog, next.name), *now->second.resource, next)) {
-      row.effects.push_back("the disks of " + image +
-                            ", kept beside since an earlier change, are removed for good");
-      row.removes_disks = true;
-    }
-  }
-}
-
 }  // namespace
 
 void Requests::plan(Leader& leader, const std::string& body, const api::Answer& answer) {
@@ -151,7 +134,6 @@ void Requests::plan(Leader& leader, const std::string& body, const api::Answer& 
   api::PlanView view =
       plan_view(cierzo::plan(leader.world(request.resources)), hooks_.host_facts());
   warn_of_site(leader, hooks_.members(), request);
-  tell_dropped(hooks_.catalog(), leader.desired(), request);
   view.warnings = std::move(request.warnings);
   view.changes = std::move(request.changes);
   answer({200, api::to_json(view)});
@@ -170,7 +152,6 @@ void Requests::apply(Leader& leader, const api::ApiRequest& request, const api::
   if (!made.mistakes.empty()) {
     return answer(api::refused("nothing was changed", std::move(made.mistakes)));
   }
-  tell_dropped(hooks_.catalog(), leader.desired(), made);
   std::map<std::string, std::optional<std::string>> values;
   std::vector<Revision> changed;
   for (std::size_t i = 0; i < made.resources.size(); ++i) {

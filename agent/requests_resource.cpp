@@ -6,6 +6,8 @@
 #include "agent/net/codec_api.hpp"
 #include "agent/requests.hpp"
 #include "agent/upkeep_view.hpp"
+#include "resources/desired.hpp"
+#include "resources/difference.hpp"
 #include "resources/scaling.hpp"
 
 namespace cierzo {
@@ -87,6 +89,14 @@ void Requests::scale(Leader& leader, const api::ApiRequest& request, const api::
                     loads_of(leader.world(), target.name));
   if (before.ensure == Ensure::absent) mistakes = {before.name.value + " is being deleted"};
   if (!mistakes.empty()) return answer(api::refused("nothing was changed", std::move(mistakes)));
+  const DesiredResource scaled =
+      make_desired(std::make_shared<const Resource>(resource), found->second.type);
+  if (auto renamed = find_renamed_stateful(found->second, scaled, leader.world());
+      !renamed.empty()) {
+    return answer(
+        api::refused("nothing was changed", std::move(renamed),
+                     "to do it anyway, set count in the manifest: agentctl apply --new-disks"));
+  }
   api::ApplyAnswer accepted;
   const bool same = resource == before;
   accepted.changes.push_back({resource.name.value, same ? "unchanged" : "changed"});

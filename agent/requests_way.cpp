@@ -41,9 +41,11 @@ bool changes(api::Route route) {
          route == api::Route::drain || route == api::Route::maintenance ||
          route == api::Route::hand_over || route == api::Route::rebalance ||
          route == api::Route::invite || route == api::Route::join ||
-         route == api::Route::set_timing ||
+         route == api::Route::set_timing || route == api::Route::restore_disk ||
+         route == api::Route::abandon_disk ||
          // Not of the catalog, but nothing that may be done twice either.
-         route == api::Route::exec || route == api::Route::console;
+         route == api::Route::exec || route == api::Route::console ||
+         route == api::Route::purge_disk;
 }
 
 // What an agent of the first release does not know, neither as a leader nor of its guests.
@@ -53,7 +55,8 @@ bool since_first(api::Route route) {
          route == api::Route::images || route == api::Route::history ||
          route == api::Route::backup || route == api::Route::invite || route == api::Route::join ||
          route == api::Route::describe || route == api::Route::rebalance ||
-         route == api::Route::set_timing;
+         route == api::Route::set_timing || route == api::Route::disks ||
+         route == api::Route::restore_disk || route == api::Route::abandon_disk;
 }
 
 // As a leader answers what it will never begin; whoever forwarded it asks anew while it may.
@@ -101,7 +104,9 @@ void Requests::route(const api::ApiRequest& request, const api::Target& target,
   // Woken late, after its client's patience perhaps.
   if (changes(target.route) && executor_.now() > give_up) return without_leader(target, answer);
   if (Leader* leader = hooks_.leader()) {
-    const bool waits = changes(target.route) && hooks_.writing();
+    const bool may_probe = executor_.now() + 4 * leader_look < give_up;
+    const bool waits = (changes(target.route) && hooks_.writing()) ||
+                       (may_probe && probe_storage(*leader, target.route, request.body));
     if (!waits) return lead(*leader, request, target, answer);
   } else if (const auto elsewhere = hooks_.leader_elsewhere()) {
     return forward(*elsewhere, request, target, answer, give_up);
@@ -191,9 +196,10 @@ void Requests::begin(HostId from, const Forward& forward, const api::Target& tar
   Leader* leader = hooks_.leader();
   if (leader == nullptr) return answer(api::no_leader(hooks_.who_is_missing()));
   const api::ApiRequest request{forward.method, forward.target, forward.body, 0, 0, forward.user};
-  if (!changes(target.route)) return lead(*leader, request, target, answer);
-  if (!hooks_.in_time(forward)) return answer(too_late());
-  if (!hooks_.writing()) return lead(*leader, request, target, answer);
+  if (changes(target.route) && !hooks_.in_time(forward)) return answer(too_late());
+  const bool waits = (changes(target.route) && hooks_.writing()) ||
+                     probe_storage(*leader, target.route, request.body);
+  if (!waits) return lead(*leader, request, target, answer);
   executor_.after(leader_look,
                   [this, from, forward, target, answer] { begin(from, forward, target, answer); });
 }

@@ -18,6 +18,7 @@ struct Word {
   std::string operator()(const StartVm&) const { return "start"; }
   std::string operator()(const StopVm&) const { return "stop"; }
   std::string operator()(const RemoveDisk&) const { return "remove-disk"; }
+  std::string operator()(const RestoreDisk&) const { return "restore-disk"; }
   std::string operator()(const ResetVm&) const { return "reset"; }
   std::string operator()(const Resume&) const { return "resume"; }
   std::string operator()(const Configure&) const { return "configure"; }

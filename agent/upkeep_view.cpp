@@ -146,6 +146,7 @@ api::RebalanceView rebalance_view(const World& world, const Plan& plan,
     view.moves.push_back({one.move.instance.value, name_of(one.move.from), name_of(one.move.to),
                           one.reason, one.loses_disk, one.live});
   }
+  view.staying = bound_by_storage(world);
   if (!world.move || plan.move_over) return view;
   view.moving = world.move->instance.value;
   view.moves.clear();  // Until it has come nobody knows what is best then.

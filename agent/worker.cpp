@@ -23,6 +23,7 @@ Action without_texts(Action action) {
     run->input = ScriptInput{};
   } else if (auto* attend = std::get_if<Attend>(&action.work)) {
     attend->checks.clear();
+    attend->metrics.clear();
   } else if (auto* start = std::get_if<StartVm>(&action.work)) {
     start->instance.domain_template.clear();
     start->instance.cloud_init = {};
@@ -44,9 +45,9 @@ bool hand_over(const Survey& survey, Guard& guard) {
       continue;
     }
     const DomainMetadata& metadata = domain.metadata;
-    const Outcome outcome =
-        guard.manage({metadata.instance, domain.process,
-                      metadata.on_isolation == OnIsolation::ignore, metadata.disk == Disk::shared});
+    const Outcome outcome = guard.manage(
+        {metadata.instance, domain.process, metadata.on_isolation == OnIsolation::ignore,
+         metadata.disk == Disk::shared || metadata.external_disks});
     all = all && (outcome.ok() || outcome.kind == FailureKind::not_found);
   }
   return all;
@@ -63,7 +64,12 @@ Worker::Worker(Executor& executor, Provider& provider, Guard& guard, WorkerConfi
       hooks_(std::move(hooks)),
       high_water_(config_.high_water),
       copier_(executor, provider.image_folder(), copier_hooks()),
-      migrator_(executor, provider, config_.passage, migrator_hooks()) {
+      migrator_(executor, provider, config_.passage, migrator_hooks()),
+      storage_(executor, provider.storage(), config_.self, config_.name, config_.retention,
+               {[this] { changed_soon(); }, [this] { survey_soon(); },
+                [this](const InstanceName& name, const std::string& message) {
+                  if (hooks_.disk_event) hooks_.disk_event(name, message);
+                }}) {
   // What an earlier process had begun may still have an effect until the hypervisor was looked at.
   for (const Command& command : config_.unfinished) {
     unfinished_.emplace(command.id, without_texts(command.action));
@@ -270,6 +276,12 @@ void Worker::note_outcome(Local& local, const Action& action, const Outcome& out
     if (run->kind == ScriptKind::start) local.drains.erase(run->role);
   } else if (std::holds_alternative<RemoveDisk>(action.work) && outcome.ok()) {
     migrator_.forget(action.instance);  // It serves where it went.
+  } else if (std::holds_alternative<RestoreDisk>(action.work) && outcome.ok()) {
+    // What was counted against the replaced disk must not condemn the restored one.
+    migrator_.forget(action.instance);
+    local.restarts.clear();
+    local.resets = local.early_ends = 0;
+    local.start = Failure{};
   } else if (std::holds_alternative<Configure>(action.work)) {
     note(local.configure);
   } else if (std::holds_alternative<ResetVm>(action.work) && outcome.ok()) {
@@ -381,6 +393,7 @@ void Worker::take_survey(std::optional<Survey> survey, unsigned number) {
     take_domains(*survey);     // None, and the disks.
     end_commands_shown_by(0);  // Those of the boot before have left nothing else.
   }
+  if (survey && survey->disks_known) storage_.update(*survey);
   changed_soon();
   if (survey_wanted_) return this->survey();
   const unsigned turn = ++survey_turns_;

@@ -20,6 +20,7 @@
 #include "agent/jobs.hpp"
 #include "agent/messages.hpp"
 #include "agent/migrator.hpp"
+#include "agent/storage/watch.hpp"
 #include "election/commands.hpp"
 #include "monitor/report.hpp"
 #include "resources/network.hpp"
@@ -39,6 +40,8 @@ struct WorkerConfig {
       unfinished;  // The same: accepted by an earlier process, and cut short with it.
   election::Mutations mutations{};  // For tests only.
   Passage* passage = nullptr;       // AgentSeams::passage
+  std::string name{};               // Of this host.
+  RetentionPolicy retention{};
 };
 
 // What the worker needs of the agent.
@@ -55,6 +58,8 @@ struct WorkerHooks {
   std::function<void(const std::string&)> log;
   std::function<void(const std::string&)> warn;          // Somebody should look.
   std::function<bool(HostId, const PeerMessage&)> send;  // To another host.
+  // Emits an event about a disk; may be empty.
+  std::function<void(const InstanceName&, const std::string& message)> disk_event{};
 };
 
 class Worker {
@@ -77,6 +82,7 @@ class Worker {
   // What other hosts send and ask for.
   [[nodiscard]] ImageCopier& copier() { return copier_; }
   [[nodiscard]] Migrator& migrator() { return migrator_; }
+  [[nodiscard]] StorageWatch& storage() { return storage_; }
 
   // The guest of an instance whose machine runs here. Null: `why` says why not, as the end of
   // "myweb-server-1 ...".
@@ -153,6 +159,7 @@ class Worker {
   Stamp high_water_;
   ImageCopier copier_;
   Migrator migrator_;
+  StorageWatch storage_;
   std::map<InstanceName, Local> locals_;
   std::map<Stamp, Action> unfinished_;
   std::vector<Ended> ended_;

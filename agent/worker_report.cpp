@@ -85,6 +85,7 @@ Observed Worker::observe(const InstanceName& name, const Local& local, Time now)
     }
     seen.on_isolation = metadata.on_isolation;
     seen.disk = metadata.disk;
+    seen.external_disks = metadata.external_disks;
   }
   for (const auto& [role, restarts] : local.restarts) {
     int& counted = seen.roles[role].restarts;
@@ -137,6 +138,8 @@ Report Worker::report() const {
       report.instances.push_back(observe(name, local, now));
     }
   }
+  report.storage = storage_.identities();
+  report.retained = storage_.retained();
   report.software = CIERZO_VERSION;
   return report;
 }

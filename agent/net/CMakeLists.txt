@@ -4,6 +4,7 @@ target_sources(cierzo_agent PRIVATE
   address.cpp
   codec.cpp
   codec_action.cpp
+  codec_disks.cpp
   codec_election.cpp
   codec_image.cpp
   codec_passage.cpp

@@ -25,13 +25,16 @@ void put(const election::Message& from, wire::Envelope& to) {
 void put(const Report& from, wire::Envelope& to) { *to.mutable_report() = codec::put(from); }
 void put(const ReportRequest& from, wire::Envelope& to) {
   for (const std::string& image : from.images) to.mutable_report_request()->add_images(image);
-  to.mutable_report_request();
+  to.mutable_report_request()->mutable_storage()->Add(from.storage.begin(), from.storage.end());
+  to.mutable_report_request()->mutable_marked()->Add(from.marked.begin(), from.marked.end());
 }
 ReportRequest get(const wire::ReportRequest& from, Checker& check) {
   ReportRequest to;
   for (const std::string& image : from.images()) {
     to.images.push_back(check.name(image, "report request: path of an image too long"));
   }
+  to.storage.assign(from.storage().begin(), from.storage().end());
+  to.marked.assign(from.marked().begin(), from.marked().end());
   return to;
 }
 void put(const Command& from, wire::Envelope& to) { *to.mutable_command() = codec::put(from); }

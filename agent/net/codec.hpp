@@ -93,6 +93,9 @@ struct Revision {
 
 [[nodiscard]] std::string encode_outputs(const Said& said);
 [[nodiscard]] std::optional<Said> decode_outputs(std::string_view bytes, std::string& error);
+[[nodiscard]] std::string encode_disk_record(const DiskRecord& record);
+[[nodiscard]] std::optional<DiskRecord> decode_disk_record(std::string_view bytes,
+                                                           std::string& error);
 [[nodiscard]] std::string encode_breaker(const Breaker& breaker);
 [[nodiscard]] std::optional<Breaker> decode_breaker(std::string_view bytes, std::string& error);
 

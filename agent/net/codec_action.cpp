@@ -136,6 +136,19 @@ ScriptKind get(wire::ScriptKind from, Checker& check) {
   return ScriptKind::stop;
 }
 
+wire::Disposal put(Disposal value) {
+  return value == Disposal::erase             ? wire::DISPOSAL_ERASE
+         : value == Disposal::retain_stateful ? wire::DISPOSAL_RETAIN_STATEFUL
+                                              : wire::DISPOSAL_RETAIN;
+}
+
+// A value from a later release is taken for the one that keeps the most.
+Disposal get(wire::Disposal from) {
+  return from == wire::DISPOSAL_ERASE    ? Disposal::erase
+         : from == wire::DISPOSAL_RETAIN ? Disposal::retain
+                                         : Disposal::retain_stateful;
+}
+
 wire::Instance put(const Instance& from) {
   wire::Instance to;
   to.set_name(from.name.value);
@@ -155,6 +168,12 @@ wire::Instance put(const Instance& from) {
   to.set_network(codec::put(from.network));
   if (from.cloud_init != CloudInit{}) *to.mutable_cloud_init() = codec::put(from.cloud_init);
   if (from.ssh != Ssh{}) *to.mutable_ssh() = codec::put(from.ssh);
+  to.set_stateful(from.stateful);
+  for (const ExternalDisk& disk : from.external_disks) {
+    wire::ExternalDisk& added = *to.add_external_disks();
+    added.set_source(disk.source);
+    added.set_shareable(disk.shareable);
+  }
   return to;
 }
 
@@ -183,6 +202,10 @@ Instance get(const wire::Instance& from, Checker& check) {
   to.network = codec::get(from.network(), check);
   to.cloud_init = codec::get(from.cloud_init());
   to.ssh = codec::get(from.ssh());
+  to.stateful = from.stateful();
+  for (const wire::ExternalDisk& disk : from.external_disks()) {
+    to.external_disks.push_back({disk.source(), disk.shareable()});
+  }
   return to;
 }
 
@@ -211,25 +234,42 @@ wire::StartVm put(const StartVm& from) {
   *to.mutable_instance() = put(from.instance);
   *to.mutable_incarnation() = codec::put(from.incarnation);
   to.set_fresh_disk(from.fresh_disk);
+  to.set_existing_disk(from.existing_disk);
   return to;
 }
 void put(const StartVm& from, wire::Action& to) { *to.mutable_start_vm() = put(from); }
 StartVm get(const wire::StartVm& from, Checker& check) {
   check.require(from.has_instance(), "start: no instance");
-  return {get(from.instance(), check), incarnation_of(from, check), from.fresh_disk()};
+  return {get(from.instance(), check), incarnation_of(from, check), from.fresh_disk(), false,
+          from.existing_disk()};
 }
 
 void put(const StopVm& from, wire::Action& to) {
   *to.mutable_stop_vm()->mutable_incarnation() = codec::put(from.incarnation);
   to.mutable_stop_vm()->set_grace(from.grace.count());
   to.mutable_stop_vm()->set_remove_disk(from.remove_disk);
+  to.mutable_stop_vm()->set_disposal(put(from.disposal));
 }
 StopVm get(const wire::StopVm& from, Checker& check) {
   return {incarnation_of(from, check),
-          get_length(from.grace(), check, "stop: an impossible length"), from.remove_disk()};
+          get_length(from.grace(), check, "stop: an impossible length"), from.remove_disk(),
+          get(from.disposal())};
 }
 
-void put(const RemoveDisk& /*nothing*/, wire::Action& to) { to.mutable_remove_disk(); }
+void put(const RemoveDisk& from, wire::Action& to) {
+  to.mutable_remove_disk()->set_disposal(put(from.disposal));
+}
+
+// A leader of an earlier release reads this as harmless work that is under way, like MigrateVm.
+void put(const RestoreDisk& from, wire::Action& to) {
+  to.mutable_restore_disk()->set_id(from.id);
+  *to.mutable_restore_disk()->mutable_incarnation() = codec::put(from.incarnation);
+  *to.mutable_forget_failures()->mutable_incarnation() = codec::put(from.incarnation);
+  to.mutable_forget_failures()->set_role("restore");
+}
+RestoreDisk get(const wire::RestoreDisk& from, Checker& check) {
+  return {check.name(from.id(), "restore: id too long"), incarnation_of(from, check)};
+}
 
 void put(const ResetVm& from, wire::Action& to) {
   *to.mutable_reset_vm()->mutable_incarnation() = codec::put(from.incarnation);
@@ -298,6 +338,7 @@ wire::RoleCheck put(const RoleCheck& from) {
   to.set_every(from.every.count());
   to.set_timeout(from.timeout.count());
   to.set_failures(from.failures);
+  to.set_without_start(from.without_start);
   return to;
 }
 RoleCheck get(const wire::RoleCheck& from, Checker& check) {
@@ -311,7 +352,8 @@ RoleCheck get(const wire::RoleCheck& from, Checker& check) {
           get(from.input(), check),
           Duration(from.every()),
           Duration(from.timeout()),
-          from.failures()};
+          from.failures(),
+          from.without_start()};
 }
 
 void put(const Attend& from, wire::Action& to) {
@@ -361,6 +403,7 @@ MigrateVm get(const wire::MigrateVm& from, Checker& check) {
 
 Work work_of(const wire::Action& from, Checker& check) {
   if (from.has_migrate_vm()) return get(from.migrate_vm(), check);
+  if (from.has_restore_disk()) return get(from.restore_disk(), check);
   using Case = wire::Action::WorkCase;
   switch (from.work_case()) {
     case Case::kStartVm:
@@ -368,7 +411,7 @@ Work work_of(const wire::Action& from, Checker& check) {
     case Case::kStopVm:
       return get(from.stop_vm(), check);
     case Case::kRemoveDisk:
-      return RemoveDisk{};
+      return RemoveDisk{get(from.remove_disk().disposal())};
     case Case::kResetVm:
       return get(from.reset_vm(), check);
     case Case::kResume:

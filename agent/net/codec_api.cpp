@@ -118,6 +118,8 @@ CIERZO_WIRE(ScaleRequest);
 CIERZO_WIRE(ResetRequest);
 CIERZO_WIRE(OutputsView);
 CIERZO_WIRE(ImagesView);
+CIERZO_WIRE(DisksView);
+CIERZO_WIRE(DiskRequest);
 CIERZO_WIRE(HistoryView);
 CIERZO_WIRE(BackupView);
 CIERZO_WIRE(ConfirmRequest);
@@ -288,6 +290,12 @@ template std::variant<ConsoleView, JsonError> from_json(std::string_view);
 template std::variant<TypesView, JsonError> from_json(std::string_view);
 template std::variant<VersionView, JsonError> from_json(std::string_view);
 template std::variant<ErrorView, JsonError> from_json(std::string_view);
+
+template std::string to_json(const DisksView&);
+template std::string to_json(const DiskRequest&);
+template std::string to_yaml(const DisksView&);
+template std::variant<DisksView, JsonError> from_json(std::string_view);
+template std::variant<DiskRequest, JsonError> from_json(std::string_view);
 
 template std::string to_json(const InviteRequest&);
 template std::string to_json(const InviteView&);

@@ -99,6 +99,10 @@ CopyImage get(const wire::CopyImage& from, Checker& check);
 ImageRequest get(const wire::ImageRequest& from, Checker& check);
 ImageBytes get(const wire::ImageBytes& from, Checker& check);
 
+// codec_disks.cpp
+wire::RetainedDisk put(const RetainedDisk& from);
+RetainedDisk get(const wire::RetainedDisk& from, Checker& check);
+
 // codec_passage.cpp
 wire::PassagePart put(const PassagePart& from);
 PassagePart get(const wire::PassagePart& from, Checker& check);

@@ -284,6 +284,7 @@ wire::Observed put(const Observed& from) {
   to.set_since(from.since.count());
   to.set_on_isolation(codec::put(from.on_isolation));
   to.set_disk(codec::put(from.disk));
+  to.set_external_disks(from.external_disks);
   to.set_arrival(put(from.arrival));
   if (from.leave != Leave{}) *to.mutable_leave() = put(from.leave);
   if (from.resume != Failure{}) *to.mutable_resume() = put(from.resume);
@@ -326,6 +327,7 @@ Observed get(const wire::Observed& from, Checker& check) {
   to.since = get_age(from.since());
   to.on_isolation = codec::get(from.on_isolation(), check);
   to.disk = codec::get(from.disk(), check);
+  to.external_disks = from.external_disks();
   to.arrival = get(from.arrival(), check);
   if (from.has_leave()) to.leave = get(from.leave(), check);
   if (from.has_resume()) to.resume = get(from.resume(), check);
@@ -391,6 +393,8 @@ wire::Report put(const Report& report) {
   for (const Observed& observed : report.instances) *to.add_instances() = put(observed);
   to.set_migrates(report.migrates);
   to.set_migration_problem(report.migration_problem);
+  put_pairs(report.storage, *to.mutable_storage());
+  for (const RetainedDisk& disk : report.retained) *to.add_retained() = put(disk);
   to.set_level(report.level);
   to.set_software(report.software);
   return to;
@@ -439,6 +443,8 @@ Report get(const wire::Report& from, Checker& check) {
   }
   to.migrates = from.migrates();
   to.migration_problem = from.migration_problem();
+  to.storage = get_pairs(from.storage(), check);
+  for (const wire::RetainedDisk& disk : from.retained()) to.retained.push_back(get(disk, check));
   to.level = from.level();
   to.software = check.name(from.software(), "report: version too long");
   return to;

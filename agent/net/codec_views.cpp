@@ -142,12 +142,14 @@ void fill(const RebalanceView& from, wire::RebalanceView& to) {
   to.set_moving(utf8(from.moving));
   to.set_reason(utf8(from.reason));
   to.set_failed(from.failed);
+  fill_all(from.staying, to.mutable_staying());
 }
 void read(const wire::RebalanceView& from, RebalanceView& to) {
   read_all(from.moves(), to.moves);
   to.moving = from.moving();
   to.reason = from.reason();
   to.failed = from.failed();
+  read_all(from.staying(), to.staying);
 }
 
 void fill(const MaintenanceRequest& from, wire::MaintenanceRequest& to) {

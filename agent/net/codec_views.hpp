@@ -119,6 +119,13 @@ void read(const wire::TypeRow& from, TypeRow& to);
 void read(const wire::TypesView& from, TypesView& to);
 void read(const wire::VersionView& from, VersionView& to);
 void read(const wire::ErrorView& from, ErrorView& to);
+// codec_views_disks.cpp
+void fill(const DiskRow& from, wire::DiskRow& to);
+void read(const wire::DiskRow& from, DiskRow& to);
+void fill(const DisksView& from, wire::DisksView& to);
+void read(const wire::DisksView& from, DisksView& to);
+void fill(const DiskRequest& from, wire::DiskRequest& to);
+void read(const wire::DiskRequest& from, DiskRequest& to);
 // codec_join.cpp
 void fill(const InviteRequest& from, wire::InviteRequest& to);
 void fill(const InviteView& from, wire::InviteView& to);

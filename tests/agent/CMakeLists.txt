@@ -10,7 +10,8 @@ cierzo_test(api_test SOURCES access_test.cpp api_test.cpp codec_api_test.cpp log
 cierzo_test(web_test
   SOURCES feed_test.cpp hooks_test.cpp metrics_test.cpp web_access_test.cpp web_test.cpp
   LIBRARIES cierzo_agent OpenSSL::SSL)
-cierzo_test(ctl_test SOURCES ctl_changing_test.cpp ctl_documents_test.cpp ctl_hosts_test.cpp ctl_look_test.cpp
+cierzo_test(ctl_test SOURCES ctl_changing_test.cpp ctl_disk_test.cpp ctl_documents_test.cpp
+    ctl_hosts_test.cpp ctl_look_test.cpp
     ctl_test.cpp LIBRARIES cierzo_ctl)
 cierzo_test(duties_test
   SOURCES agent_test.cpp asio_executor_test.cpp fence_test.cpp hand_over_test.cpp image_copier_test.cpp leader_test.cpp

@@ -76,6 +76,11 @@ TEST(Codec, what_is_stored_is_read_again) {
   EXPECT_EQ(decode_breaker(encode_breaker(breaker), error), breaker);
   EXPECT_FALSE(decode_breaker(encode_breaker({}), error));
   EXPECT_EQ(error, "breaker: a part is missing");
+  DiskRecord disk;
+  fields::Filler().fill(disk);
+  EXPECT_EQ(decode_disk_record(encode_disk_record(disk), error), disk);
+  EXPECT_FALSE(decode_disk_record(encode_disk_record({}), error));
+  EXPECT_EQ(error, "disk record: a part is missing");
   Move move;
   fields::Filler().fill(move);
   EXPECT_EQ(decode_move(encode_move(move), error), move);

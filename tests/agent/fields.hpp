@@ -67,13 +67,23 @@ inline constexpr int count<election::Message> = 2;
 template <>
 inline constexpr int count<election::Record> = 12;
 template <>
-inline constexpr int count<Instance> = 17;
+inline constexpr int count<Instance> = 19;
+template <>
+inline constexpr int count<ExternalDisk> = 2;
+template <>
+inline constexpr int count<RetainedDisk> = 9;
+template <>
+inline constexpr int count<DiskRecord> = 10;
+template <>
+inline constexpr int count<RemoveDisk> = 1;
+template <>
+inline constexpr int count<RestoreDisk> = 2;
 template <>
 inline constexpr int count<ScriptInput> = 3;
 template <>
-inline constexpr int count<StartVm> = 3;
+inline constexpr int count<StartVm> = 4;
 template <>
-inline constexpr int count<StopVm> = 3;
+inline constexpr int count<StopVm> = 4;
 template <>
 inline constexpr int count<ResetVm> = 1;
 template <>
@@ -85,7 +95,7 @@ inline constexpr int count<Member> = 4;
 template <>
 inline constexpr int count<RunScript> = 7;
 template <>
-inline constexpr int count<RoleCheck> = 6;
+inline constexpr int count<RoleCheck> = 7;
 template <>
 inline constexpr int count<Attend> = 4;
 template <>
@@ -123,11 +133,11 @@ inline constexpr int count<RoleObserved> = 15;
 template <>
 inline constexpr int count<Joined> = 4;
 template <>
-inline constexpr int count<Observed> = 27;
+inline constexpr int count<Observed> = 28;
 template <>
 inline constexpr int count<Unfinished> = 2;
 template <>
-inline constexpr int count<Report> = 29;
+inline constexpr int count<Report> = 31;
 template <>
 inline constexpr int count<Hello> = 4;
 template <>
@@ -135,7 +145,7 @@ inline constexpr int count<Command> = 5;
 template <>
 inline constexpr int count<CommandResult> = 4;
 template <>
-inline constexpr int count<ReportRequest> = 1;
+inline constexpr int count<ReportRequest> = 3;
 template <>
 inline constexpr int count<Forward> = 8;
 template <>
@@ -167,7 +177,8 @@ auto all(T& x) {
   constexpr int n = count<std::remove_const_t<T>>;
   // clang-format off
   if constexpr (std::is_same_v<std::remove_const_t<T>, StartVm>) {
-    return std::tie(x.instance, x.incarnation, x.fresh_disk);  // `replaces` is not sent.
+    return std::tie(x.instance, x.incarnation, x.fresh_disk,
+                    x.existing_disk);  // `replaces` is not sent.
   } else if constexpr (std::is_same_v<std::remove_const_t<T>, RunScript>) {  // Nor is `repairs`.
     return std::tie(x.incarnation, x.role, x.kind, x.text, x.input, x.timeout, x.member);
   } else if constexpr (n == 1) { auto& [a] = x; return std::tie(a); }
@@ -185,6 +196,9 @@ auto all(T& x) {
   } else if constexpr (n == 9) {
     auto& [a, b, c, d, e, f, g, h, i] = x;
     return std::tie(a, b, c, d, e, f, g, h, i);
+  } else if constexpr (n == 10) {
+    auto& [a, b, c, d, e, f, g, h, i, j] = x;
+    return std::tie(a, b, c, d, e, f, g, h, i, j);
   } else if constexpr (n == 11) {
     auto& [a, b, c, d, e, f, g, h, i, j, k] = x;
     return std::tie(a, b, c, d, e, f, g, h, i, j, k);
@@ -203,9 +217,9 @@ auto all(T& x) {
   } else if constexpr (n == 16) {
     auto& [a, b, c, d, e, f, g, h, i, j, k, l, m, o, p, q] = x;
     return std::tie(a, b, c, d, e, f, g, h, i, j, k, l, m, o, p, q);
-  } else if constexpr (n == 17) {
-    auto& [a, b, c, d, e, f, g, h, i, j, k, l, m, o, p, q, r] = x;
-    return std::tie(a, b, c, d, e, f, g, h, i, j, k, l, m, o, p, q, r);
+  } else if constexpr (n == 19) {
+    auto& [a, b, c, d, e, f, g, h, i, j, k, l, m, o, p, q, r, s, t] = x;
+    return std::tie(a, b, c, d, e, f, g, h, i, j, k, l, m, o, p, q, r, s, t);
   } else if constexpr (n == 20) {
     auto& [a, b, c, d, e, f, g, h, i, j, k, l, m, o, p, q, r, s, t, u] = x;
     return std::tie(a, b, c, d, e, f, g, h, i, j, k, l, m, o, p, q, r, s, t, u);
@@ -215,16 +229,17 @@ auto all(T& x) {
   } else if constexpr (n == 25) {
     auto& [a, b, c, d, e, f, g, h, i, j, k, l, m, o, p, q, r, s, t, u, v, w, y, z, z2] = x;
     return std::tie(a, b, c, d, e, f, g, h, i, j, k, l, m, o, p, q, r, s, t, u, v, w, y, z, z2);
-  } else if constexpr (n == 27) {
-    auto& [a, b, c, d, e, f, g, h, i, j, k, l, m, o, p, q, r, s, t, u, v, w, y, z, z2, z3, z4] = x;
+  } else if constexpr (n == 28) {
+    auto& [a, b, c, d, e, f, g, h, i, j, k, l, m, o, p, q, r, s, t, u, v, w, y, z, z2, z3, z4,
+           z5] = x;
     return std::tie(a, b, c, d, e, f, g, h, i, j, k, l, m, o, p, q, r, s, t, u, v, w, y, z, z2, z3,
-                    z4);
+                    z4, z5);
   } else {
-    static_assert(n == 29);
+    static_assert(n == 31);
     auto& [a, b, c, d, e, f, g, h, i, j, k, l, m, o, p, q, r, s, t, u, v, w, y, z, z2, z3, z4, z5,
-           z6] = x;
+           z6, z7, z8] = x;
     return std::tie(a, b, c, d, e, f, g, h, i, j, k, l, m, o, p, q, r, s, t, u, v, w, y, z, z2, z3,
-                    z4, z5, z6);
+                    z4, z5, z6, z7, z8);
   }
   // clang-format on
 }
@@ -236,7 +251,6 @@ class Filler {
   void fill(double& x) { x = 0.25; }
   void fill(std::string& x) { x = "text-" + std::to_string(++last_); }
   void fill(Duration& x) { x = Duration(++last_); }
-  void fill(RemoveDisk& /*nothing*/) {}
   // A timing must be a possible one, on the wire as in a file.
   void fill(election::Timing& x) {
     x = election::fast_timing();
@@ -307,7 +321,6 @@ class Dump {
  private:
   void add(const std::string& x) { out_ << '"' << x << "\" "; }
   void add(const Duration& x) { out_ << x.count() << "ns "; }
-  void add(const RemoveDisk& /*nothing*/) { out_ << "remove_disk "; }
   template <class T>
   requires std::is_arithmetic_v<T>
   void add(const T& x) { out_ << x << ' '; }

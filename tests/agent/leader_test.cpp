@@ -85,6 +85,14 @@ class LeaderTest : public ::testing::Test {
     for (std::uint32_t id : {1U, 2U, 3U}) leader_->report(empty_report(id));
   }
 
+  void commit_writes() {
+    for (const auto& change : std::exchange(written_, {})) {
+      catalog_.entries.erase(change.key);
+      if (change.value) catalog_.entries[change.key] = *change.value;
+    }
+    leader_->catalog_changed(catalog_);
+  }
+
   std::vector<Command> starts() const {
     std::vector<Command> found;
     for (const auto& [host, command] : sent_) {
@@ -433,6 +441,23 @@ TEST_F(LeaderTest, PullsTheBrakeForHostsItNeverHeard) {
   EXPECT_EQ(starts().size(), 1U);
 }
 
+// A leader that follows must know where data may have been written, also if that host is lost.
+TEST_F(LeaderTest, StoresWhereAStatefulVmStartsBeforeItSendsTheStart) {
+  std::string error;
+  auto& entry = catalog_.entries.at(resource_key(ResourceName{"site"}));
+  Resource resource = decode_resource(entry, error).value();
+  resource.attributes["app.stateful"] = "true";
+  entry = encode_resource(resource);
+  leader_->catalog_changed(catalog_);
+  all_report_nothing();
+  executor_.run_for(1s);
+  EXPECT_TRUE(starts().empty());
+  commit_writes();
+  executor_.run_for(100ms);
+  ASSERT_EQ(starts().size(), 1U);
+  EXPECT_EQ(leader_->desired().disk_records().at(app1).next_host, starts()[0].action.on);
+}
+
 // Rule 14: a shared disk is free by time alone, and nothing but the plan itself looks again then.
 TEST_F(LeaderTest, StartsWhatHasASharedDiskWhenTheTimeHasCome) {
   std::string error;
@@ -441,12 +466,16 @@ TEST_F(LeaderTest, StartsWhatHasASharedDiskWhenTheTimeHasCome) {
   resource.disk = Disk::shared;
   entry = encode_resource(resource);
   leader_->catalog_changed(catalog_);
-  leader_->report(empty_report(1));
-  leader_->report(empty_report(2));
-  Report report = report_with(3, {{4, HostId{3}}, 1});
-  report.instances[0].disk = Disk::shared;
-  leader_->report(report);
+  for (Report report : {empty_report(1), empty_report(2), report_with(3, {{4, HostId{3}}, 1})}) {
+    report.storage["app.qcow2"] = "file:1/app.qcow2";
+    for (Observed& seen : report.instances) {
+      seen.disk = Disk::shared;
+      seen.spec_digest = leader_->desired().list().at(0).instances.at(0).spec_digest;
+    }
+    leader_->report(report);
+  }
   executor_.run_for(1s);
+  commit_writes();
   hosts_[2].state = HostState::lost;
   hosts_[2].disks_released_at = executor_.now() + 6s;
   leader_->host_changed(HostId{3}, HostState::lost);

@@ -50,8 +50,7 @@ class ChangeTest : public test::RequestsTest {
   }
 };
 
-// Of the disks that an instance has had one is kept beside its own: another change costs it.
-TEST_F(ChangeTest, WhatGoesForGoodIsSaidBefore) {
+TEST_F(ChangeTest, ANewImageRemovesNoDisk) {
   const auto with = [this](const std::string& image) {
     api::ApplyRequest request = plain("site", "10.0.0.11");
     for (auto& [role, slots] : request.resources.at(0).slots) {
@@ -59,19 +58,10 @@ TEST_F(ChangeTest, WhatGoesForGoodIsSaidBefore) {
     }
     return request;
   };
-  const auto removed = [this](const api::ApplyRequest& request) {
-    const api::ChangeRow row = plan(request).changes.at(0);
-    const std::string last = row.effects.empty() ? "" : row.effects.back();
-    EXPECT_EQ(row.removes_disks, last.ends_with("are removed for good")) << last;
-    return row.removes_disks ? last.substr(0, last.find(',')) : "";
-  };
-  apply(with("a"));
-  EXPECT_EQ(removed(with("b")), "");
-  apply(with("b"));
-  EXPECT_EQ(removed(with("a")), "") << "they change places";
-  EXPECT_EQ(removed(with("c")), "the disks of a");
-  apply(with("c"));
-  EXPECT_EQ(removed(with("a")), "the disks of b");
+  for (const char* image : {"a", "b"}) apply(with(image));
+  const api::ChangeRow row = plan(with("c")).changes.at(0);
+  EXPECT_FALSE(row.removes_disks);
+  EXPECT_NE(row.effects.at(0).find("the former retained: site-app-1"), std::string::npos);
 }
 
 TEST_F(ChangeTest, APlanSaysWhatChangesAndApplyTheSame) {
@@ -209,7 +199,7 @@ TEST_F(ChangeTest, HistoryMakesRoomForWhatIsDeclared) {
 // A database that would begin with an empty disk is no matter of course.
 TEST_F(ChangeTest, AnotherImageForADiskThatHoldsDataNeedsAnExplicitWord) {
   const std::map<std::string, std::string> files = {
-      {"type.yaml", "type: store\nroles:\n  data: {count: 1, holds_data: true}\n"}};
+      {"type.yaml", "type: store\nroles:\n  data: {count: 1, stateful: true}\n"}};
   api::ApplyRequest request = plain("site", "10.0.0.11");
   request.types = {{"store", files}};
   Resource& resource = request.resources[0];
@@ -221,8 +211,7 @@ TEST_F(ChangeTest, AnotherImageForADiskThatHoldsDataNeedsAnExplicitWord) {
   resource.slots[RoleName{"data"}][0].image = "two.qcow2";
   const auto refused = apply(request);
   EXPECT_EQ(refused.status, 409);
-  EXPECT_NE(refused.body.find("site-data-1: another image gives it a fresh disk"),
-            std::string::npos);
+  EXPECT_NE(refused.body.find("site-data-1: the new image or `disk` setting"), std::string::npos);
   EXPECT_NE(refused.body.find("--new-disks"), std::string::npos);
   request.new_disks = true;
   EXPECT_EQ(apply(request).status, 200);
@@ -246,7 +235,7 @@ TEST_F(ChangeTest, RollbackNeverGoesBackToADeletionUnlessItIsNamed) {
 // Those that an earlier change of the image was not to reach begin on fresh disks now, too.
 TEST(DisksPutAside, AlsoByAChangeThatWasLeftForLater) {
   auto read = read_type(
-      {{"type.yaml", "type: store\nroles:\n  data: {count: 1, holds_data: true}\n"}}, "store");
+      {{"type.yaml", "type: store\nroles:\n  data: {count: 1, stateful: true}\n"}}, "store");
   const auto type = std::make_shared<const Type>(std::move(*read.type));
   Resource resource;
   resource.name = ResourceName{"site"};
@@ -319,7 +308,7 @@ TEST_F(ChangeTest, WhatAnOlderLeaderCannotReadIsWarnedOf) {
   EXPECT_TRUE(warned(request));
   request = known;
   request.types["plain"]["type.yaml"] =
-      "type: plain\nroles:\n  app: {count: 1.., holds_data: true}\n";
+      "type: plain\nroles:\n  app: {count: 1.., stateful: true}\n";
   request.resources[0].type_digest = read_type(request.types["plain"], "plain").type->digest;
   EXPECT_TRUE(warned(request));
 }

@@ -75,7 +75,8 @@ inline std::vector<PeerMessage> one_of_each() {
   add_work(ForgetFailures{});
   add_work(CopyImage{});
   add_work(MigrateVm{});
-  static_assert(std::variant_size_v<Work> == 11, "a new kind of work: add it above");
+  add_work(RestoreDisk{});
+  static_assert(std::variant_size_v<Work> == 12, "a new kind of work: add it above");
   add(ImageRequest{});
   add(ImageBytes{});
   add(ExpectVm{});
