@@ -45,7 +45,7 @@ class Bench {
   bool converge() {
     if (!site_.run_until([this] { return site_.leader().has_value(); }, 20s)) return false;
     for (unsigned number = 1; number * instances_each <= instances_; ++number) {
-      site_.apply(*site_.leader(), manifest({number, instances_each}));
+      site_.apply(*site_.leader(), manifest({number, instances_each, false, true}));
     }
     site_.run_for(2s);
     return site_.run_until([this] { return site_.open_plan().empty(); }, 5min);

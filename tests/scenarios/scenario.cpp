@@ -3,6 +3,7 @@
 #include <cstdio>
 #include <fstream>
 #include <map>
+#include <regex>
 #include <sstream>
 #include <stdexcept>
 #include <utility>
@@ -143,13 +144,36 @@ std::string Scenario::do_command(const test::Command& command) {
     }
     return taken();
   }
+  if (command.verb == "storage") {
+    site_->provider(host(command.words.at(0)))
+        .set_storage(command.words.at(1), command.option("is"));
+    return taken();
+  }
+  if (command.verb == "free-space") {
+    site_->provider(host(command.words.at(0)))
+        .set_free_space(std::stoull(command.words.at(1)) << 30);
+    return taken();
+  }
+  if (command.verb == "fail-calls") {
+    site_->provider(host(command.words.at(0)))
+        .fail_next(command.words.at(1), {FailureKind::not_found, "it fails"},
+                   static_cast<int>(number(command, "times", "1")));
+    return taken();
+  }
   if (command.verb == "never-says") return never_says(command.words.at(0));
   return befall(command);
 }
 
 // ---- The site, and time
 
+std::string Scenario::manifest(const std::string& name) const {
+  if (stateful_) return file(name);
+  return std::regex_replace(file(name), std::regex(R"((database|head): \{)"),
+                            "$&stateful: false, ");
+}
+
 std::string Scenario::begin(const test::Command& command) {
+  stateful_ = command.option("stateful") != "no";
   SiteOptions options = options_of(command);
   options.on_event = [this](Time now, const api::EventRow& event) { told(now, event); };
   site_ = std::make_unique<Site>(std::move(options));
@@ -166,7 +190,8 @@ std::string Scenario::begin(const test::Command& command) {
   }
   std::istringstream resources(command.option("resources"));
   for (std::string name; std::getline(resources, name, ',');) {
-    const std::string answer = answer_of(site_->apply(HostId{1}, file(name + ".yaml")), "apply");
+    const std::string answer =
+        answer_of(site_->apply(HostId{1}, manifest(name + ".yaml")), "apply");
     if (answer.find("created") == answer.npos) return answer;
   }
   const std::string settled = settle(settle_limit);
@@ -353,6 +378,8 @@ std::string Scenario::in_words(const std::string& verb, const std::string& body)
   }
   if (verb == "images")
     return ctl::show_images(std::get<api::ImagesView>(api::from_json<api::ImagesView>(body)));
+  if (verb == "disk list")
+    return ctl::show_disks(std::get<api::DisksView>(api::from_json<api::DisksView>(body)));
   if (verb == "plan")
     return ctl::show_plan(std::get<api::PlanView>(api::from_json<api::PlanView>(body)));
   if (verb == "confirm-lost")
@@ -390,7 +417,7 @@ std::string Scenario::agentctl(const test::Command& command) {
   const std::string& verb = command.words.at(0);
   const auto name = [&] { return "/v1/resources/" + command.words.at(1); };
   if (verb == "apply") {
-    const Site::Reply reply = site_->apply(at, file(command.words.at(1)));
+    const Site::Reply reply = site_->apply(at, manifest(command.words.at(1)));
     std::string text = answer_of(reply, verb);
     if (*reply) expect_starts((**reply).body);
     return text;
@@ -441,7 +468,7 @@ std::string Scenario::agentctl(const test::Command& command) {
   }
   if (verb == "delete") return answer_of(site_->request(at, "DELETE", name()), verb);
   if (verb == "plan" && command.words.size() > 1) {
-    return answer_of(site_->apply(at, file(command.words.at(1)), "/v1/plan"), verb);
+    return answer_of(site_->apply(at, manifest(command.words.at(1)), "/v1/plan"), verb);
   }
   if (verb == "plan") {
     return answer_of(site_->request(at, "POST", "/v1/plan", api::to_json(api::ApplyRequest{})),
@@ -456,6 +483,7 @@ std::string Scenario::agentctl(const test::Command& command) {
     return answer_of(site_->request(at, "POST", "/v1/confirm-lost", api::to_json(confirmed)), verb);
   }
   if (verb == "host") return host_change(command);
+  if (verb == "disk") return disk(command);
   if (verb == "timing") {
     api::TimingView wanted;
     for (const auto& [key, value] : command.options) {
@@ -470,6 +498,22 @@ std::string Scenario::agentctl(const test::Command& command) {
     return answer_of(site_->request(at, "POST", "/v1/site/recover", api::to_json(request)), verb);
   }
   throw std::runtime_error("unknown command: " + command.text);
+}
+
+// agentctl disk list, disk restore|purge|abandon INSTANCE: of its newest retained disk
+std::string Scenario::disk(const test::Command& command) {
+  const std::string& what = command.words.at(1);
+  const Site::Reply listed = site_->request(asked(command), "GET", "/v1/disks");
+  if (what == "list") return answer_of(listed, "disk list");
+  site_->run_until([&] { return listed->has_value(); }, answer_limit);
+  const auto view = std::get<api::DisksView>(api::from_json<api::DisksView>(listed->value().body));
+  api::DiskRequest request{command.words.at(2), {}};
+  for (const api::DiskRow& row : view.disks) {
+    if (row.instance == request.instance && request.id.empty()) request.id = row.id;
+  }
+  return answer_of(
+      site_->request(asked(command), "POST", "/v1/disks/" + what, api::to_json(request)),
+      "disk " + what);
 }
 
 // agentctl host set|remove HOST [voter=yes|no] [witness=yes]

@@ -31,6 +31,8 @@ class Scenario {
   void expect_starts(const std::string& body);
   std::string agentctl(const test::Command& command);
   std::string host_change(const test::Command& command);
+  [[nodiscard]] std::string manifest(const std::string& name) const;
+  std::string disk(const test::Command& command);
   std::string ask(HostId at, const std::string& method, const std::string& target);
   std::string answer_of(const Site::Reply& reply, const std::string& verb);
   [[nodiscard]] std::string in_words(const std::string& verb, const std::string& body) const;
@@ -41,6 +43,7 @@ class Scenario {
   [[nodiscard]] HostId asked(const test::Command& command) const;
 
   std::unique_ptr<Site> site_;
+  bool stateful_ = true;
   Time began_{};
   std::string log_;         // Since it was printed last.
   std::string everything_;  // That was ever said or answered.

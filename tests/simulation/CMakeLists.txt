@@ -14,7 +14,7 @@ cierzo_test(simulation_test SOURCES simulation_test.cpp LIBRARIES cierzo_simulat
 if(NOT CIERZO_PURE_ONLY)
   add_library(cierzo_site STATIC
     site/applied.cpp site/brake_watch.cpp site/cluster.cpp site/cluster_faults.cpp site/crowd.cpp
-    site/declared.cpp site/directed_sites.cpp site/fault.cpp site/guard.cpp site/operator.cpp site/passage.cpp site/process.cpp
+    site/data_checker.cpp site/declared.cpp site/directed_sites.cpp site/fault.cpp site/guard.cpp site/operator.cpp site/passage.cpp site/process.cpp
     site/promises.cpp site/recovery.cpp site/site.cpp site/site_checker.cpp site/site_faults.cpp site/story.cpp)
   target_link_libraries(cierzo_site PUBLIC cierzo_agent PRIVATE cierzo_options)
   target_compile_definitions(cierzo_site PRIVATE CIERZO_SOURCE_DIR="${CMAKE_SOURCE_DIR}")
@@ -27,5 +27,5 @@ if(NOT CIERZO_PURE_ONLY)
     target_link_libraries(site_simulation PRIVATE ${CIERZO_TCMALLOC})
   endif()
 
-  cierzo_test(site_test SOURCES site/loss_test.cpp site/site_test.cpp LIBRARIES cierzo_site)
+  cierzo_test(site_test SOURCES site/data_test.cpp site/loss_test.cpp site/site_test.cpp LIBRARIES cierzo_site)
 endif()

@@ -3,6 +3,9 @@
 #include <optional>
 #include <utility>
 
+#include <fstream>
+#include <iterator>
+
 #include "agent/net/codec_api.hpp"
 #include "manifests/parse.hpp"
 #include "resources/instance.hpp"
@@ -26,15 +29,20 @@ Applied read(const std::string& manifest) {
   for (const manifests::Declaration& declaration : parsed.declarations) {
     const Type& type = known_types().at(declaration.type);
     ResourceRead read =
-        read_resource(declaration, type, [](const std::string&, std::string& error) {
-          error = "there are no files in the simulation";
-          return std::optional<std::string>();
+        read_resource(declaration, type, [](const std::string& path, std::string& error) {
+          std::ifstream in(CIERZO_SOURCE_DIR "/tests/scenarios/" + path);
+          error = "there is no such file among the scenarios";
+          if (!in) return std::optional<std::string>();
+          return std::optional(std::string(std::istreambuf_iterator<char>(in), {}));
         });
     found.insert(found.end(), read.diagnostics.begin(), read.diagnostics.end());
     if (!read.resource) continue;
     std::set<InstanceName>& names = made.declared[declaration.title];
     const Type& own = read.own_type ? *read.own_type : type;
-    for (const Instance& instance : expand(*read.resource, own)) names.insert(instance.name);
+    for (const Instance& instance : expand(*read.resource, own)) {
+      names.insert(instance.name);
+      if (instance.stateful && instance.disk == Disk::local) made.stateful.insert(instance.name);
+    }
     request.types[own.digest] = own.files;
     request.resources.push_back(std::move(*read.resource));
   }

@@ -12,6 +12,7 @@ namespace cierzo::simulation {
 struct Applied {
   std::string body;                                        // Of the request.
   std::map<std::string, std::set<InstanceName>> declared;  // By resource.
+  std::set<InstanceName> stateful;                         // Those with local disks.
   std::vector<std::string> mistakes;
 };
 

@@ -192,8 +192,11 @@ class Day {
       if (!wanted_.contains(resource.number)) remove(resource);
     }
     if (!good()) return;
-    if (!site_.run_until([this] { return as_declared(); }, converge_limit))
-      return not_as_declared();
+    const Time give_up = site_.now() + converge_limit;
+    while (!site_.run_until([this] { return as_declared(); }, 10s)) {
+      if (site_.now() >= give_up) return not_as_declared();
+      operator_.abandon_destroyed_disks();
+    }
     end_.healed_after = site_.now() - healed;
     // And so it stays, but for what a guest that has just booted is told.
     site_.run_for(3s);

@@ -64,7 +64,7 @@ class Day {
 
   void apply() {
     for (unsigned number = 1; number <= crowd_.resources; ++number) {
-      const Declared resource{number, crowd_.each};
+      const Declared resource{number, crowd_.each, false, true};
       names_.merge(instances_of(resource));
       const auto reply = site_.apply(HostId{crowd_.hosts}, manifest(resource));
       const bool answered = site_.run_until([&] { return reply->has_value(); }, 5s);

@@ -25,17 +25,30 @@ std::string name_of(const Declared& declared) { return "r" + std::to_string(decl
 std::string manifest(const Declared& declared, bool running) {
   const Shape& shape = shape_of(declared);
   const std::string block = "10." + std::to_string(declared.number) + ".0.";
-  const std::string image = ", image: mini.qcow2}\n";
+  // A shared disk is the image itself, so each VM has its own.
+  const auto images = [&](const char* key, unsigned first, unsigned end) {
+    const std::string end_of_role = declared.stateless ? ", stateful: false}\n" : "}\n";
+    if (!declared.shared) return ", image: mini.qcow2" + end_of_role;
+    std::string list;
+    for (unsigned i = first; i < end; ++i) {
+      list += (list.empty() ? "/shared/" : ", /shared/") + block + std::to_string(10 + i);
+    }
+    const bool one = std::string(key) == "image";
+    return std::string(", ") + key + ": " + (one ? list : "[" + list + "]") + end_of_role;
+  };
   std::string text = std::string(shape.type) + ":\n  " + name_of(declared) +
                      ":\n    ensure: " + (running ? "running" : "stopped") + "\n" +
                      (declared.shared ? "    disk: shared\n" : "");
   unsigned singles = 0;
   for (const char* role : shape.singles) {
     if (role == nullptr) continue;
-    text += std::string("    ") + role + ": {ip: " + block + std::to_string(10 + singles++) + image;
+    text += std::string("    ") + role + ": {ip: " + block + std::to_string(10 + singles) +
+            images("image", singles, singles + 1);
+    ++singles;
   }
   return text + "    " + shape.many + ": {ips: " + block + std::to_string(10 + singles) + "-" +
-         block + std::to_string(9 + declared.instances) + image;
+         block + std::to_string(9 + declared.instances) +
+         images("images", singles, declared.instances);
 }
 
 std::set<InstanceName> instances_of(const Declared& declared) {

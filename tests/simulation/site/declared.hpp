@@ -11,6 +11,7 @@ struct Declared {
   unsigned number = 1;     // Of the resource: its name, its type and its addresses follow from it.
   unsigned instances = 4;  // 4 to 200.
   bool shared = false;     // Their disks are where every host sees them.
+  bool stateless = false;  // Every role is declared stateless, so that all VMs fail over.
 };
 
 [[nodiscard]] std::string name_of(const Declared& declared);  // "r3"

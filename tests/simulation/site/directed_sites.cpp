@@ -14,7 +14,7 @@ namespace {
 using namespace std::chrono_literals;
 using Failures = std::vector<std::string>;
 
-const Declared shop{1, 6};  // Spread over the three hosts.
+const Declared shop{1, 6, false, true};  // Spread over the three hosts.
 const Declared shared_shop{1, 6, true};
 constexpr HostId node1{1}, node2{2}, node3{3}, node4{4}, node5{5};
 
@@ -130,7 +130,7 @@ Failures started_under_a_deadline_far_ahead(const RulesOff& off) {
   options.hypervisor_call = {20ms, 20ms};
   Calm calm(options, manifest(shop));
   const std::size_t before = calm.copies().size();
-  (void)calm.site.apply(node1, manifest({2, 6}));
+  (void)calm.site.apply(node1, manifest({2, 6, false, true}));
   for (int ms = 0; ms < 5000 && calm.copies().size() == before; ++ms) calm.site.run_for(1ms);
   if (calm.copies().size() == before) calm.site.checker().fail(calm.site.now(), "setup: no start");
   part(calm.site, node1, node3);  // No heartbeat sets the deadline right.

@@ -21,7 +21,7 @@ web:
     pool: [node3, node4, node5, node1, node2]
     balancer: {ip: 10.1.0.10, image: mini.qcow2}
     server: {ips: 10.1.0.11-10.1.0.14, image: mini.qcow2}
-    database: {ip: 10.1.0.20, image: mini.qcow2}
+    database: {ip: 10.1.0.20, image: mini.qcow2, stateful: false}
 )";
 
 constexpr const char* stubborn = R"(
@@ -32,7 +32,7 @@ web:
     pool: [node5, node1, node2]
     balancer: {ip: 10.1.0.10, image: mini.qcow2}
     server: {ips: 10.1.0.11-10.1.0.14, image: mini.qcow2}
-    database: {ip: 10.1.0.20, image: mini.qcow2}
+    database: {ip: 10.1.0.20, image: mini.qcow2, stateful: false}
 )";
 
 constexpr const char* archive = R"(
@@ -40,7 +40,7 @@ generic:
   archive:
     ensure: running
     pool: [node5, node4]
-    store: {ip: 10.2.0.10, image: mini.qcow2, on_host_lost: wait}
+    store: {ip: 10.2.0.10, image: mini.qcow2, stateful: true}
 )";
 
 std::set<InstanceName> names() {
@@ -311,7 +311,7 @@ TEST_F(Loss, nothing_is_started_on_a_host_that_is_back_before_it_is_held_no_more
   EXPECT_FALSE(held(n5));
 }
 
-TEST_F(Loss, a_disk_that_is_waited_for_is_given_up_with_its_host_only_by_force) {
+TEST_F(Loss, removing_a_host_does_not_give_up_the_disk_that_a_vm_waits_for) {
   ASSERT_TRUE(site.run_until([this] { return site.leader().has_value(); }, 20s));
   site.run_for(2s);
   site.apply(n1, archive);
@@ -325,7 +325,13 @@ TEST_F(Loss, a_disk_that_is_waited_for_is_given_up_with_its_host_only_by_force) 
   site.run_for(10s);
   EXPECT_NE(remove("node5", false).body.find(refusal), std::string::npos) << "it never heard it";
   EXPECT_EQ(domains(n4), 0U);
-  EXPECT_EQ(remove("node5", true).status, 200);
+  const std::string command = "agentctl disk abandon archive-store-1";
+  EXPECT_NE(remove("node5", true).body.find(command), std::string::npos);
+  site.run_for(20s);
+  EXPECT_EQ(domains(n4), 0U);
+  EXPECT_NE(site.open_plan().find(command), std::string::npos) << site.open_plan();
+  const api::DiskRequest abandon{"archive-store-1", {}};
+  EXPECT_EQ(ask("POST", "/v1/disks/abandon", api::to_json(abandon)).status, 200);
   EXPECT_TRUE(site.run_until([this] { return domains(n4) == 1; }, 20s));
 }
 

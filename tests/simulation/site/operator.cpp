@@ -162,6 +162,23 @@ void Operator::scrap(HostId host) {
   if (!give_up(gone, change_limit)) open_.push_back(gone);
 }
 
+void Operator::abandon_destroyed_disks() {
+  const auto leads = site_.leader();
+  const Leader* leader = leads ? site_.agent(*leads)->leader() : nullptr;
+  if (leader == nullptr) return;
+  for (const Blocked& blocked : plan(leader->world()).blocked) {
+    const auto says = [&](const char* text) {
+      return blocked.reason.find(text) != std::string::npos;
+    };
+    const bool in_vain =
+        site_.data().is_destroyed(blocked.instance) || says("was removed") || says("which is lost");
+    if (!says("agentctl disk abandon") || !in_vain) continue;
+    const std::string body = api::to_json(api::DiskRequest{blocked.instance.value, {}});
+    (void)ask([&](HostId at) { return site_.request(at, "POST", "/v1/disks/abandon", body); },
+              change_limit);
+  }
+}
+
 bool Operator::finish() {
   return std::all_of(open_.begin(), open_.end(),
                      [this](const Gone& gone) { return give_up(gone, finish_limit); });

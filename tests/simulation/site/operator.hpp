@@ -39,6 +39,10 @@ class Operator {
   // The machine is gone for good. Until the site knows, finish() asks again.
   void replace(HostId host);
   void scrap(HostId host);
+  // After the healing. Gives up the disks that instances wait for in vain: destroyed ones, and
+  // those on hosts that are gone for good. Any other instance that waits for a disk is left
+  // waiting.
+  void abandon_destroyed_disks();
   // After the healing. False: the site still has not what was asked.
   bool finish();
   [[nodiscard]] const std::string& refusal() const { return refusal_; }  // The last one.

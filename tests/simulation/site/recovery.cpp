@@ -57,7 +57,10 @@ class Teller {
     const auto is_so = [&] {
       return site_.leader() && site_.difference(running, {}).empty() && site_.open_plan().empty();
     };
-    if (site_.run_until(is_so, converge_limit)) return;
+    for (const Time give_up = site_.now() + converge_limit; site_.now() < give_up;) {
+      if (site_.run_until(is_so, 10s)) return;
+      operator_.abandon_destroyed_disks();
+    }
     fail("not as declared: " + site_.difference(running, {}) + "plan: " + site_.open_plan());
   }
 

@@ -8,6 +8,7 @@
 #include "agent/net/codec_api.hpp"
 #include "resources/plan.hpp"
 #include "tests/simulation/site/applied.hpp"
+#include "tests/support/converging.hpp"
 
 namespace cierzo::simulation {
 namespace {
@@ -16,6 +17,8 @@ using namespace std::chrono_literals;
 
 constexpr Duration look_every = 100ms;
 constexpr Duration converge_every = 30s;
+constexpr Duration write_every = 500ms;
+constexpr Duration check_reasons_every = 10s;
 // Before one of the hosts that lost power at once is lost, every leader knows that the others are
 // suspect: unless what they said is late.
 Duration surely_away_after(const SiteOptions& options) {
@@ -62,7 +65,8 @@ Site::Site(SiteOptions options)
       promises_(options_.hosts + options_.spare,
                 [this](const std::string& what) { checker_.fail(now(), what); }),
       brake_watch_(options_.hosts + options_.spare, surely_away_after(options_),
-                   [this](const std::string& what) { checker_.fail(now(), what); }) {
+                   [this](const std::string& what) { checker_.fail(now(), what); }),
+      data_([this](const std::string& what) { checker_.fail(now(), what); }) {
   if (options_.migrates) {
     options_.hypervisor.reach = [this](const std::string& way) {
       const auto to = ways_.reach(way);
@@ -161,11 +165,39 @@ void Site::look(Host& host) {
     const Time clock = host.machine.clock.read(now());
     promises_.permit(now(), host.index, now() + (node.deadline() - clock));
     if (node.ready(clock)) promises_.acts(host.index, node.committed());
+    if (node.ready(clock) && host.agent->leader() != nullptr) check_reasons(*host.agent->leader());
   }
   checker_.after(now(), sight);
-  if (std::exchange(host.changes, host.hypervisor->changes()) != host.hypervisor->changes()) {
-    promises_.look(now(), host.index, *host.hypervisor);
+  const bool changed =
+      std::exchange(host.changes, host.hypervisor->changes()) != host.hypervisor->changes();
+  if (changed) promises_.look(now(), host.index, *host.hypervisor);
+  if (!host.machine.frozen && (changed || now() - host.written >= write_every)) {
+    host.written = now();
+    data_.look(host.index, *host.hypervisor);
   }
+}
+
+void Site::check_reasons(const Leader& leader) {
+  if (now() - reasons_checked_ < check_reasons_every) return;
+  reasons_checked_ = now();
+  std::map<ResourceName, int> found;
+  for (const ResourceStatus& resource : leader.status()) {
+    if (!test::converges_without_reason(resource)) continue;
+    found[resource.name] = without_reason_[resource.name] + 1;
+    if (found[resource.name] != 4) continue;
+    checker_.fail(now(), resource.name.value + " has been converging for 30 s without a reason");
+  }
+  without_reason_ = std::move(found);
+}
+
+// True when every catalog that may become the leader's has the instance's data on that host.
+bool Site::is_recorded(const InstanceName& name, HostId host) const {
+  const auto leads = leader();
+  const Leader* leading = leads ? agent(*leads)->leader() : nullptr;
+  if (leading == nullptr) return false;
+  const auto& records = leading->desired().disk_records();
+  const auto record = records.find(name);
+  return record != records.end() && record->second.host == host && !record->second.abandoned;
 }
 
 void Site::tell(Host& host) {
@@ -263,7 +295,18 @@ Site::Reply Site::request(HostId at, const std::string& method, const std::strin
   if (!host.agent) return reply;
   constexpr std::string_view resources = "/v1/resources/";
   if (method == "DELETE" && target.starts_with(resources)) {
+    for (const InstanceName& name : ever_declared_[target.substr(resources.size())]) {
+      data_.excuse(name);
+    }
     declare(target.substr(resources.size()), {});
+  }
+  if (target == "/v1/disks/abandon" || target == "/v1/disks/restore") {
+    const InstanceName name{
+        std::get<api::DiskRequest>(api::from_json<api::DiskRequest>(body)).instance};
+    data_.excuse(name);
+    checker_.may_be_replaced(name);
+    promises_.undeclared({name});  // Its last disk is not the one that it goes on with.
+    promises_.declared({name});
   }
   if (target == "/v1/confirm-lost") {
     if (const auto said = api::from_json<api::ConfirmRequest>(body);
@@ -297,8 +340,10 @@ void Site::note_confirmed(const std::vector<std::string>& names) {
 void Site::declare(const std::string& resource, const std::set<InstanceName>& instances) {
   std::set<InstanceName> gone = std::exchange(declared_[resource], instances);
   for (const InstanceName& name : instances) gone.erase(name);
+  ever_declared_[resource].insert(instances.begin(), instances.end());
   promises_.declared(instances);
   promises_.undeclared(gone);
+  for (const InstanceName& name : gone) data_.scale_in(name);
   brake_watch_.undeclared(gone);
 }
 
@@ -320,6 +365,7 @@ Site::Reply Site::apply(HostId at, const std::string& manifest, const std::strin
   const Applied& asked = applied(manifest);
   if (to == "/v1/apply") {
     for (const auto& [resource, names] : asked.declared) declare(resource, names);
+    data_.protect(asked.stateful);
   }
   for (const std::string& mistake : asked.mistakes) checker_.fail(now(), "manifest: " + mistake);
   return request(at, "POST", to, asked.body);

@@ -17,6 +17,7 @@
 #include "resources/providers/simulated.hpp"
 #include "tests/simulation/random.hpp"
 #include "tests/simulation/site/brake_watch.hpp"
+#include "tests/simulation/site/data_checker.hpp"
 #include "tests/simulation/site/fault.hpp"
 #include "tests/simulation/site/guard.hpp"
 #include "tests/simulation/site/passage.hpp"
@@ -109,6 +110,7 @@ class Site {
   [[nodiscard]] const Agent* agent(HostId host) const { return host_of(host).agent.get(); }
   [[nodiscard]] SiteChecker& checker() { return checker_; }
   [[nodiscard]] Promises& promises() { return promises_; }
+  [[nodiscard]] DataChecker& data() { return data_; }
   struct Traffic {
     std::uint64_t sent = 0, received = 0;  // Messages of its agent, those to itself too.
     Duration cpu{};                        // Really used, where it is measured.
@@ -140,6 +142,7 @@ class Site {
     Traffic traffic{};
     std::uint64_t told = 0;     // Of its agent's events.
     std::uint64_t changes = 0;  // Of its hypervisor, when it was looked at.
+    Time written{};             // When its applications last wrote.
     std::unique_ptr<SimulatedProvider> hypervisor;
     std::unique_ptr<SimulatedGuard> guard;
     // One run of its agent:
@@ -154,6 +157,8 @@ class Site {
   [[nodiscard]] const Host& host_of(HostId id) const { return *hosts_[id.value - 1]; }
   void step();
   void look(Host& host);
+  void check_reasons(const Leader& leader);
+  [[nodiscard]] bool is_recorded(const InstanceName& name, HostId host) const;
   bool send(Host& from, HostId to, const PeerMessage& message);
   void deliver(HostId from, HostId to, const PeerMessage& message, Duration delay);
   [[nodiscard]] Config config(const Host& host) const;
@@ -183,10 +188,14 @@ class Site {
   SiteChecker checker_;
   Promises promises_;
   BrakeWatch brake_watch_;
+  DataChecker data_;
+  Time reasons_checked_{};
+  std::map<ResourceName, int> without_reason_;  // In so many checks in a row.
   void note_confirmed(const std::vector<std::string>& names);
   void declare(const std::string& resource, const std::set<InstanceName>& instances);
 
   std::map<std::string, std::set<InstanceName>> declared_;  // By resource, as clients asked last.
+  std::map<std::string, std::set<InstanceName>> ever_declared_;
   std::set<InstanceName> silenced_;
   std::uint64_t ids_ = 0;
 };

@@ -46,6 +46,10 @@ FenceEnd Site::fence(const FenceDevice& device) {
 }
 
 void Site::lose_disks(Host& host) {
+  // A host that is destroyed before a leader has seen a VM run there leaves no trace of its data.
+  for (const InstanceName& name : data_.destroy_disks(host.index)) {
+    if (!is_recorded(name, host.id)) data_.excuse(name);
+  }
   power_cut(host);
   promises_.disks_lost(host.index);
   promises_.forgets(host.index);

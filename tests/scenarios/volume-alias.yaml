@@ -1,0 +1,5 @@
+generic:
+  alias:
+    ensure: running
+    disk: shared
+    vm: {ip: 10.8.0.20, image: /shared/link}

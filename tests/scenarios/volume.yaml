@@ -1,0 +1,5 @@
+generic:
+  volume:
+    ensure: running
+    vm_domain: /volume.xml
+    vm: {ip: 10.8.0.10, image: mini.qcow2}
