@@ -1,11 +1,10 @@
 """A changed manifest changes only what it must. Hypervisors' pids say what was left alone."""
 
 import json
-import pathlib
 
 import pytest
 
-from bed.machines import arguments, clean, disks, hypervisors
+from bed.machines import arguments, clean, disks, hypervisors, retained_files, state_files
 from bed.toys import apply, instances, manifest, resource, said, settled
 
 HOSTS = 2
@@ -50,13 +49,14 @@ def test_a_member_that_is_added_starts_and_the_others_run_on(running):
     assert said(running, "shop-second-1") == ["start second one", "serves"]
 
 
-def test_a_member_that_is_removed_goes_with_its_disk_and_the_others_run_on(running):
+def test_a_removed_instance_stops_its_disk_is_retained_and_the_others_run_on(running):
     before = hypervisors()
     apply(running, running.host(1), shop())
     running.wait_until(lambda: "shop-second-2" not in hypervisors(), 60, "it is gone")
     del before["shop-second-2"]
     assert hypervisors() == before
     clean(running, "shop-", set(NODES))
+    assert len([file for host in running.hosts for file in retained_files(host, "shop-second-2")]) == 1
 
 
 def test_an_attribute_that_changed_runs_the_scripts_again_and_no_machine(running):
@@ -141,6 +141,6 @@ def test_ensure_absent_by_manifest_forgets_it(running):
     apply(running, running.host(1), shop(word="two", vm_mem="160 MiB", ensure="absent"))
     assert hypervisors() == {}
     running.wait_until(lambda: resource(running, "shop") is None, 30, "it is forgotten")
-    left = [file for host in running.hosts for folder in ("disks", "console")
-            for file in pathlib.Path(host.folder, "cierzo/state", folder).iterdir()]
-    assert left == []
+    assert [file for host in running.hosts for file in state_files(host)] == []
+    for name in NODES:
+        assert not [file for host in running.hosts for file in retained_files(host, name)]

@@ -13,7 +13,7 @@ import urllib.request
 
 import pytest
 
-from bed.machines import clean, hypervisors
+from bed.machines import clean, hypervisors, retained_files, state_files
 from bed.site import REPOSITORY, outcomes
 from bed.toys import console
 
@@ -115,14 +115,19 @@ def test_a_libvirtd_that_dies_touches_no_machine(web):
 
 
 def test_a_host_that_lost_power_comes_back_empty_and_is_used_again(web):
-    victim = web.host(instances(web)["myweb-server-2"]["host"])
+    """The host must not run the database, which is stateful and would wait for its host."""
+    rows = instances(web)
+    server = next(name for name in ("myweb-server-2", "myweb-server-1")
+                  if rows[name]["host"] != rows["myweb-database-1"]["host"])
+    victim = web.host(rows[server]["host"])
     victim.power_cut()
-    web.wait_until(lambda: instances(web)["myweb-server-2"]["host"] not in ("", victim.name), 60,
-                   "server 2 is started elsewhere")
+    web.wait_until(lambda: instances(web)[server]["host"] not in ("", victim.name), 60,
+                   f"{server} is started elsewhere")
     running(web)
     web.boot(victim)
     web.wait_until(lambda: {row["name"]: row["state"] for row in web.status()["hosts"]}[
         victim.name] == "alive", 60, f"{victim.name} is back")
+    web.wait_until(lambda: retained_files(victim, server), 60, f"the old disk of {server} is retained")
     running(web)
     served(web)
 
@@ -199,8 +204,9 @@ def test_start_brings_it_back_with_its_data(web):
 
 
 def test_delete_forgets_it_and_removes_its_disks(web):
+    retained = [retained_files(host) for host in web.hosts]
     web.agentctl(web.host(2), "delete", "--yes", "myweb", seconds=120)
     assert web.status()["resources"] == []
     assert hypervisors() == {}
-    assert not [file for host in web.hosts for folder in ("disks", "console")
-                for file in pathlib.Path(host.folder, "cierzo/state", folder).iterdir()]
+    assert not [file for host in web.hosts for file in state_files(host)]
+    assert [retained_files(host) for host in web.hosts] == retained, "delete leaves them alone"

@@ -9,6 +9,7 @@ import signal
 import pytest
 
 from bed import toys
+from bed.machines import retained_files
 
 TRIES = 2  # Of `sick`, before its breaker opens.
 PAUSE = 10  # Seconds: what a third try would have waited for.
@@ -143,7 +144,9 @@ def test_scaling_down_ends_domains_and_none_is_legal(site):
     wait_for_domains(site, "shop-till-1", "shop-sick-1")
     # Its disk goes after the domain: between the two libvirt's list has it no more.
     site.wait_until(lambda: not [disk for host in site.hosts for disk in host.folder.rglob("shop-clerk-*.qcow2")],
-                    60, "their disks are gone")
+                    60, "their disks are out of use")
+    for name in ("shop-clerk-1", "shop-clerk-2"):
+        assert len([file for host in site.hosts for file in retained_files(host, name)]) == 1
 
 
 def test_stop_runs_the_command_of_the_manifest(site):

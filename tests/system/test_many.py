@@ -9,6 +9,7 @@ import time
 
 import pytest
 
+from bed.machines import retained_files
 from bed.site import REPOSITORY, Site, outcomes
 
 COUNT = 50
@@ -64,9 +65,10 @@ def each_once(site):
 
 
 def disks(site, pattern="many-*.qcow2"):
-    """The disks of instances on every host that has power."""
+    """The disks of instances on every host that has power, without the retention area."""
     return sorted(path.name for host in site.hosts if host.powered
-                  for path in (host.folder / "cierzo" / "state" / "disks").glob(pattern))
+                  for path in (host.folder / "cierzo" / "state" / "disks").glob(pattern)
+                  if path.name != "retained")
 
 
 def say(what, began):
@@ -106,12 +108,14 @@ def test_the_share_of_a_lost_host_comes_back_elsewhere(site):
 def test_a_host_that_is_back_empty_disturbs_nothing(site):
     before = domains(site)
     back = next(host for host in site.hosts if not host.powered)
+    superseded = len(list((back.folder / "cierzo" / "state" / "disks").glob("many-*.qcow2")))
     site.boot(back)
     site.wait_until(
         lambda: {row["name"]: row["state"] for row in site.status()["hosts"]}[back.name] == "alive",
         60, "the host is back")
-    # Its old disks are of no use to anybody: they go, each only where its machine runs elsewhere.
+    # Its old disks are superseded, so they move to the retention area.
     site.wait_until(lambda: len(disks(site)) == COUNT, 60, "each has one disk")
+    assert len(retained_files(back)) == superseded > 0
     assert domains(site) == before
 
 

@@ -11,6 +11,7 @@ import signal
 import pytest
 
 from bed import toys
+from bed.machines import retained_files
 
 HEAD = "farm-head-1"
 NODES = ["farm-node-1", "farm-node-2"]
@@ -100,10 +101,11 @@ def test_it_leaves_and_stops_when_its_work_is_done(site):
     # Its console went with it: what was done there last is what the leader has told.
     told_of_it = [event["message"] for event in site.events(site.leader())
                   if "farm-node-2" in event["message"]]
-    steps = ["run leave of node for farm-node-2", "run stop of node in farm-node-2", "stop farm-node-2 with its disk"]
+    steps = ["run leave of node for farm-node-2", "run stop of node in farm-node-2", "stop farm-node-2"]
     assert [step for line in told_of_it for step in steps if line.startswith(step)] == steps
     site.wait_until(lambda: row(site, "farm-node-2") is None, 30, "status has it no more")
     assert not [disk for host in site.hosts for disk in host.folder.rglob("farm-node-2.qcow2")]
+    assert len([file for host in site.hosts for file in retained_files(host, "farm-node-2")]) == 1
 
 
 def test_scaled_up_again_it_joins_again(site):

@@ -4,7 +4,7 @@ import pathlib
 
 import pytest
 
-from bed.machines import Watch, clean, disks, hypervisors, hypervisors_of, leaks
+from bed.machines import Watch, clean, disks, hypervisors, hypervisors_of, leaks, retained_files
 from bed.toys import (BOOT_SECONDS, Declared, apply, instances, manifest, resource, said,
                       settled)
 
@@ -41,10 +41,11 @@ def test_a_host_that_reboots_comes_back_empty_and_is_used_again(running):
         running.boot(victim)
         alive(running)
         settled(running, "tiers", "running")
-        # Nothing of what it ran starts there again, and its stale disks go.
+        # Nothing of what it ran starts there again, and its stale disks move to the retention area.
         running.wait_until(lambda: leaks(running, "tiers-", NAMES) == [] and not [
             disk for disk in pathlib.Path(victim.folder, "cierzo/state/disks").glob("tiers-*.qcow2")
-            if disk.stem in ran], 30, "its stale disks are gone")
+            if disk.stem in ran], 30, "its stale disks are out of use")
+        assert {name: len(retained_files(victim, name)) for name in ran} == dict.fromkeys(ran, 1)
         assert hypervisors() == elsewhere and hypervisors_of(victim) == {}
         apply(running, victim, manifest("bare", "again", {"node": "10.77.8.21"},
                                         pool=[victim.name]))

@@ -35,7 +35,7 @@ ROLES = {
     "loud": ("count: 1", NOTE_TRY + LOUD + "exit 9\n", None),
     "chatty": ("count: 1, check: {run: chatty-check, every: 2s, timeout: 5s}", LOUD, LOUD + NOTE_CHECK),
     "flapping": ("count: 1, check: {run: flapping-check, every: 1s, timeout: 5s, failures: 1}", NOTE_TRY, FLAP),
-    "stuck": ("count: 1, on_host_lost: wait, check: {run: stuck-check, every: 1s, timeout: 1s, failures: 2}",
+    "stuck": ("count: 1, stateful: true, check: {run: stuck-check, every: 1s, timeout: 1s, failures: 2}",
               NOTE_TRY, "echo 'asks the till'\nsleep 4321\n"),
     "slow": ("count: 1", NOTE_TRY + "sleep 12\necho ended >>/data/tries\n", None),
 }

@@ -48,7 +48,7 @@ def site():
 def day(site, request):
     """The platform; at the end the times are printed."""
     made = Day(site, enclosure.scratch() / "thesis-appscale", "appscale.pp", "myappscale", [MASTER, *OPEN],
-               OPEN, serves, DAEMONS)
+               OPEN, serves, DAEMONS, stateful=MASTER)
     yield made
     made.table.show(request.config, "AppScale")
 

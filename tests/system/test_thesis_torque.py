@@ -73,7 +73,7 @@ def site():
 def day(site, request):
     """The cluster; at the end the times are printed."""
     made = Day(site, enclosure.scratch() / "thesis-torque", "torque.pp", "mytorque", [HEAD, *COMPUTE],
-               COMPUTE[:2], serves, DAEMONS)
+               COMPUTE[:2], serves, DAEMONS, stateful=HEAD)
     yield made
     made.table.show(request.config, "TORQUE")
 

@@ -43,7 +43,7 @@ def site():
 def day(site, request):
     """The web site; at the end the times are printed."""
     made = Day(site, enclosure.scratch() / "thesis-web", "web-thesis.pp", "myweb", INSTANCES, SERVERS,
-               serves, DAEMONS)
+               serves, DAEMONS, stateful="myweb-database-1")
     yield made
     made.table.show(request.config, "web")
 

@@ -77,6 +77,11 @@ def test_a_page_proves_all_three_tiers_and_counts_visits(guests):
     assert visit(second) == visit(first) + 1
 
 
+def test_redis_syncs_every_write_before_it_acknowledges_it(guests):
+    _, back = guests
+    assert back.shell("redis-cli config get appendfsync") == (0, "appendfsync\nalways\n")
+
+
 def test_a_second_start_changes_nothing(guests):
     front, back = guests
     before = [guest.shell("pidof nginx; pidof redis-server; cat /run/cierzo-web-server.pid")

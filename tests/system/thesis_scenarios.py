@@ -6,6 +6,10 @@ applied outside its pool (4), machines powered off (1, 2); then with all hosts i
 at one of them (5), on two of which and more each daemon is killed; the leader's host without power
 (3); and what watches the daemons is killed.
 
+Scenario 3 differs from the thesis in one step. The leader's host also runs the stateful instance,
+which waits for its disk. The test gives that disk up with `agentctl disk abandon` as soon as
+`status` names the command, and the measured time includes this step.
+
 In the thesis a god watched each daemon, in the machine of that daemon. Here it is the checks that
 the agent makes through the guest agent of that machine: killed is the guest agent. That the
 watching has come back is shown by the daemons, which are killed at the same moment.
@@ -16,7 +20,7 @@ watching has come back is shown by the daemons, which are killed at the same mom
 import json
 import time
 
-from bed import thesis
+from bed import thesis, toys
 from bed.guest import Machine
 from bed.site import BUILD
 from bed.waiting import Timeout
@@ -58,12 +62,13 @@ class Day:
 
     `serves(day)` is true when the whole service answers as its users see it. `victims` are two of
     its machines whose loss a user notices. `daemons`: (machine, daemon) as `pids` takes them.
+    `stateful` is the name of the resource's stateful instance.
     """
 
-    def __init__(self, site, folder, manifest, name, instances, victims, serves, daemons):
+    def __init__(self, site, folder, manifest, name, instances, victims, serves, daemons, stateful):
         self.site, self.folder, self.manifest, self.name = site, folder, manifest, name
         self.instances, self.victims, self._serves = set(instances), victims, serves
-        self.daemons = daemons
+        self.daemons, self.stateful = daemons, stateful
         self.table = Table()
 
     def machines(self):
@@ -81,20 +86,11 @@ class Day:
         """The machine of an instance, for a look inside."""
         return Machine(self.machines()[name][0], name)
 
-    def leader_with_machines(self):
-        """The leader, which is made to change where its host runs nothing that could be lost."""
-        used = {host for host, _ in self.machines().values()}
-        idle = self.site.leader()
-        if idle in used:
-            return idle
-        idle.stop("agentd")
-        leader = self.site.wait_until(lambda: self.site.leader() in used and self.site.leader(), 30,
-                                      "a host with machines leads")
-        self.site.start_agent(idle)
-        self.site.wait_until(
-            lambda: all(row["state"] == "alive" for row in self.site.status()["hosts"]), 30,
-            "all hosts are alive")
-        return leader
+    def hand_leadership_to(self, host):
+        """Makes `host` the leader and waits until it reports the resource as running."""
+        if self.site.leader() is not host:
+            self.site.agentctl(host, "leader", "handover", host.name)
+        toys.settled(self.site, self.name, "running", SECONDS)
 
     def serves_with(self, before, gone):
         """True when all machines run, those in `gone` as others than `before`, and it serves."""
@@ -221,10 +217,14 @@ class CommonScenarios:
     def test_3_the_leaders_host_loses_power_another_leads_and_replaces(self, day):
         site = day.site
         before = day.machines()
-        leader = day.leader_with_machines()
+        leader = before[day.stateful][0]
+        day.hand_leadership_to(leader)
         lost = [name for name, (host, _) in before.items() if host is leader]
         since = leader.power_cut()
-        day.recovers("3 the leader's host without power", before, lost, since, "leader")
+        toys.wait_until_blocked_on_disk(site, day.stateful, leader)
+        assert day.stateful not in day.machines()
+        site.agentctl(site.leader(), "disk", "abandon", day.stateful, "--yes", seconds=SECONDS)
+        day.recovers("3 the leader's host off, its disk abandoned", before, lost, since, "leader")
         assert site.leader() is not leader
 
     def test_what_watches_a_machine_is_killed_with_all_its_daemons_and_all_come_back(self, day):

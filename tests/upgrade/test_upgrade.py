@@ -3,18 +3,36 @@ agents lead one another, whatever dies meanwhile is started again, and the upgra
 """
 
 import os
+import shutil
 import signal
 import subprocess
 
 import pytest
 
+from bed import enclosure
 from bed.machines import Watch, hypervisors, hypervisors_of
-from bed.site import PREVIOUS, CommandFailed
-from bed.toys import apply, instances, manifest, settled
+from bed.site import PREVIOUS, CommandFailed, Site
+from bed.toys import BOOT_SECONDS, TYPES, instances, manifest, settled, write
 
 HOSTS = 3
 CHAIN = {"first": "10.77.9.1", "second": "10.77.9.2"}
 NODES = "10.77.9.11-10.77.9.13"
+
+
+@pytest.fixture(scope="module", name="site")
+def cluster():
+    """A cluster with only two of the test types. The previous release rejects `stateful` in others."""
+    types = enclosure.scratch() / "types"
+    for name in ("bare", "chain"):
+        shutil.copytree(TYPES / name, types / name)
+    with Site(hosts=HOSTS, types=[types]) as made:
+        yield made
+
+
+def apply(site, host, text):
+    """Applies a manifest with the cluster's types only, and waits until it has converged."""
+    site.agentctl(host, "--output", "json", "apply", write(site, "upgrade.yaml", text),
+                  seconds=BOOT_SECONDS)
 
 
 @pytest.fixture(scope="module", name="old")

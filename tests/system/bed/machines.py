@@ -154,6 +154,18 @@ class Watch(threading.Thread):
         return sum(ran) > 1 and all(_started(pid) == started for pid, started in copies)
 
 
+def state_files(host):
+    """The entries of a host's disk and console directories, without the retention area."""
+    state = host.folder / "cierzo" / "state"
+    return [file for directory in ("disks", "console") for file in sorted((state / directory).glob("*"))
+            if file != state / "disks" / "retained"]
+
+
+def retained_files(host, instance="*"):
+    """The disk files in a host's retention area: of one instance, or of all instances."""
+    return sorted(host.folder.glob(f"cierzo/state/disks/retained/{instance}.*/disk.qcow2"))
+
+
 def clean(site, prefix, disks, seconds=60):
     """Waits until `leaks` finds nothing: libvirtd tidies up a moment after a hypervisor ended."""
     site.wait_until(lambda: leaks(site, prefix, disks) == [], seconds,
@@ -177,10 +189,9 @@ def leaks(site, prefix, disks):
         taps = [line for line in host.run("ip", "-o", "link").splitlines() if ": vnet" in line]
         if len(taps) != len(live):
             found.append(f"{host.name}: {len(taps)} taps for {len(live)} hypervisors")
-        for folder in ("disks", "console"):
-            for file in sorted(pathlib.Path(host.folder, "cierzo", "state", folder).glob("*")):
-                name, suffix = file.name.split(".", 1)
-                whole = suffix in ("qcow2", "owner", "log")
-                if name.startswith(prefix) and (name not in disks or not whole):
-                    found.append(f"{host.name}: {folder}/{file.name}")
+        for file in state_files(host):
+            name, _, suffix = file.name.partition(".")
+            whole = suffix in ("qcow2", "owner", "log")
+            if name.startswith(prefix) and (name not in disks or not whole):
+                found.append(f"{host.name}: {file.parent.name}/{file.name}")
     return found

@@ -124,6 +124,10 @@ class Site:
             + (f",\n     fence: {self.fences[other.number]}" if other.number in self.fences else "")
             + "}"
             for other in self.hosts if other is host or other.number not in self.outside)
+        # Retained disks must not depend on the free space of the test machine. An agentd from
+        # another build may be too old for the setting, and would reject it.
+        use_default = self.programs_of(host) == BUILD / "bin" and "retention:" not in self.settings
+        retention = "retention: {min_free: 0}" if use_default else ""
         return f"""\
 host: {{id: {host.number}, name: {host.name}}}
 listen: "{host.address}:{AGENT_PORT}"
@@ -141,6 +145,7 @@ state: {host.folder}/cierzo/state
 socket: {SOCKET}
 timing: {{{self.timing}}}
 types: [{", ".join(str(folder) for folder in types)}]
+{retention}
 {self.settings}
 """
 

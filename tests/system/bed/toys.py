@@ -78,6 +78,26 @@ def instances(site, name, host=None):
     return {row["name"]: row for row in resource(site, name, host)["instances"]}
 
 
+def retained_disks(site, instance=None):
+    """The rows of `agentctl disk list`, newest first: of one instance, or of all instances."""
+    words = ["--output", "json", "disk", "list", *([instance] if instance else [])]
+    return json.loads(site.agentctl(site.leader(), *words))["disks"]
+
+
+def wait_until_blocked_on_disk(site, instance, host, seconds=60):
+    """Waits until `agentctl status` reports that a stateful instance waits for its disk on `host`."""
+    def reported():
+        return any(row["name"] == instance and waits_for_disk(row, host)
+                   for one in site.status()["resources"] for row in one["instances"])
+    site.wait_until(reported, seconds, f"{instance} waits for its disk on {host.name}")
+
+
+def waits_for_disk(row, host):
+    """True if an instance's status row names `host` and the command that abandons the disk."""
+    return (row["state"] == "absent" and host.name in row["reason"]
+            and f"agentctl disk abandon {row['name']}" in row["reason"])
+
+
 def settled(site, name, state, seconds=BOOT_SECONDS):
     """Waits until a resource is in this state."""
     site.wait_until(lambda: (resource(site, name) or {}).get("state") == state, seconds,

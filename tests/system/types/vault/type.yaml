@@ -2,5 +2,5 @@
 type: vault
 summary: Machines that wait for their host when it is lost
 roles:
-  store: {count: 1.., on_host_lost: wait}
+  store: {count: 1.., stateful: true}
 layouts: []
