@@ -121,6 +121,11 @@ class ResourceReader {
       }
       if (values.count) resource_.count[role_name] = *values.count;
       if (values.rules != RoleRules{}) resource_.rules[role_name] = std::move(values.rules);
+      if (values.stateful == false && type_.roles_in_manifest && role->deprecated_stateful) {
+        error(entry.at, prefix_ + entry.key,
+              "has stateful: false, but holds_data or on_host_lost says the opposite; keep only "
+              "stateful");
+      }
       if (values.stateful) {
         resource_.attributes[entry.key + "." + stateful_field] =
             *values.stateful ? "true" : "false";
@@ -134,6 +139,9 @@ class ResourceReader {
       read_attribute(entry, found->second);
     } else if (is_common_attribute(entry.key)) {
       read_common(entry);
+    } else if (entry.key == stateful_field) {
+      error(entry.at, prefix_ + entry.key,
+            "is a setting of a role; write it beside the ip and the image of that role");
     } else {
       std::vector<std::string> known;
       for (const RoleType& other : type_.roles) known.push_back(other.name.value);

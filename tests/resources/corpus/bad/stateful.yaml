@@ -2,6 +2,8 @@ generic:
   stores:
     ensure: running
     old: {ip: 10.0.0.1, image: w, holds_data: true}
+    both: {ip: 10.0.0.2, image: w, holds_data: true, stateful: false}
+    stateful: true
 web:
   shop:
     ensure: running
