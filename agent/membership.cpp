@@ -78,8 +78,10 @@ void check_ties(const Member& member, const HostTies& ties, bool force, MembersJ
     return;
   }
   if (!ties.disks.empty()) {
-    judged.mistakes.push_back("it may have disks that must not be lost: " + in_a_row(ties.disks));
-    judged.next = "bring it back, or give up their data first: agentctl disk abandon INSTANCE";
+    judged.mistakes.push_back(member.name +
+                              " may have the only disks of stateful VMs: " + in_a_row(ties.disks));
+    judged.next =
+        "bring it back, or give up their data first: agentctl disk abandon " + *ties.disks.begin();
   }
   if (ties.instances.empty()) return;
   const std::string names = in_a_row(ties.instances);

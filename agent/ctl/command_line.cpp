@@ -87,7 +87,7 @@ void add_name(CLI::App* verb, Options& options, const std::string& help, bool re
 
 void add_new_disks(CLI::App* verb, Options& options) {
   verb->add_flag("--new-disks", options.new_disks,
-                 "another image may put aside disks that hold data");
+                 "let stateful VMs restart on new, empty disks; the old disks are retained");
 }
 
 // Going back: to what a resource was, to what a site was.

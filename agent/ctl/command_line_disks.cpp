@@ -41,7 +41,10 @@ void add_disk_commands(CLI::App& app, Options& options, int& seconds) {
   command = add(*disk, "abandon",
                 "give up the disk that a VM waits for, so that it starts without that data",
                 "agentctl disk abandon myweb-database-1");
-  add_instance(command, "the instance whose disk to give up")->required();
+  add_instance(
+      command,
+      "the instance whose disk to give up; if its host returns, the disk is retained there")
+      ->required();
   add_confirmation(command);
 }
 

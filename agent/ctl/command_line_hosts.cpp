@@ -91,7 +91,8 @@ void add_host_verb(CLI::App& app, Options& options) {
   };
   const auto taken_out = [&](CLI::App* made) {
     made->add_flag("--force", change.force,
-                   "it is lost and switched off for good, with whatever disks it has");
+                   "the host is lost and powered off permanently; stateful VMs still wait for "
+                   "their disks until `disk abandon`");
     made->add_flag("--yes", options.yes, "do not ask");
   };
   CLI::App* made = action(

@@ -6,6 +6,7 @@
 #include "agent/ctl/table.hpp"
 #include "agent/ctl/wait.hpp"
 #include "resources/image.hpp"
+#include "resources/storage/reasons.hpp"
 
 namespace cierzo::ctl {
 namespace {
@@ -26,11 +27,32 @@ Disks select_disks(const Options& options) {
   return answer;
 }
 
-Refusal no_such_disk(const Options& options, const api::DisksView& view) {
-  const std::string& id = options.disk.id;
-  return {exit_failed,
-          {options.disk.instance + " has no retained disk" + (id.empty() ? "" : " " + id),
-           view.warnings, "see the retained disks: agentctl disk list"}};
+// The name may be misspelled, so the answer must not suggest that the data is gone.
+constexpr const char* check_the_name =
+    "check the name against all retained disks: agentctl disk list";
+
+std::string no_such_disk(const Options& options) {
+  const api::DiskRequest& wanted = options.disk;
+  if (wanted.instance.empty()) return "no disks are retained";
+  return wanted.instance + " has no retained disk" + (wanted.id.empty() ? "" : " " + wanted.id);
+}
+
+std::string nothing_found(const Options& options) {
+  const bool named = !options.disk.instance.empty();
+  return no_such_disk(options) + (named ? std::string("; ") + check_the_name : "") + "\n";
+}
+
+api::ApplyAnswer purge_answer(const api::DisksView& view, const std::string& verb) {
+  api::ApplyAnswer answer;
+  for (const api::DiskRow& disk : view.disks) {
+    answer.changes.push_back({disk.instance,
+                              "purged",
+                              {},
+                              {std::string(disk.stateful ? "stateful " : "") + "disk " + disk.id +
+                               " of " + disk.instance + " on " + disk.host + " " + verb + " (" +
+                               size_in_words(disk.bytes) + ")"}});
+  }
+  return answer;
 }
 
 Change post(const Options& options, const std::string& what, const api::DiskRequest& request) {
@@ -149,9 +171,7 @@ int disk_list(const Options& options, Terminal& terminal) {
   if (const auto* refusal = std::get_if<Refusal>(&answer)) return fail(options, terminal, *refusal);
   const auto& view = std::get<api::DisksView>(answer);
   for (const std::string& warning : view.warnings) terminal.err << "warning: " << warning << "\n";
-  const bool none_of_it = view.disks.empty() && !options.disk.instance.empty();
-  print(options, terminal, view,
-        none_of_it ? options.disk.instance + " has no retained disk\n" : show_disks(view));
+  print(options, terminal, view, view.disks.empty() ? nothing_found(options) : show_disks(view));
   return exit_done;
 }
 
@@ -159,11 +179,24 @@ int disk_restore(const Options& options, Terminal& terminal) {
   const Disks answer = select_disks(options);
   if (const auto* refusal = std::get_if<Refusal>(&answer)) return fail(options, terminal, *refusal);
   const auto& view = std::get<api::DisksView>(answer);
-  if (view.disks.empty()) return fail(options, terminal, no_such_disk(options, view));
+  if (view.disks.empty()) {
+    return fail(options, terminal,
+                {exit_failed, {no_such_disk(options), view.warnings, check_the_name}});
+  }
   for (const std::string& warning : view.warnings) terminal.err << "warning: " << warning << "\n";
   const api::DiskRow& disk = view.disks.front();
-  auto result = change(options, terminal, "restore", {disk.instance, disk.id},
-                       "Restore the disk that was retained at " + disk.retained_at + "?");
+  if (options.disk.id.empty() && disk.reason.starts_with(switched_disks)) {
+    const std::string text =
+        disk.instance +
+        " has already switched to another of its disks; nothing was changed. To undo that: "
+        "agentctl disk restore " +
+        disk.instance + " --id " + disk.id;
+    print_effects(options, terminal, {{{disk.instance, "unchanged", {}, {text}}}, {}, "", 0});
+    return exit_done;
+  }
+  auto result = change(
+      options, terminal, "restore", {disk.instance, disk.id},
+      "Restore the disk that was retained at " + disk.retained_at + " (" + disk.reason + ")?");
   if (const int* code = std::get_if<int>(&result)) return *code;
   auto& accepted = std::get<api::ApplyAnswer>(result);
   if (options.no_wait) {
@@ -191,26 +224,18 @@ int disk_purge(const Options& options, Terminal& terminal) {
   if (const auto* refusal = std::get_if<Refusal>(&answer)) return fail(options, terminal, *refusal);
   const auto& view = std::get<api::DisksView>(answer);
   for (const std::string& warning : view.warnings) terminal.err << "warning: " << warning << "\n";
-  api::ApplyAnswer deleted;
   if (view.disks.empty()) {
-    print(options, terminal, deleted, "no retained disk matches; nothing was deleted\n");
+    print(options, terminal, api::ApplyAnswer{}, "nothing was deleted: " + nothing_found(options));
     return exit_done;
   }
-  for (const api::DiskRow& disk : view.disks) {
-    deleted.changes.push_back(
-        {disk.instance,
-         "purged",
-         {},
-         {std::string(disk.stateful ? "stateful " : "") + "disk " + disk.id + " of " +
-          disk.instance + " on " + disk.host + " is deleted (" + size_in_words(disk.bytes) + ")"}});
-  }
   const std::string question = "Delete " + counted(view.disks.size(), "disk") + " permanently?";
-  if (const auto code = confirm(options, terminal, deleted, question)) return *code;
+  if (const auto code = confirm(options, terminal, purge_answer(view, "will be deleted"), question))
+    return *code;
   std::vector<std::string> errors;
   for (const api::DiskRow& disk : view.disks) {
     const Change result = post(options, "purge", {disk.instance, disk.id});
     if (const auto* refusal = std::get_if<Refusal>(&result)) {
-      errors.push_back("disk " + disk.id + ": " + refusal->error.error);
+      errors.push_back(disk.instance + ": " + refusal->error.error);
     }
   }
   if (!errors.empty()) {
@@ -220,12 +245,13 @@ int disk_purge(const Options& options, Terminal& terminal) {
                       " could not be deleted",
                   errors, "see what is left: agentctl disk list"}});
   }
-  print_effects(options, terminal, deleted);
+  print_effects(options, terminal, purge_answer(view, "was deleted"));
   return exit_done;
 }
 
 int disk_abandon(const Options& options, Terminal& terminal) {
-  const auto result = change(options, terminal, "abandon", options.disk, "Give up this data?");
+  const auto result = change(options, terminal, "abandon", options.disk,
+                             "If the disk comes back, it is retained. Give up this data?");
   if (const int* code = std::get_if<int>(&result)) return *code;
   print_effects(options, terminal, std::get<api::ApplyAnswer>(result));
   return exit_done;

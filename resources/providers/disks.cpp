@@ -19,6 +19,7 @@
 #include "resources/providers/seed_image.hpp"
 #include "resources/providers/snapshots.hpp"
 #include "resources/providers/whole_file.hpp"
+#include "resources/storage/reasons.hpp"
 
 namespace cierzo {
 namespace {
@@ -512,7 +513,7 @@ void Disks::restore(const InstanceName& name, const RestoreDisk& restore) const 
   const std::string base = backing_file(retention_.disk_path(name, restore.id));
   const DiskOwner owner = retention_.owner(name, restore.id);
   if (there(base)) check_image(name, owner, base, sample_of(base));
-  retain(name, owner.stateful, "disk " + restore.id + " was restored in its place");
+  retain(name, owner.stateful, switched_to_disk(restore.id));
   if (there(overlay_path(name))) {
     refuse(FailureKind::already_exists,
            overlay_path(name) + " was not made by this agent: move it away");

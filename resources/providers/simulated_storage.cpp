@@ -5,6 +5,7 @@
 #include "resources/digest.hpp"
 #include "resources/providers/simulated.hpp"
 #include "resources/providers/simulated_call.hpp"
+#include "resources/storage/reasons.hpp"
 
 namespace cierzo {
 namespace {
@@ -106,7 +107,7 @@ Outcome SimulatedProvider::restore_disk(const InstanceName& name, const RestoreD
   if (found == retained_.end()) return no_such_disk(name, restore.id);
   Overlay overlay = std::move(found->overlay);
   retained_.erase(found);
-  set_aside(name, overlay.stateful, "disk " + restore.id + " was restored in its place", false);
+  set_aside(name, overlay.stateful, switched_to_disk(restore.id), false);
   overlay.use = {restore.incarnation, false};
   overlay.fresh = false;
   overlays_[name] = std::move(overlay);

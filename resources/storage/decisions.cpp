@@ -82,7 +82,7 @@ DiskDecision abandon_disk(const World& world, const InstanceName& name) {
       vm && vm->run == RunState::paused && awaited && awaited->host != vm->host;
   if ((vm && !is_stale_vm) || index.in_flight(name)) {
     return {Verdict::refused, name.value + " is running or starting, and waits for no disk",
-            "to give up its disk anyway, first: agentctl stop " + instance.resource.value};
+            "nothing was changed; see its state: agentctl describe " + name.value};
   }
   if (!copies.unknown.empty()) {
     return {Verdict::refused, name.value + " may still be running: " + copies.unknown,

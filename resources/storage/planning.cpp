@@ -1,6 +1,7 @@
 // The planner's steps that protect data: waiting for a disk, restoring one, and choosing what
 // happens to a superseded one. (docs/design/STORAGE.md)
 #include "resources/planner.hpp"
+#include "resources/storage/reasons.hpp"
 #include "resources/storage/same_storage.hpp"
 
 namespace cierzo {
@@ -33,7 +34,8 @@ bool Planner::await_disk(const Subject& s) {
         "the instance is stateful, and its data is on that disk");
   } else {
     block(s.instance.name, false,
-          awaited->where + "; it is stateful and waits for that disk. To give up the data: " +
+          awaited->where +
+              "; it is stateful and waits for that disk. Bring it back, or give up the data: " +
               abandon_command(s.instance.name));
   }
   return true;
@@ -105,9 +107,12 @@ void Planner::remove_stale_disk(const Subject& s) {
   // A live migration has taken every block along, so nothing is given up.
   const bool migrated =
       stale.leave.state == Leave::State::left && stale.leave.to == vm.host && !vm.fresh_disk;
+  const std::string what = migrated        ? "the VM was migrated to "
+                           : vm.fresh_disk ? "the VM continued on an empty disk on "
+                                           : std::string(switched_disks) + " on ";
   act(s.instance.name, stale.host,
       RemoveDisk{migrated ? Disposal::erase : retention_of(s.instance)},
-      "was replaced: it runs on " + index_.host_name(vm.host));
+      what + index_.host_name(vm.host));
 }
 
 }  // namespace cierzo

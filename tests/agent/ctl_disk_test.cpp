@@ -1,4 +1,5 @@
 // agentctl disk: nothing is given up or deleted without confirmation.
+#include "resources/storage/reasons.hpp"
 #include "tests/agent/ctl_bed.hpp"
 
 namespace cierzo::ctl {
@@ -56,6 +57,19 @@ TEST_F(Ctl, DiskRestoreFailsWhenTheLeaderHasGivenItUp) {
   EXPECT_NE(err_.find("disk aaaaaaaa could not be restored"), std::string::npos) << err_;
   EXPECT_EQ(run({"disk", "restore", "db-data-2", "--yes"}), exit_failed);
   EXPECT_NE(err_.find("db-data-2 has no retained disk"), std::string::npos) << err_;
+}
+
+TEST_F(Ctl, DiskRestoreIsNotUndoneByRepeatingIt) {
+  api::DisksView view = two_disks();
+  view.disks[0].reason = switched_to_disk("cccccccc");
+  script("GET /v1/disks", view);
+  script("POST /v1/disks/restore", api::ApplyAnswer{{{"db-data-1", "restored"}}, {}, "", 0});
+  EXPECT_EQ(run({"disk", "restore", "db-data-1", "--yes"}), exit_done);
+  EXPECT_NE(out_.find("db-data-1 --id aaaaaaaa"), std::string::npos) << out_;
+  EXPECT_EQ(last_request().method, "GET");
+  EXPECT_EQ(run({"disk", "restore", "db-data-1", "--id", "aaaaaaaa", "--yes", "--no-wait"}),
+            exit_done);
+  EXPECT_EQ(last_request().method, "POST");
 }
 
 }  // namespace

@@ -356,6 +356,8 @@ class TestHostFailure:
         site.wait_until(
             lambda: [row["host"] for row in toys.retained_disks(site, self.STATELESS)] == [TARGET],
             30, "the disk that was used since the failover is retained instead")
+        agentctl(site, "disk", "restore", self.STATELESS, "--yes")
+        assert read_note(site, self.STATELESS) == "before", "a retry does not undo the restore"
 
     def test_disk_purge_deletes_only_the_retained_disk_of_that_instance(self, site):
         assert len(retained_files(site.host(TARGET), self.STATELESS)) == 1

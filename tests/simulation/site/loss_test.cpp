@@ -319,7 +319,7 @@ TEST_F(Loss, removing_a_host_does_not_give_up_the_disk_that_a_vm_waits_for) {
   ASSERT_EQ(domains(n5), 1U);
   lose({n5});
   site.run_for(10s);
-  const std::string refusal = "it may have disks that must not be lost: archive-store-1";
+  const std::string refusal = " may have the only disks of stateful VMs: archive-store-1";
   EXPECT_NE(remove("node5", false).body.find(refusal), std::string::npos);
   hand_over(n2);
   site.run_for(10s);
