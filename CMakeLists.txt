@@ -2,6 +2,7 @@ cmake_minimum_required(VERSION 3.25)
 project(cierzo VERSION 0.1.0 LANGUAGES CXX)
 
 option(CIERZO_PURE_ONLY "Build only the pure libraries and their tests (for sanitizers)" OFF)
+option(CIERZO_TESTS "Build the tests, which need more packages" OFF)
 option(CIERZO_FUZZ "Build the libFuzzer targets (needs clang)" OFF)
 set(CIERZO_SANITIZE "" CACHE STRING "Sanitizers, as -fsanitize takes them: address,undefined or thread")
 
@@ -19,14 +20,51 @@ if(CCACHE)
 endif()
 
 # Every target of the project links this: warnings, sanitizers and the include root in one place.
+# Warnings are errors only in the developers' presets, so that a newer compiler does not stop a user.
 add_library(cierzo_options INTERFACE)
-target_compile_options(cierzo_options INTERFACE -Wall -Wextra -Wpedantic -Wconversion -Wshadow -Werror)
+target_compile_options(cierzo_options INTERFACE -Wall -Wextra -Wpedantic -Wconversion -Wshadow)
+# GCC takes each source of a combined unit for a header, where this warning would be right.
+target_compile_options(cierzo_options INTERFACE $<$<CXX_COMPILER_ID:GNU>:-Wno-subobject-linkage>)
 target_include_directories(cierzo_options INTERFACE ${CMAKE_SOURCE_DIR})
 if(CIERZO_SANITIZE)
   target_compile_options(cierzo_options INTERFACE -fsanitize=${CIERZO_SANITIZE} -fno-sanitize-recover=all
                                                   -fno-omit-frame-pointer)
   target_link_options(cierzo_options INTERFACE -fsanitize=${CIERZO_SANITIZE})
 endif()
+
+# Most of the code waits for the network or the hypervisor, and -O1 compiles in two thirds of the time.
+set(cierzo_light_optimization $<$<CONFIG:RelWithDebInfo>:-O1>)
+
+# cierzo_library(NAME DIRECTORY... [HOT] [DEPENDS name...] [LINKS target...] [SEPARATE file...]
+#                [EXCEPT file...])
+#
+# Builds the sources of the directories as the library cierzo_NAME. Several sources are compiled as one
+# unit, because parsing the headers takes longer than compiling a typical file.
+#   HOT       The library is on the planner's or the election's path and is fully optimized.
+#   DEPENDS   Our libraries that it uses, without the prefix.
+#   LINKS     Other people's libraries that only its sources use.
+#   SEPARATE  Sources that are a unit of their own: they include a large library that the others do not.
+#   EXCEPT    Sources that belong to another target.
+option(CIERZO_UNITY "Compile several sources as one unit; turn it off to find missing includes" ON)
+function(cierzo_library NAME)
+  cmake_parse_arguments(ARG "HOT" "" "DEPENDS;LINKS;SEPARATE;EXCEPT" ${ARGN})
+  list(TRANSFORM ARG_UNPARSED_ARGUMENTS APPEND /*.cpp OUTPUT_VARIABLE patterns)
+  file(GLOB sources CONFIGURE_DEPENDS RELATIVE ${CMAKE_CURRENT_SOURCE_DIR} ${patterns})
+  list(REMOVE_ITEM sources ${ARG_EXCEPT})
+  list(TRANSFORM ARG_DEPENDS PREPEND cierzo_)
+  add_library(cierzo_${NAME} STATIC ${sources})
+  target_link_libraries(cierzo_${NAME} PUBLIC cierzo_options ${ARG_DEPENDS} PRIVATE ${ARG_LINKS})
+  set_target_properties(cierzo_${NAME} PROPERTIES UNITY_BUILD ${CIERZO_UNITY} UNITY_BUILD_BATCH_SIZE 20)
+  if(ARG_SEPARATE)
+    set_source_files_properties(${ARG_SEPARATE} PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)
+  endif()
+  if(NOT ARG_HOT)
+    target_compile_options(cierzo_${NAME} PRIVATE ${cierzo_light_optimization})
+  endif()
+  if(CIERZO_FUZZ)
+    target_compile_options(cierzo_${NAME} PRIVATE -fsanitize=fuzzer-no-link)
+  endif()
+endfunction()
 
 find_package(Threads REQUIRED)
 find_package(PkgConfig REQUIRED)
@@ -36,9 +74,9 @@ add_subdirectory(manifests)
 add_subdirectory(resources)
 add_subdirectory(election)
 add_subdirectory(monitor)
-if(NOT CIERZO_PURE_ONLY)
-  add_subdirectory(agent)
-endif()
+add_subdirectory(agent)
 
-enable_testing()
-add_subdirectory(tests)
+if(CIERZO_TESTS)
+  enable_testing()
+  add_subdirectory(tests)
+endif()

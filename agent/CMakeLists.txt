@@ -1,95 +1,59 @@
-# The shell: one library, two programs. Every subfolder adds its own files to the library.
+# One library per directory, lowest first, and the three programs. tests/lint/rules.cpp enforces the order.
+pkg_check_modules(ZMQ REQUIRED IMPORTED_TARGET GLOBAL libzmq)
+target_compile_definitions(cierzo_options INTERFACE CIERZO_VERSION="${PROJECT_VERSION}")
+
+# These two read untrusted input and are fuzzed, so they must build with clang and without the rest.
+include(proto/wire.cmake)
+cierzo_library(config config DEPENDS election storage LINKS PkgConfig::ZMQ)
+target_compile_definitions(cierzo_config PRIVATE CIERZO_TYPES="${CMAKE_SOURCE_DIR}/resources/types")
+cierzo_library(proto proto DEPENDS config inventory LINKS cierzo_wire)
+
+if(CIERZO_PURE_ONLY)
+  return()
+endif()
+
 find_package(CLI11 REQUIRED)
+find_package(OpenSSL REQUIRED)
 find_package(SQLiteCpp REQUIRED)
 find_package(spdlog REQUIRED)
-pkg_check_modules(ZMQ REQUIRED IMPORTED_TARGET libzmq)
 
-# The guard links this and nothing else: little can keep it from its work.
-add_library(cierzo_guard STATIC clock.cpp guard/keeper.cpp guard/page.cpp guard/rules.cpp
-  guard/voice.cpp)
-target_link_libraries(cierzo_guard PUBLIC cierzo_options)
+# The guard links the clock and nothing else, so that little can keep it from its work.
+add_library(cierzo_clock STATIC runtime/clock.cpp)
+target_link_libraries(cierzo_clock PUBLIC cierzo_options)
+cierzo_library(guard guard DEPENDS clock EXCEPT guard/main.cpp)
 add_executable(cierzo-guard guard/main.cpp)
-target_compile_definitions(cierzo-guard PRIVATE CIERZO_VERSION="${PROJECT_VERSION}")
 target_link_libraries(cierzo-guard PRIVATE cierzo_guard)
 
-add_library(cierzo_agent STATIC
-  agent.cpp
-  agent_boots.cpp
-  agent_join.cpp
-  agent_loss.cpp
-  agent_metrics.cpp
-  agent_views.cpp
-  asio.cpp
-  asio_executor.cpp
-  chronicle.cpp
-  config.cpp
-  config_field.cpp
-  config_keys.cpp
-  daemon.cpp
-  declared.cpp
-  desired.cpp
-  events.cpp
-  describe.cpp
-  fence.cpp
-  guard/link.cpp
-  guest_watch.cpp
-  guests.cpp
-  image_copier.cpp
-  history.cpp
-  hooks.cpp
-  jobs.cpp
-  joining.cpp
-  leader.cpp
-  leader_catalog.cpp
-  leader_telling.cpp
-  leader_upkeep.cpp
-  membership.cpp
-  meter.cpp
-  migrator.cpp
-  metrics.cpp
-  notify.cpp
-  outbox.cpp
-  recover.cpp
-  requests.cpp
-  requests_guest.cpp
-  requests_look.cpp
-  requests_images.cpp
-  requests_change.cpp
-  requests_join.cpp
-  requests_resource.cpp
-  requests_upkeep.cpp
-  requests_way.cpp
-  site_view.cpp
-  socket_passage.cpp
-  storage/leader.cpp
-  storage/requests.cpp
-  storage/watch.cpp
-  timing.cpp
-  types.cpp
-  upkeep_view.cpp
-  web.cpp
-  worker.cpp
-  worker_report.cpp)
-set_source_files_properties(config.cpp PROPERTIES COMPILE_DEFINITIONS CIERZO_TYPES="${CMAKE_SOURCE_DIR}/resources/types")
-# Boost.Asio is compiled once, in asio.cpp.
-target_compile_definitions(cierzo_agent PUBLIC BOOST_ASIO_SEPARATE_COMPILATION BOOST_ASIO_NO_DEPRECATED
-                                               CIERZO_VERSION="${PROJECT_VERSION}")
-target_link_libraries(cierzo_agent
-  PUBLIC cierzo_options cierzo_guard cierzo_election cierzo_monitor cierzo_providers cierzo_resources cierzo_manifests
-         Threads::Threads
-  PRIVATE cierzo_wire PkgConfig::ZMQ SQLiteCpp spdlog::spdlog)
+# Boost.Asio is compiled once, in runtime/asio.cpp.
+cierzo_library(runtime runtime DEPENDS clock common LINKS spdlog::spdlog OpenSSL::SSL
+  SEPARATE runtime/asio.cpp EXCEPT runtime/clock.cpp)
+target_compile_definitions(cierzo_runtime PUBLIC BOOST_ASIO_SEPARATE_COMPILATION BOOST_ASIO_NO_DEPRECATED)
+target_link_libraries(cierzo_runtime PUBLIC Threads::Threads)
 
-add_subdirectory(net)
-add_subdirectory(store)
-add_subdirectory(api)
-add_subdirectory(ctl)
-add_subdirectory(page)
-
+cierzo_library(guard_client guard/client DEPENDS guard runtime)
+cierzo_library(store store DEPENDS proto runtime LINKS SQLiteCpp)
+cierzo_library(cluster cluster DEPENDS proto runtime schema)
+cierzo_library(net net DEPENDS proto runtime LINKS PkgConfig::ZMQ)
+cierzo_library(worker worker DEPENDS health proto runtime)
+cierzo_library(leader leader DEPENDS cluster os reconciler)
+cierzo_library(telemetry telemetry DEPENDS os proto runtime)
+add_subdirectory(ui)
+cierzo_library(api api api/handlers DEPENDS leader metrics status ui worker SEPARATE api/type_list.cpp)
+cierzo_library(http api/http DEPENDS api LINKS OpenSSL::SSL SEPARATE api/http/client.cpp)
+cierzo_library(agent . DEPENDS guard_client http libvirt net store telemetry EXCEPT main.cpp SEPARATE daemon.cpp)
 add_executable(agentd main.cpp)
 target_link_libraries(agentd PRIVATE cierzo_agent CLI11::CLI11)
 
-# They are root's, and one of them listens: addresses of functions are fixed before they run.
+# agentctl is a library too, so that tests can run its subcommands.
+cierzo_library(ctl ctl ctl/commands ctl/output DEPENDS http net LINKS CLI11::CLI11 EXCEPT ctl/main.cpp)
+add_executable(agentctl ctl/main.cpp)
+target_link_libraries(agentctl PRIVATE cierzo_ctl)
+# It starts for every command, so it does not load the agent's libraries that it does not use.
+target_link_options(agentctl PRIVATE -Wl,--as-needed)
+
 foreach(program agentd agentctl cierzo-guard)
+  target_compile_options(${program} PRIVATE ${cierzo_light_optimization})
+  # They run as root and one of them listens, so function addresses are fixed before they start.
   target_link_options(${program} PRIVATE -Wl,-z,relro,-z,now)
 endforeach()
 

@@ -3,9 +3,9 @@
 #include <algorithm>
 #include <utility>
 
-#include "agent/desired.hpp"
-#include "agent/log.hpp"
-#include "agent/site_view.hpp"
+#include "agent/api/handlers/status_view.hpp"
+#include "agent/cluster/catalog_view.hpp"
+#include "agent/runtime/log.hpp"
 
 namespace cierzo {
 namespace {

@@ -19,23 +19,23 @@
 #include <string>
 #include <vector>
 
-#include "agent/api/request.hpp"
-#include "agent/chronicle.hpp"
-#include "agent/config.hpp"
-#include "agent/events.hpp"
-#include "agent/executor.hpp"
-#include "agent/fence.hpp"
-#include "agent/guard/guard.hpp"
-#include "agent/guests.hpp"
-#include "agent/leader.hpp"
-#include "agent/meter.hpp"
-#include "agent/outbox.hpp"
-#include "agent/passage.hpp"
-#include "agent/requests.hpp"
+#include "agent/api/router.hpp"
+#include "agent/cluster/event_log.hpp"
+#include "agent/cluster/event_replication.hpp"
+#include "agent/cluster/outbox.hpp"
+#include "agent/config/config.hpp"
+#include "agent/guard/client/guard.hpp"
+#include "agent/leader/fence_agent.hpp"
+#include "agent/leader/leader.hpp"
+#include "agent/proto/routes.hpp"
 #include "agent/store/store.hpp"
-#include "agent/worker.hpp"
+#include "agent/worker/guest_sessions.hpp"
+#include "agent/worker/migration_tunnel.hpp"
+#include "agent/worker/worker.hpp"
 #include "election/node.hpp"
-#include "resources/provider.hpp"
+#include "monitor/metrics/registry.hpp"
+#include "resources/common/executor.hpp"
+#include "resources/providers/provider.hpp"
 
 namespace cierzo {
 
@@ -56,11 +56,11 @@ struct AgentSeams {
   std::function<void()> left;
   election::Mutations mutations{};  // For tests only.
   FenceRun fence = {};              // Runs fence programs; empty: none is run.
-  // For programs of hooks.d (hooks.hpp). May be empty.
+  // For programs of hooks.d (event_hooks.hpp). May be empty.
   std::function<void(const api::HookView&)> happened{};
   // These are the members from now on: whom to listen to, and where they are. May be empty.
   std::function<void(const election::Members&)> members{};
-  // What earlier agents of this host handed to `keep_events`, and that: chronicle.hpp.
+  // What earlier agents of this host handed to `keep_events`, and that: event_replication.hpp.
   std::function<std::vector<Event>()> kept_events{};
   std::function<void(std::vector<Event>)> keep_events{};
   // The public keys of the open invitations from now on: whoever has one may ask to be let in, and
@@ -124,7 +124,7 @@ class Agent {
   void write_done(election::WriteId write, WriteOutcome outcome, const std::string& why);
   void unhold_returned();
 
-  // Proof that hosts are off: agent_loss.cpp. (rule 14)
+  // Proof that hosts are off: agent_fencing.cpp. (rule 14)
   [[nodiscard]] election::LostMark lost_mark(HostId host, bool fenced) const;
   void write_lost(const std::map<HostId, election::LostMark>& marks, const WriteDone& done);
   void unmark(HostId host);
@@ -133,7 +133,7 @@ class Agent {
   [[nodiscard]] bool being_written(const std::string& key) const;
   [[nodiscard]] FencerHooks fencer_hooks();
 
-  // Who was there before the site was down: agent_boots.cpp.
+  // Who was there before the site was down: agent_outage.cpp.
   struct BootsNow {
     BootRecord record;
     // It may be written down: every host has spoken or is lost. What is written before that cannot

@@ -1,12 +1,12 @@
 // Hosts that come by a token: whom the door lets speak, who gets a vote, and what a new host's
-// configuration is told. (joining.hpp)
+// configuration is told. (join_tokens.hpp)
 #include <algorithm>
 
 #include "agent/agent.hpp"
-#include "agent/clock.hpp"
-#include "agent/config_keys.hpp"
-#include "agent/joining.hpp"
-#include "agent/timing.hpp"
+#include "agent/cluster/join_tokens.hpp"
+#include "agent/cluster/timing.hpp"
+#include "agent/config/keys.hpp"
+#include "agent/runtime/clock.hpp"
 
 namespace cierzo {
 namespace {

@@ -2,9 +2,9 @@
 #include <utility>
 
 #include "agent/agent.hpp"
-#include "agent/clock.hpp"
-#include "agent/metrics.hpp"
-#include "agent/site_view.hpp"
+#include "agent/api/handlers/status_view.hpp"
+#include "agent/runtime/clock.hpp"
+#include "monitor/metrics/prometheus.hpp"
 
 namespace cierzo {
 namespace {

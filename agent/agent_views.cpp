@@ -1,11 +1,11 @@
 // What people, scripts and the leader's plan see of this agent: hosts, resources, who is missing.
 #include "agent/agent.hpp"
-#include "agent/clock.hpp"
-#include "agent/net/address.hpp"
-#include "agent/site_view.hpp"
-#include "agent/storage/requests.hpp"
-#include "agent/types.hpp"
-#include "agent/upkeep_view.hpp"
+#include "agent/api/handlers/disks.hpp"
+#include "agent/api/handlers/hosts_view.hpp"
+#include "agent/api/handlers/status_view.hpp"
+#include "agent/api/type_list.hpp"
+#include "agent/config/address.hpp"
+#include "agent/runtime/clock.hpp"
 
 namespace cierzo {
 namespace {

@@ -5,7 +5,7 @@
 #include <string>
 #include <vector>
 
-#include "agent/config.hpp"
+#include "agent/config/config.hpp"
 
 namespace boost::asio {
 class io_context;

@@ -6,10 +6,10 @@
 #include <iostream>
 
 #include "agent/agent.hpp"
-#include "agent/asio.hpp"
-#include "agent/config.hpp"
+#include "agent/config/config.hpp"
 #include "agent/daemon.hpp"
-#include "agent/log.hpp"
+#include "agent/runtime/asio.hpp"
+#include "agent/runtime/log.hpp"
 
 namespace {
 

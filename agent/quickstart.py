@@ -1,7 +1,7 @@
 """The quickstart's story, told while it happens. Started by agent/quickstart, which says how.
 
 Outside an enclosure this builds programs and images and then runs itself inside one (tests/system/
-bed/enclosure.py), where no process, namespace, mount or address can outlive it. The hosts are the
+harness/enclosure.py), where no process, namespace, mount or address can outlive it. The hosts are the
 test bed's: what is shown here is what the system tests test.
 """
 
@@ -21,8 +21,8 @@ import urllib.request
 REPOSITORY = pathlib.Path(__file__).resolve().parents[1]
 sys.path.insert(0, str(REPOSITORY / "tests" / "system"))
 
-from bed import enclosure  # noqa: E402  (needs the path above)
-from bed.site import BUILD, IMAGES, CommandFailed, Site  # noqa: E402
+from harness import enclosure  # noqa: E402  (needs the path above)
+from harness.cluster import BUILD, IMAGES, CommandFailed, Cluster  # noqa: E402
 
 MANIFEST = "manifests/examples/web.yaml"
 RESOURCE = "myweb"
@@ -372,7 +372,7 @@ def tell_story(options, tell):
     """Inside the enclosure: the whole story; the exit status."""
     story = None
     try:
-        with Site(hosts=3) as site:
+        with Cluster(hosts=3) as site:
             story = Story(site, tell)
             try:
                 story.bring_up()

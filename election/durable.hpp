@@ -8,9 +8,9 @@
 #include <string>
 #include <vector>
 
-#include "election/catalog.hpp"
-#include "election/members.hpp"
-#include "resources/ids.hpp"
+#include "election/catalog/catalog.hpp"
+#include "election/membership/members.hpp"
+#include "resources/common/ids.hpp"
 
 namespace cierzo::election {
 

@@ -34,13 +34,13 @@
 #include <variant>
 #include <vector>
 
-#include "election/catalog.hpp"
+#include "election/catalog/catalog.hpp"
 #include "election/durable.hpp"
-#include "election/members.hpp"
+#include "election/fault_injection.hpp"
+#include "election/leases/host_lease.hpp"
+#include "election/membership/members.hpp"
 #include "election/message.hpp"
-#include "election/mutations.hpp"
-#include "election/permits.hpp"
-#include "resources/ids.hpp"
+#include "resources/common/ids.hpp"
 
 namespace cierzo::election {
 

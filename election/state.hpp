@@ -4,7 +4,7 @@
 // event, advance everything that time or the event has made due. Output is collected on the way.
 //   node.cpp       entry points, queries        voter.cpp   promises, grants, stores (4, 7-9, 12,
 //   20) candidate.cpp  rounds, candidacy (1-6)      leader.cpp  authority, heartbeats, permits
-//   (8-10, 12, 15) member_changes.cpp  (23) catalog_leader.cpp  recovery, writes (5, 20)  site.cpp
+//   (8-10, 12, 15) reconfiguration.cpp  (23) replication.cpp  recovery, writes (5, 20)  site.cpp
 //   starting a site, lost state (22)  recovery.cpp  a site made anew from one voter (22)
 #pragma once
 #include <algorithm>
@@ -12,8 +12,8 @@
 #include <map>
 #include <set>
 
-#include "election/bully.hpp"
-#include "election/grants.hpp"
+#include "election/bully/bully.hpp"
+#include "election/leases/leader_lease.hpp"
 #include "election/node.hpp"
 
 namespace cierzo::election {
@@ -125,7 +125,7 @@ struct Node::State {
   void change_catalog(const CatalogDelta& delta);
   Shortage shortage(Time now) const;
 
-  // member_changes.cpp
+  // reconfiguration.cpp
   void recall_members();
   void members_of_catalog();
   [[nodiscard]] bool hear_members(const Configuration& heard);
@@ -188,7 +188,7 @@ struct Node::State {
   void review_host(Time now, HostId host);
   void review_hosts(Time now);
 
-  // catalog_leader.cpp
+  // replication.cpp
   void recover(Time now, const Candidacy& won);
   void fetch_next(Time now);
   void restamp(Time now);

@@ -11,7 +11,9 @@ namespace {
 constexpr std::size_t line_width_max = 90;  // an array or hash on one line up to here
 
 // Attribute values such as `running` are written bare, as everybody writes them in Puppet.
-bool is_bare_word(std::string_view text) { return is_attribute_name(text) && is_type_name(text); }
+bool needs_no_quotes(std::string_view text) {
+  return is_attribute_name(text) && is_type_name(text);
+}
 
 bool is_control(char c) { return static_cast<unsigned char>(c) < 0x20 || c == 0x7f; }
 
@@ -50,7 +52,7 @@ std::string quoted(std::string_view text) {
   return control ? double_quoted(text) : single_quoted(text);
 }
 
-std::string key_text(const std::string& key) { return is_bare_word(key) ? key : quoted(key); }
+std::string key_text(const std::string& key) { return needs_no_quotes(key) ? key : quoted(key); }
 
 struct OneLine {
   std::string operator()(std::monostate) const { return "undef"; }
@@ -106,7 +108,7 @@ void append_declaration(std::string& out, const Declaration& declaration) {
   for (const Entry& entry : declaration.attributes) {
     out += "  " + entry.key + std::string(longest - entry.key.size(), ' ') + " => ";
     const auto* text = std::get_if<std::string>(&entry.value.data);
-    if (text != nullptr && is_bare_word(*text)) {
+    if (text != nullptr && needs_no_quotes(*text)) {
       out += *text;
     } else {
       append_value(out, entry.value, 2);

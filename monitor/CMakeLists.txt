@@ -1,3 +1,8 @@
-# TRUTH: what hosts report, what the leader may believe of it, and what checks mean. Pure.
-add_library(cierzo_monitor STATIC checks.cpp inventory.cpp report.cpp)
-target_link_libraries(cierzo_monitor PUBLIC cierzo_resources PRIVATE cierzo_options)
+# One library per directory. tests/lint/rules.cpp has their order.
+cierzo_library(inventory inventory HOT DEPENDS model)
+cierzo_library(health health DEPENDS guest storage)
+cierzo_library(status status DEPENDS reconciler)
+if(NOT CIERZO_PURE_ONLY)
+  find_package(spdlog REQUIRED)
+  cierzo_library(metrics metrics DEPENDS reconciler LINKS spdlog::spdlog)
+endif()

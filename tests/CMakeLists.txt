@@ -7,12 +7,18 @@ if(CIERZO_SANITIZE)
   set(test_timeout 1800)
 endif()
 
-# cierzo_test(NAME SOURCES file... LIBRARIES library...): one GoogleTest program. It knows where the sources are, for
-# the stories and golden files that it reads.
+# cierzo_test(NAME DIRECTORY... [DEPENDS name...] [LINKS target...] [EXCEPT file...])
+#
+# Builds the sources of the directories as one GoogleTest program. The arguments are those of
+# cierzo_library(). Each test file has fixtures of its own, so the files are compiled one by one.
 function(cierzo_test NAME)
-  cmake_parse_arguments(ARG "" "" "SOURCES;LIBRARIES" ${ARGN})
-  add_executable(${NAME} ${ARG_SOURCES})
-  target_link_libraries(${NAME} PRIVATE ${ARG_LIBRARIES} cierzo_options GTest::gtest GTest::gtest_main)
+  cmake_parse_arguments(ARG "" "" "DEPENDS;LINKS;EXCEPT" ${ARGN})
+  list(TRANSFORM ARG_UNPARSED_ARGUMENTS APPEND /*.cpp OUTPUT_VARIABLE patterns)
+  file(GLOB sources CONFIGURE_DEPENDS RELATIVE ${CMAKE_CURRENT_SOURCE_DIR} ${patterns})
+  list(REMOVE_ITEM sources ${ARG_EXCEPT})
+  list(TRANSFORM ARG_DEPENDS PREPEND cierzo_)
+  add_executable(${NAME} ${sources})
+  target_link_libraries(${NAME} PRIVATE ${ARG_DEPENDS} ${ARG_LINKS} cierzo_options GTest::gtest GTest::gtest_main)
   target_compile_definitions(${NAME} PRIVATE CIERZO_SOURCE_DIR="${CMAKE_SOURCE_DIR}")
   target_compile_options(${NAME} PRIVATE -O0)  # The libraries do the work; this halves the compiler's.
   gtest_discover_tests(${NAME} TEST_PREFIX ${NAME}. DISCOVERY_TIMEOUT ${test_timeout}
@@ -30,7 +36,6 @@ if(CIERZO_FUZZ)
 endif()
 if(NOT CIERZO_PURE_ONLY)
   add_subdirectory(bench)
-  add_subdirectory(providers)
   add_subdirectory(agent)
   add_subdirectory(scenarios)
   add_subdirectory(system)

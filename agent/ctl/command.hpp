@@ -13,7 +13,7 @@
 #include <string>
 #include <vector>
 
-#include "agent/api/views.hpp"
+#include "agent/proto/views.hpp"
 
 namespace cierzo::ctl {
 

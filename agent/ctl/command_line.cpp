@@ -59,7 +59,8 @@ const std::map<std::string, Verb> verbs = {
     {"disk abandon", disk_abandon},
 };
 
-constexpr const char* about = "agentctl: control a Cierzo site through the agent of this host";
+constexpr const char* program_summary =
+    "agentctl: control a Cierzo site through the agent of this host";
 constexpr const char* examples = R"(Examples:
   agentctl site init
   agentctl apply web.yaml
@@ -411,7 +412,7 @@ std::optional<int> read_words(int argc, const char* const* argv, Options& option
   int seconds = 600;
   std::string output = "table";
 
-  CLI::App app(about, "agentctl");
+  CLI::App app(program_summary, "agentctl");
   define(app, options, seconds, output);
   try {
     app.parse(argc, argv);
@@ -459,7 +460,7 @@ VerbHelp command_table() {
   Options options;
   int seconds = 0;
   std::string output = "table";
-  CLI::App app(about, "agentctl");
+  CLI::App app(program_summary, "agentctl");
   define(app, options, seconds, output);
   return read_table(app);
 }

@@ -3,14 +3,14 @@
 #include <algorithm>
 #include <set>
 
+#include "agent/ctl/api_client.hpp"
 #include "agent/ctl/command_table.hpp"
-#include "agent/ctl/exchange.hpp"
 
 namespace cierzo::ctl {
 namespace {
 
 constexpr const char* files = ":files";
-constexpr Duration patience = std::chrono::milliseconds(500);  // Nobody waits for a TAB.
+constexpr Duration completion_timeout = std::chrono::milliseconds(500);  // Nobody waits for a TAB.
 
 const OptionHelp* find_option(const VerbHelp& verb, const std::string& name) {
   for (const OptionHelp& option : verb.options) {
@@ -100,7 +100,7 @@ std::vector<std::string> complete(const VerbHelp& table, const std::vector<std::
 int complete_words(const Options& options, Terminal& terminal) {
   const NamesOf ask = [&options](Kind kind) {
     const std::string target = kind == Kind::host ? "/v1/hosts" : "/v1/status";
-    const auto answer = ask_view<api::StatusView>(options, "GET", target, {}, patience);
+    const auto answer = ask_view<api::StatusView>(options, "GET", target, {}, completion_timeout);
     std::vector<std::string> names;
     const auto* view = std::get_if<api::StatusView>(&answer);
     if (view == nullptr) return names;

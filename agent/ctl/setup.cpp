@@ -9,8 +9,8 @@
 #include <cstring>
 #include <filesystem>
 
-#include "agent/config.hpp"
-#include "agent/net/address.hpp"
+#include "agent/config/address.hpp"
+#include "agent/config/config.hpp"
 
 namespace cierzo::ctl {
 namespace {

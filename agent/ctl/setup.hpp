@@ -3,8 +3,8 @@
 #include <string>
 #include <vector>
 
-#include "agent/ctl/exchange.hpp"
-#include "agent/net/keys.hpp"
+#include "agent/config/host_keys.hpp"
+#include "agent/ctl/api_client.hpp"
 
 namespace cierzo::ctl {
 

@@ -5,7 +5,7 @@
 #include <cstdio>
 #include <thread>
 
-#include "agent/ctl/show.hpp"
+#include "agent/ctl/output/format.hpp"
 
 namespace cierzo::ctl {
 namespace {

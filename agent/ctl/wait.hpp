@@ -5,10 +5,10 @@
 #include <ostream>
 #include <string>
 
-#include "agent/api/views.hpp"
+#include "agent/ctl/api_client.hpp"
 #include "agent/ctl/command.hpp"
-#include "agent/ctl/exchange.hpp"
-#include "agent/ctl/progress.hpp"
+#include "agent/ctl/output/progress.hpp"
+#include "agent/proto/views.hpp"
 
 namespace cierzo::ctl {
 

@@ -11,8 +11,8 @@
 #include <exception>
 #include <string>
 
-#include "agent/guard/keeper.hpp"
-#include "agent/guard/voice.hpp"
+#include "agent/guard/enforcer.hpp"
+#include "agent/guard/stderr_log.hpp"
 
 namespace {
 

@@ -8,7 +8,7 @@
 #include <vector>
 #include <zmq.hpp>
 
-#include "agent/asio.hpp"
+#include "agent/runtime/asio.hpp"
 
 namespace cierzo {
 

@@ -3,9 +3,9 @@
 #pragma once
 #include <string>
 
+#include "agent/config/host_keys.hpp"
 #include "agent/net/endpoint.hpp"
-#include "agent/net/keys.hpp"
-#include "resources/ids.hpp"
+#include "resources/common/ids.hpp"
 
 namespace cierzo {
 

@@ -9,17 +9,17 @@
 #include <map>
 #include <stdexcept>
 
-#include "agent/clock.hpp"
-#include "agent/net/address.hpp"
-#include "agent/net/codec.hpp"
-#include "agent/net/door.hpp"
+#include "agent/config/address.hpp"
+#include "agent/config/host_keys.hpp"
+#include "agent/net/connection_limiter.hpp"
 #include "agent/net/endpoint.hpp"
-#include "agent/net/guests.hpp"
-#include "agent/net/keys.hpp"
-#include "agent/net/link.hpp"
+#include "agent/net/join_listener.hpp"
+#include "agent/net/peer_connection.hpp"
+#include "agent/net/reserved_descriptor.hpp"
 #include "agent/net/sockets.hpp"
-#include "agent/net/spare.hpp"
 #include "agent/net/zap.hpp"
+#include "agent/proto/codec.hpp"
+#include "agent/runtime/clock.hpp"
 
 namespace cierzo {
 namespace {

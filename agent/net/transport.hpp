@@ -20,8 +20,8 @@
 #include <string>
 #include <vector>
 
-#include "agent/messages.hpp"
-#include "resources/ids.hpp"
+#include "agent/proto/messages.hpp"
+#include "resources/common/ids.hpp"
 
 namespace boost::asio {
 class io_context;

@@ -2,7 +2,7 @@
 
 #include <array>
 
-#include "agent/net/keys.hpp"
+#include "agent/config/host_keys.hpp"
 
 namespace cierzo {
 namespace {

@@ -2,7 +2,7 @@
 #include <iostream>
 #include <string_view>
 
-#include "agent/config.hpp"
+#include "agent/config/config.hpp"
 #include "agent/ctl/command_table.hpp"
 
 int main(int count, char** words) {

@@ -11,7 +11,7 @@
 #include <cstdio>
 #include <cstring>
 
-#include "agent/net/codec.hpp"
+#include "agent/proto/codec.hpp"
 
 namespace cierzo {
 namespace {

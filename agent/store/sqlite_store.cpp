@@ -6,7 +6,7 @@
 #include <thread>
 #include <utility>
 
-#include "agent/asio.hpp"
+#include "agent/runtime/asio.hpp"
 #include "agent/store/database.hpp"
 
 namespace cierzo {

@@ -7,9 +7,9 @@
 #include <string>
 #include <vector>
 
-#include "agent/messages.hpp"
+#include "agent/proto/messages.hpp"
 #include "election/durable.hpp"
-#include "resources/ids.hpp"
+#include "resources/common/ids.hpp"
 
 namespace cierzo {
 

@@ -5,7 +5,7 @@
 #include <map>
 #include <set>
 
-#include "resources/placement.hpp"
+#include "resources/model/state_index.hpp"
 #include "resources/storage/same_storage.hpp"
 
 namespace cierzo {

@@ -3,7 +3,7 @@
 #include <string>
 #include <vector>
 
-#include "resources/world.hpp"
+#include "resources/model/cluster_state.hpp"
 
 namespace cierzo {
 

@@ -3,8 +3,8 @@
 #pragma once
 #include <string>
 
-#include "resources/outcome.hpp"
-#include "resources/storage/disk.hpp"
+#include "resources/common/outcome.hpp"
+#include "resources/model/disk.hpp"
 
 namespace cierzo {
 

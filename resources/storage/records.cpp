@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <set>
 
-#include "resources/spec.hpp"
+#include "resources/model/spec.hpp"
 #include "resources/storage/same_storage.hpp"
 
 namespace cierzo {

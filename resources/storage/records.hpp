@@ -6,7 +6,7 @@
 #include <string>
 #include <vector>
 
-#include "resources/world_index.hpp"
+#include "resources/model/state_index.hpp"
 
 namespace cierzo {
 

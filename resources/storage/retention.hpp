@@ -5,7 +5,7 @@
 #include <optional>
 #include <vector>
 
-#include "resources/storage/disk.hpp"
+#include "resources/model/disk.hpp"
 
 namespace cierzo {
 

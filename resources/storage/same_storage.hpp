@@ -3,7 +3,7 @@
 #pragma once
 #include <string>
 
-#include "resources/world.hpp"
+#include "resources/model/cluster_state.hpp"
 
 namespace cierzo {
 

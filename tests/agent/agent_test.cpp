@@ -4,8 +4,8 @@
 
 #include <gtest/gtest.h>
 
-#include "resources/providers/simulated.hpp"
-#include "tests/agent/virtual_executor.hpp"
+#include "resources/providers/fake/provider.hpp"
+#include "tests/support/virtual_executor.hpp"
 
 namespace cierzo {
 namespace {

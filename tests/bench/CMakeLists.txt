@@ -2,7 +2,7 @@ find_package(benchmark REQUIRED)
 
 # Built with everything else, so that they do not rot; measured by `tests/run bench`, not by ctest.
 add_executable(bench_plan bench_plan.cpp)
-target_link_libraries(bench_plan PRIVATE cierzo_resources cierzo_options benchmark::benchmark)
+target_link_libraries(bench_plan PRIVATE cierzo_reconciler cierzo_schema cierzo_status cierzo_options benchmark::benchmark)
 
-add_executable(bench_site bench_site.cpp)
-target_link_libraries(bench_site PRIVATE cierzo_site cierzo_options)
+add_executable(bench_cluster bench_cluster.cpp)
+target_link_libraries(bench_cluster PRIVATE cierzo_cluster_simulation cierzo_options)

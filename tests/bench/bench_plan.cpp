@@ -10,9 +10,10 @@
 #include <cstdio>
 #include <cstdlib>
 
-#include "resources/desired.hpp"
-#include "resources/plan.hpp"
-#include "resources/rebalance.hpp"
+#include "resources/desired/desired.hpp"
+#include "resources/reconciler/plan.hpp"
+#include "resources/reconciler/rebalance.hpp"
+#include "resources/schema/type_parser.hpp"
 
 namespace cierzo {
 namespace {

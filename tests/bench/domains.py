@@ -8,8 +8,8 @@ import xml.etree.ElementTree as xml
 
 import libvirt
 
-import bed_bench
-from bed_bench import PLAIN
+import bench_harness
+from bench_harness import PLAIN
 
 
 class Watch:
@@ -90,7 +90,7 @@ class Race:
 
     def ours(self, count):
         """Seconds from starting agentctl to the last domain; leaves the machines up."""
-        types, manifest = bed_bench.plain_resource(self.site.folder, count, "96 MiB")
+        types, manifest = bench_harness.plain_resource(self.site.folder, count, "96 MiB")
         command = self.site.agentctl_command(self.site.leader(), "--types", types, "apply",
                                              "--no-wait", manifest)
         self.watch.forget()

@@ -10,8 +10,8 @@ import json
 import time
 import urllib.request
 
-import bed_bench
-from bed.waiting import wait_until
+import bench_harness
+from harness.waiting import wait_until
 from failover_hosts import Hosts
 
 PROGRAMS = {"etcd": "etcd-server"}
@@ -95,6 +95,6 @@ def measure(heartbeat, election, runs):
         cluster.start()
         for number in range(1, runs + 1):
             cluster.cut()
-            bed_bench.say(f"  etcd {heartbeat}/{election} {number}/{runs}: "
+            bench_harness.say(f"  etcd {heartbeat}/{election} {number}/{runs}: "
                           f"{cluster.samples[-1]:.0f} ms")
     return cluster.samples

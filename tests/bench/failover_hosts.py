@@ -9,16 +9,16 @@ import shutil
 import subprocess
 import sys
 
-import bed_bench  # Puts the bed on the path.
-from bed import enclosure
-from bed.host import Host
-from bed.network import Switch
+import bench_harness  # Puts the bed on the path.
+from harness import enclosure
+from harness.host import Host
+from harness.network import Switch
 
 PACKAGES = pathlib.Path(__file__).with_name("packages")
 
 
 class Hosts:
-    """`count` hosts with power and nothing running. `own`: as bed.host.Host takes it."""
+    """`count` hosts with power and nothing running. `own`: as harness.host.Host takes it."""
 
     def __init__(self, count, own=None):
         self.folder = enclosure.scratch() / "hosts"
@@ -68,5 +68,5 @@ def install_option(parser):
 def install(options):
     """Installs what is measured beside Cierzo, where that was asked for."""
     if options.install:
-        subprocess.run([str(bed_bench.REPOSITORY / "tests" / "install"), str(PACKAGES)],
+        subprocess.run([str(bench_harness.REPOSITORY / "tests" / "install"), str(PACKAGES)],
                        stdout=sys.stderr, check=True)

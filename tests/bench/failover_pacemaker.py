@@ -13,8 +13,8 @@ import re
 import shutil
 import time
 
-import bed_bench
-from bed.waiting import wait_until
+import bench_harness
+from harness.waiting import wait_until
 from failover_hosts import Hosts
 
 PROGRAMS = {"corosync": "corosync", "pacemakerd": "pacemaker", "crm_mon": "pacemaker-cli-utils",
@@ -201,5 +201,5 @@ def measure(totem, runs, name):
         cluster.configure()
         for number in range(1, runs + 1):
             cluster.cut()
-            bed_bench.say(f"  {name} {number}/{runs}: {cluster.samples[-1]:.0f} ms")
+            bench_harness.say(f"  {name} {number}/{runs}: {cluster.samples[-1]:.0f} ms")
     return cluster.samples, cluster.controllers_lost

@@ -3,7 +3,7 @@
 import pathlib
 import re
 
-from bed.host import children_of
+from harness.host import children_of
 
 TICKS = 100.0  # USER_HZ, which Linux has fixed at 100.
 MAPPING = re.compile(r"^([0-9a-f]+)-[0-9a-f]+ \S+ ([0-9a-f]+) (\S+) (\d+)")

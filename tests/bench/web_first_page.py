@@ -19,17 +19,17 @@ import libvirt
 import libvirt_qemu
 import yaml
 
-import bed_bench
-from bed.guest import Machine
-from bed.waiting import wait_until
-from bed_bench import say
+import bench_harness
+from harness.guest import Machine
+from harness.waiting import wait_until
+from bench_harness import say
 from domains import Watch, description, event_loop, foreign_copy
 
 SECONDS = 300  # Longer than anything here takes: emulated guests on busy cores.
 PATIENCE = 20  # Of a visitor, for one page.
 BALANCER, DATABASE = "10.77.1.10", "10.77.1.20"
 SERVERS = [f"10.77.1.{last}" for last in range(11, 19)]
-SCRIPTS = bed_bench.REPOSITORY / "resources" / "types" / "web"
+SCRIPTS = bench_harness.REPOSITORY / "resources" / "types" / "web"
 
 
 def visit(address=BALANCER, port=80, path="/"):

@@ -4,9 +4,9 @@ seconds. tests/host has a whole machine, and libvirt's own settings.
 
 import subprocess
 
-from bed import enclosure
-from bed.host import children_of
-from bed.waiting import wait_until
+from harness import enclosure
+from harness.host import children_of
+from harness.waiting import wait_until
 from clean import System
 
 # As a container has it. systemd wants a root that is a mount, and cgroups.

@@ -5,8 +5,8 @@ them: what the package needs and does not bring along is found out here, not on 
 import pathlib
 import subprocess
 
-from bed import enclosure
-from bed.host import LIBVIRTD_CONF, Host
+from harness import enclosure
+from harness.host import LIBVIRTD_CONF, Host
 
 ROOT = enclosure.REPOSITORY / "build" / "debian" / "root"
 PARTS = ("usr", "etc", "var")  # What a host has of its own; /run, /dev and /proc are the bed's.

@@ -4,7 +4,7 @@ leaves nothing behind, but for what somebody may still need.
 
 import pytest
 
-from bed import enclosure
+from harness import enclosure
 from clean import System, text_of
 
 

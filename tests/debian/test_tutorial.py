@@ -18,10 +18,10 @@ import urllib.request
 
 import pytest
 
-from bed import enclosure, virtualization
-from bed.network import Switch
-from bed.site import CACHE, IMAGES
-from bed.waiting import wait_until
+from harness import enclosure, virtualization
+from harness.network import Switch
+from harness.cluster import CACHE, IMAGES
+from harness.waiting import wait_until
 from clean import clean_host, power_on
 
 TUTORIAL = enclosure.REPOSITORY / "docs" / "tutorial.md"

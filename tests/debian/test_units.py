@@ -2,8 +2,8 @@
 
 import pytest
 
-from bed import enclosure
-from bed.waiting import wait_until
+from harness import enclosure
+from harness.waiting import wait_until
 from booted import Booted
 from clean import package
 

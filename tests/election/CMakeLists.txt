@@ -1,2 +1,1 @@
-cierzo_test(election_test SOURCES members_test.cpp recovery_test.cpp rules_test.cpp values_test.cpp LIBRARIES cierzo_election)
-cierzo_test(election_story_test SOURCES story_test.cpp LIBRARIES cierzo_simulation cierzo_test_support)
+cierzo_test(election_test . DEPENDS election_simulation test_support)

@@ -1,6 +1,6 @@
 // Members: their text, what a majority is while voters change, and which changes are allowed.
 // (rule 23)
-#include "election/members.hpp"
+#include "election/membership/members.hpp"
 
 #include <gtest/gtest.h>
 

@@ -1,6 +1,6 @@
 // Recovering a site from one voter: when it is refused, what it leaves in the catalog, and what a
 // host does that is called into it. (rule 22) Whole sites:
-// tests/simulation/site/directed_sites.cpp.
+// tests/simulation/cluster/directed.cpp.
 #include <gtest/gtest.h>
 
 #include <algorithm>

@@ -1,10 +1,10 @@
 // The pure pieces of the rules: grants and authority, permits, rounds, commands.
 #include <gtest/gtest.h>
 
-#include "election/bully.hpp"
-#include "election/commands.hpp"
-#include "election/grants.hpp"
-#include "election/permits.hpp"
+#include "election/bully/bully.hpp"
+#include "election/leases/command_fencing.hpp"
+#include "election/leases/host_lease.hpp"
+#include "election/leases/leader_lease.hpp"
 
 namespace cierzo::election {
 namespace {

@@ -2,7 +2,7 @@
 #include <gtest/gtest.h>
 
 #include "election/durable.hpp"
-#include "election/members.hpp"
+#include "election/membership/members.hpp"
 
 namespace cierzo::election {
 namespace {

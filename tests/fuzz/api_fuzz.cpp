@@ -7,8 +7,8 @@
 #include <string>
 #include <string_view>
 
-#include "agent/api/request.hpp"
-#include "agent/net/codec_api.hpp"
+#include "agent/proto/json.hpp"
+#include "agent/proto/routes.hpp"
 
 namespace {
 

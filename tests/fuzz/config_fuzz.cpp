@@ -5,9 +5,9 @@
 #include <cstdlib>
 #include <string>
 
-#include "agent/config.hpp"
-#include "agent/net/address.hpp"
-#include "agent/net/keys.hpp"
+#include "agent/config/address.hpp"
+#include "agent/config/config.hpp"
+#include "agent/config/host_keys.hpp"
 
 namespace {
 

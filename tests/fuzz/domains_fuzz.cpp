@@ -7,9 +7,9 @@
 #include <stdexcept>
 #include <string>
 
-#include "resources/domain_xml.hpp"
-#include "resources/domain_xml_moved.hpp"
-#include "resources/domain_xml_running.hpp"
+#include "resources/domain_xml/domain.hpp"
+#include "resources/domain_xml/inspect.hpp"
+#include "resources/domain_xml/migration.hpp"
 
 namespace {
 

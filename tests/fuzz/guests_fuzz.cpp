@@ -7,8 +7,8 @@
 #include <string>
 #include <string_view>
 
-#include "resources/guest.hpp"
-#include "resources/providers/guest_agent.hpp"
+#include "resources/guest/qemu_agent_protocol.hpp"
+#include "resources/guest/scripts.hpp"
 
 namespace {
 

@@ -13,10 +13,13 @@
 #include <string_view>
 
 #include "manifests/parse.hpp"
-#include "resources/domain_xml.hpp"
-#include "resources/instance.hpp"
-#include "resources/resource.hpp"
-#include "resources/type_folder.hpp"
+#include "resources/desired/expand.hpp"
+#include "resources/domain_xml/domain.hpp"
+#include "resources/model/instance.hpp"
+#include "resources/model/resource.hpp"
+#include "resources/schema/conflicts.hpp"
+#include "resources/schema/resource_parser.hpp"
+#include "resources/schema/type_loader.hpp"
 
 namespace {
 

@@ -5,8 +5,8 @@
 #include <cstdlib>
 #include <string>
 
-#include "resources/domain_xml.hpp"
-#include "resources/domain_xml_template.hpp"
+#include "resources/domain_xml/domain.hpp"
+#include "resources/domain_xml/template.hpp"
 
 extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size) {
   using namespace cierzo;

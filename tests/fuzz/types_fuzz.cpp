@@ -6,7 +6,8 @@
 #include <optional>
 #include <string>
 
-#include "resources/type.hpp"
+#include "resources/model/type.hpp"
+#include "resources/schema/type_parser.hpp"
 
 namespace {
 

@@ -7,11 +7,11 @@
 #include <string>
 #include <string_view>
 
-#include "agent/joining.hpp"
-#include "agent/net/codec.hpp"
-#include "agent/net/token.hpp"
-#include "election/catalog.hpp"
-#include "election/members.hpp"
+#include "agent/cluster/join_tokens.hpp"
+#include "agent/proto/codec.hpp"
+#include "agent/proto/token.hpp"
+#include "election/catalog/catalog.hpp"
+#include "election/membership/members.hpp"
 
 namespace {
 

@@ -10,8 +10,8 @@ import socket
 import subprocess
 import time
 
-from bed import enclosure
-from bed.waiting import wait_until
+from harness import enclosure
+from harness.waiting import wait_until
 
 # A route out is what `agentctl site init` finds its address by; nothing of it leads anywhere.
 NETWORK = "user,id=lan,restrict=on,net=10.0.2.0/24,host=10.0.2.2"

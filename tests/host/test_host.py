@@ -8,8 +8,8 @@ import subprocess
 
 import pytest
 
-from bed import enclosure
-from bed.waiting import Timeout, wait_until
+from harness import enclosure
+from harness.waiting import Timeout, wait_until
 from machine import Machine
 
 BUILD = enclosure.REPOSITORY / "build"

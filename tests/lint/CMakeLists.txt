@@ -1,1 +1,1 @@
-cierzo_test(lint_test SOURCES lint_test.cpp rules.cpp LIBRARIES cierzo_options)
+cierzo_test(lint_test .)

@@ -67,16 +67,21 @@ TEST(Lint, scripts_pass_shellcheck) {
 
 TEST(LintRules, catch_what_they_are_for) {
   const auto one = [](const std::vector<std::string>& found) { return found.size() == 1; };
-  EXPECT_TRUE(one(dependencies({"election/node.cpp", "#include \"resources/world.hpp\"\n"})));
-  EXPECT_TRUE(one(dependencies({"resources/plan.cpp", "#include \"monitor/report.hpp\"\n"})));
-  EXPECT_TRUE(one(dependencies({"monitor/report.cpp", "#include \"election/node.hpp\"\n"})));
-  EXPECT_TRUE(one(dependencies({"agent/worker.cpp", "#include \"worker.hpp\"\n"})));
-  EXPECT_TRUE(one(gates({"agent/worker.cpp", "#include <zmq.hpp>\n"})));
-  EXPECT_TRUE(one(gates({"agent/api/server.cpp", "#include \"agent/net/cierzo.pb.h\"\n"})));
-  EXPECT_TRUE(one(gates({"resources/plan.cpp", "#include <libvirt/libvirt.h>\n"})));
+  EXPECT_TRUE(
+      one(dependencies({"election/node.cpp", "#include \"resources/model/cluster_state.hpp\"\n"})));
+  EXPECT_TRUE(one(dependencies(
+      {"resources/reconciler/plan.cpp", "#include \"monitor/inventory/report.hpp\"\n"})));
+  EXPECT_TRUE(
+      one(dependencies({"monitor/inventory/report.cpp", "#include \"election/node.hpp\"\n"})));
+  EXPECT_TRUE(one(dependencies({"agent/worker/worker.cpp", "#include \"worker.hpp\"\n"})));
+  EXPECT_TRUE(one(dependencies({"agent/net/link.cpp", "#include \"agent/api/router.hpp\"\n"})));
+  EXPECT_TRUE(one(dependencies({"agent/unlisted/a.cpp", ""})));
+  EXPECT_TRUE(one(gates({"agent/worker/worker.cpp", "#include <zmq.hpp>\n"})));
+  EXPECT_TRUE(one(gates({"agent/api/http/server.cpp", "#include \"agent/proto/cierzo.pb.h\"\n"})));
+  EXPECT_TRUE(one(gates({"resources/reconciler/plan.cpp", "#include <libvirt/libvirt.h>\n"})));
   EXPECT_TRUE(
       one(purity({"election/node.cpp", "const auto now = std::chrono::steady_clock::now();\n"})));
-  EXPECT_TRUE(one(purity({"monitor/checks.cpp", "#include <mutex>\n"})));
+  EXPECT_TRUE(one(purity({"monitor/health/checks.cpp", "#include <mutex>\n"})));
   EXPECT_TRUE(one(traps({"agent/a.cpp", "socket.send(zmq::buffer(\"abc\"));\n"})));
   EXPECT_TRUE(one(traps({"agent/a.cpp", "co_await offload(pool,\n  [x] { return x; });\n"})));
   EXPECT_TRUE(one(form({"agent/a.cpp", std::string(101, 'x') + "\n"})));
@@ -85,9 +90,10 @@ TEST(LintRules, catch_what_they_are_for) {
 }
 
 TEST(LintRules, let_the_right_thing_pass) {
-  EXPECT_TRUE(dependencies({"election/node.hpp", "#include \"resources/ids.hpp\"\n"}).empty());
-  EXPECT_TRUE(gates({"agent/net/link.hpp", "#include <zmq.hpp>\n"}).empty());
-  EXPECT_TRUE(purity({"agent/clock.cpp", "clock_gettime(which, &at);\n"}).empty());
+  EXPECT_TRUE(
+      dependencies({"election/node.hpp", "#include \"resources/common/ids.hpp\"\n"}).empty());
+  EXPECT_TRUE(gates({"agent/net/peer_connection.hpp", "#include <zmq.hpp>\n"}).empty());
+  EXPECT_TRUE(purity({"agent/runtime/clock.cpp", "clock_gettime(which, &at);\n"}).empty());
   EXPECT_TRUE(purity({"election/node.cpp", "// never reads steady_clock::now() itself\n"}).empty());
   EXPECT_TRUE(traps({"agent/a.cpp", "co_await work(list[0]);\n"}).empty());
 }

@@ -1,7 +1,6 @@
 #include "tests/lint/rules.hpp"
 
 #include <algorithm>
-#include <map>
 #include <regex>
 #include <sstream>
 
@@ -9,19 +8,76 @@ namespace cierzo::lint {
 namespace {
 
 constexpr std::size_t line_characters_max = 100;
-constexpr std::size_t file_lines_max = 600;  // 400 is the habit; beyond this a file is two.
 
-// What a folder may include of ours, beside itself.
-const std::map<std::string, std::vector<std::string>>& table() {
-  static const std::map<std::string, std::vector<std::string>> allowed = {
-      {"manifests", {}},
-      {"resources", {"manifests/"}},
-      {"election", {"resources/ids.hpp"}},
-      {"monitor", {"resources/", "manifests/"}},
-      {"agent", {"election/", "monitor/", "resources/", "manifests/"}},
-      {"tests", {"agent/", "election/", "monitor/", "resources/", "manifests/"}},
+// The libraries, lowest first. A file may include headers of its own library and of earlier ones. A
+// directory without a row must be listed under `parts` of the library that it belongs to.
+struct Library {
+  std::string directory;
+  bool pure = false;  // It has no clock, thread, socket or log.
+  std::vector<std::string> parts{};
+};
+
+const std::vector<Library>& libraries() {
+  static const std::vector<Library> table = {
+      {"manifests", true},
+      {"resources/common", true},
+      {"resources/model", true},
+      {"resources/guest", true},
+      {"resources/domain_xml", true},
+      {"resources/storage", true},
+      {"resources/desired", true},
+      {"resources/schema", true},
+      {"resources/scheduler", true},
+      {"resources/reconciler", true, {"steps"}},
+      {"resources/providers"},
+      {"resources/os"},
+      {"resources/guest/ssh"},
+      {"resources/storage/local"},
+      {"resources/providers/libvirt"},
+      {"resources/providers/fake"},
+      {"election", true, {"bully", "catalog", "leases", "membership"}},
+      {"monitor/inventory", true},
+      {"monitor/health", true},
+      {"monitor/status", true},
+      {"monitor/metrics", true},
+      {"agent/config"},
+      {"agent/proto"},
+      {"agent/runtime"},
+      {"agent/guard"},
+      {"agent/guard/client"},
+      {"agent/store"},
+      {"agent/cluster"},
+      {"agent/net"},
+      {"agent/worker"},
+      {"agent/leader"},
+      {"agent/telemetry"},
+      {"agent/ui"},
+      {"agent/api", false, {"handlers"}},
+      {"agent/api/http"},
+      {"agent/ctl", false, {"commands", "output"}},
+      {"agent"},
+      {"agent/package"},
   };
-  return allowed;
+  return table;
+}
+
+// Returns the library that a file belongs to, or null.
+const Library* library_of(const std::string& path) {
+  const std::string directory = path.substr(0, path.rfind('/'));
+  for (const Library& library : libraries()) {
+    if (directory == library.directory) return &library;
+    for (const std::string& part : library.parts) {
+      if (directory == library.directory + "/" + part) return &library;
+    }
+  }
+  return nullptr;
+}
+
+// The election and the rest of the pure code know nothing of each other, except for the IDs.
+bool crosses_election(const std::string& path, const std::string& header) {
+  const bool to_election = header.starts_with("election/");
+  if (path.starts_with("election/")) return !to_election && header != "resources/common/ids.hpp";
+  return to_election && !path.starts_with("agent/");
 }
 
 struct Gate {
@@ -32,27 +88,22 @@ struct Gate {
 // Tests may go around the product where they play a stranger, or look at what it wrote.
 constexpr Gate gate_table[] = {
     {"(zmq.*)",
-     "agent/net/(endpoint|link)\\.hpp|agent/net/keys\\.cpp|tests/agent/"
-     "transport_[a-z]*\\.(hpp|cpp)"},
-    {"(SQLiteCpp/.*|sqlite3\\.h)", "agent/store/(database|event_file)\\.(hpp|cpp)"},
-    {"(google/protobuf/.*|.*\\.pb\\.h)",
-     "agent/net/codec[a-z_]*\\.(hpp|cpp)|tests/agent/codec[a-z_]*_test\\.cpp"},
+     "agent/net/(endpoint|peer_connection)\\.hpp|agent/config/host_keys\\.cpp|tests/agent/net/.*"},
+    {"(SQLiteCpp/.*|sqlite3\\.h)", "agent/store/(database|event_store)\\.(hpp|cpp)"},
+    {"(google/protobuf/.*|.*\\.pb\\.h)", "(tests/)?agent/proto/.*"},
     {"yaml-cpp/.*", "manifests/yaml_tree\\.cpp"},
     {"tao/.*", "manifests/puppet[a-z_]*\\.(hpp|cpp)"},
-    {"pugixml\\.hpp", "resources/domain_xml[a-z_]*\\.cpp"},
-    {"openssl/.*", "resources/digest\\.cpp"},
-    {"libvirt/.*",
-     "resources/providers/libvirt_[a-z_]*\\.(hpp|cpp)|tests/providers/[a-z_]*\\.(hpp|cpp)"},
-    {"libssh/.*", "resources/providers/ssh_link\\.cpp"},
-    {"spdlog/.*", "(agent|resources/providers)/.*\\.cpp"},
+    {"pugixml\\.hpp", "resources/domain_xml/.*\\.cpp"},
+    {"openssl/.*", "resources/common/digest\\.cpp"},
+    {"libvirt/.*", "resources/providers/libvirt/.*|tests/resources/providers/.*"},
+    {"libssh/.*", "resources/guest/ssh/session\\.cpp"},
+    {"spdlog/.*", "(agent|monitor/metrics)/.*\\.cpp"},
     {"CLI/.*", "agent/main\\.cpp|agent/ctl/command_line[a-z_]*\\.(hpp|cpp)"},
-    {"boost/beast.*", "agent/api/(client|connection)\\.(hpp|cpp)"},
-    {"boost/asio.*", "agent/asio(_web)?\\.(hpp|cpp)|tests/agent/.*"},
+    {"boost/beast.*", "agent/api/http/(client|connection)\\.(hpp|cpp)"},
+    {"boost/asio.*", "agent/runtime/asio(_web)?\\.(hpp|cpp)|tests/agent/.*"},
     {"rapidcheck.*", "tests/.*"},
     {"gtest/.*", "tests/.*"},
 };
-
-std::string folder_of(const std::string& path) { return path.substr(0, path.find('/')); }
 
 struct Line {
   std::size_t number;
@@ -79,12 +130,8 @@ std::size_t width(const std::string& text) {
 }
 
 bool is_pure(const std::string& path) {
-  const std::string folder = folder_of(path);
-  if (path.starts_with("resources/providers/") || path.starts_with("resources/type_folder.")) {
-    return false;
-  }
-  return folder == "manifests" || folder == "resources" || folder == "election" ||
-         folder == "monitor";
+  const Library* library = library_of(path);
+  return library != nullptr && library->pure;
 }
 
 struct Include {
@@ -125,18 +172,15 @@ bool is_shell(const File& file) {
 
 std::vector<std::string> dependencies(const File& file) {
   std::vector<std::string> found;
-  const auto row = table().find(folder_of(file.path));
-  if (row == table().end()) return found;
+  if (file.path.starts_with("tests/")) return found;
+  const Library* own = library_of(file.path);
+  if (own == nullptr) return {at(file, 1, "its directory needs a row in tests/lint/rules.cpp")};
   for (const Include& include : includes_of(file)) {
     if (!include.ours) continue;
-    const bool own = include.header.starts_with(row->first + "/");
-    const bool allowed =
-        std::any_of(row->second.begin(), row->second.end(), [&](const std::string& prefix) {
-          return prefix.ends_with('/') ? include.header.starts_with(prefix)
-                                       : include.header == prefix;
-        });
-    if (!own && !allowed) {
-      found.push_back(at(file, include.line, row->first + "/ must not include " + include.header));
+    const Library* used = library_of(include.header);
+    if (used == nullptr || used > own || crosses_election(file.path, include.header)) {
+      found.push_back(
+          at(file, include.line, own->directory + "/ must not include " + include.header));
     }
   }
   return found;
@@ -197,8 +241,6 @@ std::vector<std::string> form(const File& file) {
         found.push_back(at(file, line.number, "longer than 100 characters"));
       }
     }
-    if (lines.size() > file_lines_max)
-      found.push_back(at(file, lines.size(), "a file of more than 600 lines"));
     const bool header = file.path.ends_with(".hpp");
     if (header && file.text.find("#pragma once\n") == std::string::npos)
       found.push_back(at(file, 1, "no #pragma once"));

@@ -14,8 +14,8 @@ struct File {
 };
 
 // The dependency table: manifests <- resources <- monitor <- agent, election <- agent, and
-// resources/ids.hpp is the only thing that election shares. Ours are included by their path from
-// the root.
+// resources/common/ids.hpp is the only thing that election shares. Ours are included by their path
+// from the root.
 [[nodiscard]] std::vector<std::string> dependencies(const File& file);
 
 // Each library is included by its gate files only, so that its types cannot leave them.

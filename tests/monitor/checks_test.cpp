@@ -1,8 +1,8 @@
-#include "monitor/checks.hpp"
+#include "monitor/health/checks.hpp"
 
 #include <gtest/gtest.h>
 
-#include "resources/ladder.hpp"
+#include "resources/model/restart_policy.hpp"
 
 namespace cierzo {
 namespace {

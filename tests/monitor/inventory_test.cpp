@@ -1,4 +1,4 @@
-#include "monitor/inventory.hpp"
+#include "monitor/inventory/inventory.hpp"
 
 #include <gtest/gtest.h>
 

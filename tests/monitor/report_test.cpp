@@ -1,4 +1,4 @@
-#include "monitor/report.hpp"
+#include "monitor/inventory/report.hpp"
 
 #include <gtest/gtest.h>
 

@@ -10,9 +10,9 @@ import pytest
 HERE = pathlib.Path(__file__).parent
 sys.path.insert(0, str(HERE.parent / "system"))
 
-from bed.fixtures import *  # noqa: E402, F401, F403  (needs the path above)
-from bed.fixtures import TYPES  # noqa: E402
-from bed.site import Site  # noqa: E402
+from harness.fixtures import *  # noqa: E402, F401, F403  (needs the path above)
+from harness.fixtures import TYPES  # noqa: E402
+from harness.cluster import Cluster  # noqa: E402
 
 
 @pytest.fixture(scope="session", name="site")
@@ -22,7 +22,7 @@ def made_site(tmp_path_factory):
     hook = hooks / "write-down"
     hook.write_text(f"#!/bin/sh\ncat >>{hooks}/told\n", encoding="utf-8")
     hook.chmod(0o755)
-    with Site(types=[TYPES, HERE / "types"], settings=f"hooks: {hooks}") as site:
+    with Cluster(types=[TYPES, HERE / "types"], settings=f"hooks: {hooks}") as site:
         site.hooks = hooks
         site.start_agents()
         yield site

@@ -10,8 +10,8 @@ import pytest
 from selenium.webdriver.common.by import By
 from selenium.webdriver.common.keys import Keys
 
-from bed.site import BUILD
-from bed.toys import apply, gone, manifest, settled
+from harness.cluster import BUILD
+from harness.samples import apply, gone, manifest, settled
 from browser import open_browser
 from door import Door
 

@@ -8,8 +8,8 @@ import urllib.request
 
 import pytest
 
-from bed.site import REPOSITORY
-from bed.toys import apply, gone, manifest, settled
+from harness.cluster import REPOSITORY
+from harness.samples import apply, gone, manifest, settled
 from door import Door
 
 RULES = REPOSITORY / "docs" / "monitoring" / "alerts.yaml"

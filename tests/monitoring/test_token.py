@@ -5,8 +5,8 @@ import subprocess
 import pytest
 from selenium.webdriver.common.by import By
 
-from bed.site import BUILD
-from bed.waiting import wait_until
+from harness.cluster import BUILD
+from harness.waiting import wait_until
 from browser import open_browser
 
 PORT = 7482

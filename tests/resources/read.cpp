@@ -3,7 +3,8 @@
 #include <gtest/gtest.h>
 
 #include "manifests/parse.hpp"
-#include "resources/type_folder.hpp"
+#include "resources/schema/resource_parser.hpp"
+#include "resources/schema/type_loader.hpp"
 
 namespace cierzo::test {
 

@@ -5,7 +5,7 @@
 #include <string>
 #include <vector>
 
-#include "resources/resource.hpp"
+#include "resources/model/resource.hpp"
 
 namespace cierzo::test {
 

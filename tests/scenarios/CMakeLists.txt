@@ -1,2 +1,2 @@
-# Stories on whole simulated sites, with the production agents.
-cierzo_test(scenario_test SOURCES scenario.cpp scenario_test.cpp LIBRARIES cierzo_site cierzo_ctl cierzo_test_support)
+# Scenarios on simulated clusters, with the production agents.
+cierzo_test(scenario_test . DEPENDS cluster_simulation ctl test_support)

@@ -8,8 +8,8 @@
 #include <stdexcept>
 #include <utility>
 
-#include "agent/ctl/show.hpp"
-#include "agent/net/codec_api.hpp"
+#include "agent/ctl/output/format.hpp"
+#include "agent/proto/json.hpp"
 
 namespace cierzo::simulation {
 namespace {
@@ -42,8 +42,8 @@ unsigned number(const test::Command& command, const std::string& name,
 }
 
 std::string file(const std::string& name) {
-  std::ifstream in(CIERZO_SOURCE_DIR "/tests/scenarios/" + name);
-  if (!in) throw std::runtime_error("there is no tests/scenarios/" + name);
+  std::ifstream in(CIERZO_SOURCE_DIR "/tests/scenarios/manifests/" + name);
+  if (!in) throw std::runtime_error("there is no tests/scenarios/manifests/" + name);
   std::ostringstream text;
   text << in.rdbuf();
   return text.str();

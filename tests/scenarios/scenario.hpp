@@ -5,7 +5,7 @@
 #include <set>
 #include <string>
 
-#include "tests/simulation/site/site.hpp"
+#include "tests/simulation/cluster/simulator.hpp"
 #include "tests/support/transcript.hpp"
 
 namespace cierzo::simulation {

@@ -2,7 +2,7 @@
 // checkers of the simulation look on.
 #include <gtest/gtest.h>
 
-#include "agent/log.hpp"
+#include "agent/runtime/log.hpp"
 #include "tests/scenarios/scenario.hpp"
 
 namespace cierzo::simulation {

@@ -2,7 +2,7 @@
 #pragma once
 #include <cstdint>
 
-#include "resources/ids.hpp"
+#include "resources/common/ids.hpp"
 
 namespace cierzo::simulation {
 

@@ -2,7 +2,7 @@
 #pragma once
 #include <algorithm>
 
-#include "resources/plan.hpp"
+#include "resources/reconciler/plan.hpp"
 
 namespace cierzo::test {
 

@@ -104,7 +104,7 @@ void run_transcript(const std::filesystem::path& file, const CommandHandler& han
 std::vector<std::filesystem::path> transcripts_in(const std::string& folder) {
   std::vector<std::filesystem::path> files;
   const auto root = std::filesystem::path(CIERZO_SOURCE_DIR) / folder;
-  for (const auto& entry : std::filesystem::directory_iterator(root))
+  for (const auto& entry : std::filesystem::recursive_directory_iterator(root))
     if (entry.path().extension() == ".txt" && entry.path().filename() != "CMakeLists.txt")
       files.push_back(entry.path());
   std::sort(files.begin(), files.end());

@@ -36,7 +36,7 @@ using CommandHandler = std::function<std::string(const Command&)>;
 // Runs the file's commands and compares block by block, with file and line in each failure.
 void run_transcript(const std::filesystem::path& file, const CommandHandler& handler);
 
-// The *.txt of a folder under the source tree ("tests/election/stories"), sorted.
+// The *.txt below a directory of the source tree ("tests/election/scenarios"), sorted.
 std::vector<std::filesystem::path> transcripts_in(const std::string& folder);
 
 // For INSTANTIATE_TEST_SUITE_P: the file's name, as a test may be called.

@@ -1,6 +1,6 @@
-# What the test bed loads into its agents: chaos/ground.py, test_bad_days.py.
+# What the harness loads into its agents: chaos/ground.py, host_faults/test_resource_exhaustion.py.
 add_library(host_clock MODULE chaos/host_clock.cpp)
-add_library(wall_clock MODULE bed/wall_clock.cpp)
+add_library(wall_clock MODULE harness/wall_clock.cpp)
 set_target_properties(host_clock wall_clock PROPERTIES LIBRARY_OUTPUT_DIRECTORY ${CMAKE_RUNTIME_OUTPUT_DIRECTORY})
 target_link_libraries(host_clock PRIVATE cierzo_options ${CMAKE_DL_LIBS})
 target_link_libraries(wall_clock PRIVATE cierzo_options ${CMAKE_DL_LIBS})

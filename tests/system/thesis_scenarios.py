@@ -20,10 +20,10 @@ watching has come back is shown by the daemons, which are killed at the same mom
 import json
 import time
 
-from bed import thesis, toys
-from bed.guest import Machine
-from bed.site import BUILD
-from bed.waiting import Timeout
+from harness import thesis, samples
+from harness.guest import Machine
+from harness.cluster import BUILD
+from harness.waiting import Timeout
 
 SECONDS = 240  # Longer than anything here takes: emulated guests on two busy cores.
 
@@ -90,7 +90,7 @@ class Day:
         """Makes `host` the leader and waits until it reports the resource as running."""
         if self.site.leader() is not host:
             self.site.agentctl(host, "leader", "handover", host.name)
-        toys.settled(self.site, self.name, "running", SECONDS)
+        samples.settled(self.site, self.name, "running", SECONDS)
 
     def serves_with(self, before, gone):
         """True when all machines run, those in `gone` as others than `before`, and it serves."""
@@ -221,7 +221,7 @@ class CommonScenarios:
         day.hand_leadership_to(leader)
         lost = [name for name, (host, _) in before.items() if host is leader]
         since = leader.power_cut()
-        toys.wait_until_blocked_on_disk(site, day.stateful, leader)
+        samples.wait_until_blocked_on_disk(site, day.stateful, leader)
         assert day.stateful not in day.machines()
         site.agentctl(site.leader(), "disk", "abandon", day.stateful, "--yes", seconds=SECONDS)
         day.recovers("3 the leader's host off, its disk abandoned", before, lost, since, "leader")

@@ -6,7 +6,7 @@ of the node that runs it, and lasts until it is let go: no test depends on how q
 
 import time
 
-from bed.toys import instances
+from harness.samples import instances
 from declared import Declared
 
 

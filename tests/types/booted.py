@@ -8,10 +8,10 @@ import subprocess
 
 import yaml
 
-from bed import enclosure
-from bed.host import children_of
-from bed.site import BUILD, REPOSITORY
-from bed.waiting import wait_until
+from harness import enclosure
+from harness.host import children_of
+from harness.cluster import BUILD, REPOSITORY
+from harness.waiting import wait_until
 
 ROOT = BUILD / "debian-services" / "root"  # Made by tests/types/debian.
 ADDRESS = "10.9.9.1"

@@ -4,8 +4,8 @@ commands in them.
 
 import shlex
 
-from bed.guest import Machine
-from bed.site import REPOSITORY
+from harness.guest import Machine
+from harness.cluster import REPOSITORY
 
 SECONDS = 600  # An emulated guest that was reset was seen to boot for 232 s, on two busy cores.
 

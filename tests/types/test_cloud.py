@@ -9,7 +9,7 @@ import re
 
 import pytest
 
-from bed import machines
+from harness import vms
 from declared import Declared
 
 HOSTS = 1
@@ -94,7 +94,7 @@ def test_a_machine_that_is_started_again_on_its_disk_is_the_same_one(site, cloud
     host.virsh("destroy", "cloud-server-1")
 
     def again():
-        return machines.hypervisors() and said(cloud, "cat /proc/sys/kernel/random/boot_id") != boot
+        return vms.hypervisors() and said(cloud, "cat /proc/sys/kernel/random/boot_id") != boot
     cloud.wait(again, "it runs again")
     assert said(cloud, "cat /var/lib/cloud/data/instance-id "
                        "/etc/ssh/ssh_host_ed25519_key.pub") == before

@@ -6,7 +6,7 @@ import re
 
 import pytest
 
-from bed.waiting import wait_until
+from harness.waiting import wait_until
 from booted import ADDRESS, Booted, Role
 
 GRID_ENGINE = "export SGE_ROOT=/var/lib/gridengine SGE_CELL=default PATH=/usr/lib/gridengine:$PATH;"

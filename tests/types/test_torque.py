@@ -8,7 +8,7 @@ import re
 import pytest
 
 from batch import Cluster, Scenarios, made
-from bed import thesis
+from harness import thesis
 
 pytestmark = pytest.mark.skipif("CIERZO_TORQUE_IMAGE" not in os.environ,
                                 reason="CIERZO_TORQUE_IMAGE names no image with the real TORQUE")

@@ -9,10 +9,10 @@ import subprocess
 
 import pytest
 
-from bed import enclosure
-from bed.machines import Watch, hypervisors, hypervisors_of
-from bed.site import PREVIOUS, CommandFailed, Site
-from bed.toys import BOOT_SECONDS, TYPES, instances, manifest, settled, write
+from harness import enclosure
+from harness.vms import Watch, hypervisors, hypervisors_of
+from harness.cluster import PREVIOUS, CommandFailed, Cluster
+from harness.samples import BOOT_SECONDS, TYPES, instances, manifest, settled, write
 
 HOSTS = 3
 CHAIN = {"first": "10.77.9.1", "second": "10.77.9.2"}
@@ -25,7 +25,7 @@ def cluster():
     types = enclosure.scratch() / "types"
     for name in ("bare", "chain"):
         shutil.copytree(TYPES / name, types / name)
-    with Site(hosts=HOSTS, types=[types]) as made:
+    with Cluster(hosts=HOSTS, types=[types]) as made:
         yield made
 
 

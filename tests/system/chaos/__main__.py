@@ -5,7 +5,7 @@ import json
 import pathlib
 import sys
 
-from bed.site import BUILD
+from harness.cluster import BUILD
 
 from . import report, run, schedule
 

@@ -4,11 +4,11 @@ import os
 import signal
 import time
 
-from bed.site import BUILD, Site
+from harness.cluster import BUILD, Cluster
 
 from .history import Freeze
 
-class Ground(Site):
+class Ground(Cluster):
     """A site whose hosts have clocks that go at rates of their own (host_clock.cpp).
 
     `rates`: number of the host -> rate. A host keeps its rate from boot to power cut: agent, guard

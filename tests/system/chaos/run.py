@@ -13,10 +13,10 @@ import sys
 import threading
 import time
 
-from bed import enclosure, toys
-from bed.machines import domain_of, processes
-from bed.site import BUILD, REPOSITORY
-from bed.waiting import Timeout
+from harness import enclosure, samples
+from harness.vms import domain_of, processes
+from harness.cluster import BUILD, REPOSITORY
+from harness.waiting import Timeout
 
 from . import history, report, schedule, watch
 from .ground import Ground, Injector
@@ -95,9 +95,9 @@ class Run:
         """Agents, and the load."""
         self.site.start_agents()
         leader = self.site.leader()
-        text = "\n".join(toys.manifest(kind, name, {role: addresses})
+        text = "\n".join(samples.manifest(kind, name, {role: addresses})
                          for name, (kind, role, addresses) in LOAD.items())
-        toys.apply(self.site, leader, text, "--no-wait", name="load.yaml")
+        samples.apply(self.site, leader, text, "--no-wait", name="load.yaml")
         self.site.wait_until(self.converged, 120, "the site runs")
 
     def converged(self):

@@ -21,7 +21,7 @@ import signal
 import sys
 import time
 
-from bed.machines import domain_of
+from harness.vms import domain_of
 
 LOOK_EVERY = 0.005
 LATE = 0.025

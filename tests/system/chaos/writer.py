@@ -16,8 +16,8 @@ import random
 import subprocess
 import threading
 
-from bed import toys
-from bed.site import NO_LEADER, CommandFailed
+from harness import samples
+from harness.cluster import NO_LEADER, CommandFailed
 
 SLOTS = 6  # Resources that are written in turns.
 EVERY = 0.35  # Seconds between two writes.
@@ -99,9 +99,9 @@ class Writer(threading.Thread):
             if version is ABSENT:
                 self._site.agentctl(host, "delete", "--yes", "--no-wait", name, seconds=PATIENCE)
             else:
-                text = toys.manifest("bare", name, {"node": address(slot, version)},
+                text = samples.manifest("bare", name, {"node": address(slot, version)},
                                      ensure="stopped")
-                toys.apply(self._site, host, text, "--no-wait", seconds=PATIENCE, name=f"{name}.yaml")
+                samples.apply(self._site, host, text, "--no-wait", seconds=PATIENCE, name=f"{name}.yaml")
         except CommandFailed as failed:
             return None if failed.status == NO_LEADER else False
         except (subprocess.TimeoutExpired, OSError, ValueError):

@@ -1,0 +1,311 @@
+#include "agent/api/handlers/admission.hpp"
+
+#include <algorithm>
+#include <set>
+#include <utility>
+
+#include "agent/api/handlers/status_view.hpp"
+#include "manifests/nearest.hpp"
+#include "resources/desired/desired.hpp"
+#include "resources/desired/scaling.hpp"
+#include "resources/desired/secrets.hpp"
+#include "resources/model/state_index.hpp"
+#include "resources/reconciler/diff.hpp"
+#include "resources/scheduler/placement.hpp"
+#include "resources/schema/conflicts.hpp"
+#include "resources/schema/type_parser.hpp"
+#include "resources/storage/conflicts.hpp"
+
+namespace cierzo {
+namespace {
+
+// Addresses that no guest of this site can have, each with its place.
+void check_addresses(const Resource& resource, const Places& places, const SiteAddresses& site,
+                     std::vector<std::string>& mistakes) {
+  if (resource.ensure == Ensure::absent) return;
+  for (const auto& [role, slots] : resource.slots) {
+    std::string said;  // of a range, or of one entry of a file, one address is enough
+    for (const Slot& slot : slots) {
+      const std::string why = address_mistake(site, slot.address);
+      const auto found = places.addresses.find(slot.address);
+      const std::string place = found == places.addresses.end() ? "" : found->second + ": ";
+      if (why.empty() || (!place.empty() && place == said)) continue;
+      said = place;
+      mistakes.push_back(place + resource.type + "." + resource.name.value + "." + role.value +
+                         ": " + slot.address + " " + why);
+    }
+  }
+}
+
+// Pool entries that are no host of this site. No mistake: the host may be added later; but a typing
+// error would show only when nothing else has room.
+void pool_warnings(const Resource& resource, const std::vector<HostView>& hosts,
+                   std::vector<std::string>& warnings) {
+  std::vector<std::string> names;
+  for (const HostView& host : hosts) names.push_back(host.name);
+  for (const std::string& entry : resource.pool) {
+    const bool known = std::any_of(hosts.begin(), hosts.end(), [&](const HostView& host) {
+      return entry == host.name || entry == host.address;
+    });
+    if (known) continue;
+    const auto nearest = manifests::nearest(entry, names);
+    warnings.push_back(resource.type + "." + resource.name.value + ".pool: '" + entry +
+                       "' is no host of this site" +
+                       (nearest ? "; did you mean '" + *nearest + "'?" : ""));
+  }
+}
+
+// Names in `apart_from` that are nothing of this site: no mistake either, and nobody is kept away.
+void rule_warnings(const DesiredResource& desired, const std::map<ResourceName, Claimant>& all,
+                   std::vector<std::string>& warnings) {
+  std::vector<std::string> names;
+  for (const RoleType& role : desired.type->roles) names.push_back(role.name.value);
+  for (const auto& [name, claimant] : all) {
+    names.push_back(name.value);
+    for (const auto& [role, slots] : claimant.resource->slots) {
+      names.push_back(name.value + "." + role.value);
+    }
+  }
+  for (const auto& [role, rules] : desired.resource->rules) {
+    for (const std::string& name : rules.apart_from) {
+      if (std::find(names.begin(), names.end(), name) != names.end()) continue;
+      const auto nearest = manifests::nearest(name, names);
+      warnings.push_back(desired.type->name + "." + desired.resource->name.value + "." +
+                         role.value + ".apart_from: '" + name +
+                         "' is no role of it and no resource of this site" +
+                         (nearest ? "; did you mean '" + *nearest + "'?" : ""));
+    }
+  }
+}
+
+// Has none of the hosts that it may run on the image of an instance, and no other from which it
+// could be copied? `known` gets what they have. One that has not said may have it: then nothing is
+// said.
+bool nobody_has(const Instance& instance, const std::vector<HostView>& hosts,
+                std::set<std::string>& known) {
+  bool any = false;
+  for (const HostView& host : hosts) {
+    if (host.state == HostState::lost) continue;
+    const auto& asked = host.images_asked;
+    const bool is_path = instance.image.starts_with('/');
+    if (!pool_rank(instance, host)) {
+      if (!is_path && host.images.contains(instance.image)) return false;
+      continue;
+    }
+    const bool said =
+        WorldIndex::answers(host) &&
+        (!is_path || std::find(asked.begin(), asked.end(), instance.image) != asked.end());
+    if (!said || host.images.contains(instance.image)) return false;
+    for (const auto& [image, digest] : host.images) {
+      if (!image.starts_with('/')) known.insert(image);
+    }
+    any = true;
+  }
+  return any;
+}
+
+// No mistake: it may be put there later; but until then nothing starts.
+void image_warnings(const DesiredResource& desired, const std::vector<HostView>& hosts,
+                    std::vector<std::string>& warnings) {
+  if (desired.resource->ensure != Ensure::running) return;
+  std::set<std::string> told;
+  for (const Instance& instance : desired.instances) {
+    if (!told.insert(instance.image).second) continue;
+    const std::string difference = image_difference(hosts, instance.image);
+    if (!difference.empty()) warnings.push_back(difference + ": see agentctl images");
+    std::set<std::string> known;
+    if (!nobody_has(instance, hosts, known)) continue;
+    const auto near = manifests::nearest(instance.image, {known.begin(), known.end()});
+    warnings.push_back(desired.type->name + "." + desired.resource->name.value + "." +
+                       instance.roles.front().value + ": no host that may run it has the image '" +
+                       instance.image + "'" + (near ? "; did you mean '" + *near + "'?" : ""));
+  }
+}
+
+// What becomes of one, where `before` is what the catalog has of that name or null.
+api::ChangeRow change_of(const DesiredResource* before, const DesiredResource& after) {
+  api::ChangeRow row{after.resource->name.value, before ? "changed" : "created"};
+  row.ensure = to_string(after.resource->ensure);
+  if (before) row.before = std::to_string(before->resource->revision);
+  if (before && *before->resource == *after.resource) {
+    row.change = "unchanged";
+    return row;
+  }
+  Difference changed = difference(before, after);
+  row.details = std::move(changed.details);
+  row.effects = std::move(changed.effects);
+  row.removes_disks = changed.removes_disks;
+  return row;
+}
+
+void check_disks(const DesiredResource* before, const DesiredResource& after, const World& world,
+                 std::vector<std::string>& mistakes) {
+  if (!before) return;
+  for (const std::string& error : find_renamed_stateful(*before, after, world)) {
+    mistakes.push_back(error +
+                       ". Keep the names and the order of roles and addresses; or if that " +
+                       "is intended, add --new-disks");
+  }
+  for (const std::string& name : disks_put_aside(*before, after, world)) {
+    mistakes.push_back(name +
+                       ": the new image or `disk` setting would start it on another disk, without "
+                       "its data. The old disk would be kept, but not used. If that is intended, "
+                       "add --new-disks");
+  }
+}
+
+void check_planned(const api::ApplyRequest& request, const api::ChangeRow& row,
+                   std::vector<std::string>& mistakes) {
+  const auto planned = request.planned.find(row.name);
+  if (planned == request.planned.end() || planned->second == row.before) return;
+  mistakes.push_back(row.name + ": has changed since this was planned: see agentctl history " +
+                     row.name + ", and plan again");
+}
+
+// False for most resources, which then need not be expanded twice.
+bool may_have_external_disks(const Resource& resource) {
+  const auto names_disk = [](const auto& attribute) {
+    return attribute.first.ends_with(".vm_domain") || attribute.first.ends_with(".disk");
+  };
+  return resource.disk == Disk::shared || !resource.domain_template.empty() ||
+         std::any_of(resource.attributes.begin(), resource.attributes.end(), names_disk);
+}
+
+}  // namespace
+
+std::vector<std::string> storage_to_probe(const api::ApplyRequest& request,
+                                          const Desired& desired) {
+  std::vector<const DesiredResource*> all;
+  for (const auto& [name, stored] : desired.resources()) all.push_back(&stored);
+  const auto is_stored_writer = [](const DesiredResource* one) {
+    return may_have_external_disks(*one->resource);
+  };
+  if (std::none_of(all.begin(), all.end(), is_stored_writer) &&
+      std::none_of(request.resources.begin(), request.resources.end(), may_have_external_disks)) {
+    return {};
+  }
+  std::map<std::string, std::shared_ptr<const Type>> types;
+  for (const auto& [name, files] : request.types) {
+    auto read = read_type(files, name);
+    if (read.type) types.emplace(read.type->digest, std::make_shared<const Type>(*read.type));
+  }
+  std::vector<DesiredResource> requested;
+  for (const Resource& resource : request.resources) {
+    const auto sent = types.find(resource.type_digest);
+    const auto type = sent == types.end() ? desired.type(resource.type_digest) : sent->second;
+    if (type) requested.push_back(make_desired(std::make_shared<const Resource>(resource), type));
+  }
+  for (const DesiredResource& one : requested) all.push_back(&one);
+  return sources_to_identify(all, true);
+}
+
+Declared declared(const api::ApplyRequest& request, const Desired& desired,
+                  const SiteAddresses& site, const World& world,
+                  const std::function<std::string()>& fresh_secret) {
+  Declared made;
+  std::map<std::string, std::shared_ptr<const Type>> types;
+  for (const auto& [name, files] : request.types) {
+    auto read = read_type(files, "type " + name);
+    if (!read.type) {
+      made.mistakes.push_back("type " + name + " cannot be used by this version of the agent");
+      continue;
+    }
+    const std::string digest = read.type->digest;
+    made.type_files[digest] = files;
+    types[digest] = std::make_shared<const Type>(std::move(*read.type));
+  }
+  const auto& known = desired.resources();
+  std::set<std::string> taken;
+  for (const Resource& resource : request.resources) {
+    for (const auto& [role, slots] : resource.slots) {
+      for (const Slot& slot : slots) taken.insert(slot.address);
+    }
+  }
+  for (const Resource& resource : request.resources) {
+    auto type = desired.type(resource.type_digest);
+    if (const auto sent = types.find(resource.type_digest); sent != types.end()) {
+      type = sent->second;
+    }
+    if (!type) {
+      made.mistakes.push_back(resource.name.value + ": its type " + resource.type +
+                              " did not come with it");
+      continue;
+    }
+    Resource merged = resource;
+    const auto before = known.find(resource.name);
+    const Resource* stored = before == known.end() ? nullptr : before->second.resource.get();
+    merged.revision = stored ? stored->revision : 0;
+    fill_secrets(merged, *type, stored, fresh_secret);
+    if (stored != nullptr) {
+      for (std::string& text : keep_scaled(*stored, merged, *type)) {
+        made.warnings.push_back(std::move(text));
+      }
+      keep_leaving(*stored, merged, *type, taken);
+    }
+    made.resources.push_back(make_desired(
+        std::make_shared<const Resource>(merged), type,
+        before == known.end() ? std::map<RoleKey, Outputs>{} : before->second.outputs));
+    const DesiredResource* const was = stored ? &before->second : nullptr;
+    made.changes.push_back(change_of(was, made.resources.back()));
+    check_planned(request, made.changes.back(), made.mistakes);
+    if (!request.new_disks) check_disks(was, made.resources.back(), world, made.mistakes);
+  }
+  static const Places nowhere;
+  const auto places_of = [&](const ResourceName& name) {
+    const auto found = request.places.find(name.value);
+    return found == request.places.end() ? &nowhere : &found->second;
+  };
+  std::map<ResourceName, Claimant> all;
+  for (const auto& [name, resource] : known) all[name] = {resource.resource.get(), nullptr};
+  for (const DesiredResource& resource : made.resources) {
+    const Resource& changed = *resource.resource;
+    const Places* places = places_of(changed.name);
+    const auto before = known.find(changed.name);
+    if (before != known.end() && before->second.resource->type != changed.type) {
+      made.mistakes.push_back((places->title.empty() ? "" : places->title + ": ") +
+                              changed.name.value + ": there is a " + before->second.resource->type +
+                              " of this name" +
+                              (before->second.resource->ensure == Ensure::absent
+                                   ? ", which is being deleted; see how far it is: agentctl status "
+                                   : "; delete it first: agentctl delete ") +
+                              changed.name.value);
+    }
+    check_addresses(changed, *places, site, made.mistakes);
+    all[changed.name] = {&changed, places};
+  }
+  // What is deleted has its addresses as long as it may run: on a host that is held, perhaps for
+  // hours.
+  const WorldIndex index(world);
+  const auto may_run = [&](const ResourceName& name) {
+    const auto before = known.find(name);
+    if (before == known.end()) return false;
+    const DesiredResource& was = before->second;
+    return std::any_of(was.instances.begin(), was.instances.end(),
+                       [&](const Instance& one) { return index.may_run(one.name) != nullptr; }) ||
+           std::any_of(was.idle.begin(), was.idle.end(),
+                       [&](const auto& one) { return index.may_run(one.first) != nullptr; });
+  };
+  std::map<ResourceName, const DesiredResource*> expanded;
+  for (const auto& [name, resource] : known) expanded[name] = &resource;
+  for (const DesiredResource& one : made.resources) expanded[one.resource->name] = &one;
+  std::vector<Claimant> claimants;
+  std::vector<DiskClaimant> disk_claimants;
+  for (const auto& [name, claimant] : all) {
+    const bool deleted = claimant.resource->ensure == Ensure::absent;
+    if (deleted && !may_run(name)) continue;
+    claimants.push_back(claimant);
+    disk_claimants.push_back({expanded.at(name), deleted ? nullptr : claimant.places});
+  }
+  for (std::string& conflict : find_disk_conflicts(disk_claimants, world.hosts)) {
+    made.mistakes.push_back(std::move(conflict));
+  }
+  for (std::string& conflict : conflicts(claimants)) made.mistakes.push_back(std::move(conflict));
+  for (const DesiredResource& resource : made.resources) {
+    pool_warnings(*resource.resource, world.hosts, made.warnings);
+    rule_warnings(resource, all, made.warnings);
+    image_warnings(resource, world.hosts, made.warnings);
+  }
+  return made;
+}
+
+}  // namespace cierzo

@@ -1,0 +1,304 @@
+#include "agent/api/handlers/describe.hpp"
+
+#include <algorithm>
+#include <functional>
+#include <set>
+#include <utility>
+
+#include "agent/api/handlers/status_view.hpp"
+#include "manifests/nearest.hpp"
+#include "resources/common/text.hpp"
+#include "resources/model/resource.hpp"
+
+namespace cierzo {
+namespace {
+
+std::string join(const std::vector<std::string>& texts) {
+  std::string out;
+  for (const std::string& text : texts) out += (out.empty() ? "" : ", ") + text;
+  return out;
+}
+
+std::string mib(std::uint64_t kib) { return std::to_string(kib / 1024) + " MiB"; }
+
+std::string ago(Time then, Time now) { return in_words(std::max(now - then, Duration{})) + " ago"; }
+
+const char* word(RunState run) {
+  switch (run) {
+    case RunState::running:
+      return "running";
+    case RunState::paused:
+      return "paused";
+    case RunState::stopping:
+      return "stopping";
+    case RunState::shut_off:
+      return "shut off";
+    case RunState::crashed:
+      return "crashed";
+  }
+  return "";
+}
+
+const char* word(Health health) {
+  switch (health) {
+    case Health::unknown:
+      return "not known";
+    case Health::passing:
+      return "passing";
+    case Health::failing:
+      return "failing";
+    case Health::flapping:
+      return "flapping";
+  }
+  return "";
+}
+
+class Describer {
+ public:
+  explicit Describer(const Subject& subject) : subject_(subject), world_(subject.world) {
+    view_.name = subject.name;
+  }
+
+  std::variant<api::DescribeView, UnknownSubject> describe() {
+    for (const DesiredResource& desired : world_.desired) {
+      if (desired.resource->name.value == subject_.name) return resource(desired);
+    }
+    for (const DesiredResource& desired : world_.desired) {
+      for (const Instance& one : desired.instances) {
+        if (one.name.value == subject_.name) return instance(desired, one);
+      }
+      const auto idle = desired.idle.find(InstanceName{subject_.name});
+      if (idle != desired.idle.end()) return instance(desired, idle->second);
+    }
+    for (const HostView& one : world_.hosts) {
+      if (one.name == subject_.name) return host(one);
+    }
+    // Those that run nothing are in no plan.
+    for (const api::HostRow& row : subject_.hosts) {
+      if (row.name == subject_.name) return host_row(row);
+    }
+    return UnknownSubject{may_mean()};
+  }
+
+ private:
+  [[nodiscard]] std::string may_mean() const {
+    std::vector<std::string> known;
+    for (const api::ResourceRow& resource : subject_.resources) {
+      known.push_back(resource.name);
+      for (const api::InstanceRow& one : resource.instances) known.push_back(one.name);
+    }
+    for (const api::HostRow& row : subject_.hosts) known.push_back(row.name);
+    const auto near = manifests::nearest(subject_.name, known);
+    return near ? "did you mean '" + *near + "'?"
+                : "it wants a resource, an instance or a host: see agentctl status";
+  }
+
+  void fact(const std::string& about, const std::string& name, const std::string& value) {
+    if (!value.empty()) view_.facts.push_back({about, name, value});
+  }
+  void failure(const std::string& about, const std::string& what, const Failure& failed) {
+    if (failed.count == 0) return;
+    fact(about, what + " failed",
+         times(failed.count) + ", last " + ago(failed.last, world_.now) + ": " + failed.error);
+  }
+  [[nodiscard]] std::string host_name(HostId id) const {
+    for (const HostView& one : world_.hosts) {
+      if (one.id == id) return one.name;
+    }
+    return "host " + std::to_string(id.value);
+  }
+  void show_host(const std::string& name) {
+    for (const api::HostRow& row : subject_.hosts) {
+      if (row.name == name) view_.hosts.push_back(row);
+    }
+  }
+
+  // The rows of those instances, under their resources.
+  template <class Wanted>
+  void show_instances(Wanted wanted) {
+    for (api::ResourceRow row : subject_.resources) {
+      std::erase_if(row.instances, [&](const api::InstanceRow& one) { return !wanted(one); });
+      if (!row.instances.empty()) view_.resources.push_back(std::move(row));
+    }
+  }
+
+  void breakers(const std::function<bool(const InstanceName&)>& wanted, const ResourceName& of) {
+    for (const auto& [key, breaker] : world_.breakers) {
+      if (breaker.reset || breaker.reason.empty() || !wanted(key.first)) continue;
+      fact(key.first.value + " " + key.second.value, "breaker", "open: " + breaker.reason);
+      view_.next.push_back("when the cause is mended: agentctl reset " + of.value + "/" +
+                           key.first.value);
+    }
+  }
+
+  void commands(const std::function<bool(const Action&)>& wanted) {
+    for (const InFlight& sent : world_.in_flight) {
+      if (!wanted(sent.action)) continue;
+      fact(sent.action.instance.value, "under way",
+           to_string(sent.action, host_name(sent.action.on)));
+    }
+  }
+
+  api::DescribeView resource(const DesiredResource& desired) {
+    const Resource& it = *desired.resource;
+    view_.kind = "resource";
+    show_instances([&](const api::InstanceRow& one) { return is_of(desired, {one.name}); });
+    if (view_.resources.empty()) {
+      for (const api::ResourceRow& row : subject_.resources) {
+        if (row.name == it.name.value) view_.resources.push_back(row);
+      }
+    }
+    for (const RoleType& role : desired.type->roles) {
+      const auto slots = it.slots.find(role.name);
+      if (slots == it.slots.end()) continue;
+      api::RoleRow row{role.name.value,
+                       std::to_string(wanted_count(it, role.name)) + " of " +
+                           std::to_string(slots->second.size()),
+                       {}};
+      for (const RoleName& before : role.after) row.after.push_back(before.value);
+      view_.roles.push_back(std::move(row));
+    }
+    fact("", "type", it.type + " (" + it.type_digest.substr(0, 12) + ")");
+    fact("", "machines", mib(it.memory_kib) + ", " + std::to_string(it.vcpus) + " CPUs each");
+    fact("", "hosts", it.pool.empty() ? "any" : join(it.pool));
+    fact("", "disks", it.disk == Disk::shared ? "shared" : "local to their hosts");
+    if (it.on_isolation == OnIsolation::ignore) fact("", "when cut off", "runs on");
+    for (const auto& [name, value] : it.attributes) {
+      fact("", name, value.find('\n') == value.npos ? value : brief(value));
+    }
+    for (const auto& [name, value] : it.secrets) fact("", name, "(a secret)");
+    breakers([&](const InstanceName& name) { return is_of(desired, name); }, it.name);
+    commands([&](const Action& action) { return is_of(desired, action.instance); });
+    return std::move(view_);
+  }
+
+  static bool is_of(const DesiredResource& desired, const InstanceName& name) {
+    return desired.idle.contains(name) ||
+           std::any_of(desired.instances.begin(), desired.instances.end(),
+                       [&](const Instance& one) { return one.name == name; });
+  }
+
+  api::DescribeView instance(const DesiredResource& desired, const Instance& it) {
+    view_.kind = "instance";
+    show_instances([&](const api::InstanceRow& one) { return one.name == it.name.value; });
+    fact("", "MAC", it.mac);
+    fact("", "image", it.image);
+    fact("", "machine", mib(it.memory_kib) + ", " + std::to_string(it.vcpus) + " CPUs");
+    fact("", "hosts", it.pool.empty() ? "any" : join(it.pool));
+    std::set<std::string> shown;
+    for (const Observed& seen : world_.observed) {
+      if (seen.name != it.name) continue;
+      copy(desired, it, seen);
+      if (shown.insert(host_name(seen.host)).second) show_host(host_name(seen.host));
+    }
+    breakers([&](const InstanceName& name) { return name == it.name; }, it.resource);
+    commands([&](const Action& action) { return action.instance == it.name; });
+    if (view_.next.empty() && !view_.resources.empty() &&
+        view_.resources[0].instances[0].state == "failed") {
+      view_.next.push_back("see what it says: agentctl logs " + it.name.value);
+    }
+    return std::move(view_);
+  }
+
+  // What one host has of it: there can be two, of which the newer one is right.
+  void copy(const DesiredResource& desired, const Instance& it, const Observed& seen) {
+    const std::string on = "on " + host_name(seen.host);
+    const bool there = seen.presence == Presence::present;
+    if (seen.presence == Presence::unknown) {
+      fact(on, "machine", "not known: the host has not said it lately");
+    } else if (there) {
+      fact(on, "machine", std::string(word(seen.run)) + ", since " + ago(seen.since, world_.now));
+    } else if (seen.overlay) {
+      fact(on, "machine", "none");
+    }
+    fact(on, "disk",
+         seen.disk == Disk::shared ? "shared"
+         : !seen.overlay           ? ""
+         : seen.fresh_disk         ? "here, made for this copy"
+                                   : "here");
+    if (there) {
+      fact(on, "incarnation", to_string(seen.incarnation));
+      fact(on, desired.resource->ssh.user.empty() ? "guest agent" : "ssh",
+           seen.guest_answers ? "answers" : "does not answer");
+      if (seen.paused_under != 0) fact(on, "guard", "holds it paused: the host has no permit");
+      if (seen.resets > 0) fact(on, "reset", times(seen.resets));
+    }
+    failure(on, "start", seen.start);
+    failure(on, "network", seen.configure);
+    if (!there) return;
+    for (const RoleName& name : it.roles) {
+      const auto role = seen.roles.find(name);
+      if (role != seen.roles.end()) role_of(desired, name, role->second);
+    }
+  }
+
+  void role_of(const DesiredResource& desired, const RoleName& name, const RoleObserved& role) {
+    const std::string about = "role " + name.value;
+    const RoleType* type = desired.type->role(name);
+    fact(about, "services", role.configured_digest.empty() ? "not started" : "started");
+    if (type != nullptr && type->check) {
+      const std::string why =
+          role.error.empty() || role.health == Health::passing ? "" : ": " + brief(role.error);
+      fact(about, "check",
+           word(role.health) +
+               (role.failures > 0 ? ", failed " + times(role.failures) + " in a row" : "") + why);
+    }
+    if (role.restarts > 0) {
+      fact(about, "restarted",
+           times(role.restarts) + ", last " + ago(role.last_restart, world_.now));
+    }
+    failure(about, "start", role.start);
+    failure(about, "stop", role.stop);
+    failure(about, "drain", role.drain);
+    if (role.draining == Draining::asked) {
+      fact(about, "drains", "asked " + ago(role.drain_since, world_.now));
+    }
+    if (role.load) fact(about, "load", std::to_string(*role.load));
+  }
+
+  api::DescribeView host(const HostView& it) {
+    view_.kind = "host";
+    for (const api::HostRow& row : subject_.hosts) {
+      if (row.name == it.name) host_row(row);
+    }
+    if (it.state == HostState::lost && !it.confirmed_lost) {
+      view_.next.push_back("if it is switched off for good: agentctl confirm-lost " + it.name);
+    }
+    if (!it.inventory_known) return std::move(view_);
+    fact("", "hypervisor", it.hypervisor_answers ? "answers" : "silent: " + it.hypervisor_error);
+    fact("", "guard", it.guard_error.empty() ? "lives" : it.guard_error);
+    fact("", "networks", join(it.networks));
+    std::vector<std::string> images;
+    for (const auto& [name, digest] : it.images) {
+      if (!name.starts_with('/')) images.push_back(name);
+    }
+    fact("", "images", images.empty() ? "none" : join(images));
+    std::vector<std::string> disks;
+    for (const Observed& seen : world_.observed) {
+      const bool disk_alone = seen.presence == Presence::absent && seen.overlay;
+      if (seen.host == it.id && disk_alone) disks.push_back(seen.name.value);
+    }
+    fact("", "disks without a machine", join(disks));
+    commands([&](const Action& action) { return action.on == it.id; });
+    return std::move(view_);
+  }
+
+  api::DescribeView host_row(const api::HostRow& row) {
+    view_.kind = "host";
+    view_.hosts.push_back(row);
+    show_instances([&](const api::InstanceRow& one) { return one.host == row.name; });
+    return view_;
+  }
+
+  const Subject& subject_;
+  const World& world_;
+  api::DescribeView view_;
+};
+
+}  // namespace
+
+std::variant<api::DescribeView, UnknownSubject> describe(const Subject& subject) {
+  return Describer(subject).describe();
+}
+
+}  // namespace cierzo

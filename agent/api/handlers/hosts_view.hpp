@@ -1,0 +1,44 @@
+// What people are told of an administrator's work with hosts: drained ones, and maintenance. Pure.
+#pragma once
+#include <string>
+
+#include "agent/cluster/catalog_view.hpp"
+#include "agent/proto/routes.hpp"
+#include "agent/proto/views.hpp"
+#include "election/membership/members.hpp"
+#include "resources/reconciler/plan.hpp"
+#include "resources/reconciler/rebalance.hpp"
+
+namespace cierzo {
+
+// What is said of the host, and until when. `left`: of its maintenance; zero: it has no end.
+void add_upkeep(api::HostRow& row, const Upkeep& upkeep, Duration left);
+
+// Of a host whose agent is of an earlier release: what that means, and to do. `votes`: it may lead.
+[[nodiscard]] std::string earlier_release(const Upkeep& upkeep, bool votes);
+
+// What an administrator is told who marks hosts, or declares something, that not every leader would
+// look at: what an older one does with it.
+[[nodiscard]] std::vector<std::string> blind_leaders(
+    const World& world, const election::Members& members,
+    const std::string& does = "takes no notice of this");
+
+// "maintenance: nothing is started, ... for another 2 h; to end it: agentctl maintenance off"
+[[nodiscard]] std::string site_in_maintenance(Duration left);
+
+// Every VM and disk that is still on the host, and what becomes of it. `plan` is that of `world`.
+[[nodiscard]] api::DrainView drain_view(const World& world, const Plan& plan, HostId host);
+
+// What would move to balance the site, and what is moving. `plan` is that of `world`.
+[[nodiscard]] api::RebalanceView rebalance_view(const World& world, const Plan& plan,
+                                                const std::vector<Better>& better);
+
+// Instances of a stopped resource whose disks are on drained hosts: started now they would begin on
+// fresh ones, elsewhere. By the name of the host.
+[[nodiscard]] std::map<std::string, std::string> left_on_drained(const World& world,
+                                                                 const ResourceName& resource);
+
+// The refusal to start them, which says what to do.
+[[nodiscard]] api::ApiResponse would_lose_disks(const std::map<std::string, std::string>& left);
+
+}  // namespace cierzo

@@ -1,0 +1,54 @@
+// agentctl images: which host has which image, and what is on its way.
+#include <algorithm>
+
+#include "agent/api/handlers/status_view.hpp"
+#include "agent/api/router.hpp"
+#include "agent/leader/leader.hpp"
+#include "agent/proto/json.hpp"
+#include "resources/scheduler/placement.hpp"
+
+namespace cierzo {
+namespace {
+
+api::ImageRow row_of(const std::string& image, const HostView& host,
+                     const std::string& difference) {
+  api::ImageRow row;
+  row.image = image;
+  row.host = host.name;
+  const auto content = host.contents.find(image);
+  if (content == host.contents.end()) {
+    row.reason = "not read yet";
+    return row;
+  }
+  row.bytes = bytes_of(content->second);
+  if (!content->second.files.empty()) row.sha256 = content->second.files.front().sha256;
+  row.reason =
+      content->second.problem.empty() ? difference : "cannot be copied: " + content->second.problem;
+  return row;
+}
+
+}  // namespace
+
+void Requests::images(Leader& leader, const api::Answer& answer) {
+  const World world = leader.world();
+  api::ImagesView view;
+  std::map<std::string, std::string> differences;
+  for (const HostView& host : world.hosts) {
+    for (const auto& [image, digest] : host.images) {
+      if (image.starts_with('/')) continue;
+      const auto [known, added] = differences.try_emplace(image);
+      if (added) known->second = image_difference(world.hosts, image);
+      view.images.push_back(row_of(image, host, known->second));
+    }
+    for (const ImageCopy& copy : host.copies) {
+      if (host.images.contains(copy.image)) continue;
+      view.images.push_back(
+          {copy.image, host.name, copy.bytes, "", copying(copy, leader.host_name(copy.from))});
+    }
+  }
+  std::stable_sort(view.images.begin(), view.images.end(),
+                   [](const auto& a, const auto& b) { return a.image < b.image; });
+  answer({200, api::to_json(view)});
+}
+
+}  // namespace cierzo

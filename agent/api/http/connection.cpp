@@ -1,0 +1,234 @@
+#include "agent/api/http/connection.hpp"
+
+#include <sys/socket.h>
+
+#include <sstream>
+#include <utility>
+
+#include "agent/api/http/server.hpp"
+#include "agent/proto/json.hpp"
+#include "agent/proto/views.hpp"
+#include "agent/ui/page.hpp"
+
+namespace cierzo::api {
+namespace {
+
+namespace beast = boost::beast;
+namespace http = boost::beast::http;
+
+constexpr std::size_t passed_over_at_once = 64 * 1024;
+
+ApiResponse too_large() {
+  ErrorView view;
+  view.error = "the request is larger than " + std::to_string(body_max / (1024 * 1024)) + " MiB";
+  view.next = "apply fewer files at once";
+  return {413, to_json(view)};
+}
+
+// Browsers take no answer for anything but what it is, show it in no other page, and keep no copy.
+template <class Message>
+void protect(Message& message, const std::string& type) {
+  message.set(http::field::content_type, type);
+  message.set(http::field::cache_control, "no-store");
+  message.set("X-Content-Type-Options", "nosniff");
+  message.set("Cross-Origin-Resource-Policy", "same-origin");
+  if (type == page_type) message.set("Content-Security-Policy", page_policy());
+}
+
+}  // namespace
+
+Connection::Connection(Stream::socket socket, std::weak_ptr<const Service> service, std::string who,
+                       std::function<void(const std::shared_ptr<Connection>&)> closed)
+    : stream_(std::move(socket)),
+      service_(std::move(service)),
+      tls_context_(service_.lock()->tls),
+      who_(std::move(who)),
+      closed_(std::move(closed)),
+      caller_(caller_of(stream_.socket().native_handle())) {
+  if (tls_context_) tls_.emplace(stream_, *tls_context_);
+}
+
+void Connection::start(std::optional<ApiResponse> refusal) {
+  const auto begin = [self = shared_from_this(), refusal = std::move(refusal)] {
+    refusal ? self->write(*refusal, false) : self->read();
+  };
+  if (!tls_) return begin();
+  stream_.expires_after(request_timeout);
+  tls_->async_handshake(
+      asio::ssl::stream_base::server,
+      [self = shared_from_this(), begin](error_code error) { error ? self->close() : begin(); });
+}
+
+void Connection::read() {
+  parser_.emplace();
+  parser_->body_limit(body_max);
+  parser_->header_limit(header_max);
+  stream_.expires_after(request_timeout);
+  on_stream([&](auto& stream) {
+    http::async_read_header(
+        stream, buffer_, *parser_,
+        [self = shared_from_this()](error_code error, std::size_t) { self->on_header(error); });
+  });
+}
+
+// Of who may not ask for that no body is kept.
+void Connection::on_header(error_code error) {
+  if (error) return on_request(error);
+  const std::shared_ptr<const Service> service = service_.lock();
+  if (!service) return close();
+  if (auto refusal = service->refusal(caller_, asked())) return refuse(std::move(*refusal));
+  if (parser_->is_done()) return hand_over();
+  on_stream([&](auto& stream) {
+    http::async_read(
+        stream, buffer_, *parser_,
+        [self = shared_from_this()](error_code end, std::size_t) { self->on_request(end); });
+  });
+}
+
+void Connection::on_request(error_code error) {
+  if (!error) return hand_over();
+  if (error == http::error::body_limit) return refuse(too_large());
+  if (error.category() == make_error_code(http::error::end_of_stream).category() &&
+      error != http::error::end_of_stream && error != http::error::partial_message) {
+    return write(usage("no HTTP request: " + error.message()), false);
+  }
+  close();  // The client has gone, or idled too long.
+}
+
+void Connection::refuse(ApiResponse response) {
+  unread_ = !parser_->is_done();
+  write(std::move(response), !unread_ && parser_->keep_alive());
+}
+
+// Many clients read no answer before they have sent everything, and none once they are hung up on.
+void Connection::pass_over() {
+  buffer_.clear();
+  on_stream([&](auto& stream) {
+    stream.async_read_some(buffer_.prepare(passed_over_at_once),
+                           [self = shared_from_this()](error_code error, std::size_t) {
+                             error ? self->close() : self->pass_over();
+                           });
+  });
+}
+
+WebRequest Connection::asked() const {
+  const auto& request = parser_->get();
+  const auto header = [&request](auto name) { return std::string(request[name]); };
+  return {std::string(request.method_string()),
+          std::string(request.target()),
+          header(http::field::host),
+          header(http::field::origin),
+          header(http::field::authorization),
+          header("Sec-Fetch-Site"),
+          header("Sec-Fetch-Mode")};
+}
+
+void Connection::hand_over() {
+  const std::shared_ptr<const Service> service = service_.lock();
+  if (!service) return close();
+  auto& request = parser_->get();
+  const WebRequest asked = this->asked();
+  // An agent that stood still finds changes that were asked for long ago: who gave one up was told
+  // that nothing answers, and may have asked for something else. (rule 10)
+  if (request.method() != http::verb::get && client_has_gone()) return close();
+  stream_.expires_never();  // It is the handler's time now.
+  const auto target = parse_target(asked.method, asked.target);
+  const auto* known = std::get_if<Target>(&target);
+  if (known != nullptr && known->route == Route::live && service->feed) return live(*service->feed);
+  waiting_ = true;
+  // Weak: an answer that never comes, or comes after everything here is gone, keeps nothing alive.
+  service->handler({asked.method, asked.target, std::move(request.body()), caller_.uid, caller_.gid,
+                    asked.method == "GET" ? "" : user_name(caller_.uid)},
+                   [weak = weak_from_this(), number = ++requests_](ApiResponse response) {
+                     if (const auto self = weak.lock()) self->answer(number, std::move(response));
+                   });
+}
+
+bool Connection::client_has_gone() {
+  char next = 0;
+  return ::recv(stream_.socket().native_handle(), &next, 1, MSG_PEEK | MSG_DONTWAIT) == 0;
+}
+
+void Connection::answer(std::uint64_t request, ApiResponse response) {
+  if (!waiting_ || request != requests_) return;
+  waiting_ = false;
+  write(std::move(response), parser_->keep_alive());
+}
+
+void Connection::write(ApiResponse response, bool keep_alive) {
+  response_ = {};
+  response_.version(11);
+  response_.result(static_cast<unsigned>(response.status));
+  protect(response_, response.type);
+  response_.keep_alive(keep_alive);
+  response_.body() = std::move(response.body);
+  response_.prepare_payload();
+  stream_.expires_after(request_timeout);
+  on_stream([&](auto& stream) {
+    http::async_write(stream, response_,
+                      [self = shared_from_this(), keep_alive](error_code error, std::size_t) {
+                        if (!error && keep_alive) return self->read();
+                        !error && self->unread_ ? self->pass_over() : self->close();
+                      });
+  });
+}
+
+// ---- The live view: an answer without an end
+
+void Connection::live(Feed& feed) {
+  http::response<http::empty_body> head;
+  head.version(11);
+  protect(head, "text/event-stream");
+  head.keep_alive(false);
+  std::ostringstream text;
+  text << head.base();
+  watch_for_end();  // First, without an end to its time: what is set later is the writes' alone.
+  push(std::make_shared<const std::string>(text.str()));
+  subscription_ = feed.subscribe([weak = weak_from_this()](const Feed::Text& said) {
+    if (const auto self = weak.lock()) self->push(said);
+  });
+  if (!closed_) feed.unsubscribe(*subscription_);  // It was too much at once.
+}
+
+// Who does not read is hung up on: it asks again, and begins with how things are then.
+void Connection::push(const Feed::Text& text) {
+  unsent_bytes_ += text->size();
+  unsent_.push_back(text);
+  if (unsent_.size() > 1 && unsent_bytes_ > unsent_max) return close();
+  if (unsent_.size() == 1) write_next();
+}
+
+void Connection::write_next() {
+  stream_.expires_after(request_timeout);  // Of the write: the read that watches is under way.
+  on_stream([&](auto& stream) {
+    asio::async_write(stream, asio::buffer(*unsent_.front()),
+                      [self = shared_from_this()](error_code error, std::size_t) {
+                        if (error || self->unsent_.empty()) return self->close();
+                        self->unsent_bytes_ -= self->unsent_.front()->size();
+                        self->unsent_.pop_front();
+                        if (!self->unsent_.empty()) self->write_next();
+                      });
+  });
+}
+
+void Connection::watch_for_end() {
+  buffer_.clear();
+  on_stream([&](auto& stream) {
+    stream.async_read_some(buffer_.prepare(1),
+                           [self = shared_from_this()](error_code, std::size_t) { self->close(); });
+  });
+}
+
+void Connection::close() {
+  const auto self = shared_from_this();  // closed_() may drop the last owner but this.
+  waiting_ = false;
+  const auto service = service_.lock();
+  if (const auto subscription = std::exchange(subscription_, std::nullopt);
+      subscription && service) {
+    service->feed->unsubscribe(*subscription);
+  }
+  stream_.close();
+  if (const auto closed = std::exchange(closed_, nullptr)) closed(self);
+}
+
+}  // namespace cierzo::api

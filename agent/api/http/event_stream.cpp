@@ -1,0 +1,141 @@
+#include "agent/api/http/event_stream.hpp"
+
+#include <algorithm>
+#include <utility>
+
+#include "agent/proto/json.hpp"
+
+namespace cierzo::api {
+namespace {
+
+using namespace std::chrono_literals;
+
+constexpr Duration look_every = 1s;
+constexpr Duration look_at_news = 100ms;
+constexpr Duration listen_again = 200ms;  // What happens meanwhile comes together.
+constexpr Duration beat_every = 2s;
+constexpr Duration after_failure = 1s;
+constexpr std::size_t bytes_per_second = 256 * 1024;  // Of the pictures of a large site.
+
+Feed::Text frame(const std::string& event, const std::string& json) {
+  return std::make_shared<const std::string>("event: " + event + "\ndata: " + json + "\n\n");
+}
+
+const Feed::Text still_here = std::make_shared<const std::string>(": still here\n\n");
+const Feed::Text unchanged = frame("unchanged", "{}");
+
+}  // namespace
+
+Feed::Feed(Handler ask, After after) : ask_(std::move(ask)), after_(std::move(after)) {}
+
+std::uint64_t Feed::subscribe(const Sink& sink) {
+  const std::uint64_t subscription = next_++;
+  sinks_[subscription] = sink;
+  if (agent_) sink(agent_);
+  if (!agent_) ask("/v1/version", &Feed::learnt);
+  // What was known when somebody last watched may be old: it is looked at anew first.
+  if (looking_ && status_) sink(status_);
+  if (!recent_.empty()) {
+    sink(frame("events", to_json(EventsView{source_, {recent_.begin(), recent_.end()}})));
+  }
+  if (!std::exchange(looking_, true)) look();
+  if (!std::exchange(listening_, true)) listen();
+  if (!std::exchange(beating_, true)) beat();
+  return subscription;
+}
+
+void Feed::ask(const std::string& target, void (Feed::*then)(const ApiResponse&)) {
+  ApiRequest request;
+  request.method = "GET";
+  request.target = target;
+  ask_(request, [this, then, weak = std::weak_ptr<bool>(alive_)](const ApiResponse& response) {
+    if (weak.lock()) (this->*then)(response);
+  });
+}
+
+void Feed::later(Duration pause, void (Feed::*then)()) {
+  after_(pause, [this, then, weak = std::weak_ptr<bool>(alive_)] {
+    if (weak.lock()) (this->*then)();
+  });
+}
+
+void Feed::tell(const Text& text) const {
+  const auto sinks = sinks_;  // One that cannot take it unsubscribes.
+  for (const auto& [subscription, sink] : sinks) sink(text);
+}
+
+// An answer may take long, where the leader is just being lost: this host is there all the same.
+void Feed::beat() {
+  beating_ = !sinks_.empty();
+  tell(still_here);
+  if (beating_) later(beat_every, &Feed::beat);
+}
+
+void Feed::learnt(const ApiResponse& response) {
+  if (response.status != 200) return;
+  agent_ = frame("agent", response.body);
+  tell(agent_);
+}
+
+// ---- How things are
+
+void Feed::look() {
+  if (sinks_.empty()) {
+    looking_ = false;
+    status_.reset();
+    return;
+  }
+  news_ = false;
+  ask("/v1/status", &Feed::looked);
+}
+
+void Feed::looked(const ApiResponse& response) {
+  const Text text = frame(response.status == 200 ? "status" : "trouble", response.body);
+  if (status_ && *status_ == *text) {
+    tell(unchanged);
+  } else {
+    status_ = text;
+    tell(text);
+  }
+  const Duration rest = 1s * (response.body.size() / bytes_per_second);
+  later((news_ ? look_at_news : look_every) + rest, &Feed::look);
+}
+
+// ---- What happens
+
+void Feed::listen() {
+  if (sinks_.empty()) {
+    listening_ = false;
+    return;
+  }
+  ask("/v1/events?after=" + std::to_string(seen_) + "&wait=5", &Feed::heard);
+}
+
+void Feed::heard(const ApiResponse& response) {
+  auto read = response.status == 200 ? from_json<EventsView>(response.body) : JsonError{};
+  auto* view = std::get_if<EventsView>(&read);
+  if (view == nullptr) return later(after_failure, &Feed::listen);
+  // Another leader counts for itself: what it has is all new.
+  if (view->source != source_) {
+    source_ = view->source;
+    if (std::exchange(seen_, 0) > 0) return listen();
+  }
+  auto& events = view->events;
+  if (!events.empty()) {
+    // They come by their time; what others have told may have been heard of later.
+    for (const EventRow& event : events) seen_ = std::max(seen_, event.sequence);
+    if (events.size() > recent_max) {
+      events.erase(events.begin(), events.end() - static_cast<std::ptrdiff_t>(recent_max));
+    }
+    recent_.insert(recent_.end(), events.begin(), events.end());
+    if (recent_.size() > recent_max) {
+      recent_.erase(recent_.begin(), recent_.end() - static_cast<std::ptrdiff_t>(recent_max));
+    }
+    news_ = true;
+    tell(frame("events", to_json(*view)));
+  }
+  // Without a leader an answer comes at once, whether there is something new or not.
+  later(events.empty() ? after_failure : listen_again, &Feed::listen);
+}
+
+}  // namespace cierzo::api

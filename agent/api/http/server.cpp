@@ -1,0 +1,257 @@
+#include "agent/api/http/server.hpp"
+
+#include <fcntl.h>
+#include <sys/socket.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include <cerrno>
+#include <cstring>
+#include <map>
+#include <optional>
+#include <set>
+#include <stdexcept>
+#include <utility>
+
+#include "agent/api/http/connection.hpp"
+#include "agent/proto/json.hpp"
+#include "agent/proto/views.hpp"
+#include "agent/runtime/log.hpp"
+
+namespace cierzo::api {
+namespace {
+
+using Local = asio::local::stream_protocol;
+using Acceptor = asio::basic_socket_acceptor<Stream>;
+using boost::system::error_code;
+
+constexpr auto accept_again = std::chrono::milliseconds(100);  // After "too many open files".
+
+[[noreturn]] void cannot_listen(const std::string& path, const std::string& why) {
+  throw std::runtime_error("cannot listen on " + path + ": " + why);
+}
+
+// A socket file outlives a process that was killed. It is stale when nobody answers at it; while
+// somebody does, taking its place would leave two agents on one host, each believing to be the only
+// one.
+void refuse_taken_path(asio::io_context& io, const std::string& path) {
+  struct stat found {};
+  if (::lstat(path.c_str(), &found) != 0) return;
+  if (!S_ISSOCK(found.st_mode)) cannot_listen(path, "it exists and is no socket; remove it");
+  Local::socket probe(io);
+  error_code error;
+  probe.connect(Local::endpoint(path), error);
+  if (!error) cannot_listen(path, "another agent listens there; stop it, or set another `socket`");
+}
+
+// Under a temporary name until its mode is right, then renamed: at no moment can others connect,
+// and a stale socket is replaced in one step.
+void listen_on(Acceptor& acceptor, const std::string& path, const SocketOwner& owner) {
+  const std::string temporary = path + ".new";
+  if (temporary.size() >= sizeof(sockaddr_un{}.sun_path)) {
+    cannot_listen(path, "the path is too long for a socket; set a shorter `socket`");
+  }
+  ::unlink(temporary.c_str());
+  error_code error;
+  acceptor.open(Stream(Local()), error);
+  if (!error) acceptor.bind(Stream::endpoint(Local::endpoint(temporary)), error);
+  if (error == boost::system::errc::no_such_file_or_directory) {
+    const std::string folder = path.substr(0, path.rfind('/'));
+    cannot_listen(path, "its folder does not exist; make it: mkdir -p -m 0755 " + folder);
+  }
+  if (error) cannot_listen(path, error.message());
+  if (owner.group && ::chown(temporary.c_str(), static_cast<uid_t>(-1), *owner.group) != 0) {
+    cannot_listen(path, std::string("its group cannot be set: ") + std::strerror(errno));
+  }
+  if (::chmod(temporary.c_str(), owner.mode) != 0) cannot_listen(path, std::strerror(errno));
+  acceptor.listen(asio::socket_base::max_listen_connections, error);
+  if (error) cannot_listen(path, error.message());
+  if (::rename(temporary.c_str(), path.c_str()) != 0) cannot_listen(path, std::strerror(errno));
+}
+
+void listen_on(Acceptor& acceptor, const WebPlace& place) {
+  const std::string shown = place.address + ":" + std::to_string(place.port);
+  error_code error;
+  const auto address = asio::ip::make_address(place.address, error);
+  if (error) cannot_listen(shown, "that is no address");
+  const asio::ip::tcp::endpoint endpoint(address, place.port);
+  acceptor.open(Stream(endpoint.protocol()), error);
+  if (!error) acceptor.set_option(asio::socket_base::reuse_address(true), error);
+  if (!error) acceptor.bind(Stream::endpoint(endpoint), error);
+  if (!error) acceptor.listen(asio::socket_base::max_listen_connections, error);
+  if (error) cannot_listen(shown, error.message());
+}
+
+std::shared_ptr<asio::ssl::context> make_tls(const WebPlace& place) {
+  if (place.certificate.empty()) return nullptr;
+  using Context = asio::ssl::context;
+  auto tls = std::make_shared<Context>(Context::tls_server);
+  error_code error;
+  tls->set_options(Context::default_workarounds | Context::no_tlsv1 | Context::no_tlsv1_1);
+  tls->use_certificate_chain_file(place.certificate, error);
+  if (error) cannot_listen(place.address, place.certificate + ": " + error.message());
+  tls->use_private_key_file(place.key, Context::pem, error);
+  if (error) cannot_listen(place.address, place.key + ": " + error.message());
+  return tls;
+}
+
+// Of the other end of a TCP connection.
+std::string address_of(int socket) {
+  asio::ip::tcp::endpoint peer;
+  auto size = static_cast<socklen_t>(peer.capacity());
+  if (::getpeername(socket, peer.data(), &size) != 0) return "?";
+  peer.resize(size);
+  return peer.address().to_string();
+}
+
+// Root, and the agent's own user, count with nobody.
+std::string user_of(int socket) {
+  const uid_t uid = caller_of(socket).uid;
+  return uid == 0 || uid == ::geteuid() ? std::string() : "user " + std::to_string(uid);
+}
+
+ApiResponse crowded(bool by_one) {
+  ErrorView view;
+  view.error = by_one ? "too many connections of this user or address: at most " +
+                            std::to_string(connections_of_one_max)
+                      : "too many connections of users other than root: at most " +
+                            std::to_string(connections_of_others_max);
+  view.next = "try again in a moment";
+  return {429, to_json(view)};
+}
+
+// A path that is none is for the handler to refuse, but a stranger does not even learn that.
+std::optional<ApiResponse> not_allowed(const Access& access, const Caller& caller,
+                                       const WebRequest& request) {
+  const auto target = parse_target(request.method, request.target);
+  const auto* known = std::get_if<Target>(&target);
+  const Role needed = known != nullptr ? needed_for(known->route) : Role::reader;
+  if (role_of(caller, access) >= needed) return std::nullopt;
+  return forbidden(caller, access, request.method + " " + request.target, needed);
+}
+
+}  // namespace
+
+struct Server::State : std::enable_shared_from_this<Server::State> {
+  State(asio::io_context& io, Service what, std::function<std::string(int socket)> who)
+      : service(std::make_shared<const Service>(std::move(what))),
+        who_is(std::move(who)),
+        acceptor(io),
+        retry(io) {}
+
+  void accept();
+  void take(Stream::socket socket);
+  void forget(const std::shared_ptr<Connection>& connection);
+  void close();
+
+  const std::shared_ptr<const Service> service;
+  const std::function<std::string(int socket)> who_is;
+  std::string path;    // Of a Unix socket.
+  struct stat own {};  // Its file: only this one is removed on closing.
+  Acceptor acceptor;
+  asio::steady_timer retry;
+  bool accepting = false;
+  bool deaf_told = false;  // That nobody can connect, since somebody last could.
+  std::set<std::shared_ptr<Connection>> connections;
+  std::size_t of_others = 0;                  // Among them,
+  std::map<std::string, std::size_t> of_one;  // and each one's own.
+};
+
+void Server::State::accept() {
+  if (accepting || !acceptor.is_open() || connections.size() >= connections_max) return;
+  accepting = true;
+  acceptor.async_accept([self = shared_from_this()](error_code error, Stream::socket socket) {
+    self->accepting = false;
+    if (error == asio::error::operation_aborted) return;
+    if (error) {
+      if (!std::exchange(self->deaf_told, true)) {
+        log::warning("nobody can connect to the " +
+                     std::string(self->path.empty() ? "page" : "control socket") + ": " +
+                     error.message());
+      }
+      self->retry.expires_after(accept_again);
+      self->retry.async_wait([self](error_code cancelled) {
+        if (!cancelled) self->accept();
+      });
+      return;
+    }
+    self->deaf_told = false;
+    self->take(std::move(socket));
+    self->accept();
+  });
+}
+
+void Server::State::take(Stream::socket socket) {
+  std::string who = who_is(socket.native_handle());
+  std::optional<ApiResponse> refusal;
+  if (!who.empty()) {
+    const bool by_one = ++of_one[who] > connections_of_one_max;
+    if (++of_others > connections_of_others_max || by_one) refusal = crowded(by_one);
+  }
+  const auto connection = std::make_shared<Connection>(
+      std::move(socket), service, std::move(who),
+      [weak = weak_from_this()](const std::shared_ptr<Connection>& closed) {
+        if (const auto self = weak.lock()) self->forget(closed);
+      });
+  connections.insert(connection);
+  connection->start(std::move(refusal));
+}
+
+void Server::State::forget(const std::shared_ptr<Connection>& connection) {
+  if (connections.erase(connection) > 0 && !connection->who().empty()) {
+    --of_others;
+    if (--of_one[connection->who()] == 0) of_one.erase(connection->who());
+  }
+  accept();
+}
+
+void Server::State::close() {
+  if (!acceptor.is_open()) return;
+  error_code ignored;
+  acceptor.close(ignored);
+  retry.cancel();
+  struct stat found {};
+  if (!path.empty() && ::lstat(path.c_str(), &found) == 0 && found.st_ino == own.st_ino &&
+      found.st_dev == own.st_dev) {
+    ::unlink(path.c_str());
+  }
+  const auto closing = std::exchange(connections, {});
+  for (const auto& connection : closing) connection->close();
+}
+
+Server::Server(asio::io_context& io, std::string path, Access access, Handler handler) {
+  refuse_taken_path(io, path);
+  const SocketOwner owner = socket_owner(access);
+  const auto refusal = [access = std::move(access)](const Caller& caller, const WebRequest& asked) {
+    return not_allowed(access, caller, asked);
+  };
+  state_ = std::make_shared<State>(io, Service{std::move(handler), refusal, nullptr}, user_of);
+  state_->path = std::move(path);
+  listen_on(state_->acceptor, state_->path, owner);
+  ::lstat(state_->path.c_str(), &state_->own);
+  state_->accept();
+}
+
+Server::Server(asio::io_context& io, const WebPlace& place, WebAccess access, Handler handler,
+               std::shared_ptr<Feed> feed) {
+  const auto refused = [access = std::move(access)](const Caller&, const WebRequest& asked) {
+    return refusal(access, asked);
+  };
+  state_ = std::make_shared<State>(
+      io, Service{std::move(handler), refused, std::move(feed), make_tls(place)}, address_of);
+  listen_on(state_->acceptor, place);
+  state_->accept();
+}
+
+Server::~Server() { close(); }
+
+void Server::close() { state_->close(); }
+
+std::uint16_t Server::port() const {
+  asio::ip::tcp::endpoint own;
+  auto size = static_cast<socklen_t>(own.capacity());
+  const int socket = state_->acceptor.native_handle();
+  return ::getsockname(socket, own.data(), &size) == 0 ? own.port() : std::uint16_t{0};
+}
+
+}  // namespace cierzo::api

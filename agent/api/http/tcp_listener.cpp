@@ -1,0 +1,156 @@
+#include "agent/api/http/tcp_listener.hpp"
+
+#include <deque>
+#include <thread>
+#include <utility>
+
+#include "agent/api/http/event_stream.hpp"
+#include "agent/api/http/server.hpp"
+#include "agent/api/token_auth.hpp"
+#include "agent/runtime/asio.hpp"
+#include "agent/runtime/log.hpp"
+#include "agent/runtime/time_budget.hpp"
+
+namespace cierzo {
+namespace {
+
+using namespace std::chrono_literals;
+
+constexpr auto try_again = 10s;
+// The leader may have made an answer, and nobody here knows how long that took: as long as so many
+// bytes take. All events of a busy site are some MiB.
+constexpr std::size_t bytes_per_ms = 25'000;
+
+Time steady_now() { return std::chrono::steady_clock::now().time_since_epoch(); }
+
+}  // namespace
+
+struct Web::State {
+  struct Question {
+    api::ApiRequest request;
+    api::Answer answer;
+  };
+
+  State(asio::io_context& loop, HttpConfig wanted, api::Handler handler)
+      : config(std::move(wanted)),
+        main_loop(loop),
+        answers(std::move(handler)),
+        io(std::make_shared<asio::io_context>(1)),
+        retry(*io),
+        feed(std::make_shared<api::Feed>(handler_here(),
+                                         [this](Duration pause, std::function<void()> then) {
+                                           after(pause, std::move(then));
+                                         })) {
+    asio::post(*io, [this] { serve(); });
+    thread = std::thread([this] { io->run(); });
+  }
+
+  ~State() {
+    asio::post(*io, [this] {
+      server.reset();
+      io->stop();
+    });
+    thread.join();
+  }
+
+  void after(Duration pause, std::function<void()> then) {
+    auto timer = std::make_shared<asio::steady_timer>(
+        *io, std::chrono::duration_cast<std::chrono::steady_clock::duration>(pause));
+    timer->async_wait([timer, then = std::move(then)](boost::system::error_code error) {
+      if (!error) then();
+    });
+  }
+
+  api::Handler handler_here() {
+    return [this](const api::ApiRequest& request, const api::Answer& answer) {
+      waiting.push_back({request, answer});
+      ask_next();
+    };
+  }
+
+  // One question after the other goes to the main loop; their answers come back whenever they do.
+  void ask_next() {
+    if (asking || waiting.empty()) return;
+    asking = true;
+    const Duration pause = allowance.wait(steady_now());
+    if (pause <= Duration::zero()) return ask();
+    after(pause, [this] { ask(); });
+  }
+
+  // `this` is not touched on the main loop: it may be gone by then.
+  void ask() {
+    const Question question = std::move(waiting.front());
+    waiting.pop_front();
+    const std::weak_ptr own = io;
+    const api::Answer back = [this, own,
+                              answer = question.answer](const api::ApiResponse& response) {
+      const auto here = own.lock();
+      if (!here) return;
+      asio::post(*here, [this, answer, response] {
+        answered(response.body.size());
+        answer(response);
+      });
+    };
+    asio::post(main_loop, [this, own, answer_it = answers, request = question.request, back] {
+      const Time began = steady_now();
+      answer_it(request, back);
+      const auto here = own.lock();
+      if (here) asio::post(*here, [this, began, ended = steady_now()] { asked(began, ended); });
+    });
+  }
+
+  void asked(Time began, Time ended) {
+    allowance.spend(ended, ended - began);
+    asking = false;
+    ask_next();
+  }
+
+  void answered(std::size_t bytes) {
+    const Duration cost = std::chrono::milliseconds(bytes / bytes_per_ms);
+    if (cost > Allowance::least) allowance.spend(steady_now(), cost);
+  }
+
+  void serve() {
+    const std::string where = config.address + ":" + std::to_string(config.port);
+    try {
+      api::WebAccess access;
+      access.open = config.tokens.empty();
+      access.names = config.names;
+      if (!config.tokens.empty()) access.tokens = api::read_tokens(config.tokens);
+      const api::WebPlace place{config.address, config.port, config.certificate, config.key};
+      server = std::make_unique<api::Server>(*io, place, std::move(access), handler_here(), feed);
+      log::info("the page is at " + std::string(config.certificate.empty() ? "http" : "https") +
+                "://" + where);
+    } catch (const std::exception& error) {
+      if (told != error.what()) {
+        log::warning("no page and no metrics: " + std::string(error.what()) +
+                     "; tried again every 10 s, or set http.listen in agentd.yaml");
+      }
+      told = error.what();
+      retry.expires_after(try_again);
+      retry.async_wait([this](boost::system::error_code cancelled) {
+        if (!cancelled) serve();
+      });
+    }
+  }
+
+  const HttpConfig config;
+  asio::io_context& main_loop;
+  const api::Handler answers;  // There.
+  const std::shared_ptr<asio::io_context> io;
+  asio::steady_timer retry;
+  std::deque<Question> waiting;
+  bool asking = false;
+  Allowance allowance;  // Of the main loop's time.
+  const std::shared_ptr<api::Feed> feed;
+  std::unique_ptr<api::Server> server;
+  std::string told;  // What is wrong, as it was logged last.
+  std::thread thread;
+};
+
+Web::Web(asio::io_context& loop, const HttpConfig& config, api::Handler handler)
+    : state_(std::make_unique<State>(loop, config, std::move(handler))) {}
+
+Web::~Web() = default;
+
+}  // namespace cierzo

@@ -1,0 +1,127 @@
+#include "agent/api/token_auth.hpp"
+
+#include <sys/stat.h>
+
+#include <algorithm>
+#include <fstream>
+#include <sstream>
+#include <stdexcept>
+#include <string_view>
+
+#include "agent/proto/json.hpp"
+#include "agent/proto/views.hpp"
+
+namespace cierzo::api {
+namespace {
+
+ApiResponse no(int status, const std::string& error, const std::string& next) {
+  ErrorView view;
+  view.error = error;
+  view.next = next;
+  return {status, to_json(view)};
+}
+
+// "[::1]:7480" -> "::1", "localhost:7480" -> "localhost"
+std::string without_port(std::string_view host) {
+  if (host.starts_with('[')) return std::string(host.substr(1, host.find(']') - 1));
+  return std::string(host.substr(0, host.find(':')));
+}
+
+// No DNS can give these to anybody.
+bool is_address(const std::string& name) {
+  const bool v6 = name.find(':') != name.npos;
+  return !name.empty() &&
+         name.find_first_not_of(v6 ? "0123456789abcdefABCDEF:." : "0123456789.") == name.npos;
+}
+
+bool is_ours(const WebAccess& access, const std::string& host) {
+  const std::string name = without_port(host);
+  return is_address(name) || name == "localhost" ||
+         std::find(access.names.begin(), access.names.end(), name) != access.names.end();
+}
+
+// Takes as long for a nearly right one as for any other.
+bool same(std::string_view a, std::string_view b) {
+  if (a.size() != b.size()) return false;
+  unsigned difference = 0;
+  for (std::size_t i = 0; i < a.size(); ++i) {
+    difference |= static_cast<unsigned char>(a[i]) ^ static_cast<unsigned char>(b[i]);
+  }
+  return difference == 0;
+}
+
+Role role_of(const WebAccess& access, const std::string& authorization) {
+  constexpr std::string_view bearer = "Bearer ";
+  Role role = access.open && authorization.empty() ? Role::reader : Role::none;
+  if (!authorization.starts_with(bearer)) return role;
+  const std::string_view given = std::string_view(authorization).substr(bearer.size());
+  for (const Token& token : access.tokens) {
+    if (same(token.secret, given)) role = std::max(role, token.role);
+  }
+  return role;
+}
+
+}  // namespace
+
+std::optional<ApiResponse> refusal(const WebAccess& access, const WebRequest& request) {
+  if (!is_ours(access, request.host)) {
+    return no(421, "'" + without_port(request.host) + "' is not known to be this host",
+              "use its address, or add the name to http.names in agentd.yaml");
+  }
+  const std::size_t scheme = request.origin.find("://");
+  const bool foreign =
+      !request.origin.empty() &&
+      (scheme == request.origin.npos || request.origin.substr(scheme + 3) != request.host);
+  const bool embedded = request.fetch_site == "cross-site" && request.fetch_mode != "navigate";
+  if (foreign || embedded) return no(403, "pages of others may not ask", "");
+
+  const auto parsed = parse_target(request.method, request.target);
+  const auto* target = std::get_if<Target>(&parsed);
+  if (target != nullptr && target->route == Route::page) return std::nullopt;  // Nothing is in it.
+  Role needed = target != nullptr ? needed_for(target->route) : Role::reader;
+  const Role role = role_of(access, request.authorization);
+  const bool anonymous = request.authorization.empty();
+  // Whatever a reader may: without a token only what is a GET, which browsers know to be harmless.
+  if (anonymous && request.method != "GET") needed = std::max(needed, Role::operating);
+  if (role >= needed) return std::nullopt;
+  if (needed == Role::owner) {
+    return no(403, request.target + ": not over TCP", "use agentctl on that host, as root");
+  }
+  const std::string header =
+      "send the header 'Authorization: Bearer TOKEN', with one of http.tokens";
+  if (role == Role::none || anonymous) {
+    return no(401, anonymous ? "a token is needed" : "this token is not known", header);
+  }
+  return no(403, "readers may not " + request.method + " " + request.target, header);
+}
+
+std::vector<Token> read_tokens(const std::string& path) {
+  struct stat found {};
+  std::ifstream file(path);
+  if (!file || ::stat(path.c_str(), &found) != 0) {
+    throw std::runtime_error(path + " cannot be read; it has lines as: reader SECRET");
+  }
+  if ((found.st_mode & (S_IRWXG | S_IRWXO)) != 0) {
+    throw std::runtime_error(path + " may be read by others; run: chmod 600 " + path);
+  }
+  std::vector<Token> tokens;
+  std::string line;
+  for (int number = 1; std::getline(file, line); ++number) {
+    std::istringstream words(line.substr(0, line.find('#')));
+    std::string role, secret, more;
+    if (!(words >> role)) continue;
+    words >> secret >> more;
+    const std::string at = path + ":" + std::to_string(number) + ": ";
+    if ((role != "reader" && role != "operator") || secret.empty() || !more.empty()) {
+      throw std::runtime_error(at + "must be 'reader SECRET' or 'operator SECRET'");
+    }
+    if (secret.size() < token_least) {
+      throw std::runtime_error(at + "the secret is too short; make one with: openssl rand -hex 32");
+    }
+    tokens.push_back({role == "reader" ? Role::reader : Role::operating, secret});
+  }
+  if (tokens.empty()) throw std::runtime_error(path + " has no token");
+  return tokens;
+}
+
+}  // namespace cierzo::api

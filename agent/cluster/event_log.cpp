@@ -1,0 +1,162 @@
+#include "agent/cluster/event_log.hpp"
+
+#include <algorithm>
+#include <string_view>
+#include <utility>
+
+#include "agent/runtime/clock.hpp"
+#include "agent/runtime/log.hpp"
+
+namespace cierzo {
+namespace {
+
+constexpr std::size_t processes_told_max = 256;  // Of known(): the newest.
+
+Duration since_1970() { return std::chrono::system_clock::now().time_since_epoch(); }
+
+api::EventRow row_of(const Event& event, std::uint64_t sequence) {
+  using Clock = std::chrono::system_clock;
+  const Clock::time_point at{std::chrono::duration_cast<Clock::duration>(event.at)};
+  return {sequence,
+          wall_clock(at),
+          event.host,
+          event.kind,
+          event.subject,
+          event.message,
+          event.process + "-" + std::to_string(event.number)};
+}
+
+bool in_name(char c) {
+  return (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z') || (c >= '0' && c <= '9') || c == '-' ||
+         c == '_' || c == '.';
+}
+
+// "start x-web-1 on node2" names node2, and not node.
+bool names(std::string_view text, std::string_view word) {
+  for (std::size_t at = text.find(word); at != text.npos; at = text.find(word, at + 1)) {
+    const std::size_t end = at + word.size();
+    const bool begins = at == 0 || !in_name(text[at - 1]);
+    // A full stop may end a sentence.
+    const bool ends = end == text.size() || !in_name(text[end]) || text.substr(end) == ".";
+    if (begins && ends) return true;
+  }
+  return false;
+}
+
+}  // namespace
+
+Events::Events(std::string source, std::string host)
+    : source_(std::move(source)), host_(std::move(host)) {}
+
+void Events::add(const std::string& kind, const std::string& subject, const std::string& message) {
+  tell(kind, subject, message, false);
+}
+
+void Events::note(const std::string& kind, const std::string& subject, const std::string& message) {
+  tell(kind, subject, message, true);
+}
+
+void Events::tell(const std::string& kind, const std::string& subject, const std::string& message,
+                  bool note) {
+  log::info(message, {{"kind", kind}, {"subject", subject}});
+  // Notes have numbers of their own: others would wait for them in vain.
+  const std::uint64_t number = note ? ++notes_ : ++own_;
+  push({note ? source_ + "-note" : source_, number, host_, since_1970(), kind, subject, message},
+       note);
+}
+
+bool Events::take(Event event) {
+  if (event.process.empty() || event.process == source_ || event.number == 0) return false;
+  const auto known = numbers_.find(event.process);
+  if (known != numbers_.end() && known->second.contains(event.number)) return false;
+  push(std::move(event), false);
+  return true;
+}
+
+void Events::push(Event event, bool note) {
+  if (event.message.size() > event_bytes_max) {
+    event.message.resize(event_bytes_max);
+    event.message += "...";
+  }
+  if (!note) numbers_[event.process].insert(event.number);
+  rows_.push_back({next_++, std::move(event), note});
+  if (rows_.size() > events_kept_max) {
+    const Event& oldest = rows_.front().event;
+    const auto numbers = rows_.front().note ? numbers_.end() : numbers_.find(oldest.process);
+    if (numbers != numbers_.end() && numbers->second.erase(oldest.number) > 0 &&
+        numbers->second.empty()) {
+      numbers_.erase(numbers);
+    }
+    rows_.pop_front();
+  }
+  for (const auto& [id, call] : std::exchange(waiting_, {})) call();
+}
+
+std::uint64_t Events::on_next(std::function<void()> call) {
+  waiting_[next_waiting_] = std::move(call);
+  return next_waiting_++;
+}
+
+api::EventsView Events::list(const Wanted& wanted) const {
+  std::vector<const Row*> found;
+  for (const Row& row : rows_) {
+    const bool shown = row.sequence > wanted.after && row.event.at >= wanted.since;
+    if (shown && (wanted.notes || !row.note)) found.push_back(&row);
+  }
+  std::stable_sort(found.begin(), found.end(),
+                   [](const Row* a, const Row* b) { return a->event.at < b->event.at; });
+  api::EventsView view;
+  view.source = source_;
+  view.last = last();
+  for (const Row* row : found) {
+    api::EventRow made = row_of(row->event, row->sequence);
+    if (!wanted.only || wanted.only(made)) view.events.push_back(std::move(made));
+  }
+  return view;
+}
+
+std::vector<api::EventRow> Events::own(std::uint64_t after) const {
+  std::vector<api::EventRow> found;
+  for (auto row = rows_.rbegin(); row != rows_.rend() && row->sequence > after; ++row) {
+    const bool is_own = row->note || row->event.process == source_;
+    if (is_own) found.push_back(row_of(row->event, row->sequence));
+  }
+  std::reverse(found.begin(), found.end());
+  return found;
+}
+
+std::vector<Event> Events::heard(std::uint64_t after, bool own_only) const {
+  std::vector<Event> found;
+  for (auto row = rows_.rbegin(); row != rows_.rend() && row->sequence > after; ++row) {
+    const bool wanted = !row->note && (!own_only || row->event.process == source_);
+    if (wanted) found.push_back(row->event);
+  }
+  std::reverse(found.begin(), found.end());
+  return found;
+}
+
+// From the first one on that is here: older ones may have been forgotten by everybody.
+std::vector<EventsKnown> Events::known() const {
+  std::vector<EventsKnown> all;
+  std::set<std::string> seen;
+  for (auto row = rows_.rbegin(); row != rows_.rend() && all.size() < processes_told_max; ++row) {
+    if (row->note || !seen.insert(row->event.process).second) continue;
+    const std::set<std::uint64_t>& numbers = numbers_.at(row->event.process);
+    std::uint64_t up_to = *numbers.begin();
+    while (numbers.contains(up_to + 1)) ++up_to;
+    all.push_back({row->event.process, up_to});
+  }
+  return all;
+}
+
+bool is_about(const api::EventRow& event, const std::string& name,
+              const std::vector<std::string>& resources) {
+  if (event.subject == name || names(event.message, name)) return true;
+  if (!event.subject.starts_with(name + "-")) return false;
+  return std::none_of(resources.begin(), resources.end(), [&](const std::string& other) {
+    return other.size() > name.size() &&
+           (event.subject == other || event.subject.starts_with(other + "-"));
+  });
+}
+
+}  // namespace cierzo

@@ -1,0 +1,124 @@
+#include "agent/cluster/join_tokens.hpp"
+
+#include <algorithm>
+
+#include "agent/cluster/membership.hpp"
+#include "agent/config/address.hpp"
+#include "agent/config/config.hpp"
+#include "agent/config/host_keys.hpp"
+
+namespace cierzo {
+namespace {
+
+constexpr const char* invitation_prefix = "invitation/";
+constexpr const char* invite_again = "on a host of the site: agentctl host invite";
+
+JoinJudged refuse(const std::string& why, const std::string& next) {
+  JoinJudged judged;
+  judged.mistakes.push_back(why);
+  judged.next = next;
+  return judged;
+}
+
+// What no host may be let in with, whoever asks. None: it is fine.
+std::optional<JoinJudged> unfit(const api::JoinRequest& request, const Invitation& invitation,
+                                const election::Members& members) {
+  if (!is_name(request.name)) {
+    return refuse("name: must be letters, digits, '.', '-' and '_', 63 at most",
+                  "give it one: agentctl host join --name NAME");
+  }
+  if (!invitation.name.empty() && request.name != invitation.name) {
+    return refuse("the token is for a host named " + invitation.name + ", not " + request.name,
+                  "agentctl host join --name " + invitation.name);
+  }
+  if (const auto mistake = key_mistake(request.key)) {
+    return refuse("key: " + *mistake, "agentctl keygen makes a good one");
+  }
+  const auto endpoint = endpoint_of(request.address);
+  if (!endpoint) {
+    return refuse("address: '" + request.address + "' is none",
+                  "agentctl host join --address ADDRESS[:PORT]");
+  }
+  for (const election::Member& member : members.all()) {
+    if (member.name == request.name) {
+      return refuse("there is a host " + member.name + " already",
+                    "choose another name (agentctl host join --name NAME); or, if this machine "
+                    "takes its place, on a host of the site: agentctl host replace " +
+                        member.name + " --key " + "'" + request.key + "'");
+    }
+    if (endpoint_of(member.address) == endpoint) {
+      return refuse(request.address + " is the address of " + member.name,
+                    "agentctl host join --address ADDRESS[:PORT]");
+    }
+  }
+  return std::nullopt;
+}
+
+}  // namespace
+
+std::string invitation_key(const std::string& public_key) { return invitation_prefix + public_key; }
+
+Invitations invitations(const election::Catalog& catalog, std::int64_t now) {
+  Invitations found;
+  for (auto entry = catalog.entries.lower_bound(invitation_prefix);
+       entry != catalog.entries.end() && entry->first.starts_with(invitation_prefix); ++entry) {
+    const auto invitation = decode_invitation(entry->second);
+    auto& keys = invitation && invitation->expires > now ? found.open : found.over;
+    keys.insert(entry->first.substr(std::string_view(invitation_prefix).size()));
+  }
+  return found;
+}
+
+JoinJudged judge_join(const api::JoinRequest& request, const election::Catalog& catalog,
+                      const election::Members& members, std::int64_t now) {
+  const auto entry = catalog.entries.find(invitation_key(request.invitation));
+  const auto stored =
+      entry == catalog.entries.end() ? std::nullopt : decode_invitation(entry->second);
+  if (!stored || stored->expires <= now) {
+    return refuse("the token has expired, or was never given", invite_again);
+  }
+  if (!stored->key.empty() && stored->key != request.key) {
+    return refuse("the token was used by another host: each lets in one", invite_again);
+  }
+  JoinJudged judged;
+  judged.invitation = *stored;
+  for (const election::Member& member : members.all()) {
+    judged.id = std::max(judged.id, HostId{member.id.value + 1});
+  }
+  const auto same = std::find_if(
+      members.all().begin(), members.all().end(),
+      [&](const election::Member& member) { return member.key == request.key && !member.leaving; });
+  if (same != members.all().end()) {
+    if (same->name != request.name) {
+      return refuse("this machine is " + same->name + " in the site already",
+                    "agentctl host join --name " + same->name);
+    }
+    judged.id = same->id;
+    judged.step = stored->done ? JoinJudged::Step::answer : JoinJudged::Step::finish;
+    judged.invitation.key = request.key;
+    judged.invitation.done = true;
+    return judged;
+  }
+  if (stored->done) return refuse("this host was taken out of the site since", invite_again);
+  if (auto refused = unfit(request, *stored, members)) return std::move(*refused);
+  judged.step = stored->key.empty() ? JoinJudged::Step::take : JoinJudged::Step::add;
+  judged.invitation.key = request.key;
+  return judged;
+}
+
+std::string vote_key(HostId host) { return vote_prefix + std::to_string(host.value); }
+
+std::size_t voters_wanted(std::size_t hosts) {
+  const std::size_t most = std::min(hosts, voters_most);
+  return most % 2 == 0 && most > 0 ? most - 1 : most;
+}
+
+std::optional<HostId> next_vote(const election::Members& members, const std::set<HostId>& waiting) {
+  const std::size_t voters = members.present().size();
+  const std::size_t needed = voters % 2 == 0 ? 1 : 2;  // Until the number is odd again.
+  if (members.changing() || voters >= voters_wanted(members.all().size())) return std::nullopt;
+  if (waiting.size() < needed) return std::nullopt;
+  return *waiting.begin();
+}
+
+}  // namespace cierzo

@@ -1,0 +1,117 @@
+#include "agent/cluster/timing.hpp"
+
+#include <algorithm>
+
+#include "agent/config/keys.hpp"
+
+namespace cierzo {
+namespace {
+
+constexpr std::string_view section = "timing.";
+constexpr std::string_view not_of_the_site = "converge";  // Each host's own.
+constexpr Duration plausible = std::chrono::minutes(1);   // Beyond it a length grows at once
+constexpr int growth_most = 10;                           // by this factor at most.
+
+// Every key of `timing:` that is the site's.
+std::vector<const config::Key*> site_keys() {
+  std::vector<const config::Key*> found;
+  for (const config::Key& key : config::keys()) {
+    if (key.path.starts_with(section) && !key.path.ends_with(not_of_the_site)) {
+      found.push_back(&key);
+    }
+  }
+  return found;
+}
+
+// What is wrong with that change while the site runs.
+std::vector<std::string> unsafe(const election::Timing& from, const election::Timing& to) {
+  struct Part {
+    const char* key;
+    Duration election::Timing::*length;
+  };
+  constexpr Part parts[] = {{"heartbeat", &election::Timing::heartbeat},
+                            {"lease", &election::Timing::lease},
+                            {"permit", &election::Timing::permit},
+                            {"answer", &election::Timing::answer},
+                            {"guard_delay", &election::Timing::guard_delay}};
+  std::vector<std::string> found;
+  // Where nobody can be elected any more, nobody can change it back; and no guard is never late.
+  for (const Part& part : parts) {
+    const Duration least = std::min(from.*part.length, election::fast_timing().*part.length);
+    if (to.*part.length >= least) continue;
+    found.push_back(std::string(part.key) + ": must be at least " + config::length(least) +
+                    ", got " + config::length(to.*part.length));
+  }
+  // The longest of these is waited for ever after: "400m" for "400ms" could not be taken back.
+  for (const Part& part : {Part{"permit", &election::Timing::permit},
+                           Part{"destroy_after", &election::Timing::destroy_after}}) {
+    const Duration most = std::max(growth_most * (from.*part.length), plausible);
+    if (to.*part.length <= most) continue;
+    found.push_back(std::string(part.key) + ": at most " + config::length(most) +
+                    " in one step, got " + config::length(to.*part.length) +
+                    ": lost hosts may be waited for that long ever after");
+  }
+  if (to.drift != from.drift) {
+    found.emplace_back(
+        "drift: is for ever what the site was made with: a host that does not hear "
+        "of another would go by the old one");
+  }
+  if (to.destroy_after < from.destroy_after) {
+    found.push_back("destroy_after: is " + config::length(from.destroy_after) +
+                    " and cannot get shorter: a host that is cut off would go by the old one");
+  }
+  return found;
+}
+
+}  // namespace
+
+std::vector<api::SettingRow> timing_rows(const election::Timing& timing) {
+  return {{"heartbeat", config::length(timing.heartbeat)},
+          {"lease", config::length(timing.lease)},
+          {"permit", config::length(timing.permit)},
+          {"answer", config::length(timing.answer)},
+          {"drift", config::percent(timing.drift)},
+          {"guard_delay", config::length(timing.guard_delay)},
+          {"destroy_after", config::length(timing.destroy_after)}};
+}
+
+TimingJudged judge_timing(const std::vector<api::SettingRow>& settings,
+                          const election::Timing& in_force) {
+  TimingJudged judged;
+  config::Draft draft;
+  std::vector<manifests::Diagnostic> wrong;
+  const std::vector<const config::Key*> keys = site_keys();
+  std::vector<std::string> names;
+  for (const config::Key* key : keys) names.emplace_back(key->path.substr(section.size()));
+  const manifests::Position at{"timing", 0, 0};
+  for (const api::SettingRow& setting : settings) {
+    const auto name = std::find(names.begin(), names.end(), setting.key);
+    if (name == names.end()) {
+      wrong.push_back(manifests::unknown_name(at, setting.key, setting.key, names, "no such key"));
+      continue;
+    }
+    manifests::YamlNode value;
+    value.kind = manifests::YamlNode::Kind::scalar;
+    value.text = setting.value;
+    value.at = at;
+    keys[static_cast<std::size_t>(name - names.begin())]->read(
+        draft, config::Field(setting.key, value, wrong));
+  }
+  judged.timing = config::timing_of(draft, in_force);
+  // A profile says nothing of the hosts' clocks and guards, and shortens nothing that may not get
+  // shorter.
+  if (!draft.drift) judged.timing.drift = in_force.drift;
+  if (!draft.guard_delay) judged.timing.guard_delay = in_force.guard_delay;
+  if (!draft.destroy_after) {
+    judged.timing.destroy_after = std::max(judged.timing.destroy_after, in_force.destroy_after);
+  }
+  for (const manifests::Diagnostic& one : wrong) judged.mistakes.push_back(to_string(one));
+  if (!judged.mistakes.empty()) return judged;
+  judged.mistakes = election::mistakes(judged.timing);
+  for (std::string& one : unsafe(in_force, judged.timing)) {
+    judged.mistakes.push_back(std::move(one));
+  }
+  return judged;
+}
+
+}  // namespace cierzo

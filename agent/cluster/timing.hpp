@@ -1,0 +1,28 @@
+// The site's timing (election/membership/members.hpp) as administrators see and change it:
+// `agentctl site timing`. The catalog owns it; `timing:` in the configuration is what a new site
+// begins with. Pure.
+#pragma once
+#include <string>
+#include <vector>
+
+#include "agent/proto/views.hpp"
+#include "election/membership/members.hpp"
+
+namespace cierzo {
+
+// By the keys of `timing:` in the configuration: {"permit", "2s"}.
+[[nodiscard]] std::vector<api::SettingRow> timing_rows(const election::Timing& timing);
+
+struct TimingJudged {
+  election::Timing timing;
+  std::vector<std::string> mistakes;  // With any, `timing` is of no use.
+};
+
+// What `in_force` becomes by these settings. {"profile", "fast"} stands for the lengths that are
+// not given. Refused is what a host that is cut off would have to know: another `drift`, and a
+// shorter `destroy_after`, by which the leader would give its shared disks away too early (rule
+// 14); and what is so short that perhaps nobody could be elected.
+[[nodiscard]] TimingJudged judge_timing(const std::vector<api::SettingRow>& settings,
+                                        const election::Timing& in_force);
+
+}  // namespace cierzo

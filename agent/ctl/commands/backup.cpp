@@ -1,0 +1,155 @@
+// agentctl backup [FILE]: all that is declared on this site, with its secrets, and who its hosts
+// are. agentctl restore FILE: declares it again, here or on another site: as one apply, so as a
+// whole or not at all, unless it is more than one can hold. Neither has anything of what VMs have
+// on their disks.
+#include <algorithm>
+#include <istream>
+#include <iterator>
+#include <set>
+
+#include "agent/api/http/server.hpp"
+#include "agent/ctl/api_client.hpp"
+#include "agent/ctl/confirm.hpp"
+#include "agent/ctl/manifest_loader.hpp"
+#include "agent/ctl/output/format.hpp"
+#include "agent/ctl/wait.hpp"
+
+namespace cierzo::ctl {
+namespace {
+
+constexpr std::size_t backup_max = 64 * 1024 * 1024;  // Base64 of a full catalog takes 8 MiB.
+
+std::string held_in(const api::BackupView& view) {
+  return counted(view.declared.resources.size(), "resource") + " with secrets, " +
+         counted(view.declared.types.size(), "type") + ", " + counted(view.hosts.size(), "host");
+}
+
+// Hosts are not changed by a restore: each has to be reachable, and to have its key.
+void tell_hosts(Terminal& terminal, const api::BackupView& view, const api::StatusView& now) {
+  std::set<std::string> known;
+  for (const api::HostRow& host : now.hosts) known.insert(host.name);
+  for (const api::HostChange& host : view.hosts) {
+    if (known.contains(host.name)) continue;
+    terminal.err << host.name << ": was a host of that site and is none of this one; to add it: "
+                 << "agentctl host add " << quoted(host.name) << " --id " << host.id
+                 << " --address " << quoted(host.address) << " --key " << quoted(host.key) << "\n";
+  }
+}
+
+void tell_others(Terminal& terminal, const api::BackupView& view, const api::StatusView& now) {
+  std::set<std::string> named;
+  for (const Resource& resource : view.declared.resources) named.insert(resource.name.value);
+  for (const api::ResourceRow& resource : now.resources) {
+    if (named.contains(resource.name)) continue;
+    terminal.err << resource.name << ": is not in the backup, and stays as it is\n";
+  }
+}
+
+// A resource, and the types it needs that are not among `known`.
+api::ApplyRequest with_types(const Resource& resource, const api::ApplyRequest& whole,
+                             const api::ApplyRequest& known) {
+  api::ApplyRequest more;
+  more.resources.push_back(resource);
+  for (const std::string& key : {resource.type_digest, resource.type}) {
+    const auto type = whole.types.find(key);
+    if (type != whole.types.end() && !known.types.contains(key)) more.types.insert(*type);
+  }
+  return more;
+}
+
+// A request holds less than a catalog: what is too much for one is declared in several.
+std::vector<api::ApplyRequest> parts_of(const api::ApplyRequest& whole) {
+  std::vector<api::ApplyRequest> parts(1);
+  std::size_t bytes = 0;
+  for (const Resource& resource : whole.resources) {
+    api::ApplyRequest more = with_types(resource, whole, parts.back());
+    std::size_t added = api::to_json(more).size();
+    if (bytes > 0 && bytes + added > api::body_max) {
+      parts.emplace_back();
+      bytes = 0;
+      more = with_types(resource, whole, {});
+      added = api::to_json(more).size();
+    }
+    bytes += added;
+    parts.back().resources.push_back(resource);
+    parts.back().types.merge(more.types);
+  }
+  return parts;
+}
+
+}  // namespace
+
+int backup(const Options& options, Terminal& terminal) {
+  auto answer = ask_view<api::BackupView>(options, "GET", "/v1/backup");
+  if (const auto* refusal = std::get_if<Refusal>(&answer)) return fail(options, terminal, *refusal);
+  const auto& view = std::get<api::BackupView>(answer);
+  const std::string text = api::to_json(view) + "\n";
+  if (options.name.empty() || options.name == "-") {
+    if (terminal.live) {
+      return fail(options, terminal,
+                  {exit_usage,
+                   {"it has all secrets in clear, and would be shown on this terminal",
+                    {},
+                    "name a file: agentctl backup FILE"}});
+    }
+    terminal.out << text;
+    return exit_done;
+  }
+  const std::string error = write_private(options.name, text);
+  if (!error.empty()) return fail(options, terminal, {exit_failed, {error, {}, {}}});
+  terminal.err << options.name << ": " << held_in(view)
+               << "; nothing of the disks of VMs. Whoever can read it has all secrets\n";
+  return exit_done;
+}
+
+int restore(const Options& options, Terminal& terminal) {
+  std::string error;
+  const auto text = read_text(options.name, terminal.in, backup_max, error);
+  auto read = text ? api::from_json<api::BackupView>(*text) : api::JsonError{error};
+  const auto* view = std::get_if<api::BackupView>(&read);
+  if (view && view->format != api::backup_format) error = "is no backup that this version knows";
+  if (const auto* mistake = std::get_if<api::JsonError>(&read)) error = mistake->text;
+  if (!error.empty()) {
+    return fail(options, terminal,
+                {exit_failed,
+                 {options.name + ": " + error + "; nothing was changed",
+                  {},
+                  "such a file is made by: agentctl backup FILE"}});
+  }
+  if (view->declared.resources.empty()) {
+    terminal.err << options.name << ": declares no resource; there is nothing to restore\n";
+    return exit_done;
+  }
+  auto status = ask_view<api::StatusView>(options, "GET", "/v1/status");
+  if (const auto* refusal = std::get_if<Refusal>(&status)) return fail(options, terminal, *refusal);
+  terminal.err << options.name << ": of " << view->time << ": " << held_in(*view) << "\n";
+  tell_hosts(terminal, *view, std::get<api::StatusView>(status));
+  tell_others(terminal, *view, std::get<api::StatusView>(status));
+  // All are declared before any is waited for: one VM that cannot start must not keep the rest out.
+  std::vector<api::ApplyRequest> parts = parts_of(view->declared);
+  Stored all;
+  for (std::size_t i = 0; i < parts.size(); ++i) {
+    if (parts.size() > 1) {
+      terminal.err << "part " << i + 1 << " of " << parts.size() << ": "
+                   << counted(parts[i].resources.size(), "resource") << "\n";
+    }
+    parts[i].new_disks = options.new_disks;
+    auto stored = store_declared(options, terminal, std::move(parts[i]), Unasked::refuses,
+                                 "restore --yes " + quoted(options.name));
+    if (const int* code = std::get_if<int>(&stored)) {
+      if (parts.size() > 1) {
+        terminal.err << "part " << i + 1 << " and what comes after it was not restored; "
+                     << "the same command goes on there\n";
+      }
+      return *code;
+    }
+    auto& [answer, goals] = std::get<Stored>(stored);
+    std::move(answer.changes.begin(), answer.changes.end(), std::back_inserter(all.answer.changes));
+    std::move(answer.warnings.begin(), answer.warnings.end(),
+              std::back_inserter(all.answer.warnings));
+    all.goals.merge(goals);
+  }
+  return finish_change(options, terminal, std::move(all.answer), all.goals, true);
+}
+
+}  // namespace cierzo::ctl

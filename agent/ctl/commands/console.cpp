@@ -1,0 +1,136 @@
+// agentctl console INSTANCE: its serial console, wherever its machine runs. Keys go there and what
+// it writes comes here, until Ctrl-].
+#include <poll.h>
+#include <termios.h>
+#include <unistd.h>
+
+#include <array>
+#include <chrono>
+#include <csignal>
+#include <thread>
+
+#include "agent/ctl/api_client.hpp"
+
+namespace cierzo::ctl {
+namespace {
+
+constexpr char leave_key = 0x1d;                            // Ctrl-]
+constexpr auto console_timeout = std::chrono::seconds(15);  // Without a leader, or an answer.
+
+termios usual_mode;
+
+// The terminal hands over every key as it is; and back, however this ends.
+class RawKeys {
+ public:
+  RawKeys() {
+    ::tcgetattr(STDIN_FILENO, &usual_mode);
+    termios mode = usual_mode;
+    ::cfmakeraw(&mode);
+    for (const int number : {SIGTERM, SIGHUP, SIGINT}) std::signal(number, give_back);
+    ::tcsetattr(STDIN_FILENO, TCSANOW, &mode);
+  }
+  ~RawKeys() { ::tcsetattr(STDIN_FILENO, TCSANOW, &usual_mode); }
+  RawKeys(const RawKeys&) = delete;
+  RawKeys& operator=(const RawKeys&) = delete;
+
+ private:
+  static void give_back(int number) {
+    ::tcsetattr(STDIN_FILENO, TCSANOW, &usual_mode);
+    ::_exit(128 + number);
+  }
+};
+
+// The keys that wait to be read. False: there will be none any more.
+bool read_keys(std::string& keys) {
+  pollfd in{STDIN_FILENO, POLLIN, 0};
+  while (::poll(&in, 1, 0) > 0) {
+    std::array<char, 1024> part;
+    const ssize_t got = ::read(STDIN_FILENO, part.data(), part.size());
+    if (got <= 0) return false;
+    keys.append(part.data(), static_cast<std::size_t>(got));
+  }
+  return true;
+}
+
+class Session {
+ public:
+  Session(const Options& options, Terminal& terminal)
+      : options_(options),
+        terminal_(terminal),
+        path_("/v1/instances/" + in_path(options.name) + "/console") {}
+
+  std::optional<Refusal> open() {
+    api::ConsoleRequest request;
+    request.take = options_.take;
+    auto answer = ask_view<api::ConsoleView>(options_, "POST", path_, api::to_json(request));
+    if (auto* refusal = std::get_if<Refusal>(&answer)) return std::move(*refusal);
+    const auto& view = std::get<api::ConsoleView>(answer);
+    session_ = view.session;
+    terminal_.err << options_.name << " on " << view.host
+                  << "; Ctrl-] ends this, Enter may show a prompt\n";
+    return std::nullopt;
+  }
+
+  // Until the leaving key, or a refusal that is not about the leader.
+  std::optional<Refusal> run() {
+    const RawKeys raw;
+    std::string keys;
+    auto heard = std::chrono::steady_clock::now();
+    while (true) {
+      const bool more = read_keys(keys);
+      const std::size_t leave = keys.find(leave_key);
+      if (leave != keys.npos || !more) {
+        talk(keys.substr(0, leave), true);
+        return std::nullopt;
+      }
+      auto refusal = talk(keys, false);
+      const auto now = std::chrono::steady_clock::now();
+      if (!refusal) {
+        heard = now;
+        keys.clear();
+        continue;
+      }
+      // Refused for want of a leader nothing was typed; otherwise it may have been.
+      const bool may_come = refusal->exit == exit_no_leader || refusal->exit == exit_unreachable;
+      if (!may_come || now - heard > console_timeout) return refusal;
+      if (refusal->exit != exit_no_leader) keys.clear();
+      std::this_thread::sleep_for(terminal_.poll);  // Nobody answers, so nothing could wake us.
+    }
+  }
+
+ private:
+  std::optional<Refusal> talk(const std::string& keys, bool close) {
+    const api::ConsoleRequest request{session_, keys, false, close};
+    auto answer = ask_view<api::ConsoleView>(options_, "POST", path_, api::to_json(request));
+    if (auto* refusal = std::get_if<Refusal>(&answer)) return std::move(*refusal);
+    terminal_.out << std::get<api::ConsoleView>(answer).output << std::flush;
+    return std::nullopt;
+  }
+
+  const Options& options_;
+  Terminal& terminal_;
+  const std::string path_;
+  std::string session_;
+};
+
+}  // namespace
+
+int console(const Options& options, Terminal& terminal) {
+  if (!terminal.asks || !terminal.live) {
+    return fail(options, terminal,
+                {exit_failed,
+                 {"it needs a terminal",
+                  {},
+                  "what it has written: agentctl logs " + quoted(options.name) +
+                      "; a command in it: agentctl exec " + quoted(options.name) + " -- CMD"}});
+  }
+  Session session(options, terminal);
+  auto refusal = session.open();
+  if (!refusal) {
+    refusal = session.run();
+    terminal.err << "\n";
+  }
+  return refusal ? fail(options, terminal, *refusal) : exit_done;
+}
+
+}  // namespace cierzo::ctl

@@ -1,0 +1,175 @@
+// agentctl host join [TOKEN]: makes this machine a host of the site that the token is from. Keys
+// are exchanged, the configuration is written, the agent started; nothing is copied by hand.
+// Interrupted at any point it can be run again with the same token.
+#include <termios.h>
+#include <unistd.h>
+
+#include <filesystem>
+#include <istream>
+
+#include "agent/cluster/join_tokens.hpp"
+#include "agent/config/address.hpp"
+#include "agent/config/config.hpp"
+#include "agent/ctl/host_detection.hpp"
+#include "agent/ctl/setup.hpp"
+#include "agent/ctl/wait.hpp"
+#include "agent/net/join_client.hpp"
+
+namespace cierzo::ctl {
+namespace {
+
+constexpr Duration alive_within = std::chrono::seconds(20);
+
+// A terminal that does not show what is typed, while this lives.
+class Unseen {
+ public:
+  Unseen() : known_(::tcgetattr(STDIN_FILENO, &before_) == 0) {
+    termios unseen = before_;
+    unseen.c_lflag &= ~static_cast<tcflag_t>(ECHO);
+    if (known_) ::tcsetattr(STDIN_FILENO, TCSAFLUSH, &unseen);
+  }
+  ~Unseen() {
+    if (known_) ::tcsetattr(STDIN_FILENO, TCSAFLUSH, &before_);
+  }
+  Unseen(const Unseen&) = delete;
+  Unseen& operator=(const Unseen&) = delete;
+
+ private:
+  termios before_{};
+  bool known_;
+};
+
+// Arguments are seen by every user of the machine: better from a pipe or the terminal.
+std::string read_token(const Options& options, Terminal& terminal) {
+  if (!options.token.empty() && options.token != "-") return options.token;
+  std::string line;
+  if (options.token == "-") {
+    std::getline(terminal.in, line);
+    return line;
+  }
+  if (!terminal.asks) {
+    throw SetupError{"no token, and there is no terminal to ask on",
+                     "agentctl host join - < FILE, with what agentctl host invite has printed"};
+  }
+  {
+    const Unseen unseen;  // Before the question: what was typed until then is thrown away.
+    terminal.err << "The token, from agentctl host invite: " << std::flush;
+    std::getline(terminal.in, line);
+  }
+  terminal.err << "\n";
+  return line;
+}
+
+// Mostly somebody has typed `site init` on each host. Where VMs were declared since, their disks
+// must not be found by the other site, which would clear them away.
+std::string way_out(const std::string& config) {
+  const ConfigRead read = load_config(config);
+  const std::string state = read.config ? read.config->state : "/var/lib/cierzo";
+  const std::string clear =
+      "systemctl stop agentd && rm " + quoted(config) + " " + quoted(state) + "/*.db*";
+  return "see: agentctl hosts. If it is alone there and runs nothing: " + clear +
+         "; then join again. Otherwise stop its agent, and move " + config + " and all of " +
+         state + " away";
+}
+
+Refusal refusal_of(const api::ApiResponse& response) {
+  auto view = api::from_json<api::ErrorView>(response.body);
+  const int exit = response.status == 503 ? exit_no_leader : exit_failed;
+  if (auto* error = std::get_if<api::ErrorView>(&view)) return {exit, std::move(*error)};
+  return {exit, {"the site's answer is not understood", {}, "are all of one version?"}};
+}
+
+// The others' networks, on this host's bridge.
+void fit_networks(const Setup& setup, ConfigFile& file, std::vector<std::string>& warnings) {
+  for (api::NetworkRow& network : file.networks) {
+    if (!setup.bridge.empty()) network.bridge = setup.bridge;
+    if (!has_interface(network.bridge)) {
+      warnings.push_back("there is no bridge " + network.bridge + " here: make it, or name " +
+                         "another in " + setup.config + "; guests of " + network.name + " need it");
+    }
+  }
+}
+
+// Waits for the leader to have heard the new agent.
+void wait_until_alive(const Options& options, Terminal& terminal, api::SetupView& view) {
+  Waiting waiting(options, terminal, alive_within);
+  do {
+    const auto answer = waiting.ask<api::StatusView>("GET", "/v1/hosts");
+    const auto* status = std::get_if<api::StatusView>(&answer);
+    if (status == nullptr || !status->leader) continue;
+    for (const api::HostRow& host : status->hosts) {
+      if (host.id == view.id && host.state == "alive") return;
+    }
+  } while (waiting.again());
+  view.warnings.push_back(
+      "the site has not heard the agent of this host yet; see: agentctl hosts; "
+      "journalctl -u agentd");
+}
+
+// What becomes of votes, since an administrator would ask.
+std::string about_votes(const std::vector<api::MemberRow>& hosts) {
+  const std::size_t wanted = voters_wanted(hosts.size());
+  return std::to_string(hosts.size()) + " hosts now, " + std::to_string(wanted) +
+         (wanted == 1 ? " votes: with a third one three will" : " vote, as soon as they answer") +
+         "; see: agentctl hosts\n";
+}
+
+}  // namespace
+
+int host_join(const Options& options, Terminal& terminal) {
+  const Setup& setup = options.setup;
+  api::SetupView view;
+  view.file = setup.config;
+  std::error_code ignored;
+  if (std::filesystem::exists(std::filesystem::symlink_status(setup.config, ignored))) {
+    return fail(options, terminal,
+                {exit_failed,
+                 {setup.config + " exists: this host belongs to a site; nothing was changed",
+                  {},
+                  way_out(setup.config)}});
+  }
+  api::JoinView site;
+  try {
+    std::string error;
+    const auto token = decode_token(read_token(options, terminal), error);
+    if (!token) throw SetupError{"the token cannot be used: " + error, ""};
+    const std::string first = endpoint_of(token->members.front().address).value_or("");
+    view.name = !setup.name.empty() ? setup.name : !token->name.empty() ? token->name : host_name();
+    view.address = setup.address.empty() ? address_towards(first) : setup.address;
+    const auto endpoint = endpoint_of(view.address);
+    if (!endpoint) {
+      throw SetupError{"where other hosts reach this one is not clear",
+                       "say it: agentctl host join --address ADDRESS"};
+    }
+    const KeyPair keys = own_keys(setup.key_file);
+    view.key = keys.public_key;
+    const std::string listen = "*" + endpoint->substr(endpoint->rfind(':'));
+    const api::ApiResponse response =
+        ask_to_join(*token, {{}, view.name, view.address, view.key}, listen, keys,
+                    [&](const std::string& text) { terminal.err << text << "\n"; });
+    if (response.status != 200) return fail(options, terminal, refusal_of(response));
+    auto parsed = api::from_json<api::JoinView>(response.body);
+    if (!std::holds_alternative<api::JoinView>(parsed)) {
+      throw SetupError{"the site's answer is not understood", "are all of one version?"};
+    }
+    site = std::move(std::get<api::JoinView>(parsed));
+    ConfigFile file{site.id,      view.name,     view.address, setup.key_file,
+                    site.members, site.networks, site.settings};
+    fit_networks(setup, file, view.warnings);
+    write_config(setup.config, config_text(file));
+  } catch (const SetupError& error) {
+    return fail(options, terminal, {exit_failed, {error.text, {}, error.next}});
+  } catch (const KeyError& error) {
+    return fail(options, terminal, {exit_failed, {error.what(), {}, {}}});
+  }
+  view.change = "created";
+  view.id = site.id;
+  view.started = start_units(setup, view.warnings);
+  if (view.started) wait_until_alive(options, terminal, view);
+  for (const std::string& warning : view.warnings) terminal.err << "warning: " << warning << "\n";
+  print(options, terminal, view, show_setup(view));
+  terminal.err << about_votes(site.members);
+  return exit_done;
+}
+
+}  // namespace cierzo::ctl

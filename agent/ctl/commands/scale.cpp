@@ -1,0 +1,73 @@
+// agentctl scale NAME ROLE=N...: how many instances a role has, live. It is kept beside what the
+// manifest says, and shown by status.
+#include <charconv>
+#include <optional>
+
+#include "agent/ctl/api_client.hpp"
+#include "agent/ctl/wait.hpp"
+
+namespace cierzo::ctl {
+namespace {
+
+// "server=4"; none where it is something else.
+std::optional<std::pair<std::string, std::int32_t>> count_of(const std::string& text) {
+  const std::size_t equals = text.find('=');
+  if (equals == std::string::npos || equals == 0) return std::nullopt;
+  std::int32_t number = 0;
+  const char* const begin = text.data() + equals + 1;
+  const char* const end = text.data() + text.size();
+  const auto [stop, error] = std::from_chars(begin, end, number);
+  if (error != std::errc{} || stop != end || number < 0) return std::nullopt;
+  return std::pair{text.substr(0, equals), number};
+}
+
+// "server: 4 -> 2" for each role that gets smaller: its surplus VMs are stopped.
+std::string shrinks(const api::StatusView& status, const std::string& name,
+                    const api::ScaleRequest& request) {
+  std::string text;
+  for (const api::ResourceRow& resource : status.resources) {
+    for (const api::ScaleRow& role : resource.scale) {
+      const auto wanted = request.roles.find(role.role);
+      const bool less =
+          resource.name == name && wanted != request.roles.end() && wanted->second < role.wanted;
+      if (!less) continue;
+      text += (text.empty() ? "" : ", ") + role.role + ": " + std::to_string(role.wanted) + " -> " +
+              std::to_string(wanted->second);
+    }
+  }
+  return text;
+}
+
+}  // namespace
+
+int scale(const Options& options, Terminal& terminal) {
+  api::ScaleRequest request;
+  std::vector<std::string> mistakes;
+  for (const std::string& word : options.counts) {
+    const auto count = count_of(word);
+    if (!count) {
+      mistakes.push_back("'" + word + "': must be ROLE=N, N being 0 or more");
+    } else if (!request.roles.insert(*count).second) {
+      mistakes.push_back("'" + word + "': " + count->first + " is given twice");
+    }
+  }
+  if (!mistakes.empty()) {
+    return fail(options, terminal, {exit_usage, {"nothing was changed", mistakes, {}}});
+  }
+  if (terminal.asks && !options.yes) {
+    auto status = ask_view<api::StatusView>(options, "GET", "/v1/status");
+    if (const auto* refusal = std::get_if<Refusal>(&status))
+      return fail(options, terminal, *refusal);
+    const std::string less = shrinks(std::get<api::StatusView>(status), options.name, request);
+    const std::string question =
+        less + ": the surplus VMs are stopped and their disks retained. Scale?";
+    if (!less.empty() && !agreed(terminal, question)) return exit_failed;
+  }
+  auto answer = ask_view<api::ApplyAnswer>(options, "POST", resource_path(options.name) + "/scale",
+                                           api::to_json(request));
+  if (const auto* refusal = std::get_if<Refusal>(&answer)) return fail(options, terminal, *refusal);
+  const auto& accepted = std::get<api::ApplyAnswer>(answer);
+  return finish_change(options, terminal, accepted, {{options.name, Ensure::running}});
+}
+
+}  // namespace cierzo::ctl

@@ -1,0 +1,116 @@
+#include "agent/ctl/confirm.hpp"
+
+#include <fcntl.h>
+#include <unistd.h>
+
+#include <algorithm>
+#include <cerrno>
+#include <cstdio>
+#include <cstring>
+#include <ostream>
+
+#include "agent/ctl/api_client.hpp"
+#include "agent/ctl/output/format.hpp"
+#include "agent/ctl/wait.hpp"
+
+namespace cierzo::ctl {
+namespace {
+
+// With JSON or YAML on stdout people read stderr.
+std::ostream& words(const Options& options, Terminal& terminal) {
+  return options.output == Output::table ? terminal.out : terminal.err;
+}
+
+bool changes_nothing(const std::vector<api::ChangeRow>& changes) {
+  return std::all_of(changes.begin(), changes.end(),
+                     [](const api::ChangeRow& row) { return row.change == "unchanged"; });
+}
+
+Goals goals_of(const std::vector<api::ChangeRow>& changes, const api::ApplyRequest& request) {
+  Goals goals;
+  for (const Resource& resource : request.resources) goals[resource.name.value] = resource.ensure;
+  // What is rolled back is not in the request.
+  for (const api::ChangeRow& row : changes) {
+    goals.emplace(row.name, row.ensure == "stopped"  ? Ensure::stopped
+                            : row.ensure == "absent" ? Ensure::absent
+                                                     : Ensure::running);
+  }
+  return goals;
+}
+
+}  // namespace
+
+std::variant<Stored, int> store_declared(const Options& options, Terminal& terminal,
+                                         api::ApplyRequest request, Unasked unasked,
+                                         const std::string& command) {
+  const bool asks = terminal.asks && !options.yes;
+  bool shown = false;
+  if (!asks && !options.yes && unasked == Unasked::refuses) {
+    return fail(options, terminal,
+                {exit_failed,
+                 {"it asks before it changes anything, and there is no terminal to ask on",
+                  {},
+                  "to do it without a question: agentctl --socket " + quoted(options.socket) + " " +
+                      command}});
+  }
+  if (asks) {
+    auto answer = ask_view<api::PlanView>(options, "POST", "/v1/plan", api::to_json(request));
+    if (const auto* refusal = std::get_if<Refusal>(&answer)) {
+      return fail(options, terminal, *refusal);
+    }
+    const auto& view = std::get<api::PlanView>(answer);
+    // What was asked is stored, or nothing: not what somebody else has made of it meanwhile.
+    for (const api::ChangeRow& row : view.changes) request.planned[row.name] = row.before;
+    if (!changes_nothing(view.changes)) {
+      words(options, terminal) << show_plan(view) << std::flush;
+      shown = true;
+      const bool removes = std::any_of(view.changes.begin(), view.changes.end(),
+                                       [](const auto& row) { return row.removes_disks; });
+      if (!agreed(terminal, removes ? "disks are removed for good. Change this?" : "change this?"))
+        return exit_failed;
+    }
+  }
+  auto answer = ask_view<api::ApplyAnswer>(options, "POST", "/v1/apply", api::to_json(request));
+  if (const auto* refusal = std::get_if<Refusal>(&answer)) return fail(options, terminal, *refusal);
+  auto& accepted = std::get<api::ApplyAnswer>(answer);
+  if (!shown) words(options, terminal) << show_changes(accepted) << std::flush;
+  Goals goals = goals_of(accepted.changes, request);
+  return Stored{std::move(accepted), std::move(goals)};
+}
+
+int change_declared(const Options& options, Terminal& terminal, api::ApplyRequest request,
+                    Unasked unasked, const std::string& command) {
+  auto stored = store_declared(options, terminal, std::move(request), unasked, command);
+  if (const int* code = std::get_if<int>(&stored)) return *code;
+  auto& [answer, goals] = std::get<Stored>(stored);
+  return finish_change(options, terminal, std::move(answer), goals, true);
+}
+
+std::string write_private(const std::string& file, const std::string& text) {
+  const std::string made = file + ".new";
+  const auto failed = [&](const std::string& what) {
+    const std::string why = what + ": " + std::strerror(errno);
+    ::unlink(made.c_str());
+    return why;
+  };
+  ::unlink(made.c_str());
+  const int fd = ::open(made.c_str(), O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC | O_NOFOLLOW, 0600);
+  if (fd < 0) return made + ": " + std::strerror(errno);
+  std::size_t written = 0;
+  while (written < text.size()) {
+    const ssize_t more = ::write(fd, text.data() + written, text.size() - written);
+    if (more < 0 && errno == EINTR) continue;
+    if (more < 0) {
+      const std::string why = failed(made);
+      ::close(fd);
+      return why;
+    }
+    written += static_cast<std::size_t>(more);
+  }
+  const bool synced = ::fsync(fd) == 0;
+  if (::close(fd) != 0 || !synced) return failed(made);
+  if (std::rename(made.c_str(), file.c_str()) != 0) return failed(file);
+  return {};
+}
+
+}  // namespace cierzo::ctl

@@ -1,0 +1,41 @@
+// The views as text for people. Pure; every function ends its text with a newline.
+#pragma once
+
+#include <optional>
+#include <string>
+
+#include "agent/proto/views.hpp"
+
+namespace cierzo::ctl {
+
+struct Look {
+  bool colour = false;
+  std::size_t columns = 0;  // Of the terminal; 0: lines are as long as they are.
+  bool whole = false;       // Every instance, however many there are.
+};
+
+// Who leads, what is wrong and what to do about it, then each resource with its instances.
+[[nodiscard]] std::string show_status(const api::StatusView& view, const Look& look);
+// What an administrator must decide upon; stands first. Empty: nothing.
+[[nodiscard]] std::string banner(const api::StatusView& view);
+[[nodiscard]] std::string leader_line(const api::StatusView& view);
+[[nodiscard]] std::string show_hosts(const api::StatusView& view, bool colour);
+[[nodiscard]] std::string show_drain(const api::DrainView& view);
+[[nodiscard]] std::string show_rebalance(const api::RebalanceView& view);
+[[nodiscard]] std::string show_disks(const api::DisksView& view);
+[[nodiscard]] std::string show_images(const api::ImagesView& view);
+[[nodiscard]] std::string show_plan(const api::PlanView& view);
+[[nodiscard]] std::string show_confirmed(const api::ConfirmView& view);
+[[nodiscard]] std::string show_recovery(const api::RecoverView& view);
+[[nodiscard]] std::string show_outputs(const api::OutputsView& view);
+[[nodiscard]] std::string show_history(const api::HistoryView& view);
+[[nodiscard]] std::string show_types(const api::TypesView& view);
+[[nodiscard]] std::string show_described(const api::DescribeView& view, const Look& look);
+[[nodiscard]] std::string show_event(const api::EventRow& event);
+[[nodiscard]] std::string show_changes(const api::ApplyAnswer& answer);
+
+// "1 mistake", "3 mistakes"
+[[nodiscard]] std::string counted(std::size_t count, const std::string& thing);
+[[nodiscard]] std::string joined(const std::vector<std::string>& texts, const std::string& between);
+
+}  // namespace cierzo::ctl

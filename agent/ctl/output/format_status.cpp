@@ -1,0 +1,158 @@
+// `agentctl status` as text: what is wrong and what to do first, then what there is.
+#include <algorithm>
+#include <map>
+#include <utility>
+
+#include "agent/ctl/output/format.hpp"
+#include "agent/ctl/output/problems.hpp"
+#include "agent/ctl/output/table.hpp"
+#include "agent/ctl/output/wrap.hpp"
+
+namespace cierzo::ctl {
+namespace {
+
+// Of the whole site: with more, only those that are not simply running have a line.
+constexpr std::size_t instances_shown_max = 20;
+
+std::string hosts_line(const api::StatusView& view) {
+  std::map<std::string, std::size_t> count;
+  for (const api::HostRow& host : view.hosts) ++count[host.state];
+  std::vector<std::string> parts;
+  for (const auto& [state, number] : count) parts.push_back(std::to_string(number) + " " + state);
+  return "hosts:  " + (parts.empty() ? "not known" : joined(parts, ", ")) + "\n";
+}
+
+// What is told of hosts and is as it should be.
+std::string wanted_lines(const api::StatusView& view, const Look& look) {
+  std::string out;
+  for (const api::HostRow& host : view.hosts) {
+    if (host.well && !host.reason.empty()) {
+      out += folded("  ", host.name + ": " + host.reason, look.columns);
+    }
+  }
+  return out;
+}
+
+std::string show_troubles(const std::vector<Trouble>& found, const Look& look) {
+  if (found.empty()) return {};
+  std::string out =
+      "\n" +
+      painted({counted(found.size(), "thing") + (found.size() == 1 ? " is" : " are") + " wrong:",
+               Paint::bad},
+              look.colour) +
+      "\n";
+  for (const Trouble& trouble : found) {
+    out += folded("- ", trouble.what, look.columns);
+    if (!trouble.next.empty()) out += folded("    => ", trouble.next, look.columns);
+  }
+  return out;
+}
+
+bool is_well(const api::InstanceRow& instance) {
+  return instance.state == "running" && instance.health != "failing" &&
+         instance.health != "flapping" && instance.reason.empty();
+}
+
+std::string scaled(const api::ResourceRow& resource) {
+  std::string out;
+  for (const api::ScaleRow& scale : resource.scale) {
+    if (scale.wanted == scale.addresses) continue;
+    const bool declared = scale.wanted == scale.declared;
+    out += scale.role + ": " + std::to_string(scale.wanted) + " of " +
+           std::to_string(scale.addresses) +
+           (declared ? "" : ", scaled; declared: " + std::to_string(scale.declared)) + "\n";
+  }
+  return out;
+}
+
+// Columns that are least missed go where the terminal is too narrow for all.
+std::string fitting(const std::vector<Row>& rows, const Look& look) {
+  Row heads = {{"INSTANCE"}, {"ROLES"}, {"ADDRESS"}, {"HOST"}, {"STATE"}, {"HEALTH"}};
+  std::vector<Row> left = rows;
+  for (int dropped = 0; dropped < 2; ++dropped) {
+    if (look.columns == 0 || table_width(heads, left) <= look.columns) break;
+    heads.erase(heads.begin() + 1);
+    for (Row& row : left) {
+      if (row.size() > 1) row.erase(row.begin() + 1);
+    }
+  }
+  return table(heads, left, look.colour);
+}
+
+std::string show_resource(const api::ResourceRow& resource, bool whole, const Look& look) {
+  const auto running =
+      std::count_if(resource.instances.begin(), resource.instances.end(),
+                    [](const api::InstanceRow& one) { return one.state == "running"; });
+  std::string out = "\n" + resource.type + " " + resource.name + ": " +
+                    painted(state_cell(resource.state), look.colour);
+  if (resource.ensure != "running" && resource.ensure != resource.state)
+    out += ", to be " + resource.ensure;
+  if (!resource.instances.empty()) {
+    out += ", " + std::to_string(running) + " of " + std::to_string(resource.instances.size()) +
+           " run";
+  }
+  out += "\n" + scaled(resource);
+  std::vector<Row> rows;
+  std::size_t passed_over = 0;
+  for (const api::InstanceRow& instance : resource.instances) {
+    if (!whole && is_well(instance)) {
+      ++passed_over;
+      continue;
+    }
+    rows.push_back({{instance.name},
+                    {joined(instance.roles, ",")},
+                    {instance.address},
+                    {instance.host.empty() ? "-" : instance.host},
+                    state_cell(instance.state),
+                    state_cell(instance.health)});
+    // What is wrong stands above.
+    if (instance.reason.empty() || is_wrong(instance, resource)) continue;
+    std::string remark = folded("", instance.reason, look.columns > 4 ? look.columns - 2 : 0);
+    remark.pop_back();
+    for (std::size_t at = remark.find('\n'); at != remark.npos; at = remark.find('\n', at + 1)) {
+      remark.insert(at + 1, "  ");
+    }
+    rows.push_back({{remark}});
+  }
+  if (!rows.empty()) out += fitting(rows, look);
+  if (passed_over > 0 && !rows.empty()) {
+    out +=
+        "and " + std::to_string(passed_over) + " that run: agentctl status " + resource.name + "\n";
+  }
+  return out;
+}
+
+}  // namespace
+
+std::string leader_line(const api::StatusView& view) {
+  if (!view.leader) {
+    return "no leader: " + view.no_leader + "\nthis is what the asked host knows by itself\n";
+  }
+  return "leader: " + view.leader->name + " (id " + std::to_string(view.leader->id) + ", term " +
+         std::to_string(view.leader->term) + ")\n";
+}
+
+std::string banner(const api::StatusView& view) {
+  std::string out;
+  for (const std::string& text : {view.brake, view.maintenance}) {
+    if (!text.empty()) out += text + "\n\n";
+  }
+  return out;
+}
+
+std::string show_status(const api::StatusView& view, const Look& look) {
+  std::string out = banner(view) + leader_line(view) + hosts_line(view) + wanted_lines(view, look) +
+                    show_troubles(troubles(view), look);
+  if (view.resources.empty()) {
+    return out + "\nno resources; declare one with: agentctl apply FILE\n";
+  }
+  std::size_t instances = 0;
+  for (const api::ResourceRow& resource : view.resources) instances += resource.instances.size();
+  const bool whole = look.whole || instances <= instances_shown_max;
+  for (const api::ResourceRow& resource : view.resources) {
+    out += show_resource(resource, whole, look);
+  }
+  return out;
+}
+
+}  // namespace cierzo::ctl

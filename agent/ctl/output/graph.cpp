@@ -1,0 +1,153 @@
+#include "agent/ctl/output/graph.hpp"
+
+#include <algorithm>
+#include <map>
+
+#include "agent/ctl/api_client.hpp"
+#include "agent/ctl/output/table.hpp"
+
+namespace cierzo::ctl {
+namespace {
+
+std::vector<const api::InstanceRow*> in_role(const api::DescribeView& view,
+                                             const std::string& role) {
+  std::vector<const api::InstanceRow*> found;
+  for (const api::ResourceRow& resource : view.resources) {
+    for (const api::InstanceRow& one : resource.instances) {
+      const bool has = std::find(one.roles.begin(), one.roles.end(), role) != one.roles.end();
+      if (has) found.push_back(&one);
+    }
+  }
+  return found;
+}
+
+// How many others start before it, one after the other. Roles that are not declared hold up nobody.
+std::map<std::string, std::size_t> levels_of(const std::vector<api::RoleRow>& roles) {
+  std::map<std::string, std::size_t> levels;
+  for (const api::RoleRow& role : roles) levels[role.name] = 0;
+  for (std::size_t round = 0; round < roles.size(); ++round) {  // A type has no cycles.
+    for (const api::RoleRow& role : roles) {
+      for (const std::string& before : role.after) {
+        const auto found = levels.find(before);
+        if (found == levels.end()) continue;
+        levels[role.name] = std::max(levels[role.name], found->second + 1);
+      }
+    }
+  }
+  return levels;
+}
+
+std::string how(const api::InstanceRow& one) {
+  const bool ill = one.health == "failing" || one.health == "flapping";
+  return ill ? one.health : one.state;
+}
+
+std::string dot_text(const std::string& text) {
+  std::string out = "\"";
+  for (const char c : text) {
+    if (c == '"' || c == '\\') out += '\\';
+    out += c;
+  }
+  return out + "\"";
+}
+
+const char* dot_colour(const api::InstanceRow& one) {
+  switch (state_cell(how(one)).paint) {
+    case Paint::good:
+      return "palegreen";
+    case Paint::bad:
+      return "lightcoral";
+    case Paint::faint:
+      return "lightgrey";
+    case Paint::plain:
+    case Paint::busy:
+      break;
+  }
+  return "khaki";
+}
+
+}  // namespace
+
+std::string draw(const api::DescribeView& view, const Look& look) {
+  std::string out = view.name;
+  if (!view.resources.empty()) {
+    out = view.resources[0].type + " " + view.name + ": " +
+          painted(state_cell(view.resources[0].state), look.colour);
+  }
+  out += "\n";
+  const auto levels = levels_of(view.roles);
+  std::size_t names = 0;
+  for (const api::ResourceRow& resource : view.resources) {
+    for (const api::InstanceRow& one : resource.instances) names = std::max(names, width(one.name));
+  }
+  for (std::size_t level = 0, left = view.roles.size(); left > 0; ++level) {
+    out += level == 0 ? "\n" : "      |\n      v\n";
+    for (const api::RoleRow& role : view.roles) {
+      if (levels.at(role.name) != level) continue;
+      --left;
+      out += "  [" + role.name + "]  " + role.count;
+      if (!role.after.empty()) out += ", after " + joined(role.after, ", ");
+      out += "\n";
+      for (const api::InstanceRow* one : in_role(view, role.name)) {
+        out += "      " + one->name + std::string(names - width(one->name) + 2, ' ') +
+               painted(state_cell(how(*one)), look.colour) +
+               (one->host.empty() ? "" : " on " + one->host) + "\n";
+      }
+    }
+  }
+  return out;
+}
+
+std::string to_dot(const api::DescribeView& view) {
+  std::string out = "digraph " + dot_text(view.name) +
+                    " {\n  rankdir=LR;\n  compound=true;\n  node [shape=box, style=filled];\n";
+  std::map<std::string, std::string> anchors;  // Of each role's cluster: edges join nodes only.
+  for (const api::RoleRow& role : view.roles) {
+    out += "  subgraph " + dot_text("cluster_" + role.name) +
+           " {\n    label=" + dot_text(role.name + " (" + role.count + ")") + ";\n";
+    for (const api::InstanceRow* one : in_role(view, role.name)) {
+      const std::string node = role.name + "/" + one->name;
+      anchors.emplace(role.name, node);
+      out +=
+          "    " + dot_text(node) + " [label=" +
+          dot_text(one->name + "\n" + how(*one) + (one->host.empty() ? "" : " on " + one->host)) +
+          ", fillcolor=" + dot_colour(*one) + "];\n";
+    }
+    if (anchors.emplace(role.name, role.name).second) {
+      out += "    " + dot_text(role.name) + " [label=\"none\", style=dashed];\n";
+    }
+    out += "  }\n";
+  }
+  for (const api::RoleRow& role : view.roles) {
+    for (const std::string& before : role.after) {
+      if (!anchors.contains(before)) continue;
+      out += "  " + dot_text(anchors[before]) + " -> " + dot_text(anchors[role.name]) +
+             " [ltail=" + dot_text("cluster_" + before) +
+             ", lhead=" + dot_text("cluster_" + role.name) + "];\n";
+    }
+  }
+  return out + "}\n";
+}
+
+int graph(const Options& options, Terminal& terminal) {
+  auto answer =
+      ask_view<api::DescribeView>(options, "GET", "/v1/describe/" + in_path(options.name));
+  if (const auto* refusal = std::get_if<Refusal>(&answer)) return fail(options, terminal, *refusal);
+  const auto& view = std::get<api::DescribeView>(answer);
+  if (view.kind != "resource") {
+    return fail(
+        options, terminal,
+        {exit_failed,
+         {options.name + " is no resource but " + (view.kind == "host" ? "a " : "an ") + view.kind,
+          {},
+          "see: agentctl describe " + quoted(options.name)}});
+  }
+  if (options.dot) {
+    terminal.out << to_dot(view);
+  } else {
+    print(options, terminal, view, draw(view, {terminal.colour, terminal.columns, true}));
+  }
+  return exit_done;
+}
+
+}  // namespace cierzo::ctl

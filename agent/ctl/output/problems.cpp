@@ -1,0 +1,154 @@
+#include "agent/ctl/output/problems.hpp"
+
+#include <algorithm>
+#include <map>
+#include <utility>
+
+#include "agent/ctl/output/format.hpp"
+
+namespace cierzo::ctl {
+namespace {
+
+constexpr std::size_t named_max = 5;       // Of many with the same trouble.
+constexpr std::size_t told_apart_max = 3;  // Hosts in the same state that are each told why.
+
+std::string some_of(const std::vector<std::string>& names) {
+  if (names.size() <= named_max) return joined(names, ", ");
+  const std::vector<std::string> first(names.begin(), names.begin() + named_max);
+  return joined(first, ", ") + " and " + std::to_string(names.size() - named_max) + " more";
+}
+
+std::string next_of(const api::HostRow& host) {
+  if (host.reason.find("agentctl ") != host.reason.npos) return {};
+  // One that leads a site of its own is silent here and runs all the same: whoever took it for off
+  // would have its VMs twice. Its reason says what to do. (status_view.cpp, rival_site)
+  if (host.reason.find("stop its agent") != host.reason.npos) return {};
+  if (host.state == "held") {
+    return "start its agent there: systemctl start agentd; or if it is off for good: agentctl "
+           "confirm-lost " +
+           host.name;
+  }
+  if (host.state != "lost") return {};
+  if (host.lost_proof == "confirmed" || host.lost_proof == "fenced") {
+    return "mend it, or take it out of the site: agentctl host remove " + host.name;
+  }
+  return "look at the machine; if it is off for good: agentctl confirm-lost " + host.name;
+}
+
+void add_hosts(const api::StatusView& view, std::vector<Trouble>& found) {
+  std::map<std::string, std::vector<const api::HostRow*>> away;
+  for (const api::HostRow& host : view.hosts) {
+    if (host.state != "alive") {
+      away[host.state].push_back(&host);
+    } else if (!host.reason.empty() && !host.well) {
+      found.push_back({host.name + ": " + host.reason, {}});
+    }
+  }
+  for (const auto& [state, hosts] : away) {
+    if (hosts.size() > told_apart_max) {
+      std::vector<std::string> names;
+      for (const api::HostRow* host : hosts) names.push_back(host->name);
+      found.push_back({counted(hosts.size(), "host") + " are " + state + ": " + some_of(names),
+                       "see why: agentctl hosts"});
+      continue;
+    }
+    for (const api::HostRow* host : hosts) {
+      found.push_back(
+          {host->name + " is " + state + (host->reason.empty() ? "" : ": ") + host->reason,
+           next_of(*host)});
+    }
+  }
+}
+
+std::string state_of(const api::InstanceRow& instance) {
+  const bool ill = instance.health == "failing" || instance.health == "flapping";
+  return instance.state == "running" && ill ? instance.health : instance.state;
+}
+
+std::string is(const std::string& state, bool many) {
+  if (state == "failed") return many ? " have failed" : " has failed";
+  return (many ? " are " : " is ") + state;
+}
+
+// What helps where no host can take an instance. (placement.cpp)
+std::string next_of_unplaced(const std::string& reason) {
+  const auto says = [&](const char* words) { return reason.find(words) != reason.npos; };
+  if (says("is in its pool but no host of this site")) {
+    return "correct its pool in the manifest, or leave it out: then any host may take it";
+  }
+  if (says("from which it is kept apart") || says("with which it is to be")) {
+    return "add a host or memory, or loosen the rule in its manifest: apart, apart_from, with";
+  }
+  // Where a host has the image and lacks room it is copied by itself; one with a path never is.
+  if (!says("has no image ") || says(" free, not ")) return {};
+  return says("has no image /")
+             ? "put it there on each host that is to run it: others fetch only what is in "
+               "/var/lib/cierzo/images"
+             : "put it into /var/lib/cierzo/images on one host: others fetch it from there";
+}
+
+// One with its name, its host and what helps; several by what they have in common.
+Trouble told(const std::string& resource, const std::string& state, const std::string& reason,
+             const std::vector<const api::InstanceRow*>& instances) {
+  const std::string why = reason.empty() ? "" : ": " + reason;
+  const api::InstanceRow& first = *instances.front();
+  Trouble trouble;
+  if (instances.size() == 1) {
+    trouble.what =
+        first.name + is(state, false) + (first.host.empty() ? "" : " on " + first.host) + why;
+  } else {
+    std::vector<std::string> names;
+    for (const api::InstanceRow* one : instances) names.push_back(one->name);
+    trouble.what = counted(instances.size(), "instance") + " of " + resource + is(state, true) +
+                   why + " (" + some_of(names) + ")";
+  }
+  if (reason.find("agentctl ") != reason.npos || state == "unknown") return trouble;
+  trouble.next = next_of_unplaced(reason);
+  if (!trouble.next.empty()) return trouble;
+  const bool runs = !first.host.empty() && state != "absent";
+  trouble.next =
+      std::string(runs ? "what it says: agentctl logs " : "more: agentctl describe ") + first.name;
+  return trouble;
+}
+
+// More memory helps only those that lack nothing else. (failover_capacity.cpp)
+std::string next_of_reserve(const std::string& reserve) {
+  const std::string without = "; to do without: recovery.reserve: 0 in agentd.yaml";
+  const std::string other = next_of_unplaced(reserve);
+  return (other.empty() ? "add a host or memory, or declare less" : other) + without;
+}
+
+}  // namespace
+
+bool is_wrong(const api::InstanceRow& instance, const api::ResourceRow& resource) {
+  if (instance.state == "failed" || instance.state == "unknown") return true;
+  if (instance.health == "failing" || instance.health == "flapping") return true;
+  // The world lacks something for it: what only waits for others says so.
+  const bool ill = resource.state == "degraded" || resource.state == "failed";
+  return ill && instance.state == "absent" && !instance.reason.empty() &&
+         !instance.reason.starts_with("waits for ");
+}
+
+std::vector<Trouble> troubles(const api::StatusView& view) {
+  std::vector<Trouble> found;
+  add_hosts(view, found);
+  for (const api::ResourceRow& resource : view.resources) {
+    std::vector<std::pair<std::string, std::string>> order;  // State and reason, as they come.
+    std::map<std::pair<std::string, std::string>, std::vector<const api::InstanceRow*>> alike;
+    for (const api::InstanceRow& instance : resource.instances) {
+      if (!is_wrong(instance, resource)) continue;
+      const std::pair key{state_of(instance), instance.reason};
+      if (alike[key].empty()) order.push_back(key);
+      alike[key].push_back(&instance);
+    }
+    for (const auto& key : order) {
+      found.push_back(told(resource.name, key.first, key.second, alike[key]));
+    }
+  }
+  if (!view.reserve.empty()) {
+    found.push_back({view.reserve, next_of_reserve(view.reserve)});
+  }
+  return found;
+}
+
+}  // namespace cierzo::ctl

@@ -1,0 +1,122 @@
+#include "agent/ctl/output/watch.hpp"
+
+#include <algorithm>
+#include <set>
+
+#include "agent/ctl/output/table.hpp"
+#include "agent/ctl/output/wrap.hpp"
+
+namespace cierzo::ctl {
+namespace {
+
+constexpr std::size_t bar_characters = 26;
+constexpr std::size_t moving_shown_max = 8;  // Machines; the others are counted.
+
+bool is_there(const api::InstanceRow& one, const api::ResourceRow& resource) {
+  if (resource.ensure != "running") return one.state == "absent";
+  return one.state == "running" && one.health != "failing" && one.health != "flapping";
+}
+
+bool moves(const api::InstanceRow& one) {
+  static const std::set<std::string> moving = {"starting", "booting", "configuring", "draining",
+                                               "stopping"};
+  return moving.contains(one.state);
+}
+
+std::string seconds(Duration length) {
+  return std::to_string(std::chrono::duration_cast<std::chrono::seconds>(length).count()) + " s";
+}
+
+}  // namespace
+
+std::string bar(std::size_t done, std::size_t all, std::size_t characters) {
+  const std::size_t inside = characters - 2;
+  const std::size_t filled = all == 0 ? inside : std::min(done, all) * inside / all;
+  std::string out = "[" + std::string(filled, '=');
+  if (filled < inside) out += ">" + std::string(inside - filled - 1, ' ');
+  return out + "]";
+}
+
+void Watch::note(const std::string& what, const std::string& state, const std::string& more,
+                 std::vector<std::string>& lines) {
+  const auto [known, fresh] = seen_.try_emplace(what);
+  Seen& seen = known->second;
+  if (!fresh && seen.state == state) return;
+  if (!first_) {
+    lines.push_back(what + ": " + (fresh ? "" : seen.state + " => ") + state + more);
+  }
+  seen = {state, now_, first_};
+}
+
+std::vector<std::string> Watch::look(const api::StatusView& view, Duration elapsed) {
+  now_ = elapsed;
+  std::vector<std::string> lines;
+  std::set<std::string> there = {"leader"};
+  note("leader", view.leader ? view.leader->name : "none", view.leader ? "" : ": " + view.no_leader,
+       lines);
+  // What a host without a leader knows by itself is no news of the others.
+  if (view.local_view) return lines;
+  const auto why = [](const std::string& reason) { return reason.empty() ? "" : ": " + reason; };
+  for (const api::HostRow& host : view.hosts) {
+    there.insert("host " + host.name);
+    note("host " + host.name, host.state, why(host.reason), lines);
+  }
+  for (const api::ResourceRow& resource : view.resources) {
+    for (const api::InstanceRow& one : resource.instances) {
+      there.insert(one.name);
+      const bool ill = one.health == "failing" || one.health == "flapping";
+      note(one.name, ill ? one.state + ", " + one.health : one.state,
+           (one.host.empty() ? "" : " (" + one.host + ")") + why(one.reason), lines);
+    }
+    there.insert(resource.type + " " + resource.name);
+    note(resource.type + " " + resource.name, resource.state, "", lines);
+  }
+  for (auto known = seen_.begin(); known != seen_.end();) {
+    if (there.contains(known->first)) {
+      ++known;
+      continue;
+    }
+    lines.push_back(known->first + ": gone");
+    known = seen_.erase(known);
+  }
+  first_ = false;
+  return lines;
+}
+
+std::string Watch::progress(const api::StatusView& view, const Look& look) const {
+  std::string out;
+  for (const api::ResourceRow& resource : view.resources) {
+    const auto done = static_cast<std::size_t>(
+        std::count_if(resource.instances.begin(), resource.instances.end(),
+                      [&](const api::InstanceRow& one) { return is_there(one, resource); }));
+    const std::size_t all = resource.instances.size();
+    const bool on_its_way =
+        done < all || (resource.state != "running" && resource.state != "stopped");
+    if (!on_its_way) continue;
+    out += painted({bar(done, all, bar_characters), Paint::busy}, look.colour) + " " +
+           resource.name + ": " + std::to_string(done) + " of " + std::to_string(all) +
+           (resource.ensure == "running" ? " run" : " stopped") + "\n";
+    std::size_t shown = 0, more = 0;
+    for (const api::InstanceRow& one : resource.instances) {
+      if (!moves(one)) continue;
+      if (++shown > moving_shown_max) {
+        ++more;
+        continue;
+      }
+      const auto seen = seen_.find(one.name);
+      std::string text = one.state;
+      if (seen != seen_.end()) {
+        text += (seen->second.from_begin ? " for more than " : " for ") +
+                seconds(now_ - seen->second.since);
+      }
+      if (!one.host.empty()) text += " on " + one.host;
+      if (!one.load.empty()) text += ", busy: " + one.load;
+      if (!one.reason.empty()) text += ": " + one.reason;
+      out += folded("  " + one.name + " ", text, look.columns);
+    }
+    if (more > 0) out += "  and " + std::to_string(more) + " more\n";
+  }
+  return out;
+}
+
+}  // namespace cierzo::ctl

@@ -1,0 +1,194 @@
+#include "agent/net/join_client.hpp"
+
+#include <algorithm>
+#include <chrono>
+#include <optional>
+#include <set>
+
+#include "agent/config/address.hpp"
+#include "agent/net/join_listener.hpp"
+#include "agent/net/sockets.hpp"
+#include "agent/net/zap.hpp"
+#include "agent/proto/json.hpp"
+
+namespace cierzo {
+namespace {
+
+using namespace std::chrono_literals;
+
+constexpr std::chrono::seconds connected_within{3};
+constexpr std::chrono::seconds heard_within{7};  // Invited has 5 s to reach us.
+constexpr std::chrono::seconds answered_within{45};
+constexpr std::chrono::seconds ask_every{1};
+constexpr Duration link_timeout = 2s;
+constexpr int no_leader_status = 503, unknown_status = 504;
+// A voter learns of a new invitation within a moment.
+constexpr int rounds = 3;
+constexpr std::chrono::seconds round_pause{1};
+
+api::ApiResponse failure(int status, const std::string& error, const std::string& next) {
+  api::ErrorView view;
+  view.error = error;
+  view.next = next;
+  return {status, api::to_json(view)};
+}
+
+// The two frames of an answer. What members that know us already say to an agent is something else.
+std::optional<api::ApiResponse> answer_of(const Endpoint::Frames& frames) {
+  if (frames.size() != 2 || frames[0].size() != 3) return std::nullopt;
+  const std::string digits = frames[0].to_string();
+  if (digits.find_first_not_of("0123456789") != std::string::npos) return std::nullopt;
+  return api::ApiResponse{std::stoi(digits), frames[1].to_string()};
+}
+
+class Asking {
+ public:
+  Asking(const Token& token, const std::string& listen, const KeyPair& own)
+      : context_(new_context()),
+        zap_(io_, context_, [](const std::string&, const std::string&) {}) {
+    std::set<std::string> keys;
+    for (const api::MemberRow& member : token.members) keys.insert(member.key);
+    zap_.allow(std::move(keys));
+    const std::string endpoint = endpoint_of(listen).value_or("");
+    zmq::socket_t socket = receiving_socket(context_, endpoint, own.secret_key);
+    socket.bind(endpoint);
+    inbox_ = std::make_shared<Endpoint>(io_, std::move(socket), [this](Endpoint::Frames frames) {
+      auto answer = answer_of(frames);
+      if (!answer) return;
+      heard_ = true;
+      if (answer->status != Invited::heard) answer_ = std::move(answer);
+    });
+    inbox_->start();
+  }
+  ~Asking() {
+    inbox_->stop();
+    zap_.stop();
+  }
+  Asking(const Asking&) = delete;
+  Asking& operator=(const Asking&) = delete;
+
+  enum class Outcome { answered, refused, silent, unreachable, unheard };
+
+  Outcome ask(const api::MemberRow& member, const KeyPair& invitation, const std::string& text) {
+    const std::string endpoint = endpoint_of(member.address).value_or("");
+    heard_ = refused_ = false;
+    answer_.reset();
+    zmq::socket_t socket = sending_socket(context_, endpoint, member.key, invitation, link_timeout);
+    const std::shared_ptr<Endpoint> watch = watched(socket);
+    socket.connect(endpoint);
+    const Outcome outcome = wait(socket, text);
+    // The watching ends before its reader does. (TRAPS Z10)
+    zmq_socket_monitor(socket.handle(), nullptr, 0);
+    watch->stop();
+    return outcome;
+  }
+
+  [[nodiscard]] const api::ApiResponse& answer() const { return *answer_; }
+
+  void run(std::chrono::milliseconds time) {
+    io_.restart();
+    io_.run_for(time);
+  }
+
+ private:
+  using Clock = std::chrono::steady_clock;
+
+  std::shared_ptr<Endpoint> watched(zmq::socket_t& socket) {
+    const std::string name = "inproc://cierzo.join." + std::to_string(++watched_);
+    zmq::socket_t events(context_, zmq::socket_type::pair);
+    events.set(zmq::sockopt::linger, 0);
+    events.set(zmq::sockopt::rcvhwm, 0);
+    zmq_socket_monitor(socket.handle(), name.c_str(), ZMQ_EVENT_HANDSHAKE_FAILED_AUTH);
+    events.connect(name);
+    auto made = std::make_shared<Endpoint>(io_, std::move(events),
+                                           [this](const Endpoint::Frames&) { refused_ = true; });
+    made->start();
+    return made;
+  }
+
+  Outcome wait(zmq::socket_t& socket, const std::string& text) {
+    const Clock::time_point began = Clock::now();
+    std::optional<Clock::time_point> sent, again;
+    while (true) {
+      const Clock::time_point now = Clock::now();
+      if (answer_) return Outcome::answered;
+      if (refused_ && !heard_) return Outcome::refused;
+      if (!sent && now - began > connected_within) return Outcome::unreachable;
+      if (sent && !heard_ && now - *sent > heard_within) return Outcome::unheard;
+      if (sent && now - *sent > answered_within) return Outcome::silent;
+      if (!again || now >= *again) {
+        const bool went = uninterrupted([&] {
+          return socket.send(zmq::const_buffer(text.data(), text.size()), zmq::send_flags::dontwait)
+              .has_value();
+        });
+        if (went && !sent) sent = now;
+        if (went) again = now + ask_every;
+      }
+      run(20ms);
+    }
+  }
+
+  asio::io_context io_{1};
+  zmq::context_t context_;
+  Zap zap_;
+  std::shared_ptr<Endpoint> inbox_;
+  std::optional<api::ApiResponse> answer_;
+  bool heard_ = false, refused_ = false;
+  int watched_ = 0;
+};
+
+std::string list_of(const std::vector<api::MemberRow>& members) {
+  std::string text;
+  for (const api::MemberRow& member : members) text += (text.empty() ? "" : ", ") + member.address;
+  return text;
+}
+
+}  // namespace
+
+api::ApiResponse ask_to_join(const Token& token, const api::JoinRequest& request,
+                             const std::string& listen, const KeyPair& own,
+                             const std::function<void(const std::string&)>& tell) {
+  using Outcome = Asking::Outcome;
+  const KeyPair invitation{public_key_of(token.secret_key), token.secret_key};
+  const std::string text = api::to_json(request);
+  std::set<Outcome> seen;
+  std::optional<api::ApiResponse> last;
+  try {
+    Asking asking(token, listen, own);
+    for (int round = 0; round < rounds; ++round) {
+      if (round > 0) asking.run(round_pause);
+      for (const api::MemberRow& member : token.members) {
+        tell("asking " + member.name + " (" + member.address + ")");
+        const Outcome outcome = asking.ask(member, invitation, text);
+        if (outcome != Outcome::answered) {
+          seen.insert(outcome);
+          continue;
+        }
+        last = asking.answer();
+        // Nobody leads now, or it is not known whether it was stored: asked again it goes on there.
+        if (last->status != no_leader_status && last->status != unknown_status) return *last;
+      }
+    }
+  } catch (const zmq::error_t& error) {
+    return failure(409, "this host cannot listen on " + listen + ": " + error.what(),
+                   "stop what listens there: an agent of another site? (systemctl stop agentd)");
+  }
+  if (last) return *last;
+  if (seen.contains(Outcome::unheard)) {
+    return failure(503, "the site does not reach this host at " + request.address,
+                   "is that its address (--address), and does its firewall let the others in?");
+  }
+  if (seen.contains(Outcome::silent)) {
+    return failure(503, "nobody in the site could decide", "see there: agentctl hosts; then again");
+  }
+  if (seen.contains(Outcome::refused)) {
+    return failure(409,
+                   "the site does not let this token in: it was used, has expired, or is "
+                   "another site's",
+                   "on a host of the site: agentctl host invite");
+  }
+  return failure(503, "no host of the site is reached at " + list_of(token.members),
+                 "is the network up, and do their firewalls let this host in?");
+}
+
+}  // namespace cierzo

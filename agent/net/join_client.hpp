@@ -1,0 +1,22 @@
+// The other side of guests.hpp: a host that has a token and no agent yet asks the site to let it
+// in. Blocks; for agentctl.
+#pragma once
+#include <functional>
+#include <string>
+
+#include "agent/config/host_keys.hpp"
+#include "agent/proto/routes.hpp"
+#include "agent/proto/token.hpp"
+#include "agent/proto/views.hpp"
+
+namespace cierzo {
+
+// Listens where the host's agent will, asks one after the other of those whom the token names, and
+// waits for the answer of one of them: that of the leader, or a refusal in the same form. 503: none
+// could be asked, or none has answered; then it may be asked again with the same keys.
+// `tell`: what is being done, for people.
+[[nodiscard]] api::ApiResponse ask_to_join(const Token& token, const api::JoinRequest& request,
+                                           const std::string& listen, const KeyPair& own,
+                                           const std::function<void(const std::string&)>& tell);
+
+}  // namespace cierzo

@@ -1,0 +1,83 @@
+#include "agent/net/join_listener.hpp"
+
+#include "agent/config/address.hpp"
+#include "agent/net/sockets.hpp"
+#include "agent/proto/json.hpp"
+
+namespace cierzo {
+namespace {
+
+using namespace std::chrono_literals;
+
+constexpr std::chrono::seconds reached_within{5};
+constexpr std::chrono::seconds answer_timeout{60};
+constexpr std::chrono::seconds linger{2};  // For the answer to leave.
+
+bool push(zmq::socket_t& socket, int status, const std::string& body) {
+  const std::string number = std::to_string(status);
+  const auto frame = [&](const std::string& text, zmq::send_flags flags) {
+    return uninterrupted([&] {
+      return socket.send(zmq::const_buffer(text.data(), text.size()), flags).has_value();
+    });
+  };
+  // The first part decides: libzmq takes the rest of a message that it has begun to take.
+  return frame(number, zmq::send_flags::dontwait | zmq::send_flags::sndmore) &&
+         frame(body, zmq::send_flags::dontwait);
+}
+
+}  // namespace
+
+bool Invited::said(const std::string& key, const Endpoint::Frames& frames, Instant now) {
+  if (frames.size() != 1 || frames.front().size() > bytes_max) return false;
+  auto parsed = api::from_json<api::JoinRequest>(frames.front().to_string_view());
+  auto* request = std::get_if<api::JoinRequest>(&parsed);
+  if (request == nullptr) return false;
+  const auto endpoint = endpoint_of(request->address);
+  if (!endpoint || host_of(*endpoint) == "*" || key_mistake(request->key)) return false;
+  // It says so again and again until it hears something; of several machines with one token the
+  // first is answered first.
+  if (guests_.contains(key) || guests_.size() >= guests_max) return true;
+  request->invitation = key;  // What is proven, whatever it says.
+  try {
+    zmq::socket_t socket = sending_socket(shared_.context, *endpoint, request->key,
+                                          {shared_.public_key, shared_.config.secret_key},
+                                          shared_.config.link_timeout);
+    socket.connect(*endpoint);
+    guests_.emplace(key, Guest{std::move(*request), std::move(socket), now});
+  } catch (const zmq::error_t& error) {
+    shared_.log("warning: cannot connect to a new host: " + std::string(error.what()));
+  }
+  return true;
+}
+
+void Invited::tick(Instant now) {
+  for (auto entry = guests_.begin(); entry != guests_.end();) {
+    Guest& guest = entry->second;
+    const auto age = now - guest.since;
+    if (!guest.asked && push(guest.way_back, heard, "{}")) {
+      guest.asked = true;
+      guest.since = now;
+      asked_(guest.request, [this, alive = std::weak_ptr<bool>(alive_), key = entry->first](
+                                int status, const std::string& body) {
+        if (alive.lock()) answer(key, status, body);
+      });
+    } else if (!guest.asked && age > reached_within) {
+      shared_.log("a new host asked to be let in, but is not reached at " + guest.request.address +
+                  ": is that its address, and does a firewall let this host through?");
+      entry = guests_.erase(entry);
+      continue;
+    }
+    const auto patience = guest.answered ? linger : answer_timeout;
+    entry = guest.asked && now - guest.since > patience ? guests_.erase(entry) : std::next(entry);
+  }
+}
+
+// A guest that has gone asks again, with the same result.
+void Invited::answer(const std::string& key, int status, const std::string& body) {
+  const auto found = guests_.find(key);
+  if (found == guests_.end() || found->second.answered) return;
+  found->second.answered = push(found->second.way_back, status, body);
+  found->second.since = std::chrono::steady_clock::now();
+}
+
+}  // namespace cierzo

@@ -1,0 +1,33 @@
+// What travels between the hypervisors of two hosts.
+#include "agent/proto/codec_parts.hpp"
+
+namespace cierzo::codec {
+
+wire::PassagePart put(const PassagePart& from) {
+  wire::PassagePart to;
+  to.set_stream(from.stream);
+  to.set_instance(from.instance.value);
+  to.set_door(static_cast<std::uint32_t>(from.door));
+  to.set_offset(from.offset);
+  to.set_bytes(from.bytes);
+  to.set_taken(from.taken);
+  to.set_end(from.end);
+  to.set_broken(from.broken);
+  return to;
+}
+
+PassagePart get(const wire::PassagePart& from, Checker& check) {
+  check.require(from.door() <= static_cast<std::uint32_t>(PassageDoor::disks),
+                "passage: unknown door");
+  check.require(from.bytes().size() <= passage_bytes_max, "passage: too many bytes at once");
+  return {from.stream(),
+          {check.name(from.instance(), "passage: name too long")},
+          static_cast<PassageDoor>(from.door()),
+          from.offset(),
+          from.bytes(),
+          from.taken(),
+          from.end(),
+          from.broken()};
+}
+
+}  // namespace cierzo::codec

@@ -1,0 +1,153 @@
+// What travels between agents beside the election's own messages. The sender is never in the
+// message: it is what the key proves. (TRAPS S5)
+#pragma once
+#include <string>
+#include <variant>
+#include <vector>
+
+#include "election/message.hpp"
+#include "monitor/inventory/report.hpp"
+#include "resources/model/action.hpp"
+
+namespace cierzo {
+
+// First on every connection, both ways: says who speaks which version, and that keys are accepted.
+struct Hello {
+  std::uint32_t version = 1;
+  std::string software;  // "0.1.0"
+  std::string process;   // Random for each start of the process.
+  bool answer = false;   // This is the answer to a Hello.
+};
+
+// Leader -> host. Refused where the term is old, the permit has ended (also if another was given
+// since) or is of another term, boot or state differ, or n is not above the mark. (rule 17)
+struct Command {
+  Stamp id;  // (term, n), n rising for each host.
+  std::string boot, state_id;
+  std::uint64_t permit_spell = 0;  // The unbroken stretch of permits it was sent under.
+  Action action;
+};
+
+// Host -> leader: a hint. The next report is the truth.
+struct CommandResult {
+  Stamp id;
+  bool refused = false;  // It was not begun.
+  bool ok = false;
+  std::string error;
+};
+
+// Leader -> host: its digest of your report is not the one your acknowledgement carried, or it
+// wants to know of these images as well; say it again.
+struct ReportRequest {
+  std::vector<std::string> images;     // Absolute paths, outside the images' folder or not.
+  std::vector<std::string> storage{};  // Sources to identify, sorted.
+  // Those among them that the catalog declares as external disks. Only these get a marker file: a
+  // user who may only read can make the leader ask about any path.
+  std::vector<std::string> marked{};
+};
+
+// Any agent -> leader and back: an HTTP request of the control socket that only the leader can
+// answer. A change is begun only by the leader in `term`, and at most `valid` after it had sent the
+// heartbeat that the sender heard last, by its own clock; so never after the sender has said that
+// nobody knows what became of it. (rule 10)
+struct Forward {
+  std::string id;  // Random; matches the answer. Another each time that it is sent.
+  std::string method, target, body;
+  Term term{};
+  Time heard{};  // election::Heartbeat::at of that one, given back.
+  Duration valid{};
+  std::string user{};  // api::ApiRequest::user
+};
+struct ForwardAnswer {
+  std::string id;
+  int status = 200;
+  std::string body;
+  std::uint32_t level = level_now;  // Of the agent that answers.
+  // One that is too long for a message comes in several, from 0; `more`: this is not the last.
+  std::uint32_t part = 0;
+  bool more = false;
+};
+// Within message_bytes_max (net/transport.hpp); and so many for the longest answer there is: all
+// that a catalog holds, as JSON (GET /v1/backup).
+inline constexpr std::size_t answer_part_bytes = 7 * 1024 * 1024;
+inline constexpr std::uint32_t answer_parts_max = 4;
+
+// Host that gets an image -> host that has it: what follows `offset`, please. The content is named
+// by digest_of(), so that what comes late, or from an image that has changed, is not taken for it.
+struct ImageRequest {
+  std::string image;  // The name of a file in the images' folder.
+  std::string digest;
+  std::uint64_t offset = 0;
+};
+// The answer. It travels over a connection of its own: heartbeats do not wait behind it.
+struct ImageBytes {
+  std::string image, digest;
+  std::uint64_t offset = 0;
+  std::string bytes;
+  std::string error;  // Why there are none.
+};
+// Of one ImageBytes: at 100 Mbit/s one such part keeps the network busy for 10 ms.
+inline constexpr std::size_t image_bytes_max = 128 * 1024;
+
+// Host that a VM leaves while it runs -> host that it moves to: make ready for it. (rule 24) `id`
+// is the leader's command to the first.
+struct ExpectVm {
+  Stamp id;
+  StartVm like;
+  std::uint64_t disk_bytes = 0;
+};
+// The answer. `there`: as Provider::expect() gave it, for Provider::migrate().
+struct VmExpected {
+  Stamp id;
+  InstanceName instance;
+  std::string error;  // Why it will not be taken; empty: it is expected.
+  std::string there;
+};
+
+// Something that happened, as an agent tells people. Its process and number are its name: no two
+// have the same.
+struct Event {
+  std::string process;
+  std::uint64_t number = 0;
+  std::string host;  // Its name.
+  Duration at{};     // Since 1970, by the wall clock of that host.
+  std::string kind, subject, message;
+};
+
+// Nothing that this process has told is missing up to there.
+struct EventsKnown {
+  std::string process;
+  std::uint64_t up_to = 0;
+};
+
+// Voter -> voter: what happened, so that whoever leads next knows it as well
+// (event_replication.hpp). Best effort. `asks`: for what the sender does not know.
+struct Told {
+  std::vector<Event> events;
+  std::vector<EventsKnown> known;
+  bool asks = false;
+};
+
+// Between the hypervisors of two hosts while a domain moves (socket_tunnel.hpp): what one end of a
+// connection has said, and how much of the other end's words it has taken. It travels over a
+// connection of its own.
+enum class PassageDoor { hypervisor, memory, disks };  // Of MigrationWay.
+struct PassagePart {
+  std::uint64_t stream = 0;  // Random: which connection.
+  // Of the first part, from the host that the domain leaves. Then the others lack it.
+  InstanceName instance{};
+  PassageDoor door{};
+  std::uint64_t offset = 0;  // Of the first of the bytes. Where some are missing it is over.
+  std::string bytes;
+  std::uint64_t taken = 0;
+  bool end = false;     // Nothing follows these bytes.
+  bool broken = false;  // It is over, both ways.
+};
+// Of one PassagePart: at 100 Mbit/s it keeps the network busy for 5 ms.
+inline constexpr std::size_t passage_bytes_max = 64 * 1024;
+
+using PeerMessage =
+    std::variant<Hello, election::Message, Report, ReportRequest, Command, CommandResult, Forward,
+                 ForwardAnswer, Told, ImageRequest, ImageBytes, ExpectVm, VmExpected, PassagePart>;
+
+}  // namespace cierzo

@@ -1,0 +1,184 @@
+#include "agent/store/event_store.hpp"
+
+#include <SQLiteCpp/SQLiteCpp.h>
+#include <fcntl.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include <condition_variable>
+#include <exception>
+#include <mutex>
+#include <optional>
+#include <stdexcept>
+#include <thread>
+#include <utility>
+
+namespace cierzo {
+namespace {
+
+constexpr std::size_t waiting_max = 10'000;  // Events that the disk has not taken yet.
+
+constexpr const char* table = R"(
+CREATE TABLE IF NOT EXISTS events(
+  arrived INTEGER PRIMARY KEY, process TEXT NOT NULL, number INTEGER NOT NULL, host TEXT NOT NULL,
+  at INTEGER NOT NULL, kind TEXT NOT NULL, subject TEXT NOT NULL, message TEXT NOT NULL,
+  UNIQUE(process, number));
+)";
+
+// Made here, not by SQLite, for its mode; the files that SQLite adds take it over.
+SQLite::Database open(const std::string& path) {
+  const int fd = ::open(path.c_str(), O_RDWR | O_CREAT | O_CLOEXEC, S_IRUSR | S_IWUSR);
+  if (fd >= 0) ::close(fd);
+  SQLite::Database database(path, SQLite::OPEN_READWRITE);
+  database.exec("PRAGMA journal_mode=WAL");
+  database.exec("PRAGMA synchronous=NORMAL");  // Whole after a power cut, but for the last ones.
+  database.exec(table);
+  return database;
+}
+
+std::vector<Event> read(SQLite::Database& database) {
+  std::vector<Event> events;
+  SQLite::Statement rows(
+      database,
+      "SELECT process, number, host, at, kind, subject, message FROM events ORDER BY arrived");
+  while (rows.executeStep()) {
+    Event event;
+    event.process = rows.getColumn(0).getString();
+    event.number = static_cast<std::uint64_t>(rows.getColumn(1).getInt64());
+    event.host = rows.getColumn(2).getString();
+    event.at = Duration(rows.getColumn(3).getInt64());
+    event.kind = rows.getColumn(4).getString();
+    event.subject = rows.getColumn(5).getString();
+    event.message = rows.getColumn(6).getString();
+    events.push_back(std::move(event));
+  }
+  return events;
+}
+
+void write(SQLite::Database& database, const std::vector<Event>& events, std::size_t rows_max) {
+  SQLite::Transaction transaction(database);
+  SQLite::Statement insert(database,
+                           "INSERT OR IGNORE INTO events(process, number, host, at, kind, subject, "
+                           "message) VALUES(?, ?, ?, ?, ?, ?, ?)");
+  for (const Event& event : events) {
+    insert.bind(1, event.process);
+    insert.bind(2, static_cast<std::int64_t>(event.number));
+    insert.bind(3, event.host);
+    insert.bind(4, static_cast<std::int64_t>(event.at.count()));
+    insert.bind(5, event.kind);
+    insert.bind(6, event.subject);
+    insert.bind(7, event.message);
+    insert.exec();
+    insert.reset();
+  }
+  SQLite::Statement trim(
+      database, "DELETE FROM events WHERE arrived <= (SELECT max(arrived) FROM events) - ?");
+  trim.bind(1, static_cast<std::int64_t>(rows_max));
+  trim.exec();
+  transaction.commit();
+}
+
+}  // namespace
+
+class EventFile::Impl {
+ public:
+  Impl(const std::string& folder, std::size_t rows_max,
+       std::function<void(const std::string&)> warn)
+      : path_(folder + "/events.db"), rows_max_(rows_max), warn_(std::move(warn)) {
+    try {
+      begin();
+    } catch (const std::exception& error) {
+      warn_("the events of before cannot be read, and are forgotten: " + std::string(error.what()));
+      database_.reset();
+      for (const char* more : {"", "-wal", "-shm"}) ::unlink((path_ + more).c_str());
+      begin_anew();
+    }
+    writer_ = std::thread([this] { run(); });
+  }
+
+  ~Impl() {
+    {
+      const std::lock_guard guard(mutex_);
+      closing_ = true;
+    }
+    wake_.notify_one();
+    writer_.join();
+  }
+
+  Impl(const Impl&) = delete;
+  Impl& operator=(const Impl&) = delete;
+
+  std::vector<Event> loaded() { return std::exchange(loaded_, {}); }
+
+  void keep(std::vector<Event> events) {
+    {
+      const std::lock_guard guard(mutex_);
+      if (waiting_.size() + events.size() > waiting_max) return;
+      waiting_.insert(waiting_.end(), std::make_move_iterator(events.begin()),
+                      std::make_move_iterator(events.end()));
+    }
+    wake_.notify_one();
+  }
+
+ private:
+  void begin() {
+    database_.emplace(open(path_));
+    loaded_ = read(*database_);
+  }
+
+  void begin_anew() {
+    try {
+      begin();
+    } catch (const std::exception& error) {
+      give_up(error.what());
+    }
+  }
+
+  void give_up(const std::string& why) {
+    database_.reset();
+    warn_("events are not kept on this host's disk: " + why);
+  }
+
+  void run() {
+    while (true) {
+      std::vector<Event> taken;
+      {
+        std::unique_lock guard(mutex_);
+        wake_.wait(guard, [this] { return closing_ || !waiting_.empty(); });
+        taken = std::exchange(waiting_, {});
+      }
+      if (taken.empty()) return;
+      if (!database_) continue;
+      try {
+        write(*database_, taken, rows_max_);
+      } catch (const std::exception& error) {
+        give_up(error.what());
+      }
+    }
+  }
+
+  const std::string path_;
+  const std::size_t rows_max_;
+  const std::function<void(const std::string&)> warn_;
+  std::optional<SQLite::Database> database_;  // The writer's, once it runs.
+  std::vector<Event> loaded_;
+
+  std::mutex mutex_;  // Of what follows.
+  std::condition_variable wake_;
+  std::vector<Event> waiting_;
+  bool closing_ = false;
+
+  std::thread writer_;
+};
+
+EventFile::EventFile(const std::string& folder, std::size_t rows_max,
+                     std::function<void(const std::string&)> warn)
+    : impl_(std::make_unique<Impl>(folder, rows_max, std::move(warn))) {}
+
+EventFile::~EventFile() = default;
+
+std::vector<Event> EventFile::loaded() { return impl_->loaded(); }
+
+void EventFile::keep(std::vector<Event> events) { impl_->keep(std::move(events)); }
+
+}  // namespace cierzo

@@ -1,0 +1,38 @@
+// The events of the site on this host's disk: events.db, beside the state and apart from it. What
+// an agent promised must survive everything, and others wait for it; this is a history for people.
+// So it has a file and a writer of its own, syncs seldom, and whatever is wrong with it costs the
+// history and nothing else.
+//
+// An administrator may open it: sqlite3 events.db 'SELECT * FROM events'.
+#pragma once
+#include <functional>
+#include <memory>
+#include <string>
+#include <vector>
+
+#include "agent/proto/messages.hpp"
+
+namespace cierzo {
+
+class EventFile {
+ public:
+  // Makes the file where there is none, and anew where it cannot be read. `warn` says what went
+  // wrong, once, from any thread; then nothing is kept any more. Keeps the newest `rows_max`.
+  EventFile(const std::string& folder, std::size_t rows_max,
+            std::function<void(const std::string&)> warn);
+  ~EventFile();  // Writes what it was given.
+  EventFile(const EventFile&) = delete;
+  EventFile& operator=(const EventFile&) = delete;
+
+  // What earlier processes kept, oldest first.
+  [[nodiscard]] std::vector<Event> loaded();
+
+  // Returns at once; a thread writes. Where the disk is too slow for too long some are dropped.
+  void keep(std::vector<Event> events);
+
+ private:
+  class Impl;
+  std::unique_ptr<Impl> impl_;
+};
+
+}  // namespace cierzo

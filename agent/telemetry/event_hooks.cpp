@@ -1,0 +1,164 @@
+#include "agent/telemetry/event_hooks.hpp"
+
+#include <sys/stat.h>
+#include <sys/timerfd.h>
+#include <unistd.h>
+
+#include <algorithm>
+#include <filesystem>
+#include <sstream>
+#include <utility>
+
+#include "agent/proto/json.hpp"
+#include "agent/runtime/log.hpp"
+#include "resources/os/subprocess.hpp"
+
+namespace cierzo {
+namespace {
+
+namespace fs = std::filesystem;
+
+constexpr std::size_t lines_max = 20;  // Of what one run prints, in the log.
+
+bool left_behind(const std::string& name) {
+  return name.starts_with('.') || name.ends_with('~') || name.find(".dpkg-") != name.npos;
+}
+
+// Whoever may write to it is as good as root here.
+bool others_may_write(const std::string& path) {
+  struct stat found {};
+  if (::stat(path.c_str(), &found) != 0) return true;
+  const bool ours = found.st_uid == 0 || found.st_uid == ::geteuid();
+  return !ours || (found.st_mode & (S_IWGRP | S_IWOTH)) != 0;
+}
+
+void tell(const std::string& program, const api::HookView& what, const HookEnd& end) {
+  const std::string name = fs::path(program).filename();
+  const log::Fields fields = {{"hook", name}, {"event", what.event}};
+  std::istringstream lines(end.output);
+  std::string line;
+  for (std::size_t i = 0; i < lines_max && std::getline(lines, line); ++i) {
+    log::info("hook " + name + ": " + line, fields);
+  }
+  if (!end.ok) log::warning("hook " + name + " failed at " + what.event, fields);
+}
+
+// Runs once the agent stops; can be read from then on.
+class Farewell {
+ public:
+  Farewell() : timer_(::timerfd_create(CLOCK_MONOTONIC, TFD_CLOEXEC)) {}
+  ~Farewell() { ::close(timer_); }
+  Farewell(const Farewell&) = delete;
+  Farewell& operator=(const Farewell&) = delete;
+  void begin() const {
+    itimerspec once{};
+    once.it_value.tv_sec = std::chrono::duration_cast<std::chrono::seconds>(hook_farewell).count();
+    ::timerfd_settime(timer_, 0, &once, nullptr);
+  }
+  [[nodiscard]] int over() const { return timer_; }
+
+ private:
+  const int timer_;
+};
+
+}  // namespace
+
+std::vector<std::string> hook_programs(const std::string& folder) {
+  std::vector<std::string> found;
+  std::error_code error;
+  for (fs::directory_iterator entry(folder, error), end; !error && entry != end;
+       entry.increment(error)) {
+    const std::string path = entry->path();
+    std::error_code ignored;
+    if (left_behind(entry->path().filename()) || !entry->is_regular_file(ignored)) continue;
+    if (::access(path.c_str(), X_OK) != 0) continue;
+    if (others_may_write(path) || others_may_write(folder)) {
+      log::warning("hook " + path + " does not run: others than root may write to it or its " +
+                   "folder; chown root, and chmod go-w");
+      continue;
+    }
+    found.push_back(path);
+  }
+  std::sort(found.begin(), found.end());
+  return found;
+}
+
+std::vector<std::string> hook_environment(const api::HookView& what) {
+  return {"PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin",
+          "LANG=C.UTF-8",
+          "CIERZO_EVENT=" + what.event,
+          "CIERZO_TIME=" + what.time,
+          "CIERZO_AGENT=" + what.agent,
+          "CIERZO_TERM=" + std::to_string(what.term),
+          "CIERZO_HOST=" + what.host,
+          "CIERZO_INSTANCE=" + what.instance,
+          "CIERZO_ROLE=" + what.role,
+          "CIERZO_MESSAGE=" + what.message};
+}
+
+HookEnd run_hook(const std::string& program, const api::HookView& what, int over) {
+  const ProgramEnd end =
+      run_program({program}, hook_limit, api::to_json(what) + "\n",
+                  {.environment = hook_environment(what), .yields = true, .over = over});
+  if (end.ok || !end.output.empty()) return {end.ok, end.output};
+  return {false, "exit status " + std::to_string(end.status)};
+}
+
+HookSeams hooks_in(const std::string& folder) {
+  const auto farewell = std::make_shared<const Farewell>();
+  return {[folder] { return hook_programs(folder); },
+          [farewell](const std::string& program, const api::HookView& what) {
+            return run_hook(program, what, farewell->over());
+          },
+          [farewell] { farewell->begin(); }};
+}
+
+Hooks::Hooks(Executor& executor, HookSeams seams)
+    : executor_(executor), seams_(std::make_shared<const HookSeams>(std::move(seams))) {}
+
+Hooks::~Hooks() {
+  if (seams_->stop) seams_->stop();
+}
+
+void Hooks::happened(const api::HookView& what) {
+  if (!admit()) return;
+  // The folder may be on a disk that hangs: it is not read here.
+  offload<std::vector<std::string>>(
+      executor_, "hook ", hook_patience, [seams = seams_] { return seams->programs(); },
+      [this, what, weak = std::weak_ptr<bool>(alive_)](const auto& programs) {
+        if (!weak.lock()) return;
+        ended();
+        if (!programs) return;
+        for (const std::string& program : *programs) begin(program, what);
+      });
+}
+
+void Hooks::begin(const std::string& program, const api::HookView& what) {
+  if (!admit()) return;
+  offload<HookEnd>(
+      executor_, "hook " + program, hook_patience,
+      [seams = seams_, program, what] { return seams->run(program, what); },
+      [this, program, what, weak = std::weak_ptr<bool>(alive_)](const std::optional<HookEnd>& end) {
+        if (!weak.lock()) return;
+        ended();
+        tell(program, what, end ? *end : HookEnd{false, "it did not get its turn in time"});
+      });
+}
+
+bool Hooks::admit() {
+  if (waiting_ < hooks_waiting_max) {
+    ++waiting_;
+    return true;
+  }
+  if (left_out_++ == 0) {
+    log::warning("hooks: " + std::to_string(waiting_) + " wait already; the next are left out");
+  }
+  return false;
+}
+
+void Hooks::ended() {
+  if (--waiting_ > 0 || left_out_ == 0) return;
+  log::warning("hooks: " + std::to_string(std::exchange(left_out_, 0)) + " were left out");
+}
+
+}  // namespace cierzo

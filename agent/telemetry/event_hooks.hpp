@@ -1,0 +1,68 @@
+// Programs of the administrator that run when something happens on this host or, while it leads, in
+// its site: every executable of one folder (/etc/cierzo/hooks.d), each time. docs/monitoring.md is
+// their manual.
+//
+// Nothing they do can hold the agent up: they run on threads of their own, a few at once, each in a
+// process group of its own that is killed when its time is over. Main loop only.
+#pragma once
+#include <cstddef>
+#include <functional>
+#include <memory>
+#include <string>
+#include <vector>
+
+#include "agent/proto/views.hpp"
+#include "resources/common/executor.hpp"
+
+namespace cierzo {
+
+inline constexpr Duration hook_limit = std::chrono::seconds(30);     // For one program, one event.
+inline constexpr Duration hook_patience = std::chrono::minutes(10);  // Then it does not begin.
+inline constexpr Duration hook_farewell = std::chrono::seconds(3);   // When the agent stops.
+inline constexpr std::size_t hooks_waiting_max = 1000;  // Beyond: not run, and that is logged.
+
+struct HookEnd {
+  bool ok = false;
+  std::string output;  // What it printed, or why it failed.
+};
+
+// What runs them, on threads of the executor: the real ones below, or a test's.
+struct HookSeams {
+  std::function<std::vector<std::string>()> programs;  // Absolute paths, in order.
+  std::function<HookEnd(const std::string& program, const api::HookView&)> run;
+  std::function<void()> stop{};  // Whatever runs ends within hook_farewell. May be empty.
+};
+
+// The executables of `folder`, by name, but for hidden files and copies that editors and dpkg
+// leave. Those that others than root or the agent's own user may write to are left out, and logged.
+[[nodiscard]] std::vector<std::string> hook_programs(const std::string& folder);
+// The environment that a program gets: CIERZO_EVENT and the other fields, PATH, and nothing else.
+[[nodiscard]] std::vector<std::string> hook_environment(const api::HookView& what);
+// `over`: as ProgramOptions.
+[[nodiscard]] HookEnd run_hook(const std::string& program, const api::HookView& what,
+                               int over = -1);
+[[nodiscard]] HookSeams hooks_in(const std::string& folder);
+
+class Hooks {
+ public:
+  Hooks(Executor& executor, HookSeams seams);
+  ~Hooks();  // What runs then has a moment to end: the agent does not wait for longer.
+  Hooks(const Hooks&) = delete;
+  Hooks& operator=(const Hooks&) = delete;
+
+  // The same program never runs twice at once, and sees everything in the order of its happening.
+  void happened(const api::HookView& what);
+
+ private:
+  bool admit();
+  void ended();
+  void begin(const std::string& program, const api::HookView& what);
+
+  Executor& executor_;
+  const std::shared_ptr<const HookSeams> seams_;
+  std::size_t waiting_ = 0;  // Or running.
+  std::size_t left_out_ = 0;
+  std::shared_ptr<bool> alive_ = std::make_shared<bool>(true);
+};
+
+}  // namespace cierzo

@@ -1,0 +1,10 @@
+# The page is written as three files and served as one, out of the program.
+set(page_files page.html page.css page.js)
+foreach(file ${page_files})
+  set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS ${file})
+  string(REPLACE "." "_" name ${file})
+  file(READ ${file} ${name})
+endforeach()
+configure_file(page_text.hpp.in ${CMAKE_BINARY_DIR}/generated/agent/ui/page_text.hpp @ONLY)
+cierzo_library(ui . DEPENDS common)
+target_include_directories(cierzo_ui PRIVATE ${CMAKE_BINARY_DIR}/generated)

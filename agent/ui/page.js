@@ -1,0 +1,434 @@
+"use strict";
+// Draws what /v1/live says (agent/api/http/event_stream.hpp), and says so when it says nothing. Names and texts
+// come from users and guests: they become text nodes, never markup.
+(() => {
+const silence_ms = 7000;  // The agent says something every 2 s.
+const hidden_ms = 30000;  // Browsers open few connections to one host: a page nobody sees needs none.
+const events_max = 1000, events_shown = 150, wrong_shown = 8, vms_large = 40;
+
+const seen = {agent: null, status: null, status_at: 0, trouble: "", events: [], known: new Set()};
+let connected = false, opened = null;  // opened: [kind, name] of the details.
+
+// ---- Elements
+
+const at = (id) => document.getElementById(id);
+
+function make(tag, attributes, ...inside) {
+  const element = document.createElement(tag);
+  for (const [name, value] of Object.entries(attributes || {})) element.setAttribute(name, value);
+  element.append(...inside.flat().filter((part) => part !== "" && part !== null));
+  return element;
+}
+
+function icon(name) {
+  const svg = document.createElementNS("http://www.w3.org/2000/svg", "svg");
+  const use = document.createElementNS("http://www.w3.org/2000/svg", "use");
+  svg.setAttribute("aria-hidden", "true");
+  use.setAttribute("href", "#" + name);
+  svg.append(use);
+  return svg;
+}
+
+const state = (tone, word) => make("span", {class: "state " + tone}, icon(tone), word);
+
+// The children of `parent` become those of `items`, by key. What has not changed stays as it is, and
+// the keyboard stays where it was.
+function draw(parent, items, build) {
+  const old = new Map([...parent.children].map((child) => [child.dataset.key, child]));
+  items.forEach((item, index) => {
+    const text = JSON.stringify(item);
+    let element = old.get(item.key);
+    old.delete(item.key);
+    if (!element || element.drawn_from !== text) {
+      const fresh = build(item);
+      fresh.dataset.key = item.key;
+      fresh.drawn_from = text;
+      if (element) {
+        const focus = element.contains(document.activeElement) && document.activeElement.dataset.name;
+        element.replaceWith(fresh);
+        if (focus) [...fresh.querySelectorAll("button")].find((b) => b.dataset.name === focus)?.focus();
+      }
+      element = fresh;
+    }
+    if (parent.children[index] !== element) parent.insertBefore(element, parent.children[index] || null);
+  });
+  for (const gone of old.values()) gone.remove();
+}
+
+const count = (number, what, many = what + "s") => `${number} ${number === 1 ? what : many}`;
+const clock = (time) => new Date(time).toLocaleTimeString([], {hour12: false});
+
+// ---- What things mean: each has a tone (ok busy warn bad off unseen) and a word
+
+const on_the_way = ["starting", "booting", "configuring", "draining", "stopping"];
+
+function judge_vm(vm, resource, local) {
+  if (vm.state === "failed") return ["bad", "failed"];
+  if (vm.health === "failing") return ["bad", "check fails"];
+  if (vm.health === "flapping") return ["bad", "check flaps"];
+  if (vm.state === "running") return ["ok", "running"];
+  if (on_the_way.includes(vm.state)) return ["busy", vm.state];
+  if (vm.state === "paused") return ["warn", "paused"];
+  if (vm.state !== "absent" || (local && !vm.host)) return local ? ["unseen", "not seen"] : ["warn", vm.state];
+  if (resource.ensure !== "running") return ["off", "stopped"];
+  return resource.state === "converging" ? ["busy", "waits"] : ["warn", "does not run"];
+}
+
+function judge_host(host, local, self) {
+  if (local && host.name !== self) return ["unseen", "not seen from here"];
+  if (host.state === "alive") return host.reason && !host.well ? ["warn", "needs a look"] : ["ok", "alive"];
+  const words = {lost: ["bad", "lost"], suspect: ["warn", "silent"], held: ["off", "held"]};
+  return words[host.state] || ["warn", host.state];
+}
+
+// The whole site as values: hosts with their VMs, what is wrong, how much is under way.
+function picture(status, self) {
+  const local = status.local_view, hosts = new Map(), wrong = [];
+  let vms = 0, busy = 0;
+  for (const host of status.hosts) {
+    const [tone, word] = judge_host(host, local, self);
+    const leads = status.leader?.name === host.name;
+    const reason = tone === "unseen" ? "" : host.reason;
+    hosts.set(host.name, {key: "host " + host.name, host, tone, word, leads, reason, vms: []});
+    if (tone === "warn" || tone === "bad") {
+      wrong.push({key: host.name, tone, title: `${host.name} ${host.state === "alive" ? word : "is " + word}`, text: reason});
+    }
+  }
+  const nowhere = {key: "nowhere", tone: local ? "unseen" : "busy", vms: [],
+    title: local ? "Elsewhere, or nowhere" : "On no host"};
+  for (const resource of status.resources) {
+    for (const vm of resource.instances) {
+      ++vms;
+      const [tone, word] = judge_vm(vm, resource, local);
+      if (tone === "busy") ++busy;
+      if (tone === "warn" || tone === "bad") {
+        wrong.push({key: vm.name, tone, title: `${vm.name}: ${word}`, text: vm.reason});
+        if (!vm.host) nowhere.tone = "warn";
+      }
+      const place = hosts.get(vm.host) || (tone === "off" ? null : nowhere);
+      const prefix = resource.name + "-";
+      const short = vm.name.startsWith(prefix) ? vm.name.slice(prefix.length) : vm.name;
+      place?.vms.push({name: vm.name, short, of: resource.name, tone, word, roles: vm.roles.join(", ")});
+    }
+  }
+  wrong.sort((a, b) => (a.tone === "bad" ? 0 : 1) - (b.tone === "bad" ? 0 : 1));
+  return {hosts: [...hosts.values(), ...(nowhere.vms.length ? [nowhere] : [])], wrong, vms, busy, local};
+}
+
+function headline(site, status) {
+  if (!connected) return ["bad", `No connection to ${seen.agent?.host || "the agent"}`];
+  if (site.local) return ["bad", `${seen.agent?.host || "This host"} is cut off`];
+  if (site.wrong.length === 1) return [site.wrong[0].tone, site.wrong[0].title];
+  if (site.wrong.length) return [site.wrong[0].tone, `${site.wrong.length} things need attention`];
+  if (site.busy) return ["busy", `All is well, ${count(site.busy, "machine")} on the way`];
+  return ["ok", status.resources.length ? "All is well" : "All is well, and nothing is declared yet"];
+}
+
+// ---- Drawing
+
+function draw_host(item) {
+  const {host, tone, vms} = item;
+  const head = !host ? make("h3", {}, item.title) : make("button", {type: "button", "data-kind": "host", "data-name": host.name},
+    make("h3", {}, host.name), item.leads ? make("span", {class: "leads"}, icon("leads"), "leads") : "",
+    state(tone, item.word));
+  const card = make("article", {class: `host ${tone}${vms.length > vms_large ? " many" : ""}`}, head);
+  if (item.reason) card.append(make("p", {class: "why"}, item.reason));
+  if (host?.memory_total_kib > 0) {
+    const gib = (kib) => (kib / 1048576).toFixed(1);
+    const bar = make("b");
+    bar.style.setProperty("--used", 100 - 100 * host.memory_free_kib / host.memory_total_kib + "%");
+    card.append(make("div", {class: "room"}, make("i", {}, bar),
+      `${gib(host.memory_free_kib)} of ${gib(host.memory_total_kib)} GiB free, ${host.cpus_free} of ${host.cpus_total} CPUs`));
+  }
+  const list = make("ul", {class: "vms", "aria-label": host ? "Machines on " + host.name : item.title});
+  vms.forEach((vm, index) => {
+    const label = `${vm.name}, ${vm.word}, ${vm.roles}`;
+    list.append(make("li", {}, make("button", {type: "button", class: vm.tone, title: label, "aria-label": label,
+      "data-kind": "vm", "data-name": vm.name, tabindex: index ? -1 : 0},
+      make("b", {}, vm.short), icon(vm.tone), make("small", {}, vm.tone === "ok" ? vm.of : vm.word))));
+  });
+  if (vms.length) card.append(list);
+  else if (tone === "ok") card.append(make("p", {class: "none"}, host.witness ? "A witness: it votes, and runs nothing." : "Nothing runs here."));
+  return card;
+}
+
+function draw_resource({resource}) {
+  const tones = {running: "ok", stopped: "off", converging: "busy", degraded: "warn", failed: "bad"};
+  const roles = new Map();
+  for (const vm of resource.instances) {
+    for (const role of vm.roles) {
+      const [up, all] = roles.get(role) || [0, 0];
+      roles.set(role, [up + (vm.state === "running" ? 1 : 0), all + 1]);
+    }
+  }
+  const text = [...roles].map(([role, [up, all]]) => `${role} ${up} of ${all}`).join(" · ");
+  return make("article", {class: "resource"}, make("h3", {}, resource.name, make("span", {}, "  " + resource.type)),
+    state(tones[resource.state] || "warn", resource.state), make("p", {}, text));
+}
+
+function banner(key, tone, title, text) { return {key, tone, title, text}; }
+
+function banners(site, status) {
+  const list = [], self = seen.agent?.host || "this host";
+  if (!connected) {
+    list.push(banner("link", "bad", `The agent of ${self} does not answer. `,
+      (seen.status_at ? `This is how things were at ${clock(seen.status_at)}. ` : "") +
+      "It is asked again every few seconds; meanwhile another host's page may know more."));
+  } else if (seen.trouble) {
+    list.push(banner("trouble", "warn", "The site cannot be asked now: ", seen.trouble));
+  }
+  if (connected && site?.local) {
+    list.push(banner("local", "bad", `${self} hears no leader: `, `${status.no_leader}. ` +
+      "This is only what it knows by itself. Elsewhere the site may go on: look at another host's page."));
+  }
+  if (status?.brake) list.push(banner("brake", "bad", "Nothing is replaced: ", status.brake));
+  return list;
+}
+
+function draw_favicon(tone) {
+  const colour = {ok: "%2322754f", busy: "%231f62a8", warn: "%23b97800", bad: "%23c0392b"}[tone];
+  const href = `data:image/svg+xml,<svg xmlns='http://www.w3.org/2000/svg' viewBox='0 0 16 16'><circle cx='8' cy='8' r='7' fill='${colour}'/></svg>`;
+  const link = document.querySelector("link[rel=icon]");
+  if (link.getAttribute("href") !== href) link.setAttribute("href", href);
+}
+
+function set_text(element, text) { if (element.textContent !== text) element.textContent = text; }
+
+function show() {
+  const {status, agent} = seen;
+  document.body.classList.toggle("stale", !connected && status !== null);
+  const late = connected && status && Date.now() - seen.status_at > silence_ms;
+  const link = !connected ? ["bad", "not live"] : late ? ["busy", "waits for the leader"] : ["ok", `live from ${agent?.host || "the agent"}`];
+  draw(at("link"), [{key: "link", link}], () => make("span", {class: "state " + link[0]}, icon(link[0]), link[1]));
+  const site = status && picture(status, agent?.host);
+  draw(at("banners"), banners(site, status), (b) => make("p", {class: "banner " + b.tone}, make("strong", {}, b.title), b.text));
+  if (!site) return connected || set_text(at("headline"), headline(null, null)[1]);
+
+  const [tone, title] = headline(site, status);
+  set_text(at("headline"), title);
+  document.title = title + " · Cierzo";
+  draw_favicon(tone);
+  const facts = {key: "facts", leader: status.leader, hosts: status.hosts.length, vms: site.vms, resources: status.resources.length};
+  draw(at("facts"), [facts], () => make("span", {}, facts.leader ? icon("leads") : "", facts.leader ? " " : "",
+    facts.leader ? make("strong", {}, facts.leader.name) : "Nobody", facts.leader ? ` leads in term ${facts.leader.term}` : " is known to lead",
+    ` · ${count(facts.hosts, "host")} · ${count(facts.vms, "machine")} in ${count(facts.resources, "resource")}`));
+  const wrong = site.local ? [] : site.wrong.slice(0, wrong_shown);
+  const more = site.local ? 0 : site.wrong.length - wrong.length;
+  if (more) wrong.push({key: "more", tone: "warn", title: `and ${more} more`, text: ""});
+  draw(at("wrong"), wrong, (w) => make("li", {class: w.tone}, icon(w.tone), make("strong", {}, w.title), w.text ? make("p", {}, w.text) : ""));
+  draw(at("hosts"), site.hosts, draw_host);
+  at("resources-section").hidden = site.local || !status.resources.length;
+  draw(at("resources"), status.resources.map((resource) => ({key: resource.name, resource})), draw_resource);
+  if (opened) show_details();
+}
+
+// ---- What happened
+
+const steps = ["action", "start", "outputs"];  // Of interest when something does not go on.
+const event_tones = {"host-lost": "bad", breaker: "warn", brake: "warn", fence: "warn", leader: "leader"};
+
+const names = (event, word) => `${event.subject} ${event.message} ${event.host}`.toLowerCase().includes(word);
+
+function show_events() {
+  const word = at("filter").value.trim().toLowerCase(), all = at("all").checked;
+  const items = [];
+  let day = new Date().toDateString();
+  for (const event of seen.events) {
+    if ((!all && steps.includes(event.kind)) || !names(event, word)) continue;
+    const of = new Date(event.time).toDateString();
+    if (of !== day) items.push({key: of, day: of});
+    day = of;
+    items.push({key: event.key, event});
+    if (items.length >= events_shown) break;
+  }
+  draw(at("events"), items, ({day: title, event}) => {
+    if (title) return make("li", {class: "day"}, title);
+    const tone = event_tones[event.kind] || "off";
+    const fresh = Date.now() - Date.parse(event.time) < 5000 ? " new" : "";
+    return make("li", {class: tone + fresh}, make("time", {datetime: event.time}, clock(event.time)), icon(tone === "leader" ? "leads" : tone), make("p", {}, event.message));
+  });
+  show_strip();
+}
+
+// The last hour, two minutes a bar.
+function show_strip() {
+  const bars = Array.from({length: 30}, () => ({number: 0, tone: "busy"}));
+  for (const event of seen.events) {
+    const bar = bars[29 - Math.floor((Date.now() - Date.parse(event.time)) / 120000)];
+    if (!bar) continue;
+    ++bar.number;
+    if (event_tones[event.kind] === "bad") bar.tone = "bad";
+    if (event_tones[event.kind] === "warn" && bar.tone !== "bad") bar.tone = "warn";
+  }
+  draw(at("strip"), bars.map((bar, index) => ({key: String(index), ...bar})), (bar) => {
+    const element = make("i", {class: bar.number ? bar.tone : "off"});
+    element.style.setProperty("--high", bar.number ? Math.min(100, 12 + 12 * Math.log2(1 + bar.number)) + "%" : "1px");
+    return element;
+  });
+}
+
+function take_events(events) {
+  for (const event of events) {
+    // Another leader numbers them anew. An earlier version gives no id.
+    event.key = event.id || `${event.time} ${event.host} ${event.message}`;
+    if (seen.known.has(event.key)) continue;
+    seen.known.add(event.key);
+    seen.events.push(event);
+  }
+  seen.events.sort((a, b) => (a.time < b.time ? 1 : a.time > b.time ? -1 : b.sequence - a.sequence));
+  for (const gone of seen.events.splice(events_max)) seen.known.delete(gone.key);
+  show_events();
+}
+
+// ---- Details of a host or a machine
+
+function details_of(kind, name) {
+  if (kind === "host") {
+    const host = seen.status.hosts.find((one) => one.name === name);
+    return host && [["State", host.state], ["Why", host.reason], ["Address", host.address],
+      ["Part", host.witness ? "witness: votes, runs nothing" : host.voter ? "votes" : "does not vote"], ["Number", host.id]];
+  }
+  for (const resource of seen.status.resources) {
+    const vm = resource.instances.find((one) => one.name === name);
+    if (vm) {
+      return [["State", vm.state], ["Check", vm.health], ["Why", vm.reason], ["Host", vm.host], ["Address", vm.address],
+        ["Roles", vm.roles.join(", ")], ["Busy with", vm.load], ["Resource", `${resource.name} (${resource.type})`]];
+    }
+  }
+  return null;
+}
+
+function show_details() {
+  const [kind, name] = opened, rows = details_of(kind, name);
+  const last = seen.events.filter((event) => event.subject === name || names(event, name.toLowerCase())).slice(0, 12);
+  const item = {key: "details", name, rows, last: last.map((event) => event.key)};
+  draw(at("details"), [item], () => make("div", {},
+    make("header", {}, make("h2", {id: "details-title"}, name), make("button", {type: "button", class: "quiet", "data-name": "close"}, "Close")),
+    make("dl", {}, (rows || [["State", "gone"]]).filter(([, value]) => value !== "" && value !== undefined)
+      .flatMap(([title, value]) => [make("dt", {}, title), make("dd", {}, String(value))])),
+    last.length ? make("h3", {}, "What happened to it") : "",
+    make("ul", {}, last.map((event) => make("li", {}, make("time", {datetime: event.time}, clock(event.time)), event.message)))));
+}
+
+at("hosts").addEventListener("click", (click) => {
+  const button = click.target.closest("button");
+  if (!button) return;
+  opened = [button.dataset.kind, button.dataset.name];
+  show_details();
+  at("details").showModal();
+});
+at("details").addEventListener("click", (click) => {
+  if (click.target === at("details") || click.target.dataset.name === "close") at("details").close();
+});
+at("details").addEventListener("close", () => { opened = null; });
+
+// Each host's machines are one stop of the Tab key; arrows go from one to the next.
+at("hosts").addEventListener("keydown", (key) => {
+  const list = key.target.closest(".vms");
+  const way = {ArrowRight: 1, ArrowDown: 1, ArrowLeft: -1, ArrowUp: -1}[key.key];
+  if (!list || !way) return;
+  const buttons = [...list.querySelectorAll("button")];
+  buttons[(buttons.indexOf(key.target) + way + buttons.length) % buttons.length].focus();
+  key.preventDefault();
+});
+at("hosts").addEventListener("focusin", (focus) => {
+  for (const other of focus.target.closest(".vms")?.querySelectorAll("button") || []) other.tabIndex = -1;
+  focus.target.tabIndex = 0;
+});
+
+// ---- The line to the agent
+
+function take(message) {
+  const lines = message.split("\n");
+  const event = lines.find((line) => line.startsWith("event: "))?.slice(7);
+  const data = lines.find((line) => line.startsWith("data: "))?.slice(6);
+  if (!event || !data) return;
+  const said = JSON.parse(data);
+  if (event === "agent") seen.agent = said;
+  if (event === "events") return take_events(said.events);
+  if (event === "agent") return;
+  connected = true;  // Not before it says how things are: one that ends at once again does not.
+  seen.trouble = event === "trouble" ? said.error : "";
+  if (event === "status") seen.status = said;
+  if (event === "status" || event === "unchanged") seen.status_at = Date.now();
+  show();
+}
+
+let hang_up = () => {}, call_again = () => {};
+
+async function follow() {
+  const line = new AbortController();
+  let timer;
+  const heard = () => { clearTimeout(timer); timer = setTimeout(() => line.abort(), silence_ms); };
+  hang_up = () => line.abort();
+  heard();
+  try {
+    const token = sessionStorage.getItem("token");
+    const answer = await fetch("v1/live", {signal: line.signal, cache: "no-store", headers: token ? {Authorization: "Bearer " + token} : {}});
+    at("key").hidden = answer.status !== 401;
+    if (answer.status === 401) {
+      set_text(at("headline"), token ? "That token is not known" : "Who asks?");
+      return false;
+    }
+    if (!answer.ok) throw new Error(answer.status);
+    const reader = answer.body.pipeThrough(new TextDecoderStream()).getReader();
+    for (let text = "";;) {
+      const {value, done} = await reader.read();
+      if (done) return true;
+      heard();
+      text += value;
+      if (!value.includes("\n")) continue;
+      const messages = text.split("\n\n");
+      text = messages.pop();
+      messages.forEach(take);
+    }
+  } finally {
+    clearTimeout(timer);
+    line.abort();
+  }
+}
+
+async function watch() {
+  for (let pause = 500;; pause = Math.min(5000, pause * 2)) {
+    const began = Date.now();
+    const allowed = await follow().catch(() => true);
+    connected = false;
+    if (Date.now() - began > 10000) pause = 500;
+    // An agent that is started again is back within a second: no need to alarm anybody.
+    setTimeout(() => { if (allowed && !connected && !document.hidden) show(); }, 1500);
+    const wait = !allowed || document.hidden ? 2 ** 31 - 1 : pause;
+    await new Promise((resolve) => { call_again = resolve; setTimeout(resolve, wait); });
+  }
+}
+
+document.addEventListener("visibilitychange", () => {
+  clearTimeout(document.hiding);
+  if (document.hidden) document.hiding = setTimeout(() => hang_up(), hidden_ms);
+  else call_again();
+});
+at("key").addEventListener("submit", (submit) => {
+  submit.preventDefault();
+  sessionStorage.setItem("token", at("token").value.trim());
+  call_again();
+});
+
+// ---- Light and dark
+
+const dark = matchMedia("(prefers-color-scheme: dark)"), themes = ["auto", "dark", "light"];
+function set_theme(theme) {
+  document.documentElement.dataset.theme = theme === "auto" ? (dark.matches ? "dark" : "light") : theme;
+  set_text(at("theme"), {auto: "Auto", dark: "Dark", light: "Light"}[theme]);
+  at("theme").setAttribute("aria-label", `Colours: ${theme}`);
+  localStorage.setItem("theme", theme);
+}
+const theme = () => localStorage.getItem("theme") || "auto";
+at("theme").addEventListener("click", () => set_theme(themes[(themes.indexOf(theme()) + 1) % themes.length]));
+dark.addEventListener("change", () => set_theme(theme()));
+set_theme(theme());
+
+at("filter").addEventListener("input", show_events);
+at("all").addEventListener("change", show_events);
+setInterval(() => { if (connected) show(); }, 5000);
+setInterval(show_strip, 60000);
+watch();
+})();

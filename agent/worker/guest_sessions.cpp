@@ -1,0 +1,257 @@
+#include "agent/worker/guest_sessions.hpp"
+
+#include <algorithm>
+#include <utility>
+#include <variant>
+
+#include "agent/proto/json.hpp"
+#include "resources/common/text.hpp"
+#include "resources/guest/exec.hpp"
+
+namespace cierzo {
+namespace {
+
+using namespace std::chrono_literals;
+
+constexpr int commands_max = 16;      // At once: each asks the guest agent again and again.
+constexpr Duration exec_usual = 60s;  // Where the request names no limit.
+constexpr Duration logs_limit = 10s;  // Of reading them in the guest.
+constexpr int lines_max = 10'000;
+constexpr Duration console_deadline = 8s;  // Of one call to the hypervisor.
+constexpr Duration console_look = 20ms;    // How often something new is looked for.
+constexpr Duration console_wait = 200ms;   // For it, before a question is answered with nothing.
+constexpr Duration console_idle = 30s;     // Then whoever had it has gone.
+
+api::ApiResponse ok(std::string body) { return {200, std::move(body)}; }
+
+std::string console_strand(const InstanceName& name) { return "console " + name.value; }
+
+api::ApiResponse silent(const InstanceName& name) {
+  return api::refused(
+      "the guest " + name.value + " does not answer", {},
+      "see what it says: agentctl logs " + name.value + ", or agentctl console " + name.value);
+}
+
+api::ApiResponse not_yours(const InstanceName& name) {
+  return api::refused("the console of " + name.value + " is somebody else's now, or was idle for " +
+                          in_words(console_idle),
+                      {}, "open it again: agentctl console " + name.value);
+}
+
+// Cuts what the guest printed beyond the limit as a sign that there was more.
+bool cut(std::string& output) {
+  if (output.size() <= exec_output_max) return false;
+  output.resize(exec_output_max);
+  return true;
+}
+
+template <class Request, class Then>
+void with(const std::string& body, const api::Answer& answer, Then then) {
+  auto parsed = api::from_json<Request>(body.empty() ? "{}" : body);
+  if (const auto* error = std::get_if<api::JsonError>(&parsed)) {
+    return answer(api::usage("the request cannot be read: " + error->text));
+  }
+  then(std::get<Request>(parsed));
+}
+
+}  // namespace
+
+Guests::Guests(Executor& executor, Provider& provider, std::string host, GuestsHooks hooks)
+    : executor_(executor), provider_(provider), host_(std::move(host)), hooks_(std::move(hooks)) {}
+
+void Guests::handle(const api::Target& target, const std::string& body, const api::Answer& answer) {
+  if (target.route == api::Route::exec) {
+    return with<api::ExecRequest>(
+        body, answer, [&](const api::ExecRequest& request) { exec(target, request, answer); });
+  }
+  if (target.route == api::Route::logs) {
+    return with<api::LogsRequest>(body, answer, [&](const api::LogsRequest& request) {
+      logs(target.instance, request, answer);
+    });
+  }
+  with<api::ConsoleRequest>(body, answer, [&](const api::ConsoleRequest& request) {
+    console(target.instance, request, answer);
+  });
+}
+
+void Guests::exec(const api::Target& target, const api::ExecRequest& request,
+                  const api::Answer& answer) {
+  const InstanceName& name = target.instance;
+  if (request.command.empty()) return answer(api::usage("no command is named"));
+  std::string why;
+  const auto guest = hooks_.guest(name, why);
+  if (!guest) return answer(api::refused(name.value + " " + why, {}, "see: agentctl status"));
+  if (!guest->answers()) return answer(silent(name));
+  if (commands_ >= commands_max) {
+    return answer(api::refused("too many commands run in guests of " + host_, {}, "try again"));
+  }
+  const Duration limit = target.wait > Duration::zero() ? target.wait : exec_usual;
+  GuestCommand command;
+  command.script = exec_script(request.command, limit);
+  command.timeout = limit;
+  command.apart = true;
+  command.input = request.input;
+  ++commands_;
+  const Time began = executor_.now();
+  guest->ask(std::move(command), [this, name, limit, began, answer](GuestProgress progress) {
+    --commands_;
+    if (!progress.outcome.ok()) {
+      return answer(api::outcome_unknown(name.value + ": " + progress.outcome.text));
+    }
+    api::ExecView view;
+    view.instance = name.value;
+    view.host = host_;
+    view.exit_code = progress.exit_code;
+    view.output = std::move(progress.output);
+    view.errors = std::move(progress.errors);
+    view.output_cut = cut(view.output);
+    view.errors_cut = cut(view.errors);
+    view.timed_out = was_killed(progress) && executor_.now() - began >= limit;
+    answer(ok(api::to_json(view)));
+  });
+}
+
+// ---- Logs
+
+void Guests::logs(const InstanceName& name, const api::LogsRequest& request,
+                  const api::Answer& answer) {
+  api::LogsView view;
+  view.instance = name.value;
+  view.host = host_;
+  if (!request.role.empty()) return script_logs(request, std::move(view), answer);
+  std::optional<std::uint64_t> from;
+  const auto mark = request.marks.find("console");
+  if (mark != request.marks.end()) from = mark->second;
+  offload<ConsoleText>(
+      executor_, console_strand(name), console_deadline,
+      [&provider = provider_, name, from] { return provider.console_text(name, from); },
+      [this, request, view = std::move(view), from,
+       answer](std::optional<ConsoleText> console) mutable {
+        if (!console)
+          console = ConsoleText{{FailureKind::timeout, "its disk does not answer"}, {}, 0};
+        if (!console->outcome.ok()) {
+          view.lacks = "no console: " + console->outcome.text;
+        } else if (!console->text.empty()) {
+          const std::string text = without_controls(console->text);
+          const int lines = std::clamp<int>(request.lines, 0, lines_max);
+          view.parts.push_back(
+              {"console", from ? text : std::string(tail_of(text, lines)), console->next});
+        }
+        script_logs(request, std::move(view), answer);
+      });
+}
+
+void Guests::script_logs(const api::LogsRequest& request, api::LogsView view,
+                         const api::Answer& answer) {
+  const auto lacks = [&view](const std::string& why) {
+    view.lacks += (view.lacks.empty() ? "" : "; ") + ("no logs of its scripts: " + why);
+  };
+  const InstanceName name{view.instance};
+  std::string why;
+  const auto guest = hooks_.guest(name, why);
+  if (!guest || !guest->answers()) {
+    lacks(guest ? "its guest does not answer" : "it " + why);
+    return answer(ok(api::to_json(view)));
+  }
+  LogsWanted wanted;
+  wanted.role.value = request.role;
+  wanted.lines = std::clamp<int>(request.lines, 0, lines_max);
+  wanted.marks = request.marks;
+  wanted.go_on = !request.marks.empty();
+  const std::string token = hooks_.fresh_id();
+  GuestCommand command;
+  command.script = logs_script(wanted, token);
+  command.timeout = logs_limit;
+  command.apart = true;
+  guest->ask(std::move(command),
+             [view = std::move(view), token, answer](const GuestProgress& progress) mutable {
+               if (!progress.outcome.ok()) {
+                 view.lacks += (view.lacks.empty() ? "" : "; ") +
+                               ("no logs of its scripts: " + progress.outcome.text);
+               }
+               for (GuestLog& log : read_logs(progress.output, token)) {
+                 view.parts.push_back({std::move(log.file), without_controls(log.text), log.next});
+               }
+               answer(ok(api::to_json(view)));
+             });
+}
+
+// ---- Console
+
+void Guests::console(const InstanceName& name, const api::ConsoleRequest& request,
+                     const api::Answer& answer) {
+  if (request.session.empty()) return open_console(name, request.take, answer);
+  const auto session = sessions_.find(name);
+  if (session == sessions_.end() || session->second.id != request.session) {
+    return answer(not_yours(name));
+  }
+  session->second.heard = executor_.now();
+  if (!request.close) {
+    return talk(name, request.session, request.input, executor_.now() + console_wait, answer);
+  }
+  sessions_.erase(session);
+  executor_.offload(
+      console_strand(name), console_deadline,
+      [&provider = provider_, name] { provider.console_close(name); }, [](bool) {});
+  answer(ok(api::to_json(api::ConsoleView{request.session, host_, {}})));
+}
+
+void Guests::open_console(const InstanceName& name, bool take, const api::Answer& answer) {
+  offload<Outcome>(
+      executor_, console_strand(name), console_deadline,
+      [&provider = provider_, name, take] { return provider.console_open(name, take); },
+      [this, name, answer](std::optional<Outcome> outcome) {
+        if (!outcome) return answer(api::refused("the hypervisor of " + host_ + " hangs", {}));
+        if (!outcome->ok()) {
+          const bool taken = outcome->kind == FailureKind::already_exists;
+          return answer(api::refused(
+              outcome->text, {}, taken ? "take it: agentctl console --take " + name.value : ""));
+        }
+        const std::string id = hooks_.fresh_id();
+        sessions_[name] = {id, executor_.now()};
+        close_idle(name, id);
+        answer(ok(api::to_json(api::ConsoleView{id, host_, {}})));
+      });
+}
+
+void Guests::talk(const InstanceName& name, const std::string& session, const std::string& input,
+                  Time until, const api::Answer& answer) {
+  struct Written {
+    Outcome outcome;
+    std::string output;
+  };
+  offload<Written>(
+      executor_, console_strand(name), console_deadline,
+      [&provider = provider_, name, input] {
+        Written said;
+        said.outcome = provider.console_talk(name, input, said.output);
+        return said;
+      },
+      [this, name, session, until, answer](std::optional<Written> said) {
+        if (!said) return answer(api::refused("the console of " + name.value + " hangs", {}));
+        if (!said->outcome.ok()) return answer(api::refused(said->outcome.text, {}));
+        if (said->output.empty() && executor_.now() < until) {
+          return executor_.after(console_look, [this, name, session, until, answer] {
+            const auto still = sessions_.find(name);
+            const bool ours = still != sessions_.end() && still->second.id == session;
+            if (!ours) return answer(not_yours(name));
+            talk(name, session, {}, until, answer);
+          });
+        }
+        answer(ok(api::to_json(api::ConsoleView{session, host_, std::move(said->output)})));
+      });
+}
+
+void Guests::close_idle(const InstanceName& name, const std::string& session) {
+  executor_.after(console_idle, [this, name, session] {
+    const auto found = sessions_.find(name);
+    if (found == sessions_.end() || found->second.id != session) return;
+    if (executor_.now() - found->second.heard < console_idle) return close_idle(name, session);
+    sessions_.erase(found);
+    executor_.offload(
+        console_strand(name), console_deadline,
+        [&provider = provider_, name] { provider.console_close(name); }, [](bool) {});
+  });
+}
+
+}  // namespace cierzo

@@ -1,0 +1,55 @@
+// What people ask of the guests of this host: a command, its logs, its console. Each request is one
+// of the control socket's, wherever it came from (instances.cpp). Main loop only.
+#pragma once
+#include <functional>
+#include <map>
+#include <memory>
+#include <string>
+
+#include "agent/proto/routes.hpp"
+#include "agent/proto/views.hpp"
+#include "monitor/health/guest_monitor.hpp"
+#include "resources/common/executor.hpp"
+#include "resources/providers/provider.hpp"
+
+namespace cierzo {
+
+struct GuestsHooks {
+  // Worker::guest
+  std::function<std::shared_ptr<GuestWatch>(const InstanceName&, std::string& why)> guest;
+  std::function<std::string()> fresh_id;  // Nobody can guess it.
+};
+
+class Guests {
+ public:
+  Guests(Executor& executor, Provider& provider, std::string host, GuestsHooks hooks);
+
+  // exec, logs or console. The answer comes within the request's limit and some seconds.
+  void handle(const api::Target& target, const std::string& body, const api::Answer& answer);
+
+ private:
+  // One person at a console. Each question is answered as soon as there is something to show.
+  struct Session {
+    std::string id;
+    Time heard{};
+  };
+
+  void exec(const api::Target& target, const api::ExecRequest& request, const api::Answer& answer);
+  void logs(const InstanceName& name, const api::LogsRequest& request, const api::Answer& answer);
+  void script_logs(const api::LogsRequest& request, api::LogsView view, const api::Answer& answer);
+  void console(const InstanceName& name, const api::ConsoleRequest& request,
+               const api::Answer& answer);
+  void open_console(const InstanceName& name, bool take, const api::Answer& answer);
+  void talk(const InstanceName& name, const std::string& session, const std::string& input,
+            Time until, const api::Answer& answer);
+  void close_idle(const InstanceName& name, const std::string& session);
+
+  Executor& executor_;
+  Provider& provider_;
+  const std::string host_;
+  GuestsHooks hooks_;
+  int commands_ = 0;  // Of people, under way.
+  std::map<InstanceName, Session> sessions_;
+};
+
+}  // namespace cierzo

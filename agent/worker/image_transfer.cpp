@@ -1,0 +1,230 @@
+#include "agent/worker/image_transfer.hpp"
+
+#include <algorithm>
+#include <utility>
+
+namespace cierzo {
+namespace {
+
+using namespace std::chrono_literals;
+
+// Three strands, so that none waits for the other: a large image is read for minutes.
+constexpr const char* learning = "images learn";
+constexpr const char* writing = "images write";
+constexpr const char* reading = "images read";
+
+constexpr Duration disk_deadline = 30s;  // A disk that needs longer for so little is ill.
+constexpr Duration learn_pause = 50ms;   // Between two reads of some MiB: others need the disk too.
+constexpr Duration told_every = 1s;
+constexpr Duration seen_within = 5s;  // By a survey, of what has come.
+constexpr int reading_max = 16;  // Bits for others under way; who asks for more has to ask again.
+
+}  // namespace
+
+ImageCopier::ImageCopier(Executor& executor, ImageFolder& folder, CopierHooks hooks)
+    : executor_(executor), folder_(folder), hooks_(std::move(hooks)) {}
+
+template <class Result>
+void ImageCopier::call(const char* strand, std::function<Result()> work,
+                       std::function<void(std::optional<Result>)> then) {
+  offload<Result>(
+      executor_, strand, disk_deadline, std::move(work),
+      [weak = std::weak_ptr<bool>(alive_), then = std::move(then)](std::optional<Result> result) {
+        if (weak.lock()) then(std::move(result));
+      });
+}
+
+void ImageCopier::learn() {
+  if (!std::exchange(learning_, true)) learn_on();
+}
+
+void ImageCopier::learn_on() {
+  call<bool>(
+      learning, [&folder = folder_] { return folder.learn(); },
+      [this](std::optional<bool> more) {
+        if (more.value_or(false)) {
+          learned_ = true;
+          return executor_.after(learn_pause, [this, weak = std::weak_ptr<bool>(alive_)] {
+            if (weak.lock()) learn_on();
+          });
+        }
+        learning_ = false;
+        if (std::exchange(learned_, false)) hooks_.arrived();
+      });
+}
+
+// ---- The host that lacks the image
+
+Outcome ImageCopier::begin(const CopyImage& order) {
+  if (copy_ && copy_->order.image == order.image) return {};
+  if (copy_) {
+    return {FailureKind::no_capacity, copy_->order.image + " is being copied here: one at a time"};
+  }
+  const Time now = executor_.now();
+  copy_ = Copy{order, digest_of(order.content), bytes_of(order.content), 0, 0, now, now, now, true};
+  call<std::pair<Outcome, std::uint64_t>>(
+      writing,
+      [&folder = folder_, order] {
+        std::uint64_t done = 0;
+        Outcome outcome = folder.begin(order.image, order.content, done);
+        return std::pair(std::move(outcome), done);
+      },
+      [this](std::optional<std::pair<Outcome, std::uint64_t>> begun) {
+        if (!begun) return fail("its disk does not answer");
+        if (!begun->first.ok()) return fail(begun->first.text);
+        copy_->done = copy_->told = begun->second;
+        copy_->heard = executor_.now();
+        ask();
+      });
+  hooks_.changed();
+  return {};
+}
+
+void ImageCopier::ask() {
+  const std::uint64_t turn = ++turns_;
+  copy_->writing = false;
+  (void)hooks_.send(copy_->order.from,
+                    ImageRequest{copy_->order.image, copy_->digest, copy_->done});
+  executor_.after(ask_again, [this, turn, weak = std::weak_ptr<bool>(alive_)] {
+    if (!weak.lock() || turn != turns_ || !copy_ || copy_->writing) return;
+    if (executor_.now() - copy_->heard >= patience) {
+      return fail(
+          copy_->order.from_name + " has sent nothing for " +
+          std::to_string(std::chrono::duration_cast<std::chrono::seconds>(patience).count()) +
+          " s");
+    }
+    ask();
+  });
+}
+
+void ImageCopier::received(HostId from, ImageBytes part) {
+  const bool wanted = copy_ && !copy_->writing && from == copy_->order.from &&
+                      part.image == copy_->order.image && part.digest == copy_->digest &&
+                      part.offset == copy_->done;
+  if (!wanted) return;
+  if (!part.error.empty()) return fail(copy_->order.from_name + ": " + part.error);
+  if (part.bytes.empty() || part.bytes.size() > copy_->bytes - copy_->done) {
+    return fail(copy_->order.from_name + " sends other than it should");
+  }
+  copy_->heard = executor_.now();
+  write(std::move(part.bytes));
+}
+
+void ImageCopier::write(std::string bytes) {
+  copy_->writing = true;
+  const std::size_t size = bytes.size();
+  call<Outcome>(
+      writing,
+      [&folder = folder_, image = copy_->order.image, bytes = std::move(bytes)] {
+        return folder.append(image, bytes);
+      },
+      [this, size](std::optional<Outcome> outcome) {
+        if (!outcome) return fail("its disk does not answer");
+        if (!outcome->ok()) return fail(outcome->text);
+        copy_->done += size;
+        copy_->heard = executor_.now();
+        if (copy_->done == copy_->bytes) return arrived();
+        if (copy_->heard - copy_->told_at >= told_every) {
+          copy_->told_at = copy_->heard;
+          copy_->told = copy_->done;
+          hooks_.changed();
+        }
+        ask();
+      });
+}
+
+void ImageCopier::arrived() {
+  const Copy done = *std::exchange(copy_, std::nullopt);
+  const auto took = std::chrono::duration_cast<std::chrono::seconds>(executor_.now() - done.began);
+  hooks_.log("got " + done.order.image + " from " + done.order.from_name + ": " +
+             size_in_words(done.bytes) + " in " + std::to_string(took.count()) + " s, sha256 " +
+             done.order.content.files.front().sha256);
+  // On its way for a moment longer, until a survey has seen it: or the leader would have it copied
+  // again.
+  past_[done.order.image] = {done.order.image,
+                             done.order.from,
+                             done.bytes,
+                             done.bytes,
+                             true,
+                             Failure{0, executor_.now(), ""}};
+  hooks_.arrived();
+  hooks_.changed();
+}
+
+void ImageCopier::fail(const std::string& why) {
+  const Copy failed = *std::exchange(copy_, std::nullopt);
+  ImageCopy& known = past_[failed.order.image];
+  known = {failed.order.image, failed.order.from, failed.bytes, failed.done, false, known.failure};
+  ++known.failure.count;
+  known.failure.last = executor_.now();
+  known.failure.error = why;
+  hooks_.log("copying " + failed.order.image + " from " + failed.order.from_name +
+             " failed: " + why);
+  hooks_.changed();
+}
+
+void ImageCopier::tidy() {
+  const Time now = executor_.now();
+  for (auto at = past_.begin(); at != past_.end();) {
+    const auto& [image, copy] = *at;
+    const bool old = now - copy.failure.last >= (copy.under_way ? seen_within : kept_for);
+    if (!old || (copy_ && copy_->order.image == image)) {
+      ++at;
+      continue;
+    }
+    if (!copy.under_way) {
+      call<bool>(
+          writing, [&folder = folder_, image = image] { return folder.drop(image), true; },
+          [](std::optional<bool>) {});
+    }
+    at = past_.erase(at);
+  }
+}
+
+std::vector<ImageCopy> ImageCopier::copies() const {
+  std::map<std::string, ImageCopy> all = past_;
+  for (auto& [image, copy] : all) copy.failure.last = executor_.now() - copy.failure.last;
+  if (copy_) {
+    ImageCopy& now = all[copy_->order.image];
+    now = {copy_->order.image, copy_->order.from, copy_->bytes, copy_->told, true, now.failure};
+  }
+  std::vector<ImageCopy> copies;
+  for (auto& [image, copy] : all) copies.push_back(std::move(copy));
+  return copies;
+}
+
+// ---- The host that has it
+
+void ImageCopier::asked(HostId by, const ImageRequest& request) {
+  if (reading_ >= reading_max) return;
+  ++reading_;
+  using Read = std::pair<Outcome, std::string>;
+  call<Read>(
+      reading,
+      [&folder = folder_, request] {
+        std::string bytes;
+        Outcome outcome =
+            folder.read(request.image, request.digest, request.offset, image_bytes_max, bytes);
+        return Read(std::move(outcome), std::move(bytes));
+      },
+      [this, by, request](std::optional<Read> read) {
+        if (!read) {
+          --reading_;
+          return;
+        }
+        const Time now = executor_.now();
+        const std::chrono::duration<double> needs(static_cast<double>(read->second.size()) /
+                                                  static_cast<double>(bytes_per_second));
+        sent_until_ = std::max(sent_until_, now) + std::chrono::duration_cast<Duration>(needs);
+        auto part = std::make_shared<ImageBytes>(
+            ImageBytes{request.image, request.digest, request.offset, std::move(read->second),
+                       read->first.ok() ? "" : read->first.text});
+        executor_.after(sent_until_ - now, [this, by, part, weak = std::weak_ptr<bool>(alive_)] {
+          if (!weak.lock()) return;
+          --reading_;
+          (void)hooks_.send(by, std::move(*part));
+        });
+      });
+}
+
+}  // namespace cierzo

@@ -1,0 +1,273 @@
+#include "agent/worker/migrator.hpp"
+
+#include <algorithm>
+#include <set>
+#include <utility>
+
+namespace cierzo {
+namespace {
+
+using namespace std::chrono_literals;
+
+constexpr Duration migration_call_deadline = 20s;
+constexpr Duration expect_deadline = 60s;  // Of making a disk.
+constexpr Duration answer_deadline = expect_deadline + 10s;
+constexpr Duration ask_every = 1s;
+constexpr Duration look_every = 100ms;  // It stands still from its end until somebody has seen it.
+constexpr Duration stall = 2min;        // Without a byte.
+
+Outcome timed_out(const std::string& what) {
+  return {FailureKind::timeout, what + " did not return in time"};
+}
+
+// Not the instance's own: libvirt waits for ever for a process that the guard has stopped, and the
+// command that resumes it must not stand behind such a call.
+std::string leaving_strand(const InstanceName& name) { return "leaving " + name.value; }
+
+}  // namespace
+
+template <class Result>
+void Migrator::call(const InstanceName& name, Duration deadline, std::function<Result()> work,
+                    std::function<void(std::optional<Result>)> then) {
+  offload<Result>(executor_, leaving_strand(name), deadline, std::move(work),
+                  [this, weak = std::weak_ptr<bool>(alive_), name, id = moves_.at(name).id,
+                   then = std::move(then)](std::optional<Result> result) {
+                    if (!weak.lock()) return;
+                    const auto move = moves_.find(name);
+                    if (move != moves_.end() && move->second.id == id) then(std::move(result));
+                  });
+}
+
+void Migrator::later(const InstanceName& name, Duration delay, std::function<void()> then) {
+  executor_.after(delay, [this, weak = std::weak_ptr<bool>(alive_), name, id = moves_.at(name).id,
+                          then = std::move(then)] {
+    if (!weak.lock()) return;
+    const auto move = moves_.find(name);
+    if (move != moves_.end() && move->second.id == id) then();
+  });
+}
+
+// ---- The host that it leaves
+
+void Migrator::begin(Stamp id, const MigrateVm& migrate, std::function<bool()> may_begin,
+                     Done done) {
+  const InstanceName& name = migrate.instance.name;
+  if (!able()) return done({FailureKind::other, "no VM can leave this host while it runs"});
+  Leave& leave = leaves_[name];
+  leave = {Leave::State::under_way, migrate.to, migrate.incarnation, 0, 0, leave.failure};
+  moves_[name] = {id, migrate, std::move(may_begin), std::move(done), {}, executor_.now()};
+  auto bytes = std::make_shared<std::uint64_t>(0);
+  call<Outcome>(
+      name, migration_call_deadline,
+      [&provider = provider_, name, bytes] { return provider.disk_size(name, *bytes); },
+      [this, name, bytes](std::optional<Outcome> outcome) {
+        if (!outcome) return end(name, timed_out("looking at its disk"));
+        if (!outcome->ok()) return end(name, *outcome);
+        moves_.at(name).asked = executor_.now();
+        ask(name, *bytes);
+      });
+}
+
+// Again and again: the question or its answer is lost while the two hosts connect anew.
+void Migrator::ask(const InstanceName& name, std::uint64_t disk_bytes) {
+  const Move& move = moves_.at(name);
+  if (!move.asked) return;
+  if (executor_.now() - *move.asked >= answer_deadline) {
+    return end(name, {FailureKind::timeout, move.order.to_name + " did not answer"});
+  }
+  StartVm like;
+  like.instance = move.order.instance;
+  like.incarnation = move.order.incarnation;
+  hooks_.send(move.order.to, ExpectVm{move.id, std::move(like), disk_bytes});
+  later(name, ask_every, [this, name, disk_bytes] { ask(name, disk_bytes); });
+}
+
+void Migrator::received(HostId from, const VmExpected& answer) {
+  const auto found = moves_.find(answer.instance);
+  if (found == moves_.end()) return;
+  Move& move = found->second;
+  if (!move.asked || move.id != answer.id || move.order.to != from) return;
+  move.asked.reset();
+  if (!answer.error.empty()) {
+    return end(answer.instance,
+               {FailureKind::other, move.order.to_name + " does not take it: " + answer.error});
+  }
+  open(answer.instance, answer.there);
+}
+
+void Migrator::open(const InstanceName& name, const std::string& there) {
+  passage_->open(moves_.at(name).order.to, name,
+                 [this, weak = std::weak_ptr<bool>(alive_), name, id = moves_.at(name).id, there](
+                     const Outcome& outcome, const MigrationWay& way) {
+                   if (!weak.lock()) return;
+                   const auto move = moves_.find(name);
+                   if (move == moves_.end() || move->second.id != id) return;
+                   if (!outcome.ok()) return end(name, outcome);
+                   migrate(name, way, there);
+                 });
+}
+
+void Migrator::migrate(const InstanceName& name, const MigrationWay& way,
+                       const std::string& there) {
+  const Move& move = moves_.at(name);
+  if (!move.may_begin()) {
+    return end(name, {FailureKind::other, "the permit of this term ended before it could begin"});
+  }
+  call<Outcome>(
+      name, migration_call_deadline,
+      [&provider = provider_, name, copy = move.order.incarnation, way, there] {
+        return provider.migrate(name, copy, way, there);
+      },
+      [this, name](std::optional<Outcome> outcome) {
+        // One that did not return in time may have begun: it is asked.
+        if (outcome && !outcome->ok()) return end(name, *outcome);
+        watch(name);
+      });
+}
+
+void Migrator::watch(const InstanceName& name) {
+  later(name, look_every, [this, name] {
+    call<MigrationProgress>(
+        name, migration_call_deadline,
+        [&provider = provider_, name] { return provider.migration(name); },
+        [this, name](std::optional<MigrationProgress> progress) {
+          // A hypervisor that hangs says nothing about what it does. (rule 18)
+          if (!progress || progress->outcome.kind == FailureKind::timeout) return watch(name);
+          look(name, *progress);
+        });
+  });
+}
+
+void Migrator::look(const InstanceName& name, const MigrationProgress& progress) {
+  if (progress.finished || !progress.outcome.ok()) return end(name, progress.outcome);
+  Move& move = moves_.at(name);
+  Leave& leave = leaves_[name];
+  const auto hundredth = [](std::uint64_t done, std::uint64_t bytes) {
+    return bytes == 0 ? 0 : done / std::max<std::uint64_t>(bytes / 100, 1);
+  };
+  const Time now = executor_.now();
+  if (progress.done != leave.done || progress.bytes != leave.bytes) move.moved = now;
+  if (now - move.moved >= stall) {
+    move.moved = now;
+    call<bool>(
+        name, migration_call_deadline,
+        [&provider = provider_, name] {
+          provider.abort_migration(name);
+          return true;
+        },
+        [](std::optional<bool>) {});
+  }
+  const bool told = hundredth(progress.done, progress.bytes) == hundredth(leave.done, leave.bytes);
+  leave.bytes = progress.bytes;
+  leave.done = progress.done;
+  if (!told) hooks_.changed();
+  watch(name);
+}
+
+void Migrator::end(const InstanceName& name, const Outcome& outcome) {
+  const auto found = moves_.find(name);
+  const Move move = std::move(found->second);
+  moves_.erase(found);
+  passage_->close(name);
+  Leave& leave = leaves_[name];
+  leave.state = outcome.ok() ? Leave::State::left : Leave::State::none;
+  leave.bytes = leave.done = 0;
+  if (outcome.ok()) {
+    leave.failure = {};
+  } else {
+    leave.failure = {leave.failure.count + 1, executor_.now(), outcome.text};
+  }
+  move.done(outcome);
+}
+
+// The hypervisor is not waited for: without its passage the migration fails as soon as it can.
+void Migrator::abandon(const InstanceName& name) {
+  if (moves_.contains(name)) {
+    later(name, Duration::zero(), [this, name] {
+      end(name, {FailureKind::other, "it was paused: the permit of its host has ended"});
+    });
+  }
+  offload<bool>(
+      executor_, leaving_strand(name), migration_call_deadline,
+      [&provider = provider_, name] {
+        provider.abort_migration(name);
+        return true;
+      },
+      [](std::optional<bool>) {});
+}
+
+const Leave* Migrator::leave(const InstanceName& name) const {
+  const auto found = leaves_.find(name);
+  return found == leaves_.end() ? nullptr : &found->second;
+}
+
+void Migrator::forget(const InstanceName& name) {
+  if (!moves_.contains(name)) leaves_.erase(name);
+}
+
+// ---- The host that it comes to
+
+void Migrator::announced(const Command& order) {
+  Announced& known = announced_[order.action.on];
+  // One that is repeated, or late, must not let anybody in a second time.
+  if (known.id < order.id) known = {order.id, order.action.instance};
+}
+
+void Migrator::answer(HostId to, const VmExpected& answer) {
+  const auto order = announced_.find(to);
+  if (order != announced_.end() && order->second.id == answer.id && order->second.asked) {
+    order->second.answer = answer;
+  }
+  hooks_.send(to, answer);
+}
+
+// Whoever is let in reaches this host's hypervisor: no host is on its own word.
+void Migrator::received(HostId from, const ExpectVm& wanted) {
+  const InstanceName name = wanted.like.instance.name;
+  const auto order = announced_.find(from);
+  const bool ordered =
+      order != announced_.end() && order->second.id == wanted.id && order->second.name == name;
+  if (ordered && std::exchange(order->second.asked, true)) {
+    if (order->second.answer) hooks_.send(from, *order->second.answer);
+    return;
+  }
+  const std::string why = !able()    ? "no VM can come to this host while it runs"
+                          : !ordered ? "the leader has not announced it"
+                                     : hooks_.why_not(name);
+  if (!why.empty()) return answer(from, {wanted.id, name, why, {}});
+  auto there = std::make_shared<std::string>();
+  offload<Outcome>(
+      executor_, name.value, expect_deadline,
+      [&provider = provider_, wanted, there] {
+        return provider.expect(wanted.like, wanted.disk_bytes, *there);
+      },
+      [this, weak = std::weak_ptr<bool>(alive_), from, id = wanted.id, name,
+       there](std::optional<Outcome> outcome) {
+        if (!weak.lock()) return;
+        if (!outcome) outcome = timed_out("making a disk for it");
+        if (outcome->ok()) {
+          admitted_[name] = false;
+          passage_->admit(from, name);
+          hooks_.expected(name);
+        }
+        answer(from, {id, name, outcome->ok() ? std::string() : outcome->text,
+                      outcome->ok() ? *there : std::string()});
+      });
+}
+
+void Migrator::tidy(const Survey& survey) {
+  if (admitted_.empty()) return;
+  std::set<InstanceName> coming(survey.unarrived.begin(), survey.unarrived.end());
+  for (const DomainSeen& domain : survey.domains) {
+    if (domain.arrival != Arrival::no) coming.insert(domain.metadata.instance);
+  }
+  for (auto at = admitted_.begin(); at != admitted_.end();) {
+    const bool comes = coming.contains(at->first);
+    const bool is_over = at->second && !comes;  // A survey may have begun before it was expected.
+    at->second = at->second || comes;
+    if (is_over) passage_->close(at->first);
+    at = is_over ? admitted_.erase(at) : std::next(at);
+  }
+}
+
+}  // namespace cierzo

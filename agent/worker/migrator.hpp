@@ -1,0 +1,105 @@
+// VMs on their way to another host while they run, both ends of it (rule 24). Main loop only.
+//
+//   MigrateVm -> begin() -> ExpectVm -> that host: Provider::expect(), Passage::admit() ->
+//   VmExpected
+//             -> Passage::open() -> Provider::migrate() -> asked how far it is, until it has ended
+//
+// Nothing is decided here: what arrives stays paused, and what becomes of both copies follows from
+// what the two hosts report. So either end may vanish at any point.
+#pragma once
+#include <functional>
+#include <map>
+#include <memory>
+#include <optional>
+#include <string>
+#include <utility>
+
+#include "agent/proto/messages.hpp"
+#include "agent/worker/migration_tunnel.hpp"
+#include "resources/common/executor.hpp"
+#include "resources/providers/provider.hpp"
+
+namespace cierzo {
+
+struct MigratorHooks {
+  std::function<bool(HostId, const PeerMessage&)> send;
+  std::function<void()> changed;  // leave() is new; for mere progress once in a hundredth of it.
+  // Why this host cannot take a VM of that name now; empty: it can.
+  std::function<std::string(const InstanceName&)> why_not;
+  std::function<void(const InstanceName&)> expected;  // It may come from now on.
+};
+
+class Migrator {
+ public:
+  using Done = std::function<void(Outcome)>;
+
+  // No passage: nothing leaves this host, or comes to it.
+  Migrator(Executor& executor, Provider& provider, Passage* passage, MigratorHooks hooks)
+      : executor_(executor), provider_(provider), passage_(passage), hooks_(std::move(hooks)) {}
+  Migrator(const Migrator&) = delete;
+  Migrator& operator=(const Migrator&) = delete;
+
+  [[nodiscard]] bool able() const { return passage_ != nullptr; }
+
+  // ---- The host that it leaves
+
+  // `may_begin`: asked again when the other host is ready. (rule 17)
+  void begin(Stamp id, const MigrateVm& migrate, std::function<bool()> may_begin, Done done);
+  void received(HostId from, const VmExpected& answer);
+  // Ends what cannot go on: its VM is paused by the guard, or an earlier process has begun it.
+  void abandon(const InstanceName& name);
+  // What is known of its leaving; times are of this host's clock. Nullptr: nothing.
+  [[nodiscard]] const Leave* leave(const InstanceName& name) const;
+  // It was started here anew, or is long gone.
+  void forget(const InstanceName& name);
+
+  // ---- The host that it comes to
+
+  // The leader has told the other host to send it: that one is let in for it once, and is
+  // given the same answer however often it asks.
+  void announced(const Command& order);
+  void received(HostId from, const ExpectVm& wanted);
+  // After each survey: whoever has been let run here, or does not come any more, needs no passage.
+  void tidy(const Survey& survey);
+
+ private:
+  struct Move {
+    Stamp id;
+    MigrateVm order;
+    std::function<bool()> may_begin;
+    Done done;
+    std::optional<Time> asked;  // When the other host first was; none once it has answered.
+    Time moved{};               // When it was seen to go on.
+  };
+  struct Announced {
+    Stamp id;
+    InstanceName name;
+    bool asked = false;
+    std::optional<VmExpected> answer{};  // None while its disk is made.
+  };
+  void ask(const InstanceName& name, std::uint64_t disk_bytes);
+  void open(const InstanceName& name, const std::string& there);
+  void migrate(const InstanceName& name, const MigrationWay& way, const std::string& there);
+  void watch(const InstanceName& name);
+  void look(const InstanceName& name, const MigrationProgress& progress);
+  void end(const InstanceName& name, const Outcome& outcome);
+  void answer(HostId to, const VmExpected& answer);
+  // On the pool; `then` only while this object lives, and the same move is under way.
+  template <class Result>
+  void call(const InstanceName& name, Duration deadline, std::function<Result()> work,
+            std::function<void(std::optional<Result>)> then);
+  void later(const InstanceName& name, Duration delay, std::function<void()> then);
+
+  Executor& executor_;
+  Provider& provider_;
+  Passage* const passage_;
+  MigratorHooks hooks_;
+  std::map<InstanceName, Move> moves_;
+  std::map<InstanceName, Leave> leaves_;
+  // By the host that it leaves, which sends one at a time.
+  std::map<HostId, Announced> announced_;
+  std::map<InstanceName, bool> admitted_;  // Seen by a survey?
+  std::shared_ptr<bool> alive_ = std::make_shared<bool>(true);
+};
+
+}  // namespace cierzo

@@ -1,0 +1,177 @@
+#include "agent/worker/storage_monitor.hpp"
+
+#include <algorithm>
+#include <utility>
+
+#include "agent/runtime/clock.hpp"
+
+namespace cierzo {
+namespace {
+
+using namespace std::chrono_literals;
+
+constexpr Duration identify_deadline = 5s;  // Storage that takes longer counts as missing.
+constexpr Duration purge_deadline = 2min;   // Deleting a large file takes its time.
+constexpr Duration purge_retry = 10min;
+
+// A mount that hangs holds up its strand, so sources are grouped by where they are likely to be
+// mounted: /mnt/nfs/vm/a.raw by /mnt/nfs, and /srv/a.raw by /srv.
+std::string strand_of(const std::string& source) {
+  if (!source.starts_with('/')) return "storage ";
+  const std::string directory = source.substr(0, source.rfind('/') + 1);
+  const std::size_t first = directory.find('/', 1);
+  return "storage " +
+         directory.substr(0, first == source.npos ? 1 : directory.find('/', first + 1));
+}
+
+}  // namespace
+
+std::string format_wall_time(std::int64_t seconds) {
+  const std::string text =
+      wall_clock(std::chrono::system_clock::time_point(std::chrono::seconds(seconds)));
+  return text.substr(0, text.find('.')) + "Z";
+}
+
+StorageWatch::StorageWatch(Executor& executor, HostStorage& storage, HostId host,
+                           std::string host_name, RetentionPolicy policy, Dependencies dependencies)
+    : executor_(executor),
+      storage_(storage),
+      host_(host),
+      host_name_(std::move(host_name)),
+      policy_(policy),
+      dependencies_(std::move(dependencies)) {}
+
+void StorageWatch::watch(const std::vector<std::string>& sources,
+                         const std::vector<std::string>& marked) {
+  std::map<std::string, Sources> grouped;
+  for (const std::string& source : sources) {
+    grouped[strand_of(source)][source] = std::binary_search(marked.begin(), marked.end(), source);
+  }
+  if (grouped == sources_) return;
+  sources_ = std::move(grouped);
+  const auto is_unwanted = [&](const auto& entry) {
+    return !std::binary_search(sources.begin(), sources.end(), entry.first);
+  };
+  if (std::erase_if(identities_, is_unwanted) > 0) dependencies_.changed();
+  identify();
+}
+
+void StorageWatch::identify() {
+  for (const auto& [strand, sources] : sources_) identify(strand, sources);
+}
+
+void StorageWatch::identify(const std::string& strand, const Sources& sources) {
+  if (!identifying_.insert(strand).second) return;
+  offload<StorageIdentities>(
+      executor_, strand, identify_deadline,
+      [&storage = storage_, sources, host = host_] {
+        StorageIdentities found;
+        for (const auto& [source, mark] : sources) {
+          std::string& identity = found[source] = storage.identify(source, mark);
+          if (identity.starts_with(local_identity) || identity.starts_with(unmarked_identity)) {
+            identity.insert(identity.find(':') + 1, std::to_string(host.value) + ":");
+          }
+        }
+        return found;
+      },
+      [this, weak = std::weak_ptr<bool>(alive_), strand,
+       sources](const std::optional<StorageIdentities>& found) {
+        if (!weak.lock()) return;
+        identifying_.erase(strand);
+        const auto wanted = sources_.find(strand);
+        if (wanted == sources_.end()) return;
+        if (wanted->second != sources) return identify(strand, wanted->second);
+        const StorageIdentities before = identities_;
+        for (const auto& [source, mark] : sources)
+          identities_[source] = found ? found->at(source) : "";
+        if (identities_ != before) dependencies_.changed();
+      });
+}
+
+void StorageWatch::update(const Survey& survey) {
+  identify();
+  std::set<std::string> known, still_listed;
+  for (const RetainedDisk& disk : retained_) known.insert(disk.id);
+  retained_.clear();
+  for (RetainedDisk disk : survey.retained) {
+    if (deleted_.contains(disk.id)) {
+      still_listed.insert(disk.id);
+      continue;
+    }
+    disk.expires_at =
+        disk.retained_at + std::chrono::duration_cast<std::chrono::seconds>(policy_.period).count();
+    if (listed_ && !known.contains(disk.id)) {
+      dependencies_.event(disk.instance, describe(disk) + " is retained until " +
+                                             format_wall_time(disk.expires_at) + " (" +
+                                             disk.reason + "); see: agentctl disk list " +
+                                             disk.instance.value);
+    }
+    retained_.push_back(std::move(disk));
+  }
+  listed_ = true;
+  deleted_ = std::move(still_listed);
+  // A poll that lists a deleted disk has also measured the free space before the deletion.
+  if (deleted_.empty() && !evicting_) evict(survey);
+}
+
+void StorageWatch::evict(const Survey& survey) {
+  std::erase_if(retry_at_, [&](const auto& entry) { return entry.second <= executor_.now(); });
+  std::vector<RetainedDisk> candidates = retained_;
+  std::erase_if(candidates, [&](const RetainedDisk& disk) { return retry_at_.contains(disk.id); });
+  const auto next = next_eviction(candidates, policy_, survey.disk_space, survey.wall_time);
+  const std::string free = "only " + size_in_words(survey.disk_space.free) + " are free";
+  if (!next) {
+    const bool is_short = !retained_.empty() && is_short_of_space(policy_, survey.disk_space);
+    if (!std::exchange(shortage_reported_, is_short) && is_short) {
+      dependencies_.event({}, "warning: " + free + " for disks on " + host_name_ +
+                                  ". Retained stateful disks are not deleted early; to free " +
+                                  "their space: agentctl disk list, agentctl disk purge");
+    }
+    return;
+  }
+  evicting_ = true;
+  remove(next->disk, next->expired ? "its retention period has ended" : free + " for disks",
+         [this, disk = next->disk](const Outcome& outcome) {
+           evicting_ = false;
+           if (outcome.ok() || outcome.kind == FailureKind::not_found) return;
+           retry_at_[disk.id] = executor_.now() + purge_retry;
+           dependencies_.event(
+               disk.instance, "warning: " + describe(disk) + " cannot be deleted: " + outcome.text);
+         });
+}
+
+void StorageWatch::purge(const InstanceName& instance, const std::string& id,
+                         std::function<void(const Outcome&)> done) {
+  RetainedDisk disk;
+  disk.instance = instance;
+  disk.id = id;
+  remove(disk, "an administrator purged it", std::move(done));
+}
+
+// The instance's strand orders the deletion with a restore of the same disk.
+void StorageWatch::remove(const RetainedDisk& disk, const std::string& why,
+                          std::function<void(const Outcome&)> done) {
+  offload<Outcome>(
+      executor_, disk.instance.value, purge_deadline,
+      [&storage = storage_, disk] { return storage.purge(disk.instance, disk.id); },
+      [this, weak = std::weak_ptr<bool>(alive_), disk, why,
+       done = std::move(done)](const std::optional<Outcome>& result) {
+        if (!weak.lock()) return;
+        const Outcome outcome =
+            result.value_or(Outcome{FailureKind::timeout, "the deletion has not ended in time"});
+        if (outcome.ok()) {
+          deleted_.insert(disk.id);
+          std::erase_if(retained_, [&](const RetainedDisk& one) { return one.id == disk.id; });
+          dependencies_.event(disk.instance, "retained " + describe(disk) + " is deleted: " + why);
+          dependencies_.changed();
+          dependencies_.poll();
+        }
+        done(outcome);
+      });
+}
+
+std::string StorageWatch::describe(const RetainedDisk& disk) const {
+  return "disk " + disk.id + " of " + disk.instance.value + " on " + host_name_;
+}
+
+}  // namespace cierzo

@@ -1,0 +1,70 @@
+// Looks after the storage of this host: reports what is behind external disks, and empties the
+// retention area by its policy. It needs no leader, so space is freed during a partition too.
+// Main loop only.
+#pragma once
+#include <functional>
+#include <map>
+#include <memory>
+#include <set>
+#include <string>
+#include <vector>
+
+#include "resources/common/executor.hpp"
+#include "resources/providers/provider.hpp"
+#include "resources/storage/retention.hpp"
+
+namespace cierzo {
+
+class StorageWatch {
+ public:
+  struct Dependencies {
+    std::function<void()> changed;  // What this host reports has changed.
+    std::function<void()> poll;     // Asks for another poll of the hypervisor.
+    std::function<void(const InstanceName& subject, const std::string& message)> event;
+  };
+
+  StorageWatch(Executor& executor, HostStorage& storage, HostId host, std::string host_name,
+               RetentionPolicy policy, Dependencies dependencies);
+
+  // Sets the sources that identities() reports on from now on. The `marked` ones among them get a
+  // marker file.
+  void watch(const std::vector<std::string>& sources, const std::vector<std::string>& marked);
+  // Takes the result of a poll whose disks are known. Polls must be passed in their order.
+  void update(const Survey& survey);
+  // Deletes a retained disk for an administrator, then calls `done`.
+  void purge(const InstanceName& instance, const std::string& id,
+             std::function<void(const Outcome&)> done);
+
+  [[nodiscard]] const StorageIdentities& identities() const { return identities_; }
+  [[nodiscard]] const std::vector<RetainedDisk>& retained() const { return retained_; }
+
+ private:
+  using Sources = std::map<std::string, bool>;  // The value says whether it gets a marker.
+
+  void identify();
+  void identify(const std::string& strand, const Sources& sources);
+  void evict(const Survey& survey);
+  void remove(const RetainedDisk& disk, const std::string& why,
+              std::function<void(const Outcome&)> done);
+  [[nodiscard]] std::string describe(const RetainedDisk& disk) const;
+
+  Executor& executor_;
+  HostStorage& storage_;
+  const HostId host_;
+  const std::string host_name_;
+  const RetentionPolicy policy_;
+  const Dependencies dependencies_;
+  std::map<std::string, Sources> sources_;  // By strand.
+  std::set<std::string> identifying_;       // Strands.
+  StorageIdentities identities_;
+  std::vector<RetainedDisk> retained_;
+  std::set<std::string> deleted_;  // Ids that a poll from before their deletion may still list.
+  std::map<std::string, Time> retry_at_;  // By id, after a deletion has failed.
+  bool listed_ = false, evicting_ = false, shortage_reported_ = false;
+  std::shared_ptr<bool> alive_ = std::make_shared<bool>(true);
+};
+
+// "2026-03-01T17:04:05Z", from seconds since 1970.
+[[nodiscard]] std::string format_wall_time(std::int64_t seconds);
+
+}  // namespace cierzo

@@ -1,0 +1,147 @@
+#include "monitor/metrics/prometheus.hpp"
+
+#include <spdlog/fmt/fmt.h>
+#include <unistd.h>
+
+#include <array>
+#include <fstream>
+#include <map>
+#include <sstream>
+#include <tuple>
+
+namespace cierzo {
+namespace {
+
+constexpr std::array instance_states = {"absent",  "starting", "booting", "configuring",
+                                        "running", "draining", "paused",  "stopping",
+                                        "failed",  "unknown"};
+constexpr std::array resource_states = {"running", "converging", "degraded", "stopped", "failed"};
+
+std::string escaped(std::string_view text) {
+  std::string out;
+  for (const char c : text) {
+    if (c == '\\' || c == '"') out += '\\';
+    if (c == '\n') {
+      out += "\\n";
+    } else {
+      out += c;
+    }
+  }
+  return out;
+}
+
+}  // namespace
+
+void Exposition::head(std::string_view name, std::string_view type, std::string_view help) {
+  name_ = name;
+  text_ += fmt::format("# HELP {} {}\n# TYPE {} {}\n", name_, help, name_, type);
+}
+
+void Exposition::line(std::string_view suffix, const Labels& labels, double value) {
+  text_ += name_;
+  text_ += suffix;
+  const char* before = "{";
+  for (const auto& [label, text] : labels) {
+    text_ += fmt::format("{}{}=\"{}\"", std::exchange(before, ","), label, escaped(text));
+  }
+  text_ += fmt::format("{} {}\n", labels.empty() ? "" : "}", value);
+}
+
+void Exposition::family(std::string_view name, std::string_view type, std::string_view help) {
+  head("cierzo_" + std::string(name), type, help);
+}
+
+void Exposition::sample(double value, const Labels& labels) { line("", labels, value); }
+
+void Exposition::gauge(std::string_view name, std::string_view help, double value) {
+  family(name, "gauge", help);
+  sample(value);
+}
+
+void Exposition::counter(std::string_view name, std::string_view help, std::uint64_t value) {
+  family(name, "counter", help);
+  sample(static_cast<double>(value));
+}
+
+void Exposition::histogram(std::string_view name, std::string_view help, const Histogram& seen) {
+  family(name, "histogram", help);
+  std::uint64_t so_far = 0;
+  for (std::size_t i = 0; i < seen.bounds.size(); ++i) {
+    so_far += seen.counts[i];
+    line("_bucket", {{"le", fmt::format("{}", seen.bounds[i])}}, static_cast<double>(so_far));
+  }
+  line("_bucket", {{"le", "+Inf"}}, static_cast<double>(seen.count));
+  line("_sum", {}, seen.sum);
+  line("_count", {}, static_cast<double>(seen.count));
+}
+
+// From /proc/self/stat, whose second field is in brackets and may hold anything. (proc(5))
+void Exposition::process() {
+  std::ifstream file("/proc/self/stat");
+  std::string text;
+  std::getline(file, text, '\0');
+  std::istringstream fields(text.substr(std::min(text.size(), text.rfind(')') + 1)));
+  std::vector<std::string> found{"", ""};
+  for (std::string field; fields >> field;) found.push_back(field);
+  constexpr std::size_t user = 13, system = 14, pages = 23;
+  if (found.size() <= pages) return;
+  const double ticks = std::stod(found[user]) + std::stod(found[system]);
+  head("process_cpu_seconds_total", "counter", "Processor time that the agent has used.");
+  sample(ticks / static_cast<double>(::sysconf(_SC_CLK_TCK)));
+  head("process_resident_memory_bytes", "gauge", "Memory of the agent that is in RAM.");
+  sample(std::stod(found[pages]) * static_cast<double>(::sysconf(_SC_PAGESIZE)));
+}
+
+void add_resources(Exposition& out, const std::vector<ResourceStatus>& status) {
+  std::map<std::string, int> resources;
+  std::map<std::pair<std::string, std::string>, std::map<std::string, int>> instances;
+  std::map<std::pair<std::string, std::string>, int> unhealthy;
+  for (const ResourceStatus& resource : status) {
+    ++resources[resource.state];
+    for (const InstanceStatus& instance : resource.instances) {
+      const bool bad = instance.health == "failing" || instance.health == "flapping";
+      for (const RoleName& role : instance.roles) {
+        const std::pair key{resource.type, role.value};
+        ++instances[key][instance.state];
+        unhealthy[key] += bad ? 1 : 0;
+      }
+    }
+  }
+  out.family("resources", "gauge", "Resources by state.");
+  for (const char* state : resource_states) out.sample(resources[state], {{"state", state}});
+  out.family("instances", "gauge",
+             "Instances by state; one with several roles counts in each of them.");
+  for (auto& [key, states] : instances) {
+    for (const char* state : instance_states) {
+      out.sample(states[state], {{"type", key.first}, {"role", key.second}, {"state", state}});
+    }
+  }
+  out.family("instances_unhealthy", "gauge", "Instances whose check fails or flaps.");
+  for (const auto& [key, count] : unhealthy) {
+    out.sample(count, {{"type", key.first}, {"role", key.second}});
+  }
+}
+
+void add_leader(Exposition& out, const Meter& meter) {
+  const auto by_verb = [&out](const char* name, const char* help, const auto& counts) {
+    out.family(name, "counter", help);
+    for (const auto& [verb, count] : counts) {
+      out.sample(static_cast<double>(count), {{"action", verb}});
+    }
+  };
+  by_verb("actions_total", "Actions that this host ordered as the leader.", meter.actions);
+  by_verb("action_failures_total", "Those of them that failed.", meter.failures);
+  by_verb("action_refusals_total", "Those of them that a host refused: they were out of date.",
+          meter.refusals);
+  out.family("repairs_total", "counter", "What was done about failing checks and lost hosts.");
+  out.sample(static_cast<double>(meter.restarts), {{"kind", "restart"}});
+  out.sample(static_cast<double>(meter.resets), {{"kind", "reset"}});
+  out.sample(static_cast<double>(meter.replacements), {{"kind", "replacement"}});
+  out.counter("breakers_opened_total", "Breakers that opened.", meter.breakers_opened);
+  out.counter("hosts_lost_total", "How often a host was lost.", meter.hosts_lost);
+  out.histogram("convergence_seconds",
+                "From a resource's first step away from what is declared until it is so again.",
+                meter.convergence);
+}
+
+}  // namespace cierzo

@@ -1,0 +1,63 @@
+#include "monitor/metrics/registry.hpp"
+
+#include <algorithm>
+#include <set>
+#include <utility>
+
+namespace cierzo {
+namespace {
+
+constexpr Duration lowest_window = std::chrono::minutes(1);
+
+double in_seconds(Duration duration) { return std::chrono::duration<double>(duration).count(); }
+
+}  // namespace
+
+void Histogram::add(double seconds) {
+  ++count;
+  sum += seconds;
+  const auto bound = std::lower_bound(bounds.begin(), bounds.end(), seconds);
+  if (bound != bounds.end()) ++counts[static_cast<std::size_t>(bound - bounds.begin())];
+}
+
+void Lowest::add(Time now, double value) {
+  if (now - since_ >= lowest_window) {
+    before_ = std::exchange(now_, none);
+    since_ = now;
+  }
+  now_ = std::min(now_, value);
+}
+
+void Meter::issued(const Action& action, const std::string& verb) {
+  ++actions[verb];
+  const auto* start = std::get_if<StartVm>(&action.work);
+  const auto* script = std::get_if<RunScript>(&action.work);
+  if (start != nullptr && start->replaces) ++replacements;
+  if (script != nullptr && script->repairs) ++restarts;
+  if (std::holds_alternative<ResetVm>(action.work)) ++resets;
+}
+
+void Meter::begin_term() {
+  status_.clear();
+  unsettled_.clear();
+}
+
+// How long each resource takes from its first step away from what is declared until it is so again.
+void Meter::seen(Time now, std::vector<ResourceStatus> status) {
+  std::set<ResourceName> names;
+  for (const ResourceStatus& resource : status) {
+    names.insert(resource.name);
+    const bool settled = resource.state == "running" || resource.state == "stopped";
+    const auto since = unsettled_.find(resource.name);
+    if (!settled) {
+      unsettled_.emplace(resource.name, now);
+    } else if (since != unsettled_.end()) {
+      convergence.add(in_seconds(now - since->second));
+      unsettled_.erase(since);
+    }
+  }
+  std::erase_if(unsettled_, [&](const auto& entry) { return !names.contains(entry.first); });
+  status_ = std::move(status);
+}
+
+}  // namespace cierzo

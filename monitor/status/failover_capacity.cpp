@@ -1,0 +1,255 @@
+#include "monitor/status/failover_capacity.hpp"
+
+#include <algorithm>
+#include <map>
+
+#include "resources/reconciler/planner.hpp"
+
+namespace cierzo {
+namespace {
+
+// From as many hosts on a site is expected to go on without one of them. Two can only by leaving
+// half of all they have unused: who wants that says so.
+constexpr std::size_t hosts_with_reserve = 3;
+constexpr std::size_t named_max = 3;
+// Hosts looked at for an instance, in all: some 50 ms at most.
+constexpr std::size_t looks_max = 200'000;
+
+struct Tenant {
+  std::size_t resource = 0;  // World::desired
+  const Instance* instance = nullptr;
+};
+
+class Rehearsal {
+ public:
+  explicit Rehearsal(World& world)
+      : world_(world), index_(world), rooms_(world, index_), siblings_(world.desired.size()) {}
+
+  // Everything to where it is, or will be. False: so much is missing that it takes too long to say.
+  bool settle();
+  // The first loss of so many hosts for which there is no room.
+  std::string first_without_room(std::size_t number);
+
+ private:
+  using OnHosts = std::map<HostId, int>;
+
+  void see(std::size_t resource, const Instance& instance, std::vector<Tenant>& missing);
+  void put(const Tenant& tenant, HostId on, int count);
+  [[nodiscard]] bool would_move(const Tenant& tenant) const;
+  [[nodiscard]] bool has_choice(const Instance& instance) const;
+  [[nodiscard]] bool is_sent(const Instance& instance) const;
+  Placement find(const Tenant& tenant);
+  std::string lose(const std::vector<HostView*>& hosts);
+  std::string told(const std::vector<HostView*>& hosts, const std::vector<Tenant>& homeless,
+                   const std::string& reason) const;
+
+  World& world_;
+  WorldIndex index_;
+  Rooms rooms_;  // Looks at world_.hosts: a host that is made lost there takes nothing.
+  std::vector<std::map<RoleName, OnHosts>> siblings_;  // Of each resource.
+  std::map<HostId, std::vector<Tenant>> tenants_;      // By priority, those that would move.
+  std::size_t looks_ = 0;
+};
+
+void Rehearsal::put(const Tenant& tenant, HostId on, int count) {
+  for (const RoleName& role : tenant.instance->roles) siblings_[tenant.resource][role][on] += count;
+}
+
+// What waits for its host (start() in resources/reconciler/steps/start.cpp) needs no room
+// elsewhere.
+bool Rehearsal::would_move(const Tenant& tenant) const {
+  return tenant.instance->disk == Disk::shared || may_be_replaced(*tenant.instance);
+}
+
+// Do its pool and the rules of its role leave any host that is not lost? If not, its manifest wants
+// it to wait for those that are.
+bool Rehearsal::has_choice(const Instance& instance) const {
+  bool any_left = false;
+  for (const HostView& host : world_.hosts) {
+    if (host.state == HostState::lost) continue;
+    any_left = true;
+    const bool allowed =
+        pool_rank(instance, host) && rooms_.neighbours().against(instance, host.id).empty();
+    if (allowed) return true;
+  }
+  return !any_left && instance.pool.empty();
+}
+
+// Is there a host left that its image can be copied from?
+bool Rehearsal::is_sent(const Instance& instance) const {
+  return may_be_copied(instance) &&
+         std::any_of(world_.hosts.begin(), world_.hosts.end(), [&](const HostView& host) {
+           const auto content = host.contents.find(instance.image);
+           return host.state == HostState::alive && content != host.contents.end() &&
+                  content->second.problem.empty();
+         });
+}
+
+Placement Rehearsal::find(const Tenant& tenant) {
+  static const std::vector<const Observed*> nothing_failed;
+  const Instance& instance = *tenant.instance;
+  Wish wish;
+  wish.instance = &instance;
+  wish.siblings = &siblings_[tenant.resource][instance.roles.front()];
+  wish.tried = &nothing_failed;
+  looks_ += world_.hosts.size();
+  Placement placement = place(wish, rooms_);
+  if (!placement.host && is_sent(instance)) placement.host = place_copy(wish, rooms_);
+  return placement;
+}
+
+void Rehearsal::see(std::size_t resource, const Instance& instance, std::vector<Tenant>& missing) {
+  const DesiredResource& desired = world_.desired[resource];
+  const std::size_t which = static_cast<std::size_t>(&instance - desired.instances.data());
+  const Copies copies = index_.copies(resource, which);
+  if (desired.resource->ensure != Ensure::running) {
+    for (const Observed* going : copies.live) rooms_.give_back(going->host, instance);
+    return;
+  }
+  const Tenant tenant{resource, &instance};
+  std::optional<HostId> on;
+  const InFlight* command = index_.in_flight(instance.name);
+  if (command && std::holds_alternative<StartVm>(command->action.work)) {
+    on = command->action.on;
+  } else if (const Observed* copy = copies.right()) {
+    on = copy->host;
+  } else if (copies.unknown.empty() && (!copies.lost || would_move(tenant))) {
+    missing.push_back(tenant);
+  }
+  if (!on) return;
+  put(tenant, *on, 1);
+  if (would_move(tenant)) tenants_[*on].push_back(tenant);
+}
+
+bool Rehearsal::settle() {
+  std::vector<Tenant> missing;
+  for (const std::size_t i : by_priority(world_.desired)) {
+    for (const Instance& instance : world_.desired[i].instances) see(i, instance, missing);
+    for (const auto& [name, idle] : world_.desired[i].idle) {
+      const Observed* going = index_.may_run(name);
+      if (going && going->presence == Presence::present) rooms_.give_back(going->host, idle);
+    }
+  }
+  if (missing.size() * world_.hosts.size() > looks_max) return false;
+  for (const Tenant& tenant : missing) {
+    const HostView* host = find(tenant).host;
+    if (!host) continue;  // It is told of already.
+    rooms_.take(host->id, *tenant.instance);
+    put(tenant, host->id, 1);
+    if (would_move(tenant)) tenants_[host->id].push_back(tenant);
+  }
+  return true;
+}
+
+std::string Rehearsal::first_without_room(std::size_t number) {
+  std::vector<std::pair<std::uint64_t, HostView*>> fullest;
+  for (HostView& host : world_.hosts) {
+    if (host.state != HostState::alive || host.maintenance || !tenants_.contains(host.id)) continue;
+    std::uint64_t memory = 0;
+    for (const Tenant& tenant : tenants_.at(host.id)) memory += tenant.instance->memory_kib;
+    fullest.emplace_back(memory, &host);
+  }
+  std::stable_sort(fullest.begin(), fullest.end(),
+                   [](const auto& a, const auto& b) { return a.first > b.first; });
+  // Together with the fullest ones each of the others once: of one host that is every loss there
+  // can be, of several the worst ones.
+  const std::size_t always = std::min(number, fullest.size()) - (fullest.empty() ? 0 : 1);
+  std::vector<HostView*> lost;
+  for (std::size_t i = 0; i < always; ++i) lost.push_back(fullest[i].second);
+  for (std::size_t i = always; i < fullest.size() && looks_ <= looks_max; ++i) {
+    lost.push_back(fullest[i].second);
+    if (std::string without = lose(lost); !without.empty()) return without;
+    lost.pop_back();
+  }
+  return {};
+}
+
+std::string Rehearsal::lose(const std::vector<HostView*>& hosts) {
+  std::vector<Tenant> moving, homeless;
+  for (HostView* host : hosts) {
+    host->state = HostState::lost;
+    const auto& here = tenants_.at(host->id);
+    moving.insert(moving.end(), here.begin(), here.end());
+  }
+  const auto priority = [&](const Tenant& tenant) {
+    return world_.desired[tenant.resource].resource->priority;
+  };
+  std::stable_sort(moving.begin(), moving.end(),
+                   [&](const Tenant& a, const Tenant& b) { return priority(a) > priority(b); });
+  std::vector<std::pair<Tenant, HostId>> moved;
+  std::string reason;
+  for (const Tenant& tenant : moving) {
+    // Until every host has said whether it has the image nothing is known of this one.
+    if (!has_choice(*tenant.instance) || !awaited(*tenant.instance, rooms_).empty()) continue;
+    const Placement placement = find(tenant);
+    if (placement.host) {
+      rooms_.take(placement.host->id, *tenant.instance);
+      put(tenant, placement.host->id, 1);
+      moved.emplace_back(tenant, placement.host->id);
+    } else {
+      if (homeless.empty()) reason = placement.reason;
+      homeless.push_back(tenant);
+    }
+  }
+  const std::string text = homeless.empty() ? std::string() : told(hosts, homeless, reason);
+  for (const auto& [tenant, on] : moved) {
+    rooms_.give_back(on, *tenant.instance);
+    put(tenant, on, -1);
+  }
+  for (HostView* host : hosts) host->state = HostState::alive;
+  return text;
+}
+
+std::string memory_in_words(std::uint64_t kib) {
+  constexpr std::uint64_t mib = 1024, gib = 1024 * mib;
+  if (kib < gib) return std::to_string((kib + mib - 1) / mib) + " MiB";
+  const std::uint64_t tenths = (kib * 10 + gib - 1) / gib;
+  return std::to_string(tenths / 10) + (tenths % 10 == 0 ? "" : "." + std::to_string(tenths % 10)) +
+         " GiB";
+}
+
+std::string Rehearsal::told(const std::vector<HostView*>& hosts,
+                            const std::vector<Tenant>& homeless, const std::string& reason) const {
+  std::string names, lost;
+  std::uint64_t memory = 0;
+  int cpus = 0;
+  bool only_room = true;  // They lack nothing else.
+  for (std::size_t i = 0; i < homeless.size(); ++i) {
+    const Instance& instance = *homeless[i].instance;
+    if (i < named_max) names += (names.empty() ? "" : ", ") + instance.name.value;
+    memory += instance.memory_kib;
+    cpus += instance.vcpus;
+    const bool sent = is_sent(instance);
+    only_room = only_room && std::any_of(world_.hosts.begin(), world_.hosts.end(), [&](auto& host) {
+                  return pool_rank(instance, host) && could_ever_take(host, instance) &&
+                         (sent || host.images.contains(instance.image));
+                });
+  }
+  if (homeless.size() > named_max) names += ", ...";
+  for (const HostView* host : hosts) lost += (lost.empty() ? "" : " and ") + host->name;
+  return "no room for the loss of " + lost + ": " + std::to_string(homeless.size()) +
+         (homeless.size() == 1 ? " instance (" : " instances (") + names +
+         ") would not fit elsewhere; " +
+         (only_room
+              ? (homeless.size() == 1 ? "it needs " : "they need ") + memory_in_words(memory) +
+                    " of memory and " + std::to_string(cpus) + (cpus == 1 ? " CPU" : " CPUs")
+              : brief(reason));
+}
+
+}  // namespace
+
+std::string lacking_reserve(World world) {
+  const int usual = world.hosts.size() >= hosts_with_reserve ? 1 : 0;
+  const int number = world.reserve.value_or(usual);
+  if (number <= 0 || brake(world.hosts, world.brake_share).on) return {};
+  for (HostView& host : world.hosts) {
+    // A silence that may end in a moment takes no room away; what runs there is not known.
+    if (host.state == HostState::suspect && host.inventory_known) host.state = HostState::alive;
+    if (host.state == HostState::alive && !host.inventory_known) return {};
+  }
+  Rehearsal rehearsal(world);
+  if (!rehearsal.settle()) return {};
+  return rehearsal.first_without_room(static_cast<std::size_t>(number));
+}
+
+}  // namespace cierzo

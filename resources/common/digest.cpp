@@ -1,0 +1,79 @@
+#include "resources/common/digest.hpp"
+
+#include <openssl/evp.h>
+
+#include <array>
+#include <cstdio>
+#include <cstdlib>
+
+namespace cierzo {
+
+namespace {
+
+// Looked up once: EVP_sha256() would be looked up again by every digest.
+EVP_MD* algorithm() {
+  static EVP_MD* const found = EVP_MD_fetch(nullptr, "SHA256", nullptr);
+  return found;
+}
+
+// A program without digests would take every change for none.
+void require(bool works) {
+  if (works) return;
+  std::fputs("digest: libcrypto has no SHA-256\n", stderr);
+  std::abort();
+}
+
+using Raw = std::array<unsigned char, EVP_MAX_MD_SIZE>;
+
+std::string in_digits(const Raw& raw, unsigned int size) {
+  constexpr const char* digits = "0123456789abcdef";
+  std::string text;
+  text.reserve(std::size_t{size} * 2);
+  for (unsigned int i = 0; i < size; ++i) {
+    text += digits[raw[i] >> 4U];
+    text += digits[raw[i] & 0xfU];
+  }
+  return text;
+}
+
+}  // namespace
+
+std::string sha256(std::string_view bytes) {
+  Raw raw{};
+  unsigned int size = 0;
+  require(algorithm() != nullptr &&
+          EVP_Digest(bytes.data(), bytes.size(), raw.data(), &size, algorithm(), nullptr) == 1);
+  return in_digits(raw, size);
+}
+
+Sha256::Sha256() : context_(EVP_MD_CTX_new()) {
+  require(context_ != nullptr && algorithm() != nullptr &&
+          EVP_DigestInit_ex(context_, algorithm(), nullptr) == 1);
+}
+
+Sha256::~Sha256() { EVP_MD_CTX_free(context_); }
+
+void Sha256::add(std::string_view bytes) {
+  require(EVP_DigestUpdate(context_, bytes.data(), bytes.size()) == 1);
+}
+
+std::string Sha256::end() {
+  Raw raw{};
+  unsigned int size = 0;
+  require(EVP_DigestFinal_ex(context_, raw.data(), &size) == 1);
+  return in_digits(raw, size);
+}
+
+void append_part(std::string& bytes, std::string_view part) {
+  bytes += std::to_string(part.size());
+  bytes += ':';
+  bytes += part;
+}
+
+std::string sha256_of(std::initializer_list<std::string_view> parts) {
+  std::string bytes;
+  for (const std::string_view part : parts) append_part(bytes, part);
+  return sha256(bytes);
+}
+
+}  // namespace cierzo

@@ -1,0 +1,139 @@
+#include "resources/domain_xml/disks.hpp"
+
+#include <pugixml.hpp>
+#include <sstream>
+#include <stdexcept>
+#include <string_view>
+
+#include "resources/domain_xml/nodes.hpp"
+#include "resources/domain_xml/template.hpp"
+
+namespace cierzo {
+namespace {
+
+using pugi::xml_node;
+
+std::string attribute(xml_node node, const char* name) { return node.attribute(name).value(); }
+
+// Gives a source that is no absolute path the form that marks it as local to its host.
+std::string host_path(const std::string& path) {
+  return path.empty() || path.starts_with('/') ? path : "path:/" + path;
+}
+
+// The attributes of an element and of its children, which together name a device of the host.
+std::string describe_device(const std::string& kind, xml_node source) {
+  std::string text = kind + ":";
+  const auto add = [&](xml_node node) {
+    for (const pugi::xml_attribute one : node.attributes()) text += std::string("/") + one.value();
+  };
+  add(source);
+  for (const xml_node part : source.children()) add(part);
+  return text.ends_with(':') ? "" : text;
+}
+
+// A server that each host reaches through a socket or its loopback interface may be a different one
+// on every host.
+std::string network_source(xml_node source) {
+  std::string servers;
+  bool local = false;
+  for (const xml_node server : source.children("host")) {
+    const std::string name = attribute(server, "name"), port = attribute(server, "port");
+    local =
+        local || name.empty() || name == "localhost" || name == "::1" || name.starts_with("127.");
+    servers += (servers.empty() ? "" : ",") + name + attribute(server, "socket") +
+               (port.empty() ? "" : ":" + port);
+  }
+  return (local ? "loopback:" : "network:") + attribute(source, "protocol") + "://" + servers +
+         "/" + attribute(source, "name");
+}
+
+std::string source_of(const std::string& kind, xml_node source) {
+  if (source.attribute("protocol")) return network_source(source);
+  if (source.attribute("volume")) {
+    return "volume:" + attribute(source, "pool") + "/" + attribute(source, "volume");
+  }
+  for (const char* name : {"file", "dev", "dir"}) {
+    if (source.attribute(name)) return host_path(attribute(source, name));
+  }
+  return describe_device(kind, source);
+}
+
+void add_devices(xml_node devices, std::vector<ExternalDisk>& disks) {
+  const xml_node own = own_disk(devices);
+  for (const xml_node device : devices.children()) {
+    if (device == own || device.child("readonly") || device.child("transient")) continue;
+    const std::string_view name = device.name();
+    const std::string type = attribute(device, "type");
+    ExternalDisk disk{{}, static_cast<bool>(device.child("shareable"))};
+    if ((name == "disk" && attribute(device, "device") != "cdrom") ||
+        (name == "hostdev" && type.starts_with("scsi"))) {
+      disk.source = source_of(type, device.child("source"));
+    } else if (name == "filesystem" && type != "ram") {
+      // The host's file system orders the writes of several guests to one directory.
+      const bool is_image = type == "file" || type == "block";
+      disk = {source_of("filesystem", device.child("source")), !is_image};
+    } else if (name == "memory") {
+      disk.source = host_path(device.child("source").child_value("path"));
+    }
+    if (!disk.source.empty()) disks.push_back(std::move(disk));
+  }
+}
+
+// Reads the value of -drive or -blockdev, in the form key=value,key=value.
+ExternalDisk read_drive(const std::string& options) {
+  ExternalDisk disk;
+  std::istringstream list(options);
+  for (std::string option; std::getline(list, option, ',');) {
+    if (option == "readonly=on" || option == "read-only=on" || option == "media=cdrom" ||
+        option == "snapshot=on") {
+      return {};
+    }
+    const std::string key = option.substr(0, option.find('='));
+    const bool names_file = key == "file" || key.ends_with("filename");
+    if (names_file && option.find('/', key.size()) != std::string::npos) {
+      disk.source = host_path(option.substr(key.size() + 1));
+    }
+  }
+  return disk;
+}
+
+void add_command_line(xml_node domain, std::vector<ExternalDisk>& disks) {
+  std::string option;
+  for (const xml_node argument : domain.child("qemu:commandline").children("qemu:arg")) {
+    const std::string value = attribute(argument, "value");
+    ExternalDisk disk;
+    if (option == "-drive" || option == "-blockdev") disk = read_drive(value);
+    if (option.size() == 4 && option.starts_with("-hd")) disk.source = host_path(value);
+    if (!disk.source.empty()) disks.push_back(std::move(disk));
+    option = value;
+  }
+}
+
+}  // namespace
+
+std::vector<ExternalDisk> find_external_disks(const Instance& instance) {
+  std::vector<ExternalDisk> disks;
+  const bool shared = instance.disk == Disk::shared;
+  if (shared) disks.push_back({instance.image, false});
+  if (instance.domain_template.empty()) return disks;
+  // The UUID and the path of a local disk are known on the host alone. They differ for each VM.
+  const std::string& name = instance.name.value;
+  const PlaceholderValues values = {{"name", name},
+                                    {"uuid", "UUID-of-" + name},
+                                    {"mem", std::to_string(instance.memory_kib)},
+                                    {"ncpu", std::to_string(instance.vcpus)},
+                                    {"disk", shared ? instance.image : "disks/" + name + ".qcow2"},
+                                    {"mac", instance.mac}};
+  pugi::xml_document document;
+  try {
+    const std::string xml = fill_placeholders(instance.domain_template, values);
+    if (!document.load_buffer(xml.data(), xml.size())) return disks;
+  } catch (const std::invalid_argument&) {
+    return disks;
+  }
+  add_devices(document.document_element().child("devices"), disks);
+  add_command_line(document.document_element(), disks);
+  return disks;
+}
+
+}  // namespace cierzo

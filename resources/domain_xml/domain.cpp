@@ -1,0 +1,323 @@
+#include "resources/domain_xml/domain.hpp"
+
+#include <algorithm>
+#include <cstdio>
+#include <pugixml.hpp>
+#include <sstream>
+#include <stdexcept>
+
+#include "resources/common/digest.hpp"
+#include "resources/domain_xml/nodes.hpp"
+#include "resources/domain_xml/sanitize.hpp"
+#include "resources/domain_xml/template.hpp"
+#include "resources/model/network.hpp"
+
+namespace cierzo {
+namespace {
+
+using pugi::xml_node;
+
+// Q35 has PCIe hotplug and is what libvirt gives new machines. No graphics: nobody looks, and a
+// port would be open. A guest that powers off or crashes is gone: the leader starts it again.
+constexpr const char* built_in_template = R"(<domain>
+  <os><type arch="x86_64" machine="q35">hvm</type></os>
+  <features><acpi/><apic/></features>
+  <on_poweroff>destroy</on_poweroff>
+  <on_reboot>restart</on_reboot>
+  <on_crash>destroy</on_crash>
+  <devices>
+    <controller type="usb" model="none"/>
+    <memballoon model="none"/>
+    <rng model="virtio"><backend model="random">/dev/urandom</backend></rng>
+  </devices>
+</domain>)";
+
+// Parsed, and a <domain> that can be used. Throws std::invalid_argument with what is wrong.
+void parse_template(const std::string& text, const std::map<std::string, std::string>& values,
+                    pugi::xml_document& document) {
+  const std::string xml = fill_placeholders(text, values);
+  const pugi::xml_parse_result parsed =
+      document.load_buffer(xml.data(), xml.size(), pugi::parse_default);
+  if (!parsed) throw std::invalid_argument(parsed.description());
+  const xml_node domain = document.document_element();
+  if (std::string_view(domain.name()) != "domain") {
+    throw std::invalid_argument("no <domain>");
+  }
+}
+
+std::map<std::string, std::string> placeholder_values(const DomainInput& input,
+                                                      const std::string& uuid) {
+  const Instance& instance = input.instance;
+  return {{"name", instance.name.value},
+          {"uuid", uuid},
+          {"mem", std::to_string(instance.memory_kib)},
+          {"ncpu", std::to_string(instance.vcpus)},
+          {"disk", input.disk_path},
+          {"mac", instance.mac}};
+}
+
+// Version 5 in form: derived from the name and the incarnation, so the same start gives the same
+// XML, and two copies of an instance are never one machine. With a secret of the host in it
+// a guest proves by it that it is this machine: all the rest can be guessed.
+std::string uuid_of(const DomainInput& input) {
+  const Incarnation& i = input.incarnation;
+  std::string hex = sha256_of({"cierzo domain" + input.secret, input.instance.name.value,
+                               std::to_string(i.term.counter), std::to_string(i.term.owner.value),
+                               std::to_string(i.sequence)});
+  hex[12] = '5';
+  hex[16] = "89ab"[(hex[16] <= '9' ? hex[16] - '0' : hex[16] - 'a' + 10) & 3];
+  return hex.substr(0, 8) + "-" + hex.substr(8, 4) + "-" + hex.substr(12, 4) + "-" +
+         hex.substr(16, 4) + "-" + hex.substr(20, 12);
+}
+
+// Only the leader starts machines (rule 13): a guest that powered off or crashed must be gone, or a
+// stop would never end.
+void set_lifecycle(xml_node domain) {
+  set_text(domain, "on_poweroff", "destroy");
+  set_text(domain, "on_crash", "destroy");
+}
+
+void set_virtualization(xml_node domain, const std::string& virtualization) {
+  const bool changed = domain.attribute("type").value() != virtualization;
+  set_attribute(domain, "type", virtualization);
+  if (!changed && domain.child("cpu")) return;
+  // A CPU model of KVM cannot be had from TCG, and the other way round; nor can its emulator
+  // (/usr/bin/kvm insists on KVM): libvirt knows the right one.
+  remove_all(domain, "cpu");
+  if (changed) remove_all(domain.child("devices"), "emulator");
+  if (virtualization != "kvm") forget_kvm(domain);
+  xml_node cpu = domain.append_child("cpu");
+  set_attribute(cpu, "mode", virtualization == "kvm" ? "host-passthrough" : "maximum");
+}
+
+// Others are kept as they are. Of this one what the guest sees is kept, and how it is driven; not
+// what belongs to the old medium.
+void set_disk(xml_node devices, const DomainInput& input) {
+  xml_node disk = own_disk(devices);
+  if (!disk) disk = devices.append_child("disk");
+  set_attribute(disk, "type", "file");
+  set_attribute(disk, "device", "disk");
+  for (const char* name : {"rawio", "sgio"}) disk.remove_attribute(name);
+  for (const char* name : {"source", "auth", "encryption", "readonly", "shareable", "transient"}) {
+    remove_all(disk, name);
+  }
+  set_attribute(disk.prepend_child("source"), "file", input.disk_path);
+  xml_node driver = child(disk, "driver");
+  set_attribute(driver, "name", "qemu");
+  set_attribute(driver, "type", input.disk_format);
+  if (!disk.child("target")) {
+    set_attribute(disk.append_child("target"), "dev", "vda");
+    set_attribute(disk.child("target"), "bus", "virtio");
+  }
+}
+
+// On the bus of the machine's own disk, so that whatever boots from that one can read it: kernels
+// made for clouds often know of no other. Behind all disks that are there, or the machine might
+// boot from it. IDE and SATA have no disks that are read-only, but CD-ROMs.
+void set_seed(xml_node devices, const std::string& path) {
+  const xml_node own = own_disk(devices).child("target");
+  const std::string bus = own.attribute("bus").value();
+  const std::string prefix = std::string(own.attribute("dev").value()).substr(0, 2);
+  char last = 'a';
+  for (const xml_node disk : devices.children("disk")) {
+    const std::string_view name = disk.child("target").attribute("dev").value();
+    if (name.size() == 3 && name.starts_with(prefix)) last = std::max(last, name[2]);
+  }
+  if (prefix.size() != 2 || last >= 'z') throw std::invalid_argument("no place for another disk");
+  const bool can_be_disk = bus == "virtio" || bus == "scsi" || (bus.empty() && prefix != "hd");
+  xml_node disk = devices.append_child("disk");
+  set_attribute(disk, "type", "file");
+  set_attribute(disk, "device", can_be_disk ? "disk" : "cdrom");
+  set_attribute(disk.append_child("driver"), "name", "qemu");
+  set_attribute(disk.child("driver"), "type", "raw");
+  set_attribute(disk.append_child("source"), "file", path);
+  set_attribute(disk.append_child("target"), "dev", prefix + static_cast<char>(last + 1));
+  if (!bus.empty()) set_attribute(disk.child("target"), "bus", bus);
+  disk.append_child("readonly");
+}
+
+// The first interface has the instance's MAC; libvirt makes new ones for the others.
+void set_interfaces(xml_node devices, const DomainInput& input) {
+  xml_node first = devices.child("interface");
+  if (!first) {
+    // libvirt would say that it cannot get the MTU of ''.
+    if (input.bridge.empty()) throw std::invalid_argument(no_network(input.instance.address));
+    first = devices.append_child("interface");
+    set_attribute(first, "type", "bridge");
+    set_attribute(first.append_child("source"), "bridge", input.bridge);
+    set_attribute(first.append_child("model"), "type", "virtio");
+    set_attribute(first.append_child("rom"), "enabled", "no");  // nothing boots from the network
+  }
+  for (xml_node interface : devices.children("interface")) remove_all(interface, "mac");
+  set_attribute(first.append_child("mac"), "address", input.instance.mac);
+}
+
+void set_guest_agent(xml_node devices) {
+  constexpr const char* name = "org.qemu.guest_agent.0";
+  for (xml_node channel : devices.children("channel")) {
+    xml_node target = channel.child("target");
+    if (std::string_view(target.attribute("name").value()) == name) {
+      target.remove_attribute("state");
+      return;
+    }
+  }
+  xml_node channel = devices.append_child("channel");
+  set_attribute(channel, "type", "unix");
+  xml_node target = channel.append_child("target");
+  set_attribute(target, "type", "virtio");
+  set_attribute(target, "name", name);
+}
+
+void set_console(xml_node devices, const std::string& log) {
+  if (log.empty()) return;
+  remove_all(devices, "console");  // libvirt makes the one that belongs to the serial port
+  remove_all(devices, "serial");
+  xml_node serial = devices.append_child("serial");
+  // A terminal that whoever types may open, and a file that has everything whoever looks.
+  set_attribute(serial, "type", "pty");
+  xml_node file = serial.append_child("log");
+  set_attribute(file, "file", log);
+  set_attribute(file, "append", "off");
+  set_attribute(serial.append_child("target"), "port", "0");
+}
+
+void set_kernel(xml_node domain, const DirectKernel& kernel) {
+  xml_node os = child(domain, "os");
+  os.remove_attribute("firmware");
+  for (const char* name : {"kernel", "initrd", "cmdline", "boot", "firmware", "loader", "nvram"}) {
+    remove_all(os, name);
+  }
+  set_text(os, "kernel", kernel.kernel);
+  if (!kernel.initrd.empty()) set_text(os, "initrd", kernel.initrd);
+  if (!kernel.cmdline.empty()) set_text(os, "cmdline", kernel.cmdline);
+}
+
+// The variables of UEFI are a file of the machine's own, which libvirt makes where it is missing.
+void set_nvram(xml_node domain, const std::string& path) {
+  xml_node os = domain.child("os");
+  const bool has_variables =
+      os.child("nvram") || (std::string_view(os.attribute("firmware").value()) == "efi" &&
+                            !os.child("loader").attribute("stateless").as_bool());
+  if (!has_variables) return;
+  set_text(os, "nvram", path);
+  os.child("nvram").remove_attribute("type");  // Of the source that was in it.
+}
+
+const char* name_of(OnIsolation on_isolation) {
+  return on_isolation == OnIsolation::pause ? "pause" : "ignore";
+}
+const char* name_of(Disk disk) { return disk == Disk::local ? "local" : "shared"; }
+
+// Fills an element with what DomainMetadata says; its name and namespace are the caller's.
+void fill_metadata(xml_node node, const DomainMetadata& metadata, const std::string& prefix) {
+  set_attribute(node, "name", metadata.instance.value);
+  set_attribute(node, "resource", metadata.resource.value);
+  set_attribute(node, "term", std::to_string(metadata.incarnation.term.counter));
+  set_attribute(node, "owner", std::to_string(metadata.incarnation.term.owner.value));
+  set_attribute(node, "sequence", std::to_string(metadata.incarnation.sequence));
+  set_attribute(node, "spec", metadata.spec_digest);
+  set_attribute(node, "on_isolation", name_of(metadata.on_isolation));
+  set_attribute(node, "disk", name_of(metadata.disk));
+  set_attribute(node, "fresh_disk", metadata.fresh_disk ? "yes" : "no");
+  if (metadata.external_disks) set_attribute(node, "external_disks", "yes");
+  for (const RoleName& role : metadata.roles) {
+    node.append_child((prefix + "role").c_str())
+        .append_child(pugi::node_pcdata)
+        .set_value(role.value.c_str());
+  }
+}
+
+void set_metadata(xml_node domain, const DomainInput& input) {
+  xml_node metadata = child(domain, "metadata");
+  const std::string prefix = std::string(metadata_prefix) + ":";
+  remove_all(metadata, (prefix + "instance").c_str());
+  const Instance& instance = input.instance;
+  xml_node node = metadata.append_child((prefix + "instance").c_str());
+  set_attribute(node, ("xmlns:" + std::string(metadata_prefix)).c_str(), metadata_uri);
+  fill_metadata(node,
+                {instance.name, instance.resource, instance.roles, input.incarnation,
+                 instance.spec_digest, instance.on_isolation, instance.disk, input.fresh_disk,
+                 fails_over_with_external_disks(instance)},
+                prefix);
+}
+
+std::string_view local_name(const xml_node& node) {
+  const std::string_view name = node.name();
+  const std::size_t colon = name.find(':');
+  return colon == std::string_view::npos ? name : name.substr(colon + 1);
+}
+
+std::string printed(const pugi::xml_node& node) {
+  std::ostringstream text;
+  node.print(text, "  ", pugi::format_indent | pugi::format_no_declaration);
+  return text.str();
+}
+
+}  // namespace
+
+std::string domain_xml(const DomainInput& input) {
+  pugi::xml_document document;
+  const std::string uuid = uuid_of(input);
+  const std::string& text = input.instance.domain_template;
+  parse_template(text.empty() ? built_in_template : text, placeholder_values(input, uuid),
+                 document);
+  xml_node domain = document.document_element();
+  forget_machine(domain);
+  set_text(domain, "name", input.instance.name.value);
+  set_text(domain, "uuid", uuid);
+  set_size(domain, input.instance);
+  set_lifecycle(domain);
+  set_virtualization(domain, input.virtualization);
+  if (input.kernel) set_kernel(domain, *input.kernel);
+  set_nvram(domain, input.nvram_path);
+  xml_node devices = child(domain, "devices");
+  set_disk(devices, input);
+  if (!input.seed_path.empty()) set_seed(devices, input.seed_path);
+  set_interfaces(devices, input);
+  set_guest_agent(devices);
+  set_console(devices, input.console_log);
+  set_metadata(domain, input);
+  return printed(domain);
+}
+
+std::string metadata_xml(const DomainMetadata& metadata) {
+  pugi::xml_document document;
+  fill_metadata(document.append_child("instance"), metadata, "");
+  return printed(document.document_element());
+}
+
+std::optional<DomainMetadata> read_metadata(const std::string& xml) {
+  pugi::xml_document document;
+  if (!document.load_buffer(xml.data(), xml.size())) return std::nullopt;
+  const xml_node node = document.document_element();
+  if (local_name(node) != "instance") return std::nullopt;
+  DomainMetadata metadata;
+  metadata.instance.value = node.attribute("name").value();
+  metadata.resource.value = node.attribute("resource").value();
+  metadata.incarnation.term.counter = node.attribute("term").as_ullong();
+  metadata.incarnation.term.owner.value = node.attribute("owner").as_uint();
+  metadata.incarnation.sequence = node.attribute("sequence").as_ullong();
+  metadata.spec_digest = node.attribute("spec").value();
+  const auto is = [&](const char* name, std::string_view value) {
+    return node.attribute(name).value() == value;
+  };
+  metadata.on_isolation = is("on_isolation", "ignore") ? OnIsolation::ignore : OnIsolation::pause;
+  metadata.disk = is("disk", "shared") ? Disk::shared : Disk::local;
+  metadata.fresh_disk = is("fresh_disk", "yes");
+  metadata.external_disks = is("external_disks", "yes");
+  for (const xml_node& role : node.children()) {
+    if (local_name(role) == "role") metadata.roles.push_back(RoleName{role.child_value()});
+  }
+  if (metadata.instance.value.empty()) return std::nullopt;
+  return metadata;
+}
+
+std::string console_device(const std::string& xml) {
+  pugi::xml_document document;
+  if (!document.load_buffer(xml.data(), xml.size())) return {};
+  const xml_node serial = document.document_element().child("devices").child("serial");
+  if (std::string_view(serial.attribute("type").value()) != "pty") return {};
+  return serial.child("source").attribute("path").value();
+}
+
+}  // namespace cierzo

@@ -1,0 +1,36 @@
+#include "resources/domain_xml/inspect.hpp"
+
+#include <pugixml.hpp>
+#include <string_view>
+
+namespace cierzo {
+
+std::vector<Plug> plugs_of(const std::string& xml) {
+  std::vector<Plug> plugs;
+  pugi::xml_document document;
+  if (!document.load_buffer(xml.data(), xml.size())) return plugs;
+  for (const pugi::xml_node one :
+       document.document_element().child("devices").children("interface")) {
+    const std::string name = one.child("target").attribute("dev").value();
+    const std::string bridge = one.child("source").attribute("bridge").value();
+    // An Open vSwitch has its own ways.
+    if (!name.empty() && !bridge.empty() && !one.child("virtualport"))
+      plugs.push_back({name, bridge});
+  }
+  return plugs;
+}
+
+bool guest_agent_connected(const std::string& xml) {
+  pugi::xml_document document;
+  if (!document.load_buffer(xml.data(), xml.size())) return true;
+  const pugi::xml_node devices = document.document_element().child("devices");
+  for (const pugi::xml_node channel : devices.children("channel")) {
+    const pugi::xml_node target = channel.child("target");
+    if (std::string_view(target.attribute("name").value()) == "org.qemu.guest_agent.0") {
+      return std::string_view(target.attribute("state").value()) != "disconnected";
+    }
+  }
+  return true;
+}
+
+}  // namespace cierzo

@@ -1,0 +1,142 @@
+#include "resources/domain_xml/migration.hpp"
+
+#include <cstdlib>
+#include <pugixml.hpp>
+#include <sstream>
+#include <stdexcept>
+#include <string_view>
+
+#include "resources/domain_xml/domain.hpp"
+#include "resources/domain_xml/nodes.hpp"
+
+namespace cierzo {
+namespace {
+
+using pugi::xml_node;
+
+void load(pugi::xml_document& document, const std::string& xml) {
+  if (!document.load_buffer(xml.data(), xml.size())) {
+    throw std::invalid_argument("the text of a domain cannot be read");
+  }
+}
+
+std::string_view target_of(xml_node disk) { return disk.child("target").attribute("dev").value(); }
+
+xml_node disk_of(xml_node devices, std::string_view target) {
+  for (const xml_node disk : devices.children("disk"))
+    if (target_of(disk) == target) return disk;
+  return {};
+}
+
+// The first child of that name is the other's; where that has none, there is none.
+void take(xml_node node, xml_node from, const char* name) {
+  remove_all(node, name);
+  if (from.child(name)) node.prepend_copy(from.child(name));
+}
+
+void take_disks(xml_node devices, xml_node there) {
+  for (xml_node disk : devices.children("disk")) {
+    const xml_node other = disk_of(there, target_of(disk));
+    if (!other) {
+      throw std::invalid_argument("it has a disk " + std::string(target_of(disk)) +
+                                  " that it would not have there");
+    }
+    take(disk, other, "source");
+    set_attribute(disk, "type", other.attribute("type").value());
+    remove_all(disk, "backingStore");  // libvirt finds out.
+  }
+}
+
+void take_interfaces(xml_node devices, xml_node there) {
+  xml_node other = there.child("interface");
+  for (xml_node interface : devices.children("interface")) {
+    if (!other) throw std::invalid_argument("it has an interface that it would not have there");
+    take(interface, other, "source");
+    set_attribute(interface, "type", other.attribute("type").value());
+    interface.remove_child("target");  // The host's end of it: it gets a new name.
+    other = other.next_sibling("interface");
+  }
+}
+
+void take_console(xml_node devices, xml_node there) {
+  const xml_node log = there.child("serial").child("log");
+  for (const char* name : {"serial", "console"}) {
+    xml_node console = devices.child(name);
+    if (!console) continue;
+    console.remove_attribute("tty");
+    console.remove_child("source");
+    console.remove_child("log");
+    if (log) console.append_copy(log);
+  }
+}
+
+}  // namespace
+
+std::string moved_xml(const std::string& running, const std::string& there,
+                      const std::string& disk_id) {
+  pugi::xml_document document, other;
+  load(document, running);
+  load(other, there);
+  xml_node domain = document.document_element();
+  const xml_node domain_there = other.document_element();
+  const xml_node os_there = domain_there.child("os");
+  for (const char* name : {"initrd", "kernel", "nvram"}) {
+    xml_node os = domain.child("os");
+    if (os.child(name) && os_there.child(name)) {
+      set_text(os, name, os_there.child(name).child_value());
+    }
+  }
+  xml_node devices = domain.child("devices");
+  const xml_node devices_there = domain_there.child("devices");
+  take_disks(devices, devices_there);
+  take_interfaces(devices, devices_there);
+  take_console(devices, devices_there);
+  take(domain, domain_there, "metadata");
+  const std::string ours = std::string(metadata_prefix) + ":instance";
+  set_attribute(domain.child("metadata").child(ours.c_str()), "disk_id", disk_id);
+  domain.remove_child("seclabel");  // Of the user that runs QEMU here.
+  std::ostringstream text;
+  domain.print(text, "  ", pugi::format_indent | pugi::format_no_declaration);
+  return text.str();
+}
+
+std::string moved_disk_id(const std::string& metadata) {
+  pugi::xml_document document;
+  load(document, metadata);
+  return document.document_element().attribute("disk_id").value();
+}
+
+std::string disk_target(const std::string& xml, const std::string& path) {
+  pugi::xml_document document;
+  load(document, xml);
+  for (const xml_node disk : document.document_element().child("devices").children("disk")) {
+    if (disk.child("source").attribute("file").value() == path) return std::string(target_of(disk));
+  }
+  return {};
+}
+
+bool has_processor_of_host(const std::string& xml) {
+  pugi::xml_document document;
+  load(document, xml);
+  const std::string_view mode = document.document_element().child("cpu").attribute("mode").value();
+  return mode == "host-passthrough";
+}
+
+QemuUser qemu_user(const std::string& capabilities) {
+  pugi::xml_document document;
+  load(document, capabilities);
+  QemuUser found;
+  for (const xml_node model : document.document_element().child("host").children("secmodel")) {
+    if (std::string_view(model.child_value("model")) != "dac") continue;
+    // "+64055:+64055"
+    const std::string label = model.child_value("baselabel");
+    const std::size_t colon = label.find(':');
+    if (colon == std::string::npos) continue;
+    found.user = static_cast<unsigned>(std::strtoul(label.c_str(), nullptr, 10));
+    found.group = static_cast<unsigned>(std::strtoul(label.c_str() + colon + 1, nullptr, 10));
+    break;
+  }
+  return found;
+}
+
+}  // namespace cierzo

@@ -1,0 +1,46 @@
+#include "resources/domain_xml/nodes.hpp"
+
+#include <pugixml.hpp>
+#include <string_view>
+
+namespace cierzo {
+
+using pugi::xml_node;
+
+xml_node child(xml_node parent, const char* name) {
+  const xml_node found = parent.child(name);
+  return found ? found : parent.append_child(name);
+}
+
+void set_text(xml_node parent, const char* name, const std::string& text) {
+  xml_node node = child(parent, name);
+  node.remove_children();
+  node.append_child(pugi::node_pcdata).set_value(text.c_str());
+}
+
+void set_attribute(xml_node node, const char* name, const std::string& value) {
+  pugi::xml_attribute attribute = node.attribute(name);
+  if (!attribute) attribute = node.append_attribute(name);
+  attribute.set_value(value.c_str());
+}
+
+void remove_all(xml_node parent, const char* name) {
+  while (parent.remove_child(name)) {
+  }
+}
+
+pugi::xml_node own_disk(pugi::xml_node devices) {
+  pugi::xml_node own;
+  unsigned first = ~0U;
+  for (pugi::xml_node disk : devices.children("disk")) {
+    const std::string_view device = disk.attribute("device").value();
+    if (!device.empty() && device != "disk" && device != "lun") continue;
+    const unsigned order = disk.child("boot").attribute("order").as_uint(~0U);
+    if (own && order >= first) continue;
+    own = disk;
+    first = order;
+  }
+  return own;
+}
+
+}  // namespace cierzo

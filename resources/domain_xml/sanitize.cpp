@@ -1,0 +1,124 @@
+#include "resources/domain_xml/sanitize.hpp"
+
+#include <pugixml.hpp>
+#include <string_view>
+
+#include "resources/domain_xml/nodes.hpp"
+
+namespace cierzo {
+namespace {
+
+using pugi::xml_node;
+
+std::string_view attribute_text(const xml_node& node, const char* name) {
+  return node.attribute(name).value();
+}
+
+void forget_interface(xml_node interface) {
+  const std::string_view target = attribute_text(interface.child("target"), "dev");
+  for (const char* made_by_libvirt : {"vnet", "tap", "macvtap", "macvlan"}) {
+    if (target.starts_with(made_by_libvirt)) {
+      remove_all(interface, "target");
+      break;
+    }
+  }
+  xml_node source = interface.child("source");
+  source.remove_attribute("portid");
+  if (attribute_text(interface, "type") == "network") source.remove_attribute("bridge");
+}
+
+// Ports and sockets of that host: libvirt finds free ones.
+void forget_graphics(xml_node graphics) {
+  const std::string_view type = attribute_text(graphics, "type");
+  if (type != "vnc" && type != "spice" && type != "rdp") return;
+  for (const char* name : {"port", "tlsPort", "socket"}) graphics.remove_attribute(name);
+  if (graphics.attribute("websocket")) set_attribute(graphics, "websocket", "-1");
+  for (xml_node listen : graphics.children("listen")) listen.remove_attribute("socket");
+  set_attribute(graphics, "autoport", "yes");
+}
+
+void forget_device(xml_node device) {
+  remove_all(device, "alias");
+  const std::string_view kind = device.name();
+  if (kind == "interface") {
+    forget_interface(device);
+  } else if (kind == "channel" && attribute_text(device, "type") == "unix") {
+    remove_all(device, "source");
+  } else if (kind == "console" || kind == "serial") {
+    device.remove_attribute("tty");
+    if (attribute_text(device, "type") == "pty") remove_all(device, "source");
+  } else if (kind == "graphics") {
+    forget_graphics(device);
+  } else if (kind == "disk") {
+    remove_all(device, "backingStore");
+    remove_all(device, "mirror");
+    for (xml_node source : device.children("source")) source.remove_attribute("index");
+  }
+}
+
+}  // namespace
+
+void forget_machine(xml_node domain) {
+  domain.remove_attribute("id");
+  for (const char* name : {"seclabel", "genid", "title", "resource", "numatune"}) {
+    remove_all(domain, name);
+  }
+  for (const char* name : {"emulatorpin", "iothreadpin"}) remove_all(domain.child("cputune"), name);
+  // Its uuid stands there once more, and libvirt wants both to be the same.
+  xml_node system = domain.child("sysinfo").child("system");
+  system.remove_child(system.find_child_by_attribute("entry", "name", "uuid"));
+  // The firmware that libvirt once chose stands beside the wish: not every libvirt takes both.
+  xml_node os = domain.child("os");
+  if (!os.child("loader").text().empty()) {
+    os.remove_attribute("firmware");
+    remove_all(os, "firmware");
+  }
+  // Of a machine that runs it is the processor as it came out there, bit for bit.
+  if (attribute_text(domain.child("cpu"), "check") == "full") {
+    set_attribute(domain.child("cpu"), "check", "partial");
+  }
+  for (xml_node device : domain.child("devices").children()) forget_device(device);
+}
+
+void set_size(xml_node domain, const Instance& instance) {
+  remove_all(domain, "maxMemory");
+  for (const char* name : {"memory", "currentMemory"}) {
+    set_text(domain, name, std::to_string(instance.memory_kib));
+    set_attribute(domain.child(name), "unit", "KiB");
+  }
+  xml_node devices = domain.child("devices");
+  for (const char* model : {"dimm", "nvdimm", "virtio-mem"}) {
+    while (devices.remove_child(devices.find_child_by_attribute("memory", "model", model))) {
+    }
+  }
+  remove_all(domain, "vcpus");
+  set_text(domain, "vcpu", std::to_string(instance.vcpus));
+  domain.child("vcpu").remove_attribute("current");
+  domain.child("vcpu").remove_attribute("cpuset");
+  for (const char* name : {"vcpupin", "vcpusched", "cachetune", "memorytune"}) {
+    remove_all(domain.child("cputune"), name);
+  }
+  xml_node cpu = domain.child("cpu");
+  cpu.remove_child("topology");
+  // Folders of the host (virtiofs) need memory that is shared, which may be said of the cells.
+  const xml_node cells = cpu.child("numa");
+  if (cells.find_child_by_attribute("cell", "memAccess", "shared")) {
+    set_attribute(child(child(domain, "memoryBacking"), "access"), "mode", "shared");
+  }
+  cpu.remove_child("numa");
+  for (xml_node page : domain.child("memoryBacking").child("hugepages").children("page")) {
+    page.remove_attribute("nodeset");
+  }
+}
+
+void forget_kvm(xml_node domain) {
+  for (const char* name : {"hyperv", "kvm", "pvspinlock"}) {
+    remove_all(domain.child("features"), name);
+  }
+  xml_node clock = domain.child("clock");
+  for (const char* name : {"kvmclock", "hypervclock"}) {
+    clock.remove_child(clock.find_child_by_attribute("timer", "name", name));
+  }
+}
+
+}  // namespace cierzo

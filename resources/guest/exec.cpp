@@ -1,0 +1,159 @@
+#include "resources/guest/exec.hpp"
+
+#include <algorithm>
+#include <charconv>
+
+#include "resources/common/shell.hpp"
+
+namespace cierzo {
+namespace {
+
+// The output goes through pipes that the guest agent does not hold: a daemon that the command
+// leaves behind would keep it waiting. Whoever reads them keeps the beginning in a file whose size
+// is limited for it alone (`cat`, since others would hold back what they have read), throws away
+// the rest, and goes on with that as long as the daemon writes. It is waited for two seconds beyond
+// the command's end: a signal that is trapped ends a `wait`.
+constexpr std::string_view around_command = R"sh(
+here=$(umask 077; mkdir -p /run/cierzo && mktemp -d /run/cierzo/exec.XXXXXX) &&  # for mktemp
+  mkfifo "$here/1" "$here/2" || exit 125
+take() { (ulimit -f $((most / 512 + 1)); exec cat >"$1"); exec cat >/dev/null; }
+take "$here/out" <"$here/1" >/dev/null 2>&1 &
+first=$!
+take "$here/err" <"$here/2" >/dev/null 2>&1 &
+second=$!
+command -v timeout >/dev/null && set -- timeout -s KILL "$limit" "$@"
+"$@" >"$here/1" 2>"$here/2"
+status=$?
+trap : USR1
+{ sleep 2; kill -s USR1 $$; } </dev/null >/dev/null 2>&1 &
+wait $first $second
+kill $! 2>/dev/null
+head -c "$most" "$here/out"
+head -c "$most" "$here/err" >&2
+rm -rf "$here"
+exit $status
+)sh";
+
+// Of each file: a line with the token, its name and what is known of it afterwards, then its text.
+// `size` is taken once, so that what is written meanwhile is told next time.
+constexpr std::string_view around_logs = R"sh(
+cd /run/cierzo/log 2>/dev/null || exit 0
+for file in $(ls -tr); do
+  wanted "$file" || continue
+  size=$(($(wc -c <"$file")))
+  from=$(mark "$file")
+  [ "$from" != "$size" ] || continue
+  if [ -n "$from" ]; then
+    [ "$from" -le "$size" ] || from=0
+    [ $((size - from)) -le "$most" ] || size=$((from + most))
+    printf '\n%s %s %s\n' "$token" "$file" "$size"
+    head -c "$size" "$file" | tail -c +$((from + 1))
+  else
+    printf '\n%s %s %s\n' "$token" "$file" "$size"
+    head -c "$size" "$file" | tail -n "$lines" | tail -c "$most"
+  fi
+done
+)sh";
+
+std::string set(const char* name, std::string_view value) {
+  return std::string(name) + "=" + quoted(value) + "\n";
+}
+
+// The end of a sequence that begins with an escape character at `at`.
+std::size_t sequence_end(std::string_view text, std::size_t at) {
+  constexpr char bell = '\a', escape = '\x1b';
+  std::size_t end = at + 1;
+  if (end >= text.size()) return end;
+  if (text[end] == ']') {  // A title or the like: up to a bell, or an escape and a backslash.
+    while (end < text.size() && text[end] != bell && text[end] != escape) ++end;
+    return std::min(text.size(), end + (end < text.size() && text[end] == escape ? 2 : 1));
+  }
+  if (text[end] != '[') return end + 1;
+  for (++end; end < text.size(); ++end) {
+    if (text[end] >= '@' && text[end] <= '~') return end + 1;
+  }
+  return end;
+}
+
+}  // namespace
+
+std::string exec_script(const std::vector<std::string>& command, Duration limit) {
+  const auto seconds = std::chrono::ceil<std::chrono::seconds>(limit).count();
+  std::string words;
+  for (const std::string& word : command) words += " " + quoted(word);
+  return "# cierzo exec\n" + set("most", std::to_string(exec_output_max + 1)) +
+         set("limit", std::to_string(std::max<long>(seconds, 1))) + "set --" + words +
+         std::string(around_command);
+}
+
+std::string logs_script(const LogsWanted& wanted, const std::string& token) {
+  std::string text = "# cierzo logs\n" + set("token", token) +
+                     set("lines", std::to_string(std::max(wanted.lines, 0))) +
+                     set("most", std::to_string(log_part_max));
+  text += "wanted() {\n  case $1 in\n";
+  if (wanted.role.value.empty()) {
+    text += "    *) return 0 ;;\n";
+  } else {
+    for (const char* kind : {"start", "stop", "drain", "join", "leave", "check", "metrics"}) {
+      text += "    " + quoted(wanted.role.value + "-" + kind) + ") return 0 ;;\n";
+    }
+  }
+  text += "  esac\n  return 1\n}\nmark() {\n  case $1 in\n";
+  for (const auto& [file, bytes] : wanted.marks) {
+    text += "    " + quoted(file) + ") echo " + std::to_string(bytes) + " ;;\n";
+  }
+  if (wanted.go_on) text += "    *) echo 0 ;;\n";
+  return text + "  esac\n}" + std::string(around_logs);
+}
+
+std::vector<GuestLog> read_logs(std::string_view printed, const std::string& token) {
+  const std::string head = "\n" + token + " ";
+  std::vector<GuestLog> logs;
+  std::size_t at = printed.find(head);
+  while (at != printed.npos) {
+    const std::size_t begin = at + head.size();
+    const std::size_t line_end = std::min(printed.find('\n', begin), printed.size());
+    const std::size_t next = printed.find(head, line_end);
+    const std::string_view line = printed.substr(begin, line_end - begin);
+    const std::size_t space = line.find(' ');
+    GuestLog log;
+    log.file = line.substr(0, space);
+    if (space != line.npos) {
+      std::from_chars(line.data() + space + 1, line.data() + line.size(), log.next);
+    }
+    if (line_end < printed.size()) {
+      const std::size_t end = next == printed.npos ? printed.size() : next;
+      log.text = printed.substr(line_end + 1, end > line_end + 1 ? end - line_end - 1 : 0);
+    }
+    logs.push_back(std::move(log));
+    at = next;
+  }
+  return logs;
+}
+
+std::string_view tail_of(std::string_view text, int lines) {
+  if (lines <= 0) return {};
+  std::size_t at = text.size();
+  if (at > 0 && text[at - 1] == '\n') --at;
+  for (; at > 0; --at) {
+    if (text[at - 1] == '\n' && --lines <= 0) return text.substr(at);
+  }
+  return text;
+}
+
+std::string without_controls(std::string_view bytes) {
+  std::string out;
+  for (std::size_t at = 0; at < bytes.size();) {
+    const auto byte = static_cast<unsigned char>(bytes[at]);
+    if (byte == 0x1b) {
+      at = sequence_end(bytes, at);
+      continue;
+    }
+    const bool shown = byte == '\n' || byte == '\t' || (byte >= 0x20 && byte != 0x7f);
+    if (shown) out += bytes[at];
+    ++at;
+  }
+  return out;
+}
+
+}  // namespace cierzo

@@ -1,0 +1,119 @@
+#include "resources/guest/nocloud_seed.hpp"
+
+#include <vector>
+
+#include "resources/common/json.hpp"
+#include "resources/common/shell.hpp"
+
+namespace cierzo {
+namespace {
+
+constexpr const char* no_user_data = "#cloud-config\n{}\n";
+
+// Run once for each disk, in the last stage of its first boot and before what user-data runs there.
+// A mirror may be out of reach for a moment, and nobody would run this again.
+constexpr const char* agent_script = R"sh(#!/bin/sh
+# Cierzo configures this machine, and watches it, through the QEMU guest agent.
+there() {
+  command -v "$1" >/dev/null 2>&1
+}
+add_agent() {
+  if there apt-get; then
+    export DEBIAN_FRONTEND=noninteractive
+    apt-get -q update
+    apt-get -q -y -o DPkg::Lock::Timeout=300 install qemu-guest-agent
+  elif there dnf; then
+    dnf -y install qemu-guest-agent
+  elif there zypper; then
+    zypper --non-interactive install qemu-guest-agent
+  elif there apk; then
+    apk add qemu-guest-agent
+  fi
+}
+for try in 1 2 3 4 5 6; do
+  there qemu-ga && break
+  [ $try = 1 ] || sleep 10
+  add_agent
+done
+if ! there qemu-ga; then
+  echo "the QEMU guest agent could not be installed: have it in the image" >&2
+  exit 1
+fi
+if there systemctl; then
+  systemctl start qemu-guest-agent
+elif there rc-service; then
+  rc-update add qemu-guest-agent default
+  rc-service qemu-guest-agent start
+fi
+)sh";
+
+// At every boot, before sshd is started, so that a key also gets onto a disk that is older than it:
+// meta-data's are taken in once for a disk. Those are for its first boot, where cloud-init makes
+// its own user after this has run.
+constexpr const char* key_script = R"sh(home=/root
+[ "$user" = root ] || home=$(getent passwd "$user" | cut -d: -f6)
+if [ -n "$home" ]; then
+  umask 077
+  mkdir -p "$home/.ssh"
+  keys=$home/.ssh/authorized_keys
+  if ! grep -qxF "$key" "$keys" 2>/dev/null; then
+    # Behind a last line without its end it would be part of that one, and neither key would count.
+    [ -z "$(tail -c 1 "$keys" 2>/dev/null)" ] || echo >>"$keys"
+    echo "$key" >>"$keys"
+  fi
+  chown "$user:" "$home/.ssh" "$keys"
+  command -v restorecon >/dev/null && restorecon -R "$home/.ssh"
+fi
+:
+)sh";
+
+std::string vendor_data(const Instance& instance, const std::string& ssh_key) {
+  if (instance.ssh.user.empty()) return agent_script;
+  return "#cloud-boothook\n#!/bin/sh\n# Cierzo configures this machine, and watches it, by ssh.\n"
+         "user=" +
+         quoted(instance.ssh.user) + "\nkey=" + quoted(ssh_key) + "\n" + key_script;
+}
+
+std::string json_list(const std::vector<std::string>& texts) {
+  std::string list = "[";
+  for (const std::string& text : texts) list += (list.size() > 1 ? ", " : "") + json_string(text);
+  return list + "]";
+}
+
+std::string meta_data(const Instance& instance, const std::string& disk_id,
+                      const std::string& ssh_key) {
+  std::string text = "instance-id: " + json_string(disk_id) + "\n" +
+                     "local-hostname: " + json_string(instance.name.value) + "\n";
+  auto keys = instance.cloud_init.ssh_keys;
+  if (!instance.ssh.user.empty() && instance.ssh.user != "root") keys.push_back(ssh_key);
+  return keys.empty() ? text : text + "public-keys: " + json_list(keys) + "\n";
+}
+
+// A route to 0.0.0.0/0 and not `gateway4`, which newer netplans call out of date.
+std::string network_config(const Instance& instance, const GuestNetwork& network) {
+  std::string text =
+      "version: 2\nethernets:\n  eth0:\n    match: {macaddress: " + json_string(instance.mac) +
+      "}\n    set-name: eth0\n    addresses: " +
+      json_list({instance.address + "/" + std::to_string(network.prefix)}) + "\n";
+  if (!network.gateway.empty()) {
+    text += "    routes: [{to: 0.0.0.0/0, via: " + json_string(network.gateway) + "}]\n";
+  }
+  if (!network.dns.empty()) {
+    text += "    nameservers: {addresses: " + json_list(network.dns) + "}\n";
+  }
+  return text;
+}
+
+}  // namespace
+
+std::map<std::string, std::string> seed_files(const Instance& instance, const GuestNetwork& network,
+                                              const std::string& disk_id,
+                                              const std::string& ssh_key) {
+  const std::string& user_data = instance.cloud_init.user_data;
+  return {{"meta-data", meta_data(instance, disk_id, ssh_key)},
+          {"network-config", network_config(instance, network)},
+          {"user-data", user_data.empty() ? no_user_data : user_data},
+          {"vendor-data", vendor_data(instance, ssh_key)}};
+}
+
+}  // namespace cierzo

@@ -1,0 +1,360 @@
+#include "resources/guest/ssh/session.hpp"
+
+#include <arpa/inet.h>
+#include <fcntl.h>
+#include <libssh/libssh.h>
+#include <netinet/in.h>
+#include <poll.h>
+#include <sys/socket.h>
+#include <unistd.h>
+
+#include <algorithm>
+#include <array>
+#include <atomic>
+#include <cerrno>
+#include <cstring>
+#include <map>
+#include <utility>
+
+#include "resources/guest/qemu_agent_protocol.hpp"
+#include "resources/os/error.hpp"
+
+namespace cierzo {
+namespace {
+
+using namespace std::chrono_literals;
+using std::chrono::steady_clock;
+
+constexpr std::uint16_t port = 22;
+constexpr auto look_again = 20ms;  // libssh may hold what the socket has no more.
+constexpr std::size_t commands_max = 64;
+constexpr auto forgotten_after = 60s;  // Whoever has started a command asks far more often.
+
+template <auto free>
+struct Free {
+  template <class T>
+  void operator()(T* it) const {
+    free(it);
+  }
+};
+using Session = std::unique_ptr<ssh_session_struct, Free<ssh_free>>;
+using Channel = std::unique_ptr<ssh_channel_struct, Free<ssh_channel_free>>;
+using Key = std::unique_ptr<ssh_key_struct, Free<ssh_key_free>>;
+using Text = std::unique_ptr<char, Free<ssh_string_free_char>>;
+
+// "ssh-ed25519 AAAA..."
+std::string public_text(const ssh_key_struct* key) {
+  char* text = nullptr;
+  if (ssh_pki_export_pubkey_base64(const_cast<ssh_key>(key), &text) != SSH_OK) {
+    refuse(FailureKind::other, "a public key cannot be read");
+  }
+  const Text held(text);
+  const auto type = ssh_key_type(const_cast<ssh_key>(key));
+  const bool is_ecdsa = type == SSH_KEYTYPE_ECDSA_P256 || type == SSH_KEYTYPE_ECDSA_P384 ||
+                        type == SSH_KEYTYPE_ECDSA_P521;
+  return (is_ecdsa ? ssh_pki_key_ecdsa_name(const_cast<ssh_key>(key))
+                   : ssh_key_type_to_char(type)) +
+         std::string(" ") + text;
+}
+
+Key read_key(const std::string& text) {
+  ssh_key key = nullptr;
+  if (ssh_pki_import_privkey_base64(text.c_str(), nullptr, nullptr, nullptr, &key) != SSH_OK) {
+    refuse(FailureKind::other, "the private key for ssh cannot be read");
+  }
+  return Key(key);
+}
+
+// A guest has keys of several kinds and shows the one that is asked for first: the kind that is
+// known. The others come after it, so that a guest without it is told by the key it has.
+std::string wanted_kinds(const std::string& known) {
+  const std::string all =
+      "ssh-ed25519,ecdsa-sha2-nistp256,ecdsa-sha2-nistp384,ecdsa-sha2-nistp521,"
+      "rsa-sha2-512,rsa-sha2-256";
+  const std::string kind = known.substr(0, known.find(' '));
+  if (kind.empty()) return all;
+  return (kind == "ssh-rsa" ? "rsa-sha2-512,rsa-sha2-256" : kind) + "," + all;
+}
+
+std::atomic<std::int64_t> last_number = 0;
+
+struct Command {
+  Channel channel;
+  SshOutput output;
+  Until looked;
+};
+
+}  // namespace
+
+struct SshLink::State {
+  enum class Stage { begin, reaching, greeting, proving, ready };
+
+  explicit State(SshTarget to) : target(std::move(to)) {}
+  State(const State&) = delete;
+  State& operator=(const State&) = delete;
+  ~State() {
+    commands.clear();
+    session.reset();
+    if (owns_file && file >= 0) close(file);
+  }
+
+  [[nodiscard]] std::string where() const { return "ssh to " + target.address; }
+  [[noreturn]] void lost() const {
+    refuse(FailureKind::unreachable, where() + ": " + readable(ssh_get_error(session.get())));
+  }
+  // Until the socket is ready, or libssh should be asked in any case. False: the time is over.
+  [[nodiscard]] bool wait(Until until) const {
+    const auto left = until - steady_clock::now();
+    if (left <= 0ms) return false;
+    const auto pause = std::min<steady_clock::duration>(left, look_again);
+    pollfd one{session ? ssh_get_fd(session.get()) : file, POLLIN, 0};
+    if (stage == Stage::reaching ||
+        (session && (ssh_get_poll_flags(session.get()) & SSH_WRITE_PENDING) != 0)) {
+      one.events = POLLIN | POLLOUT;
+    }
+    poll(&one, 1, static_cast<int>(std::chrono::ceil<std::chrono::milliseconds>(pause).count()));
+    return true;
+  }
+
+  void reach();
+  [[nodiscard]] bool is_reached() const;
+  void greet();
+  void look_at_host_key();
+  [[nodiscard]] Channel open(Until until);
+  void read(Command& command, bool errors) const;
+  void gather(Command& command) const;
+
+  const SshTarget target;
+  Stage stage = Stage::begin;
+  int file = -1;
+  bool owns_file = true;  // Until libssh has it, which closes it: twice would be another's.
+  Session session;
+  Key key;
+  std::string host_key;
+  std::map<std::int64_t, Command> commands;
+};
+
+void SshLink::State::reach() {
+  sockaddr_in to{};
+  to.sin_family = AF_INET;
+  to.sin_port = htons(port);
+  if (inet_pton(AF_INET, target.address.c_str(), &to.sin_addr) != 1) {
+    refuse(FailureKind::other, where() + ": this is no address");
+  }
+  file = socket(AF_INET, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
+  const bool begun =
+      file >= 0 && ::connect(file, reinterpret_cast<const sockaddr*>(&to), sizeof to) == 0;
+  if (!begun && (file < 0 || errno != EINPROGRESS)) {
+    refuse(FailureKind::unreachable,
+           where() + ": " + std::strerror(errno) + "; can this host reach it?");
+  }
+}
+
+bool SshLink::State::is_reached() const {
+  pollfd one{file, POLLOUT, 0};
+  if (poll(&one, 1, 0) <= 0) return false;
+  int error = 0;
+  socklen_t size = sizeof error;
+  getsockopt(file, SOL_SOCKET, SO_ERROR, &error, &size);
+  if (error != 0) refuse(FailureKind::unreachable, where() + ": " + std::strerror(error));
+  return true;
+}
+
+void SshLink::State::greet() {
+  session.reset(ssh_new());
+  if (!session) refuse(FailureKind::other, "libssh cannot be used");
+  const auto set = [&](ssh_options_e option, const void* value) {
+    if (ssh_options_set(session.get(), option, value) != SSH_OK) {
+      refuse(FailureKind::other, where() + ": " + ssh_get_error(session.get()));
+    }
+  };
+  const bool no = false;
+  set(SSH_OPTIONS_PROCESS_CONFIG, &no);  // What root has in ~/.ssh/config is not for guests.
+  set(SSH_OPTIONS_HOST, target.address.c_str());
+  set(SSH_OPTIONS_USER, target.user.c_str());
+  set(SSH_OPTIONS_HOSTKEYS, wanted_kinds(target.host_key).c_str());
+  set(SSH_OPTIONS_FD, &file);
+  ssh_set_blocking(session.get(), 0);
+}
+
+void SshLink::State::look_at_host_key() {
+  ssh_key shown = nullptr;
+  if (ssh_get_server_publickey(session.get(), &shown) != SSH_OK) lost();
+  const Key held(shown);
+  host_key = public_text(shown);
+  if (target.host_key.empty() || target.host_key == host_key) return;
+  refuse(FailureKind::other, where() +
+                                 ": its host key is not the one that it had at its first boot, so "
+                                 "another machine may answer there; if it was changed on purpose, "
+                                 "remove " +
+                                 target.host_key_from + " on its host");
+}
+
+SshLink::SshLink(SshTarget target) : state_(std::make_unique<State>(std::move(target))) {}
+SshLink::~SshLink() = default;
+
+const std::string& SshLink::host_key() const { return state_->host_key; }
+
+bool SshLink::connect(Until until) {
+  State& it = *state_;
+  using Stage = State::Stage;
+  if (it.stage == Stage::begin) {
+    it.reach();
+    it.stage = Stage::reaching;
+  }
+  while (it.stage == Stage::reaching) {
+    if (it.is_reached()) {
+      it.greet();
+      it.stage = Stage::greeting;
+    } else if (!it.wait(until)) {
+      return false;
+    }
+  }
+  while (it.stage == Stage::greeting) {
+    it.owns_file = false;
+    const int answer = ssh_connect(it.session.get());
+    if (answer == SSH_ERROR) it.lost();
+    if (answer == SSH_OK) {
+      it.look_at_host_key();  // Before anything is said that is not for everybody.
+      it.key = read_key(it.target.private_key);
+      it.stage = Stage::proving;
+    } else if (!it.wait(until)) {
+      return false;
+    }
+  }
+  while (it.stage == Stage::proving) {
+    const int answer = ssh_userauth_publickey(it.session.get(), nullptr, it.key.get());
+    if (answer == SSH_AUTH_ERROR) it.lost();
+    if (answer == SSH_AUTH_SUCCESS) {
+      it.stage = Stage::ready;
+    } else if (answer != SSH_AUTH_AGAIN) {
+      refuse(FailureKind::other, it.where() + ": " + it.target.user +
+                                     " is not let in with the key " + public_text(it.key.get()));
+    } else if (!it.wait(until)) {
+      return false;
+    }
+  }
+  return true;
+}
+
+// An sshd takes but some channels at once (MaxSessions, 10): then one that ends makes place.
+Channel SshLink::State::open(Until until) {
+  for (;;) {
+    Channel channel(ssh_channel_new(session.get()));
+    if (!channel) lost();
+    int answer = SSH_AGAIN;
+    while ((answer = ssh_channel_open_session(channel.get())) == SSH_AGAIN) {
+      if (!wait(until)) refuse(FailureKind::timeout, where() + ": it does not answer");
+    }
+    if (answer == SSH_OK) return channel;
+    if (ssh_is_connected(session.get()) == 0) lost();
+    for (auto& [number, command] : commands) gather(command);
+    if (!wait(until)) {
+      refuse(FailureKind::no_capacity, where() + ": it runs as many commands at once as it takes");
+    }
+  }
+}
+
+std::int64_t SshLink::start(const std::string& command, const std::string& input, Until until) {
+  State& it = *state_;
+  std::erase_if(it.commands, [](const auto& one) {
+    return steady_clock::now() - one.second.looked > forgotten_after;
+  });
+  if (it.commands.size() >= commands_max) {
+    refuse(FailureKind::no_capacity, it.where() + ": too many commands run there");
+  }
+  Channel channel = it.open(until);
+  const auto await = [&] {
+    if (!it.wait(until)) refuse(FailureKind::timeout, it.where() + ": it does not answer");
+  };
+  int answer = SSH_AGAIN;
+  while ((answer = ssh_channel_request_exec(channel.get(), command.c_str())) == SSH_AGAIN) await();
+  if (answer != SSH_OK) it.lost();
+  for (std::size_t sent = 0; sent < input.size();) {
+    const auto rest = static_cast<std::uint32_t>(input.size() - sent);
+    const int taken = ssh_channel_write(channel.get(), input.data() + sent, rest);
+    if (taken == SSH_ERROR) it.lost();
+    if (taken > 0) {
+      sent += static_cast<std::size_t>(taken);
+    } else {
+      await();
+    }
+  }
+  if (ssh_channel_send_eof(channel.get()) != SSH_OK) it.lost();
+  const std::int64_t number = ++last_number;
+  it.commands[number] = {std::move(channel), {}, steady_clock::now()};
+  return number;
+}
+
+void SshLink::State::read(Command& command, bool errors) const {
+  std::string& kept = errors ? command.output.errors : command.output.output;
+  std::array<char, 16 * 1024> part{};
+  // So much at most in one call: a guest that prints for ever must not hold up who looks.
+  for (std::size_t total = 0; total < ssh_output_max;) {
+    const int count = ssh_channel_read_nonblocking(command.channel.get(), part.data(), part.size(),
+                                                   errors ? 1 : 0);
+    if (count <= 0) return;
+    const auto bytes = static_cast<std::size_t>(count);
+    kept.append(part.data(), std::min(bytes, ssh_output_max - kept.size()));
+    total += bytes;
+  }
+}
+
+// Reads what there is. One that has ended gives its channel back, which sshd counts until then.
+void SshLink::State::gather(Command& command) const {
+  if (command.output.ended) return;
+  read(command, false);
+  read(command, true);
+  const ssh_channel channel = command.channel.get();
+  const int status = ssh_channel_get_exit_status(channel);  // Does not wait: nothing here does.
+  const bool drained = ssh_channel_poll(channel, 0) <= 0 && ssh_channel_poll(channel, 1) <= 0;
+  // Closed without a status: by a signal, or with the whole connection.
+  const bool ended =
+      status >= 0 ? ssh_channel_is_eof(channel) != 0 : ssh_channel_is_closed(channel) != 0;
+  if ((!ended || status < 0) && ssh_is_connected(session.get()) == 0) lost();
+  if (!ended || !drained) return;
+  command.output.ended = true;
+  command.output.exit_code = status >= 0 ? status : 137;
+  command.channel.reset();
+}
+
+SshOutput SshLink::look(std::int64_t command) {
+  State& it = *state_;
+  const auto found = it.commands.find(command);
+  if (found == it.commands.end()) {
+    refuse(FailureKind::not_found, it.where() + ": the connection it was started by is gone");
+  }
+  found->second.looked = steady_clock::now();
+  it.gather(found->second);
+  if (!found->second.output.ended) return {};
+  SshOutput output = std::move(found->second.output);
+  it.commands.erase(found);
+  return output;
+}
+
+SshOutput SshLink::wait(std::int64_t command, Until until) {
+  for (;;) {
+    SshOutput output = look(command);
+    if (output.ended || !state_->wait(until)) return output;
+  }
+}
+
+SshKey make_ssh_key() {
+  ssh_key key = nullptr;
+  char* text = nullptr;
+  if (ssh_pki_generate(SSH_KEYTYPE_ED25519, 0, &key) != SSH_OK) {
+    refuse(FailureKind::other, "libssh cannot make a key");
+  }
+  const Key held(key);
+  if (ssh_pki_export_privkey_base64(key, nullptr, nullptr, nullptr, &text) != SSH_OK) {
+    refuse(FailureKind::other, "libssh cannot write a key");
+  }
+  const Text written(text);
+  return {text, public_text(key)};
+}
+
+std::string public_ssh_key(const std::string& private_key) {
+  return public_text(read_key(private_key).get());
+}
+
+}  // namespace cierzo

@@ -1,0 +1,29 @@
+// The backoff that applies to every failed action, whatever its kind. The leader counts failures
+// from command results, and Planner::act() enforces the delay. The restart policy
+// (restart_policy.hpp) adds longer delays for the failures that hosts count themselves. Pure.
+#pragma once
+#include <algorithm>
+#include <map>
+
+#include "resources/model/cluster_state.hpp"
+
+namespace cierzo {
+
+inline constexpr Duration retry_delay_first = std::chrono::milliseconds(500);
+inline constexpr Duration retry_delay_max = std::chrono::seconds(30);
+
+// When an action may be sent again. The first retry is immediate, because a single failure is
+// usually a race that the next report resolves. After that: 0.5 s, 1 s, 2 s, up to 30 s.
+[[nodiscard]] inline Time retry_at(const Failure& failure) {
+  if (failure.count < 2) return failure.last;
+  const Duration delay = retry_delay_first * (1 << std::min(failure.count - 2, 16));
+  return failure.last + std::min(delay, retry_delay_max);
+}
+
+// Forgets the failures of actions that have not failed for twice the longest delay.
+inline void expire_failures(std::map<ActionKey, Failure>& failures, Time now) {
+  std::erase_if(failures,
+                [now](const auto& entry) { return entry.second.last + 2 * retry_delay_max < now; });
+}
+
+}  // namespace cierzo

@@ -1,0 +1,79 @@
+// The values that describe disks: external disks, retained disks and the catalog's disk records.
+// docs/design/STORAGE.md states the rules that use them.
+#pragma once
+#include <cstdint>
+#include <map>
+#include <string>
+
+#include "resources/common/ids.hpp"
+
+namespace cierzo {
+
+// A writable disk that Cierzo neither creates nor copies: the image of `disk: shared`, or a further
+// disk of the domain template. The source has one of these forms:
+//
+//   /dev/vg/data, /srv/data.raw   a block device, file or directory of the host
+//   data.qcow2                    a file in the host's images directory
+//   network:rbd://mon1/pool/data  a network disk, which is the same storage on every host
+//   volume:default/data           anything else; it is local to its host, and contains a slash
+struct ExternalDisk {
+  std::string source;
+  bool shareable = false;  // Several VMs may write to it.
+  bool operator==(const ExternalDisk&) const = default;
+};
+
+// Maps the source of an external disk to the identity of the storage behind it. Equal identities
+// mean the same storage, on any host. An empty identity means that the host has no such disk.
+using StorageIdentities = std::map<std::string, std::string>;
+// Prefix of an identity that no other host can have: "local:HOST-ID:...".
+inline constexpr const char* local_identity = "local:";
+// Prefix of the identity of a source that `storage.shared` declares to be the same on all hosts.
+inline constexpr const char* declared_identity = "declared:";
+
+// What happens to the local disk that an action removes.
+enum class Disposal {
+  retain,           // It moves to the host's retention area.
+  retain_stateful,  // It moves there, and is never evicted to free space.
+  erase,            // It is deleted: an administrator asked for it, or all its data is elsewhere.
+};
+
+// A superseded disk in the retention area of a host.
+struct RetainedDisk {
+  std::string id;  // Eight random hexadecimal digits.
+  InstanceName instance;
+  std::string image;  // The base image, as the manifest named it.
+  bool stateful = false;
+  Incarnation last;         // The last VM that ran on it.
+  std::uint64_t bytes = 0;  // Space that it occupies.
+  // Seconds since 1970 on the host's wall clock, because retention outlasts reboots.
+  std::int64_t retained_at = 0, expires_at = 0;
+  std::string reason;
+  bool operator==(const RetainedDisk&) const = default;
+};
+
+// Size and free space of the file system that holds a host's disks, in bytes.
+struct DiskSpace {
+  std::uint64_t total = 0, free = 0;
+};
+
+// The catalog's record of where an instance has written data. It lets a leader that has never heard
+// from a host distinguish a new instance from one whose disk is on that host. Only stateful
+// instances, instances with external disks and instances with a pending restore have one.
+struct DiskRecord {
+  InstanceName instance;
+  ResourceName resource;
+  // The newest VM that is known to have run, and its host. Both are zero before the first one.
+  HostId host;
+  Incarnation incarnation;
+  bool local = false;  // That VM had a local disk.
+  // The host where a newer VM may have run. It is stored before the start or resume is sent.
+  HostId next_host;
+  bool abandoned = false;     // An administrator has given up the local disk on `host`.
+  StorageIdentities storage;  // The external storage that the instance has written to.
+  // The retained disk that an administrator wants back, and its host; empty when there is none.
+  std::string restore;
+  HostId restore_host;
+  bool operator==(const DiskRecord&) const = default;
+};
+
+}  // namespace cierzo

@@ -1,0 +1,32 @@
+// The exception inside a provider: the world said no. It leaves the provider as an Outcome.
+#pragma once
+#include <exception>
+#include <string>
+#include <utility>
+
+#include "resources/common/outcome.hpp"
+
+namespace cierzo {
+
+struct Refused {
+  Outcome outcome;
+};
+
+[[noreturn]] inline void refuse(FailureKind kind, std::string text) {
+  throw Refused{{kind, std::move(text)}};
+}
+
+// Where exceptions end.
+template <class Work>
+Outcome guarded(Work work) {
+  try {
+    work();
+    return {};
+  } catch (const Refused& refused) {
+    return refused.outcome;
+  } catch (const std::exception& error) {
+    return {FailureKind::other, error.what()};
+  }
+}
+
+}  // namespace cierzo

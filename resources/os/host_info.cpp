@@ -1,0 +1,61 @@
+#include "resources/os/host_info.hpp"
+
+#include <fcntl.h>
+#include <unistd.h>
+
+#include <fstream>
+#include <sstream>
+#include <string_view>
+
+namespace cierzo {
+
+std::uint64_t memory_available_kib() {
+  std::ifstream in("/proc/meminfo");
+  std::string word;
+  std::uint64_t value = 0;
+  while (in >> word) {
+    if (word == "MemAvailable:" && in >> value) return value;
+  }
+  return 0;
+}
+
+Processor processor_here() {
+  Processor found;
+  std::ifstream in("/proc/cpuinfo");
+  for (std::string line; std::getline(in, line) && !line.empty();) {  // Of the first of them.
+    const std::size_t colon = line.find(": ");
+    if (colon == std::string::npos) continue;
+    const std::string value = line.substr(colon + 2);
+    for (const char* key : {"vendor_id", "cpu family", "model\t"}) {
+      if (line.starts_with(key)) found.kind += (found.kind.empty() ? "" : " ") + value;
+    }
+    if (!line.starts_with("flags")) continue;
+    std::istringstream words(value);
+    for (std::string word; words >> word;) found.flags.insert(word);
+  }
+  return found;
+}
+
+std::string hypervisor_socket(const std::string& uri) {
+  constexpr std::string_view key = "socket=";
+  if (const std::size_t at = uri.find(key); at != std::string::npos) {
+    const std::size_t from = at + key.size();
+    return uri.substr(from, uri.find('&', from) - from);
+  }
+  const std::string own = "/run/libvirt/virtqemud-sock";
+  return access(own.c_str(), F_OK) == 0 ? own : "/run/libvirt/libvirt-sock";
+}
+
+std::string detect_virtualization() {
+  const int device = open("/dev/kvm", O_RDWR | O_CLOEXEC);
+  if (device < 0) return "qemu";
+  close(device);
+  std::ifstream in("/proc/cpuinfo");
+  std::string word;
+  while (in >> word) {
+    if (word == "vmx" || word == "svm") return "kvm";
+  }
+  return "qemu";
+}
+
+}  // namespace cierzo

@@ -1,0 +1,150 @@
+#include "resources/os/subprocess.hpp"
+
+#include <fcntl.h>
+#include <poll.h>
+#include <spawn.h>
+#include <sys/mman.h>
+#include <sys/resource.h>
+#include <sys/syscall.h>
+#include <sys/wait.h>
+#include <unistd.h>
+
+#include <algorithm>
+#include <array>
+#include <cerrno>
+#include <chrono>
+#include <csignal>
+#include <cstring>
+#include <fstream>
+
+extern char** environ;
+
+namespace cierzo {
+namespace {
+
+constexpr std::size_t output_max = 4096;
+
+Time now() { return std::chrono::steady_clock::now().time_since_epoch(); }
+
+bool is_over(int over) {
+  pollfd asked{over, POLLIN, 0};
+  return poll(&asked, 1, 0) > 0;
+}
+
+// What it prints, until it has ended; what is left in the pipe then is read as well. False: the
+// time was over first. Somebody that it has started may hold the pipe for longer: nobody waits for
+// that.
+bool follow(int process, int output_end, Time until, int over, std::string& output) {
+  std::array<char, 1024> buffer{};
+  std::array<pollfd, 3> waiting{{{output_end, POLLIN, 0}, {process, POLLIN, 0}, {over, POLLIN, 0}}};
+  for (;;) {
+    const auto left = std::chrono::ceil<std::chrono::milliseconds>(until - now()).count();
+    if (left <= 0) return false;
+    if (poll(waiting.data(), waiting.size(), static_cast<int>(left)) <= 0) continue;
+    if (waiting[2].revents != 0) return false;
+    if (waiting[0].revents == 0) return true;  // Only the other: it has ended, and all is read.
+    const auto got = read(output_end, buffer.data(), buffer.size());
+    if (got < 0 && errno == EINTR) continue;
+    if (got <= 0) waiting[0].fd = -1;  // Closed; it may go on without.
+    const auto room = output_max - std::min(output_max, output.size());
+    output.append(buffer.data(),
+                  std::min(room, static_cast<std::size_t>(std::max<ssize_t>(got, 0))));
+  }
+}
+
+// The program's standard input, in memory: it may be read or not, nobody waits for that. Secrets
+// are in it, so it is on no disk.
+int input_of(const std::string& text) {
+  const int fd = memfd_create("input", MFD_CLOEXEC);
+  if (fd < 0) return fd;
+  if (write(fd, text.data(), text.size()) == static_cast<ssize_t>(text.size()) &&
+      lseek(fd, 0, SEEK_SET) == 0) {
+    return fd;
+  }
+  close(fd);
+  return -1;
+}
+
+std::vector<char*> pointers(const std::vector<std::string>& words) {
+  std::vector<char*> made;
+  for (const auto& word : words) made.push_back(const_cast<char*>(word.c_str()));
+  made.push_back(nullptr);
+  return made;
+}
+
+// In a group of its own, with the signals of a fresh process, and no descriptor of ours but the
+// three.
+int spawn(pid_t& pid, int in, int out, const std::vector<std::string>& words,
+          const std::vector<std::string>& environment) {
+  posix_spawn_file_actions_t actions;
+  posix_spawn_file_actions_init(&actions);
+  posix_spawn_file_actions_adddup2(&actions, in, 0);
+  posix_spawn_file_actions_adddup2(&actions, out, 1);
+  posix_spawn_file_actions_adddup2(&actions, out, 2);
+  posix_spawn_file_actions_addclosefrom_np(&actions, 3);
+  posix_spawnattr_t attributes;
+  posix_spawnattr_init(&attributes);
+  posix_spawnattr_setflags(&attributes,
+                           POSIX_SPAWN_SETPGROUP | POSIX_SPAWN_SETSIGDEF | POSIX_SPAWN_SETSIGMASK);
+  posix_spawnattr_setpgroup(&attributes, 0);
+  sigset_t none, all;
+  sigemptyset(&none);
+  sigfillset(&all);
+  posix_spawnattr_setsigmask(&attributes, &none);
+  posix_spawnattr_setsigdefault(&attributes, &all);
+  const std::vector<char*> arguments = pointers(words), variables = pointers(environment);
+  const int error =
+      posix_spawnp(&pid, words.front().c_str(), &actions, &attributes, arguments.data(),
+                   environment.empty() ? environ : variables.data());
+  posix_spawnattr_destroy(&attributes);
+  posix_spawn_file_actions_destroy(&actions);
+  return error;
+}
+
+void let_yield(pid_t pid) {
+  constexpr int nice = 10;
+  setpriority(PRIO_PROCESS, static_cast<id_t>(pid), nice);
+  std::ofstream("/proc/" + std::to_string(pid) + "/oom_score_adj") << 1000;
+}
+
+}  // namespace
+
+ProgramEnd run_program(const std::vector<std::string>& words, Duration limit,
+                       const std::string& input, const ProgramOptions& options) {
+  if (is_over(options.over)) return {false, true, -1, "it was not begun: the agent stops"};
+  const int in = input_of(input);
+  if (in < 0) return {false, false, -1, std::strerror(errno)};
+  std::array<int, 2> ends{};
+  if (pipe2(ends.data(), O_CLOEXEC) != 0) {
+    close(in);
+    return {false, false, -1, std::strerror(errno)};
+  }
+  pid_t pid = 0;
+  const int error = spawn(pid, in, ends[1], words, options.environment);
+  close(ends[1]);
+  close(in);
+  if (error != 0) {
+    close(ends[0]);
+    return {false, false, -1, words.front() + ": " + std::strerror(error)};
+  }
+  if (options.yields) let_yield(pid);
+  ProgramEnd end;
+  const int process = static_cast<int>(syscall(SYS_pidfd_open, pid, 0));
+  if (!follow(process, ends[0], now() + limit, options.over, end.output)) {
+    end.timed_out = true;
+    end.output = is_over(options.over) ? "the agent stops" : "it took too long";
+  }
+  // Before it is reaped: its number is nobody else's yet. What it has left behind goes as well.
+  kill(-pid, SIGKILL);
+  close(process);
+  close(ends[0]);
+  int status = 0;
+  while (waitpid(pid, &status, 0) < 0 && errno == EINTR) {
+  }
+  if (!end.timed_out && WIFEXITED(status)) end.status = WEXITSTATUS(status);
+  end.ok = end.status == 0;
+  while (!end.output.empty() && end.output.back() == '\n') end.output.pop_back();
+  return end;
+}
+
+}  // namespace cierzo

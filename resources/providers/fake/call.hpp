@@ -1,0 +1,47 @@
+// Not for use outside of simulated*.cpp.
+#pragma once
+#include <mutex>
+#include <string>
+#include <utility>
+
+#include "resources/providers/fake/provider.hpp"
+
+namespace cierzo {
+
+// Around every call of a simulated provider: the mutex, what is due, a failure that was ordered;
+// and the events afterwards, when the listener may call back.
+class SimulatedProvider::Call {
+ public:
+  Call(SimulatedProvider& provider, const std::string& call, const std::string& about)
+      : provider_(provider), lock_(provider.mutex_) {
+    provider_.settle();
+    if (call.empty()) return;  // Something that befalls the host.
+    if (!provider_.hypervisor_answers_) {
+      failure_ = {FailureKind::unreachable, "there is no connection to libvirtd"};
+      return;
+    }
+    provider_.calls_.push_back(about.empty() ? call : call + " " + about);
+    auto& ordered = provider_.failures_[call];
+    if (ordered.empty()) return;
+    failure_ = ordered.front();
+    ordered.erase(ordered.begin());
+  }
+  Call(const Call&) = delete;
+  Call& operator=(const Call&) = delete;
+  ~Call() {
+    const auto events = std::exchange(provider_.events_, {});
+    const auto listener = provider_.listener_;
+    lock_.unlock();
+    if (!listener) return;
+    for (const auto& event : events) listener(event);
+  }
+  [[nodiscard]] bool failed() const { return !failure_.ok(); }
+  [[nodiscard]] const Outcome& failure() const { return failure_; }
+
+ private:
+  SimulatedProvider& provider_;
+  std::unique_lock<std::mutex> lock_;
+  Outcome failure_;
+};
+
+}  // namespace cierzo

@@ -1,0 +1,84 @@
+#include "resources/providers/fake/images.hpp"
+
+#include <algorithm>
+
+namespace cierzo {
+
+ImageContent SimulatedImages::content_of(const std::string& digest) const {
+  return {{{ImagePart::disk, bytes_, digest}}, {}, 0644, {}};
+}
+
+std::map<std::string, std::string> SimulatedImages::all() const {
+  const std::lock_guard lock(mutex_);
+  return images_;
+}
+
+std::map<std::string, ImageContent> SimulatedImages::contents() const {
+  std::map<std::string, ImageContent> contents;
+  for (const auto& [image, digest] : all()) {
+    if (!image.starts_with('/')) contents[image] = content_of(digest);
+  }
+  return contents;
+}
+
+void SimulatedImages::set(std::map<std::string, std::string> images) {
+  const std::lock_guard lock(mutex_);
+  images_ = std::move(images);
+}
+
+void SimulatedImages::set_corrupt(bool is) {
+  const std::lock_guard lock(mutex_);
+  corrupt_ = is;
+}
+
+void SimulatedImages::set_full(bool is) {
+  const std::lock_guard lock(mutex_);
+  full_ = is;
+}
+
+Outcome SimulatedImages::read(const std::string& image, const std::string& digest,
+                              std::uint64_t offset, std::size_t count, std::string& bytes) {
+  const std::lock_guard lock(mutex_);
+  const auto found = images_.find(image);
+  if (found == images_.end() || digest_of(content_of(found->second)) != digest) {
+    return {FailureKind::not_found, "there is no such " + image + " here"};
+  }
+  if (offset >= bytes_) return {FailureKind::other, image + " is not as long"};
+  const char letter = corrupt_ ? '?' : found->second.front();
+  bytes.assign(std::min<std::uint64_t>(count, bytes_ - offset), letter);
+  return {};
+}
+
+Outcome SimulatedImages::begin(const std::string& image, const ImageContent& content,
+                               std::uint64_t& done) {
+  const std::lock_guard lock(mutex_);
+  if (images_.contains(image)) return {FailureKind::already_exists, image + " is there already"};
+  if (full_) return {FailureKind::no_capacity, "there is no room for it"};
+  Writing& writing = writing_[image];
+  if (writing.content != content) writing = {content};
+  done = writing.done;
+  return {};
+}
+
+Outcome SimulatedImages::append(const std::string& image, const std::string& bytes) {
+  const std::lock_guard lock(mutex_);
+  const auto found = writing_.find(image);
+  if (found == writing_.end()) return {FailureKind::not_found, image + " is not being copied"};
+  Writing& writing = found->second;
+  const std::string& digest = writing.content.files.front().sha256;
+  writing.done += bytes.size();
+  writing.right = writing.right && bytes.find_first_not_of(digest.front()) == bytes.npos;
+  if (writing.done < bytes_of(writing.content)) return {};
+  const bool right = writing.right;
+  if (right) images_[image] = digest;
+  writing_.erase(found);
+  if (right) return {};
+  return {FailureKind::other, "what came of " + image + " has another sha256 than it should"};
+}
+
+void SimulatedImages::drop(const std::string& image) {
+  const std::lock_guard lock(mutex_);
+  writing_.erase(image);
+}
+
+}  // namespace cierzo

@@ -1,0 +1,49 @@
+// The images of a simulated host. Each has one file, all of whose bytes are the first letter of its
+// digest: enough to see whether the right one came, and whole.
+#pragma once
+#include <map>
+#include <mutex>
+#include <string>
+
+#include "resources/storage/image_store.hpp"
+
+namespace cierzo {
+
+class SimulatedImages : public ImageFolder {
+ public:
+  // Name or path -> digest; each is so long.
+  SimulatedImages(std::map<std::string, std::string> images, std::uint64_t bytes)
+      : images_(std::move(images)), bytes_(bytes) {}
+
+  [[nodiscard]] std::map<std::string, std::string> all() const;
+  [[nodiscard]] bool has(const std::string& image) const { return all().contains(image); }
+  [[nodiscard]] std::map<std::string, ImageContent> contents() const;
+
+  void set(std::map<std::string, std::string> images);
+  void set_corrupt(bool is);  // What is read of them is not what they should have.
+  void set_full(bool is);     // There is no room for another one.
+
+  [[nodiscard]] bool learn() override { return false; }
+  [[nodiscard]] Outcome read(const std::string& image, const std::string& digest,
+                             std::uint64_t offset, std::size_t count, std::string& bytes) override;
+  [[nodiscard]] Outcome begin(const std::string& image, const ImageContent& content,
+                              std::uint64_t& done) override;
+  [[nodiscard]] Outcome append(const std::string& image, const std::string& bytes) override;
+  void drop(const std::string& image) override;
+
+ private:
+  struct Writing {
+    ImageContent content;
+    std::uint64_t done = 0;
+    bool right = true;
+  };
+  [[nodiscard]] ImageContent content_of(const std::string& digest) const;
+
+  mutable std::mutex mutex_;
+  std::map<std::string, std::string> images_;
+  const std::uint64_t bytes_;
+  std::map<std::string, Writing> writing_;
+  bool corrupt_ = false, full_ = false;
+};
+
+}  // namespace cierzo

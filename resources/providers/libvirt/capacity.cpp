@@ -1,0 +1,38 @@
+#include "resources/providers/libvirt/capacity.hpp"
+
+#include <algorithm>
+
+#include "resources/os/host_info.hpp"
+
+namespace cierzo::libvirt {
+
+void HostRoom::fill(Survey& survey, const Link& link, const Connection& connection,
+                    const std::vector<DomainRow>& rows) {
+  {
+    // The machine does not grow while a daemon lives: asked once for each.
+    const std::lock_guard lock(mutex_);
+    const unsigned opened = link.opened();
+    if (asked_ != opened && virNodeGetInfo(connection.get(), &machine_) == 0) {
+      asked_ = opened;
+    }
+    const Share share = share_of_vms(capacity_, machine_.memory, static_cast<int>(machine_.cpus));
+    survey.memory_total_kib = share.memory_kib;
+    survey.memory_kept_kib = share.memory_kept_kib;
+    survey.cpus_total = share.cpus;
+  }
+  for (const auto& row : rows) {  // Of anybody: what is not ours takes room all the same.
+    survey.memory_used_kib += row.memory_kib;
+    survey.cpus_used += row.vcpus;
+  }
+  const std::uint64_t machine = survey.memory_total_kib + survey.memory_kept_kib;
+  survey.memory_returning_kib = machine - std::min(machine, survey.memory_used_kib);
+  if (invented_) return;
+  // Never more left than what is really free: other programs need memory too.
+  const auto available = memory_available_kib();
+  survey.memory_returning_kib = std::min(survey.memory_returning_kib, available);
+  if (survey.memory_total_kib > available) {
+    survey.memory_used_kib = std::max(survey.memory_used_kib, survey.memory_total_kib - available);
+  }
+}
+
+}  // namespace cierzo::libvirt

@@ -1,0 +1,107 @@
+#include "resources/providers/libvirt/console.hpp"
+
+#include <fcntl.h>
+#include <termios.h>
+#include <unistd.h>
+
+#include <array>
+#include <cerrno>
+#include <cstring>
+#include <fstream>
+#include <utility>
+
+namespace cierzo {
+namespace {
+
+Outcome failed(const std::string& what) {
+  return {FailureKind::other, what + ": " + std::strerror(errno)};
+}
+
+}  // namespace
+
+ConsoleText read_console(const std::string& path, std::optional<std::uint64_t> from) {
+  ConsoleText read;
+  std::ifstream file(path, std::ios::binary | std::ios::ate);
+  if (!file) {
+    read.outcome = {FailureKind::not_found, "it has written nothing on its console here"};
+    return read;
+  }
+  const auto size = static_cast<std::uint64_t>(file.tellg());
+  std::uint64_t begin = size > console_part_max ? size - console_part_max : 0;
+  if (from) begin = *from <= size ? *from : 0;  // The file begins anew with each start.
+  read.text.resize(std::min<std::uint64_t>(size - begin, console_part_max));
+  file.seekg(static_cast<std::streamoff>(begin));
+  file.read(read.text.data(), static_cast<std::streamsize>(read.text.size()));
+  read.text.resize(static_cast<std::size_t>(file.gcount()));
+  read.next = begin + read.text.size();
+  return read;
+}
+
+class Consoles::Device {
+ public:
+  explicit Device(int fd) : fd_(fd) {}
+  ~Device() { ::close(fd_); }
+  Device(const Device&) = delete;
+  Device& operator=(const Device&) = delete;
+  [[nodiscard]] int fd() const { return fd_; }
+
+  std::string unsent;  // What the guest has not taken yet.
+
+ private:
+  int fd_;
+};
+
+Consoles::Consoles() = default;
+Consoles::~Consoles() = default;
+
+Outcome Consoles::open(const InstanceName& name, const std::string& device, bool take) {
+  const std::lock_guard guard(mutex_);
+  if (open_.contains(name) && !take) {
+    return {FailureKind::already_exists, "somebody else has the console of " + name.value};
+  }
+  open_.erase(name);
+  const int fd = ::open(device.c_str(), O_RDWR | O_NOCTTY | O_NONBLOCK | O_CLOEXEC);
+  if (fd < 0) return failed("the console of " + name.value + " (" + device + ")");
+  auto made = std::make_unique<Device>(fd);
+  // Every key as it is, and nothing echoed but by the guest.
+  termios mode{};
+  if (::tcgetattr(fd, &mode) != 0) return failed(device + " is no terminal");
+  ::cfmakeraw(&mode);
+  if (::tcsetattr(fd, TCSANOW, &mode) != 0) return failed(device);
+  open_[name] = std::move(made);
+  return {};
+}
+
+Outcome Consoles::talk(const InstanceName& name, const std::string& input, std::string& output) {
+  const std::lock_guard guard(mutex_);
+  const auto found = open_.find(name);
+  if (found == open_.end()) {
+    return {FailureKind::not_found, "the console of " + name.value + " is closed"};
+  }
+  Device& device = *found->second;
+  device.unsent += input;
+  if (!device.unsent.empty()) {
+    const ssize_t sent = ::write(device.fd(), device.unsent.data(), device.unsent.size());
+    if (sent > 0) device.unsent.erase(0, static_cast<std::size_t>(sent));
+  }
+  std::array<char, 16 * 1024> part;
+  while (output.size() < console_part_max) {
+    const ssize_t got = ::read(device.fd(), part.data(), part.size());
+    if (got > 0) {
+      output.append(part.data(), static_cast<std::size_t>(got));
+      continue;
+    }
+    if (got < 0 && (errno == EAGAIN || errno == EINTR)) return {};
+    if (!output.empty()) return {};  // The end is told next time.
+    open_.erase(found);
+    return {FailureKind::not_found, "the machine of " + name.value + " has ended"};
+  }
+  return {};
+}
+
+void Consoles::close(const InstanceName& name) {
+  const std::lock_guard guard(mutex_);
+  open_.erase(name);
+}
+
+}  // namespace cierzo

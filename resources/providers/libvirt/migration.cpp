@@ -1,0 +1,232 @@
+#include "resources/providers/libvirt/migration.hpp"
+
+#include <unistd.h>
+
+#include <chrono>
+#include <condition_variable>
+#include <filesystem>
+#include <sstream>
+#include <thread>
+#include <utility>
+
+#include "resources/domain_xml/migration.hpp"
+#include "resources/os/host_info.hpp"
+
+namespace cierzo::libvirt {
+namespace {
+
+using namespace std::chrono_literals;
+using std::chrono::steady_clock;
+
+constexpr auto ask_every = 1s;
+constexpr auto end_limit = 5s;
+constexpr unsigned long sockets_since = 6'008'000;  // "Migration over UNIX sockets"
+// For which the guest may stand still at the end: QEMU hands it over once the rest takes no longer.
+constexpr unsigned long long downtime_ms = 300;
+
+[[noreturn]] void refuse(std::string text) { throw Refused{{FailureKind::other, std::move(text)}}; }
+
+struct Destination {
+  Processor processor;
+  std::string domain;
+};
+
+Destination read_arrival(const std::string& there) {
+  std::istringstream in(there);
+  Destination arrival;
+  std::string flags;
+  std::getline(in, arrival.processor.kind);
+  std::getline(in, flags);
+  std::istringstream words(flags);
+  for (std::string word; words >> word;) arrival.processor.flags.insert(word);
+  arrival.domain.assign(std::istreambuf_iterator<char>(in), {});
+  return arrival;
+}
+
+void check_processor(const Processor& there) {
+  const Processor here = processor_here();
+  if (here.kind != there.kind) {
+    refuse("its processor is this host's own (" + here.kind +
+           "), and the other host has another (" + there.kind + ")");
+  }
+  for (const std::string& flag : here.flags) {
+    if (!there.flags.contains(flag)) {
+      refuse("its processor is this host's own, and the other host's lacks " + flag);
+    }
+  }
+}
+
+// Only where libvirt says so: what cannot be asked may be there.
+bool is_gone(virDomainPtr domain) {
+  int state = 0;
+  return virDomainGetState(domain, &state, nullptr, 0) != 0 &&
+         last_error().code == VIR_ERR_NO_DOMAIN;
+}
+
+QemuUser qemu_user_of(const Connection& connection) {
+  const Text capabilities(virConnectGetCapabilities(connection.get()));
+  if (!capabilities) refuse("asking whom QEMU runs as: " + last_error().text);
+  return qemu_user(capabilities.get());
+}
+
+void give(const std::string& path, const QemuUser& to) {
+  if (::chown(path.c_str(), to.user, to.group) != 0) refuse(path + " cannot be given to QEMU");
+}
+
+class Parameters {
+ public:
+  Parameters() = default;
+  Parameters(const Parameters&) = delete;
+  Parameters& operator=(const Parameters&) = delete;
+  ~Parameters() { virTypedParamsFree(list_, count_); }
+  void add(const char* name, const std::string& value) {
+    if (virTypedParamsAddString(&list_, &count_, &room_, name, value.c_str()) != 0) {
+      refuse(last_error().text);
+    }
+  }
+  [[nodiscard]] virTypedParameterPtr list() const { return list_; }
+  [[nodiscard]] unsigned count() const { return static_cast<unsigned>(count_); }
+
+ private:
+  virTypedParameterPtr list_ = nullptr;
+  int count_ = 0, room_ = 0;
+};
+
+}  // namespace
+
+struct Migrations::Run {
+  std::mutex mutex;
+  std::condition_variable changed;
+  MigrationProgress progress;
+  steady_clock::time_point asked{};
+  bool over = false;
+};
+
+Migrations::~Migrations() {
+  // Their sockets are closed by now, which ends them.
+  const auto until = steady_clock::now() + end_limit;
+  for (const auto& [name, run] : runs_) {
+    std::unique_lock lock(run->mutex);
+    run->changed.wait_until(lock, until, [&] { return run->over; });
+  }
+}
+
+void Migrations::begin(const Connection& connection, DomainFound copy, const MigrationWay& way,
+                       const std::string& there, const LeavingDisk& disk) {
+  const std::string name = copy.name.domain;
+  const std::lock_guard lock(mutex_);
+  if (const auto last = runs_.find(name); last != runs_.end()) {
+    const std::lock_guard its(last->second->mutex);
+    if (!last->second->over) {
+      throw Refused{{FailureKind::already_exists, name + " is on its way to another host already"}};
+    }
+  }
+  const Text xml(
+      virDomainGetXMLDesc(copy.handle.get(), VIR_DOMAIN_XML_MIGRATABLE | VIR_DOMAIN_XML_SECURE));
+  if (!xml) refuse("asking for its text: " + last_error().text);
+  const Destination arrival = read_arrival(there);
+  if (has_processor_of_host(xml.get())) check_processor(arrival.processor);
+
+  auto parameters = std::make_shared<Parameters>();
+  // A guest that writes faster than the network carries is slowed down until it has arrived:
+  // otherwise it would never.
+  unsigned flags =
+      VIR_MIGRATE_LIVE | VIR_MIGRATE_PEER2PEER | VIR_MIGRATE_PAUSED | VIR_MIGRATE_AUTO_CONVERGE;
+  parameters->add(VIR_MIGRATE_PARAM_DEST_XML, moved_xml(xml.get(), arrival.domain, disk.id));
+  parameters->add(VIR_MIGRATE_PARAM_URI, "unix://" + way.memory);
+  if (!disk.path.empty()) {
+    const std::string target = disk_target(xml.get(), disk.path);
+    if (target.empty()) refuse("it has no disk " + disk.path);
+    flags |= VIR_MIGRATE_NON_SHARED_INC;
+    parameters->add(VIR_MIGRATE_PARAM_MIGRATE_DISKS, target);
+    parameters->add(VIR_MIGRATE_PARAM_DISKS_URI, "unix://" + way.disks);
+    give(way.disks, qemu_user_of(connection));  // It connects by itself.
+  }
+  virDomainMigrateSetMaxDowntime(copy.handle.get(), downtime_ms, 0);  // Or it is QEMU's own.
+
+  auto run = std::make_shared<Run>();
+  runs_[name] = run;
+  // For minutes, so on no thread of a pool. Its connection ends it where libvirtd is gone.
+  std::thread([run, connection, handle = std::shared_ptr<virDomain>(std::move(copy.handle)),
+               parameters, flags, name, to = "qemu+unix:///system?socket=" + way.hypervisor] {
+    const bool left = virDomainMigrateToURI3(handle.get(), to.c_str(), parameters->list(),
+                                             parameters->count(), flags) == 0;
+    const Error error = left ? Error{} : last_error();
+    // It may be left here, paused, where libvirt could not end it: there it is whole, so it goes.
+    if (left) virDomainDestroy(handle.get());
+    const bool gone = left && is_gone(handle.get());
+    const std::lock_guard its(run->mutex);
+    run->over = true;
+    run->progress.finished = gone;
+    if (!left) run->progress.outcome = {FailureKind::other, error.text};
+    if (left && !gone) {
+      run->progress.outcome = {FailureKind::other,
+                               name + " is on the other host, and left here too"};
+    }
+    run->changed.notify_all();
+  }).detach();
+}
+
+MigrationProgress Migrations::progress(Link& link, const InstanceName& name) {
+  std::shared_ptr<Run> run;
+  {
+    const std::lock_guard lock(mutex_);
+    const auto found = runs_.find(name.value);
+    if (found == runs_.end()) {
+      return {{FailureKind::not_found, "no migration of it was begun"}, false, 0, 0};
+    }
+    run = found->second;
+  }
+  const auto now = steady_clock::now();
+  std::unique_lock its(run->mutex);
+  if (run->over || now - run->asked < ask_every) return run->progress;
+  run->asked = now;
+  its.unlock();
+  virDomainJobInfo info{};
+  try {
+    const auto connection = link.get();
+    const Domain domain(virDomainLookupByName(connection.get(), name.value.c_str()));
+    if (domain) virDomainGetJobInfo(domain.get(), &info);
+  } catch (const Refused&) {  // libvirtd is gone: the thread will say so.
+  }
+  its.lock();
+  if (info.dataTotal > 0) {
+    run->progress.bytes = info.dataTotal;
+    run->progress.done = info.dataProcessed;
+  }
+  return run->progress;
+}
+
+std::string arrival_text(const std::string& domain_xml) {
+  const Processor processor = processor_here();
+  std::string flags;
+  for (const std::string& flag : processor.flags) flags += flag + " ";
+  return processor.kind + "\n" + flags + "\n" + domain_xml;
+}
+
+std::string id_of_arrived_disk(const DomainFound& domain) {
+  int state = 0, reason = 0;
+  const bool known = virDomainGetState(domain.handle.get(), &state, &reason, 0) == 0;
+  if (!known || is_coming(state, reason)) refuse(domain.name.domain + " has yet to arrive");
+  const Text metadata(
+      virDomainGetMetadata(domain.handle.get(), VIR_DOMAIN_METADATA_ELEMENT, metadata_uri, 0));
+  if (!metadata) refuse("reading what came with " + domain.name.domain + ": " + last_error().text);
+  return moved_disk_id(metadata.get());
+}
+
+void make_migration_folder(const Connection& connection, const std::string& folder) {
+  std::error_code error;
+  std::filesystem::create_directories(folder, error);
+  if (!error) std::filesystem::permissions(folder, std::filesystem::perms(0711), error);
+  if (error) refuse(folder + ": " + error.message());
+  give(folder, qemu_user_of(connection));
+}
+
+std::string migration_problem(const Connection& connection) {
+  unsigned long version = 0;
+  if (virConnectGetLibVersion(connection.get(), &version) == 0 && version >= sockets_since)
+    return {};
+  return "its libvirt is older than 6.8";
+}
+
+}  // namespace cierzo::libvirt

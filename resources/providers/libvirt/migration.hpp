@@ -1,0 +1,54 @@
+// Domains on their way to another host's libvirtd, and what both hosts need for it.
+//
+// The daemons do it between themselves (peer to peer), over sockets whose bytes the agents carry.
+// Each of them knows what to do when the other, or the way, is gone: until the copy is whole the
+// source goes on and the destination forgets it; afterwards it stays there, paused.
+#pragma once
+#include <map>
+#include <memory>
+#include <mutex>
+#include <string>
+
+#include "resources/providers/libvirt/domains.hpp"
+#include "resources/providers/provider.hpp"
+
+namespace cierzo::libvirt {
+
+struct LeavingDisk {
+  std::string path;  // Of the file that has to be copied; empty: it is shared.
+  std::string id;    // Disks::disk_id()
+};
+
+class Migrations {
+ public:
+  Migrations() = default;
+  Migrations(const Migrations&) = delete;
+  Migrations& operator=(const Migrations&) = delete;
+  ~Migrations();  // Waits some seconds for those under way.
+
+  // Begins on a thread of its own. `copy`: the domain that leaves, found by this connection, which
+  // is nobody else's; `there`: arrival_text() of the other host. Throws Refused.
+  void begin(const Connection& connection, DomainFound copy, const MigrationWay& way,
+             const std::string& there, const LeavingDisk& disk);
+  [[nodiscard]] MigrationProgress progress(Link& link, const InstanceName& name);
+
+ private:
+  struct Run;
+  std::mutex mutex_;
+  std::map<std::string, std::shared_ptr<Run>> runs_;  // By domain.
+};
+
+// What the other host must know of this one: the domain's text here, and its processor.
+[[nodiscard]] std::string arrival_text(const std::string& domain_xml);
+
+// The id that its disk had on the host that it has come from. Throws Refused where less than all of
+// it is here. (rule 24)
+[[nodiscard]] std::string id_of_arrived_disk(const DomainFound& domain);
+
+// A folder where QEMU, as whoever it runs, can make the sockets that the copy comes in by.
+void make_migration_folder(const Connection& connection, const std::string& folder);
+
+// Why no domain can leave or come to this host while it runs; empty: it can.
+[[nodiscard]] std::string migration_problem(const Connection& connection);
+
+}  // namespace cierzo::libvirt

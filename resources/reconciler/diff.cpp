@@ -1,0 +1,324 @@
+#include "resources/reconciler/diff.hpp"
+
+#include <algorithm>
+#include <iterator>
+#include <map>
+#include <set>
+
+#include "resources/common/units.hpp"
+#include "resources/model/spec.hpp"
+#include "resources/reconciler/planner.hpp"
+
+namespace cierzo {
+namespace {
+
+constexpr std::size_t shown_max = 200;  // bytes of an attribute; a template may be one
+constexpr std::size_t named_max = 8;  // of addresses or instances in one line; the rest is counted
+
+template <class Texts>
+std::string listed(const Texts& texts) {
+  std::string out;
+  std::size_t count = 0;
+  for (const std::string& text : texts) {
+    if (++count <= named_max) out += (out.empty() ? "" : ", ") + text;
+  }
+  if (count > named_max) out += " and " + std::to_string(count - named_max) + " more";
+  return out.empty() ? "none" : out;
+}
+
+std::string word(Ensure ensure) {
+  return ensure == Ensure::running ? "running" : ensure == Ensure::stopped ? "stopped" : "absent";
+}
+
+std::string many(std::size_t number, const std::string& one) {
+  return std::to_string(number) + " " + one + (number == 1 ? "" : one.ends_with('s') ? "es" : "s");
+}
+
+std::set<std::string> addresses(const std::vector<Slot>& slots) {
+  std::set<std::string> all;
+  for (const Slot& slot : slots) all.insert(slot.address);
+  return all;
+}
+
+std::set<std::string> images(const std::vector<Slot>& slots) {
+  std::set<std::string> all;
+  for (const Slot& slot : slots) all.insert(slot.image);
+  return all;
+}
+
+std::set<std::string> without(const std::set<std::string>& all, const std::set<std::string>& less) {
+  std::set<std::string> left;
+  std::set_difference(all.begin(), all.end(), less.begin(), less.end(),
+                      std::inserter(left, left.end()));
+  return left;
+}
+
+// Collects lines "what: before -> after" of what differs.
+class Details {
+ public:
+  void compare(const std::string& what, const std::string& before, const std::string& after) {
+    if (before != after) lines.push_back(what + ": " + before + " -> " + after);
+  }
+  void compare_role(const std::string& role, const std::vector<Slot>& before,
+                    const std::vector<Slot>& after) {
+    const auto old = addresses(before), now = addresses(after);
+    const auto come = without(now, old), gone = without(old, now);
+    if (old != now) {
+      std::string text =
+          role + ": " + many(old.size(), "address") + " -> " + std::to_string(now.size());
+      if (!come.empty()) text += ", new: " + listed(come);
+      if (!gone.empty()) text += ", gone: " + listed(gone);
+      lines.push_back(text);
+    } else if (before != after && images(before) == images(after)) {
+      lines.push_back(role + ": its machines in another order, or with one another's images");
+    }
+    if (!before.empty() && !after.empty()) {
+      compare(role + ": image", listed(images(before)), listed(images(after)));
+    }
+  }
+  void compare_all(const std::map<std::string, std::string>& before,
+                   const std::map<std::string, std::string>& after, bool secret) {
+    std::set<std::string> names;
+    for (const auto* all : {&before, &after}) {
+      for (const auto& [name, text] : *all) names.insert(name);
+    }
+    for (const std::string& name : names) {
+      const auto old = before.find(name), now = after.find(name);
+      const std::string was = old == before.end() ? "" : old->second;
+      const std::string is = now == after.end() ? "" : now->second;
+      if (was == is) continue;
+      if (secret || std::max(was.size(), is.size()) > shown_max) {
+        lines.push_back(name + ": changed");
+      } else {
+        compare(name, was.empty() ? "not set" : was, is.empty() ? "not set" : is);
+      }
+    }
+  }
+
+  std::vector<std::string> lines;
+};
+
+std::vector<std::string> details_of_new(const Resource& resource) {
+  std::vector<std::string> lines;
+  for (const auto& [role, slots] : resource.slots) {
+    if (slots.empty()) continue;
+    lines.push_back(role.value + ": " + listed(addresses(slots)) + ", image " +
+                    listed(images(slots)));
+  }
+  lines.push_back("each VM: " + print_memory(resource.memory_kib) + " of memory, " +
+                  many(static_cast<std::size_t>(resource.vcpus), "CPU"));
+  return lines;
+}
+
+std::vector<std::string> details_of(const DesiredResource& from, const DesiredResource& to) {
+  const Resource &before = *from.resource, &after = *to.resource;
+  Details details;
+  details.compare("ensure", word(before.ensure), word(after.ensure));
+  static const std::vector<Slot> none;
+  std::set<RoleName> roles;
+  for (const Resource* one : {&before, &after}) {
+    for (const auto& [role, slots] : one->slots) roles.insert(role);
+  }
+  for (const RoleName& role : roles) {
+    const auto old = before.slots.find(role), now = after.slots.find(role);
+    details.compare_role(role.value, old == before.slots.end() ? none : old->second,
+                         now == after.slots.end() ? none : now->second);
+    const auto count = [&](const Resource& one) {
+      return std::to_string(one.slots.contains(role) ? wanted_count(one, role) : 0) + " in use";
+    };
+    const bool told = old != before.slots.end() && now != after.slots.end() &&
+                      (before.count != after.count || before.scaled != after.scaled);
+    if (told) details.compare(role.value, count(before), count(after));
+  }
+  details.compare("vm_mem", print_memory(before.memory_kib), print_memory(after.memory_kib));
+  details.compare("vm_ncpu", std::to_string(before.vcpus), std::to_string(after.vcpus));
+  details.compare("network", network_name(before.network), network_name(after.network));
+  if (before.cloud_init.user_data != after.cloud_init.user_data)
+    details.lines.push_back("user_data: changed");
+  if (before.cloud_init.ssh_keys != after.cloud_init.ssh_keys)
+    details.lines.push_back("ssh_authorized_keys: changed");
+  details.compare("channel", channel_name(before.ssh), channel_name(after.ssh));
+  if (before.ssh.key != after.ssh.key) details.lines.push_back("ssh_key: changed");
+  if (before.domain_template != after.domain_template)
+    details.lines.push_back("vm_domain: changed");
+  details.compare("pool", before.pool.empty() ? "all hosts" : listed(before.pool),
+                  after.pool.empty() ? "all hosts" : listed(after.pool));
+  const auto mac = [](const Resource& one) {
+    return one.first_mac.empty() ? "derived" : one.first_mac;
+  };
+  details.compare("starting_mac_address", mac(before), mac(after));
+  const auto isolation = [](const Resource& one) {
+    return one.on_isolation == OnIsolation::pause ? "pause" : "ignore";
+  };
+  details.compare("on_isolation", isolation(before), isolation(after));
+  const auto disk = [](const Resource& one) {
+    return one.disk == Disk::local ? "local" : "shared";
+  };
+  details.compare("disk", disk(before), disk(after));
+  const auto update = [](const Resource& one) {
+    return one.update == Update::rolling ? "rolling" : "manual";
+  };
+  details.compare("update", update(before), update(after));
+  for (const RoleName& role : roles) {
+    const auto rules = [&](const Resource& one) {
+      const auto found = one.rules.find(role);
+      return found == one.rules.end() ? RoleRules{} : found->second;
+    };
+    const RoleRules old = rules(before), now = rules(after);
+    const auto apart = [](const RoleRules& one) { return one.apart ? "required" : "preferred"; };
+    details.compare(role.value + ".apart", apart(old), apart(now));
+    const auto with = [](const RoleRules& one) {
+      std::set<std::string> names;
+      for (const RoleName& other : one.with) names.insert(other.value);
+      return listed(names);
+    };
+    details.compare(role.value + ".apart_from", listed(old.apart_from), listed(now.apart_from));
+    details.compare(role.value + ".with", with(old), with(now));
+  }
+  details.compare("priority", std::to_string(before.priority), std::to_string(after.priority));
+  details.compare_all(before.attributes, after.attributes, false);
+  details.compare_all(before.secrets, after.secrets, true);
+  if (before.type_digest != after.type_digest) {
+    details.lines.push_back("its type or its scripts: changed");
+  }
+  return std::move(details.lines);
+}
+
+using ByName = std::map<InstanceName, const Instance*>;
+
+ByName by_name(const DesiredResource& desired) {
+  ByName all;
+  for (const Instance& one : desired.instances) all.emplace(one.name, &one);
+  return all;
+}
+
+// Is what was left as it ran, however outdated, started anew from now on?
+bool begins_to_renew(const DesiredResource& before, const DesiredResource& after) {
+  return before.resource->update == Update::manual && after.resource->update == Update::rolling;
+}
+
+// What happens to the VMs of `before`.
+void add_effects(const DesiredResource& before, const DesiredResource& after, Difference& to) {
+  if (before.resource->ensure == Ensure::absent) return;
+  const bool shared = before.resource->disk == Disk::shared;
+  if (after.resource->ensure == Ensure::absent) {
+    const std::string all = many(before.instances.size(), "VM");
+    to.effects.push_back(shared ? all + " stopped; shared disks stay"
+                                : all + " stopped, and removed with their disks for good");
+    to.removes_disks = !shared && !before.instances.empty();
+    return;
+  }
+  std::vector<std::string> gone, anew, fresh;
+  const ByName wanted = by_name(after);
+  for (const Instance& old : before.instances) {
+    const auto now = wanted.find(old.name);
+    if (now == wanted.end())
+      gone.push_back(old.name.value);
+    else if (old.image != now->second->image)
+      fresh.push_back(old.name.value);
+    else if (old.spec_digest != now->second->spec_digest)
+      anew.push_back(old.name.value);
+  }
+  const bool stops = after.resource->ensure == Ensure::stopped;
+  const bool manual = after.resource->update == Update::manual;
+  const std::string how = stops    ? "when they are started"
+                          : manual ? "when they are stopped and started (update: manual)"
+                                   : "one at a time";
+  if (!gone.empty()) {
+    to.effects.push_back((shared ? "removed: " : "removed, their disks retained: ") + listed(gone));
+  }
+  if (!anew.empty())
+    to.effects.push_back("started anew on their disks, " + how + ": " + listed(anew));
+  if (!fresh.empty()) {
+    to.effects.push_back("started anew on fresh disks, " + how +
+                         ", the former retained: " + listed(fresh));
+  }
+  if (begins_to_renew(before, after) && !stops)
+    to.effects.push_back("what is outdated already is started anew, too, one at a time");
+}
+
+// True when an instance that is declared again would get its old disk back, but not its old image.
+bool has_disk_of_other_image(const World& world, const Instance& instance,
+                             const DiskRecord& record) {
+  for (const HostView& host : world.hosts) {
+    for (const RetainedDisk& disk : host.retained) {
+      const bool is_recorded = disk.instance == instance.name && disk.last >= record.incarnation;
+      if (is_recorded && disk.image != instance.image) return true;
+    }
+  }
+  return false;
+}
+
+}  // namespace
+
+Difference difference(const DesiredResource* before, const DesiredResource& after) {
+  Difference made;
+  if (!before) {
+    made.details = details_of_new(*after.resource);
+    return made;
+  }
+  made.details = details_of(*before, after);
+  add_effects(*before, after, made);
+  return made;
+}
+
+std::vector<std::string> disks_put_aside(const DesiredResource& before,
+                                         const DesiredResource& after, const World& world) {
+  std::vector<std::string> names;
+  if (after.resource->ensure == Ensure::absent) return names;
+  // Of what did not answer yet nothing is known.
+  const bool all_known = std::all_of(
+      world.hosts.begin(), world.hosts.end(),
+      [](const HostView& host) { return host.inventory_known || host.state == HostState::lost; });
+  std::set<std::string> with_disk;
+  std::map<std::string, std::string> images;  // of VMs that an earlier change has not reached
+  for (const Observed& seen : world.observed) {
+    if (seen.presence != Presence::absent || seen.overlay) with_disk.insert(seen.name.value);
+    const std::string image = image_of(seen.spec_digest);
+    if (begins_to_renew(before, after) && !image.empty()) images[seen.name.value] = image;
+  }
+  ByName old = by_name(before), all = by_name(after);
+  for (const auto& [name, surplus] : before.idle) old.emplace(name, &surplus);
+  for (const auto& [name, surplus] : after.idle) all.emplace(name, &surplus);
+  for (const auto& [name, now] : all) {
+    if (may_be_replaced(*now)) continue;
+    const auto record = world.disk_records.find(name);
+    const bool recorded = record != world.disk_records.end() && !record->second.abandoned;
+    const auto was = old.find(name);
+    if (was == old.end()) {
+      if (recorded && has_disk_of_other_image(world, *now, record->second)) {
+        names.push_back(name.value);
+      }
+      continue;
+    }
+    const auto runs = images.find(name.value);
+    const bool same = runs == images.end() || runs->second == now->image;
+    const bool keeps_disk = was->second->disk == now->disk || !now->stateful;
+    if (same && keeps_disk && was->second->image == now->image) continue;
+    const bool may_have_disk = !all_known && !before.idle.contains(name);
+    if (recorded || may_have_disk || with_disk.contains(name.value)) names.push_back(name.value);
+  }
+  return names;
+}
+
+std::vector<std::string> find_renamed_stateful(const DesiredResource& before,
+                                               const DesiredResource& after, const World& world) {
+  std::vector<std::string> errors;
+  if (before.resource->ensure == Ensure::absent || after.resource->ensure == Ensure::absent) {
+    return errors;
+  }
+  std::map<std::string, InstanceName> with_data;  // By address.
+  for (const Instance& old : before.instances) {
+    const bool has_run = world.disk_records.contains(old.name);
+    if (has_local_data(old) && has_run) with_data.emplace(old.address, old.name);
+  }
+  for (const Instance& now : after.instances) {
+    const auto old = with_data.find(now.address);
+    if (!now.stateful || old == with_data.end() || old->second == now.name) continue;
+    errors.push_back(now.address + ": the stateful VM " + old->second.value + " would become " +
+                     now.name.value + ", which does not have its disk");
+  }
+  return errors;
+}
+
+}  // namespace cierzo

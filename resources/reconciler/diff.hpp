@@ -1,0 +1,34 @@
+// What a change of what is declared means, in words: for plan, apply, history and rollback. Pure.
+#pragma once
+
+#include <string>
+#include <vector>
+
+#include "resources/model/cluster_state.hpp"
+
+namespace cierzo {
+
+struct Difference {
+  // "memory: 1 GiB -> 2 GiB"; of secrets only that they change. Empty: nothing that a person
+  // has declared differs.
+  std::vector<std::string> details;
+  std::vector<std::string> effects;  // On VMs: "removed, their disks retained: web-server-3"
+  bool removes_disks = false;        // Among the effects.
+};
+
+// `before` is null for what is new.
+[[nodiscard]] Difference difference(const DesiredResource* before, const DesiredResource& after);
+
+// The instances that the change would start on a new disk although their disk holds data: they are
+// stateful or on a shared disk, and get another image or another kind of disk.
+[[nodiscard]] std::vector<std::string> disks_put_aside(const DesiredResource& before,
+                                                       const DesiredResource& after,
+                                                       const World& world);
+
+// One error for each stateful VM whose address the change gives to an instance of another name. A
+// disk belongs to a name, so that address would be served without its data.
+[[nodiscard]] std::vector<std::string> find_renamed_stateful(const DesiredResource& before,
+                                                             const DesiredResource& after,
+                                                             const World& world);
+
+}  // namespace cierzo

@@ -1,0 +1,206 @@
+#include "resources/reconciler/disk_decisions.hpp"
+
+#include <algorithm>
+
+#include "manifests/nearest.hpp"
+#include "resources/scheduler/placement.hpp"
+#include "resources/storage/records.hpp"
+#include "resources/storage/same_storage.hpp"
+
+namespace cierzo {
+namespace {
+
+using Verdict = DiskDecision::Outcome;
+
+struct Found {
+  const DesiredResource* desired = nullptr;
+  const Instance* instance = nullptr;
+  DiskDecision refusal{};  // Why there is none.
+};
+
+Found find_wanted(const World& world, const InstanceName& name) {
+  std::vector<std::string> names;
+  for (const DesiredResource& desired : world.desired) {
+    if (desired.resource->ensure == Ensure::absent) continue;
+    if (desired.idle.contains(name)) {
+      return {
+          nullptr,
+          nullptr,
+          {Verdict::refused, name.value + " is scaled in",
+           "scale its role out first: agentctl scale " + desired.resource->name.value + " ROLE=N"}};
+    }
+    for (const Instance& instance : desired.instances) {
+      if (instance.name == name) return {&desired, &instance};
+      names.push_back(instance.name.value);
+    }
+  }
+  const auto near = manifests::nearest(name.value, names);
+  return {nullptr,
+          nullptr,
+          {Verdict::unknown_name, "no manifest declares an instance " + name.value,
+           near ? "did you mean '" + *near + "'?" : "see the instances: agentctl status"}};
+}
+
+// True when no host where the instance could start has the storage that it has written to.
+bool lacks_storage(const World& world, const Instance& instance, const DiskRecord& record,
+                   const Copies& copies) {
+  if (record.storage.empty()) return false;
+  return std::none_of(world.hosts.begin(), world.hosts.end(), [&](const HostView& host) {
+    const bool has_disk = copies.disks.empty() || copies.disks.front()->host == host.id;
+    return has_disk && WorldIndex::answers(host) && pool_rank(instance, host) &&
+           storage_problem(instance, record, host, false).empty();
+  });
+}
+
+std::string describe_fallback(const WorldIndex& index, const DiskRecord& record,
+                              const Copies& copies) {
+  if (copies.right()) return "its paused VM on " + index.host_name(copies.right()->host);
+  for (const Observed* disk : copies.disks) {
+    if (is_abandoned(record, *disk) || disk->disk_unused) continue;
+    return "its older disk on " + index.host_name(disk->host);
+  }
+  return "an empty disk";
+}
+
+// Of a disk from an earlier release only the file name of the image is known.
+bool is_based_on(const RetainedDisk& disk, const std::string& image) {
+  return image == disk.image || image.ends_with("/" + disk.image);
+}
+
+}  // namespace
+
+DiskDecision abandon_disk(const World& world, const InstanceName& name) {
+  const Found found = find_wanted(world, name);
+  if (!found.instance) return found.refusal;
+  const Instance& instance = *found.instance;
+  const WorldIndex index(world);
+  const Copies copies = index.copies(instance);
+  DiskRecord record = DiskRecords(world, index).of(instance);
+  const auto awaited = find_awaited_disk(world, index, *found.desired, instance, record, copies);
+  const Observed* vm = copies.right();
+  const bool is_stale_vm =
+      vm && vm->run == RunState::paused && awaited && awaited->host != vm->host;
+  if ((vm && !is_stale_vm) || index.in_flight(name)) {
+    return {Verdict::refused, name.value + " is running or starting, and waits for no disk",
+            "nothing was changed; see its state: agentctl describe " + name.value};
+  }
+  if (!copies.unknown.empty()) {
+    return {Verdict::refused, name.value + " may still be running: " + copies.unknown,
+            "wait until its host is lost, or if the host is off: agentctl confirm-lost HOST"};
+  }
+  // A guard only pauses such a VM, which then still has its external disks open. (rule 14)
+  if (const HostView* lost = awaited ? index.host(awaited->host) : nullptr;
+      lost && lost->state == HostState::lost && lost->lost_proof != LostProof::proven &&
+      !instance.external_disks.empty()) {
+    return {Verdict::refused,
+            "a paused VM on " + lost->name + " may still have " +
+                instance.external_disks.front().source + " open",
+            "power the host off, then first: agentctl confirm-lost " + lost->name};
+  }
+  if (!awaited && lacks_storage(world, instance, record, copies)) {
+    std::string sources;
+    for (const auto& [source, identity] : record.storage) {
+      sources += (sources.empty() ? "" : ", ") + source;
+    }
+    record.storage.clear();
+    return {Verdict::changed,
+            name.value + " gives up the storage that it has written to, and continues on " +
+                "whatever its next host has at " + sources,
+            {},
+            record};
+  }
+  const bool has_data = has_local_data(instance) && record.local && !record.abandoned;
+  if (!awaited && !has_data) return {Verdict::unchanged, name.value + " waits for no disk"};
+  const HostId host = awaited ? awaited->host : record.host;
+  // Only the newest disk is given up. An older one may still hold most of the data.
+  if (host != record.next_host || record.host == HostId{}) record.abandoned = true;
+  record.next_host = {};
+  return {Verdict::changed,
+          name.value + " gives up its disk on " + index.host_name(host) + " and continues with " +
+              describe_fallback(index, record, copies),
+          {},
+          record};
+}
+
+DiskDecision request_restore(const World& world, const InstanceName& name, const std::string& id) {
+  const Found found = find_wanted(world, name);
+  if (!found.instance) return found.refusal;
+  const Instance& instance = *found.instance;
+  const auto host = std::find_if(world.hosts.begin(), world.hosts.end(), [&](const HostView& one) {
+    const RetainedDisk* disk = find_retained(&one, id);
+    return disk != nullptr && disk->instance == name;
+  });
+  if (host == world.hosts.end()) {
+    return {Verdict::unknown_name, name.value + " has no retained disk " + id,
+            "see its disks: agentctl disk list " + name.value};
+  }
+  const RetainedDisk& disk = *find_retained(&*host, id);
+  const std::string subject = "disk " + id + " of " + name.value;
+  const std::string on_host = subject + " is on " + host->name + ", which ";
+  if (!WorldIndex::answers(*host)) {
+    return {Verdict::refused, on_host + "is offline", "bring the host back, then try again"};
+  }
+  if (host->drain != HostDrain::no) {
+    return {Verdict::refused, on_host + "is drained", "first: agentctl undrain " + host->name};
+  }
+  if (host->maintenance || world.maintenance) {
+    return {Verdict::refused, on_host + "is in maintenance", "first: agentctl maintenance off"};
+  }
+  if (!pool_rank(instance, *host)) {
+    return {Verdict::refused, on_host + "is not in the instance's pool",
+            "add the host to `pool` in the manifest first"};
+  }
+  if (instance.disk != Disk::local || !is_based_on(disk, instance.image)) {
+    return {Verdict::refused,
+            subject + " is a local disk based on " + disk.image + ", but the manifest now " +
+                (instance.disk == Disk::local ? "names " + instance.image : "says disk: shared"),
+            "go back to that image: agentctl rollback " + instance.resource.value};
+  }
+  const WorldIndex index(world);
+  Rooms rooms(world, index);
+  // The VM must not be shut down if it could not start again.
+  const Observed* vm = index.copies(instance).right();
+  const bool needs_capacity =
+      found.desired->resource->ensure == Ensure::running && (!vm || vm->host != host->id);
+  std::string problem = rooms.storage_problem(instance, *host);
+  if (problem.empty() && needs_capacity) {
+    problem = cannot_take(for_return(*rooms.of(host->id)), instance);
+  }
+  if (!problem.empty()) {
+    return {Verdict::refused, on_host + problem, "fix that on " + host->name + ", then try again"};
+  }
+  DiskRecord record = rooms.records().of(instance);
+  if (!record.restore.empty() && record.restore != id) {
+    return {Verdict::refused, "disk " + record.restore + " of " + name.value + " is being restored",
+            "wait until that has ended: agentctl disk list " + name.value};
+  }
+  record.instance = name;
+  record.resource = instance.resource;
+  record.restore = id;
+  record.restore_host = host->id;
+  return {Verdict::changed,
+          name.value + " is shut down and continues with disk " + id + " on " + host->name +
+              "; its current disk is retained in turn",
+          {},
+          record};
+}
+
+std::vector<std::string> instances_awaiting(const World& world, HostId lost) {
+  const WorldIndex index(world);
+  const DiskRecords records(world, index);
+  std::vector<std::string> names;
+  for (const DesiredResource& desired : world.desired) {
+    if (desired.resource->ensure == Ensure::absent) continue;
+    for (const Instance& instance : desired.instances) {
+      const Copies copies = index.copies(instance);
+      const auto awaited =
+          find_awaited_disk(world, index, desired, instance, records.of(instance), copies);
+      if (awaited && awaited->host == lost && copies.live.empty()) {
+        names.push_back(instance.name.value);
+      }
+    }
+  }
+  return names;
+}
+
+}  // namespace cierzo

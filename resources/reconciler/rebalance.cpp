@@ -1,0 +1,265 @@
+#include "resources/reconciler/rebalance.hpp"
+
+#include <algorithm>
+#include <map>
+#include <tuple>
+
+#include "resources/reconciler/planner.hpp"
+
+namespace cierzo {
+namespace {
+
+// Instances looked at, and hosts for each of them: some 50 ms at most, which a leader can be busy.
+constexpr std::size_t looks_max = 200'000;
+// Hosts whose fullness differs by less are not worth a stop and a start.
+constexpr double uneven = 0.1;
+
+struct Tenant {
+  const DesiredResource* desired = nullptr;
+  const Instance* instance = nullptr;
+  Incarnation copy;
+  HostId on;
+  std::vector<const Observed*> tried;   // Where it could not be started lately it is not sent.
+  bool stays = false;                   // It must, or has moved already.
+  const HostView* live_from = nullptr;  // Where it could leave while it runs;
+  bool only_live = false;               // and it must not leave otherwise.
+  [[nodiscard]] const RoleName& role() const { return instance->roles.front(); }
+};
+
+// What a move is for; an earlier one goes before all later ones.
+enum class Aim { rule, spread, pool, fullness };
+
+double fullness(const Room& room) {
+  const auto total = static_cast<double>(room.host->memory_total_kib);
+  return total <= 0 ? 1 : 1 - static_cast<double>(room.memory_free_kib) / total;
+}
+
+std::string percent(double share) {
+  return std::to_string(static_cast<int>(share * 100 + 0.5)) + " %";
+}
+
+class Balance {
+ public:
+  explicit Balance(const World& world) : world_(world), index_(world), rooms_(world, index_) {
+    for (std::size_t i = 0; i < world.desired.size(); ++i) {
+      if (world.desired[i].resource->ensure != Ensure::running) continue;
+      for (std::size_t which = 0; which < world.desired[i].instances.size(); ++which) add(i, which);
+    }
+    // Those whose leaving costs nothing but time first, then the largest: so fewer move.
+    std::stable_sort(tenants_.begin(), tenants_.end(), [](const Tenant& a, const Tenant& b) {
+      const auto key = [](const Tenant& one) {
+        return std::tuple(one.instance->disk == Disk::local && !one.live_from,
+                          ~one.instance->memory_kib);
+      };
+      return key(a) < key(b);
+    });
+  }
+
+  std::vector<Better> make() {
+    while (looks_ < looks_max && (improve(Aim::rule) || improve(Aim::spread) ||
+                                  improve(Aim::pool) || improve(Aim::fullness))) {
+    }
+    return std::move(moves_);
+  }
+
+  std::vector<std::string> broken() const {
+    std::vector<std::string> lines;
+    for (const Tenant& tenant : tenants_) {
+      const std::string why = rooms_.neighbours().against(*tenant.instance, tenant.on);
+      const std::string host = index_.host_name(tenant.on);
+      if (why.empty()) continue;
+      lines.push_back(tenant.instance->name.value + " on " + host + " breaks a rule: " + host +
+                      " " + why);
+    }
+    return lines;
+  }
+
+  [[nodiscard]] std::vector<std::string> bound_by_storage() const {
+    std::vector<std::string> lines;
+    for (const Tenant& tenant : tenants_) {
+      const std::string why = rooms_.why_storage_binds(*tenant.instance, tenant.on);
+      if (why.empty()) continue;
+      lines.push_back(tenant.instance->name.value + " stays on " + index_.host_name(tenant.on) +
+                      ": " + why);
+    }
+    return lines;
+  }
+
+ private:
+  void add(std::size_t resource, std::size_t which) {
+    const DesiredResource& desired = world_.desired[resource];
+    const Instance& instance = desired.instances[which];
+    const auto on = seat_of(index_, desired, resource, which);
+    if (!on || !rooms_.of(*on)) return;
+    const Copies copies = index_.copies(resource, which);
+    const Observed* copy = copies.right();
+    Tenant tenant{&desired, &instance, {}, *on, copies.tried, true};
+    ++siblings_[{instance.resource, tenant.role()}][*on];
+    if (copy) {
+      const HostView& host = *rooms_.of(*on)->host;
+      const bool well = copy->run == RunState::running && copies.unknown.empty() &&
+                        copies.disks.empty() && !index_.in_flight(instance.name) &&
+                        std::none_of(copy->roles.begin(), copy->roles.end(), [](const auto& role) {
+                          return role.second.health == Health::failing;
+                        });
+      const bool free = !has_local_data(instance);
+      tenant.copy = copy->incarnation;
+      if (can_migrate(host, instance, *copy)) tenant.live_from = &host;
+      tenant.only_live = !free;
+      tenant.stays =
+          !well || (!free && !tenant.live_from) || host.maintenance || host.drain != HostDrain::no;
+    }
+    tenants_.push_back(tenant);
+  }
+
+  // Others are on this host because it is.
+  [[nodiscard]] bool is_followed(const Tenant& tenant) const {
+    const auto& rules = tenant.desired->resource->rules;
+    if (rules.empty()) return false;
+    return std::any_of(tenants_.begin(), tenants_.end(), [&](const Tenant& other) {
+      if (other.desired != tenant.desired || other.on != tenant.on) return false;
+      return std::any_of(
+          other.instance->roles.begin(), other.instance->roles.end(), [&](const RoleName& role) {
+            const auto found = rules.find(role);
+            return found != rules.end() && found->second.with.contains(tenant.role());
+          });
+    });
+  }
+
+  // Why it is worse off there than it could be; empty: it is not, in this respect.
+  std::string complaint(const Tenant& tenant, Aim aim) {
+    const Room& from = *rooms_.of(tenant.on);
+    const auto rank = pool_rank(*tenant.instance, *from.host);
+    switch (aim) {
+      case Aim::rule: {
+        const std::string why = rooms_.neighbours().against(*tenant.instance, tenant.on);
+        if (!why.empty()) return from.host->name + " " + why;
+        return rank ? "" : from.host->name + " is not in its pool";
+      }
+      case Aim::spread: {
+        const int here = siblings_[{tenant.instance->resource, tenant.role()}][tenant.on];
+        return here < 2 ? ""
+                        : from.host->name + " runs " + std::to_string(here) + " of " +
+                              tenant.role().value;
+      }
+      case Aim::pool:
+        return rank.value_or(0) == 0 ? "" : "its pool has " + from.host->name + " later";
+      case Aim::fullness:
+        return fullness(from) < uneven
+                   ? ""
+                   : from.host->name + " is " + percent(fullness(from)) + " full";
+    }
+    return {};
+  }
+
+  bool is_better(const Tenant& tenant, const Room& to, Aim aim) {
+    if (aim == Aim::rule) return true;
+    auto& siblings = siblings_[{tenant.instance->resource, tenant.role()}];
+    const int here = siblings[tenant.on], there = siblings[to.host->id];
+    if (aim == Aim::spread) return here - there >= 2;
+    if (there + 1 > here) return false;
+    const Room& from = *rooms_.of(tenant.on);
+    const auto rank_here = pool_rank(*tenant.instance, *from.host);
+    const auto rank_there = pool_rank(*tenant.instance, *to.host);
+    if (aim == Aim::pool) return rank_there < rank_here;
+    // It must not be the other way round then.
+    const auto size = static_cast<double>(tenant.instance->memory_kib);
+    const double left = fullness(from) - size / static_cast<double>(from.host->memory_total_kib);
+    const double got = fullness(to) + size / static_cast<double>(to.host->memory_total_kib);
+    return rank_there <= rank_here && fullness(from) - fullness(to) >= uneven && left >= got;
+  }
+
+  const Room* find(const Tenant& tenant, Aim aim) {
+    Wish wish;
+    wish.instance = tenant.instance;
+    wish.leaves = tenant.on;
+    if (tenant.only_live) wish.live_from = tenant.live_from;
+    const auto& siblings = siblings_[{tenant.instance->resource, tenant.role()}];
+    const Room* best = nullptr;
+    std::tuple<int, std::size_t, double> best_key;
+    for (const Room& room : rooms_.all()) {
+      ++looks_;
+      const bool allowed = pool_rank(*tenant.instance, *room.host).has_value() &&
+                           !failed_start(tenant.tried, room.host->id);
+      if (!allowed || !is_better(tenant, room, aim) || !refusal(wish, rooms_, room).empty())
+        continue;
+      const auto count = siblings.find(room.host->id);
+      const std::tuple key{count == siblings.end() ? 0 : count->second,
+                           pool_rank(*tenant.instance, *room.host).value_or(0), fullness(room)};
+      if (best && !(key < best_key)) continue;
+      best = &room;
+      best_key = key;
+    }
+    return best;
+  }
+
+  // Those that can be better off move, in one walk over all: on a large site one for each would
+  // take seconds. Of full hosts the fullest gives first; once it is one that has given, they are
+  // put in order anew.
+  bool improve(Aim aim) {
+    looks_ += tenants_.size();
+    std::vector<Tenant*> order;
+    for (Tenant& tenant : tenants_) {
+      if (!tenant.stays) order.push_back(&tenant);
+    }
+    if (aim == Aim::fullness) {
+      std::stable_sort(order.begin(), order.end(), [&](const Tenant* a, const Tenant* b) {
+        return fullness(*rooms_.of(a->on)) > fullness(*rooms_.of(b->on));
+      });
+    }
+    const std::size_t before = moves_.size();
+    double fullest_that_gave = 0;
+    for (Tenant* tenant : order) {
+      if (looks_ >= looks_max) break;
+      const Room& from = *rooms_.of(tenant->on);
+      if (aim == Aim::fullness && fullness(from) < fullest_that_gave) break;
+      std::string why = complaint(*tenant, aim);
+      const Room* to = why.empty() ? nullptr : find(*tenant, aim);
+      if (!to || is_followed(*tenant)) continue;
+      move(*tenant, *to, aim, std::move(why));
+      fullest_that_gave = std::max(fullest_that_gave, fullness(from));
+    }
+    return moves_.size() > before;
+  }
+
+  void move(Tenant& tenant, const Room& to, Aim aim, std::string why) {
+    auto& siblings = siblings_[{tenant.instance->resource, tenant.role()}];
+    const HostId there = to.host->id;
+    Wish live;
+    live.instance = tenant.instance;
+    live.live_from = tenant.live_from;
+    const bool runs_on = tenant.live_from && refusal(live, rooms_, to).empty();
+    if (aim == Aim::spread) why += ", " + to.host->name + " " + std::to_string(siblings[there]);
+    if (aim == Aim::fullness) why += ", " + to.host->name + " " + percent(fullness(to));
+    moves_.push_back({{tenant.instance->name, tenant.copy, tenant.on, there},
+                      std::move(why),
+                      tenant.instance->disk == Disk::local && !runs_on,
+                      runs_on});
+    --siblings[tenant.on];
+    ++siblings[there];
+    rooms_.give_back(tenant.on, *tenant.instance);
+    rooms_.take(there, *tenant.instance);
+    tenant.on = there;
+    tenant.stays = true;
+  }
+
+  const World& world_;
+  WorldIndex index_;
+  Rooms rooms_;
+  std::vector<Tenant> tenants_;
+  std::map<std::pair<ResourceName, RoleName>, std::map<HostId, int>> siblings_;
+  std::vector<Better> moves_;
+  std::size_t looks_ = 0;
+};
+
+}  // namespace
+
+std::vector<Better> rebalance(const World& world) { return Balance(world).make(); }
+
+std::vector<std::string> bound_by_storage(const World& world) {
+  return Balance(world).bound_by_storage();
+}
+
+std::vector<std::string> broken_rules(const World& world) { return Balance(world).broken(); }
+
+}  // namespace cierzo

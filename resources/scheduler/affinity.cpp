@@ -1,0 +1,125 @@
+#include "resources/scheduler/affinity.hpp"
+
+#include <algorithm>
+
+namespace cierzo {
+namespace {
+
+template <class Who>
+bool has_role(const Who& who, const RoleName& role) {
+  return std::find(who.roles.begin(), who.roles.end(), role) != who.roles.end();
+}
+
+// ROLE is one of the same resource; RESOURCE and RESOURCE.ROLE are of any.
+template <class Other>
+bool means(const std::string& name, const ResourceName& own, const Other& other) {
+  if (other.resource.value == name) return true;
+  const std::string& resource = other.resource.value;
+  return std::any_of(other.roles.begin(), other.roles.end(), [&](const RoleName& role) {
+    return (other.resource == own && role.value == name) || resource + "." + role.value == name;
+  });
+}
+
+// Does a rule of the one speak against the other?
+template <class One, class Other>
+bool shuns(const Resource& resource, const One& one, const Other& other) {
+  return std::any_of(one.roles.begin(), one.roles.end(), [&](const RoleName& role) {
+    const auto found = resource.rules.find(role);
+    if (found == resource.rules.end()) return false;
+    const RoleRules& rules = found->second;
+    if (rules.apart && other.resource == one.resource && has_role(other, role)) return true;
+    return std::any_of(rules.apart_from.begin(), rules.apart_from.end(),
+                       [&](const std::string& name) { return means(name, resource.name, other); });
+  });
+}
+
+}  // namespace
+
+std::optional<HostId> seat_of(const WorldIndex& index, const DesiredResource& desired,
+                              std::size_t resource, std::size_t which) {
+  // Others may be about what is left of it elsewhere: its old disk, say.
+  const InFlight* command = index.in_flight(desired.instances[which].name);
+  if (command && std::holds_alternative<StartVm>(command->action.work)) return command->action.on;
+  const Copies copies = index.copies(resource, which);
+  if (const Observed* copy = copies.right()) return copy->host;
+  if (!copies.arrivals.empty()) return copies.arrivals.front()->host;
+  if (!copies.disks.empty()) return copies.disks.front()->host;
+  return std::nullopt;
+}
+
+Neighbours::Neighbours(const World& world, const WorldIndex& index) {
+  std::unordered_map<std::string_view, const Resource*> all;
+  for (const DesiredResource& desired : world.desired) {
+    if (desired.resource->rules.empty()) continue;
+    if (all.empty()) {
+      for (const DesiredResource& one : world.desired) {
+        all.emplace(one.resource->name.value, one.resource.get());
+      }
+    }
+    concerned_.emplace(desired.resource->name.value, desired.resource.get());
+    for (const auto& [role, rules] : desired.resource->rules) {
+      for (const std::string_view name : rules.apart_from) {
+        const auto other = all.find(name.substr(0, name.find('.')));
+        if (other != all.end()) concerned_.insert(*other);
+      }
+    }
+  }
+  if (concerned_.empty()) return;
+  for (std::size_t i = 0; i < world.desired.size(); ++i) {
+    const DesiredResource& desired = world.desired[i];
+    if (!concerned_.contains(desired.resource->name.value)) continue;
+    for (std::size_t which = 0; which < desired.instances.size(); ++which) {
+      const Instance& instance = desired.instances[which];
+      // The disk of one that is stopped keeps nobody away.
+      if (desired.resource->ensure != Ensure::running && !index.may_run(instance.name)) continue;
+      if (const auto on = seat_of(index, desired, i, which)) put(*on, instance);
+    }
+    for (const auto& [name, idle] : desired.idle) {
+      if (const Observed* going = index.may_run(name)) put(going->host, idle);
+    }
+  }
+}
+
+void Neighbours::put(HostId on, const Instance& instance) {
+  if (!concerned_.contains(instance.resource.value)) return;
+  auto& there = on_[on.value];
+  const auto is_it = [&](const Tenant& one) { return one.name == instance.name; };
+  if (std::any_of(there.begin(), there.end(), is_it)) return;
+  there.push_back({instance.name, instance.resource, instance.roles});
+}
+
+void Neighbours::remove(HostId on, const Instance& instance) {
+  const auto there = on_.find(on.value);
+  if (there == on_.end()) return;
+  std::erase_if(there->second, [&](const Tenant& one) { return one.name == instance.name; });
+}
+
+std::string Neighbours::against(const Instance& instance, HostId on) const {
+  const auto own = concerned_.find(instance.resource.value);
+  if (own == concerned_.end()) return {};
+  static const std::vector<Tenant> nobody;
+  const auto found = on_.find(on.value);
+  const auto& there = found == on_.end() ? nobody : found->second;
+  for (const Tenant& other : there) {
+    if (other.name == instance.name) continue;
+    if (shuns(*own->second, instance, other) ||
+        shuns(*concerned_.at(other.resource.value), other, instance)) {
+      return "runs " + other.name.value + ", from which it is kept apart";
+    }
+  }
+  for (const RoleName& role : instance.roles) {
+    const auto rules = own->second->rules.find(role);
+    if (rules == own->second->rules.end()) continue;
+    for (const RoleName& needed : rules->second.with) {
+      const auto has_it = [&](const Tenant& other) {
+        return other.resource == instance.resource && has_role(other, needed);
+      };
+      if (!has_role(instance, needed) && std::none_of(there.begin(), there.end(), has_it)) {
+        return "runs no " + needed.value + ", with which it is to be";
+      }
+    }
+  }
+  return {};
+}
+
+}  // namespace cierzo

@@ -1,0 +1,406 @@
+#include "resources/scheduler/placement.hpp"
+
+#include <algorithm>
+#include <tuple>
+
+#include "resources/common/ipv4.hpp"
+#include "resources/model/unreachable_hosts.hpp"
+#include "resources/storage/same_storage.hpp"
+
+namespace cierzo {
+namespace {
+
+constexpr std::size_t reasons_max = 32;  // hosts that one reason names; the rest is counted
+
+std::string mebibytes(std::uint64_t kib) { return std::to_string(kib / 1024) + " MiB"; }
+
+std::string state_problem(const HostView& host) {
+  switch (host.state) {
+    case HostState::lost:
+      return "is lost";
+    case HostState::suspect:
+      return "is suspect";
+    case HostState::held:
+      return "is held";
+    case HostState::alive:
+      break;
+  }
+  if (!host.inventory_known) return "has not reported yet";
+  if (!host.hypervisor_answers) return "has a hypervisor that does not answer";
+  if (!host.guard_error.empty()) return "is not guarded: " + host.guard_error;
+  return {};
+}
+
+// What runs there may be started again there; nothing else is.
+std::string closed(const HostView& host, const Wish* wish = nullptr) {
+  if (wish && wish->leaves == host.id) return "is the one that it leaves";
+  if (host.drain != HostDrain::no) return "is drained";
+  return host.maintenance ? "is in maintenance" : "";
+}
+
+// A host lists all images of its folder, but of absolute paths only those it was asked about.
+bool has_answered(const HostView& host, const std::string& image) {
+  const auto& asked = host.images_asked;
+  return !image.starts_with('/') || host.images.contains(image) ||
+         std::binary_search(asked.begin(), asked.end(), image);
+}
+
+std::string image_problem(const HostView& host, const std::string& image) {
+  if (host.images.contains(image)) return {};
+  if (!has_answered(host, image)) return "has not said yet whether it has " + image;
+  return "has no image " + image +
+         (host.outdated ? ", and its agent, of an earlier release, gets none from others" : "");
+}
+
+// What of it an agent of an earlier release would start otherwise, or not at all.
+std::string release_problem(const HostView& host, const Instance& instance) {
+  const bool known = instance.network == NetworkBy::agent && instance.ssh == Ssh{};
+  if (!host.outdated || known) return {};
+  return "has an agent of an earlier release, which cannot set up such a guest: upgrade it";
+}
+
+std::string network_problem(const HostView& host, const Instance& instance) {
+  const auto holds = [&](const std::string& cidr) { return in_network(instance.address, cidr); };
+  if (host.networks.empty() || std::any_of(host.networks.begin(), host.networks.end(), holds)) {
+    return {};
+  }
+  return "has no network that holds " + instance.address;
+}
+
+std::string room_problem(const Room& room, const Instance& instance, bool beside_kept) {
+  const std::uint64_t memory_kept = beside_kept ? room.memory_kept_kib : 0;
+  const std::uint64_t memory = room.memory_free_kib - std::min(room.memory_free_kib, memory_kept);
+  if (memory < instance.memory_kib) {
+    // What it keeps for itself is told where it makes the difference.
+    return "has " + mebibytes(memory) + " of memory free, not " + mebibytes(instance.memory_kib) +
+           (room.memory_returning_kib < memory_kept + instance.memory_kib
+                ? ""
+                : ", and keeps " + mebibytes(room.host->memory_kept_kib) + " for itself");
+  }
+  const int cpus = std::max(room.cpus_free - (beside_kept ? room.cpus_kept : 0), 0);
+  if (cpus < instance.vcpus) {
+    return "has " + std::to_string(cpus) + " CPUs free, not " + std::to_string(instance.vcpus);
+  }
+  return {};
+}
+
+// The smallest is the best of the hosts that can take it.
+using Preference =
+    std::tuple<bool, bool, int, int, std::size_t, std::uint64_t, int, std::string_view>;
+
+Preference preference(const Wish& wish, const Room& room, std::size_t rank) {
+  const HostId id = room.host->id;
+  const Failure* failure = failed_start(*wish.tried, id);
+  const int failures = failure ? failure->count : 0;
+  const auto siblings = wish.siblings->find(id);
+  return {wish.towards.has_value() && wish.towards != id,
+          wish.avoid == id,
+          failures < starts_before_other_host ? 0 : failures,
+          siblings == wish.siblings->end() ? 0 : siblings->second,
+          rank,
+          ~room.memory_free_kib,
+          -room.cpus_free,
+          room.host->name};
+}
+
+// Why it cannot come there from `wish.live_from` while it runs, its image apart.
+std::string live_problem(const Wish& wish, const HostView& host) {
+  if (!wish.live_from || host.migrates) return {};
+  const std::string& why = host.migration_problem;
+  return "takes no VM that runs" + (why.empty() ? "" : ": " + why);
+}
+
+// What comes is less than the whole disk: the rest is in the image.
+std::string other_image(const Wish& wish, const HostView& host) {
+  const Instance& instance = *wish.instance;
+  if (!wish.live_from || instance.disk == Disk::shared) return {};
+  const auto here = wish.live_from->contents.find(instance.image);
+  const auto there = host.contents.find(instance.image);
+  const bool known = here != wish.live_from->contents.end() && there != host.contents.end() &&
+                     !here->second.files.empty() && !there->second.files.empty();
+  if (!known) return "is not known to have the same " + instance.image;
+  return digest_of(here->second) == digest_of(there->second)
+             ? ""
+             : "has another " + instance.image + " than " + wish.live_from->name;
+}
+
+// One sentence that names every host and what it lacks.
+class Refusals {
+ public:
+  void add(const std::string& host, const std::string& why) {
+    if (++count_ > reasons_max) return;
+    text_ += (text_.empty() ? "" : "; ") + host + " " + why;
+  }
+  [[nodiscard]] std::string text() const {
+    if (count_ == 0) return "no host can take it: the site has none";
+    std::string text = "no host can take it: " + text_;
+    if (count_ > reasons_max) text += "; and " + std::to_string(count_ - reasons_max) + " more";
+    return text;
+  }
+
+ private:
+  std::string text_;
+  std::size_t count_ = 0;
+};
+
+bool is_of_site(const std::string& name, const Rooms& rooms) {
+  return std::any_of(rooms.all().begin(), rooms.all().end(), [&](const Room& room) {
+    return room.host->name == name || room.host->address == name;
+  });
+}
+
+}  // namespace
+
+void Room::take(std::uint64_t memory_kib, int cpus) {
+  memory_free_kib -= std::min(memory_free_kib, memory_kib);
+  memory_returning_kib -= std::min(memory_returning_kib, memory_kib);
+  cpus_free -= cpus;
+}
+
+void Room::give_back(std::uint64_t memory_kib, int cpus) {
+  // Where nothing is free the host may have lent of its own: it gets that first.
+  const std::uint64_t own = host->memory_kept_kib;
+  const std::uint64_t lent = memory_free_kib == 0 ? own - std::min(own, memory_returning_kib) : 0;
+  memory_free_kib += memory_kib - std::min(memory_kib, lent);
+  memory_returning_kib += memory_kib;
+  cpus_free += cpus;
+}
+
+Room for_return(Room room) {
+  room.memory_free_kib = room.memory_returning_kib;
+  return room;
+}
+
+Rooms::Rooms(const World& world, const WorldIndex& index)
+    : neighbours_(world, index), records_(world, index) {
+  rooms_.reserve(world.hosts.size());
+  for (const HostView& host : world.hosts) {
+    by_id_.emplace(host.id.value, rooms_.size());
+    Room& room = rooms_.emplace_back();
+    room.host = &host;
+    room.memory_free_kib = host.memory_free_kib;
+    room.memory_returning_kib = std::max(host.memory_free_kib, host.memory_returning_kib);
+    room.cpus_free = host.cpus_free;
+  }
+  for (const InFlight& command : world.in_flight) {
+    if (!index.host(command.action.on)) continue;
+    Room* room = of(command.action.on);
+    if (loads_host(command.action.work)) ++room->actions;
+    if (const auto* start = std::get_if<StartVm>(&command.action.work)) {
+      take(command.action.on, start->instance);
+    } else if (const auto* migrate = std::get_if<MigrateVm>(&command.action.work)) {
+      // It will not come, and may need that room to start anew.
+      if (!tells_of_its_work(room->host)) continue;
+      // Once it has begun to arrive, that host counts it itself.
+      const bool there =
+          std::any_of(world.observed.begin(), world.observed.end(), [&](const Observed& seen) {
+            return seen.arrival != Arrival::no && seen.presence == Presence::present &&
+                   seen.host == migrate->to && seen.name == command.action.instance;
+          });
+      if (!there) take(migrate->to, migrate->instance);
+    }
+  }
+}
+
+Room* Rooms::of(HostId id) {
+  const auto found = by_id_.find(id.value);
+  return found == by_id_.end() ? nullptr : &rooms_[found->second];
+}
+
+std::string Rooms::storage_problem(const Instance& instance, const HostView& host,
+                                   bool live) const {
+  if (instance.external_disks.empty()) return {};
+  return cierzo::storage_problem(instance, records_.of(instance), host, live);
+}
+
+std::string Rooms::why_storage_binds(const Instance& instance, HostId home) const {
+  if (instance.external_disks.empty()) return {};
+  std::string why;
+  for (const Room& room : rooms_) {
+    const HostView& host = *room.host;
+    if (host.id == home || !WorldIndex::answers(host) || !pool_rank(instance, host)) continue;
+    const std::string problem = storage_problem(instance, host);
+    if (problem.empty() || find_unreported(instance, host)) return {};
+    if (why.empty()) why = host.name + " " + problem;
+  }
+  return why;
+}
+
+void Rooms::take(HostId id, const Instance& instance) {
+  Room* room = of(id);
+  if (!room) return;
+  room->take(instance.memory_kib, instance.vcpus);
+  neighbours_.put(id, instance);
+}
+
+void Rooms::give_back(HostId id, const Instance& instance) {
+  Room* room = of(id);
+  if (!room) return;
+  room->give_back(instance.memory_kib, instance.vcpus);
+  neighbours_.remove(id, instance);
+}
+
+void Rooms::keep(HostId id, const Instance& instance) {
+  Room* room = of(id);
+  if (!room) return;
+  kept_ = true;
+  room->memory_kept_kib += instance.memory_kib;
+  room->cpus_kept += instance.vcpus;
+}
+
+void Rooms::forget_kept() {
+  if (!kept_) return;
+  kept_ = false;
+  for (Room& room : rooms_) {
+    room.memory_kept_kib = 0;
+    room.cpus_kept = 0;
+  }
+}
+
+std::string cannot_take(const Room& room, const Instance& instance, bool beside_kept) {
+  const HostView& host = *room.host;
+  if (const std::string problem = state_problem(host); !problem.empty()) return problem;
+  if (const std::string problem = image_problem(host, instance.image); !problem.empty()) {
+    return problem;
+  }
+  return cannot_take_with_image(room, instance, beside_kept);
+}
+
+std::string cannot_take_with_image(const Room& room, const Instance& instance, bool beside_kept) {
+  const HostView& host = *room.host;
+  if (const std::string problem = state_problem(host); !problem.empty()) return problem;
+  if (const std::string problem = release_problem(host, instance); !problem.empty()) {
+    return problem;
+  }
+  if (const std::string problem = network_problem(host, instance); !problem.empty()) {
+    return problem;
+  }
+  return room_problem(room, instance, beside_kept);
+}
+
+bool could_ever_take(const HostView& host, const Instance& instance) {
+  return state_problem(host).empty() && release_problem(host, instance).empty() &&
+         network_problem(host, instance).empty() && instance.memory_kib <= host.memory_total_kib &&
+         instance.vcpus <= host.cpus_total;
+}
+
+std::vector<std::string> awaited(const Instance& instance, const Rooms& rooms) {
+  std::vector<std::string> names;
+  for (const Room& room : rooms.all()) {
+    const bool open = state_problem(*room.host).empty() && closed(*room.host).empty();
+    if (!open || !pool_rank(instance, *room.host)) continue;
+    if (!has_answered(*room.host, instance.image)) names.push_back(room.host->name);
+  }
+  return names;
+}
+
+const Failure* failed_start(const std::vector<const Observed*>& tried, HostId host) {
+  for (const Observed* seen : tried) {
+    if (seen->host == host && seen->start.count > 0) return &seen->start;
+  }
+  return nullptr;
+}
+
+std::string refusal(const Wish& wish, const Rooms& rooms, const Room& room) {
+  std::string why = closed(*room.host, &wish);
+  // Storage comes before a missing base image or a lack of memory: fixing those would not help.
+  const Instance& instance = *wish.instance;
+  const bool lacks_shared_image =
+      instance.disk == Disk::shared && !room.host->images.contains(instance.image);
+  if (why.empty() && state_problem(*room.host).empty() && !lacks_shared_image) {
+    why = rooms.storage_problem(instance, *room.host, wish.live_from != nullptr);
+  }
+  if (why.empty()) why = live_problem(wish, *room.host);
+  const bool returns = wish.home == room.host->id && !wish.live_from;
+  if (why.empty()) {
+    why = cannot_take(returns ? for_return(room) : room, *wish.instance, wish.beside_kept);
+  }
+  if (why.empty()) why = other_image(wish, *room.host);
+  if (why.empty()) why = rooms.neighbours().against(*wish.instance, room.host->id);
+  return why;
+}
+
+Placement place(const Wish& wish, const Rooms& rooms) {
+  const Instance& instance = *wish.instance;
+  Refusals refusals;
+  for (const std::string& name : instance.pool) {
+    if (!is_of_site(name, rooms)) refusals.add(name, "is in its pool but no host of this site");
+  }
+  const Room* best = nullptr;
+  Preference best_preference;
+  for (const Room& room : rooms.all()) {
+    const auto rank = pool_rank(instance, *room.host);
+    if (!rank) continue;
+    const std::string why = refusal(wish, rooms, room);
+    if (!why.empty()) {
+      refusals.add(room.host->name, why);
+      continue;
+    }
+    const Preference this_one = preference(wish, room, *rank);
+    if (best && !(this_one < best_preference)) continue;
+    best = &room;
+    best_preference = this_one;
+  }
+  Placement placement;
+  if (!best) {
+    placement.reason = refusals.text();
+    return placement;
+  }
+  placement.host = best->host;
+  if (const Failure* failure = failed_start(*wish.tried, best->host->id)) {
+    placement.not_before = due(*failure);
+    placement.reason = failure->error;
+  }
+  return placement;
+}
+
+const HostView* place_copy(const Wish& wish, const Rooms& rooms) {
+  const Instance& instance = *wish.instance;
+  const HostView* best = nullptr;
+  std::tuple<bool, bool, int, Preference> best_preference;
+  for (const Room& room : rooms.all()) {
+    const HostView& host = *room.host;
+    const auto rank = pool_rank(instance, host);
+    if (!rank || host.outdated || host.images.contains(instance.image) ||
+        !closed(host, &wish).empty() || !live_problem(wish, host).empty() ||
+        !rooms.storage_problem(instance, host, wish.live_from != nullptr).empty() ||
+        !cannot_take_with_image(room, instance, wish.beside_kept).empty() ||
+        !rooms.neighbours().against(instance, host.id).empty()) {
+      continue;
+    }
+    const ImageCopy* copy = copy_to(host, instance.image);
+    const bool busy = std::any_of(
+        host.copies.begin(), host.copies.end(),
+        [&](const ImageCopy& other) { return other.under_way && other.image != instance.image; });
+    const std::tuple<bool, bool, int, Preference> this_one{!copy || !copy->under_way, busy,
+                                                           copy ? copy->failure.count : 0,
+                                                           preference(wish, room, *rank)};
+    if (best && !(this_one < best_preference)) continue;
+    best = &host;
+    best_preference = this_one;
+  }
+  return best;
+}
+
+const HostView* place_later(const Wish& wish, const Rooms& rooms) {
+  const Instance& instance = *wish.instance;
+  const HostView* best = nullptr;
+  std::tuple<bool, bool, Preference> best_preference;
+  for (const Room& room : rooms.all()) {
+    const auto rank = pool_rank(instance, *room.host);
+    if (!rank || !closed(*room.host, &wish).empty() || !could_ever_take(*room.host, instance) ||
+        !rooms.storage_problem(instance, *room.host).empty() ||
+        !rooms.neighbours().against(instance, room.host->id).empty()) {
+      continue;
+    }
+    const std::tuple<bool, bool, Preference> this_one{!room.host->images.contains(instance.image),
+                                                      !room_problem(room, instance, true).empty(),
+                                                      preference(wish, room, *rank)};
+    if (best && !(this_one < best_preference)) continue;
+    best = room.host;
+    best_preference = this_one;
+  }
+  return best;
+}
+
+}  // namespace cierzo

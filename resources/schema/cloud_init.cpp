@@ -1,0 +1,173 @@
+#include "resources/schema/cloud_init.hpp"
+
+#include <algorithm>
+#include <optional>
+#include <string_view>
+
+#include "manifests/source.hpp"
+
+namespace cierzo {
+namespace {
+
+using manifests::Diagnostic;
+using manifests::Position;
+using manifests::Value;
+
+// Travels with every start of a machine. Whoever needs more has it included by `#include`.
+constexpr std::size_t user_data_max = 64 * 1024;
+constexpr std::size_t keys_max = 64, key_max = 16 * 1024;
+
+// How the forms begin that cloud-init tells apart ("User data formats" in its documentation).
+constexpr std::string_view user_data_forms[] = {
+    "#cloud-config", "#!",           "#include",      "#cloud-boothook",
+    "#part-handler", "## template:", "Content-Type:", "MIME-Version:"};
+
+std::optional<std::string> read_text(const std::string& path, const Position& at,
+                                     const std::string& where, const FileReader& read_file,
+                                     std::vector<Diagnostic>& diagnostics) {
+  std::string reason;
+  auto text = read_file(path, reason);
+  if (!text) {
+    diagnostics.push_back(manifests::mistake(at, where, path + ": " + reason));
+    return std::nullopt;
+  }
+  if (const auto defect = manifests::Source(*text, path).defect()) {
+    diagnostics.push_back(
+        manifests::mistake(defect->at, where, defect->what + ": " + defect->expected));
+    return std::nullopt;
+  }
+  return text;
+}
+
+// Why this is no public key; empty: it is one. Options may stand before it. Every one of OpenSSH's
+// keys begins with its length, which Base64 writes as AAAA.
+std::string_view key_mistake(std::string_view line) {
+  if (line.find("PRIVATE KEY") != line.npos) {
+    return "is a private key: it stays where it is; give the public one (.pub)";
+  }
+  const bool printable = std::none_of(line.begin(), line.end(), [](char c) {
+    return static_cast<unsigned char>(c) < 0x20 && c != '\t';
+  });
+  if (!printable || line.size() > key_max || line.find(" AAAA") == line.npos) {
+    return "must be a public key as OpenSSH writes it (ssh-ed25519 AAAA...), or the absolute path "
+           "of a file of them";
+  }
+  return {};
+}
+
+class KeyReader {
+ public:
+  KeyReader(const std::string& where, const FileReader& read_file,
+            std::vector<Diagnostic>& diagnostics)
+      : where_(where), read_file_(read_file), diagnostics_(diagnostics) {}
+
+  void read(const Value& value) {
+    const auto* text = std::get_if<std::string>(&value.data);
+    if (!text) return error(value.at, "must be a public key, a file of them, or a list of both");
+    if (!text->starts_with('/')) return add(*text, value.at);
+    const auto lines = read_text(*text, value.at, where_, read_file_, diagnostics_);
+    if (lines) read_lines(*lines, *text);
+  }
+
+  std::vector<std::string> keys;
+
+ private:
+  void error(const Position& at, const std::string& expected) {
+    diagnostics_.push_back(manifests::mistake(at, where_, expected));
+  }
+
+  // A private key has many lines: only the first that is wrong is named.
+  void read_lines(const std::string& text, const std::string& path) {
+    const manifests::Source source(text, path);
+    const std::size_t wrong = diagnostics_.size();
+    const std::size_t before = keys.size();
+    for (std::size_t begin = 0; begin < text.size() && diagnostics_.size() == wrong;) {
+      const std::size_t end = std::min(text.find('\n', begin), text.size());
+      std::string line = text.substr(begin, end - begin);
+      line.erase(line.find_last_not_of(" \t\r") + 1);
+      if (!line.empty() && line.front() != '#') add(line, source.at(begin));
+      begin = end + 1;
+    }
+    if (diagnostics_.size() == wrong && keys.size() == before) {
+      error(source.whole_file(), "names no key");
+    }
+  }
+
+  void add(const std::string& key, const Position& at) {
+    if (const auto why = key_mistake(key); !why.empty()) return error(at, std::string(why));
+    if (keys.size() == keys_max) {
+      return error(at, "has more than 64 keys from here on");
+    }
+    keys.push_back(key);
+  }
+
+  const std::string& where_;
+  const FileReader& read_file_;
+  std::vector<Diagnostic>& diagnostics_;
+};
+
+}  // namespace
+
+std::string read_user_data(const Value& value, const std::string& where,
+                           const FileReader& read_file, std::vector<Diagnostic>& diagnostics) {
+  const auto* path = std::get_if<std::string>(&value.data);
+  if (!path || !path->starts_with('/')) {
+    // What stands there instead may be user data itself, with its passwords: it is not quoted.
+    diagnostics.push_back(
+        manifests::mistake(value.at, where, "must be the absolute path of a file"));
+    return {};
+  }
+  auto text = read_text(*path, value.at, where, read_file, diagnostics);
+  if (!text) return {};
+  if (text->size() > user_data_max) {
+    diagnostics.push_back(manifests::mistake(
+        value.at, where, *path + ": is longer than 64 KiB; let it `#include` the rest"));
+    return {};
+  }
+  if (std::none_of(std::begin(user_data_forms), std::end(user_data_forms),
+                   [&](std::string_view form) { return text->starts_with(form); })) {
+    diagnostics.push_back(manifests::mistake(
+        {*path, 1, 1}, where,
+        "its first line must say what it is, such as #cloud-config or #!/bin/sh: cloud-init "
+        "ignores anything else"));
+    return {};
+  }
+  return *std::move(text);
+}
+
+std::string read_private_key(const Value& value, const std::string& where,
+                             const FileReader& read_file, std::vector<Diagnostic>& diagnostics) {
+  // A file of OpenSSH begins with this, its magic, where no passphrase is needed to read it.
+  constexpr std::string_view open_key =
+      "-----BEGIN OPENSSH PRIVATE KEY-----\nb3BlbnNzaC1rZXktdjEAAAAABG5vbmU";
+  const auto* path = std::get_if<std::string>(&value.data);
+  if (!path || !path->starts_with('/')) {  // It may be the key itself: it is not quoted.
+    diagnostics.push_back(manifests::mistake(
+        value.at, where, "must be the absolute path of a file with a private key"));
+    return {};
+  }
+  auto text = read_text(*path, value.at, where, read_file, diagnostics);
+  if (!text) return {};
+  if (!text->starts_with(open_key) || text->size() > key_max) {
+    diagnostics.push_back(manifests::mistake(
+        value.at, where,
+        *path +
+            ": must be a private key without a passphrase, as `ssh-keygen -t ed25519` makes it"));
+    return {};
+  }
+  return *std::move(text);
+}
+
+std::vector<std::string> read_ssh_keys(const Value& value, const std::string& where,
+                                       const FileReader& read_file,
+                                       std::vector<Diagnostic>& diagnostics) {
+  KeyReader reader(where, read_file, diagnostics);
+  if (const auto* array = std::get_if<manifests::Array>(&value.data)) {
+    for (const Value& element : *array) reader.read(element);
+  } else {
+    reader.read(value);
+  }
+  return std::move(reader.keys);
+}
+
+}  // namespace cierzo

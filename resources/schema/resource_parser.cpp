@@ -1,0 +1,554 @@
+#include "resources/schema/resource_parser.hpp"
+
+#include <algorithm>
+#include <set>
+
+#include "resources/common/ipv4.hpp"
+#include "resources/domain_xml/template.hpp"
+#include "resources/model/instance.hpp"
+#include "resources/model/vm_attributes.hpp"
+#include "resources/schema/affinity_rules.hpp"
+#include "resources/schema/attributes.hpp"
+#include "resources/schema/cloud_init.hpp"
+#include "resources/schema/colocated_roles.hpp"
+#include "resources/schema/inline_roles.hpp"
+#include "resources/schema/role_addresses.hpp"
+
+namespace cierzo {
+namespace {
+
+using manifests::Diagnostic;
+using manifests::Entry;
+using manifests::Position;
+using manifests::Value;
+
+constexpr std::size_t name_max = 40;  // with role and position a host name of at most 63
+constexpr int vcpus_max = 512;
+constexpr int priority_max = 1000;                   // and as much below 0
+constexpr std::uint64_t memory_kib_min = 16 * 1024;  // no system that we start runs in less
+
+bool holds_undef(const Value& value) {
+  if (const auto* array = std::get_if<manifests::Array>(&value.data)) {
+    return std::any_of(array->begin(), array->end(), holds_undef);
+  }
+  if (const auto* hash = std::get_if<manifests::Hash>(&value.data)) {
+    return std::any_of(hash->begin(), hash->end(),
+                       [](const Entry& entry) { return holds_undef(entry.value); });
+  }
+  return std::holds_alternative<std::monostate>(value.data);
+}
+
+// One that `useradd` takes, and that no shell or ssh could take for something else.
+bool is_user_name(std::string_view text) {
+  constexpr std::string_view first = "abcdefghijklmnopqrstuvwxyz_", more = "0123456789-";
+  return !text.empty() && text.size() <= 32 && first.find(text.front()) != first.npos &&
+         std::all_of(text.begin(), text.end(), [&](char c) {
+           return first.find(c) != first.npos || more.find(c) != more.npos;
+         });
+}
+
+class ResourceReader {
+ public:
+  ResourceReader(const manifests::Declaration& declaration, const Type& type,
+                 const FileReader& read_file)
+      : declaration_(declaration), type_(type), read_file_(read_file) {
+    prefix_ = declaration.type + "." + declaration.title + ".";
+  }
+
+  ResourceRead read() {
+    resource_.type = type_.name;
+    resource_.type_digest = type_.digest;
+    resource_.name = ResourceName{declaration_.title};
+    for (const Entry& entry : declaration_.attributes) {
+      const bool given = !std::holds_alternative<std::monostate>(entry.value.data);
+      if (!given && is_known(entry.key)) continue;
+      // In what could not be read whole an undef may stand for what is wrong, which is said
+      // already.
+      if (!declaration_.complete && holds_undef(entry.value)) continue;
+      read_entry(entry);
+    }
+    check_name();
+    const Value* ensure = manifests::find(declaration_.attributes, "ensure");
+    if (!ensure || std::holds_alternative<std::monostate>(ensure->data)) {
+      missing(declaration_.at, "ensure", "required (running, stopped or absent)");
+    }
+    fill_defaults();
+    check_layout();
+    check_apart(resource_, type_, role_at_, prefix_, diagnostics_);
+    check_cardinality();
+    check_most_of();
+    check_rules(resource_, type_, role_at_, prefix_, diagnostics_);
+    read_vms();
+    warn_of_shared_machines(resource_, type_, role_at_, prefix_, diagnostics_);
+    warn_of_images(resource_, type_, role_at_, prefix_, diagnostics_);
+    warn_of_vms(resource_, type_, role_at_, prefix_, diagnostics_);
+    places_.title = to_string(declaration_.at);
+    if (places_.first_mac.empty()) places_.first_mac = places_.title;
+    ResourceRead result{{}, std::move(diagnostics_), std::move(resource_), std::move(places_), {}};
+    manifests::put_in_order(result.diagnostics);
+    if (!manifests::has_errors(result.diagnostics) && declaration_.complete) {
+      result.resource = result.draft;
+    }
+    return result;
+  }
+
+ private:
+  void error(const Position& at, const std::string& what, const std::string& expected) {
+    diagnostics_.push_back(manifests::mistake(at, what, expected));
+  }
+  // Not held against a declaration that could not be read whole.
+  void missing(const Position& at, const std::string& name, const std::string& expected) {
+    if (declaration_.complete) error(at, prefix_ + name, expected);
+  }
+  void refuse(const Entry& entry, const std::string& expected) {
+    error(entry.value.at, prefix_ + entry.key, expected + ", got " + manifests::shown(entry.value));
+  }
+
+  [[nodiscard]] bool is_known(const std::string& name) const {
+    return type_.role(RoleName{name}) || type_.attributes.contains(name) ||
+           is_common_attribute(name);
+  }
+
+  void read_entry(const Entry& entry) {
+    const RoleName role_name{entry.key};
+    if (const RoleType* role = type_.role(role_name)) {
+      RoleValues values =
+          read_role_values(entry.value, *role, prefix_ + entry.key, read_file_, diagnostics_);
+      role_at_[role_name] = entry.at;
+      resource_.slots[role_name] = std::move(values.slots);
+      for (const auto& [address, at] : values.places) {
+        places_.addresses.emplace(address, to_string(at));
+      }
+      if (values.count) resource_.count[role_name] = *values.count;
+      if (values.rules != RoleRules{}) resource_.rules[role_name] = std::move(values.rules);
+      if (values.stateful == false && type_.roles_in_manifest && role->deprecated_stateful) {
+        error(entry.at, prefix_ + entry.key,
+              "has stateful: false, but holds_data or on_host_lost says the opposite; keep only "
+              "stateful");
+      }
+      if (values.stateful) {
+        resource_.attributes[entry.key + "." + stateful_field] =
+            *values.stateful ? "true" : "false";
+      }
+      if (!values.vm.empty()) vms_of_[role_name] = std::move(values.vm);
+      for (auto& [name, text] : values.attributes) {
+        store(entry.key + "." + name, role->attributes.at(name), std::move(text));
+      }
+    } else if (const auto found = type_.attributes.find(entry.key);
+               found != type_.attributes.end()) {
+      read_attribute(entry, found->second);
+    } else if (is_common_attribute(entry.key)) {
+      read_common(entry);
+    } else if (entry.key == stateful_field) {
+      error(entry.at, prefix_ + entry.key,
+            "is a setting of a role; write it beside the ip and the image of that role");
+    } else {
+      std::vector<std::string> known;
+      for (const RoleType& other : type_.roles) known.push_back(other.name.value);
+      for (const auto& [name, attribute] : type_.attributes) known.push_back(name);
+      known.insert(known.end(), common_attributes().begin(), common_attributes().end());
+      diagnostics_.push_back(
+          manifests::unknown_name(entry.at, prefix_ + entry.key, entry.key, std::move(known),
+                                  type_.roles_in_manifest ? "no attribute, and no role: that is "
+                                                            "{ip: ADDRESS, image: IMAGE, ...}"
+                                                          : "unknown attribute"));
+    }
+  }
+
+  void store(const std::string& name, const AttributeType& attribute, std::string text) {
+    (attribute.secret ? resource_.secrets : resource_.attributes)[name] = std::move(text);
+  }
+
+  void read_attribute(const Entry& entry, const AttributeType& attribute) {
+    auto text = attribute_text(entry.value, attribute);
+    if (!text) {
+      // A secret of the wrong kind is still a secret: it is not quoted.
+      const std::string expected = "must be " + expected_of(attribute);
+      if (attribute.secret)
+        error(entry.value.at, prefix_ + entry.key, expected);
+      else
+        refuse(entry, expected);
+      return;
+    }
+    if (attribute.secret) {
+      diagnostics_.push_back(manifests::warning(
+          entry.at, prefix_ + entry.key, "is a secret in clear text: keep this file private"));
+    }
+    store(entry.key, attribute, std::move(*text));
+  }
+
+  void read_common(const Entry& entry) {
+    const std::string& key = entry.key;
+    if (key == "pool") return read_pool(entry);
+    if (key == "user_data" || key == "ssh_authorized_keys") return read_cloud_init(entry);
+    if (key == "channel" || key == "ssh_user" || key == "ssh_key") return read_channel(entry);
+    const auto text = scalar_text(entry.value);
+    if (key == "pm_password" || key == "root_password") {
+      if (!text)
+        error(entry.value.at, prefix_ + key, "must be a string");
+      else if (!text->empty()) {
+        diagnostics_.push_back(manifests::warning(
+            entry.at, prefix_ + key, "is not needed and not kept: take it out of this file"));
+      }
+      return;
+    }
+    if (!text) return refuse(entry, "must be a string");
+    if (key == "name")
+      resource_.name = ResourceName{*text};
+    else if (key == "vm_domain")
+      read_template(entry, *text);
+    else if (key == "ensure") {
+      choose(
+          entry, *text, resource_.ensure,
+          {{"running", Ensure::running}, {"stopped", Ensure::stopped}, {"absent", Ensure::absent}});
+    } else if (key == "on_isolation") {
+      choose(entry, *text, resource_.on_isolation,
+             {{"pause", OnIsolation::pause}, {"ignore", OnIsolation::ignore}});
+    } else if (key == "update") {
+      choose(entry, *text, resource_.update,
+             {{"rolling", Update::rolling}, {"manual", Update::manual}});
+    } else if (key == "priority") {
+      AttributeType whole;
+      whole.kind = AttributeKind::integer;
+      whole.least = -priority_max;
+      whole.most = priority_max;
+      const auto number = attribute_text(entry.value, whole);
+      if (!number) return refuse(entry, "must be " + expected_of(whole));
+      resource_.priority = std::stoi(*number);
+    } else if (key == "disk") {
+      choose(entry, *text, resource_.disk, {{"local", Disk::local}, {"shared", Disk::shared}});
+    } else if (key == "network") {
+      choose(entry, *text, resource_.network,
+             {{"agent", NetworkBy::agent},
+              {"cloud-init", NetworkBy::cloud_init},
+              {"image", NetworkBy::image}});
+    } else if (key == "vm_mem") {
+      const auto memory = parse_memory_kib(*text);
+      if (!memory) return refuse(entry, "must be memory such as 1048576 (KiB), 160 MiB or 1 GiB");
+      if (*memory < memory_kib_min) {
+        return refuse(entry, "must be at least 16 MiB; a number without a unit counts KiB");
+      }
+      resource_.memory_kib = *memory;
+    } else if (key == "vm_ncpu") {
+      const auto count = parse_memory_kib(*text);  // a number without a unit
+      const bool plain = text->find_first_not_of("0123456789") == std::string::npos;
+      if (!plain || !count || *count > vcpus_max) return refuse(entry, "must be from 1 to 512");
+      resource_.vcpus = static_cast<int>(*count);
+    } else if (key == "starting_mac_address") {
+      const auto mac = parse_mac(*text);
+      if (!mac) return refuse(entry, "must be the MAC of one interface, as 52:54:00:01:00:00");
+      resource_.first_mac = print_mac(*mac);
+      places_.first_mac = to_string(entry.value.at);
+    }
+  }
+
+  template <class T>
+  void choose(const Entry& entry, const std::string& text, T& value,
+              const std::vector<std::pair<std::string, T>>& choices) {
+    std::vector<std::string> accepted;
+    for (const auto& [name, choice] : choices) {
+      if (name == text) {
+        value = choice;
+        return;
+      }
+      accepted.push_back(name);
+    }
+    diagnostics_.push_back(manifests::unknown_name(entry.value.at, prefix_ + entry.key, text,
+                                                   std::move(accepted),
+                                                   "unknown value '" + text + "'"));
+  }
+
+  void read_pool(const Entry& entry) {
+    manifests::Array one{entry.value};
+    const auto* array = std::get_if<manifests::Array>(&entry.value.data);
+    resource_.pool.clear();
+    if (array && array->empty()) {
+      return error(entry.value.at, prefix_ + "pool",
+                   "names no host; leave it out where any host may run it");
+    }
+    for (const Value& element : array ? *array : one) {
+      const auto* text = std::get_if<std::string>(&element.data);
+      if (!text || text->empty()) {
+        error(element.at, prefix_ + "pool",
+              "must be names or addresses of hosts, got " + manifests::shown(element));
+      } else if (text->find_first_of(", \t\n*/") != std::string::npos) {
+        error(element.at, prefix_ + "pool",
+              "no host has such a name; several are a list: [node1, node2]; got " +
+                  manifests::shown(element));
+      } else if (std::count(resource_.pool.begin(), resource_.pool.end(), *text) > 0) {
+        error(element.at, prefix_ + "pool", "names '" + *text + "' twice");
+      } else {
+        resource_.pool.push_back(*text);
+      }
+    }
+  }
+
+  void read_template(const Entry& entry, const std::string& path) {
+    if (!path.starts_with('/')) return refuse(entry, "must be the absolute path of a file");
+    std::string reason;
+    const auto text = read_file_(path, reason);
+    if (!text) return error(entry.value.at, prefix_ + "vm_domain", path + ": " + reason);
+    const auto mistakes = template_mistakes(*text, path, prefix_ + "vm_domain");
+    diagnostics_.insert(diagnostics_.end(), mistakes.begin(), mistakes.end());
+    resource_.domain_template = *text;
+  }
+
+  void read_cloud_init(const Entry& entry) {
+    const std::string where = prefix_ + entry.key;
+    for_cloud_init_.push_back(&entry);
+    if (entry.key == "user_data") {
+      resource_.cloud_init.user_data = read_user_data(entry.value, where, read_file_, diagnostics_);
+    } else {
+      resource_.cloud_init.ssh_keys = read_ssh_keys(entry.value, where, read_file_, diagnostics_);
+    }
+  }
+
+  // A role's own VMs are read as if all were like them, on top of what is said of all.
+  void read_vms() {
+    std::map<RoleName, ResourceReader> readers;
+    bool cloud_init = false, ssh = false;  // Does a role ask for it?
+    for (const auto& [role, entries] : vms_of_) {
+      ResourceReader& own =
+          readers.emplace(role, ResourceReader(declaration_, type_, read_file_)).first->second;
+      own.prefix_ = prefix_ + role.value + ".";
+      own.resource_ = resource_;
+      own.channel_ = channel_;
+      for (const Entry& entry : entries) own.read_common(entry);
+      cloud_init = cloud_init || own.resource_.network == NetworkBy::cloud_init;
+      ssh = ssh || own.channel_ != nullptr;
+      own.check_cloud_init(false);
+      own.check_channel(false);
+      diagnostics_.insert(diagnostics_.end(), own.diagnostics_.begin(), own.diagnostics_.end());
+    }
+    check_cloud_init(cloud_init);
+    const bool none_is_so = std::all_of(role_at_.begin(), role_at_.end(), [&](const auto& role) {
+      const auto own = vms_of_.find(role.first);
+      return own != vms_of_.end() && manifests::find(own->second, "network");
+    });
+    if (!channel_ || !none_is_so) check_channel(ssh);
+    for (const auto& [role, own] : readers) {
+      std::set<std::string> said;
+      for (const Entry& entry : vms_of_.at(role)) said.insert(entry.key);
+      keep_vms_of(role, own.resource_, said, resource_);
+    }
+  }
+
+  // `is_wanted`: by a role.
+  void check_cloud_init(bool is_wanted) {
+    if (resource_.network == NetworkBy::cloud_init) return;
+    resource_.cloud_init = {};
+    for (const Entry* entry : for_cloud_init_) {
+      if (is_wanted) continue;
+      error(entry->at, prefix_ + entry->key,
+            "is for the image's cloud-init: it needs `network: cloud-init` beside it");
+    }
+  }
+
+  void read_channel(const Entry& entry) {
+    const std::string text = scalar_text(entry.value).value_or("");
+    if (entry.key == "channel") {
+      bool by_ssh = false;
+      choose(entry, text, by_ssh, {{"agent", false}, {"ssh", true}});
+      channel_ = by_ssh ? &entry : nullptr;
+      return;
+    }
+    for_ssh_.push_back(&entry);
+    if (entry.key == "ssh_key") {
+      resource_.ssh.key =
+          read_private_key(entry.value, prefix_ + entry.key, read_file_, diagnostics_);
+    } else if (is_user_name(text)) {
+      resource_.ssh.user = text;
+    } else {
+      refuse(entry, "must be the name of a user in the image");
+    }
+  }
+
+  void check_channel(bool is_wanted) {
+    if (!channel_) {
+      resource_.ssh = {};
+      for (const Entry* entry : for_ssh_) {
+        if (is_wanted) continue;
+        error(entry->at, prefix_ + entry->key, "needs `channel: ssh` beside it");
+      }
+      return;
+    }
+    if (resource_.ssh.user.empty()) resource_.ssh.user = "root";
+    const std::string what = prefix_ + channel_->key;
+    if (resource_.network == NetworkBy::agent) {
+      error(channel_->at, what,
+            "a guest without an address cannot be reached by ssh: say `network: cloud-init` beside "
+            "it, or `network: image` where the image has its own");
+    } else if (resource_.network == NetworkBy::image && resource_.ssh.key.empty() &&
+               std::none_of(for_ssh_.begin(), for_ssh_.end(),
+                            [](const Entry* entry) { return entry->key == "ssh_key"; })) {
+      error(channel_->at, what,
+            "needs `ssh_key` beside it: with `network: image` nothing brings a key into the guest");
+    }
+  }
+
+  // Instances are named after the resource, and guests after them: it must do as a host name.
+  void check_name() {
+    const std::string& name = resource_.name.value;
+    const auto good = [](char c) {
+      return (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z') || (c >= '0' && c <= '9') || c == '-';
+    };
+    const Value* given = manifests::find(declaration_.attributes, "name");
+    if (given && std::holds_alternative<std::monostate>(given->data)) given = nullptr;
+    const auto refuse_name = [&](const std::string& rule) {
+      error(given ? given->at : declaration_.at, declaration_.type + "." + declaration_.title,
+            rule + (given ? ", got " + manifests::shown(*given) : std::string()));
+    };
+    if (name.empty() || name.size() > name_max || !std::all_of(name.begin(), name.end(), good)) {
+      refuse_name("a name is at most " + std::to_string(name_max) + " letters, digits and hyphens");
+    } else if (name.front() == '-') {
+      refuse_name("a name does not begin with a hyphen");
+    }
+  }
+
+  void fill_default(const std::string& name, const AttributeType& attribute, const Position& at) {
+    if (resource_.attributes.count(name) + resource_.secrets.count(name) != 0) return;
+    if (attribute.fallback) {
+      store(name, attribute, *attribute.fallback);
+    } else if (attribute.required &&
+               !manifests::find(declaration_.attributes, name)) {  // else: wrong, said already
+      missing(at, name, "required");
+    }
+  }
+
+  void fill_defaults() {
+    for (const auto& [name, attribute] : type_.attributes) {
+      fill_default(name, attribute, declaration_.at);
+    }
+    for (const auto& [role, at] : role_at_) {
+      for (const auto& [name, attribute] : type_.role(role)->attributes) {
+        fill_default(role.value + "." + name, attribute, at);
+      }
+    }
+  }
+
+  // The layout is the one with most of the declared roles, the first of those that have as many;
+  // each declared role that only others have is a mistake.
+  void check_layout() {
+    if (type_.layouts.empty()) return;
+    const auto declared_of = [&](const std::set<RoleName>& layout) {
+      return std::count_if(role_at_.begin(), role_at_.end(),
+                           [&](const auto& declared) { return layout.count(declared.first) != 0; });
+    };
+    layout_ = &*std::max_element(
+        type_.layouts.begin(), type_.layouts.end(),
+        [&](const auto& a, const auto& b) { return declared_of(a) < declared_of(b); });
+    std::string chosen;  // a declared role of it
+    for (const RoleType& role : type_.roles) {
+      if (role_at_.count(role.name) != 0 && layout_->count(role.name) != 0 && chosen.empty()) {
+        chosen = role.name.value;
+      }
+    }
+    for (const RoleType& role : type_.roles) {
+      if (role_at_.count(role.name) == 0 || in_use(role)) continue;
+      const auto found = std::find_if(
+          type_.layouts.begin(), type_.layouts.end(),
+          [&](const std::set<RoleName>& layout) { return layout.count(role.name) != 0; });
+      error(role_at_.at(role.name), prefix_ + role.name.value,
+            "cannot be mixed with " + chosen + ": use roles of {" + names_of(*layout_) +
+                "} or of {" + names_of(*found) + "}");
+    }
+  }
+
+  // Attributes that count machines of a role. Not held against one that is wrong otherwise.
+  void check_most_of() {
+    if (manifests::has_errors(diagnostics_)) return;
+    for (const auto& [name, attribute] : type_.attributes) {
+      const auto given = resource_.attributes.find(name);
+      if (!attribute.most_of || given == resource_.attributes.end()) continue;
+      const RoleName& counted = *attribute.most_of;
+      const auto machines = expand(resource_, type_);
+      const auto count = std::count_if(machines.begin(), machines.end(), [&](const Instance& one) {
+        return std::find(one.roles.begin(), one.roles.end(), counted) != one.roles.end();
+      });
+      if (std::stoll(given->second) <= count) continue;
+      const Value* said = manifests::find(declaration_.attributes, name);
+      error(said ? said->at : declaration_.at, prefix_ + name,
+            "at most " + std::to_string(count) + ", as many as there are machines in the role " +
+                counted.value + ", got " + given->second);
+    }
+  }
+
+  [[nodiscard]] bool in_use(const RoleType& role) const {
+    if (!layout_ || layout_->count(role.name) != 0) return true;
+    return std::none_of(type_.layouts.begin(), type_.layouts.end(),
+                        [&](const auto& layout) { return layout.count(role.name) != 0; });
+  }
+
+  // Does another declared role bring this one along?
+  [[nodiscard]] bool brought_along(const RoleType& role) const {
+    if (role.taken_by_if_missing && role_at_.count(*role.taken_by_if_missing) != 0) return true;
+    return std::any_of(role_at_.begin(), role_at_.end(), [&](const auto& declared) {
+      const auto& parts = type_.role(declared.first)->composed_of;
+      return std::find(parts.begin(), parts.end(), role.name) != parts.end();
+    });
+  }
+
+  void check_cardinality() {
+    if (resource_.ensure == Ensure::absent && role_at_.empty()) {
+      return missing(declaration_.at, "ensure",
+                     "an absent resource has its roles as before; without them: agentctl delete " +
+                         resource_.name.value);
+    }
+    for (const RoleType& role : type_.roles) {
+      const auto declared = role_at_.find(role.name);
+      const std::string what = prefix_ + role.name.value;
+      if (declared == role_at_.end()) {
+        if (role.least > 0 && in_use(role) && !brought_along(role)) {
+          missing(declaration_.at, role.name.value, "required");
+        }
+        continue;
+      }
+      const int slots = static_cast<int>(resource_.slots.at(role.name).size());
+      if (role.most && slots > *role.most) {
+        error(declared->second, what,
+              *role.most == 0
+                  ? "cannot be declared: other roles bring it along"
+                  : "at most " + std::to_string(*role.most) + " address" +
+                        (*role.most == 1 ? "" : "es") + ", got " + std::to_string(slots));
+      }
+      // Of those that are declared some, or all, may be idle.
+      const int wanted = wanted_count(resource_, role.name);
+      const int least = slots < role.least ? role.least : role.never_below;
+      if (slots > 0 && wanted < least) {
+        error(declared->second, what,
+              "at least " + std::to_string(least) + ", got " + std::to_string(wanted));
+      }
+    }
+  }
+
+  const manifests::Declaration& declaration_;
+  const Type& type_;
+  const FileReader& read_file_;
+  std::string prefix_;
+  Resource resource_;
+  std::vector<Diagnostic> diagnostics_;
+  std::map<RoleName, Position> role_at_;
+  Places places_;
+  const std::set<RoleName>* layout_ = nullptr;
+  // Of the declaration:
+  std::vector<const Entry*> for_cloud_init_, for_ssh_;
+  const Entry* channel_ = nullptr;  // where it says ssh
+  std::map<RoleName, std::vector<Entry>> vms_of_;
+};
+
+}  // namespace
+
+ResourceRead read_resource(const manifests::Declaration& declaration, const Type& type,
+                           const FileReader& read_file) {
+  if (!type.roles_in_manifest) return ResourceReader(declaration, type, read_file).read();
+  OpenedRoles opened = open_roles(declaration, type);
+  ResourceRead read = ResourceReader(opened.declaration, opened.type, read_file).read();
+  read.diagnostics.insert(read.diagnostics.end(), opened.diagnostics.begin(),
+                          opened.diagnostics.end());
+  manifests::put_in_order(read.diagnostics);
+  if (manifests::has_errors(read.diagnostics)) read.resource.reset();
+  read.own_type = std::move(opened.type);
+  return read;
+}
+
+}  // namespace cierzo

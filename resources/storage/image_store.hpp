@@ -1,0 +1,46 @@
+// The images of one host as files: what other hosts may have of them, and what is written for this
+// one. The seam beside provider.hpp; implemented for real by providers/image_files, and by
+// providers/simulated.
+//
+// Only images of the images' folder travel, by their name there. What an image consists of is one
+// run of bytes: its files, one after the other.
+//
+// Calls block on disks. Several threads may call at once, but only one of them writes; nothing is
+// thrown.
+#pragma once
+#include <cstdint>
+#include <string>
+
+#include "resources/common/outcome.hpp"
+#include "resources/model/image.hpp"
+
+namespace cierzo {
+
+class ImageFolder {
+ public:
+  ImageFolder() = default;
+  ImageFolder(const ImageFolder&) = delete;
+  ImageFolder& operator=(const ImageFolder&) = delete;
+  virtual ~ImageFolder() = default;
+
+  // Reads on in those whose content is not known yet, for a few MiB. False: there are none.
+  [[nodiscard]] virtual bool learn() = 0;
+
+  // At least one and at most `count` bytes of an image from `offset` on. Refused where the folder
+  // has no such image, where it may not travel, or has other content than `digest` names.
+  [[nodiscard]] virtual Outcome read(const std::string& image, const std::string& digest,
+                                     std::uint64_t offset, std::size_t count,
+                                     std::string& bytes) = 0;
+
+  // Begins to write an image that is not here, or goes on with what has come of the same content:
+  // `done` bytes. Refused where there is an image of that name, or no room for it.
+  [[nodiscard]] virtual Outcome begin(const std::string& image, const ImageContent& content,
+                                      std::uint64_t& done) = 0;
+  // The bytes that follow. With the last ones it is checked against its digests and put in its
+  // place, whole or not at all. After a refusal nothing of it is left.
+  [[nodiscard]] virtual Outcome append(const std::string& image, const std::string& bytes) = 0;
+  // Removes what has come of an image that was not finished.
+  virtual void drop(const std::string& image) = 0;
+};
+
+}  // namespace cierzo

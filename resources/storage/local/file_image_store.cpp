@@ -1,0 +1,483 @@
+#include "resources/storage/local/file_image_store.hpp"
+
+#include <fcntl.h>
+#include <sys/resource.h>
+#include <sys/stat.h>
+#include <sys/statvfs.h>
+#include <unistd.h>
+
+#include <algorithm>
+#include <array>
+#include <cerrno>
+#include <chrono>
+#include <cstring>
+#include <filesystem>
+#include <fstream>
+
+#include "manifests/print.hpp"
+#include "resources/os/atomic_file.hpp"
+#include "resources/os/error.hpp"
+
+namespace cierzo {
+namespace {
+
+namespace fs = std::filesystem;
+
+constexpr std::size_t learn_bytes = 8 * 1024 * 1024;  // At one go,
+constexpr std::size_t piece_bytes = 64 * 1024;        // and of these so much at a time.
+// An image that changed less long ago may be changing still, as a shared disk that is in use does:
+// at least so long, and as long as it takes to read. Or one that is written to now and then would
+// be read from its beginning for ever.
+constexpr std::chrono::seconds quiet_for{10};
+constexpr std::int64_t read_per_second = 100 * 1024 * 1024;
+// Nobody should wait for long when the state database has to be written: it may be the same disk.
+constexpr std::uint64_t sync_every = 16 * 1024 * 1024;
+constexpr int niceness = 10;  // The other threads of the agent come first.
+constexpr std::string_view partial_copy_suffix = ".copy";
+
+[[noreturn]] void refuse_last(const std::string& path) {
+  refuse(FailureKind::other, path + ": " + std::strerror(errno));
+}
+
+// Reads on where it stopped, learn_bytes at most; false at the end of the file. The buffer is small
+// since each thread of the pool would keep a large one.
+bool hash_on(int fd, const std::string& path, Sha256& hash) {
+  std::array<char, piece_bytes> piece;
+  for (std::size_t done = 0; done < learn_bytes;) {
+    const ssize_t got = ::read(fd, piece.data(), piece.size());
+    if (got < 0) refuse_last(path);
+    if (got == 0) return false;
+    hash.add(std::string_view(piece.data(), static_cast<std::size_t>(got)));
+    done += static_cast<std::size_t>(got);
+  }
+  return true;
+}
+
+std::string identity_of(const std::vector<std::string>& paths) {
+  std::string text;
+  for (const std::string& path : paths) text += file_identity(path) + " ";
+  return text;
+}
+
+bool is_quiet(const std::string& path) {
+  struct stat status {};
+  if (::stat(path.c_str(), &status) != 0) return false;
+  const auto age = std::chrono::system_clock::now().time_since_epoch() -
+                   std::chrono::seconds(status.st_mtim.tv_sec);
+  const auto needed = quiet_for + std::chrono::seconds(status.st_size / read_per_second);
+  return age >= needed || age < -needed;
+}
+
+const char* suffix_of(ImagePart part) {
+  switch (part) {
+    case ImagePart::disk:
+      return "";
+    case ImagePart::kernel:
+      return ".kernel";
+    case ImagePart::initrd:
+      return ".initrd";
+  }
+  return "";
+}
+
+void remove_file(const std::string& path) {
+  if (::unlink(path.c_str()) != 0 && errno != ENOENT) refuse_last(path);
+}
+
+void rename_file(const std::string& from, const std::string& to) {
+  if (::rename(from.c_str(), to.c_str()) != 0) refuse_last(to);
+}
+
+// What a VM is booted with: the files have other names here.
+std::string sidecar_text(const std::string& image, const ImageContent& content) {
+  manifests::Hash fields;
+  for (const ImageFile& file : content.files) {
+    if (file.part == ImagePart::disk) continue;
+    fields.push_back({file.part == ImagePart::kernel ? "kernel" : "initrd",
+                      {image + suffix_of(file.part), {}},
+                      {}});
+  }
+  if (!content.cmdline.empty()) fields.push_back({"cmdline", {content.cmdline, {}}, {}});
+  return manifests::to_yaml({std::move(fields), {}});
+}
+
+bool is_whole(const ImageContent& content) {
+  constexpr ImagePart order[] = {ImagePart::disk, ImagePart::kernel, ImagePart::initrd};
+  const auto& files = content.files;
+  return !files.empty() && files.size() <= std::size(order) &&
+         std::equal(files.begin(), files.end(), order,
+                    [](const ImageFile& file, ImagePart part) { return file.part == part; });
+}
+
+}  // namespace
+
+OpenFile::~OpenFile() {
+  if (fd_ >= 0) ::close(fd_);
+}
+
+ImageFiles::ImageFiles(const Disks& disks, std::string images_folder,
+                       const std::string& state_folder)
+    : disks_(disks),
+      folder_(std::move(images_folder)),
+      digests_path_(state_folder + "/images.digests") {
+  std::error_code error;
+  for (fs::directory_iterator at(folder_, error), end; !error && at != end; at.increment(error)) {
+    const std::string name = at->path().filename().string();
+    std::error_code ignored;
+    if (name.starts_with('.') && name.ends_with(partial_copy_suffix)) fs::remove(*at, ignored);
+  }
+  load_digests();
+}
+
+// ---- What is here
+
+const ImageFiles::Known* ImageFiles::current(const std::string& image) const {
+  const auto known = known_.find(image);
+  const bool is =
+      known != known_.end() && identity_of(known->second.watched) == known->second.identity;
+  return is ? &known->second : nullptr;
+}
+
+std::map<std::string, ImageContent> ImageFiles::contents(
+    const std::map<std::string, std::string>& images, bool& unread) const {
+  const std::lock_guard lock(mutex_);
+  std::map<std::string, ImageContent> contents;
+  for (const auto& [name, identity] : images) {
+    if (name.starts_with('/')) continue;
+    if (const Known* known = current(name)) {
+      contents[name] = known->content;
+    } else if (is_quiet(folder_ + "/" + name)) {
+      unread = true;
+    }
+  }
+  return contents;
+}
+
+// The descriptor says where it really is, whatever links are made meanwhile.
+OpenFile ImageFiles::open_inside(const std::string& path) const {
+  OpenFile file(::open(path.c_str(), O_RDONLY | O_CLOEXEC | O_NONBLOCK | O_NOCTTY));
+  if (file.get() < 0) refuse_last(path);
+  struct stat status {};
+  if (::fstat(file.get(), &status) != 0 || !S_ISREG(status.st_mode)) {
+    refuse(FailureKind::other, path + " is no regular file");
+  }
+  const fs::path real = fs::read_symlink("/proc/self/fd/" + std::to_string(file.get()));
+  const fs::path folder = fs::canonical(folder_);
+  const auto parts = std::mismatch(folder.begin(), folder.end(), real.begin(), real.end());
+  if (parts.first != folder.end()) {
+    refuse(FailureKind::other, path + " lies outside of " + folder_ + ", in " + real.string());
+  }
+  return file;
+}
+
+// All but the digests that are not known yet. What cannot be copied says why.
+ImageFiles::Known ImageFiles::look_at(const std::string& image) const {
+  const std::string path = folder_ + "/" + image;
+  Known known;
+  known.watched = {path, path + ".yaml"};
+  const Outcome outcome = guarded([&] {
+    const Image found = disks_.find(image);
+    std::vector<std::pair<ImagePart, std::string>> parts = {{ImagePart::disk, path}};
+    if (found.kernel) {
+      parts.emplace_back(ImagePart::kernel, found.kernel->kernel);
+      if (!found.kernel->initrd.empty()) {
+        parts.emplace_back(ImagePart::initrd, found.kernel->initrd);
+      }
+      known.content.cmdline = found.kernel->cmdline;
+    }
+    for (const auto& [part, where] : parts) {
+      if (part != ImagePart::disk) known.watched.push_back(where);
+      const OpenFile file = open_inside(where);
+      struct stat status {};
+      if (::fstat(file.get(), &status) != 0) refuse_last(where);
+      if (part == ImagePart::disk) known.content.mode = status.st_mode & 0777;
+      const auto digest = digests_.find(file_identity(where) + " " + where);
+      known.paths.push_back(where);
+      known.content.files.push_back({part, static_cast<std::uint64_t>(status.st_size),
+                                     digest == digests_.end() ? "" : digest->second});
+    }
+    const std::string below = backing_file(path);
+    if (!below.empty()) {
+      refuse(FailureKind::other, "it is an overlay of " + below +
+                                     ", and only whole images are copied; qemu-img convert -O "
+                                     "qcow2 makes one of both");
+    }
+  });
+  if (!outcome.ok()) {
+    known.paths.clear();
+    known.content = {};
+    known.content.problem = outcome.text;
+  }
+  known.identity = identity_of(known.watched);
+  return known;
+}
+
+// True: there is one.
+bool ImageFiles::begin_reading() {
+  const auto images = disks_.images();
+  {
+    const std::lock_guard lock(mutex_);
+    std::erase_if(known_, [&](const auto& entry) { return !images.contains(entry.first); });
+  }
+  for (const auto& [name, identity] : images) {
+    if (name.starts_with('/') || !is_quiet(folder_ + "/" + name)) continue;
+    const std::lock_guard lock(mutex_);
+    if (current(name)) continue;
+    reading_.emplace(Reading{name, look_at(name)});
+    return true;
+  }
+  return false;
+}
+
+bool ImageFiles::learn() {
+  // Of this thread alone: Linux has a niceness for each.
+  static thread_local const bool nice =
+      ::setpriority(PRIO_PROCESS, static_cast<id_t>(::gettid()), niceness) == 0;
+  (void)nice;
+  bool more = false;
+  const Outcome outcome = guarded([&] {
+    more = reading_ || begin_reading();
+    if (more) return read_on();
+    if (std::exchange(digests_changed_, false)) save_digests();
+  });
+  if (!outcome.ok() && reading_) {  // Said instead of its digests, until it changes.
+    reading_->known.paths.clear();
+    reading_->known.content = {};
+    reading_->known.content.problem = outcome.text;
+    publish();
+  }
+  return more;
+}
+
+void ImageFiles::publish() {
+  reading_->known.digest = digest_of(reading_->known.content);
+  if (identity_of(reading_->known.watched) == reading_->known.identity) {
+    const std::lock_guard lock(mutex_);
+    known_[reading_->image] = std::move(reading_->known);
+  }
+  reading_.reset();
+}
+
+void ImageFiles::read_on() {
+  Reading& reading = *reading_;
+  auto& files = reading.known.content.files;
+  while (reading.at < files.size() && !files[reading.at].sha256.empty()) ++reading.at;
+  if (reading.at < files.size()) {
+    const std::string& path = reading.known.paths[reading.at];
+    if (reading.file.get() < 0) {
+      reading.file = open_inside(path);
+      reading.hash = Sha256();
+    }
+    if (hash_on(reading.file.get(), path, reading.hash)) return;
+    files[reading.at].sha256 = reading.hash.end();
+    reading.file = OpenFile();
+    digests_[file_identity(path) + " " + path] = files[reading.at].sha256;
+    digests_changed_ = true;
+    return;
+  }
+  publish();
+}
+
+// A cache: where it is lost or cannot be written, images are read again.
+void ImageFiles::load_digests() {
+  std::ifstream in(digests_path_);
+  for (std::string line; std::getline(in, line);) {
+    if (line.size() > 65 && line[64] == ' ') digests_[line.substr(65)] = line.substr(0, 64);
+  }
+}
+
+void ImageFiles::save_digests() {
+  std::map<std::string, std::string> now;
+  {
+    const std::lock_guard lock(mutex_);
+    for (const auto& [image, known] : known_) {
+      for (std::size_t i = 0; i < known.paths.size(); ++i) {
+        const std::string& path = known.paths[i];
+        now[file_identity(path) + " " + path] = known.content.files[i].sha256;
+      }
+    }
+  }
+  digests_ = std::move(now);
+  const std::string made = digests_path_ + ".new";
+  std::ofstream out(made, std::ios::trunc);
+  for (const auto& [file, digest] : digests_) out << digest << ' ' << file << '\n';
+  out.close();
+  if (out) rename_file(made, digests_path_);
+}
+
+Outcome ImageFiles::read(const std::string& image, const std::string& digest, std::uint64_t offset,
+                         std::size_t count, std::string& bytes) {
+  return guarded([&] {
+    std::string path;
+    {
+      const std::lock_guard lock(mutex_);
+      const Known* known = current(image);
+      if (!known)
+        refuse(FailureKind::not_found, "there is no " + image + " here, or it was not read");
+      if (!known->content.problem.empty()) refuse(FailureKind::other, known->content.problem);
+      if (known->digest != digest) refuse(FailureKind::other, image + " is another one by now");
+      std::size_t at = 0;
+      const auto& files = known->content.files;
+      while (at < files.size() && offset >= files[at].bytes) offset -= files[at++].bytes;
+      if (at == files.size()) refuse(FailureKind::other, image + " is not as long");
+      path = known->paths[at];
+      count = std::min<std::uint64_t>(count, files[at].bytes - offset);
+    }
+    const OpenFile file = open_inside(path);
+    bytes.resize(count);
+    const ssize_t got = ::pread(file.get(), bytes.data(), count, static_cast<off_t>(offset));
+    if (got <= 0) refuse(FailureKind::other, path + " cannot be read");
+    bytes.resize(static_cast<std::size_t>(got));
+  });
+}
+
+// ---- What comes
+
+std::string ImageFiles::part_path(const std::string& image, ImagePart part) const {
+  return folder_ + "/." + image + suffix_of(part) + std::string(partial_copy_suffix);
+}
+
+void ImageFiles::check_room(std::uint64_t bytes) const {
+  struct statvfs status {};
+  if (::statvfs(folder_.c_str(), &status) != 0) refuse_last(folder_);
+  const std::uint64_t free = std::uint64_t{status.f_bavail} * status.f_frsize;
+  const std::uint64_t stays = std::uint64_t{status.f_blocks} * status.f_frsize / kept_free_share;
+  if (free >= stays && free - stays >= bytes) return;
+  refuse(FailureKind::no_capacity, "there is no room for its " + size_in_words(bytes) + " in " +
+                                       folder_ + ": " + size_in_words(free) + " are free, and " +
+                                       size_in_words(stays) + " of them stay so");
+}
+
+Outcome ImageFiles::begin(const std::string& image, const ImageContent& content,
+                          std::uint64_t& done) {
+  return guarded([&] {
+    if (!is_image_name(image) || !is_whole(content)) {
+      refuse(FailureKind::other, "'" + image + "' cannot be copied: it is no whole image");
+    }
+    if (::access((folder_ + "/" + image).c_str(), F_OK) == 0) {
+      refuse(FailureKind::already_exists, image + " is there already");
+    }
+    refuse_below_disks(image);
+    const std::string digest = digest_of(content);
+    auto known = writing_.find(image);
+    if (known == writing_.end() || known->second.digest != digest) {
+      drop(image);
+      check_room(bytes_of(content));
+      Writing writing{content, digest};
+      open_part(image, writing);
+      known = writing_.emplace(image, std::move(writing)).first;
+    }
+    done = known->second.done;
+  });
+}
+
+// Disks hold only what differs from the image they were begun on: another one of its name would
+// tear them all.
+void ImageFiles::refuse_below_disks(const std::string& image) const {
+  const std::string path = fs::absolute(folder_ + "/" + image).lexically_normal().string();
+  for (const auto& [name, use] : disks_.overlays()) {
+    if (backing_file(disks_.overlay_path(name)) != path) continue;
+    refuse(FailureKind::already_exists, "the disk of " + name.value + " was begun on the " + image +
+                                            " that was here: put that one back by hand");
+  }
+}
+
+void ImageFiles::open_part(const std::string& image, Writing& writing) const {
+  const std::string path = part_path(image, writing.content.files[writing.at].part);
+  remove_file(path);
+  writing.file = OpenFile(::open(path.c_str(), O_RDWR | O_CREAT | O_EXCL | O_CLOEXEC, 0600));
+  if (writing.file.get() < 0) refuse_last(path);
+  writing.hash = Sha256();
+  writing.offset = 0;
+}
+
+Outcome ImageFiles::append(const std::string& image, const std::string& bytes) {
+  const Outcome outcome = guarded([&] {
+    const auto found = writing_.find(image);
+    if (found == writing_.end()) refuse(FailureKind::not_found, image + " is not being copied");
+    put(image, found->second, bytes);
+    if (found->second.at < found->second.content.files.size()) return;
+    put_in_place(image, found->second);
+    writing_.erase(found);
+  });
+  if (!outcome.ok()) drop(image);
+  return outcome;
+}
+
+// Zeros are left out: most of a raw image is none of anybody's work.
+void ImageFiles::put(const std::string& image, Writing& writing, std::string_view bytes) const {
+  const auto& files = writing.content.files;
+  while (writing.at < files.size()) {
+    const ImageFile& file = files[writing.at];
+    const std::string_view now = bytes.substr(0, file.bytes - writing.offset);
+    const int fd = writing.file.get();
+    const bool zeros = now.find_first_not_of('\0') == now.npos;
+    for (std::size_t at = 0; !zeros && at < now.size();) {
+      const ssize_t put =
+          ::pwrite(fd, now.data() + at, now.size() - at, static_cast<off_t>(writing.offset + at));
+      if (put < 0 && errno != EINTR) refuse_last(folder_ + "/" + image);
+      at += static_cast<std::size_t>(std::max<ssize_t>(put, 0));
+    }
+    writing.hash.add(now);
+    writing.offset += now.size();
+    writing.done += now.size();
+    writing.unsynced += now.size();
+    bytes.remove_prefix(now.size());
+    if (writing.offset < file.bytes) {
+      if (writing.unsynced >= sync_every && ::fdatasync(fd) != 0) refuse_last(folder_);
+      if (writing.unsynced >= sync_every) writing.unsynced = 0;
+      return;
+    }
+    const std::string came = writing.hash.end();
+    if (came != file.sha256) {
+      refuse(FailureKind::other, "what came of " + image + suffix_of(file.part) +
+                                     " has the sha256 " + came + ", and should have " +
+                                     file.sha256);
+    }
+    const mode_t mode = 0600 | (writing.content.mode & 0444);
+    if (::ftruncate(fd, static_cast<off_t>(file.bytes)) != 0 || ::fchmod(fd, mode) != 0 ||
+        ::fsync(fd) != 0) {
+      refuse_last(folder_ + "/" + image);
+    }
+    if (++writing.at < files.size()) open_part(image, writing);
+  }
+  if (!bytes.empty()) refuse(FailureKind::other, "more came of " + image + " than it has");
+}
+
+// The disk last: where it is, the image is.
+void ImageFiles::put_in_place(const std::string& image, const Writing& writing) const {
+  const std::string path = folder_ + "/" + image, disk = part_path(image, ImagePart::disk);
+  if (const std::string below = backing_file(disk); !below.empty()) {
+    refuse(FailureKind::other, image + " is an overlay of " + below + ": it is not taken");
+  }
+  for (const ImageFile& file : writing.content.files) {
+    if (file.part == ImagePart::disk) continue;
+    rename_file(part_path(image, file.part), path + suffix_of(file.part));
+  }
+  // One that is there is of an image that has gone.
+  const std::string sidecar = path + ".yaml";
+  if (writing.content.files.size() > 1) {
+    const std::string text = folder_ + "/." + image + ".yaml" + std::string(partial_copy_suffix);
+    std::ofstream out(text, std::ios::trunc);
+    out << sidecar_text(image, writing.content);
+    out.close();
+    const OpenFile made(::open(text.c_str(), O_RDONLY | O_CLOEXEC));
+    if (!out || made.get() < 0 || ::fsync(made.get()) != 0) refuse_last(sidecar);
+    rename_file(text, sidecar);
+  } else {
+    remove_file(sidecar);
+  }
+  // Not rename(): whoever has put an image there meanwhile keeps it.
+  if (::link(disk.c_str(), path.c_str()) != 0) refuse_last(path);
+  remove_file(disk);
+  sync_folder(folder_);
+}
+
+void ImageFiles::drop(const std::string& image) {
+  writing_.erase(image);
+  for (const ImagePart part : {ImagePart::disk, ImagePart::kernel, ImagePart::initrd}) {
+    ::unlink(part_path(image, part).c_str());
+  }
+}
+
+}  // namespace cierzo

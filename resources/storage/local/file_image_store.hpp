@@ -1,0 +1,111 @@
+// The images' folder as other hosts see it: ImageFolder on real files.
+//
+// What leaves this host lies in that folder, links followed: what an image, its kernel or its
+// initial RAM disk is a link to elsewhere stays here. What comes is written under hidden names,
+// .NAME.*.copy, and renamed when it is whole and on the disk; a kernel and an initial RAM disk
+// become NAME.kernel and NAME.initrd, whatever their names were.
+//
+// Digests are kept in the state folder, so that a restart reads nothing again.
+#pragma once
+#include <map>
+#include <mutex>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "resources/common/digest.hpp"
+#include "resources/storage/image_store.hpp"
+#include "resources/storage/local/qcow2.hpp"
+
+namespace cierzo {
+
+// A file descriptor that closes itself.
+class OpenFile {
+ public:
+  explicit OpenFile(int fd = -1) : fd_(fd) {}
+  ~OpenFile();
+  OpenFile(OpenFile&& other) noexcept : fd_(std::exchange(other.fd_, -1)) {}
+  OpenFile& operator=(OpenFile&& other) noexcept {
+    std::swap(fd_, other.fd_);
+    return *this;
+  }
+  [[nodiscard]] int get() const { return fd_; }
+
+ private:
+  int fd_;
+};
+
+class ImageFiles : public ImageFolder {
+ public:
+  // Of a file system this part stays free: other things live there too.
+  static constexpr std::uint64_t kept_free_share = 20;  // 1 / 20
+
+  // Clears away what an earlier process was getting when it ended.
+  ImageFiles(const Disks& disks, std::string images_folder, const std::string& state_folder);
+
+  // What is known of `images`, as Disks::images() lists them. `unread`: learn() has something to
+  // do.
+  [[nodiscard]] std::map<std::string, ImageContent> contents(
+      const std::map<std::string, std::string>& images, bool& unread) const;
+
+  [[nodiscard]] bool learn() override;
+  [[nodiscard]] Outcome read(const std::string& image, const std::string& digest,
+                             std::uint64_t offset, std::size_t count, std::string& bytes) override;
+  [[nodiscard]] Outcome begin(const std::string& image, const ImageContent& content,
+                              std::uint64_t& done) override;
+  [[nodiscard]] Outcome append(const std::string& image, const std::string& bytes) override;
+  void drop(const std::string& image) override;
+
+ private:
+  struct Known {
+    std::vector<std::string>
+        watched;                     // Paths; where one of them changes nothing is known any more.
+    std::string identity;            // Of these.
+    std::vector<std::string> paths;  // Beside content.files.
+    ImageContent content;
+    std::string digest;  // digest_of(content)
+  };
+  struct Reading {
+    std::string image;
+    Known known;
+    std::size_t at = 0;  // Of known.paths.
+    OpenFile file{};
+    Sha256 hash{};
+  };
+  struct Writing {
+    ImageContent content;
+    std::string digest;
+    std::size_t at = 0;  // Of content.files.
+    std::uint64_t offset = 0, done = 0, unsynced = 0;
+    OpenFile file{};
+    Sha256 hash{};
+  };
+
+  [[nodiscard]] OpenFile open_inside(const std::string& path) const;
+  [[nodiscard]] Known look_at(const std::string& image) const;
+  [[nodiscard]] const Known* current(const std::string& image) const;
+  bool begin_reading();
+  void read_on();
+  void publish();
+  void load_digests();
+  void save_digests();
+  [[nodiscard]] std::string part_path(const std::string& image, ImagePart part) const;
+  void check_room(std::uint64_t bytes) const;
+  void refuse_below_disks(const std::string& image) const;
+  void open_part(const std::string& image, Writing& writing) const;
+  void put(const std::string& image, Writing& writing, std::string_view bytes) const;
+  void put_in_place(const std::string& image, const Writing& writing) const;
+
+  const Disks& disks_;
+  const std::string folder_, digests_path_;
+  mutable std::mutex mutex_;  // Of known_.
+  std::map<std::string, Known> known_;
+  // Of the thread that learns:
+  std::optional<Reading> reading_;
+  std::map<std::string, std::string> digests_;  // "IDENTITY PATH" -> sha256
+  bool digests_changed_ = false;
+  // Of the thread that writes:
+  std::map<std::string, Writing> writing_;
+};
+
+}  // namespace cierzo

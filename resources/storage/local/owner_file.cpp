@@ -1,0 +1,101 @@
+#include "resources/storage/local/owner_file.hpp"
+
+#include <algorithm>
+#include <filesystem>
+#include <fstream>
+#include <random>
+#include <sstream>
+#include <string_view>
+
+#include "resources/os/atomic_file.hpp"
+#include "resources/os/error.hpp"
+
+namespace cierzo {
+namespace {
+
+// Lines that stand alone, and keys that a value follows. Unknown lines are ignored.
+constexpr std::string_view fresh_line = "in place of another one", stateful_line = "stateful",
+                           image_changed_line = "superseded by another image";
+constexpr std::string_view id_key = "id ", previous_id_key = "previous id ",
+                           sample_key = "image ",  // The sample, a space, and the path.
+    declared_key = "declared image ", used_key = "last used by ", made_key = "made for ",
+                           retained_key = "retained at ", reason_key = "reason ";
+
+// "3 1 17": term, its owner, sequence.
+std::string print_incarnation(const Incarnation& incarnation) {
+  return std::to_string(incarnation.term.counter) + " " +
+         std::to_string(incarnation.term.owner.value) + " " + std::to_string(incarnation.sequence);
+}
+
+Incarnation read_incarnation(const std::string& text) {
+  std::istringstream in(text);
+  Incarnation incarnation;
+  in >> incarnation.term.counter >> incarnation.term.owner.value >> incarnation.sequence;
+  return in ? incarnation : Incarnation{};
+}
+
+void read_line(const std::string& line, DiskOwner& owner) {
+  std::string value;
+  const auto has = [&](std::string_view key) {
+    if (line.starts_with(key)) value = line.substr(key.size());
+    return line.starts_with(key);
+  };
+  if (has(id_key)) owner.id = value;
+  if (has(previous_id_key)) owner.previous_id = value;
+  if (has(declared_key)) owner.image = value;
+  if (has(sample_key)) {
+    std::istringstream in(value);
+    std::string sample, path;
+    if (in >> sample && std::getline(in >> std::ws, path)) owner.samples[path] = sample;
+  }
+  if (has(used_key) || has(made_key)) owner.last = read_incarnation(value);
+  if (has(made_key)) owner.unused = true;
+  if (has(retained_key)) std::istringstream(value) >> owner.retained_at;
+  if (has(reason_key)) owner.reason = value;
+  if (line == fresh_line) owner.fresh = true;
+  if (line == stateful_line) owner.stateful = true;
+  if (line == image_changed_line) owner.image_changed = true;
+}
+
+}  // namespace
+
+DiskOwner read_owner(const std::string& path) {
+  DiskOwner owner;
+  std::ifstream in(path);
+  std::error_code error;
+  if (!in && !std::filesystem::exists(path, error) && !error) return owner;
+  for (std::string line; std::getline(in, line);) read_line(line, owner);
+  if (!in.eof()) throw Refused{{FailureKind::other, path + ": cannot be read"}};
+  return owner;
+}
+
+void write_owner(const std::string& path, const InstanceName& instance, const DiskOwner& owner) {
+  std::ostringstream text;
+  text << "the disk of " << instance.value << ", made by cierzo\n" << id_key << owner.id << "\n";
+  if (!owner.previous_id.empty()) text << previous_id_key << owner.previous_id << "\n";
+  if (!owner.image.empty()) text << declared_key << owner.image << "\n";
+  for (const auto& [image, sample] : owner.samples) {
+    text << sample_key << sample << " " << image << "\n";
+  }
+  if (owner.last != Incarnation{}) {
+    text << (owner.unused ? made_key : used_key) << print_incarnation(owner.last) << "\n";
+  }
+  if (owner.fresh) text << fresh_line << "\n";
+  if (owner.stateful) text << stateful_line << "\n";
+  if (owner.image_changed) text << image_changed_line << "\n";
+  if (owner.retained_at != 0) {
+    std::string reason = owner.reason;
+    std::replace(reason.begin(), reason.end(), '\n', ' ');
+    text << retained_key << owner.retained_at << "\n" << reason_key << reason << "\n";
+  }
+  write_whole_file(path, text.str());
+}
+
+std::string random_hex(std::size_t digits) {
+  std::random_device random;
+  std::string text;
+  while (text.size() < digits) text += "0123456789abcdef"[random() % 16];
+  return text;
+}
+
+}  // namespace cierzo

@@ -1,0 +1,39 @@
+// The text file that marks a disk as Cierzo's and describes it. It stands beside the disk, and
+// moves into the retention area with it.
+#pragma once
+#include <cstdint>
+#include <map>
+#include <string>
+
+#include "resources/common/ids.hpp"
+
+namespace cierzo {
+
+struct DiskOwner {
+  std::string id;           // Random; part of the instance id that cloud-init sees.
+  std::string previous_id;  // The id of NAME.qcow2.previous, which earlier releases kept.
+  std::string image;        // The base image, as the manifest named it. Empty: not known.
+  // Maps the path of the base image to a sample of its content when the disk was created.
+  std::map<std::string, std::string> samples;
+  bool fresh = false;  // It was created in place of another disk.
+  bool stateful = false;
+  // The last VM that ran on it or, if `unused`, the VM that it was created for. Zero: an agent of
+  // an earlier release created it.
+  Incarnation last;
+  bool unused = false;
+  // In the retention area only: when (seconds since 1970) and why it was superseded.
+  std::int64_t retained_at = 0;
+  std::string reason;
+  bool image_changed = false;  // A rollback to its image brings it back.
+  bool operator==(const DiskOwner&) const = default;
+};
+
+// Both throw Refused. A file that is missing reads as a default value. Writing is atomic and
+// durable.
+[[nodiscard]] DiskOwner read_owner(const std::string& path);
+void write_owner(const std::string& path, const InstanceName& instance, const DiskOwner& owner);
+
+// A random identifier of so many hexadecimal digits.
+[[nodiscard]] std::string random_hex(std::size_t digits);
+
+}  // namespace cierzo

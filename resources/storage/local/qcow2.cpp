@@ -1,0 +1,594 @@
+#include "resources/storage/local/qcow2.hpp"
+
+#include <sys/stat.h>
+
+#include <algorithm>
+#include <array>
+#include <cerrno>
+#include <cstdio>
+#include <filesystem>
+#include <fstream>
+#include <iterator>
+#include <system_error>
+#include <utility>
+
+#include "manifests/yaml_tree.hpp"
+#include "resources/common/digest.hpp"
+#include "resources/os/atomic_file.hpp"
+#include "resources/os/error.hpp"
+#include "resources/os/subprocess.hpp"
+#include "resources/storage/local/nocloud_image.hpp"
+#include "resources/storage/local/snapshots.hpp"
+#include "resources/storage/reasons.hpp"
+
+namespace cierzo {
+namespace {
+
+namespace fs = std::filesystem;
+using namespace std::chrono_literals;
+
+constexpr auto overlay_limit = 20s;  // qemu-img needs 5 ms; a slow network disk much more.
+constexpr std::uint64_t full_below = 1 << 20;  // Free bytes.
+constexpr std::string_view overlay_suffix = ".qcow2";
+constexpr std::string_view owner_suffix = ".owner";
+constexpr std::string_view expected_suffix = ".expected";
+constexpr std::string_view mounted_note = "/disks.mounted";  // In the state folder.
+constexpr std::string_view unfinished_suffix = ".new";
+constexpr std::string_view previous_suffix = ".previous";
+constexpr std::string_view qcow2_magic{"QFI\xfb", 4};
+
+std::string first_bytes(const std::string& path, std::size_t count) {
+  std::ifstream in(path, std::ios::binary);
+  std::string bytes(count, '\0');
+  in.read(bytes.data(), static_cast<std::streamsize>(count));
+  bytes.resize(static_cast<std::size_t>(in.gcount()));
+  return bytes;
+}
+
+std::uint64_t big_endian(std::string_view bytes) {
+  std::uint64_t value = 0;
+  for (const char byte : bytes) value = value << 8 | static_cast<unsigned char>(byte);
+  return value;
+}
+
+std::string resolved(const fs::path& folder, const std::string& path) {
+  return path.empty() ? path : (folder / path).lexically_normal().string();
+}
+
+std::optional<DirectKernel> read_sidecar(const std::string& path) {
+  std::error_code error;
+  if (!fs::exists(path, error)) return std::nullopt;
+  std::ifstream in(path, std::ios::binary);
+  const std::string text{std::istreambuf_iterator<char>(in), {}};
+  if (!in) refuse(FailureKind::other, path + ": cannot be read");
+  auto tree = manifests::parse_yaml_tree(text, path);
+  std::map<std::string, std::string> fields{{"kernel", ""}, {"initrd", ""}, {"cmdline", ""}};
+  for (const auto& entry : tree.root.entries) {
+    const auto field = fields.find(entry.key);
+    if (field == fields.end()) {
+      tree.diagnostics.push_back(manifests::unknown_name(
+          entry.at, entry.key, entry.key, {"kernel", "initrd", "cmdline"}, "unknown key"));
+    } else {
+      field->second = entry.value.text;
+    }
+  }
+  if (fields["kernel"].empty() && tree.ok()) {
+    tree.diagnostics.push_back(
+        manifests::mistake({path, 1, 1}, "kernel", "the path of a kernel is required"));
+  }
+  if (!tree.ok()) refuse(FailureKind::other, to_string(tree.diagnostics.front()));
+  const auto folder = fs::path(path).parent_path();
+  return DirectKernel{resolved(folder, fields["kernel"]), resolved(folder, fields["initrd"]),
+                      fields["cmdline"]};
+}
+
+// What cannot be looked at is not "not there": a disk that was taken for missing is made anew.
+bool there(const std::string& path) {
+  std::error_code error;
+  const bool found = fs::exists(path, error);
+  if (error) refuse(FailureKind::other, path + ": " + error.message());
+  return found;
+}
+
+std::string new_id() { return random_hex(16); }
+
+// Tells images of the same name from each other, of a size that nobody wants to read for each
+// start: their length, parts from all over them, and where the first partition's file system says
+// when it was last written to.
+std::string sample_of(const std::string& path) {
+  constexpr std::uint64_t parts = 16, part_bytes = 64 * 1024, first_partition = 1024 * 1024;
+  std::ifstream in(path, std::ios::binary | std::ios::ate);
+  const auto size = static_cast<std::uint64_t>(std::max<std::streamoff>(in.tellg(), 0));
+  Sha256 hash;
+  hash.add(std::to_string(size));
+  std::string bytes(part_bytes, '\0');
+  for (std::uint64_t i = 0; i <= parts && in; ++i) {
+    in.seekg(static_cast<std::streamoff>(i == parts ? first_partition : size / parts * i));
+    in.read(bytes.data(), static_cast<std::streamsize>(bytes.size()));
+    hash.add(std::string_view(bytes).substr(0, static_cast<std::size_t>(in.gcount())));
+    if (in.eof()) in.clear();  // It is shorter than that.
+  }
+  if (!in) refuse(FailureKind::other, path + ": cannot be read");
+  return hash.end().substr(0, 32);
+}
+
+// Refuses when the image is not the one that the disk was created on.
+void check_image(const InstanceName& name, const DiskOwner& owner, const std::string& image,
+                 const std::string& sample) {
+  const auto created_on = owner.samples.find(image);  // None: by an agent of an earlier release.
+  if (created_on == owner.samples.end() || created_on->second == sample) return;
+  refuse(FailureKind::other, image + " was changed since the disk of " + name.value +
+                                 " was begun on it, and they do not fit together any more: " +
+                                 "put back the image there was, and give the new one a new name");
+}
+
+bool is_mounted(const std::string& folder, const std::string& above) {
+  struct stat inner {};
+  struct stat outer {};
+  if (stat(folder.c_str(), &inner) != 0 || stat(above.c_str(), &outer) != 0) {
+    refuse(FailureKind::other, folder + ": " + std::generic_category().message(errno));
+  }
+  return inner.st_dev != outer.st_dev;
+}
+
+void make_folder(const std::string& path) {
+  std::error_code error;
+  fs::create_directories(path, error);  // The store, or the unit, has made what is above it.
+  // QEMU may run as a user of its own: it must reach the files that libvirt gives it, not list
+  // them.
+  if (!error) fs::permissions(path, fs::perms(0711), error);
+  if (error) refuse(FailureKind::other, path + ": " + error.message());
+}
+
+}  // namespace
+
+bool is_image_name(const std::string& name) {
+  const auto extension = fs::path(name).extension();
+  return !name.empty() && name.front() != '.' && name.size() <= 200 &&
+         name.find('/') == std::string::npos && name.find('\0') == std::string::npos &&
+         (extension == ".qcow2" || extension == ".raw" || extension == ".img");
+}
+
+std::string file_identity(const std::string& path) {
+  struct stat status {};
+  if (stat(path.c_str(), &status) != 0 || !S_ISREG(status.st_mode)) return {};
+  return std::to_string(status.st_size) + "-" + std::to_string(status.st_mtim.tv_sec) + "." +
+         std::to_string(status.st_mtim.tv_nsec) + "-" + std::to_string(status.st_ino);
+}
+
+std::string backing_file(const std::string& path) {
+  // docs/interop/qcow2.txt: magic, version (4), offset (8) and length (4) of the backing file's
+  // name, which lies in the first cluster; the name is at most 1023 bytes.
+  const std::string header = first_bytes(path, 64 * 1024);
+  const std::string_view bytes = header;
+  if (bytes.size() < 20 || bytes.substr(0, 4) != qcow2_magic) return {};
+  const auto offset = big_endian(bytes.substr(8, 8));
+  const auto length = big_endian(bytes.substr(16, 4));
+  if (offset == 0 || length > 1023 || offset > bytes.size() - length) return {};
+  return std::string(bytes.substr(offset, length));
+}
+
+Disks::Disks(std::string images_folder, std::string state_folder)
+    : state_folder_(state_folder),
+      images_folder_(std::move(images_folder)),
+      disks_folder_(state_folder + "/disks"),
+      console_folder_(state_folder + "/console"),
+      seeds_folder_(state_folder + "/seeds"),
+      nvram_folder_(state_folder + "/nvram"),
+      retention_(disks_folder_) {
+  make_folder(disks_folder_);
+  make_folder(console_folder_);
+  make_folder(seeds_folder_);
+  make_folder(nvram_folder_);
+  const std::string note = state_folder_ + std::string(mounted_note);
+  if (is_mounted(disks_folder_, state_folder_)) {
+    if (!there(note)) write_whole_file(note, "");
+  } else if (there(note)) {
+    return;  // See check_mounted().
+  }
+  clear_unfinished();
+}
+
+void Disks::check_mounted() const {
+  const std::string note = state_folder_ + std::string(mounted_note);
+  if (!there(note) || is_mounted(disks_folder_, state_folder_)) return;
+  refuse(FailureKind::other, disks_folder_ + " was a file system of its own, and is not mounted; " +
+                                 "if the disks lie in the folder itself now: rm " + note);
+}
+
+// An owner without its overlay: whoever made it was killed before the one was there, after it was
+// removed, or between the two renames of prepare(): then the disk is the previous one.
+void Disks::clear_unfinished() const {
+  const std::lock_guard lock(clearing_);
+  if (cleared_) return;
+  for (const InstanceName& name : owned()) {
+    const std::string path = overlay_path(name);
+    std::error_code error;
+    fs::remove(path + std::string(unfinished_suffix), error);
+    const std::string previous = path + std::string(previous_suffix);
+    if (there(previous) && there(path)) {
+      retain_previous(name);
+    } else if (there(previous)) {
+      fs::rename(previous, path, error);
+      if (error) refuse(FailureKind::other, previous + ": " + error.message());
+    } else if (!there(path)) {
+      remove(name);
+    }
+  }
+  retention_.clear_unfinished();
+  cleared_ = true;
+}
+
+std::vector<InstanceName> Disks::owned() const { return named(owner_suffix); }
+std::vector<InstanceName> Disks::expected() const { return named(expected_suffix); }
+
+std::vector<InstanceName> Disks::named(std::string_view suffix) const {
+  std::vector<InstanceName> names;
+  std::error_code error;
+  for (fs::directory_iterator at(disks_folder_, error), end; !error && at != end;
+       at.increment(error)) {
+    if (at->path().extension() == suffix) names.push_back({at->path().stem().string()});
+  }
+  // Made anew at once it would have blank disks for what may only be away.
+  if (error == std::errc::no_such_file_or_directory) {
+    refuse(FailureKind::other, disks_folder_ + " is gone: bring it back, or to begin with none: " +
+                                   "systemctl restart agentd");
+  }
+  if (error) refuse(FailureKind::other, disks_folder_ + ": " + error.message());
+  return names;
+}
+
+std::map<std::string, std::string> Disks::images() const {
+  std::map<std::string, std::string> images;
+  std::error_code error;  // A folder that is missing has no images.
+  for (fs::directory_iterator at(images_folder_, error), end; at != end; at.increment(error)) {
+    if (error) break;
+    const std::string name = at->path().filename().string();
+    const std::string digest = is_image_name(name) ? file_identity(at->path()) : std::string();
+    if (digest.empty()) continue;
+    images[name] = digest;
+    images[fs::absolute(at->path()).lexically_normal().string()] = digest;
+  }
+  return images;
+}
+
+Image Disks::find(const std::string& name) const {
+  const bool absolute = !name.empty() && name.front() == '/';
+  if (!absolute && (name.empty() || name.find('/') != std::string::npos)) {
+    refuse(FailureKind::other, "image '" + name + "' is neither a file's name nor a whole path");
+  }
+  const std::string path = absolute ? name : images_folder_ + "/" + name;
+  std::error_code error;
+  if (!fs::is_regular_file(path, error)) {
+    refuse(FailureKind::not_found,
+           "there is no image " + name + (absolute ? "" : " in " + images_folder_));
+  }
+  Image image;
+  image.path = fs::absolute(path).lexically_normal().string();
+  image.format = first_bytes(path, 4) == qcow2_magic ? "qcow2" : "raw";
+  image.kernel = read_sidecar(path + ".yaml");
+  return image;
+}
+
+std::map<InstanceName, DiskUse> Disks::overlays() const {
+  check_mounted();
+  clear_unfinished();
+  std::map<InstanceName, DiskUse> found;
+  for (const InstanceName& name : owned()) {
+    if (!there(overlay_path(name)) || there(expected_path(name))) continue;
+    const DiskOwner owner = owner_of(name);
+    found[name] = {owner.unused ? Incarnation{} : owner.last, owner.unused};
+  }
+  return found;
+}
+
+std::string Disks::owner_path(const InstanceName& name) const {
+  return disks_folder_ + "/" + name.value + std::string(owner_suffix);
+}
+
+std::string Disks::overlay_path(const InstanceName& name) const {
+  return disks_folder_ + "/" + name.value + std::string(overlay_suffix);
+}
+
+std::string Disks::expected_path(const InstanceName& name) const {
+  return disks_folder_ + "/" + name.value + std::string(expected_suffix);
+}
+
+std::string Disks::console_path(const InstanceName& name) const {
+  return console_folder_ + "/" + name.value + ".log";
+}
+
+std::string Disks::nvram_path(const InstanceName& name) const {
+  return nvram_folder_ + "/" + name.value + ".fd";
+}
+
+std::string Disks::seed_path(const InstanceName& name) const {
+  return seeds_folder_ + "/" + name.value + ".img";
+}
+
+void Disks::change_owner(const InstanceName& name,
+                         const std::function<void(DiskOwner&)>& change) const {
+  const std::lock_guard lock(owners_);
+  const DiskOwner before = owner_of(name);
+  DiskOwner owner = before;
+  change(owner);
+  if (owner != before) write_owner(owner_path(name), name, owner);
+}
+
+void Disks::make_overlay(const Image& image, std::optional<std::uint64_t> bytes,
+                         const std::string& path) const {
+  std::error_code error;
+  fs::remove(path, error);
+  std::vector<std::string> command = {"qemu-img", "create",     "-q", "-f",       "qcow2",
+                                      "-F",       image.format, "-b", image.path, path};
+  if (bytes) command.push_back(std::to_string(*bytes));
+  const auto ended = run_program(command, overlay_limit);
+  if (!ended.ok)
+    refuse(ended.timed_out ? FailureKind::timeout : FailureKind::other,
+           "qemu-img could not make the disk: " + ended.output);
+  // What a guest writes is no business of others, and the folder lets them pass. libvirt gives the
+  // file to the user that QEMU runs as (`dynamic_ownership`, its default).
+  fs::permissions(path, fs::perms(0600), error);
+  if (error) refuse(FailureKind::other, path + ": " + error.message());
+}
+
+void Disks::note_use(const InstanceName& name, const Incarnation& copy) const {
+  if (!there(owner_path(name))) return;
+  change_owner(name, [&](DiskOwner& owner) {
+    if (copy < owner.last) return;
+    owner.last = copy;
+    owner.unused = false;
+  });
+}
+
+// The images' folder was moved: what the disk was begun on has the same name and content elsewhere.
+void Disks::follow_image(const InstanceName& name, const Image& image,
+                         const std::string& sample) const {
+  const std::string path = overlay_path(name), before = backing_file(path);
+  const auto images = owner_of(name).samples;
+  const auto begun_on = images.find(before);
+  if (before == image.path || begun_on == images.end() || begun_on->second != sample ||
+      fs::path(before).filename() != fs::path(image.path).filename()) {
+    return;
+  }
+  const auto ended = run_program(
+      {"qemu-img", "rebase", "-u", "-f", "qcow2", "-F", image.format, "-b", image.path, path},
+      overlay_limit);
+  if (ended.ok) return;
+  refuse(FailureKind::other, "qemu-img could not tell the disk that its image is " + image.path +
+                                 " now: " + ended.output);
+}
+
+// Returns true when the instance has an overlay of this image afterwards, and false when it needs a
+// new one because the manifest names another image.
+bool Disks::reuse_overlay(const StartVm& start, const Image& image,
+                          const std::string& sample) const {
+  const Instance& instance = start.instance;
+  const InstanceName& name = instance.name;
+  const std::string path = overlay_path(name);
+  fold_snapshots(path);
+  follow_image(name, image, sample);
+  const DiskOwner current = owner_of(name);
+  if (const std::string base = backing_file(path); base == image.path) {
+    check_image(name, current, image.path, sample);
+  } else if (instance.stateful && !current.unused && current.image == instance.image) {
+    // Nobody has asked for another image: the disk is damaged, or the image was exchanged.
+    refuse(FailureKind::other,
+           path + " is based on " + (base.empty() ? "no image" : base) + ", not on " + image.path +
+               "; repair it, or give up its data: agentctl disk abandon " + name.value);
+  } else {
+    const std::vector<RetainedDisk> retained = retention_.list();
+    const auto earlier = std::find_if(retained.rbegin(), retained.rend(), [&](const auto& disk) {
+      return disk.instance == name && retention_.owner(name, disk.id).image_changed &&
+             backing_file(retention_.disk_path(name, disk.id)) == image.path;
+    });
+    if (earlier == retained.rend()) return false;
+    check_image(name, retention_.owner(name, earlier->id), image.path, sample);
+    set_aside(name, instance.stateful, "the image was changed to " + instance.image, true);
+    bring_back(name, earlier->id, current.last);
+  }
+  change_owner(name, [&](DiskOwner& owner) {
+    owner.samples[image.path] = sample;
+    owner.image = instance.image;
+    owner.stateful = instance.stateful;
+  });
+  return true;
+}
+
+bool Disks::prepare(const StartVm& start, const Image& image) const {
+  const Instance& instance = start.instance;
+  const InstanceName& name = instance.name;
+  check_mounted();
+  clear_unfinished();
+  if (there(expected_path(name))) remove(name);
+  const std::string path = overlay_path(name);
+  const bool present = there(path);
+  if (present && !there(owner_path(name))) {
+    refuse(FailureKind::already_exists,
+           path + " was not made by this agent: move it away, or name the resource otherwise");
+  }
+  if (!present && start.existing_disk) refuse(FailureKind::not_found, path + " is missing");
+  const std::string sample = sample_of(image.path);
+  const bool image_changed = present && !start.fresh_disk;
+  if (image_changed && reuse_overlay(start, image, sample)) return false;
+
+  DiskOwner owner;
+  owner.id = new_id();
+  owner.image = instance.image;
+  owner.samples[image.path] = sample;
+  owner.fresh = start.fresh_disk || present;
+  owner.stateful = instance.stateful;
+  // The disk of another image takes the old one's place in the catalog's record, even if its first
+  // start fails.
+  const DiskOwner before = owner_of(name);
+  owner.unused = !image_changed || before.unused;
+  owner.last = owner.unused ? start.incarnation : before.last;
+  const auto write = [&] { change_owner(name, [&](DiskOwner& stored) { stored = owner; }); };
+  // The old disk stays in place until the new one exists. No disk is ever without an owner file.
+  if (!present) write();
+  const std::string made = path + std::string(unfinished_suffix);
+  make_overlay(image, {}, made);
+  if (present) {
+    set_aside(name, instance.stateful,
+              image_changed ? "the image was changed to " + instance.image
+                            : "the VM was restarted on a new disk",
+              image_changed);
+    write();
+  }
+  drop_snapshots(path);
+  (void)std::remove(nvram_path(name).c_str());  // It refers to what was on the old disk.
+  std::error_code error;
+  fs::rename(made, path, error);
+  if (error) refuse(FailureKind::other, path + ": " + error.message());
+  sync_folder(disks_folder_);
+  return true;
+}
+
+// Takes the overlay away and leaves its owner file. An overlay without data is deleted.
+void Disks::set_aside(const InstanceName& name, bool stateful, const std::string& reason,
+                      bool image_changed) const {
+  const std::string path = overlay_path(name);
+  if (!there(path) || !there(owner_path(name))) return;
+  DiskOwner owner = owner_of(name);
+  if (owner.unused || there(expected_path(name))) {
+    std::error_code error;
+    fs::remove(path, error);
+    if (error) refuse(FailureKind::other, path + ": " + error.message());
+    return;
+  }
+  owner.stateful = owner.stateful || stateful;
+  owner.reason = reason;
+  owner.image_changed = image_changed;
+  try {
+    retention_.add(name, {path, nvram_path(name)}, owner);
+  } catch (const Refused&) {
+    // Retaining takes a few blocks. If there are none, and no other stateless disk can be evicted,
+    // this one makes way for the VMs that run.
+    const std::vector<RetainedDisk> retained = retention_.list();
+    const DiskSpace space = retention_.space();
+    const bool is_next = std::all_of(retained.begin(), retained.end(),
+                                     [](const RetainedDisk& disk) { return disk.stateful; });
+    const bool is_full = space.total > 0 && space.free < full_below;
+    if (owner.stateful || !is_next || !is_full || std::remove(path.c_str()) != 0) throw;
+    refuse(FailureKind::other, disks_folder_ + " is full, so the stateless disk of " + name.value +
+                                   " was deleted instead of retained");
+  }
+}
+
+// Precondition: the instance has no overlay.
+void Disks::bring_back(const InstanceName& name, const std::string& id,
+                       const Incarnation& last) const {
+  DiskOwner owner = retention_.owner(name, id);
+  owner.last = std::max(owner.last, last);
+  owner.fresh = owner.image_changed = false;
+  owner.retained_at = 0;
+  change_owner(name, [&](DiskOwner& stored) { stored = owner; });
+  retention_.take(name, id, {overlay_path(name), nvram_path(name)});
+}
+
+// Earlier releases kept the disk of the previous image beside the overlay.
+void Disks::retain_previous(const InstanceName& name) const {
+  DiskOwner owner = owner_of(name);
+  owner.id = std::exchange(owner.previous_id, "");
+  owner.last = {};
+  owner.image.clear();
+  owner.stateful = owner.image_changed = true;  // Nothing says that it is stateless.
+  owner.reason = "the image was changed";
+  const std::string previous = overlay_path(name) + std::string(previous_suffix);
+  retention_.add(name, {previous, ""}, std::move(owner));
+}
+
+void Disks::retain(const InstanceName& name, bool stateful, const std::string& reason) const {
+  check_mounted();
+  set_aside(name, stateful, reason, false);
+  remove(name);
+}
+
+void Disks::restore(const InstanceName& name, const RestoreDisk& restore) const {
+  check_mounted();
+  const std::string base = backing_file(retention_.disk_path(name, restore.id));
+  const DiskOwner owner = retention_.owner(name, restore.id);
+  if (there(base)) check_image(name, owner, base, sample_of(base));
+  retain(name, owner.stateful, switched_to_disk(restore.id));
+  if (there(overlay_path(name))) {
+    refuse(FailureKind::already_exists,
+           overlay_path(name) + " was not made by this agent: move it away");
+  }
+  bring_back(name, restore.id, restore.incarnation);
+}
+
+void Disks::expect(const Instance& instance, const Image& image,
+                   std::optional<std::uint64_t> bytes) const {
+  const InstanceName& name = instance.name;
+  const std::string mark = expected_path(name), path = overlay_path(name);
+  if (there(mark)) remove(name);
+  if (there(path)) refuse(FailureKind::already_exists, "there is a disk of " + name.value);
+  // On the disk before the overlay is: never is half a disk taken for a whole one.
+  write_whole_file(mark, name.value + " is on its way here from another host\n");
+  if (!bytes) return;
+  drop_snapshots(path);
+  change_owner(name, [&](DiskOwner& owner) {
+    owner.id = new_id();
+    owner.image = instance.image;
+    owner.stateful = instance.stateful;
+  });
+  make_overlay(image, bytes, path);
+}
+
+std::uint64_t Disks::size(const InstanceName& name) const {
+  // docs/interop/qcow2.txt: at 24, in 8 bytes.
+  const std::string header = first_bytes(overlay_path(name), 32);
+  return header.size() < 32 ? 0 : big_endian(std::string_view(header).substr(24, 8));
+}
+
+bool Disks::is_expected(const InstanceName& name) const { return there(expected_path(name)); }
+
+void Disks::arrived(const InstanceName& name, const std::string& disk_id) const {
+  if (there(seed_path(name))) rename_in_seed(seed_path(name), this->disk_id(name), disk_id);
+  if (there(owner_path(name)) && disk_id.size() > name.value.size()) {
+    change_owner(name, [&](DiskOwner& owner) { owner.id = disk_id.substr(name.value.size() + 1); });
+  }
+  std::error_code error;
+  fs::remove(expected_path(name), error);
+  if (error) refuse(FailureKind::other, expected_path(name) + ": " + error.message());
+  sync_folder(disks_folder_);
+}
+
+bool Disks::is_fresh(const InstanceName& name) const { return owner_of(name).fresh; }
+
+DiskOwner Disks::owner_of(const InstanceName& name) const { return read_owner(owner_path(name)); }
+
+std::string Disks::disk_id(const InstanceName& name) const {
+  const std::string id = owner_of(name).id;
+  return id.empty() ? name.value : name.value + "-" + id;
+}
+
+std::string Disks::make_seed(const InstanceName& name,
+                             const std::map<std::string, std::string>& files) const {
+  make_seed_image(seed_path(name), files);
+  return seed_path(name);
+}
+
+void Disks::remove(const InstanceName& name) const {
+  const std::string overlay = overlay_path(name);
+  // A shared disk has a console and perhaps a seed, but no overlay and no owner. The owner goes
+  // last, so that an interrupted removal is continued.
+  std::vector<std::string> paths = {console_path(name), seed_path(name), nvram_path(name)};
+  // virtlogd begins a new file after 2 MiB, and keeps the last ones as NAME.log.0 and so on.
+  for (int i = 0; there(console_path(name) + "." + std::to_string(i)); ++i) {
+    paths.push_back(console_path(name) + "." + std::to_string(i));
+  }
+  if (there(owner_path(name))) {
+    drop_snapshots(overlay);
+    paths.insert(paths.end(), {owner_path(name) + ".new", overlay + std::string(unfinished_suffix),
+                               overlay, owner_path(name)});
+  }
+  paths.push_back(expected_path(name));
+  for (const auto& path : paths) {
+    std::error_code error;
+    fs::remove(path, error);
+    if (error) refuse(FailureKind::other, path + ": " + error.message());
+  }
+}
+
+}  // namespace cierzo

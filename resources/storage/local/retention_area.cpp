@@ -1,0 +1,207 @@
+#include "resources/storage/local/retention_area.hpp"
+
+#include <sys/stat.h>
+
+#include <algorithm>
+#include <cerrno>
+#include <chrono>
+#include <filesystem>
+#include <tuple>
+
+#include "resources/os/atomic_file.hpp"
+#include "resources/os/error.hpp"
+#include "resources/storage/local/qcow2.hpp"
+#include "resources/storage/local/snapshots.hpp"
+
+namespace cierzo {
+namespace {
+
+namespace fs = std::filesystem;
+
+constexpr std::size_t id_digits = 8;
+constexpr const char* disk_file = "disk.qcow2";
+constexpr const char* owner_file = "owner";
+constexpr const char* nvram_file = "nvram.fd";
+constexpr const char* snapshots_directory = "snapshots";
+
+void check(const std::error_code& error, const fs::path& path) {
+  if (error) throw Refused{{FailureKind::other, path.string() + ": " + error.message()}};
+}
+
+bool is_there(const fs::path& path) {
+  std::error_code error;
+  const bool found = fs::exists(path, error);
+  check(error, path);
+  return found;
+}
+
+bool is_id(const std::string& text) {
+  return text.size() == id_digits && text.find_first_not_of("0123456789abcdef") == text.npos;
+}
+
+// A directory that is missing has no entries.
+std::vector<fs::path> entries_of(const fs::path& directory) {
+  std::vector<fs::path> entries;
+  std::error_code error;
+  for (fs::directory_iterator at(directory, error), end; !error && at != end; at.increment(error)) {
+    entries.push_back(at->path());
+  }
+  if (error != std::errc::no_such_file_or_directory) check(error, directory);
+  return entries;
+}
+
+// The entries that are named INSTANCE.ID. Anything else is an administrator's, and is left alone.
+std::vector<fs::path> disk_directories(const fs::path& root) {
+  std::vector<fs::path> found = entries_of(root);
+  std::erase_if(found, [](const fs::path& path) {
+    const std::string extension = path.extension().string();
+    std::error_code error;
+    return extension.empty() || !is_id(extension.substr(1)) || !fs::is_directory(path, error);
+  });
+  return found;
+}
+
+void make_private_directory(const fs::path& path) {
+  if (::mkdir(path.c_str(), 0700) != 0 && errno != EEXIST) {
+    check({errno, std::generic_category()}, path);
+  }
+}
+
+// Hard links keep the files in both places until the rename of the disk decides where they belong.
+void link_into(const std::vector<fs::path>& files, const fs::path& directory) {
+  for (const fs::path& file : files) {
+    std::error_code error;
+    fs::create_hard_link(file, directory / file.filename(), error);
+    check(error, file);
+  }
+  if (!files.empty()) sync_folder(directory);
+}
+
+// UEFI variables are small, and may be on another file system.
+void duplicate_if_there(const fs::path& from, const fs::path& to) {
+  std::error_code error;
+  if (is_there(from)) fs::copy_file(from, to, fs::copy_options::overwrite_existing, error);
+  check(error, to);
+}
+
+void move_durably(const fs::path& from, const fs::path& to) {
+  std::error_code error;
+  fs::rename(from, to, error);
+  check(error, from);
+  sync_folder(to.parent_path());
+  sync_folder(from.parent_path());
+}
+
+// An agent of an earlier release has not noted the image in the owner file.
+std::string base_image_of(const fs::path& disk) { return fs::path(backing_file(disk)).filename(); }
+
+void remove_tree(const fs::path& path) {
+  std::error_code error;
+  fs::remove_all(path, error);
+  check(error, path);
+}
+
+}  // namespace
+
+std::int64_t retention_clock() {
+  const auto now = std::chrono::system_clock::now().time_since_epoch();
+  return std::chrono::duration_cast<std::chrono::seconds>(now).count();
+}
+
+RetentionArea::RetentionArea(const std::string& disks_directory)
+    : disks_(disks_directory), root_(disks_directory + "/retained") {}
+
+std::vector<RetainedDisk> RetentionArea::list() const {
+  std::vector<RetainedDisk> disks;
+  for (const fs::path& directory : disk_directories(root_)) {
+    // The owner is read first: it is written before the disk comes, and deleted after it goes.
+    const DiskOwner owner = read_owner(directory / owner_file);
+    struct stat status {};
+    if (owner.retained_at == 0 || ::stat((directory / disk_file).c_str(), &status) != 0) continue;
+    disks.push_back({directory.extension().string().substr(1),
+                     {directory.stem().string()},
+                     owner.image.empty() ? base_image_of(directory / disk_file) : owner.image,
+                     owner.stateful,
+                     owner.last,
+                     static_cast<std::uint64_t>(status.st_blocks) * 512,
+                     owner.retained_at,
+                     0,
+                     owner.reason});
+  }
+  std::sort(disks.begin(), disks.end(), [](const RetainedDisk& a, const RetainedDisk& b) {
+    return std::tie(a.retained_at, a.last, a.id) < std::tie(b.retained_at, b.last, b.id);
+  });
+  return disks;
+}
+
+DiskSpace RetentionArea::space() const {
+  std::error_code error;
+  const fs::space_info space = fs::space(disks_, error);
+  // QEMU does not run as root, so it gets none of the blocks that are reserved for root.
+  return error ? DiskSpace{} : DiskSpace{space.capacity, space.available};
+}
+
+void RetentionArea::add(const InstanceName& instance, const DiskFiles& files,
+                        DiskOwner owner) const {
+  make_private_directory(root_);
+  fs::path directory;
+  do {
+    directory = fs::path(root_) / (instance.value + "." + random_hex(id_digits));
+  } while (is_there(directory));
+  make_private_directory(directory);
+  try {
+    owner.retained_at = retention_clock();
+    write_owner(directory / owner_file, instance, owner);
+    duplicate_if_there(files.nvram, directory / nvram_file);
+    const std::vector<std::string> snapshots = snapshots_on(files.overlay);
+    if (!snapshots.empty()) make_private_directory(directory / snapshots_directory);
+    link_into({snapshots.begin(), snapshots.end()}, directory / snapshots_directory);
+    sync_folder(root_);
+    move_durably(files.overlay, directory / disk_file);
+  } catch (const Refused&) {
+    if (!is_there(directory / disk_file)) remove_tree(directory);
+    throw;
+  }
+  drop_snapshots(files.overlay);
+}
+
+void RetentionArea::take(const InstanceName& instance, const std::string& id,
+                         const DiskFiles& to) const {
+  const fs::path directory = find(instance, id);
+  drop_snapshots(to.overlay);
+  link_into(entries_of(directory / snapshots_directory), disks_);
+  remove_tree(to.nvram);
+  duplicate_if_there(directory / nvram_file, to.nvram);
+  move_durably(directory / disk_file, to.overlay);
+  remove_tree(directory);
+}
+
+void RetentionArea::purge(const InstanceName& instance, const std::string& id) const {
+  const fs::path directory = find(instance, id);
+  remove_tree(directory / disk_file);
+  remove_tree(directory);
+}
+
+DiskOwner RetentionArea::owner(const InstanceName& instance, const std::string& id) const {
+  return read_owner(fs::path(find(instance, id)) / owner_file);
+}
+
+std::string RetentionArea::disk_path(const InstanceName& instance, const std::string& id) const {
+  return fs::path(find(instance, id)) / disk_file;
+}
+
+void RetentionArea::clear_unfinished() const {
+  for (const fs::path& directory : disk_directories(root_)) {
+    if (!is_there(directory / disk_file)) remove_tree(directory);
+  }
+}
+
+std::string RetentionArea::find(const InstanceName& instance, const std::string& id) const {
+  // Both parts come from the network, and must not lead out of the directory.
+  const bool is_name = is_id(id) && instance.value.find_first_of(std::string("/\0", 2)) == id.npos;
+  const fs::path directory = fs::path(root_) / (instance.value + "." + id);
+  if (is_name && is_there(directory / disk_file)) return directory;
+  throw Refused{{FailureKind::not_found, instance.value + " has no retained disk " + id + " here"}};
+}
+
+}  // namespace cierzo

@@ -1,0 +1,63 @@
+#include "resources/storage/local/snapshots.hpp"
+
+#include <algorithm>
+#include <filesystem>
+
+#include "resources/os/error.hpp"
+#include "resources/os/subprocess.hpp"
+#include "resources/storage/local/qcow2.hpp"
+
+namespace cierzo {
+namespace {
+
+namespace fs = std::filesystem;
+
+constexpr auto fold_limit = std::chrono::minutes(10);  // Of what a guest wrote during a backup.
+
+}  // namespace
+
+std::vector<std::string> snapshots_on(const std::string& disk) {
+  const fs::path folder = fs::path(disk).parent_path();
+  const std::string begins = fs::path(disk).stem().string() + ".";
+  std::vector<std::string> beside;
+  std::error_code error;
+  for (fs::directory_iterator at(folder, error), end; !error && at != end; at.increment(error)) {
+    if (at->path().filename().string().starts_with(begins)) beside.push_back(at->path());
+  }
+  if (error) throw Refused{{FailureKind::other, folder.string() + ": " + error.message()}};
+  std::vector<std::string> found;
+  for (std::string below = disk;;) {
+    const auto next = std::find_if(beside.begin(), beside.end(), [&](const std::string& path) {
+      return path != disk && backing_file(path) == below;
+    });
+    if (next == beside.end()) return found;
+    below = *next;
+    found.push_back(below);
+    beside.erase(next);
+  }
+}
+
+void fold_snapshots(const std::string& disk) {
+  std::vector<std::string> left = snapshots_on(disk);
+  for (; !left.empty(); left.pop_back()) {
+    const std::string& last = left.back();
+    const auto ended =
+        run_program({"qemu-img", "commit", "-q", "-d", "-f", "qcow2", last}, fold_limit);
+    std::error_code error;
+    if (ended.ok) fs::remove(last, error);
+    if (ended.ok && !error) continue;
+    throw Refused{{ended.timed_out ? FailureKind::timeout : FailureKind::other,
+                   "what was written since a snapshot is in " + last + ", and cannot be put into " +
+                       disk + ": " + (error ? error.message() : ended.output)}};
+  }
+}
+
+void drop_snapshots(const std::string& disk) {
+  for (const std::string& snapshot : snapshots_on(disk)) {
+    std::error_code error;
+    fs::remove(snapshot, error);
+    if (error) throw Refused{{FailureKind::other, snapshot + ": " + error.message()}};
+  }
+}
+
+}  // namespace cierzo

@@ -1,0 +1,362 @@
+// Changes of what is declared, as the leader answers them: planned and then done, noted, gone back
+// on, saved.
+#include <gtest/gtest.h>
+
+#include "agent/cluster/revisions.hpp"
+#include "agent/net/transport.hpp"
+#include "resources/desired/desired.hpp"
+#include "resources/model/spec.hpp"
+#include "resources/reconciler/diff.hpp"
+#include "resources/schema/type_parser.hpp"
+#include "tests/agent/api/router_fixture.hpp"
+
+namespace cierzo {
+namespace {
+
+class ChangeTest : public test::RequestsTest {
+ protected:
+  // Asked over the control socket by this user; what is written is in the catalog then.
+  api::ApiResponse change(const std::string& method, const std::string& target,
+                          const std::string& body = "", const std::string& user = "alice") {
+    std::optional<api::ApiResponse> answer;
+    requests_.handle({method, target, body, 0, 0, user},
+                     [&answer](const api::ApiResponse& response) { answer = response; });
+    executor_.run_until([&answer] { return answer.has_value(); }, std::chrono::seconds(5));
+    for (const auto& changes : written_) {
+      for (const election::CatalogChange& one : changes) {
+        if (one.value)
+          catalog_.entries[one.key] = *one.value;
+        else
+          catalog_.entries.erase(one.key);
+      }
+    }
+    written_.clear();
+    leader_->catalog_changed(catalog_);
+    return answer.value_or(api::ApiResponse{0, "no answer"});
+  }
+  template <class View>
+  View view(const api::ApiResponse& response) {
+    EXPECT_EQ(response.status, 200) << response.body;
+    auto read = api::from_json<View>(response.body);
+    return std::holds_alternative<View>(read) ? std::get<View>(read) : View{};
+  }
+  api::PlanView plan(const api::ApplyRequest& request) {
+    return view<api::PlanView>(change("POST", "/v1/plan", api::to_json(request)));
+  }
+  api::ApiResponse apply(const api::ApplyRequest& request) {
+    return change("POST", "/v1/apply", api::to_json(request));
+  }
+  std::vector<api::RevisionRow> history() {
+    return view<api::HistoryView>(change("GET", "/v1/resources/site/history")).revisions;
+  }
+};
+
+TEST_F(ChangeTest, ANewImageRemovesNoDisk) {
+  const auto with = [this](const std::string& image) {
+    api::ApplyRequest request = plain("site", "10.0.0.11");
+    for (auto& [role, slots] : request.resources.at(0).slots) {
+      for (Slot& slot : slots) slot.image = image;
+    }
+    return request;
+  };
+  for (const char* image : {"a", "b"}) apply(with(image));
+  const api::ChangeRow row = plan(with("c")).changes.at(0);
+  EXPECT_FALSE(row.removes_disks);
+  EXPECT_NE(row.effects.at(0).find("the former retained: site-app-1"), std::string::npos);
+}
+
+TEST_F(ChangeTest, APlanSaysWhatChangesAndApplyTheSame) {
+  api::ApplyRequest request = plain("site", "10.0.0.11");
+  const auto created = plan(request).changes;
+  ASSERT_EQ(created.size(), 1U);
+  EXPECT_EQ(created[0].change, "created");
+  EXPECT_EQ(created[0].before, "");
+  apply(request);
+  EXPECT_EQ(plan(request).changes.at(0).change, "unchanged");
+  request.resources[0].memory_kib = 2097152;
+  request.resources[0].slots[RoleName{"app"}].push_back({"10.0.0.12", "app.qcow2", 2});
+  const api::ChangeRow row = plan(request).changes.at(0);
+  EXPECT_EQ(row.change, "changed");
+  EXPECT_EQ(row.details, (std::vector<std::string>{"app: 1 address -> 2, new: 10.0.0.12",
+                                                   "vm_mem: 1 GiB -> 2 GiB"}));
+  EXPECT_EQ(row.effects,
+            std::vector<std::string>{"started anew on their disks, one at a time: site-app-1"});
+  EXPECT_EQ(view<api::ApplyAnswer>(apply(request)).changes.at(0).details, row.details);
+}
+
+// Somebody else has changed it since: what was planned is not what would be done.
+TEST_F(ChangeTest, WhatWasPlannedIsRefusedOnceTheResourceIsAnother) {
+  apply(plain("site", "10.0.0.11"));
+  api::ApplyRequest planned = plain("site", "10.0.0.12");
+  planned.planned["site"] = plan(planned).changes.at(0).before;
+  change("POST", "/v1/resources/site/stop");
+  const auto refused = apply(planned);
+  EXPECT_EQ(refused.status, 409);
+  EXPECT_NE(refused.body.find("site: has changed since this was planned"), std::string::npos);
+  planned.planned["site"] = plan(plain("site", "10.0.0.12")).changes.at(0).before;
+  EXPECT_EQ(apply(planned).status, 200);
+  // Planned as new, and there by now; or the other way round.
+  planned.planned["site"] = "";
+  EXPECT_EQ(apply(planned).status, 409);
+}
+
+TEST_F(ChangeTest, HistorySaysWhoWhatAndHowAndNoSecret) {
+  api::ApplyRequest request = plain("site", "10.0.0.11");
+  request.resources[0].secrets["password"] = "first-word";
+  apply(request);
+  request.resources[0].secrets["password"] = "other-word";
+  apply(request);
+  change("POST", "/v1/resources/site/stop", "", "bob");
+  const auto rows = history();
+  ASSERT_EQ(rows.size(), 3U);
+  EXPECT_EQ(rows[0].who, "bob on node1");
+  EXPECT_EQ(rows[0].what, "stopped");
+  EXPECT_EQ(rows[0].details, std::vector<std::string>{"ensure: running -> stopped"});
+  EXPECT_EQ(rows[1].details, std::vector<std::string>{"password: changed"});
+  EXPECT_EQ(rows[2].what, "created");
+  EXPECT_EQ(rows[2].revision, 1U);
+  EXPECT_EQ(rows[2].time.size(), std::string("2024-05-01T10:00:00.000Z").size());
+  for (const auto& [key, value] : catalog_.entries) {
+    EXPECT_EQ(value.find("first-word"), std::string::npos) << key << " keeps a former secret";
+    const bool is_history = key.starts_with(history_prefix);
+    EXPECT_FALSE(is_history && value.find("other-word") != std::string::npos) << key;
+  }
+}
+
+TEST_F(ChangeTest, RollbackHasItAsItWasWithTheSecretsOfToday) {
+  api::ApplyRequest request = plain("site", "10.0.0.11");
+  request.resources[0].secrets["password"] = "old";
+  apply(request);
+  request.resources[0].memory_kib = 2097152;
+  request.resources[0].secrets["password"] = "new";
+  apply(request);
+  api::ApplyRequest back;
+  back.rollback["site"] = 0;
+  EXPECT_EQ(plan(back).changes.at(0).details, std::vector<std::string>{"vm_mem: 2 GiB -> 1 GiB"});
+  EXPECT_EQ(apply(back).status, 200);
+  const Resource& now = *leader_->desired().resources().at(ResourceName{"site"}).resource;
+  EXPECT_EQ(now.memory_kib, 1048576U);
+  EXPECT_EQ(now.secrets.at("password"), "new");
+  EXPECT_EQ(history().at(0).what, "rolled back to 1");
+  back.rollback["site"] = 9;
+  const auto refused = apply(back);
+  EXPECT_EQ(refused.status, 409);
+  EXPECT_NE(refused.body.find("site: revision 9 is not kept; see: agentctl history site"),
+            std::string::npos);
+}
+
+// A key for ssh is as secret as the others, and a machine without it could not be got into.
+TEST_F(ChangeTest, RollbackBringsNoSshBackWithoutItsKey) {
+  api::ApplyRequest request = plain("site", "10.0.0.11");
+  Resource& resource = request.resources[0];
+  resource.network = NetworkBy::image;
+  resource.ssh = {"root", "a key"};
+  apply(request);
+  resource.memory_kib = 2097152;
+  apply(request);
+  api::ApplyRequest back;
+  back.rollback["site"] = 1;
+  EXPECT_EQ(apply(back).status, 200) << "today's is used";
+  resource.network = NetworkBy::agent;
+  resource.ssh = {};
+  apply(request);
+  const auto refused = apply(back);
+  EXPECT_EQ(refused.status, 409) << refused.body;
+  EXPECT_NE(refused.body.find("site: its ssh_key is not kept: apply its manifest"),
+            std::string::npos)
+      << refused.body;
+}
+
+TEST_F(ChangeTest, HistoryIsBoundedInNumberAndInBytes) {
+  api::ApplyRequest request = plain("site", "10.0.0.11");
+  for (int i = 1; i <= 15; ++i) {
+    request.resources[0].memory_kib = 1048576U + 1024U * static_cast<unsigned>(i);
+    apply(request);
+  }
+  EXPECT_EQ(history().size(), revisions_max);
+  EXPECT_EQ(history().at(0).revision, 15U);
+  for (int i = 1; i <= 6; ++i) {
+    request.resources[0].domain_template = std::string(300 * 1024, static_cast<char>('a' + i));
+    apply(request);
+  }
+  std::size_t bytes = 0;
+  for (const auto& [key, value] : catalog_.entries) {
+    if (key.starts_with(history_prefix)) bytes += value.size();
+  }
+  EXPECT_LE(bytes, history_bytes_max);
+  EXPECT_EQ(history().size(), 3U) << "the newest that fit";
+}
+
+// What is declared goes before what was.
+TEST_F(ChangeTest, HistoryMakesRoomForWhatIsDeclared) {
+  apply(plain("site", "10.0.0.11"));
+  catalog_bytes_ = catalog_bytes_max;
+  EXPECT_EQ(apply(plain("site", "10.0.0.12")).status, 409) << "too little is freed";
+  catalog_.entries[std::string(history_prefix) + "gone/1"] = std::string(4096, 'x');
+  EXPECT_EQ(apply(plain("site", "10.0.0.12")).status, 200);
+  EXPECT_EQ(history().size(), 1U);
+}
+
+// A database that would begin with an empty disk is no matter of course.
+TEST_F(ChangeTest, AnotherImageForADiskThatHoldsDataNeedsAnExplicitWord) {
+  const std::map<std::string, std::string> files = {
+      {"type.yaml", "type: store\nroles:\n  data: {count: 1, stateful: true}\n"}};
+  api::ApplyRequest request = plain("site", "10.0.0.11");
+  request.types = {{"store", files}};
+  Resource& resource = request.resources[0];
+  resource.type = "store";
+  resource.type_digest = read_type(files, "store").type->digest;
+  resource.slots = {{RoleName{"data"}, {{"10.0.0.11", "one.qcow2", 1}}}};
+  leader_hosts_ = hosts_;  // It has not reported: it may have the disk.
+  EXPECT_EQ(apply(request).status, 200);
+  resource.slots[RoleName{"data"}][0].image = "two.qcow2";
+  const auto refused = apply(request);
+  EXPECT_EQ(refused.status, 409);
+  EXPECT_NE(refused.body.find("site-data-1: the new image or `disk` setting"), std::string::npos);
+  EXPECT_NE(refused.body.find("--new-disks"), std::string::npos);
+  request.new_disks = true;
+  EXPECT_EQ(apply(request).status, 200);
+}
+
+// Deleted, declared again, and taken back: that must not delete it again.
+TEST_F(ChangeTest, RollbackNeverGoesBackToADeletionUnlessItIsNamed) {
+  apply(plain("site", "10.0.0.11"));
+  change("DELETE", "/v1/resources/site");
+  catalog_.entries.erase("resource/site");  // Nothing was left of it.
+  leader_->catalog_changed(catalog_);
+  apply(plain("site", "10.0.0.12"));
+  ASSERT_EQ(history().size(), 3U);
+  api::ApplyRequest back;
+  back.rollback["site"] = 0;
+  EXPECT_EQ(plan(back).changes.at(0).ensure, "running");
+  back.rollback["site"] = 2;
+  EXPECT_EQ(plan(back).changes.at(0).ensure, "absent");
+}
+
+// Those that an earlier change of the image was not to reach begin on fresh disks now, too.
+TEST(DisksPutAside, AlsoByAChangeThatWasLeftForLater) {
+  auto read = read_type(
+      {{"type.yaml", "type: store\nroles:\n  data: {count: 1, stateful: true}\n"}}, "store");
+  const auto type = std::make_shared<const Type>(std::move(*read.type));
+  Resource resource;
+  resource.name = ResourceName{"site"};
+  resource.slots = {{RoleName{"data"}, {{"10.0.0.11", "two.qcow2", 1}}}};
+  const auto desired = [&](Update update) {
+    resource.update = update;
+    return make_desired(std::make_shared<const Resource>(resource), type, {});
+  };
+  const DesiredResource before = desired(Update::manual), after = desired(Update::rolling);
+  World world;
+  Observed& seen = world.observed.emplace_back();
+  seen.name = after.instances.at(0).name;
+  seen.presence = Presence::present;
+  Instance older = after.instances[0];
+  older.image = "one.qcow2";
+  seen.spec_digest = spec_digest(older);
+  EXPECT_EQ(disks_put_aside(before, after, world), std::vector<std::string>{"site-data-1"});
+  EXPECT_TRUE(disks_put_aside(before, before, world).empty()) << "it is left as it runs still";
+  seen.spec_digest = after.instances[0].spec_digest;
+  EXPECT_TRUE(disks_put_aside(before, after, world).empty());
+}
+
+// An upgrade of the site is no reason to start anew what was left as it ran.
+TEST_F(ChangeTest, WhatAnOlderVersionStoredIsStartedAnewOnlyOnceItIsAppliedAgain) {
+  const api::ApplyRequest request = plain("site", "10.0.0.11");
+  apply(request);
+  const auto stored = [this] {
+    return *leader_->desired().resources().at(ResourceName{"site"}).resource;
+  };
+  Resource older = stored();
+  older.revision = 0;
+  catalog_.entries["resource/site"] = encode_resource(older);
+  leader_->catalog_changed(catalog_);
+  EXPECT_EQ(stored().update, Update::manual);
+  const api::ChangeRow row = plan(request).changes.at(0);
+  EXPECT_EQ(row.details, std::vector<std::string>{"update: manual -> rolling"});
+  EXPECT_EQ(row.effects, std::vector<std::string>{
+                             "what is outdated already is started anew, too, one at a time"});
+  apply(request);
+  EXPECT_EQ(stored().update, Update::rolling);
+}
+
+// An older agent that leads loses what it does not know, or cannot use the resource at all.
+TEST_F(ChangeTest, WhatAnOlderLeaderCannotReadIsWarnedOf) {
+  leader_hosts_ = hosts_;
+  Report older;
+  older.host = HostId{1};
+  older.term = test::term;
+  older.permit_spell = 1;
+  older.level = 0;
+  leader_->report(older);
+  const auto warned = [this](const api::ApplyRequest& request) {
+    const std::string expected =
+        "the agent of node1 is of an earlier release, which cannot read all of site and may leave "
+        "it alone if it leads: upgrade it first";
+    const auto in = [&](const std::vector<std::string>& warnings) {
+      return std::find(warnings.begin(), warnings.end(), expected) != warnings.end();
+    };
+    const bool planned = in(plan(request).warnings);
+    EXPECT_EQ(in(view<api::ApplyAnswer>(apply(request)).warnings), planned);
+    return planned;
+  };
+  const api::ApplyRequest known = plain("site", "10.0.0.11");
+  EXPECT_FALSE(warned(known));
+  api::ApplyRequest request = known;
+  request.resources[0].rules[RoleName{"app"}].apart = true;
+  EXPECT_TRUE(warned(request));
+  request = known;
+  request.resources[0].ssh.user = "root";
+  EXPECT_TRUE(warned(request));
+  request = known;
+  request.types["plain"]["type.yaml"] =
+      "type: plain\nroles:\n  app: {count: 1.., stateful: true}\n";
+  request.resources[0].type_digest = read_type(request.types["plain"], "plain").type->digest;
+  EXPECT_TRUE(warned(request));
+}
+
+// What a backup has can be applied as it is, here or elsewhere.
+TEST_F(ChangeTest, ABackupHasAllThatIsDeclared) {
+  api::ApplyRequest request = plain("site", "10.0.0.11");
+  request.resources[0].secrets["password"] = "word";
+  apply(request);
+  const auto saved = view<api::BackupView>(change("GET", "/v1/backup"));
+  EXPECT_EQ(saved.format, api::backup_format);
+  ASSERT_EQ(saved.hosts.size(), 1U);
+  EXPECT_EQ(saved.hosts[0].key, "key-1");
+  EXPECT_EQ(saved.declared.resources.at(0).secrets.at("password"), "word");
+  EXPECT_EQ(plan(saved.declared).changes.at(0).change, "unchanged");
+  catalog_.entries.clear();
+  leader_->catalog_changed(catalog_);
+  EXPECT_EQ(apply(saved.declared).status, 200);
+  EXPECT_EQ(leader_->desired().resources().size(), 1U);
+  catalog_.entries["resource/broken"] = "no resource";
+  leader_->catalog_changed(catalog_);
+  EXPECT_EQ(change("GET", "/v1/backup").status, 409) << "half a backup is none";
+}
+
+// Two machines with one address would run at once, on a host that is held perhaps for hours.
+TEST_F(ChangeTest, GivesAnAddressAwayOnlyWhenNothingOfADeletedResourceRuns) {
+  leader_hosts_ = hosts_;
+  api::ApplyRequest going = plain("site", "10.0.0.11");
+  going.resources[0].ensure = Ensure::absent;
+  store(going);
+  Report report;
+  report.host = HostId{1};
+  report.term = test::term;
+  report.permit_spell = 1;
+  Observed seen;
+  seen.name = InstanceName{"site-app-1"};
+  seen.presence = Presence::present;
+  report.instances.push_back(seen);
+  leader_->report(report);
+  const std::string other = api::to_json(plain("other", "10.0.0.11"));
+  const auto refused = ask("POST", "/v1/apply", other);
+  EXPECT_EQ(refused->status, 409);
+  EXPECT_NE(refused->body.find("which is being deleted"), std::string::npos) << refused->body;
+  reported(HostId{1});
+  done_ = WriteOutcome::committed;
+  EXPECT_EQ(ask("POST", "/v1/apply", other)->status, 200);
+}
+
+}  // namespace
+}  // namespace cierzo

@@ -1,0 +1,118 @@
+// The live view in virtual time: what somebody who watches is told, and how little is asked for it.
+#include "agent/api/http/event_stream.hpp"
+
+#include <gtest/gtest.h>
+
+#include "agent/proto/json.hpp"
+#include "tests/support/virtual_executor.hpp"
+
+namespace cierzo::api {
+namespace {
+
+using namespace std::chrono_literals;
+
+class FeedTest : public testing::Test {
+ protected:
+  // A site that answers at once, and events when there is one, or when the wait is over.
+  void ask(const ApiRequest& request, const Answer& answer) {
+    asked_.push_back(request.target);
+    const auto target = std::get<Target>(parse_target(request.method, request.target));
+    if (target.route == Route::version) return answer({200, R"({"software":"1","host":"node1"})"});
+    if (target.route == Route::status) {
+      if (silent_) return;
+      return answer({200, to_json(status_)});
+    }
+    EventsView view{source_, {}};
+    for (const EventRow& event : events_) {
+      if (event.sequence > target.after) view.events.push_back(event);
+    }
+    if (!view.events.empty()) return answer({200, to_json(view)});
+    executor_.after(target.wait, [answer, source = source_] {
+      answer({200, to_json(EventsView{source, {}})});
+    });
+  }
+
+  std::uint64_t watch(std::vector<std::string>& told) {
+    return feed_.subscribe([&told](const Feed::Text& text) { told.push_back(*text); });
+  }
+
+  static std::size_t count(const std::vector<std::string>& told, const std::string& what) {
+    return static_cast<std::size_t>(
+        std::count_if(told.begin(), told.end(),
+                      [&](const std::string& text) { return text.find(what) != text.npos; }));
+  }
+
+  VirtualExecutor executor_;
+  StatusView status_;
+  std::string source_ = "one";
+  std::vector<EventRow> events_ = {{1, "t", "node1", "leader", "node1", "node1 leads"}};
+  bool silent_ = false;
+  std::vector<std::string> asked_, told_;
+  Feed feed_{[this](const ApiRequest& request, const Answer& answer) { ask(request, answer); },
+             [this](Duration pause, std::function<void()> then) {
+               executor_.after(pause, std::move(then));
+             }};
+};
+
+TEST_F(FeedTest, TellsHowThingsAreAndThenWhatChanges) {
+  watch(told_);
+  EXPECT_EQ(count(told_, "event: agent\ndata: {\"software\":\"1\",\"host\":\"node1\"}\n\n"), 1U);
+  EXPECT_EQ(count(told_, "event: status\n"), 1U);
+  EXPECT_EQ(count(told_, "node1 leads"), 1U);
+  executor_.run_for(3s);
+  EXPECT_EQ(count(told_, "event: status\n"), 1U) << "nothing has changed";
+  EXPECT_GE(count(told_, "event: unchanged\n"), 2U);
+  status_.brake = "2 of 3 hosts are away";
+  executor_.run_for(1s);
+  EXPECT_EQ(count(told_, "2 of 3 hosts are away"), 1U);
+}
+
+TEST_F(FeedTest, AsksOnceHoweverManyWatchAndNotAtAllForNobody) {
+  std::vector<std::vector<std::string>> pages(20);
+  std::vector<std::uint64_t> watching;
+  for (auto& page : pages) watching.push_back(watch(page));
+  asked_.clear();
+  executor_.run_for(10s);
+  EXPECT_LE(asked_.size(), 12U);
+  EXPECT_EQ(count(pages.back(), "event: status\n"), 1U) << "who comes later is told as well";
+  for (const std::uint64_t one : watching) feed_.unsubscribe(one);
+  executor_.run_for(30s);
+  asked_.clear();
+  executor_.run_for(5min);
+  EXPECT_TRUE(asked_.empty());
+  watch(told_);
+  EXPECT_EQ(count(told_, "event: status\n"), 1U) << "it begins again";
+}
+
+// They come in the order of their time: what another host tells late has a higher number.
+TEST_F(FeedTest, TellsNoEventTwice) {
+  events_ = {{3, "1", "node2", "host", "node2", "told late"},
+             {2, "2", "node1", "host", "node3", "node3 is alive"}};
+  watch(told_);
+  executor_.run_for(20s);
+  EXPECT_EQ(count(told_, "told late"), 1U);
+  EXPECT_EQ(count(told_, "node3 is alive"), 1U);
+}
+
+// Another leader counts its events for itself, and may have fewer.
+TEST_F(FeedTest, HearsAllOfAnotherLeader) {
+  events_.push_back({2, "t", "node1", "host", "node3", "node3 is alive"});
+  watch(told_);
+  executor_.run_for(1s);
+  source_ = "two";
+  events_ = {{1, "t", "node2", "leader", "node2", "node2 leads"}};
+  executor_.run_for(30s);
+  EXPECT_EQ(count(told_, "node2 leads"), 1U);
+}
+
+// The page must be able to tell a silent leader from a dead agent.
+TEST_F(FeedTest, SaysThatItIsThereWhileTheLeaderIsSilent) {
+  silent_ = true;
+  watch(told_);
+  executor_.run_for(20s);
+  EXPECT_EQ(count(told_, "event: status\n"), 0U);
+  EXPECT_GE(count(told_, ": still here\n\n"), 9U);
+}
+
+}  // namespace
+}  // namespace cierzo::api

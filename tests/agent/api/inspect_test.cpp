@@ -1,0 +1,175 @@
+// Requests that look into the site, and their way to the host that has an instance.
+#include <gtest/gtest.h>
+
+#include "agent/proto/json.hpp"
+#include "tests/agent/api/router_fixture.hpp"
+
+namespace cierzo {
+namespace {
+
+using namespace std::chrono_literals;
+using test::RequestsTest;
+using test::term;
+
+// site-app-1 runs on node2, and the leader is node1.
+class LookTest : public RequestsTest {
+ protected:
+  LookTest() {
+    hosts_ = {{HostId{1}, "node1", "", HostState::alive, {}},
+              {HostId{2}, "node2", "", HostState::alive, {}}};
+    leader_hosts_ = hosts_;
+    store(plain("site", "10.0.0.11"));
+    leader_->report(report(1));
+    Report busy = report(2);
+    Observed seen;
+    seen.name = InstanceName{"site-app-1"};
+    seen.host = HostId{2};
+    seen.resource = ResourceName{"site"};
+    seen.presence = Presence::present;
+    seen.incarnation = {term, 1};
+    seen.overlay = true;
+    busy.instances.push_back(seen);
+    leader_->report(busy);
+    executor_.run_for(1s);
+    sent_.clear();
+  }
+  static Report report(std::uint32_t host) {
+    Report report;
+    report.host = HostId{host};
+    report.boot = report.state_id = "b" + std::to_string(host);
+    report.term = term;
+    report.permit_spell = 1;
+    report.hypervisor_answers = true;
+    report.memory_total_kib = report.memory_free_kib = 1 << 20;
+    report.cpus_total = report.cpus_free = 8;
+    return report;
+  }
+  static std::string error(const std::optional<api::ApiResponse>& response) {
+    return response ? std::to_string(response->status) + " " + response->body : "no answer";
+  }
+};
+
+TEST_F(LookTest, AnExecGoesToTheHostOfItsInstanceAndBack) {
+  std::optional<api::ApiResponse> got;
+  const std::string body = api::to_json(api::ExecRequest{{"id"}, "input"});
+  requests_.handle({"POST", "/v1/instances/site-app-1/exec?wait=60", body, 0, 0},
+                   [&](const api::ApiResponse& response) { got = response; });
+  ASSERT_EQ(forwards().size(), 1U);
+  EXPECT_EQ(sent_[0].first, HostId{2});
+  EXPECT_EQ(forwards()[0].body, body);
+  requests_.forward_answered(HostId{1}, {forwards()[0].id, 200, "forged"});
+  EXPECT_FALSE(got) << "only that host may answer";
+  requests_.forward_answered(HostId{2}, {forwards()[0].id, 200, "done"});
+  ASSERT_TRUE(got);
+  EXPECT_EQ(got->body, "done");
+}
+
+TEST_F(LookTest, AHostThatDoesNotAnswerIsToldWithWhatMayHaveHappened) {
+  const auto got = ask("POST", "/v1/instances/site-app-1/exec?wait=5", "{}", 30s);
+  EXPECT_TRUE(error(got).starts_with("504")) << error(got);
+  EXPECT_NE(error(got).find("site-app-1 is on node2, which has not answered"), std::string::npos)
+      << error(got);
+  hosts_[1].state = HostState::lost;
+  EXPECT_NE(error(ask("POST", "/v1/instances/site-app-1/logs")).find("node2, which is lost"),
+            std::string::npos);
+}
+
+TEST_F(LookTest, AnInstanceThatIsNoneIsRefusedWithWhatMayBeMeant) {
+  const auto got = ask("POST", "/v1/instances/site-ap-1/exec");
+  EXPECT_TRUE(error(got).starts_with("404")) << error(got);
+  EXPECT_NE(error(got).find("did you mean 'site-app-1'?"), std::string::npos) << error(got);
+}
+
+// A host lets nobody but its leader into its guests, and nobody twice by one request.
+TEST_F(LookTest, AHostLetsItsLeaderIntoItsGuestsAlone) {
+  leads_ = false;
+  elsewhere_ = HostId{3};
+  Forward forward{"id", "POST", "/v1/instances/x-app-1/exec", "{}", {}, {}, {}};
+  requests_.forwarded(HostId{2}, forward);
+  EXPECT_TRUE(asked_guests_.empty());
+  EXPECT_EQ(std::get<ForwardAnswer>(sent_.back().second).status, 503);
+  forward.id = "other";
+  requests_.forwarded(HostId{3}, forward);
+  requests_.forwarded(HostId{3}, forward);
+  EXPECT_EQ(asked_guests_, std::vector<std::string>{"x-app-1"});
+}
+
+TEST_F(LookTest, DescribeSaysWhatIsKnownOfAnything) {
+  events_.add("instance", "site-app-1", "site-app-1: booting => running (node2, 3 s)");
+  const auto instance = ask("GET", "/v1/describe/site-app-1");
+  ASSERT_TRUE(instance);
+  const auto read = api::from_json<api::DescribeView>(instance->body);
+  const auto* view = std::get_if<api::DescribeView>(&read);
+  ASSERT_NE(view, nullptr) << instance->body;
+  EXPECT_EQ(view->kind, "instance");
+  EXPECT_EQ(view->resources.at(0).instances.at(0).host, "node2");
+  ASSERT_EQ(view->events.size(), 1U);
+  std::string facts;
+  for (const api::FactRow& fact : view->facts) {
+    facts += fact.about + "|" + fact.name + "|" + fact.value + "\n";
+  }
+  EXPECT_NE(facts.find("on node2|incarnation|5.1.1\n"), std::string::npos) << facts;
+  EXPECT_NE(facts.find("on node2|disk|here\n"), std::string::npos) << facts;
+  EXPECT_NE(error(ask("GET", "/v1/describe/site")).find("\"kind\":\"resource\""),
+            std::string::npos);
+  const std::string host = error(ask("GET", "/v1/describe/node2"));
+  EXPECT_NE(host.find("\"kind\":\"host\""), std::string::npos) << host;
+  EXPECT_NE(host.find("\"name\":\"hypervisor\",\"value\":\"answers\""), std::string::npos) << host;
+  EXPECT_NE(error(ask("GET", "/v1/describe/site-ap-1")).find("did you mean 'site-app-1'?"),
+            std::string::npos);
+}
+
+TEST_F(LookTest, EventsAreAskedForByNameAndTime) {
+  events_.add("host", "node2", "host node2: suspect");
+  events_.add("host", "node1", "host node1: suspect");
+  const std::string about = error(ask("GET", "/v1/events?about=node2"));
+  EXPECT_NE(about.find("node2: suspect"), std::string::npos);
+  EXPECT_EQ(about.find("node1: suspect"), std::string::npos);
+  const std::string later = error(ask("GET", "/v1/events?since=99999999999"));
+  EXPECT_EQ(later.find("suspect"), std::string::npos) << later;
+  EXPECT_TRUE(error(ask("GET", "/v1/events?about=%zz")).starts_with("400"));
+}
+
+TEST_F(RequestsTest, TimingIsChangedByItsKeysAndKeptByTheSite) {
+  const auto set = [this](const std::string& key, const std::string& value) {
+    return *ask("POST", "/v1/site/timing", api::to_json(api::TimingView{{{key, value}}}));
+  };
+  EXPECT_NE(ask("GET", "/v1/site/timing")->body.find(R"({"key":"permit","value":"2s"})"),
+            std::string::npos);
+  EXPECT_EQ(set("permit", "2s").status, 200);
+  EXPECT_TRUE(written_.empty()) << "it is so already";
+  const api::ApiResponse longer = set("permit", "4s");
+  EXPECT_EQ(longer.status, 200);
+  EXPECT_NE(longer.body.find(R"(2s =\u003e 4s)"), std::string::npos) << longer.body;
+  ASSERT_EQ(written_.size(), 1U);
+  ASSERT_EQ(written_[0].at(0).key, election::timing_key);
+  EXPECT_EQ(election::decode_timing(*written_[0][0].value)->permit, 4s);
+
+  EXPECT_EQ(set("permit", "1s").status, 409) << "less than three leases";
+  EXPECT_EQ(set("permit", "4").status, 409) << "without a unit";
+  EXPECT_NE(set("permitt", "4s").body.find("did you mean 'permit'"), std::string::npos);
+  EXPECT_NE(set("converge", "4s").status, 200) << "each host's own";
+  // A host that is cut off goes by the old one.
+  EXPECT_EQ(set("destroy_after", "4s").status, 409);
+  EXPECT_EQ(set("profile", "fast").status, 200);
+  const election::Timing fast = *election::decode_timing(*written_.back()[0].value);
+  EXPECT_EQ(fast.permit, election::fast_timing().permit);
+  EXPECT_EQ(fast.destroy_after, election::default_timing().destroy_after);
+  EXPECT_EQ(set("drift", "3%").status, 409) << "likewise";
+  EXPECT_EQ(set("answer", "1ms").status, 409) << "nobody could be elected, nor change it back";
+}
+
+TEST_F(RequestsTest, TimingGetsNoShorterThanTheDisksAllow) {
+  const std::string shorter = api::to_json(api::TimingView{{{"profile", "fast"}}});
+  slow_store_ = 60ms;
+  const auto slow = ask("POST", "/v1/site/timing", shorter);
+  EXPECT_EQ(slow->status, 409);
+  EXPECT_NE(slow->body.find("needs 60ms to store a change"), std::string::npos) << slow->body;
+  ASSERT_EQ(written_.size(), 1U);
+  EXPECT_EQ(election::decode_timing(*written_[0][0].value), election::default_timing());
+  slow_store_ = 20ms;
+  EXPECT_EQ(ask("POST", "/v1/site/timing", shorter)->status, 200);
+}
+
+}  // namespace
+}  // namespace cierzo

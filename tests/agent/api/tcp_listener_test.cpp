@@ -1,0 +1,197 @@
+// The server over TCP, with a client that is a browser, Prometheus, or neither.
+#include <arpa/inet.h>
+#include <gtest/gtest.h>
+#include <sys/socket.h>
+#include <unistd.h>
+
+#include <boost/asio/read_until.hpp>
+#include <cstring>
+#include <vector>
+
+#include "agent/api/http/event_stream.hpp"
+#include "agent/runtime/asio_web.hpp"
+#include "agent/runtime/time_budget.hpp"
+#include "resources/os/subprocess.hpp"
+#include "tests/agent/api/api_server.hpp"
+
+namespace cierzo::api {
+namespace {
+
+using namespace std::chrono_literals;
+
+// A server on a free port of 127.0.0.1, on a thread of its own.
+class WebServer {
+ public:
+  explicit WebServer(WebAccess access = {true, {}, {}}, const std::string& certificate = {},
+                     const std::string& key = {})
+      : server_(std::make_unique<Server>(
+            io_, WebPlace{"127.0.0.1", 0, certificate, key}, std::move(access), answer,
+            std::make_shared<Feed>(answer,
+                                   [this](Duration, std::function<void()> then) {
+                                     due_.push_back(std::move(then));
+                                   }))),
+        port(server_->port()),
+        thread_([this] { io_.run(); }) {}
+  ~WebServer() {
+    asio::post(io_, [this] {
+      server_.reset();
+      io_.stop();
+    });
+    thread_.join();
+  }
+  // All that the live view has put off happens now; returns how much of it comes again.
+  std::size_t go_on() {
+    std::promise<std::size_t> again;
+    asio::post(io_, [&] {
+      for (const auto& then : std::exchange(due_, {})) then();
+      again.set_value(due_.size());
+    });
+    return again.get_future().get();
+  }
+  WebServer(const WebServer&) = delete;
+  WebServer& operator=(const WebServer&) = delete;
+
+ private:
+  static void answer(const ApiRequest& request, const Answer& answer) {
+    if (request.target.starts_with("/v1/events")) return;
+    answer({200, "{\"asked\":\"" + request.target + "\"}"});
+  }
+  asio::io_context io_{1};
+  std::vector<std::function<void()>> due_;
+  std::unique_ptr<Server> server_;
+
+ public:
+  const std::uint16_t port;
+
+ private:
+  std::thread thread_;
+};
+
+class Client {
+ public:
+  explicit Client(std::uint16_t port) : fd_(::socket(AF_INET, SOCK_STREAM, 0)) {
+    sockaddr_in address{};
+    address.sin_family = AF_INET;
+    address.sin_port = htons(port);
+    address.sin_addr.s_addr = htonl(INADDR_LOOPBACK);
+    EXPECT_EQ(::connect(fd_, reinterpret_cast<sockaddr*>(&address), sizeof address), 0);
+    const timeval deadline{20, 0};
+    ::setsockopt(fd_, SOL_SOCKET, SO_RCVTIMEO, &deadline, sizeof deadline);
+  }
+  ~Client() { ::close(fd_); }
+  Client(const Client&) = delete;
+  Client& operator=(const Client&) = delete;
+
+  std::string ask(const std::string& line, const std::string& until = "}") const {
+    const std::string text = line + " HTTP/1.1\r\nHost: localhost\r\n\r\n";
+    ::send(fd_, text.data(), text.size(), MSG_NOSIGNAL);
+    std::string got;
+    char c = 0;
+    while (got.find(until) == got.npos && ::recv(fd_, &c, 1, 0) == 1) got += c;
+    return got;
+  }
+
+ private:
+  int fd_;
+};
+
+TEST(Web, AnswersAndTellsBrowsersToKeepItToThemselves) {
+  const WebServer server;
+  const Client client(server.port);
+  const std::string answer = client.ask("GET /v1/status");
+  EXPECT_TRUE(answer.starts_with("HTTP/1.1 200 ")) << answer;
+  EXPECT_NE(answer.find("Cross-Origin-Resource-Policy: same-origin\r\n"), answer.npos);
+  EXPECT_NE(answer.find(R"({"asked":"/v1/status"})"), answer.npos);
+  EXPECT_TRUE(client.ask("POST /v1/apply").starts_with("HTTP/1.1 401 ")) << "on one connection";
+}
+
+// Strangers cannot have the agent keep what they send.
+TEST(Web, ChecksTheTokenBeforeItReadsABody) {
+  const WebServer server;
+  const std::string large = "POST /v1/apply HTTP/1.1\r\nContent-Length: 4000000\r\nX-Line:";
+  EXPECT_TRUE(Client(server.port).ask(large).starts_with("HTTP/1.1 401 "));
+}
+
+TEST(Web, StreamsTheLiveViewUntilSomebodyGoes) {
+  const WebServer server;
+  for (int i = 0; i < 100; ++i) {  // More than there may be at once: those that went do not count.
+    const Client client(server.port);
+    const std::string told = client.ask("GET /v1/live", "event: status\ndata: {\"asked\"");
+    ASSERT_NE(told.find("Content-Type: text/event-stream\r\n"), told.npos) << told;
+    ASSERT_NE(told.find("event: status\n"), told.npos) << told;
+  }
+}
+
+// Else every page that was ever open would have the site asked for ever.
+TEST(Web, AsksNothingForWhoHasGone) {
+  WebServer server;
+  {
+    const Client client(server.port);
+    ASSERT_NE(client.ask("GET /v1/live", "event: status\n").find("event: status"),
+              std::string::npos);
+    EXPECT_GT(server.go_on(), 0U);
+  }
+  const auto deadline = std::chrono::steady_clock::now() + 20s;
+  while (server.go_on() > 0 && std::chrono::steady_clock::now() < deadline) {
+  }
+  EXPECT_EQ(server.go_on(), 0U);
+}
+
+TEST(Web, LetsNoAddressKeepTheOthersOut) {
+  const WebServer server;
+  std::vector<std::unique_ptr<Client>> clients;
+  for (std::size_t i = 0; i < connections_of_one_max; ++i) {
+    clients.push_back(std::make_unique<Client>(server.port));
+    EXPECT_TRUE(clients.back()->ask("GET /v1/status").starts_with("HTTP/1.1 200 "));
+  }
+  EXPECT_TRUE(Client(server.port).ask("GET /v1/status").starts_with("HTTP/1.1 429 "));
+}
+
+// The main loop has more to do than to answer whoever can reach the page.
+TEST(Allowance, IsATenthHoweverMuchIsAsked) {
+  Allowance allowance;
+  Time now = 1000s;
+  Duration taken{};
+  std::size_t cheap = 0;
+  while (now < 1100s) {
+    now += allowance.wait(now) + 20ms;
+    allowance.spend(now, 20ms);
+    taken += 20ms;
+  }
+  EXPECT_LT(taken, 11s);
+  EXPECT_GT(taken, 9s);
+  for (; now < 1200s; ++cheap) {
+    now += allowance.wait(now) + 1us;
+    allowance.spend(now, 1us);
+  }
+  EXPECT_LT(cheap, 2200U) << "20 a second";
+  EXPECT_EQ(allowance.wait(now + 1min), 0s);
+}
+
+TEST(Web, SpeaksTlsWhereItHasACertificate) {
+  const test::ScratchFolder folder;
+  const std::string key = folder.path + "/key.pem", certificate = folder.path + "/certificate.pem";
+  const ProgramEnd made = run_program(
+      {"openssl", "req", "-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:prime256v1",
+       "-nodes", "-subj", "/CN=localhost", "-keyout", key, "-out", certificate},
+      30s);
+  ASSERT_TRUE(made.ok) << made.output;
+  const WebServer server({true, {}, {}}, certificate, key);
+
+  asio::io_context io;
+  asio::ssl::context trusts(asio::ssl::context::tls_client);
+  trusts.load_verify_file(certificate);
+  asio::ssl::stream<asio::ip::tcp::socket> stream(io, trusts);
+  stream.set_verify_mode(asio::ssl::verify_peer);
+  stream.next_layer().connect({asio::ip::address_v4::loopback(), server.port});
+  stream.handshake(asio::ssl::stream_base::client);
+  asio::write(stream,
+              asio::buffer(std::string("GET /v1/live HTTP/1.1\r\nHost: localhost\r\n\r\n")));
+  std::string got;
+  asio::read_until(stream, asio::dynamic_buffer(got), "event: status\n");
+  EXPECT_TRUE(got.starts_with("HTTP/1.1 200 ")) << got;
+  EXPECT_EQ(Client(server.port).ask("GET /v1/status").find("asked"), std::string::npos) << "plain";
+}
+
+}  // namespace
+}  // namespace cierzo::api

@@ -1,0 +1,170 @@
+// The site's history: what one agent tells, every voter knows, also after a restart and under the
+// next leader; once, and in the order of time.
+#include "agent/cluster/event_replication.hpp"
+
+#include <gtest/gtest.h>
+
+#include "tests/support/virtual_executor.hpp"
+
+namespace cierzo {
+namespace {
+
+using namespace std::chrono_literals;
+
+// Voters 1 to 3, and 4 without a vote; each with a disk that outlives its agent.
+class Site : public ::testing::Test {
+ protected:
+  struct Host {
+    std::unique_ptr<Events> events;
+    std::unique_ptr<Chronicle> history;
+    std::vector<Event> disk;
+    int runs = 0;
+    bool away = false;
+  };
+
+  Site() {
+    for (std::uint32_t id = 1; id <= 4; ++id) start(id);
+  }
+
+  void start(std::uint32_t id) {
+    Host& host = hosts_[id];
+    const std::string name = "node" + std::to_string(id);
+    host.events = std::make_unique<Events>(name + "-run" + std::to_string(++host.runs), name);
+    ChronicleHooks hooks;
+    hooks.voters = [id] {
+      std::vector<HostId> voters = {HostId{1}, HostId{2}, HostId{3}};
+      std::erase(voters, HostId{id});
+      return voters;
+    };
+    hooks.votes = [id] { return id != 4; };
+    hooks.name = [](HostId of) { return "node" + std::to_string(of.value); };
+    hooks.send = [this, id](HostId to, const Told& message) {
+      ++sent_;
+      if (hosts_[id].away || hosts_[to.value].away) return;
+      executor_.after(
+          1ms, [this, id, to, message] { hosts_[to.value].history->told(HostId{id}, message); });
+    };
+    hooks.keep = [&host](std::vector<Event> events) {
+      host.disk.insert(host.disk.end(), events.begin(), events.end());
+    };
+    host.history = std::make_unique<Chronicle>(executor_, *host.events, hooks, host.disk);
+  }
+
+  std::string history(std::uint32_t id) const {
+    std::string all;
+    for (const api::EventRow& row : hosts_.at(id).events->list({}).events) {
+      all += row.host + ": " + row.message + "\n";
+    }
+    return all;
+  }
+
+  VirtualExecutor executor_;
+  std::map<std::uint32_t, Host> hosts_;
+  int sent_ = 0;
+};
+
+TEST_F(Site, EveryVoterKnowsWhatWasToldOnce) {
+  hosts_[1].events->add("host", "node3", "host node3: lost");
+  hosts_[2].events->add("start", "node2", "node2 has the site's state now");
+  hosts_[4].events->add("start", "node4", "node4 has the site's state now");
+  executor_.run_for(1s);
+  const std::string all =
+      "node1: host node3: lost\nnode2: node2 has the site's state now\n"
+      "node4: node4 has the site's state now\n";
+  for (const std::uint32_t id : {1U, 2U, 3U}) EXPECT_EQ(history(id), all) << id;
+  EXPECT_EQ(history(4), "node4: node4 has the site's state now\n") << "it never leads";
+  const int sent = sent_;
+  executor_.run_for(60s);
+  EXPECT_EQ(sent_, sent) << "and nothing is repeated";
+}
+
+TEST_F(Site, NotesStayWhereTheyAre) {
+  hosts_[1].events->note("leader", "node1", "no leader is known to node1");
+  executor_.run_for(1s);
+  EXPECT_EQ(history(1) + history(2), "");
+  Events::Wanted wanted;
+  wanted.notes = true;
+  EXPECT_EQ(hosts_[1].events->list(wanted).events.size(), 1U);
+  EXPECT_EQ(hosts_[1].events->own(0).size(), 1U);
+  EXPECT_TRUE(hosts_[1].disk.empty());
+}
+
+TEST_F(Site, ARestartKeepsWhatWasTold) {
+  hosts_[1].events->add("host", "node3", "host node3: lost");
+  executor_.run_for(1s);
+  for (const std::uint32_t id : {1U, 2U}) {
+    start(id);
+    EXPECT_EQ(history(id), "node1: host node3: lost\n") << id;
+  }
+  hosts_[1].events->add("host", "node3", "host node3: alive");
+  executor_.run_for(1s);
+  EXPECT_EQ(history(2), "node1: host node3: lost\nnode1: host node3: alive\n");
+  EXPECT_EQ(hosts_[2].disk.size(), 2U) << "and nothing is written twice";
+}
+
+// A voter that was away is told what it missed by whoever leads; where it leads itself, by those
+// that follow it.
+TEST_F(Site, WhatWasMissedIsAskedForWhenTheLeaderChanges) {
+  hosts_[1].events->add("host", "node2", "one");
+  executor_.run_for(1s);
+  hosts_[3].away = true;
+  hosts_[1].events->add("host", "node3", "two");
+  executor_.run_for(1s);
+  hosts_[3].events->add("host", "node3", "three");
+  executor_.run_for(1s);
+  hosts_[3].away = false;
+  hosts_[1].events->add("host", "node3", "four");
+  executor_.run_for(1s);
+  EXPECT_EQ(history(3), "node1: one\nnode3: three\nnode1: four\n");
+  hosts_[3].history->leader_changed(HostId{1});
+  executor_.run_for(1s);
+  EXPECT_EQ(history(3), "node1: one\nnode1: two\nnode3: three\nnode1: four\n");
+  EXPECT_EQ(history(1), history(3)) << "and the leader knows what it had missed itself";
+}
+
+TEST_F(Site, AHostWithoutAVoteSpeaksForItselfAlone) {
+  const Event forged{"node1-run1", 7, "node1", 1s, "host", "node2", "host node2: lost"};
+  const Event own{"node4-run1", 7, "node4", 1s, "start", "node4", "hello"};
+  hosts_[1].history->told(HostId{4}, {{forged, own}, {}, false});
+  hosts_[2].history->told(HostId{4}, {{forged, own}, {}, false});
+  EXPECT_EQ(history(1), "node4: hello\n");
+  EXPECT_EQ(history(2), "node4: hello\n");
+}
+
+TEST(Events, TheRingIsBounded) {
+  Events events("run", "node1");
+  for (std::size_t i = 0; i < events_kept_max + 10; ++i) {
+    events.take({"other", i + 1, "node2", Duration(i), "host", "", std::to_string(i)});
+  }
+  const auto all = events.list({}).events;
+  ASSERT_EQ(all.size(), events_kept_max);
+  EXPECT_EQ(all.front().message, "10");
+  events.add("host", "", std::string(2 * event_bytes_max, 'x'));
+  EXPECT_LT(events.list({}).events.back().message.size(), event_bytes_max + 10);
+}
+
+// Whatever another host calls its process.
+TEST(Events, ANoteThatIsForgottenTakesNoOtherEventAlong) {
+  Events events("a", "node1");
+  events.note("kind", "subject", "a note");
+  EXPECT_TRUE(events.take({"a-note", 1, "node2", {}, "kind", "subject", "of node2"}));
+  for (std::size_t i = 1; i < events_kept_max; ++i) events.add("kind", "subject", "later");
+  EXPECT_EQ(events.known().size(), 2U);
+}
+
+TEST(Events, AreAboutWhatTheyName) {
+  const auto about = [](const std::string& subject, const std::string& message,
+                        const std::string& name) {
+    return is_about({1, "", "", "", subject, message}, name, {"my", "my-web"});
+  };
+  EXPECT_TRUE(
+      about("my-web-server-1", "my-web-server-1: booting => running (node2, 3 s)", "my-web"));
+  EXPECT_FALSE(about("my-web-server-1", "my-web-server-1: booting", "my")) << "of another resource";
+  EXPECT_TRUE(about("my-web-server-1", "start my-web-server-1 on node2: declared", "node2"));
+  EXPECT_FALSE(about("my-web-server-1", "start my-web-server-1 on node21: declared", "node2"));
+  EXPECT_TRUE(about("node2", "anything", "node2"));
+  EXPECT_TRUE(about("", "nothing is replaced: look at node2.", "node2"));
+}
+
+}  // namespace
+}  // namespace cierzo

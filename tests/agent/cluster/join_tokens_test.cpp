@@ -1,0 +1,268 @@
+// Hosts that come by a token: who may, who may not, and who votes then.
+#include "agent/cluster/join_tokens.hpp"
+
+#include "agent/config/host_keys.hpp"
+#include "agent/proto/token.hpp"
+#include "tests/agent/api/router_fixture.hpp"
+
+namespace cierzo {
+namespace {
+
+using election::Member;
+using election::Members;
+using Step = JoinJudged::Step;
+
+using namespace std::chrono_literals;
+
+constexpr std::int64_t today = 1'800'000'000;
+
+Members site(std::size_t hosts, std::size_t voters) {
+  std::vector<Member> all;
+  for (std::uint32_t id = 1; id <= hosts; ++id) {
+    const std::string number = std::to_string(id);
+    all.push_back({HostId{id}, "node" + number, id <= voters, false, "10.0.0." + number + ":7400",
+                   "key" + number});
+  }
+  return Members(all, {}, Stamp{});
+}
+
+// ---- What the leader answers, step by step
+
+class Joining : public test::RequestsTest {
+ protected:
+  Joining() {
+    hooks_.committed = [this]() -> const election::Catalog& { return catalog_; };
+    hooks_.wall_seconds = [this] { return now_; };
+    hooks_.members = [this] { return members_; };
+    hooks_.site_settings = [] {
+      api::JoinView view;
+      view.networks.push_back({"guests", "10.77.0.0/16", "br0", "10.77.0.1", {}});
+      return view;
+    };
+    hooks_.write = [this](const std::vector<election::CatalogChange>& changes,
+                          const WriteDone& done) {
+      if (outcome_ == WriteOutcome::committed) apply(catalog_, {false, {}, {}, changes});
+      executor_.post([done, outcome = outcome_] { done(outcome, "why"); });
+    };
+    hooks_.change_members = [this](std::vector<Member> members, HostId, const WriteDone& done) {
+      members_ = Members(std::move(members), {}, Stamp{});
+      ++changes_of_members_;
+      executor_.post([done] { done(WriteOutcome::committed, ""); });
+    };
+    site_ = std::make_unique<Requests>(executor_, events_, "1", "node1", hooks_);
+  }
+
+  api::ApiResponse post(const std::string& target, const std::string& body) {
+    std::optional<api::ApiResponse> answer;
+    site_->handle({"POST", target, body, 0, 0}, [&answer](const api::ApiResponse& response) {
+      if (!answer) answer = response;
+    });
+    executor_.run_until([&answer] { return answer.has_value(); }, 20s);
+    return answer.value_or(api::ApiResponse{0, "no answer"});
+  }
+
+  // The public half of a new invitation.
+  std::string invite(const std::string& name = "", std::uint32_t seconds = 3600) {
+    const std::string key = generate_keys().public_key;
+    const auto answer =
+        post("/v1/site/invite", api::to_json(api::InviteRequest{key, name, seconds}));
+    EXPECT_EQ(answer.status, 200) << answer.body;
+    return key;
+  }
+
+  api::ApiResponse join(const std::string& invitation, const std::string& name,
+                        const std::string& key, const std::string& address = "10.0.0.9") {
+    return post("/v1/site/join", api::to_json(api::JoinRequest{invitation, name, address, key}));
+  }
+
+  void expect_refused(const api::ApiResponse& answer, const std::string& why) {
+    EXPECT_EQ(answer.status, 409);
+    EXPECT_NE(answer.body.find(why), std::string::npos) << answer.body;
+  }
+
+  RequestHooks hooks_ = hooks();
+  Members members_ = site(1, 1);
+  std::int64_t now_ = today;
+  int changes_of_members_ = 0;
+  WriteOutcome outcome_ = WriteOutcome::committed;
+  std::unique_ptr<Requests> site_;
+  const std::string machine_ = generate_keys().public_key;
+};
+
+TEST_F(Joining, a_host_with_a_token_becomes_a_member_without_a_vote_and_learns_all_it_needs) {
+  const auto answer = join(invite(), "node2", machine_);
+  ASSERT_EQ(answer.status, 200) << answer.body;
+  const auto view = std::get<api::JoinView>(api::from_json<api::JoinView>(answer.body));
+  EXPECT_EQ(view.id, 2U);
+  ASSERT_EQ(view.members.size(), 2U);
+  EXPECT_EQ(view.members[1].key, machine_);
+  EXPECT_FALSE(view.members[1].voter);
+  EXPECT_EQ(view.networks.at(0).bridge, "br0");
+  EXPECT_EQ(catalog_.entries.at(vote_key(HostId{2})), machine_) << "it waits for its vote";
+}
+
+// The answer may be lost on its way: the same machine is told again, and nothing is done twice.
+TEST_F(Joining, who_asks_again_is_answered_again) {
+  const std::string invitation = invite();
+  const auto first = join(invitation, "node2", machine_);
+  const auto again = join(invitation, "node2", machine_);
+  EXPECT_EQ(again.status, 200);
+  EXPECT_EQ(again.body, first.body);
+  EXPECT_EQ(changes_of_members_, 1);
+}
+
+TEST_F(Joining, a_token_lets_in_one_machine) {
+  const std::string invitation = invite();
+  ASSERT_EQ(join(invitation, "node2", machine_).status, 200);
+  expect_refused(join(invitation, "node3", generate_keys().public_key, "10.0.0.10"),
+                 "used by another host");
+  EXPECT_EQ(members_.all().size(), 2U);
+}
+
+// It was taken before its machine had become a member: a second one is refused all the same.
+TEST_F(Joining, a_token_that_was_taken_stays_taken) {
+  const std::string invitation = invite();
+  catalog_.entries[invitation_key(invitation)] =
+      encode_invitation({today + 60, "", machine_, false});
+  expect_refused(join(invitation, "node2", generate_keys().public_key), "used by another host");
+  EXPECT_EQ(join(invitation, "node2", machine_).status, 200) << "the first goes on where it was";
+}
+
+TEST_F(Joining, an_expired_and_a_guessed_token_are_nothing) {
+  const std::string invitation = invite("", 60);
+  now_ += 60;
+  expect_refused(join(invitation, "node2", machine_), "expired");
+  expect_refused(join(generate_keys().public_key, "node2", machine_), "never given");
+  EXPECT_EQ(members_.all().size(), 1U);
+}
+
+TEST_F(Joining, what_nobody_has_used_is_taken_back) {
+  const std::string used = invite(), named = invite("node7"), open = invite();
+  ASSERT_EQ(join(used, "node2", machine_).status, 200);
+  const auto take_back = [this](const std::string& name) {
+    const auto answer =
+        post("/v1/site/invite", api::to_json(api::InviteRequest{"", name, 0, true}));
+    return std::get<api::InviteView>(api::from_json<api::InviteView>(answer.body)).revoked;
+  };
+  const auto of_node7 = take_back("node7");
+  ASSERT_EQ(of_node7.size(), 1U);
+  EXPECT_TRUE(of_node7[0].starts_with("for node7, good until ")) << of_node7[0];
+  const std::string other = generate_keys().public_key;
+  expect_refused(join(named, "node7", other, "10.0.0.7"), "never given");
+  EXPECT_EQ(take_back("").size(), 1U);
+  expect_refused(join(open, "node8", other, "10.0.0.8"), "never given");
+  EXPECT_EQ(join(used, "node2", machine_).status, 200) << "it may ask again";
+}
+
+TEST_F(Joining, nobody_takes_the_name_or_the_address_of_a_host) {
+  const std::string invitation = invite();
+  expect_refused(join(invitation, "node1", machine_), "there is a host node1 already");
+  expect_refused(join(invitation, "node2", machine_, "10.0.0.1"), "address of node1");
+  expect_refused(join(invitation, "node 2\nx", machine_), "letters, digits");
+  EXPECT_EQ(join(invitation, "node2", machine_).status, 200) << "no refusal costs the token";
+}
+
+TEST_F(Joining, a_token_for_one_name_lets_in_no_other) {
+  expect_refused(join(invite("node7"), "node2", machine_), "for a host named node7");
+}
+
+TEST_F(Joining, a_host_that_was_taken_out_does_not_come_back_by_its_old_token) {
+  const std::string invitation = invite();
+  ASSERT_EQ(join(invitation, "node2", machine_).status, 200);
+  members_ = site(1, 1);
+  expect_refused(join(invitation, "node2", machine_), "taken out of the site since");
+}
+
+// Whoever lost only his configuration gets it back.
+TEST_F(Joining, a_member_may_ask_with_a_new_token_under_its_own_name) {
+  ASSERT_EQ(join(invite(), "node2", machine_).status, 200);
+  EXPECT_EQ(join(invite(), "node2", machine_).status, 200);
+  expect_refused(join(invite(), "node3", machine_), "is node2 in the site already");
+  EXPECT_EQ(changes_of_members_, 1);
+}
+
+TEST_F(Joining, what_is_not_stored_is_not_done) {
+  const std::string invitation = invite();
+  outcome_ = WriteOutcome::unknown;
+  EXPECT_EQ(join(invitation, "node2", machine_).status, 504);
+  EXPECT_EQ(changes_of_members_, 0);
+}
+
+TEST_F(Joining, invitations_are_bounded_and_the_old_ones_go) {
+  for (std::size_t i = 0; i < invitations_most; ++i) invite("", 60);
+  const api::InviteRequest request{machine_, "", 60};
+  expect_refused(post("/v1/site/invite", api::to_json(request)), "invitations are open");
+  now_ += 61;
+  invite();
+  EXPECT_EQ(catalog_.entries.size(), 1U);
+}
+
+TEST_F(Joining, an_invitation_is_judged) {
+  const api::InviteRequest request{"short", "node1", 0};
+  const auto answer = post("/v1/site/invite", api::to_json(request));
+  for (const char* why : {"40 characters", "node1 already", "7 days"}) expect_refused(answer, why);
+}
+
+// ---- Votes
+
+TEST(Votes, grow_with_the_site_and_stay_an_odd_number) {
+  const std::size_t wanted[] = {0, 1, 1, 3, 3, 5, 5, 7, 7, 7};
+  for (std::size_t hosts = 0; hosts < 10; ++hosts) EXPECT_EQ(voters_wanted(hosts), wanted[hosts]);
+}
+
+TEST(Votes, are_given_in_pairs) {
+  const HostId two{2}, three{3}, four{4};
+  EXPECT_EQ(next_vote(site(2, 1), {two}), std::nullopt) << "two voters survive less than one";
+  EXPECT_EQ(next_vote(site(3, 1), {three}), std::nullopt) << "node2 does not answer";
+  EXPECT_EQ(next_vote(site(3, 1), {two, three}), two);
+  EXPECT_EQ(next_vote(site(3, 2), {three}), three);
+  EXPECT_EQ(next_vote(site(4, 3), {four}), std::nullopt);
+  EXPECT_EQ(next_vote(site(9, 7), {HostId{8}, HostId{9}}), std::nullopt) << "seven are enough";
+}
+
+TEST(Votes, wait_while_the_voters_change) {
+  const Members changing(site(3, 1).all(), {HostId{1}}, Stamp{});
+  EXPECT_EQ(next_vote(changing, {HostId{2}, HostId{3}}), std::nullopt);
+}
+
+// ---- The token
+
+Token token() {
+  return {generate_keys().secret_key,
+          "node2",
+          {{0, "node1", "192.0.2.11:7400", generate_keys().public_key, false, false}}};
+}
+
+TEST(JoinToken, is_one_word_and_says_the_same_when_read) {
+  const Token made = token();
+  const std::string text = encode_token(made);
+  EXPECT_EQ(
+      text.find_first_not_of("abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789-_"),
+      std::string::npos);
+  std::string error;
+  const auto read = decode_token("  " + text + "\n", error);
+  ASSERT_TRUE(read) << error;
+  EXPECT_EQ(read->secret_key, made.secret_key);
+  EXPECT_EQ(read->name, "node2");
+  EXPECT_EQ(read->members.at(0).address, "192.0.2.11:7400");
+  EXPECT_EQ(read->members.at(0).key, made.members.at(0).key);
+}
+
+TEST(JoinToken, that_was_not_copied_whole_is_refused_and_not_quoted) {
+  const std::string text = encode_token(token());
+  std::string error;
+  for (std::size_t length = 0; length < text.size(); length += 7) {
+    EXPECT_FALSE(decode_token(text.substr(0, length), error)) << length;
+    EXPECT_EQ(error.find(text.substr(8, 12)), std::string::npos);
+  }
+  // Of the last character not every bit counts.
+  for (std::size_t at = text.find('_') + 1; at + 1 < text.size(); ++at) {
+    std::string changed = text;
+    changed[at] = changed[at] == 'A' ? 'B' : 'A';
+    EXPECT_FALSE(decode_token(changed, error)) << at;
+  }
+  EXPECT_NE(error.find("copy all of it"), std::string::npos);
+}
+
+}  // namespace
+}  // namespace cierzo

@@ -1,0 +1,216 @@
+// agentctl where it changes what is declared: what it shows, when it asks, what it refuses.
+#include <gtest/gtest.h>
+#include <sys/stat.h>
+
+#include "tests/agent/ctl/fixture.hpp"
+
+namespace cierzo::ctl {
+namespace {
+
+constexpr const char* manifest =
+    "pair:\n  mine:\n    ensure: running\n    one: {ip: 10.77.1.11, image: a.qcow2}\n";
+
+class CtlChanging : public Ctl {
+ protected:
+  CtlChanging() {
+    api::PlanView view;
+    view.changes = {changed()};
+    view.summary = "nothing to do";
+    script("POST /v1/plan", view);
+    script("POST /v1/apply", api::ApplyAnswer{{changed()}, {}, "accepted", 0});
+  }
+  static api::ChangeRow changed() {
+    return {"mine",    "changed", {"vm_ncpu: 1 -> 2"}, {"started anew: mine-one-1"}, false,
+            "running", "7"};
+  }
+  api::ApplyRequest sent() {
+    const auto read = api::from_json<api::ApplyRequest>(last_request().body);
+    EXPECT_TRUE(std::holds_alternative<api::ApplyRequest>(read));
+    return std::get<api::ApplyRequest>(read);
+  }
+  int apply(const std::string& answer, bool asks, std::vector<std::string> more = {}) {
+    std::vector<std::string> words = {"apply", "--no-wait", "--types", types(),
+                                      file("m.yaml", manifest)};
+    words.insert(words.end(), more.begin(), more.end());
+    return run(words, answer, asks);
+  }
+  api::BackupView backup_of_three() {
+    api::BackupView saved;
+    saved.format = api::backup_format;
+    apply("", false);
+    saved.declared = sent();
+    const Resource one = saved.declared.resources.at(0);
+    for (const char* name : {"second", "third"}) {
+      saved.declared.resources.push_back(one);
+      saved.declared.resources.back().name.value = name;
+    }
+    script("GET /v1/status", api::StatusView{});
+    return saved;
+  }
+  // A file of more than one request holds: two resources and one.
+  std::string large_backup() {
+    api::BackupView saved = backup_of_three();
+    for (Resource& resource : saved.declared.resources) {
+      resource.attributes["text"] = std::string(api::body_max * 3 / 10, 'x');
+    }
+    return file("site.backup", api::to_json(saved));
+  }
+};
+
+TEST_F(CtlChanging, ApplyShowsWhatChangesAndAsksOnATerminal) {
+  EXPECT_EQ(apply("n\n", true), exit_failed);
+  EXPECT_EQ(out_,
+            "mine: changed\n  vm_ncpu: 1 -> 2\n  => started anew: mine-one-1\n\nnothing to do\n");
+  EXPECT_EQ(err_, "change this? [y/N] nothing was changed\n");
+  EXPECT_EQ(requests(), "POST /v1/plan\n");
+  EXPECT_EQ(apply("y\n", true), exit_done);
+  EXPECT_EQ(out_.find("mine: changed"), out_.rfind("mine: changed")) << "said once";
+  EXPECT_EQ(sent().planned, (std::map<std::string, std::string>{{"mine", "7"}}))
+      << "what was shown is done, or nothing";
+}
+
+TEST_F(CtlChanging, ApplyAsksNobodyInAScriptNorWhereNothingChanges) {
+  EXPECT_EQ(apply("", false), exit_done);
+  EXPECT_EQ(out_,
+            "mine: changed\n  vm_ncpu: 1 -> 2\n  => started anew: mine-one-1\n"
+            "stored; look with: agentctl status\n");
+  EXPECT_EQ(apply("", true, {"--yes"}), exit_done);
+  EXPECT_EQ(requests(), "POST /v1/apply\nPOST /v1/apply\n");
+  api::PlanView same;
+  same.changes = {{"mine", "unchanged"}};
+  script("POST /v1/plan", same);
+  EXPECT_EQ(apply("", true), exit_done);
+  EXPECT_EQ(err_, "");
+}
+
+TEST_F(CtlChanging, DisksThatGoAreNamedInTheQuestion) {
+  api::PlanView view;
+  view.changes = {changed()};
+  view.changes[0].removes_disks = true;
+  script("POST /v1/plan", view);
+  EXPECT_EQ(apply("\n", true), exit_failed);
+  EXPECT_EQ(err_, "disks are removed for good. Change this? [y/N] nothing was changed\n");
+}
+
+TEST_F(CtlChanging, APlanIsKeptAndDoneAsItWas) {
+  const std::string kept = folder_.path + "/kept";
+  EXPECT_EQ(run({"plan", "--types", types(), "--out", kept, file("m.yaml", manifest)}), exit_done);
+  EXPECT_EQ(err_, "to do exactly this: agentctl apply --plan " + kept + "\n");
+  struct stat status {};
+  ASSERT_EQ(stat(kept.c_str(), &status), 0);
+  EXPECT_EQ(status.st_mode & 0777U, 0600U) << "it may have secrets";
+  EXPECT_EQ(run({"apply", "--no-wait", "--plan", kept}), exit_done) << err_;
+  EXPECT_EQ(sent().planned.at("mine"), "7");
+  EXPECT_EQ(sent().resources.at(0).slots.at({"one"}).at(0).address, "10.77.1.11");
+  EXPECT_EQ(run({"apply", "--plan", file("other", "{}")}), exit_failed);
+  EXPECT_NE(err_.find("is no plan; nothing was changed"), std::string::npos) << err_;
+  EXPECT_EQ(run({"apply", "--plan", kept, "m.yaml"}), exit_usage);
+}
+
+TEST_F(CtlChanging, RollbackAsksOrRefuses) {
+  EXPECT_EQ(run({"rollback", "mine", "--to", "3"}), exit_failed);
+  EXPECT_NE(err_.find(" rollback --yes mine --to 3\n"), std::string::npos) << err_;
+  EXPECT_EQ(run({"rollback", "mine"}, "n\n", true), exit_failed);
+  EXPECT_EQ(requests(), "POST /v1/plan\n");
+  EXPECT_EQ(run({"rollback", "mine", "--to", "3", "--no-wait"}, "y\n", true), exit_done);
+  EXPECT_EQ(sent().rollback, (std::map<std::string, std::uint32_t>{{"mine", 3}}));
+}
+
+TEST_F(CtlChanging, HistoryIsATable) {
+  api::HistoryView view;
+  view.revisions = {{2, "2024-05-01T10:00:00.000Z", "bob on node2", "changed", {"vm_ncpu: 1 -> 2"}},
+                    {1, "2024-05-01T09:00:00.000Z", "alice on node1", "created", {}}};
+  script("GET /v1/resources/mine/history", view);
+  EXPECT_EQ(run({"history", "mine"}), exit_done);
+  EXPECT_EQ(out_,
+            "REVISION  TIME                      WHO             WHAT\n"
+            "2         2024-05-01T10:00:00.000Z  bob on node2    changed\n"
+            "  vm_ncpu: 1 -> 2\n"
+            "1         2024-05-01T09:00:00.000Z  alice on node1  created\n");
+}
+
+TEST_F(CtlChanging, ScalingDownAsksOnATerminal) {
+  api::StatusView status;
+  status.resources = {{"pair", "mine", "running", "running", {}, {{"one", 4, 4, 4}}}};
+  script("GET /v1/status", status);
+  script("POST /v1/resources/mine/scale", api::ApplyAnswer{});
+  EXPECT_EQ(run({"scale", "mine", "one=2", "--no-wait"}, "n\n", true), exit_failed);
+  EXPECT_EQ(err_,
+            "one: 4 -> 2: the surplus VMs are stopped and their disks retained. Scale? [y/N] "
+            "nothing was changed\n");
+  EXPECT_EQ(run({"scale", "mine", "one=5", "--no-wait"}, "", true), exit_done) << "nothing goes";
+  EXPECT_EQ(run({"scale", "mine", "one=2", "--no-wait"}), exit_done) << "a script has said it";
+}
+
+TEST_F(CtlChanging, ABackupIsPrivateAndIsRestoredAsAWhole) {
+  api::BackupView saved;
+  saved.format = api::backup_format;
+  saved.time = "2024-05-01T10:00:00.000Z";
+  saved.hosts = {{"add", "node9", 9, "192.0.2.9", "its key", "yes"}};
+  apply("", false);
+  saved.declared = sent();
+  script("GET /v1/backup", saved);
+  const std::string kept = folder_.path + "/site.backup";
+  EXPECT_EQ(run({"backup", kept}), exit_done);
+  EXPECT_NE(err_.find("1 resource with secrets, 1 type, 1 host"), std::string::npos) << err_;
+  struct stat status {};
+  ASSERT_EQ(stat(kept.c_str(), &status), 0);
+  EXPECT_EQ(status.st_mode & 0777U, 0600U);
+
+  api::StatusView now;
+  now.resources = {{"pair", "other", "running", "running", {}}};
+  script("GET /v1/status", now);
+  EXPECT_EQ(run({"restore", kept}), exit_failed) << "nobody can be asked";
+  EXPECT_NE(err_.find("restore --yes " + kept), std::string::npos) << err_;
+  EXPECT_EQ(run({"restore", kept, "--no-wait"}, "y\n", true), exit_done);
+  EXPECT_NE(err_.find("agentctl host add node9 --id 9 --address 192.0.2.9 --key 'its key'\n"),
+            std::string::npos)
+      << err_;
+  EXPECT_NE(err_.find("other: is not in the backup, and stays as it is\n"), std::string::npos);
+  EXPECT_EQ(sent().resources.size(), 1U);
+  EXPECT_EQ(run({"restore", file("torn", "{\"format\":\"cierzo backup 9\"}")}), exit_failed);
+  EXPECT_NE(err_.find("is no backup that this version knows; nothing was changed"),
+            std::string::npos)
+      << err_;
+}
+
+// A catalog may hold more than a request does.
+TEST_F(CtlChanging, ALargeBackupIsRestoredInParts) {
+  const std::string kept = large_backup();
+  EXPECT_EQ(run({"restore", kept, "--yes", "--no-wait"}), exit_done) << err_;
+  EXPECT_NE(err_.find("part 1 of 2: 2 resources\npart 2 of 2: 1 resource\n"), std::string::npos)
+      << err_;
+  EXPECT_EQ(sent().resources.at(0).name.value, "third");
+  EXPECT_EQ(sent().types.size(), 1U);
+
+  // The first part never gets well; the second is declared all the same.
+  const std::size_t before = requests().size();
+  EXPECT_EQ(run({"restore", kept, "--yes", "--timeout", "1s"}), exit_failed);
+  EXPECT_TRUE(requests().substr(before).starts_with(
+      "GET /v1/status\nPOST /v1/apply\nPOST /v1/apply\nGET /v1/status\n"))
+      << requests();
+  EXPECT_NE(err_.find("it is stored, and the site goes on trying"), std::string::npos) << err_;
+}
+
+TEST_F(CtlChanging, ARefusedPartOfABackupIsNamed) {
+  const std::string kept = large_backup();
+  script("POST /v1/apply", {ApiResponse{200, api::to_json(api::ApplyAnswer{})},
+                            api::refused("nothing was changed", {"third: no such address"})});
+  EXPECT_EQ(run({"restore", kept, "--yes", "--timeout", "1s"}), exit_failed);
+  EXPECT_NE(err_.find("part 2 and what comes after it was not restored; the same command goes on"),
+            std::string::npos)
+      << err_;
+}
+
+// Most resources of a site share a few types, which travel once.
+TEST_F(CtlChanging, ATypeCountsOnceInABackup) {
+  api::BackupView saved = backup_of_three();
+  saved.declared.types.begin()->second["large"] = std::string(api::body_max * 3 / 10, 'x');
+  const std::string kept = file("site.backup", api::to_json(saved));
+  EXPECT_EQ(run({"restore", kept, "--yes", "--no-wait"}), exit_done) << err_;
+  EXPECT_EQ(err_.find("part 1"), std::string::npos) << err_;
+  EXPECT_EQ(sent().resources.size(), 3U);
+}
+
+}  // namespace
+}  // namespace cierzo::ctl

@@ -1,0 +1,76 @@
+// agentctl disk: nothing is given up or deleted without confirmation.
+#include "resources/storage/reasons.hpp"
+#include "tests/agent/ctl/fixture.hpp"
+
+namespace cierzo::ctl {
+namespace {
+
+api::DisksView two_disks() {
+  const std::string at = "2030-01-01T00:00:00Z", until = "2030-01-08T00:00:00Z";
+  return {{{"aaaaaaaa", "db-data-1", "node1", "i", true, 1 << 20, at, until, "scaled in"},
+           {"bbbbbbbb", "web-app-1", "node2", "i", false, 1 << 20, at, until, "replaced"}},
+          {"node3 is offline"}};
+}
+
+TEST_F(Ctl, DiskListShowsOneInstanceAndWarnsOfOfflineHosts) {
+  script("GET /v1/disks", two_disks());
+  EXPECT_EQ(run({"disk", "list", "db-data-1"}), exit_done);
+  EXPECT_NE(out_.find("aaaaaaaa"), std::string::npos) << out_;
+  EXPECT_EQ(out_.find("bbbbbbbb"), std::string::npos) << out_;
+  EXPECT_EQ(err_, "warning: node3 is offline\n");
+}
+
+TEST_F(Ctl, DiskAbandonAsksOrRefuses) {
+  script("POST /v1/disks/abandon",
+         api::ApplyAnswer{{{"db-data-1", "abandoned", {}, {"it gives up its disk"}}}, {}, "", 0});
+  const auto was_dry_run = [this] {
+    return std::get<api::DiskRequest>(api::from_json<api::DiskRequest>(last_request().body))
+        .dry_run;
+  };
+  EXPECT_EQ(run({"disk", "abandon", "db-data-1"}), exit_failed);
+  EXPECT_NE(err_.find("--yes"), std::string::npos) << err_;
+  EXPECT_TRUE(was_dry_run());
+  EXPECT_EQ(run({"disk", "abandon", "db-data-1"}, "n\n", true), exit_failed);
+  EXPECT_TRUE(was_dry_run());
+  EXPECT_EQ(run({"disk", "abandon", "db-data-1", "--yes", "--dry-run"}), exit_done);
+  EXPECT_TRUE(was_dry_run());
+  EXPECT_EQ(run({"disk", "abandon", "db-data-1"}, "y\n", true), exit_done);
+  EXPECT_FALSE(was_dry_run());
+}
+
+TEST_F(Ctl, DiskPurgeDeletesOnlyWhatIsNamedAndConfirmed) {
+  script("GET /v1/disks", two_disks());
+  script("POST /v1/disks/purge", api::ApplyAnswer{});
+  EXPECT_EQ(run({"disk", "purge", "--yes"}), exit_usage);
+  EXPECT_EQ(run({"disk", "purge", "db-data-1"}), exit_failed);
+  EXPECT_EQ(last_request().method, "GET");
+  EXPECT_EQ(run({"disk", "purge", "db-data-1", "--id", "bbbbbbbb", "--yes"}), exit_done);
+  EXPECT_EQ(last_request().method, "GET");
+  EXPECT_EQ(run({"disk", "purge", "db-data-1", "--yes"}), exit_done);
+  EXPECT_NE(last_request().body.find("aaaaaaaa"), std::string::npos);
+}
+
+TEST_F(Ctl, DiskRestoreFailsWhenTheLeaderHasGivenItUp) {
+  script("GET /v1/disks", two_disks());
+  script("POST /v1/disks/restore", api::ApplyAnswer{{{"db-data-1", "restored"}}, {}, "", 0});
+  EXPECT_EQ(run({"disk", "restore", "db-data-1", "--yes"}), exit_failed);
+  EXPECT_NE(err_.find("disk aaaaaaaa could not be restored"), std::string::npos) << err_;
+  EXPECT_EQ(run({"disk", "restore", "db-data-2", "--yes"}), exit_failed);
+  EXPECT_NE(err_.find("db-data-2 has no retained disk"), std::string::npos) << err_;
+}
+
+TEST_F(Ctl, DiskRestoreIsNotUndoneByRepeatingIt) {
+  api::DisksView view = two_disks();
+  view.disks[0].reason = switched_to_disk("cccccccc");
+  script("GET /v1/disks", view);
+  script("POST /v1/disks/restore", api::ApplyAnswer{{{"db-data-1", "restored"}}, {}, "", 0});
+  EXPECT_EQ(run({"disk", "restore", "db-data-1", "--yes"}), exit_done);
+  EXPECT_NE(out_.find("db-data-1 --id aaaaaaaa"), std::string::npos) << out_;
+  EXPECT_EQ(last_request().method, "GET");
+  EXPECT_EQ(run({"disk", "restore", "db-data-1", "--id", "aaaaaaaa", "--yes", "--no-wait"}),
+            exit_done);
+  EXPECT_EQ(last_request().method, "POST");
+}
+
+}  // namespace
+}  // namespace cierzo::ctl

@@ -1,0 +1,165 @@
+// agentctl where a wrong word costs data: confirm-lost, site recover and host remove say what will
+// happen, ask on a terminal, and without one name the command that does not ask.
+#include "tests/agent/ctl/fixture.hpp"
+
+namespace cierzo::ctl {
+namespace {
+
+// It says what would be started, and the danger; without a terminal it names the command that does
+// not ask, and changes nothing.
+TEST_F(Ctl, ConfirmLostAsksOrRefuses) {
+  api::ConfirmView view;
+  view.hosts = {{"node2", "confirmed"}, {"node3", "unchanged"}};
+  view.actions = {{"start", "mine-one-1", "node1", "host node2 lost",
+                   "start mine-one-1 on node1: host node2 lost"}};
+  view.warnings = {"node2 is held"};
+  script("POST /v1/confirm-lost", view);
+  const auto dry_run = [this] {
+    const auto sent = api::from_json<api::ConfirmRequest>(last_request().body);
+    return std::get<api::ConfirmRequest>(sent).dry_run;
+  };
+  EXPECT_EQ(run({"confirm-lost", "node2", "node3"}), exit_failed);
+  EXPECT_NE(err_.find("confirm-lost --yes node2 node3\n"), std::string::npos) << err_;
+  EXPECT_NE(err_.find("start mine-one-1 on node1"), std::string::npos) << err_;
+  EXPECT_NE(err_.find("run twice"), std::string::npos) << err_;
+  EXPECT_TRUE(dry_run());
+  EXPECT_EQ(run({"confirm-lost", "node2", "node3"}, "n\n", true), exit_failed);
+  EXPECT_TRUE(dry_run());
+  EXPECT_EQ(run({"confirm-lost", "node2", "node3"}, "y\n", true), exit_done);
+  EXPECT_FALSE(dry_run());
+  EXPECT_NE(err_.find("warning: node2 is held"), std::string::npos) << err_;
+  EXPECT_EQ(out_,
+            "node2: confirmed lost\nnode3: was confirmed lost before\nwarning: node2 is held\n"
+            "start mine-one-1 on node1: host node2 lost\n");
+  EXPECT_EQ(run({"confirm-lost", "--yes", "node2", "--output", "json"}), exit_done);
+  EXPECT_FALSE(dry_run());
+  EXPECT_NE(out_.find("\"change\":\"confirmed\""), std::string::npos) << out_;
+  EXPECT_EQ(run({"confirm-lost"}), exit_usage);
+}
+
+// It says what becomes of every host, and wants the name of this one typed.
+TEST_F(Ctl, SiteRecoverAsksForTheNameOrRefuses) {
+  script("POST /v1/site/recover",
+         api::RecoverView{"node1", "change 7 of term 3 by node2", {"node2"}, {"node3"}});
+  const auto sent = [this] {
+    return std::get<api::RecoverRequest>(api::from_json<api::RecoverRequest>(last_request().body));
+  };
+  EXPECT_EQ(run({"site", "recover", "--lost", "node2"}), exit_failed);
+  EXPECT_NE(err_.find("site recover --yes --lost node2\n"), std::string::npos) << err_;
+  EXPECT_NE(err_.find("run twice"), std::string::npos) << err_;
+  EXPECT_TRUE(sent().dry_run);
+  EXPECT_EQ(run({"site", "recover", "--lost", "node2"}, "yes\n", true), exit_failed);
+  EXPECT_TRUE(sent().dry_run);
+  EXPECT_NE(err_.find("what was changed after that is gone"), std::string::npos) << err_;
+  EXPECT_EQ(
+      run({"site", "recover", "--lost", "node2", "--lost", "node4", "--address", "node3=10.0.0.3"},
+          "node1\n", true),
+      exit_done);
+  EXPECT_FALSE(sent().dry_run);
+  EXPECT_EQ(sent().lost, (std::vector<std::string>{"node2", "node4"}));
+  EXPECT_EQ(sent().addresses, (std::vector<std::string>{"node3=10.0.0.3"}));
+  EXPECT_NE(out_.find("Next:\n  agentctl hosts "), std::string::npos) << out_;
+  EXPECT_EQ(run({"site", "recover", "--yes"}), exit_done);
+  EXPECT_FALSE(sent().dry_run);
+  EXPECT_EQ(run({"site", "recover", "--yes", "--dry-run"}), exit_done) << "needs no terminal";
+  EXPECT_TRUE(sent().dry_run);
+  EXPECT_NE(out_.find("kept: what node1 has stored, change 7 of term 3"), std::string::npos);
+  EXPECT_NE(out_.find("nothing was changed"), std::string::npos) << out_;
+  EXPECT_EQ(out_.find("Next:"), std::string::npos) << out_;
+  EXPECT_EQ(run({"site", "recover", "--help"}), exit_done);
+  EXPECT_NE(out_.find("then VMs run twice"), std::string::npos) << out_;
+  EXPECT_EQ(run({"site"}), exit_usage);
+}
+
+TEST_F(Ctl, HostRemoveAsksOnATerminal) {
+  script("POST /v1/hosts/change", api::ApplyAnswer{{{"node4", "removed"}}, {}, "accepted", 0});
+  EXPECT_EQ(run({"host", "remove", "node4"}, "n\n", true), exit_failed);
+  EXPECT_EQ(requests(), "");
+  EXPECT_EQ(run({"host", "remove", "node4"}, "y\n", true), exit_done);
+  EXPECT_EQ(run({"host", "remove", "--yes", "node4"}, "", true), exit_done);
+  EXPECT_EQ(run({"host", "remove", "node4"}), exit_done) << "a script has decided";
+  EXPECT_EQ(run({"host", "remove", "--help"}), exit_done);
+  EXPECT_NE(out_.find("agentctl host remove node4"), std::string::npos) << out_;
+}
+
+TEST_F(Ctl, HelpFindsWhatStandsBelowAVerb) {
+  EXPECT_EQ(run_bare({"agentctl", "help", "host", "join"}), exit_done) << err_;
+  EXPECT_NE(out_.find("Usage: agentctl host join"), std::string::npos) << out_;
+  EXPECT_EQ(run_bare({"agentctl", "help", "host", "jion"}), exit_done);
+  EXPECT_NE(out_.find("\n  join "), std::string::npos) << out_;
+}
+
+api::DrainView draining(std::vector<api::LeavingRow> instances) {
+  return {"node2", "all", std::move(instances), {}};
+}
+
+// ---- What takes its time is waited for, also while nobody leads.
+
+TEST_F(Ctl, DrainWaitsUntilTheHostIsEmpty) {
+  const api::LeavingRow web{"web-1", "goes", false, ""}, next{"web-2", "waits", false, "its turn"};
+  script("POST /v1/hosts/drain", {{200, api::to_json(draining({web, next}))},
+                                  {200, api::to_json(draining({web, next}))},
+                                  {200, api::to_json(draining({web, next}))},
+                                  api::no_leader("missing: node3"),
+                                  api::no_leader("missing: node3"),
+                                  {200, api::to_json(draining({next}))},
+                                  {200, api::to_json(draining({}))}});
+  EXPECT_EQ(run({"drain", "node2"}), exit_done) << err_;
+  EXPECT_EQ(out_,
+            "   0 s  web-1 leaves\n   0 s  web-2 will leave: its turn\n"
+            "   0 s  no leader: missing: node3; waiting\n   0 s  web-1 has left node2\n"
+            "   0 s  web-2 has left node2\nnode2 runs nothing: it can be switched off\n");
+}
+
+TEST_F(Ctl, DrainSaysWhoseTimeWasOver) {
+  const ApiResponse first{200, api::to_json(draining({{"web-1", "goes", false, ""}}))};
+  script("POST /v1/hosts/drain", {first, first, api::no_leader("missing: node3")});
+  EXPECT_EQ(run({"drain", "node2", "--timeout", "1s"}), exit_failed);
+  EXPECT_NE(err_.find("not empty within 1 s; node2 stays drained"), std::string::npos) << err_;
+  EXPECT_NE(err_.find("agentctl drain node2 --dry-run"), std::string::npos) << err_;
+}
+
+TEST_F(Ctl, RebalanceMovesWhatWasAgreedToAndNoMore) {
+  const api::MoveRow one{"web-1", "node1", "node2", "node1 is fuller", false};
+  const api::MoveRow other{"web-2", "node1", "node3", "node1 is fuller", false};
+  const auto view = [](const api::RebalanceView& said) {
+    return ApiResponse{200, api::to_json(said)};
+  };
+  script(
+      "POST /v1/rebalance",
+      {view({{one}, "", "", false}), view({{one}, "", "", false}), view({{}, "web-1", "", false}),
+       view({{}, "web-1", "it boots", false}), api::no_leader("missing: node3"),
+       view({{}, "web-1", "it boots", false}), view({{other}, "", "", false})});
+  EXPECT_EQ(run({"rebalance", "--yes"}), exit_done) << err_;
+  EXPECT_TRUE(
+      out_.starts_with("   0 s  web-1 moves from node1 to node2\n   0 s  web-1: it boots\n"
+                       "   0 s  no leader: missing: node3; waiting\n"
+                       "   0 s  web-1: it boots\n  web-2 from node1 to node3"))
+      << out_;
+  EXPECT_EQ(last_request().body, api::to_json(api::RebalanceRequest{}));
+}
+
+TEST_F(Ctl, HandoverWaitsUntilThatHostLeads) {
+  script("POST /v1/leader/handover", api::ApplyAnswer{{{"node3", "is to lead"}}, {}, "", 0});
+  api::StatusView before, between, after;
+  before.leader = api::LeaderView{1, "node1", 1};
+  between.local_view = true;
+  after.leader = api::LeaderView{3, "node3", 2};
+  script("GET /v1/hosts",
+         {{200, api::to_json(before)}, {200, api::to_json(between)}, {200, api::to_json(after)}});
+  EXPECT_EQ(run({"leader", "handover"}), exit_done) << err_;
+  EXPECT_EQ(out_, "node3 leads\n");
+}
+
+TEST_F(Ctl, TimingIsShownAndChanged) {
+  script("GET /v1/site/timing", api::TimingView{{{"permit", "2s"}, {"lease", "500ms"}}});
+  EXPECT_EQ(run({"site", "timing"}), exit_done) << err_;
+  EXPECT_EQ(out_, "KEY     VALUE\npermit  2s\nlease   500ms\n");
+  script("POST /v1/site/timing", api::ApplyAnswer{{{"permit", "2s => 4s"}}, {}, "", 0});
+  EXPECT_EQ(run({"site", "timing", "permit=4s"}), exit_done) << err_;
+  EXPECT_EQ(last_request().body, api::to_json(api::TimingView{{{"permit", "4s"}}}));
+  EXPECT_EQ(run({"site", "timing", "permit"}), exit_usage);
+}
+
+}  // namespace
+}  // namespace cierzo::ctl

@@ -1,0 +1,257 @@
+// What agentctl shows of a site: at a glance, in full, as it goes on.
+#include <gtest/gtest.h>
+
+#include "agent/ctl/output/graph.hpp"
+#include "agent/ctl/output/problems.hpp"
+#include "agent/ctl/output/watch.hpp"
+#include "agent/ctl/output/wrap.hpp"
+#include "agent/ctl/time_arguments.hpp"
+#include "tests/agent/ctl/fixture.hpp"
+
+namespace cierzo::ctl {
+namespace {
+
+using namespace std::chrono_literals;
+
+api::HostRow host(const std::string& name, const std::string& state,
+                  const std::string& reason = {}) {
+  api::HostRow row;
+  row.name = name;
+  row.state = state;
+  row.reason = reason;
+  if (state == "lost") row.lost_proof = "permit-ended";
+  return row;
+}
+
+api::InstanceRow instance(const std::string& name, const std::string& state,
+                          const std::string& reason = {}, const std::string& on = "node1") {
+  const std::string health = state == "running" ? "passing" : "unknown";
+  return {name, {"server"}, "10.77.1.11", state == "absent" ? "" : on, state, health, "", reason};
+}
+
+// Forty machines on four hosts, one of which is lost; one service does not start.
+api::StatusView large() {
+  api::StatusView view;
+  view.leader = api::LeaderView{1, "node1", 12};
+  view.hosts = {host("node1", "alive"), host("node2", "alive"), host("node3", "alive"),
+                host("node4", "lost",
+                     "not heard for 42 s; its permit has ended: what runs on its own "
+                     "disk is paused there")};
+  api::ResourceRow web{"web", "myweb", "running", "degraded", {}};
+  for (int i = 1; i <= 40; ++i) {
+    const std::string name = "myweb-server-" + std::to_string(i);
+    if (i == 7) {
+      web.instances.push_back(instance(
+          name, "failed", "start of server failed 4 times: exit status 1: port 80 is in use"));
+    } else if (i > 32) {
+      web.instances.push_back(instance(name, "unknown", "host node4 is suspect", "node4"));
+    } else {
+      web.instances.push_back(instance(name, "running"));
+    }
+  }
+  view.resources = {web};
+  return view;
+}
+
+TEST(Status, AnswersAtAGlanceHoweverLargeTheSite) {
+  const std::string text = show_status(large(), {false, 80, false});
+  EXPECT_EQ(text.substr(0, text.find("\nweb myweb")),
+            "leader: node1 (id 1, term 12)\n"
+            "hosts:  3 alive, 1 lost\n"
+            "\n"
+            "3 things are wrong:\n"
+            "- node4 is lost: not heard for 42 s; its permit has ended: what runs on its own\n"
+            "    disk is paused there\n"
+            "    => look at the machine; if it is off for good: agentctl confirm-lost node4\n"
+            "- myweb-server-7 has failed on node1: start of server failed 4 times: exit\n"
+            "    status 1: port 80 is in use\n"
+            "    => what it says: agentctl logs myweb-server-7\n"
+            "- 8 instances of myweb are unknown: host node4 is suspect (myweb-server-33,\n"
+            "    myweb-server-34, myweb-server-35, myweb-server-36, myweb-server-37 and 3\n"
+            "    more)\n");
+  EXPECT_NE(text.find("\nand 31 that run: agentctl status myweb\n"), std::string::npos) << text;
+  std::istringstream lines(text);
+  std::size_t count = 0;
+  for (std::string line; std::getline(lines, line); ++count) EXPECT_LE(line.size(), 80U) << line;
+  EXPECT_LE(count, 30U) << text;
+  const std::string whole = show_status(large(), {false, 0, true});
+  EXPECT_NE(whole.find("myweb-server-1 "), std::string::npos) << "asked for by name: all of them";
+}
+
+TEST(Status, WhatIsUnderWayIsNotWrong) {
+  api::ResourceRow web{"web", "myweb", "running", "converging", {}};
+  web.instances = {instance("myweb-server-1", "booting"),
+                   instance("myweb-server-2", "absent", "waits for database")};
+  api::StatusView view;
+  view.leader = api::LeaderView{1, "node1", 1};
+  view.resources = {web};
+  EXPECT_TRUE(troubles(view).empty());
+  view.resources[0].state = "degraded";
+  view.resources[0].instances[1].reason = "no host can take it: node1 has no image web.qcow2";
+  ASSERT_EQ(troubles(view).size(), 1U);
+  EXPECT_EQ(troubles(view)[0].next,
+            "put it into /var/lib/cierzo/images on one host: others fetch it from there");
+  view.resources[0].instances[1].reason =
+      "no host can take it: node9 is in its pool but no host of this site; node1 is not in its "
+      "pool";
+  EXPECT_NE(troubles(view)[0].next.find("correct its pool"), std::string::npos);
+}
+
+// It is silent here because it leads a site of its own: confirmed lost, its VMs would run twice.
+TEST(Status, NobodyIsAdvisedToConfirmARivalLost) {
+  api::StatusView view;
+  view.hosts = {host("node2", "lost",
+                     "not heard for 9 s; node2 has made another site out of this one: there stop "
+                     "its agent, and rm /var/lib/cierzo/state.db*")};
+  ASSERT_EQ(troubles(view).size(), 1U);
+  EXPECT_EQ(troubles(view)[0].next, "");
+}
+
+TEST(Status, ColumnsGoWhereATerminalIsNarrow) {
+  api::StatusView view = large();
+  view.resources[0].instances.resize(3);
+  EXPECT_NE(show_status(view, {false, 80, false}).find("ROLES"), std::string::npos);
+  const std::string narrow = show_status(view, {false, 50, false});
+  EXPECT_EQ(narrow.find("ROLES"), std::string::npos) << narrow;
+  EXPECT_NE(narrow.find("HEALTH"), std::string::npos) << narrow;
+}
+
+TEST(Fold, BreaksBetweenWords) {
+  EXPECT_EQ(folded("- ", "one two three", 0), "- one two three\n");
+  EXPECT_EQ(folded("- ", "one two three", 9), "- one two\n    three\n");
+  EXPECT_EQ(folded("", "extraordinarily long", 5), "extraordinarily\n  long\n");
+}
+
+TEST(WatchTest, TellsChangesAndHowFarItIs) {
+  api::ResourceRow web{"web", "myweb", "running", "converging", {}};
+  web.instances = {instance("a-1", "running"), instance("a-2", "booting"),
+                   instance("a-3", "absent", "waits for a")};
+  api::StatusView view;
+  view.leader = api::LeaderView{1, "node1", 1};
+  view.hosts = {host("node1", "alive")};
+  view.resources = {web};
+  Watch watch;
+  EXPECT_TRUE(watch.look(view, 0s).empty()) << "the first look changes nothing";
+  view.resources[0].instances[2] = instance("a-3", "booting");
+  EXPECT_EQ(watch.look(view, 3s), std::vector<std::string>{"a-3: absent => booting (node1)"});
+  EXPECT_EQ(watch.progress(view, {}),
+            "[========>               ] myweb: 1 of 3 run\n"
+            "  a-2 booting for more than 3 s on node1\n"
+            "  a-3 booting for 0 s on node1\n");
+  view.resources[0].state = "running";
+  for (auto& one : view.resources[0].instances) one = instance(one.name, "running");
+  EXPECT_EQ(watch.look(view, 9s).size(), 3U);
+  EXPECT_EQ(watch.progress(view, {}), "");
+  api::StatusView alone;
+  alone.local_view = true;
+  alone.no_leader = "1 of 3 voters reachable";
+  EXPECT_EQ(watch.look(alone, 10s),
+            std::vector<std::string>{"leader: node1 => none: 1 of 3 voters reachable"});
+  view.leader->name = "node2";
+  EXPECT_EQ(watch.look(view, 11s), std::vector<std::string>{"leader: none => node2"})
+      << "and nothing is new that was so before";
+  view.resources.clear();
+  EXPECT_EQ(watch.look(view, 12s).size(), 4U) << "three instances and their resource are gone";
+}
+
+TEST(Since, ReadsWhatPeopleWrite) {
+  const std::chrono::sys_seconds now{1'714'557'600s};  // 2024-05-01T10:00:00Z
+  EXPECT_EQ(read_since("10m", now), now - 10min);
+  EXPECT_EQ(read_since("2d", now), now - 48h);
+  EXPECT_EQ(read_since("2024-05-01T09:00:30Z", now), now - 59min - 30s);
+  EXPECT_EQ(read_since("2024-05-01T09:00:30.250Z", now), now - 59min - 30s) << "as events have it";
+  for (const char* wrong : {"", "yesterday", "10x", "2024-13-01", "2024-05-01T09:00 CET"}) {
+    EXPECT_FALSE(read_since(wrong, now)) << wrong;
+  }
+}
+
+TEST_F(Ctl, EventsAreOfOneThingAndTheLastFew) {
+  api::EventsView view;
+  view.source = "s";
+  for (std::uint64_t i = 1; i <= 3; ++i) {
+    view.events.push_back(
+        {i, "T" + std::to_string(i), "node1", "host", "node2", "it", "s-" + std::to_string(i)});
+  }
+  script("GET /v1/events?after=0&about=node2", view);
+  EXPECT_EQ(run({"events", "node2", "--tail", "1"}), exit_done) << err_;
+  EXPECT_EQ(out_, "T3  node1  it\n");
+  EXPECT_EQ(run({"events", "--since", "noon"}), exit_usage);
+  EXPECT_NE(err_.find("it wants 90s, 10m"), std::string::npos) << err_;
+}
+
+// Nobody waits for what a restart of the agent does not bring: a permission, a socket elsewhere.
+TEST_F(Ctl, FollowingBeginsOnlyWhereThereIsAnAnswer) {
+  script("GET /v1/events?after=0",
+         {{403, api::to_json(api::ErrorView{"alice may not", {}, "ask"})}});
+  EXPECT_EQ(run({"events", "--follow"}), exit_failed);
+  EXPECT_EQ(err_, "events failed: alice may not\nask\n");
+  EXPECT_EQ(run_bare({"agentctl", "--socket", "/none", "events", "--follow"}), exit_unreachable);
+}
+
+TEST_F(Ctl, ExecPassesStreamsAndItsExitCode) {
+  api::ExecView view{"web-1", "node2", 7, "out\n", "err\n", false, true, false};
+  script("POST /v1/instances/web-1/exec?wait=60", view);
+  EXPECT_EQ(run({"exec", "web-1", "--stdin", "--", "ls", "-l", "--help"}, "typed"), 7) << err_;
+  EXPECT_EQ(out_, "out\n");
+  EXPECT_TRUE(err_.starts_with("err\nexec: its error output was longer than 256 KiB")) << err_;
+  EXPECT_EQ(last_request().body, api::to_json(api::ExecRequest{{"ls", "-l", "--help"}, "typed"}));
+  EXPECT_EQ(run({"exec", "web-1", "--output", "json", "--", "ls"}), 7);
+  EXPECT_NE(out_.find("\"output\":\"out\\n\""), std::string::npos) << out_;
+  view.timed_out = true;
+  script("POST /v1/instances/web-1/exec?wait=120", view);
+  EXPECT_EQ(run({"exec", "--timeout", "2m", "web-1", "--", "ls"}), exit_timed_out) << err_;
+  EXPECT_EQ(run({"exec", "nobody", "--", "ls"}), exit_not_run) << "not taken for the command's";
+}
+
+TEST_F(Ctl, LogsHaveHeadings) {
+  api::LogsView view{
+      "web-1", "node2", {{"console", "booted\n", 7}, {"server-start", "ready", 5}}, {}};
+  script("POST /v1/instances/web-1/logs", view);
+  EXPECT_EQ(run({"logs", "web-1", "--tail", "5"}), exit_done) << err_;
+  EXPECT_EQ(out_, "==> console <==\nbooted\n\n==> server-start <==\nready\n");
+  EXPECT_EQ(last_request().body, api::to_json(api::LogsRequest{"", 5, {}}));
+}
+
+TEST_F(Ctl, AConsoleWantsATerminal) {
+  EXPECT_EQ(run({"console", "web-1"}), exit_failed);
+  EXPECT_NE(err_.find("agentctl exec web-1 -- CMD"), std::string::npos) << err_;
+}
+
+TEST_F(Ctl, DescribeAndGraphShowAResource) {
+  api::DescribeView view;
+  view.kind = "resource";
+  view.name = "myweb";
+  api::ResourceRow web{"web", "myweb", "running", "degraded", {}};
+  web.instances = {instance("myweb-database-1", "running"), instance("myweb-server-1", "failed")};
+  web.instances[0].roles = {"database"};
+  view.resources = {web};
+  view.roles = {{"server", "1 of 1", {"database"}}, {"database", "1 of 1", {}}};
+  view.facts = {{"myweb-server-1 server", "breaker", "open: start failed 10 times"}};
+  view.next = {"when the cause is mended: agentctl reset myweb/myweb-server-1"};
+  view.events = {{1, "T1", "node1", "instance", "myweb-server-1", "it failed", "x-1"}};
+  script("GET /v1/describe/myweb", view);
+  EXPECT_EQ(run({"describe", "myweb"}), exit_done) << err_;
+  for (const char* part :
+       {"resource myweb\n",
+        "\nmyweb-server-1 server\n  breaker:        open: start failed 10 times\n",
+        "\nwhat to do\n  when the cause is mended: agentctl reset myweb/myweb-server-1\n",
+        "\nlast events\n  T1  it failed\n"}) {
+    EXPECT_NE(out_.find(part), std::string::npos) << part << out_;
+  }
+  EXPECT_EQ(run({"graph", "myweb"}), exit_done);
+  EXPECT_EQ(out_,
+            "web myweb: degraded\n\n"
+            "  [database]  1 of 1\n"
+            "      myweb-database-1  running on node1\n"
+            "      |\n      v\n"
+            "  [server]  1 of 1, after database\n"
+            "      myweb-server-1    failed on node1\n");
+  EXPECT_EQ(run({"graph", "myweb", "--output", "dot"}), exit_done);
+  EXPECT_NE(out_.find("\"database/myweb-database-1\" -> \"server/myweb-server-1\""),
+            std::string::npos)
+      << out_;
+  EXPECT_EQ(run({"status", "--output", "dot"}), exit_usage);
+}
+
+}  // namespace
+}  // namespace cierzo::ctl

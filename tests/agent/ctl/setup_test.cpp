@@ -1,0 +1,186 @@
+// What makes a machine a host: its guesses, its configuration, the verbs; completion and the
+// manual.
+#include <sys/stat.h>
+
+#include <algorithm>
+
+#include "agent/config/config.hpp"
+#include "agent/ctl/command_table.hpp"
+#include "agent/ctl/host_detection.hpp"
+#include "agent/ctl/setup.hpp"
+#include "agent/proto/token.hpp"
+#include "tests/agent/ctl/fixture.hpp"
+
+namespace cierzo::ctl {
+namespace {
+
+const Interface uplink{"eth0", "192.0.2.11", 24, false};
+const Interface bridge{"br0", "10.77.0.11", 16, true};
+const Interface libvirts{"virbr0", "192.168.122.1", 24, true};
+
+TEST(GuessTest, the_default_route_says_where_others_reach_this_host) {
+  const Guess made = guess({bridge, uplink, libvirts}, DefaultRoute{"eth0", "192.0.2.1"});
+  EXPECT_EQ(made.address, "192.0.2.11");
+  EXPECT_EQ(made.bridge, "br0");
+  EXPECT_EQ(made.cidr, "10.77.0.0/16");
+  EXPECT_EQ(made.gateway, "") << "the way out is another network's";
+}
+
+TEST(GuessTest, guests_use_the_way_out_of_their_own_bridge) {
+  const Guess made = guess({bridge}, DefaultRoute{"br0", "10.77.0.1"});
+  EXPECT_EQ(made.address, "10.77.0.11");
+  EXPECT_EQ(made.gateway, "10.77.0.1");
+}
+
+TEST(GuessTest, what_is_not_clear_is_not_guessed) {
+  EXPECT_EQ(guess({uplink, bridge}, std::nullopt).address, "");
+  EXPECT_EQ(guess({bridge, libvirts}, std::nullopt).address, "10.77.0.11");
+  EXPECT_EQ(guess({libvirts}, std::nullopt).bridge, "") << "it joins no guests of several hosts";
+  Interface second = bridge;
+  second.name = "br1";
+  EXPECT_EQ(guess({uplink, bridge, second}, DefaultRoute{"eth0", ""}).bridge, "");
+}
+
+TEST(GuessTest, the_kernels_routes_are_read) {
+  const std::string heads = "Iface\tDestination\tGateway\tFlags\tRefCnt\tUse\tMetric\tMask\tMTU\n";
+  const auto route =
+      read_default_route(heads + "br0\t00004D0A\t00000000\t1\t0\t0\t0\t0000FFFF\t0\n" +
+                         "br0\t00000000\t01004D0A\t3\t0\t0\t0\t00000000\t0\n");
+  ASSERT_TRUE(route);
+  EXPECT_EQ(route->interface + " " + route->gateway, "br0 10.77.0.1");
+  EXPECT_FALSE(read_default_route(heads));
+  EXPECT_FALSE(read_default_route(""));
+}
+
+class CtlSetup : public Ctl {
+ protected:
+  std::vector<std::string> init(std::vector<std::string> more = {}) {
+    std::vector<std::string> words = {
+        "site",  "init",     "--config", config_,     "--key-file",   key_,        "--name",
+        "node1", "--bridge", "lo",       "--network", "10.77.0.0/16", "--address", "192.0.2.11"};
+    words.insert(words.end(), more.begin(), more.end());
+    return words;
+  }
+  const std::string config_ = folder_.path + "/etc/agentd.yaml", key_ = folder_.path + "/etc/key";
+};
+
+TEST_F(CtlSetup, a_site_is_made_of_one_host_and_not_made_twice) {
+  ASSERT_EQ(run(init()), exit_done) << err_;
+  const ConfigRead read = load_config(config_);
+  ASSERT_TRUE(read.config);
+  EXPECT_EQ(read.config->name, "node1");
+  EXPECT_EQ(read.config->hosts.size(), 1U);
+  EXPECT_EQ(read.config->networks.at(0).bridge, "lo");
+  struct stat status {};
+  ASSERT_EQ(::stat(key_.c_str(), &status), 0);
+  EXPECT_EQ(status.st_mode & 0777, 0600U);
+  EXPECT_EQ(run(init()), exit_done) << "once more it changes nothing";
+  EXPECT_NE(out_.find("unchanged"), std::string::npos);
+  EXPECT_EQ(run({"site", "init", "--config", config_, "--name", "other"}), exit_failed);
+  EXPECT_NE(err_.find("name is 'node1' there, not 'other'"), std::string::npos) << err_;
+}
+
+TEST_F(CtlSetup, a_site_begins_with_the_timing_that_was_asked_for) {
+  ASSERT_EQ(run(init({"--timing", "fast"})), exit_done) << err_;
+  EXPECT_EQ(load_config(config_).config->timing, election::fast_timing());
+  EXPECT_EQ(run(init({"--timing", "fast"})), exit_done) << err_;
+  EXPECT_EQ(run(init({"--timing", "default"})), exit_failed);
+  EXPECT_NE(err_.find("timing is 'fast' there"), std::string::npos) << err_;
+}
+
+TEST_F(CtlSetup, nothing_is_half_made) {
+  EXPECT_EQ(run(init({"--gateway", "rubbish"})), exit_failed);
+  EXPECT_FALSE(std::filesystem::exists(config_));
+}
+
+TEST_F(CtlSetup, what_a_site_says_becomes_a_good_configuration) {
+  const KeyPair keys = own_keys(key_);
+  const std::string other = generate_keys().public_key;
+  ConfigFile file{2, "node2", "192.0.2.12:7500", key_, {}, {}, {}};
+  file.hosts = {{1, "node1", "192.0.2.11", other, true, false},
+                {2, "node2", "192.0.2.12:7500", keys.public_key, false, false}};
+  file.networks = {{"guests", "10.77.0.0/16", "br0", "10.77.0.1", {"10.77.0.1"}}};
+  file.settings = {
+      {"timing.lease", "600ms"}, {"timing.permit", "3000ms"}, {"recovery.brake", "40%"}};
+  write_config(config_, config_text(file));
+  const ConfigRead read = load_config(config_);
+  ASSERT_TRUE(read.config);
+  EXPECT_FALSE(read.config->hosts.at(1).voter);
+  EXPECT_EQ(read.config->listen, "*:7500");
+  EXPECT_EQ(read.config->timing.permit, std::chrono::seconds(3));
+  EXPECT_DOUBLE_EQ(read.config->brake_share, 0.4);
+  EXPECT_THROW(write_config(config_, config_text(file)), SetupError) << "never overwritten";
+}
+
+TEST_F(CtlSetup, a_token_is_printed_and_its_secret_told_to_nobody) {
+  api::InviteView view{"2030-01-01T00:00:00.000Z", {{1, "node1", "192.0.2.11", "", true, false}}};
+  view.members[0].key = generate_keys().public_key;
+  script("POST /v1/site/invite", view);
+  ASSERT_EQ(run({"host", "invite", "node2", "--for", "15m"}), exit_done) << err_;
+  std::string error;
+  const auto token = decode_token(out_, error);
+  ASSERT_TRUE(token) << error;
+  const std::string asked = last_request().body;
+  const auto request = std::get<api::InviteRequest>(api::from_json<api::InviteRequest>(asked));
+  EXPECT_EQ(request.key, public_key_of(token->secret_key));
+  EXPECT_EQ(request.seconds, 900U);
+  EXPECT_EQ(err_.find(out_.substr(0, 20)), std::string::npos);
+}
+
+TEST_F(CtlSetup, a_token_is_not_asked_for_where_nobody_can_answer) {
+  EXPECT_EQ(run({"host", "join", "--config", config_}), exit_failed);
+  EXPECT_NE(err_.find("agentctl host join - < FILE"), std::string::npos) << err_;
+  EXPECT_EQ(run({"host", "join", "-", "--config", config_}, "cierzo1_rubbish\n"), exit_failed);
+  EXPECT_NE(err_.find("copy all of it"), std::string::npos) << err_;
+  EXPECT_EQ(err_.find("rubbish"), std::string::npos) << "what is typed may be a secret";
+}
+
+TEST_F(CtlSetup, a_host_of_a_site_does_not_join_another) {
+  file("etc/agentd.yaml", "host: {}\n");
+  EXPECT_EQ(run({"host", "join", "-", "--config", config_}, "x\n"), exit_failed);
+  EXPECT_NE(err_.find("belongs to a site"), std::string::npos) << err_;
+  EXPECT_NE(err_.find("systemctl stop agentd && rm "), std::string::npos) << err_;
+}
+
+// ---- What is made of the table of verbs
+
+std::vector<std::string> candidates(const std::vector<std::string>& words) {
+  return complete(command_table(), words, [](Kind kind) -> std::vector<std::string> {
+    if (kind == Kind::host) return {"node1", "node2"};
+    return kind == Kind::resource ? std::vector<std::string>{"myweb"} : std::vector<std::string>{};
+  });
+}
+
+TEST(CompletionTest, verbs_options_values_and_names) {
+  using Words = std::vector<std::string>;
+  EXPECT_EQ(candidates({"sca"}), Words{"scale"});
+  EXPECT_EQ(candidates({"host", "in"}), Words{"invite"});
+  EXPECT_EQ(candidates({"--output", ""}), (Words{"dot", "json", "table", "yaml"}));
+  EXPECT_EQ(candidates({"--output", "=", "j"}), Words{"json"}) << "as bash takes it apart";
+  EXPECT_EQ(candidates({"--output", "json", "stop", ""}), Words{"myweb"});
+  EXPECT_EQ(candidates({"host", "set", "node2", "--vo"}), Words{"--voter"});
+  EXPECT_EQ(candidates({"host", "set", "node2", "--voter", ""}), (Words{"no", "yes"}));
+  EXPECT_EQ(candidates({"host", "remove", ""}), (Words{"node1", "node2"}));
+  EXPECT_EQ(candidates({"confirm-lost", "node1", "node"}), (Words{"node1", "node2"}));
+  EXPECT_EQ(candidates({"apply", "web"}), Words{":files"});
+  EXPECT_EQ(candidates({"stop", "myweb", ""}), Words{}) << "it takes one";
+}
+
+TEST(ManualTest, has_every_verb_and_option) {
+  const VerbHelp table = command_table();
+  const std::string page = manual_page(table, "1");
+  ASSERT_GT(table.verbs.size(), 15U);
+  const auto escaped = [](std::string text) {
+    for (std::size_t at = 0; (at = text.find('-', at)) != text.npos; at += 2) text.insert(at, "\\");
+    return text;
+  };
+  for (const VerbHelp& verb : table.verbs) {
+    EXPECT_NE(page.find(escaped("agentctl " + verb.name)), std::string::npos) << verb.name;
+    EXPECT_FALSE(verb.help.empty()) << verb.name;
+  }
+  EXPECT_NE(page.find(escaped("--no-wait")), std::string::npos);
+  EXPECT_NE(page.find(escaped("agentctl host join")), std::string::npos);
+}
+
+}  // namespace
+}  // namespace cierzo::ctl

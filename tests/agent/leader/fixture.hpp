@@ -1,0 +1,116 @@
+// A leader of three hosts with one resource of one VM, in virtual time. It records what the leader
+// sends, stores and logs; tests supply the hosts' reports.
+#pragma once
+#include <gtest/gtest.h>
+
+#include "agent/leader/leader.hpp"
+#include "agent/proto/codec.hpp"
+#include "resources/desired/desired.hpp"
+#include "resources/schema/type_parser.hpp"
+#include "tests/support/virtual_executor.hpp"
+
+namespace cierzo::leader_test {
+
+using namespace std::chrono_literals;
+
+inline const Term term{5, HostId{1}};
+inline const InstanceName app1{"site-app-1"};
+
+inline const std::map<std::string, std::string> type_files = {
+    {"type.yaml",
+     "type: plain\nsummary: One role without services\nroles:\n  app: {count: 1..}\n"}};
+
+class LeaderTest : public ::testing::Test {
+ protected:
+  LeaderTest() {
+    auto read = read_type(type_files, "plain");
+    if (!read.type) throw std::runtime_error(to_string(read.diagnostics.at(0)));
+    Resource resource;
+    resource.name = ResourceName{"site"};
+    resource.type = "plain";
+    resource.type_digest = read.type->digest;
+    resource.slots[RoleName{"app"}] = {{"10.0.0.11", "app.qcow2", 1}};
+    resource.memory_kib = 1024;
+    catalog_.entries[resource_key(resource.name)] = encode_resource(resource);
+    catalog_.entries[type_key(read.type->digest)] = encode_type_files(type_files);
+    for (std::uint32_t id : {1U, 2U, 3U}) {
+      hosts_.push_back({HostId{id}, "node" + std::to_string(id), "", HostState::alive, {}});
+    }
+    LeaderHooks hooks;
+    hooks.may_act = [this] { return authority_; };
+    hooks.hosts = [this] { return hosts_; };
+    hooks.permit_spell = [this](HostId host) {
+      return without_permit_.contains(host) ? std::uint64_t{0} : std::uint64_t{1};
+    };
+    hooks.send = [this](HostId host, const PeerMessage& message) {
+      if (const auto* command = std::get_if<Command>(&message)) sent_.push_back({host, *command});
+    };
+    hooks.write = [this](const std::vector<election::CatalogChange>& changes) {
+      written_.insert(written_.end(), changes.begin(), changes.end());
+    };
+    hooks.writing = [this] { return writing_; };
+    hooks.event = [this](const std::string&, const std::string&, const std::string& text) {
+      events_.push_back(text);
+    };
+    leader_ = std::make_unique<Leader>(executor_, term, 30s, std::move(hooks));
+    leader_->start(catalog_);
+  }
+
+  static Report empty_report(std::uint32_t host) {
+    Report report;
+    report.host = HostId{host};
+    report.boot = "boot" + std::to_string(host);
+    report.state_id = "state" + std::to_string(host);
+    report.term = term;
+    report.permit_spell = 1;
+    report.hypervisor_answers = true;
+    report.memory_total_kib = report.memory_free_kib = 1 << 20;
+    report.cpus_total = report.cpus_free = 8;
+    report.images["app.qcow2"] = "d";
+    return report;
+  }
+
+  static Report report_with(std::uint32_t host, Incarnation incarnation) {
+    Report report = empty_report(host);
+    Observed seen;
+    seen.name = app1;
+    seen.resource = ResourceName{"site"};
+    seen.presence = Presence::present;
+    seen.incarnation = incarnation;
+    seen.overlay = true;
+    report.instances.push_back(seen);
+    return report;
+  }
+
+  void all_report_nothing() {
+    for (std::uint32_t id : {1U, 2U, 3U}) leader_->report(empty_report(id));
+  }
+
+  void commit_writes() {
+    for (const auto& change : std::exchange(written_, {})) {
+      catalog_.entries.erase(change.key);
+      if (change.value) catalog_.entries[change.key] = *change.value;
+    }
+    leader_->catalog_changed(catalog_);
+  }
+
+  std::vector<Command> starts() const {
+    std::vector<Command> found;
+    for (const auto& [host, command] : sent_) {
+      if (std::holds_alternative<StartVm>(command.action.work)) found.push_back(command);
+    }
+    return found;
+  }
+
+  VirtualExecutor executor_;
+  election::Catalog catalog_;
+  std::vector<HostFacts> hosts_;
+  std::set<HostId> without_permit_;
+  bool authority_ = true, writing_ = false;
+  std::vector<std::pair<HostId, Command>> sent_;
+  std::vector<election::CatalogChange> written_;
+  std::vector<std::string> events_;
+  std::unique_ptr<Leader> leader_;
+};
+
+}  // namespace cierzo::leader_test

@@ -1,0 +1,125 @@
+// The door for hosts that have a token, over real sockets: what an invited key may say, and what
+// nobody gets by it.
+#include <unistd.h>
+
+#include <thread>
+
+#include "agent/net/join_client.hpp"
+#include "agent/proto/json.hpp"
+#include "tests/agent/net/transport_fixture.hpp"
+
+namespace cierzo {
+namespace {
+
+// An address of this process alone: others run these tests at the same time.
+std::string where(int port) {
+  const int own = ::getpid();
+  return "127." + std::to_string(1 + own / 250 / 250 % 250) + "." +
+         std::to_string(own / 250 % 250) + "." + std::to_string(1 + own % 250) + ":" +
+         std::to_string(port);
+}
+
+class GuestsTest : public TransportTest {
+ protected:
+  GuestsTest() {
+    TransportConfig config;
+    config.self = one;
+    config.listen = "127.0.0.1:0";
+    config.secret_key = keys_one_.secret_key;
+    config.peers = {peer(two, keys_two_)};
+    Transport::Events events;
+    events.message = [this](HostId, const PeerMessage&) { ++messages_; };
+    events.log = [](const std::string&) {};
+    events.guest = [this](const api::JoinRequest& request, const GuestAnswer& answer) {
+      asked_.push_back(request);
+      answer(status_, "{}");
+    };
+    transport_ = std::make_unique<Transport>(io_, std::move(config), std::move(events));
+    transport_->set_invited({invitation_.public_key});
+    token_ = {invitation_.secret_key,
+              "",
+              {{1, "node1", transport_->endpoint(), keys_one_.public_key, true, false}}};
+  }
+
+  // As `agentctl host join` does it, on a port of its own.
+  api::ApiResponse ask(const KeyPair& own, const std::string& address = where(17400)) {
+    std::optional<api::ApiResponse> answer;
+    std::atomic<bool> done = false;
+    std::thread other([&] {
+      answer = ask_to_join(token_, {{}, "node3", address, own.public_key}, where(17400), own,
+                           [](const std::string&) {});
+      done = true;
+    });
+    EXPECT_TRUE(eventually(
+        io_, [&] { return done.load(); }, 90s));
+    other.join();
+    return *answer;
+  }
+
+  // Says something by the invited key, and waits for whatever comes of it.
+  void say_as_guest(const std::string& bytes) {
+    zmq::socket_t socket(context_, zmq::socket_type::push);
+    socket.set(zmq::sockopt::linger, 0);
+    socket.set(zmq::sockopt::curve_serverkey, keys_one_.public_key);
+    socket.set(zmq::sockopt::curve_publickey, invitation_.public_key);
+    socket.set(zmq::sockopt::curve_secretkey, invitation_.secret_key);
+    socket.connect(transport_->endpoint());
+    say(socket, bytes);
+    run_for(io_, 700ms);
+  }
+
+  const KeyPair invitation_ = generate_keys(), machine_ = generate_keys();
+  Token token_;
+  int status_ = 200, messages_ = 0;
+  std::vector<api::JoinRequest> asked_;
+  std::unique_ptr<Transport> transport_;
+};
+
+TEST_F(GuestsTest, a_host_with_a_token_is_heard_and_answered) {
+  EXPECT_EQ(ask(machine_).status, 200);
+  ASSERT_EQ(asked_.size(), 1U);
+  EXPECT_EQ(asked_[0].invitation, invitation_.public_key) << "what it has proven";
+  EXPECT_EQ(asked_[0].key, machine_.public_key);
+}
+
+TEST_F(GuestsTest, without_an_open_invitation_nobody_is_heard) {
+  transport_->set_invited({});
+  const auto answer = ask(machine_);
+  EXPECT_EQ(answer.status, 409);
+  EXPECT_NE(answer.body.find("does not let this token in"), std::string::npos) << answer.body;
+  EXPECT_TRUE(asked_.empty());
+}
+
+// Its own agent could not be reached either: so nothing is asked of the site.
+TEST_F(GuestsTest, a_host_that_is_not_where_it_says_is_not_let_in) {
+  const auto answer = ask(machine_, where(17401));
+  EXPECT_EQ(answer.status, 503);
+  EXPECT_NE(answer.body.find("does not reach this host"), std::string::npos) << answer.body;
+  EXPECT_TRUE(asked_.empty());
+}
+
+// Who names another's key does not get past the handshake of the way back.
+TEST_F(GuestsTest, a_host_joins_only_under_a_key_that_it_has) {
+  const api::JoinRequest request{{}, "node3", where(17400), keys_two_.public_key};
+  say_as_guest(api::to_json(request));
+  EXPECT_TRUE(asked_.empty());
+}
+
+TEST_F(GuestsTest, an_invited_key_says_nothing_else) {
+  say_as_guest(encode(result("as if it were a host")));
+  say_as_guest("{\"name\": 7");
+  say_as_guest(std::string(100'000, ' '));
+  EXPECT_EQ(messages_, 0);
+  EXPECT_TRUE(asked_.empty());
+}
+
+// Only a host that the token names can answer: anybody may connect to a port that listens.
+TEST_F(GuestsTest, a_stranger_cannot_answer_in_the_sites_place) {
+  token_.members.at(0).key = generate_keys().public_key;
+  const auto answer = ask(machine_);
+  EXPECT_EQ(answer.status, 503) << answer.body;
+  EXPECT_TRUE(asked_.empty());
+}
+
+}  // namespace
+}  // namespace cierzo

@@ -1,0 +1,48 @@
+// What systemd is told, over a socket as it makes one.
+#include "agent/runtime/sd_notify.hpp"
+
+#include <gtest/gtest.h>
+#include <sys/socket.h>
+#include <sys/un.h>
+#include <unistd.h>
+
+#include <cstdlib>
+#include <string>
+
+namespace cierzo::systemd {
+namespace {
+
+class Notify : public testing::Test {
+ protected:
+  ~Notify() override {
+    for (const char* name : {"NOTIFY_SOCKET", "WATCHDOG_USEC", "WATCHDOG_PID"}) ::unsetenv(name);
+  }
+};
+
+TEST_F(Notify, an_abstract_socket_gets_the_words) {
+  const std::string name = "cierzo-notify-" + std::to_string(::getpid());
+  sockaddr_un address{};
+  address.sun_family = AF_UNIX;
+  name.copy(address.sun_path + 1, name.size());
+  const int told = ::socket(AF_UNIX, SOCK_DGRAM, 0);
+  const auto size = static_cast<socklen_t>(offsetof(sockaddr_un, sun_path) + 1 + name.size());
+  ASSERT_EQ(::bind(told, reinterpret_cast<const sockaddr*>(&address), size), 0);
+  ::setenv("NOTIFY_SOCKET", ("@" + name).c_str(), 1);
+  notify("READY=1");
+  char text[64] = {};
+  EXPECT_EQ(::recv(told, text, sizeof text, MSG_DONTWAIT), 7);
+  EXPECT_STREQ(text, "READY=1");
+  ::close(told);
+  notify("WATCHDOG=1");  // Nobody is there any more: nothing happens.
+}
+
+TEST_F(Notify, the_watchdog_is_fed_twice_as_often_as_it_wants) {
+  EXPECT_EQ(watchdog_every(), std::nullopt);
+  ::setenv("WATCHDOG_USEC", "15000000", 1);
+  EXPECT_EQ(watchdog_every(), Duration(std::chrono::milliseconds(7500)));
+  ::setenv("WATCHDOG_PID", "1", 1);
+  EXPECT_EQ(watchdog_every(), std::nullopt) << "it is another process's";
+}
+
+}  // namespace
+}  // namespace cierzo::systemd

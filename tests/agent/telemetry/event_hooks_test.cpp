@@ -1,0 +1,165 @@
+// Programs of hooks.d: which run, in which order, what they are told; and that none of them,
+// however bad, holds anything up.
+#include "agent/telemetry/event_hooks.hpp"
+
+#include <gtest/gtest.h>
+#include <sys/stat.h>
+
+#include <algorithm>
+#include <chrono>
+#include <filesystem>
+#include <fstream>
+#include <optional>
+
+#include "agent/runtime/asio.hpp"
+#include "agent/runtime/asio_executor.hpp"
+#include "resources/os/subprocess.hpp"
+#include "tests/agent/api/api_server.hpp"
+#include "tests/support/virtual_executor.hpp"
+
+namespace cierzo {
+namespace {
+
+using namespace std::chrono_literals;
+
+class HooksTest : public testing::Test {
+ protected:
+  HooksTest()
+      : hooks_(executor_, {[this] { return programs_; },
+                           [this](const std::string& program, const api::HookView& what) {
+                             ran_.push_back(program + " " + what.event);
+                             return HookEnd{true, ""};
+                           }}) {}
+
+  VirtualExecutor executor_;
+  std::vector<std::string> programs_ = {"/h/mail", "/h/page"}, ran_;
+  Hooks hooks_;
+};
+
+TEST_F(HooksTest, EveryProgramIsToldEverything) {
+  hooks_.happened({.event = "elected"});
+  hooks_.happened({.event = "demoted"});
+  executor_.run_for(1s);
+  std::sort(ran_.begin(), ran_.end());
+  EXPECT_EQ(ran_, (std::vector<std::string>{"/h/mail demoted", "/h/mail elected", "/h/page demoted",
+                                            "/h/page elected"}));
+}
+
+TEST_F(HooksTest, OneThatHangsKeepsNoOtherAndNothingGrowsWithoutEnd) {
+  executor_.hanging.insert("hook /h/mail");
+  const std::size_t many = hooks_waiting_max + 500;
+  for (std::size_t i = 0; i < many; ++i) {
+    hooks_.happened({.event = "host-lost"});
+    executor_.run_for(10ms);
+  }
+  EXPECT_EQ(std::count(ran_.begin(), ran_.end(), "/h/mail host-lost"), 0);
+  EXPECT_GT(std::count(ran_.begin(), ran_.end(), "/h/page host-lost"), 900);
+  EXPECT_LE(executor_.hung, static_cast<int>(hooks_waiting_max));
+  executor_.hanging.clear();
+  executor_.run_for(hook_patience);  // It is over, and what comes then runs again.
+  ran_.clear();
+  hooks_.happened({.event = "host-lost"});
+  executor_.run_for(1s);
+  EXPECT_EQ(ran_.size(), 2U);
+}
+
+// ---- With real programs
+
+struct Folder : test::ScratchFolder {
+  std::string put(const std::string& name, const std::string& script, mode_t mode = 0755) const {
+    std::ofstream(path + "/" + name) << "#!/bin/sh\n" << script << "\n";
+    ::chmod((path + "/" + name).c_str(), mode);
+    return path + "/" + name;
+  }
+};
+
+TEST(HookPrograms, AreThoseThatAnAdministratorMeant) {
+  const Folder folder;
+  const std::string b = folder.put("b.sh", ""), a = folder.put("a", "");
+  folder.put("README", "", 0644);
+  folder.put(".hidden", "");
+  folder.put("a~", "");
+  folder.put("a.dpkg-old", "");
+  folder.put("anybody", "", 0777);  // Whoever can write it would be root.
+  EXPECT_EQ(hook_programs(folder.path), (std::vector<std::string>{a, b}));
+  ::chmod(folder.path.c_str(), 0777);
+  EXPECT_TRUE(hook_programs(folder.path).empty());
+  EXPECT_TRUE(hook_programs(folder.path + "/none").empty());
+}
+
+TEST(HookPrograms, GetWhatHappenedAsVariablesAndAsJson) {
+  const Folder folder;
+  const std::string program =
+      folder.put("show", "env | grep CIERZO | sort | head -n 3; cat; ls /proc/self/fd | wc -l");
+  const HookEnd end = run_hook(program, {.event = "instance-replaced",
+                                         .time = "now",
+                                         .agent = "node2",
+                                         .term = 4,
+                                         .host = "node3",
+                                         .instance = "myweb-server-1",
+                                         .message = "host \"node1\" lost\n$(reboot)"});
+  EXPECT_TRUE(end.ok);
+  EXPECT_EQ(end.output,
+            "CIERZO_AGENT=node2\nCIERZO_EVENT=instance-replaced\nCIERZO_HOST=node3\n"
+            R"({"event":"instance-replaced","time":"now","agent":"node2","term":4,"host":"node3",)"
+            R"("instance":"myweb-server-1","role":"",)"
+            R"x("message":"host \"node1\" lost\n$(reboot)"})x"
+            "\n4")
+      << "and no descriptor of the agent's";
+  EXPECT_EQ(run_hook(folder.put("fails", "exit 3"), {.event = "elected"}).output, "exit status 3");
+}
+
+// Whatever a program does, it and all that it has started are gone when its time is over.
+TEST(HookPrograms, EndWithAllThatTheyHaveStarted) {
+  const Folder folder;
+  const std::string mark = "29." + std::to_string(::getpid());
+  const auto left = [&] { return run_program({"pgrep", "-f", "sleep " + mark}, 10s).ok; };
+  const auto began = std::chrono::steady_clock::now();
+  const std::vector<std::pair<std::string, bool>> cases = {
+      {"sleep " + mark, false},                                   // It hangs.
+      {"exec >&- 2>&-; sleep " + mark, false},                    // And says no more.
+      {"trap '' TERM; sleep " + mark + " & wait", false},         // It does not want to go.
+      {"sleep " + mark + " & echo started", true},                // It leaves somebody behind,
+      {"sleep " + mark + " >/dev/null 2>&1 & echo quiet", true},  // who holds nothing of it.
+  };
+  for (const auto& [script, ok] : cases) {
+    const ProgramEnd end = run_program({folder.put("bad", script)}, 1s, {}, {.yields = true});
+    EXPECT_EQ(end.ok, ok) << script;
+    EXPECT_EQ(end.timed_out, !ok) << script;
+    // Killed is not yet gone.
+    const auto until = std::chrono::steady_clock::now() + 10s;
+    while (left() && std::chrono::steady_clock::now() < until) continue;
+    EXPECT_FALSE(left()) << script;
+  }
+  EXPECT_LT(std::chrono::steady_clock::now() - began, 25s);
+}
+
+// What runs when the agent stops may end by itself; what does not is gone before systemd loses its
+// patience.
+TEST(HookPrograms, HoldUpNoAgentThatStops) {
+  const Folder folder;
+  const std::string mark = "28." + std::to_string(::getpid());
+  folder.put("slow", "sleep 1; touch " + folder.path + "/done");
+  folder.put("slower", "touch " + folder.path + "/begun; sleep " + mark + " & wait");
+  asio::io_context io;
+  std::optional<AsioExecutor> executor(io);
+  std::optional<Hooks> hooks(std::in_place, *executor, hooks_in(folder.path));
+  hooks->happened({.event = "host-lost"});
+  const auto there = [&](const char* name) {
+    return std::filesystem::exists(folder.path + "/" + name);
+  };
+  while (!there("begun")) io.run_for(10ms);
+  const auto began = std::chrono::steady_clock::now();
+  hooks.reset();
+  executor.reset();
+  EXPECT_LT(std::chrono::steady_clock::now() - began, hook_farewell + 2s);
+  EXPECT_TRUE(there("done"));
+  // Killed is not yet gone.
+  const auto left = [&] { return run_program({"pgrep", "-f", "sleep " + mark}, 10s).ok; };
+  const auto until = std::chrono::steady_clock::now() + 10s;
+  while (left() && std::chrono::steady_clock::now() < until) continue;
+  EXPECT_FALSE(left());
+}
+
+}  // namespace
+}  // namespace cierzo

@@ -1,0 +1,105 @@
+// What Prometheus reads, to the letter, and what is counted.
+#include "monitor/metrics/prometheus.hpp"
+
+#include <gtest/gtest.h>
+
+namespace cierzo {
+namespace {
+
+using namespace std::chrono_literals;
+
+ResourceStatus web(const std::string& state) {
+  ResourceStatus status;
+  status.type = "web";
+  status.name = ResourceName{"myweb"};
+  status.state = state;
+  InstanceStatus instance;
+  instance.name = InstanceName{"myweb-server-1"};
+  instance.roles = {RoleName{"server"}};
+  instance.state = "running";
+  instance.health = "failing";
+  status.instances = {instance, instance};
+  return status;
+}
+
+bool has(const std::string& text, const std::string& line) {
+  return ("\n" + text).find("\n" + line + "\n") != std::string::npos;
+}
+
+TEST(Metrics, AreWrittenAsPrometheusReadsThem) {
+  Exposition out;
+  out.gauge("term", "Term.", 7);
+  out.family("hosts", "gauge", "Hosts.");
+  out.sample(0.5, {{"a", "1"}, {"b", "say \"\\\n"}});
+  EXPECT_EQ(out.text(),
+            "# HELP cierzo_term Term.\n# TYPE cierzo_term gauge\ncierzo_term 7\n"
+            "# HELP cierzo_hosts Hosts.\n# TYPE cierzo_hosts gauge\n"
+            "cierzo_hosts{a=\"1\",b=\"say \\\"\\\\\\n\"} 0.5\n");
+}
+
+TEST(Metrics, AHistogramCountsWhatIsAtMostEachBound) {
+  Histogram seen({0.1, 1});
+  for (const double value : {0.1, 0.5, 3.0}) seen.add(value);
+  Exposition out;
+  out.histogram("delay_seconds", "Delay.", seen);
+  EXPECT_EQ(out.text(),
+            "# HELP cierzo_delay_seconds Delay.\n# TYPE cierzo_delay_seconds histogram\n"
+            "cierzo_delay_seconds_bucket{le=\"0.1\"} 1\ncierzo_delay_seconds_bucket{le=\"1\"} 2\n"
+            "cierzo_delay_seconds_bucket{le=\"+Inf\"} 3\ncierzo_delay_seconds_sum 3.6\n"
+            "cierzo_delay_seconds_count 3\n");
+}
+
+// However many instances there are, the lines are as many as roles and states.
+TEST(Metrics, CountInstancesByRoleAndState) {
+  Exposition out;
+  add_resources(out, {web("degraded")});
+  EXPECT_TRUE(has(out.text(), R"(cierzo_instances{type="web",role="server",state="running"} 2)"));
+  EXPECT_TRUE(has(out.text(), R"(cierzo_instances{type="web",role="server",state="failed"} 0)"));
+  EXPECT_TRUE(has(out.text(), R"(cierzo_instances_unhealthy{type="web",role="server"} 2)"));
+  EXPECT_TRUE(has(out.text(), R"(cierzo_resources{state="degraded"} 1)"));
+  EXPECT_EQ(out.text().find("myweb"), std::string::npos) << "no name is ever a label";
+}
+
+TEST(Metrics, TimeAResourceFromItsFirstStepAwayToBeingSettled) {
+  Meter meter;
+  meter.seen(10s, {web("running")});
+  meter.seen(20s, {web("converging")});
+  meter.seen(25s, {web("degraded")});
+  meter.seen(32s, {web("running")});
+  EXPECT_EQ(meter.convergence.count, 1U);
+  EXPECT_DOUBLE_EQ(meter.convergence.sum, 12);
+  meter.seen(40s, {web("converging")});
+  meter.seen(50s, {});  // It was deleted.
+  meter.seen(60s, {web("running")});
+  EXPECT_EQ(meter.convergence.count, 1U);
+}
+
+TEST(Metrics, TellRepairsFromOtherActions) {
+  Meter meter;
+  StartVm start;
+  meter.issued({{}, {}, start, ""}, "start");
+  start.replaces = true;
+  meter.issued({{}, {}, start, ""}, "start");
+  RunScript script;
+  script.repairs = true;
+  meter.issued({{}, {}, script, ""}, "start-role");
+  EXPECT_EQ(meter.actions["start"], 2U);
+  EXPECT_EQ(meter.replacements, 1U);
+  EXPECT_EQ(meter.restarts, 1U);
+}
+
+// Who looks every minute sees a bad moment in between.
+TEST(Metrics, RememberTheLowestForAMinuteOrTwo) {
+  Lowest slack;
+  slack.add(100s, 2.0);
+  slack.add(101s, 0.2);
+  slack.add(102s, 2.0);
+  EXPECT_DOUBLE_EQ(slack.value(), 0.2);
+  slack.add(161s, 1.9);
+  EXPECT_DOUBLE_EQ(slack.value(), 0.2);
+  slack.add(222s, 1.9);
+  EXPECT_DOUBLE_EQ(slack.value(), 1.9);
+}
+
+}  // namespace
+}  // namespace cierzo

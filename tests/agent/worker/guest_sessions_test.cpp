@@ -1,0 +1,130 @@
+// What people ask of a host's guests, with a simulated hypervisor and virtual time.
+#include "agent/worker/guest_sessions.hpp"
+
+#include "agent/proto/json.hpp"
+#include "tests/agent/worker/fixture.hpp"
+
+namespace cierzo {
+namespace {
+
+using namespace std::chrono_literals;
+using test::app1;
+
+class GuestsTest : public test::WorkerTest {
+ protected:
+  GuestsTest() {
+    GuestsHooks hooks;
+    hooks.guest = [this](const InstanceName& name, std::string& why) {
+      return worker_->guest(name, why);
+    };
+    hooks.fresh_id = [this] { return "id-" + std::to_string(++ids_); };
+    guests_ = std::make_unique<Guests>(executor_, provider_, "node2", std::move(hooks));
+  }
+
+  void boot() {
+    worker_->command(command(1, start_vm(1)));
+    const auto answers = [this] {
+      std::string why;
+      const auto guest = worker_->guest(app1, why);
+      return guest && guest->answers();
+    };
+    ASSERT_TRUE(executor_.run_until(answers, 30s));
+  }
+
+  api::ApiResponse ask(api::Route route, const std::string& body, Duration wait = {}) {
+    api::Target target;
+    target.route = route;
+    target.instance = app1;
+    target.wait = wait;
+    std::optional<api::ApiResponse> got;
+    guests_->handle(target, body, [&](const api::ApiResponse& response) { got = response; });
+    executor_.run_until([&] { return got.has_value(); }, 60s);
+    return got.value_or(api::ApiResponse{0, "no answer"});
+  }
+  template <class View>
+  static View read(const api::ApiResponse& response) {
+    EXPECT_EQ(response.status, 200) << response.body;
+    const auto view = api::from_json<View>(response.body);
+    return std::holds_alternative<View>(view) ? std::get<View>(view) : View{};
+  }
+
+  std::unique_ptr<Guests> guests_;
+  int ids_ = 0;
+};
+
+TEST_F(GuestsTest, ACommandSaysWhatItPrintedAndHowItEnded) {
+  boot();
+  provider_.set_script(app1, ScriptPurpose::Kind::other, {}, {3, "hello ", 1s});
+  const auto view =
+      read<api::ExecView>(ask(api::Route::exec, api::to_json(api::ExecRequest{{"cat"}, "you"})));
+  EXPECT_EQ(view.exit_code, 3);
+  EXPECT_EQ(view.output, "hello you");
+  EXPECT_EQ(view.host, "node2");
+  EXPECT_FALSE(view.timed_out || view.output_cut);
+}
+
+TEST_F(GuestsTest, ACommandEndsAfterItsTime) {
+  boot();
+  provider_.set_script(app1, ScriptPurpose::Kind::other, {}, {0, "", 1h});
+  const auto view =
+      read<api::ExecView>(ask(api::Route::exec, api::to_json(api::ExecRequest{{"sleep"}, ""}), 5s));
+  EXPECT_TRUE(view.timed_out);
+  EXPECT_EQ(view.exit_code, 137);
+}
+
+TEST_F(GuestsTest, AGuestThatCannotBeAskedIsToldWithTheNextStep) {
+  const std::string body = api::to_json(api::ExecRequest{{"id"}, ""});
+  EXPECT_NE(ask(api::Route::exec, body).body.find("site-app-1 has no machine on this host"),
+            std::string::npos);
+  worker_->command(command(1, start_vm(1)));
+  executor_.run_for(500ms);
+  const std::string booting = ask(api::Route::exec, body).body;
+  EXPECT_NE(booting.find("the guest site-app-1 does not answer"), std::string::npos);
+  EXPECT_NE(booting.find("agentctl logs site-app-1"), std::string::npos) << booting;
+  executor_.run_for(10s);
+  provider_.pause(app1);
+  executor_.run_for(1s);
+  EXPECT_NE(ask(api::Route::exec, body).body.find("is paused"), std::string::npos);
+  EXPECT_EQ(ask(api::Route::exec, "{}").status, 400) << "no command";
+}
+
+TEST_F(GuestsTest, LogsAreTheConsoleAndTheScripts) {
+  boot();
+  provider_.set_script(app1, ScriptPurpose::Kind::other, {},
+                       {0, "\nid-1 app-start 12\nport 80\r\n\x1b[31mis in use\n"});
+  const auto view =
+      read<api::LogsView>(ask(api::Route::logs, api::to_json(api::LogsRequest{"", 5, {}})));
+  ASSERT_EQ(view.parts.size(), 2U) << view.lacks;
+  EXPECT_EQ(view.parts[0].source, "console");
+  EXPECT_NE(view.parts[0].text.find("boot-"), std::string::npos);
+  EXPECT_EQ(view.parts[1].source, "app-start");
+  EXPECT_EQ(view.parts[1].text, "port 80\nis in use\n");
+  EXPECT_EQ(view.parts[1].next, 12U);
+  provider_.set_guest_silent(app1, true);
+  executor_.run_for(30s);
+  const auto silent =
+      read<api::LogsView>(ask(api::Route::logs, api::to_json(api::LogsRequest{"", 5, {}})));
+  EXPECT_EQ(silent.parts.size(), 1U) << "the console needs no guest agent";
+  EXPECT_NE(silent.lacks.find("its guest does not answer"), std::string::npos);
+}
+
+TEST_F(GuestsTest, AConsoleIsOnePersonsUntilAnotherTakesIt) {
+  boot();
+  const auto say = [&](const api::ConsoleRequest& request) {
+    return ask(api::Route::console, api::to_json(request));
+  };
+  const auto mine = read<api::ConsoleView>(say({}));
+  EXPECT_EQ(read<api::ConsoleView>(say({mine.session, "ls\r", false, false})).output, "ls\r");
+  const auto refused = say({});
+  EXPECT_EQ(refused.status, 409);
+  EXPECT_NE(refused.body.find("agentctl console --take site-app-1"), std::string::npos);
+  const auto other = read<api::ConsoleView>(say({"", "", true, false}));
+  EXPECT_EQ(say({mine.session, "x", false, false}).status, 409) << "it is somebody else's now";
+  read<api::ConsoleView>(say({other.session, "", false, true}));
+  EXPECT_EQ(say({}).status, 200) << "it was closed";
+  executor_.run_for(60s);
+  EXPECT_EQ(say({}).status, 200) << "who says nothing for long has gone";
+}
+
+}  // namespace
+}  // namespace cierzo

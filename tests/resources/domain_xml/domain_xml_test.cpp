@@ -1,0 +1,319 @@
+// Domain XML: golden texts (tests/resources/domains; CIERZO_REWRITE=1 writes them anew), and the
+// promise that no value ever becomes markup.
+#include "resources/domain_xml/domain.hpp"
+
+#include <gtest/gtest.h>
+
+#include <algorithm>
+#include <cstdlib>
+#include <fstream>
+#include <iterator>
+#include <stdexcept>
+
+#include "resources/domain_xml/inspect.hpp"
+#include "resources/domain_xml/migration.hpp"
+#include "resources/domain_xml/template.hpp"
+
+namespace cierzo::test {
+namespace {
+
+const std::string folder = CIERZO_SOURCE_DIR "/tests/resources/domains/";
+
+std::string file(const std::string& name) {
+  std::ifstream in(folder + name);
+  return {std::istreambuf_iterator<char>(in), {}};
+}
+
+void expect_golden(const std::string& name, const std::string& text) {
+  if (std::getenv("CIERZO_REWRITE")) {
+    std::ofstream(folder + name) << text;
+    return;
+  }
+  EXPECT_EQ(text, file(name)) << name;
+}
+
+DomainInput plain() {
+  DomainInput input;
+  Instance& i = input.instance;
+  i.name.value = "myweb-server-1";
+  i.resource.value = "myweb";
+  i.roles = {RoleName{"server"}};
+  i.positions = {1};
+  i.address = "10.77.1.11";
+  i.mac = "52:54:00:4d:01:0b";
+  i.image = "web.qcow2";
+  i.memory_kib = 163840;
+  i.vcpus = 2;
+  i.spec_digest = "memory=163840|vcpus=2|disk=local|template=built-in|image=web.qcow2";
+  input.incarnation = {{7, HostId{2}}, 31};
+  input.disk_path = "/var/lib/cierzo/disks/myweb-server-1.qcow2";
+  input.disk_format = "qcow2";
+  input.nvram_path = "/var/lib/cierzo/nvram/myweb-server-1.fd";
+  input.bridge = "br0";
+  input.virtualization = "qemu";
+  input.console_log = "/var/log/cierzo/myweb-server-1.log";
+  return input;
+}
+
+TEST(DomainXml, BuiltInTemplate) { expect_golden("built-in.xml", domain_xml(plain())); }
+
+TEST(DomainXml, AHostWithoutANetworkForItSaysSo) {
+  DomainInput input = plain();
+  input.bridge.clear();
+  EXPECT_THROW((void)domain_xml(input), std::invalid_argument);
+  input.instance.domain_template =
+      "<domain><devices><interface type='network'/></devices></domain>";
+  EXPECT_NO_THROW((void)domain_xml(input)) << "the template brings its own";
+}
+
+TEST(DomainXml, DirectKernel) {
+  DomainInput input = plain();
+  input.kernel = DirectKernel{"/boot/vmlinuz", "/boot/initrd", "console=ttyS0 root=/dev/vda"};
+  input.virtualization = "kvm";
+  expect_golden("direct-kernel.xml", domain_xml(input));
+}
+
+TEST(DomainXml, TheConsoleOfARunningDomainIsFound) {
+  const std::string devices = "<domain><devices><serial type='pty'><source path='/dev/pts/3'/>";
+  EXPECT_EQ(console_device(devices + "</serial></devices></domain>"), "/dev/pts/3");
+  EXPECT_EQ(console_device("<domain><devices><serial type='file'><source path='/x'/></serial>"
+                           "</devices></domain>"),
+            "")
+      << "nobody can type into a file";
+  EXPECT_EQ(console_device("rubbish"), "");
+}
+
+TEST(DomainXml, TheGuestAgentsChannelIsOpenOrNot) {
+  const auto with = [](const std::string& state) {
+    return "<domain><devices><channel type='unix'><target name='other' state='disconnected'/>"
+           "</channel><channel type='unix'><target type='virtio' name='org.qemu.guest_agent.0'" +
+           state + "/></channel></devices></domain>";
+  };
+  EXPECT_TRUE(guest_agent_connected(with(" state='connected'")));
+  EXPECT_FALSE(guest_agent_connected(with(" state='disconnected'")));
+  EXPECT_TRUE(guest_agent_connected(with(""))) << "not said: it has to be asked";
+  EXPECT_TRUE(guest_agent_connected("rubbish"));
+}
+
+// As `virsh dumpxml` prints a running domain: what belongs to that one goes, all else stays. Each
+// of these was created by a real libvirt 9 and QEMU, under emulation. In uefi.template.xml is
+// everything that was found to be in the way there: firmware chosen twice, places of processors and
+// NUMA cells, a second uuid, what needs KVM, a boot disk in Ceph behind one of data.
+TEST(DomainXml, DumpedTemplates) {
+  for (const std::string name : {"dumped", "uefi", "ide"}) {
+    DomainInput input = plain();
+    input.instance.domain_template = file(name + ".template.xml");
+    EXPECT_TRUE(template_mistakes(input.instance.domain_template, "t", "x").empty());
+    expect_golden(name + ".xml", domain_xml(input));
+  }
+}
+
+// The kernel of an image's sidecar is started by the BIOS.
+TEST(DomainXml, DirectKernelOnAMachineWithUefi) {
+  DomainInput input = plain();
+  input.instance.domain_template = file("uefi.template.xml");
+  input.kernel = DirectKernel{"/boot/vmlinuz", "", ""};
+  const std::string xml = domain_xml(input);
+  for (const char* of_uefi : {"firmware=", "<loader", "<nvram"}) {
+    EXPECT_EQ(xml.find(of_uefi), xml.npos) << of_uefi;
+  }
+}
+
+// On the bus of the machine's disk and behind it; where that bus has no disks that are read-only it
+// is a CD-ROM.
+TEST(DomainXml, TheSeedIsADiskLikeTheMachinesOwn) {
+  const auto seed = [](const std::string& target) {
+    DomainInput input = plain();
+    input.seed_path = "/seeds/<&.img";
+    if (!target.empty()) {
+      input.instance.domain_template =
+          "<domain><devices><disk><target " + target + "/></disk></devices></domain>";
+    }
+    const std::string xml = domain_xml(input);
+    const std::size_t source = xml.find("file=\"/seeds/&lt;&amp;.img\"");
+    const std::size_t begin = xml.rfind("<disk", source);
+    std::string text = xml.substr(begin, xml.find("</disk>", source) - begin);
+    text.erase(std::remove(text.begin(), text.end(), '\n'), text.end());
+    return text;
+  };
+  const std::string tail =
+      "  <driver name=\"qemu\" type=\"raw\" />      "
+      "<source file=\"/seeds/&lt;&amp;.img\" />      <target ";
+  const std::string disk = "<disk type=\"file\" device=\"disk\">    " + tail;
+  const std::string cdrom = "<disk type=\"file\" device=\"cdrom\">    " + tail;
+  const std::string end = " />      <readonly />    ";
+  EXPECT_EQ(seed(""), disk + "dev=\"vdb\" bus=\"virtio\"" + end);
+  EXPECT_EQ(seed("dev='sdc' bus='scsi'"), disk + "dev=\"sdd\" bus=\"scsi\"" + end);
+  EXPECT_EQ(seed("dev='sda' bus='sata'"), cdrom + "dev=\"sdb\" bus=\"sata\"" + end);
+  EXPECT_EQ(seed("dev='hda'"), cdrom + "dev=\"hdb\"" + end);
+  EXPECT_THROW(seed("dev='vdz' bus='virtio'"), std::invalid_argument);
+}
+
+TEST(DomainXml, ThesisTemplate) {
+  DomainInput input = plain();
+  input.instance.domain_template = file("thesis.template.xml");
+  EXPECT_TRUE(template_mistakes(input.instance.domain_template, "t", "x").empty());
+  expect_golden("thesis.xml", domain_xml(input));
+}
+
+TEST(DomainXml, NoValueBecomesMarkup) {
+  const std::string nasty = "<&\"'>]]>";
+  for (const char* name : {"", "dumped.template.xml", "thesis.template.xml"}) {
+    DomainInput input = plain();
+    if (*name) input.instance.domain_template = file(name);
+    Instance& i = input.instance;
+    i.name.value += nasty;
+    i.resource.value += nasty;
+    i.roles[0].value += nasty;
+    i.mac += nasty;
+    i.spec_digest += nasty;
+    input.disk_path += nasty;
+    input.disk_format += nasty;
+    input.bridge += nasty;
+    input.virtualization += nasty;
+    input.console_log += nasty;
+    input.kernel = DirectKernel{nasty, nasty, nasty};
+    const std::string xml = domain_xml(input);
+    expect_golden("nasty-" + std::string(*name ? name : "built-in.xml"), xml);
+    EXPECT_EQ(xml.find(nasty), std::string::npos);
+    // What was written is what is read: the metadata element, cut out of the whole.
+    const std::size_t begin = xml.find("<cierzo:instance");
+    const std::string end_tag = "</cierzo:instance>";
+    const auto read = read_metadata(xml.substr(begin, xml.find(end_tag) + end_tag.size() - begin));
+    ASSERT_TRUE(read);
+    EXPECT_EQ(read->instance, i.name);
+    EXPECT_EQ(read->resource, i.resource);
+    EXPECT_EQ(read->roles, i.roles);
+    EXPECT_EQ(read->spec_digest, i.spec_digest);
+    EXPECT_EQ(read->incarnation, input.incarnation);
+  }
+}
+
+TEST(DomainXml, IsTheSameForTheSameStartAndAnotherForTheNext) {
+  DomainInput next = plain();
+  next.incarnation.sequence++;
+  const auto uuid = [](const std::string& xml) { return xml.substr(xml.find("<uuid>"), 42); };
+  EXPECT_EQ(domain_xml(plain()), domain_xml(plain()));
+  EXPECT_NE(uuid(domain_xml(plain())), uuid(domain_xml(next)));
+  DomainInput secret = plain();
+  secret.secret = "of this host";
+  EXPECT_EQ(domain_xml(secret), domain_xml(secret));
+  EXPECT_NE(uuid(domain_xml(plain())), uuid(domain_xml(secret))) << "nobody can guess it";
+  EXPECT_EQ(domain_xml(secret).find(secret.secret), std::string::npos);
+}
+
+TEST(DomainXml, MetadataSurvivesTheWayThroughLibvirt) {
+  DomainMetadata metadata{InstanceName{"a-b-1"},
+                          ResourceName{"a"},
+                          {RoleName{"b"}, RoleName{"c"}},
+                          {{3, HostId{1}}, 9},
+                          "memory=1|image=<x>",
+                          OnIsolation::ignore,
+                          Disk::shared,
+                          true};
+  const std::string xml = metadata_xml(metadata);
+  EXPECT_EQ(xml.find("xmlns"), std::string::npos);  // libvirt adds its own and refuses two
+  const auto read = read_metadata(xml);
+  ASSERT_TRUE(read);
+  EXPECT_EQ(read->roles, metadata.roles);
+  EXPECT_EQ(read->on_isolation, OnIsolation::ignore);
+  EXPECT_EQ(read->disk, Disk::shared);
+  EXPECT_TRUE(read->fresh_disk);
+  EXPECT_EQ(read->spec_digest, metadata.spec_digest);
+  for (const char* wrong : {"", "<", "<other/>", "<instance/>", "<domain name='x'/>"}) {
+    EXPECT_FALSE(read_metadata(wrong)) << wrong;
+  }
+}
+
+// As libvirt 9 prints it of a domain that runs; shorter.
+const std::string running = R"(<domain type='qemu'>
+  <name>myweb-server-1</name>
+  <uuid>4640d4db-f559-4800-bcdf-743003291b11</uuid>
+  <metadata>
+    <cierzo:instance xmlns:cierzo="https://cierzo.org/xmlns/instance/1" name="myweb-server-1" term="1"/>
+  </metadata>
+  <os>
+    <type arch='x86_64' machine='pc-q35-7.2'>hvm</type>
+    <kernel>/here/vmlinuz</kernel>
+    <initrd>/here/initrd</initrd>
+    <cmdline>as it was booted</cmdline>
+  </os>
+  <cpu mode='host-passthrough' check='none' migratable='on'/>
+  <devices>
+    <disk type='file' device='disk'>
+      <driver name='qemu' type='qcow2'/>
+      <source file='/here/myweb-server-1.qcow2' index='1'/>
+      <backingStore type='file' index='2'><source file='/here/web.qcow2'/></backingStore>
+      <target dev='vda' bus='virtio'/>
+      <address type='pci' domain='0x0000' bus='0x04' slot='0x00' function='0x0'/>
+    </disk>
+    <interface type='bridge'>
+      <mac address='52:54:00:4d:01:0b'/>
+      <source bridge='br-here'/>
+      <target dev='vnet0'/>
+      <address type='pci' domain='0x0000' bus='0x01' slot='0x00' function='0x0'/>
+    </interface>
+    <serial type='pty'>
+      <source path='/dev/pts/0'/>
+      <log file='/here/console.log' append='off'/>
+      <target type='isa-serial' port='0'/>
+    </serial>
+    <console type='pty' tty='/dev/pts/0'>
+      <source path='/dev/pts/0'/>
+      <log file='/here/console.log' append='off'/>
+      <target type='serial' port='0'/>
+    </console>
+  </devices>
+  <seclabel type='dynamic' model='dac' relabel='yes'/>
+</domain>
+)";
+
+TEST(DomainXml, AMachineThatMovesStaysAsItIsAndFindsItsFilesThere) {
+  DomainInput there = plain();
+  there.kernel = DirectKernel{"/there/vmlinuz", "/there/initrd", "as it would be booted now"};
+  there.disk_path = "/there/myweb-server-1.qcow2";
+  there.console_log = "/there/console.log";
+  there.bridge = "br-there";
+  const std::string moved = moved_xml(running, domain_xml(there), "myweb-server-1-7f");
+  expect_golden("moved.xml", moved);
+  EXPECT_EQ(moved.find("/here/"), std::string::npos) << "of this host nothing is in it";
+  const std::size_t ours = moved.find("<cierzo:instance");
+  EXPECT_EQ(moved_disk_id(moved.substr(ours, moved.find("</metadata>") - ours)),
+            "myweb-server-1-7f");
+  EXPECT_EQ(disk_target(running, "/here/myweb-server-1.qcow2"), "vda");
+  EXPECT_EQ(disk_target(running, "/here/other.qcow2"), "");
+  EXPECT_TRUE(has_processor_of_host(running));
+  EXPECT_FALSE(has_processor_of_host("<domain><cpu mode='maximum'/></domain>"));
+}
+
+TEST(DomainXml, AMachineThatWouldLackADiskThereDoesNotMove) {
+  std::string two = running;
+  two.insert(two.find("<interface"),
+             "<disk type='file'><source file='/data'/><target dev='vdb'/></disk>");
+  EXPECT_THROW((void)moved_xml(two, domain_xml(plain()), ""), std::invalid_argument);
+}
+
+TEST(DomainXml, TheUserOfQemuIsSaidByTheHost) {
+  const auto user = qemu_user(
+      "<capabilities><host><secmodel><model>apparmor</model><doi>0</doi></secmodel><secmodel>"
+      "<model>dac</model><doi>0</doi><baselabel type='kvm'>+64055:+106</baselabel></secmodel>"
+      "</host></capabilities>");
+  EXPECT_EQ(user.user, 64055U);
+  EXPECT_EQ(user.group, 106U);
+  EXPECT_EQ(qemu_user("<capabilities/>").user, 0U);
+}
+
+TEST(DomainXml, WhatIsNoTemplateIsRefused) {
+  for (const char* wrong : {"", "text", "<domain>", "<network/>", "<domain><%= vm[:ip] %></domain>",
+                            "<domain><% exit %></domain>", "<domain><%= vm[:name] </domain>",
+                            "<domain a<%= vm[:disk] %>='b'/>"}) {
+    EXPECT_FALSE(template_mistakes(wrong, "t", "x").empty()) << wrong;
+    DomainInput input = plain();
+    input.instance.domain_template = wrong;
+    if (*wrong == 0) continue;  // an empty template means the built-in one
+    EXPECT_THROW((void)domain_xml(input), std::invalid_argument) << wrong;
+  }
+}
+
+}  // namespace
+}  // namespace cierzo::test

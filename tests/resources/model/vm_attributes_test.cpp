@@ -1,0 +1,127 @@
+// What a manifest says of the VMs of one role, beside what it says of all.
+#include <gtest/gtest.h>
+
+#include <algorithm>
+
+#include "resources/desired/expand.hpp"
+#include "resources/desired/script_input.hpp"
+#include "resources/model/instance.hpp"
+#include "tests/resources/read.hpp"
+
+namespace cierzo::test {
+namespace {
+
+using Lines = std::vector<std::string>;
+
+const std::map<std::string, std::string> files = {
+    {"/key", "-----BEGIN OPENSSH PRIVATE KEY-----\nb3BlbnNzaC1rZXktdjEAAAAABG5vbmUAAAAE\n"},
+    {"/data", "#cloud-config\n"}};
+
+// A web site with these attributes, and these fields of its balancer.
+Read read(const std::string& attributes, const std::string& balancer) {
+  return read_manifest("web: {a: {ensure: running" + attributes +
+                           ", server: [10.0.0.2, a], database: [10.0.0.3, a],\n" +
+                           "balancer: {ip: 10.0.0.1, image: a" + balancer + "}}}\n",
+                       "m.yaml", files);
+}
+
+Instance instance(const Read& read, const std::string& role) {
+  const Type& type = read.own_type ? *read.own_type : built_in("web");
+  const auto all = expand(read.resource.value(), type);
+  const auto found = std::find_if(
+      all.begin(), all.end(), [&](const Instance& one) { return one.roles.front().value == role; });
+  return *found;
+}
+
+TEST(VmsOfARole, HaveWhatIsSaidOfThemAndTheRestFromTheResource) {
+  const Read said =
+      read(", vm_mem: 2 GiB, vm_ncpu: 2, pool: [node1, node2]",
+           ", vm_mem: 512 MiB, pool: edge, network: cloud-init, user_data: /data, disk: shared, "
+           "on_isolation: ignore");
+  EXPECT_EQ(said.said, Lines{});
+  const Instance balancer = instance(said, "balancer"), server = instance(said, "server");
+  EXPECT_EQ(balancer.memory_kib, 512U * 1024);
+  EXPECT_EQ(balancer.vcpus, 2);
+  EXPECT_EQ(balancer.pool, Lines{"edge"});
+  EXPECT_EQ(balancer.network, NetworkBy::cloud_init);
+  EXPECT_EQ(balancer.cloud_init.user_data, "#cloud-config\n");
+  EXPECT_EQ(balancer.disk, Disk::shared);
+  EXPECT_EQ(balancer.on_isolation, OnIsolation::ignore);
+  EXPECT_EQ(server.memory_kib, 2U * 1024 * 1024);
+  EXPECT_EQ(server.pool, (Lines{"node1", "node2"}));
+  EXPECT_EQ(server.network, NetworkBy::agent);
+  EXPECT_EQ(server.cloud_init, CloudInit{});
+  EXPECT_EQ(server.disk, Disk::local);
+}
+
+// What is said of all may be for those who ask for it alone, or not be for one that does not.
+TEST(VmsOfARole, AreReachedAsTheySay) {
+  const Read one = read(", ssh_key: /key, ssh_user: admin", ", channel: ssh, network: image");
+  EXPECT_EQ(one.said, Lines{});
+  EXPECT_EQ(instance(one, "balancer").ssh.user, "admin");
+  EXPECT_EQ(instance(one, "server").ssh, Ssh{});
+
+  const Read others = read(", channel: ssh, network: cloud-init, user_data: /data",
+                           ", channel: agent, network: agent");
+  EXPECT_EQ(others.said, Lines{});
+  EXPECT_EQ(instance(others, "balancer").ssh, Ssh{});
+  EXPECT_EQ(instance(others, "balancer").cloud_init, CloudInit{});
+  EXPECT_EQ(instance(others, "server").ssh.user, "root");
+
+  EXPECT_EQ(read(", channel: ssh, network: cloud-init", ", network: agent").said,
+            (Lines{"m.yaml:1:28: web.a.balancer.channel: a guest without an address cannot be "
+                   "reached by ssh: say `network: cloud-init` beside it, or `network: image` where "
+                   "the image has its own"}));
+  EXPECT_EQ(read("", ", user_data: /data").said,
+            (Lines{"m.yaml:2:36: web.a.balancer.user_data: is for the image's cloud-init: it needs "
+                   "`network: cloud-init` beside it"}));
+  EXPECT_EQ(read("", ", vm_mem: much").said,
+            (Lines{"m.yaml:2:44: web.a.balancer.vm_mem: must be memory such as 1048576 (KiB), 160 "
+                   "MiB or 1 GiB, got 'much'"}));
+}
+
+// It is the machines' own affair: no script is run again for it.
+TEST(VmsOfARole, AreNoInputOfScripts) {
+  const Read plain = read("", ""),
+             own = read("", ", vm_mem: 2 GiB, network: cloud-init, user_data: /data");
+  const Type& type = built_in("web");
+  const auto input = [&](const Read& read) {
+    const auto all = expand(*read.resource, type);
+    return script_input(*read.resource, type, all, instance(read, "balancer"),
+                        RoleName{"balancer"});
+  };
+  EXPECT_EQ(input(plain).digest, input(own).digest);
+  EXPECT_EQ(input(plain).json, input(own).json);
+  EXPECT_EQ(input(plain).environment, input(own).environment);
+  EXPECT_EQ(own.resource->attributes.at("balancer.vm_mem"), "2 GiB");
+  EXPECT_EQ(own.resource->secrets.at("balancer.user_data"), "#cloud-config\n");
+}
+
+// Several parts of one role are one role.
+TEST(VmsOfARole, AreAlikeInAllItsParts) {
+  const Read read = read_manifest(
+      "web: {a: {ensure: running, balancer: [10.0.0.1, a], database: [10.0.0.3, a],\n"
+      "server: [{ip: 10.0.0.4, image: a, vm_mem: 1 GiB}, {ip: 10.0.0.5, image: a, vm_mem: 2 GiB}]"
+      "}}\n",
+      "m.yaml");
+  EXPECT_EQ(read.said, (Lines{"m.yaml:2:76: web.a.server.vm_mem: is said twice: it is for all "
+                              "machines of the role"}));
+}
+
+// One address with several roles is one VM.
+TEST(VmsOfARole, OfOneMachineWithSeveralRolesTheLastOneSaysIt) {
+  const Read read = read_manifest(
+      "generic: {a: {ensure: running,\n"
+      "front: {ip: 10.0.0.1, image: a, vm_mem: 2 GiB},\n"
+      "back: {ip: 10.0.0.1, image: a, vm_mem: 3 GiB}, other: {ip: 10.0.0.2, image: a}}}\n",
+      "m.yaml");
+  ASSERT_EQ(read.said.size(), 2U) << "the other one: that it is one machine";
+  EXPECT_EQ(read.said[1],
+            "m.yaml:3:1: warning: generic.a.back.vm_mem: 10.0.0.1 has the role front, too, which "
+            "says otherwise: what back says is used");
+  EXPECT_EQ(instance(read, "front").memory_kib, 3U * 1024 * 1024);
+  EXPECT_EQ(instance(read, "other").memory_kib, 1024U * 1024);
+}
+
+}  // namespace
+}  // namespace cierzo::test

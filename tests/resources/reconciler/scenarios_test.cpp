@@ -1,0 +1,552 @@
+// The stories in tests/resources/reconciler/scenarios: what plan() does in each situation that has
+// a name. The commands are explained in plans/README.md.
+#include <gtest/gtest.h>
+
+#include <sstream>
+
+#include "monitor/status/failover_capacity.hpp"
+#include "resources/model/restart_policy.hpp"
+#include "resources/reconciler/disk_decisions.hpp"
+#include "resources/reconciler/plan.hpp"
+#include "resources/reconciler/rebalance.hpp"
+#include "resources/scheduler/placement.hpp"
+#include "resources/schema/resource_parser.hpp"
+#include "tests/resources/reconciler/fake_cluster.hpp"
+#include "tests/support/converging.hpp"
+#include "tests/support/transcript.hpp"
+
+namespace cierzo::test {
+namespace {
+
+using manifests::Array;
+using manifests::Value;
+
+Value word(const std::string& text) { return Value{text, {}}; }
+
+constexpr Duration boot_wait = std::chrono::minutes(1);
+
+std::vector<std::string> split(const std::string& text) {
+  std::vector<std::string> parts;
+  std::istringstream in(text);
+  for (std::string part; std::getline(in, part, ',');) parts.push_back(part);
+  return parts;
+}
+
+class Story {
+ public:
+  std::string run(const Command& command) {
+    const std::string& verb = command.verb;
+    if (verb == "host") return add_host(command);
+    if (verb == "resource") return declare(command);
+    if (verb == "delete")
+      site_.forget(command.words.at(0));
+    else if (verb == "garble")
+      garble(command.words.at(0));
+    else if (verb == "recover")
+      recover();
+    else if (verb == "settle")
+      site_.recovered.value().settled.insert(ResourceName{command.words.at(0)});
+    else if (verb == "plan")
+      return print(plan(site_.world()), true);
+    else if (verb == "apply")
+      return apply();
+    else if (verb == "converge")
+      return converge();
+    else if (verb == "send")
+      return send();
+    else if (verb == "arrive")
+      arrive();
+    else if (verb == "status")
+      return print_status();
+    else if (verb == "reserve")
+      return reserve();
+    else if (verb == "rebalance")
+      return rebalance();
+    else if (verb == "move")
+      return move();
+    else if (verb == "set")
+      set_host(command);
+    else if (verb == "blackout")
+      black_out(command);
+    else if (verb == "limit")
+      set_limits(command);
+    else if (verb == "copy")
+      set_copy(command);
+    else if (verb == "reboot")
+      reboot(command);
+    else if (verb == "erase")
+      site_.erase(command.words.at(0), command.option("on"));
+    else if (verb == "break")
+      set_broken(command, true);
+    else if (verb == "mend")
+      set_broken(command, false);
+    else if (verb == "reset")
+      return reset(command);
+    else if (verb == "abandon")
+      return abandon({command.words.at(0)});
+    else if (verb == "scale")
+      return site_.scale(command.words.at(0), {command.options.begin(), command.options.end()});
+    else if (verb == "retype")  // retype RESOURCE start=TEXT | check=TEXT: that script of its type
+      site_.retype(command.words.at(0), {command.options.begin(), command.options.end()});
+    else if (verb == "forget-counts")  // As an agent that is restarted does.
+      site_.forget_counts(command.words.at(0), command.option("on"));
+    else if (verb == "says") {  // says INSTANCE ROLE KEY=VALUE ...: its start does, from now on
+      site_.says[{{command.words.at(0)}, {command.words.at(1)}}] = {command.options.begin(),
+                                                                    command.options.end()};
+    } else if (verb == "await")
+      site_.images_awaited[command.words.at(0)] =
+          site_.now + std::chrono::seconds(std::stoi(command.words.at(1)));
+    else if (verb == "maintenance")  // of the whole site
+      site_.maintenance = command.words.at(0) == "on";
+    else if (verb == "pass")
+      site_.now += std::chrono::seconds(std::stoi(command.words.at(0)));
+    else
+      ADD_FAILURE() << "unknown command: " << command.text;
+    return {};
+  }
+
+  // Holds after every command. A minute later, no step is too recent to need an explanation.
+  void expect_reasons(const Command& command) const {
+    World world = site_.world();
+    world.now += std::chrono::minutes(1);
+    for (const ResourceStatus& resource : status(world, plan(world))) {
+      EXPECT_FALSE(converges_without_reason(resource))
+          << resource.name.value << ", after: " << command.text;
+    }
+  }
+
+ private:
+  std::string abandon(const InstanceName& instance) {
+    const DiskDecision decision = abandon_disk(site_.world(), instance);
+    if (decision.outcome == DiskDecision::Outcome::changed) site_.store(decision.record);
+    return decision.text + "\n";
+  }
+
+  std::string add_host(const Command& c) {
+    HostView& host = site_.add_host(c.words.at(0), std::stoull(c.option("memory", "8192")),
+                                    std::stoi(c.option("cpus", "8")));
+    if (!c.option("images").empty()) host.images.clear();
+    for (const std::string& image : split(c.option("images"))) host.images[image] = "1";
+    host.networks = split(c.option("networks"));
+    return {};
+  }
+
+  // resource shop myshop ROLE=addresses ... [image=NAME] [image.ROLE=NAME] attribute=value ...
+  std::string declare(const Command& c) {
+    const auto type = c.words.at(0) == "vault"   ? vault_type()
+                      : c.words.at(0) == "frail" ? frail_type()
+                      : c.words.at(0) == "plain" ? plain_type()
+                      : c.words.at(0) == "farm"  ? farm_type()
+                      : c.words.at(0) == "bell"  ? bell_type()
+                      : c.words.at(0) == "talk"  ? talk_type()
+                                                 : shop_type();
+    manifests::Declaration declaration{c.words.at(0), c.words.at(1), {}, {}};
+    for (const auto& [name, text] : c.options) {
+      if (name.starts_with("image")) continue;
+      const std::string image = c.option("image." + name, c.option("image", "vm.qcow2"));
+      Value value = word(text);
+      if (type->role(RoleName{name})) {
+        Array all;
+        for (const std::string& range : split(text)) {
+          all.push_back(Value{Array{word(range), word(image)}, {}});
+        }
+        value.data = all;
+      } else if (name.find('.') != name.npos) {  // ROLE.apart and the like: below.
+        continue;
+      } else if (name == "pool") {
+        Array all;
+        for (const std::string& host : split(text)) all.push_back(word(host));
+        value.data = all;
+      }
+      declaration.attributes.push_back({name, value, {}});
+    }
+    add_rules(c, declaration);
+    if (c.option("ensure").empty()) {
+      declaration.attributes.push_back({"ensure", word("running"), {}});
+    }
+    const auto no_files = [](const std::string&, std::string& error) {
+      error = "no files here";
+      return std::optional<std::string>{};
+    };
+    ResourceRead read = read_resource(declaration, *type, no_files);
+    std::string text;
+    for (const auto& diagnostic : read.diagnostics) text += to_string(diagnostic) + "\n";
+    if (read.resource) {
+      site_.unreadable.erase(read.resource->name);
+      site_.declare(std::make_shared<const Resource>(std::move(*read.resource)), type);
+    }
+    return text;
+  }
+
+  // ROLE.apart=required, ROLE.apart_from=NAME,..., ROLE.with=ROLE,...: with what ROLE= has.
+  static void add_rules(const Command& c, manifests::Declaration& declaration) {
+    for (manifests::Entry& entry : declaration.attributes) {
+      manifests::Hash rules;
+      for (const std::string name : {"apart", "apart_from", "with"}) {
+        const std::string text = c.option(entry.key + "." + name);
+        if (text.empty()) continue;
+        Value value = word(text);
+        if (name != "apart") {
+          Array all;
+          for (const std::string& one : split(text)) all.push_back(word(one));
+          value.data = all;
+        }
+        rules.push_back({name, value, {}});
+      }
+      if (rules.empty()) continue;
+      Array addresses;
+      for (const std::string& one : split(c.option(entry.key))) addresses.push_back(word(one));
+      rules.push_back({"ips", Value{addresses, {}}, {}});
+      rules.push_back({"image", word(c.option("image", "vm.qcow2")), {}});
+      entry.value.data = rules;
+    }
+  }
+
+  // Its entry of the catalog is there, but cannot be read; `declare` mends it.
+  void garble(const std::string& resource) {
+    site_.forget(resource);
+    site_.unreadable.insert(ResourceName{resource});
+  }
+
+  // What was made until now is of the former site. (rule 22)
+  void recover() {
+    ++site_.term;
+    site_.recovered = Recovered{{site_.term, HostId{1}}, {}};
+  }
+
+  std::string print(const Plan& plan, bool with_blocked) {
+    std::string text;
+    for (const Action& action : plan.actions) {
+      text += to_string(action, site_.host_name(action.on)) + "\n";
+    }
+    for (const Breaker& breaker : plan.opened) {
+      text += (breaker.reset ? "reset" : "open") + std::string(" the breaker of ") +
+              breaker.role.value + " in " + breaker.instance.value + "\n";
+    }
+    for (const BreakerKey& key : plan.closed) {
+      text += "close the breaker of " + key.second.value + " in " + key.first.value + "\n";
+    }
+    for (const Said& said : plan.said) {
+      text += "keep what " + said.key.second.value + " in " + said.key.first.value + " says:";
+      for (const auto& [key, value] : said.outputs) text += " " + key + "=" + value;
+      text += "\n";
+    }
+    for (const RoleKey& key : plan.unsaid) {
+      text += "forget what " + key.second.value + " in " + key.first.value + " said\n";
+    }
+    if (!with_blocked) return text;
+    if (!plan.brake.empty()) text += "told: " + plan.brake + "\n";
+    for (const Blocked& blocked : plan.blocked) {
+      text += (blocked.waiting ? "wait " : "blocked ") + blocked.instance.value + ": " +
+              blocked.reason + "\n";
+    }
+    for (const Leaving& one : plan.leaving) {
+      if (one.way == Leaving::Way::goes) continue;
+      const bool stays = one.way == Leaving::Way::stays;
+      text += one.instance.value + (stays ? " stays on " : " waits on ") +
+              site_.host_name(one.host) + (one.loses_disk && !stays ? ", to lose its disk" : "") +
+              ": " + one.reason + "\n";
+    }
+    for (const HostId host : plan.proof_wanted) {
+      text += "prove the loss of " + site_.host_name(host) + "\n";
+    }
+    if (plan.look_again) {
+      const auto wait =
+          std::chrono::duration_cast<std::chrono::seconds>(*plan.look_again - site_.now);
+      text += "look again in " + std::to_string(wait.count()) + "s\n";
+    }
+    return text.empty() ? "nothing to do\n" : text;
+  }
+
+  std::string reserve() {
+    const std::string lacking = lacking_reserve(site_.world());
+    return (lacking.empty() ? "nothing to warn of" : lacking) + "\n";
+  }
+
+  std::string rebalance() {
+    std::string text;
+    for (const std::string& broken : broken_rules(site_.world())) text += broken + "\n";
+    for (const Better& one : cierzo::rebalance(site_.world())) {
+      text += one.move.instance.value + " from " + site_.host_name(one.move.from) + " to " +
+              site_.host_name(one.move.to) + (one.loses_disk ? ", on a fresh disk: " : ": ") +
+              one.reason + "\n";
+    }
+    return text.empty() ? "nothing to move\n" : text;
+  }
+
+  // The next one of these begins to move.
+  std::string move() {
+    const std::vector<Better> better = cierzo::rebalance(site_.world());
+    if (better.empty()) return "nothing to move\n";
+    site_.move = better.front().move;
+    return better.front().move.instance.value + "\n";
+  }
+
+  std::string apply() {
+    const Plan made = plan(site_.world());
+    for (const Action& action : made.actions) site_.perform(action);
+    site_.store(made);
+    return print(made, false);
+  }
+
+  std::string converge() {
+    std::string text;
+    for (int round = 1; round <= 50; ++round) {
+      const std::string done = apply();
+      if (done.empty()) return text.empty() ? "nothing to do\n" : text;
+      text += done;
+    }
+    return text + "does not end\n";
+  }
+
+  std::string send() {
+    const Plan made = plan(site_.world());
+    for (const DiskRecord& record : made.disk_records) site_.store(record);
+    for (const Action& action : made.actions) {
+      site_.in_flight.push_back({action, {{1, HostId{1}}, site_.in_flight.size() + 1}});
+    }
+    return print(made, false);
+  }
+
+  void arrive() {
+    for (const InFlight& command : site_.in_flight) site_.perform(command.action);
+    site_.in_flight.clear();
+  }
+
+  std::string print_status() {
+    const World world = site_.world();
+    std::string text;
+    for (const ResourceStatus& resource : status(world, plan(world))) {
+      text += resource.type + " " + resource.name.value + " " + resource.state + "\n";
+      for (const InstanceStatus& i : resource.instances) {
+        text += "  " + i.name.value + " " + i.state + " " + i.health +
+                (i.host ? " on " + site_.host_name(*i.host) : "") +
+                (i.load.empty() ? "" : " " + i.load);
+        for (const Breaker& open : i.breakers) text += " breaker=" + open.role.value;
+        text += (i.reason.empty() ? "" : " # " + i.reason) + "\n";
+      }
+    }
+    return text;
+  }
+
+  void set_host(const Command& c) {
+    HostView& host = site_.host(c.words.at(0));
+    const std::map<std::string, HostState> states = {{"alive", HostState::alive},
+                                                     {"suspect", HostState::suspect},
+                                                     {"lost", HostState::lost},
+                                                     {"held", HostState::held}};
+    const std::map<std::string, LostProof> proofs = {{"permit", LostProof::permit_ended},
+                                                     {"disks", LostProof::disks_released},
+                                                     {"proven", LostProof::proven}};
+    for (const auto& [name, value] : c.options) {
+      if (name == "state")
+        host.state = states.at(value);
+      else if (name == "proof")
+        host.lost_proof = proofs.at(value);
+      else if (name == "confirmed")  // by an administrator, which proves everything
+        host.confirmed_lost = set_proof(host, value == "yes");
+      else if (name == "released")  // so many seconds from now
+        host.disks_released_at = site_.now + std::chrono::seconds(std::stoi(value));
+      else if (name == "unguarded")  // and silent: proof is due so many seconds from now
+        host.proof_due = site_.now + std::chrono::seconds(std::stoi(value));
+      else if (name == "drain")
+        host.drain = value == "no"           ? HostDrain::no
+                     : value == "keep-disks" ? HostDrain::keep_disks
+                                             : HostDrain::all;
+      else if (name == "maintenance")
+        host.maintenance = value == "yes";
+      else if (name == "migrates")  // yes, or why not
+        host.migrates = (host.migration_problem = value == "yes" ? "" : value).empty();
+      else if (name == "outdated")  // its agent is of the release before
+        host.outdated = value == "yes";
+      else if (name == "memory")  // MiB, for its VMs: what runs there may have more by now
+        host.memory_total_kib = host.memory_free_kib = std::stoull(value) * 1024;
+      else if (name == "kept")  // MiB, for the host itself
+        host.memory_kept_kib = std::stoull(value) * 1024;
+      else if (name == "inventory")
+        host.inventory_known = value == "yes";
+      else if (name == "asked")
+        host.images_asked = split(value);
+      else if (name == "has")
+        host.images[value] = "1";
+      else if (name == "content" || name == "copying" || name == "failed")
+        set_image(host, name, value);
+      else if (name == "hypervisor")
+        host.hypervisor_answers = value == "yes";
+      else if (name == "holds") {
+        host.held_instances.clear();
+        for (const std::string& one : split(value)) host.held_instances.insert(InstanceName{one});
+      } else {
+        ADD_FAILURE() << c.text;
+      }
+    }
+  }
+
+  // content=IMAGE:DIGEST, it has been read (DIGEST `overlay`: it is one); copying=IMAGE:PERCENT;
+  // failed=IMAGE, once more and just now. Images have 1 GiB.
+  void set_image(HostView& host, const std::string& what, const std::string& value) {
+    const std::string image = value.substr(0, value.find(':'));
+    const std::string rest = value.substr(std::min(value.size(), image.size() + 1));
+    if (what == "content") {
+      ImageContent content{{{ImagePart::disk, 1ULL << 30, rest}}, {}, 0644, {}};
+      if (rest == "overlay") content = {{}, {}, 0644, "it is an overlay of base.qcow2"};
+      host.images[image] = "1";
+      host.contents[image] = content;
+      return;
+    }
+    const ImageCopy* known = copy_to(host, image);
+    ImageCopy copy = known ? *known : ImageCopy{image, HostId{1}, 1ULL << 30, 0, true, {}};
+    copy.under_way = what == "copying";
+    if (copy.under_way) copy.done = copy.bytes * std::stoull(rest) / 100 + 1;
+    if (!copy.under_way) copy.failure = {copy.failure.count + 1, site_.now, "node1 sends nothing"};
+    std::erase_if(host.copies, [&](const ImageCopy& one) { return one.image == image; });
+    host.copies.push_back(copy);
+  }
+
+  static bool set_proof(HostView& host, bool proven) {
+    host.lost_proof = proven ? LostProof::proven : LostProof::permit_ended;
+    return proven;
+  }
+
+  // blackout missing=HOST declared=RESOURCE,...: just now
+  void black_out(const Command& c) {
+    site_.blackout = Blackout{{site_.host(c.option("missing")).id}, {}, site_.now + boot_wait};
+    for (const std::string& name : split(c.option("declared"))) {
+      site_.blackout->declared.insert(ResourceName{name});
+    }
+  }
+
+  // limit brake=SHARE starts=N reserve=HOSTS copies=slow: of images; they take time
+  void set_limits(const Command& c) {
+    site_.brake_share = std::stod(c.option("brake", "0.5"));
+    site_.starts_max = std::stoi(c.option("starts", "0"));
+    const std::string hosts = c.option("reserve");
+    site_.reserve = hosts.empty() ? std::nullopt : std::optional(std::stoi(hosts));
+    site_.copies_take_time = c.option("copies") == "slow";
+  }
+
+  void set_copy(const Command& c) {
+    Observed& copy = site_.copy(c.words.at(0), c.option("on"));
+    const std::map<std::string, RunState> runs = {{"running", RunState::running},
+                                                  {"paused", RunState::paused},
+                                                  {"stopping", RunState::stopping},
+                                                  {"shut_off", RunState::shut_off},
+                                                  {"crashed", RunState::crashed}};
+    for (const auto& [name, value] : c.options) {
+      if (name == "run") {
+        copy.presence = Presence::present;
+        copy.run = runs.at(value);
+      } else if (name == "guard") {  // It holds the copy, in its pause of that number.
+        copy.paused_under = std::stoull(value);
+      } else if (name == "gone") {
+        copy.presence = Presence::absent;
+        copy.guest_answers = false;
+      } else if (name == "overlay") {
+        copy.overlay = value == "yes";
+      } else if (name == "owner") {
+        copy.resource.value = value;
+      } else if (name == "incarnation") {
+        copy.incarnation = {{1, HostId{1}}, std::stoull(value)};
+      } else if (name == "disk") {  // unused: nothing ever ran on it; unknown: it says nothing
+        copy.disk_unused = value == "unused";
+        copy.incarnation = {};
+      } else if (name == "worn") {  // Neither restarts nor a reset made that role well there.
+        copy.resets = resets_max;
+        copy.roles[RoleName{value}].restarts = restarts_max;
+      } else if (name == "unchecked") {  // No check of that role has ended since its start.
+        copy.roles[RoleName{value}].health = Health::unknown;
+      } else if (name == "answers") {
+        copy.guest_answers = value == "yes";
+        copy.since = site_.now;
+      } else if (name == "refuses") {  // Who answers lets nobody in.
+        copy.guest_error = value == "yes" ? "ssh to 10.0.0.10: root is not let in" : "";
+      } else if (name == "unconfigured") {  // So often in vain; the guest may know better.
+        copy.configure = {std::stoi(value), site_.now, "exit status 1: no space left"};
+      } else if (name.starts_with("load.")) {  // load.ROLE=N
+        copy.roles[RoleName{name.substr(5)}].load = std::stoi(value);
+      } else if (name == "unknown") {
+        copy.presence = Presence::unknown;
+      } else if (name == "arrival") {  // It came while it ran elsewhere: coming, whole
+        copy.arrival = value == "whole" ? Arrival::whole : Arrival::coming;
+      } else if (name == "leaves") {  // leaves=HOST:PERCENT; 100: it has left
+        const std::string host = value.substr(0, value.find(':'));
+        copy.leave.to = site_.host(host).id;
+        copy.leave.bytes = 1000;
+        copy.leave.done = 10 * std::stoull(value.substr(host.size() + 1));
+        copy.leave.state = copy.leave.done == 1000 ? Leave::State::left : Leave::State::under_way;
+        copy.leave.copy = copy.incarnation;
+        copy.since = site_.now;
+      } else if (name != "on") {
+        ADD_FAILURE() << c.text;
+      }
+    }
+  }
+
+  // reset RESOURCE [INSTANCE]
+  std::string reset(const Command& c) {
+    const InstanceName only{c.words.size() > 1 ? c.words.at(1) : ""};
+    std::string text;
+    for (const Breaker& breaker :
+         breakers_to_reset(site_.world(), ResourceName{c.words.at(0)}, only)) {
+      site_.breakers[{breaker.instance, breaker.role}] = breaker;
+      text += breaker.instance.value + " " + breaker.role.value + "\n";
+    }
+    return text.empty() ? "nothing to reset\n" : text;
+  }
+
+  void reboot(const Command& c) {
+    site_.guests_boot_at_once = c.option("boots") != "slowly";
+    site_.reboot_guest(site_.copy(c.words.at(0), c.option("on")));
+  }
+
+  // break INSTANCE start=HOST | script=ROLE (or join, leave) | check=ROLE | flap=ROLE
+  void set_broken(const Command& c, bool broken) {
+    for (const auto& [what, where] : c.options) {
+      if (what == "flap") {
+        set_health(c.words.at(0), where, broken ? Health::flapping : Health::passing);
+        continue;
+      }
+      auto& set = what == "start"    ? site_.broken_starts
+                  : what == "script" ? site_.broken_scripts
+                                     : site_.sick;
+      const std::pair key{c.words.at(0), where};
+      if (broken)
+        set.insert(key);
+      else
+        set.erase(key);
+      if (what == "check") {
+        set_health(key.first, where, broken ? Health::failing : Health::passing);
+      }
+    }
+  }
+
+  void set_health(const std::string& instance, const std::string& role, Health health) {
+    for (const Observed& seen : site_.world().observed) {
+      if (seen.name.value != instance || seen.presence != Presence::present) continue;
+      RoleObserved& state = site_.copy(instance, site_.host_name(seen.host)).roles[RoleName{role}];
+      state.health = health;
+      state.failures = health == Health::failing ? 3 : 0;
+      state.error = health == Health::passing ? "" : "connection refused";
+    }
+  }
+
+  ToySite site_;
+};
+
+class PlanStory : public ::testing::TestWithParam<std::filesystem::path> {};
+
+TEST_P(PlanStory, IsWhatHappens) {
+  Story story;
+  run_transcript(GetParam(), [&](const Command& command) {
+    std::string printed = story.run(command);
+    story.expect_reasons(command);
+    return printed;
+  });
+}
+
+INSTANTIATE_TEST_SUITE_P(
+    Plans, PlanStory, ::testing::ValuesIn(transcripts_in("tests/resources/reconciler/scenarios")),
+    [](const auto& parameter) { return transcript_name(parameter.param); });
+
+}  // namespace
+}  // namespace cierzo::test

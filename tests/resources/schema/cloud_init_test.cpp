@@ -1,0 +1,167 @@
+// What a cloud-init is told: what a manifest may say for it, and the texts of a seed. That a real
+// one understands them is shown by tests/types/test_cloud.py.
+#include "resources/guest/nocloud_seed.hpp"
+
+#include <gtest/gtest.h>
+
+#include "resources/desired/expand.hpp"
+#include "resources/model/network.hpp"
+#include "tests/resources/read.hpp"
+
+namespace cierzo::test {
+namespace {
+
+using Lines = std::vector<std::string>;
+
+// It travels with every start of a machine.
+TEST(Seed, WhatCloudInitIsGivenHasLimits) {
+  const std::string manifest =
+      "web:\n  a:\n    ensure: running\n    network: cloud-init\n    user_data: /long\n"
+      "    ssh_authorized_keys: /many\n    balancer: [10.0.0.1, a]\n    server: [10.0.0.2, a]\n"
+      "    database: [10.0.0.3, a]\n";
+  std::string keys;
+  for (int i = 0; i < 65; ++i) keys += "ssh-ed25519 AAAAC3Nza one\n";
+  const Read read = read_manifest(
+      manifest, "m.yaml", {{"/long", "#!/bin/sh\n" + std::string(65536, '#')}, {"/many", keys}});
+  EXPECT_EQ(read.said, (Lines{"/many:65:1: web.a.ssh_authorized_keys: has more than 64 keys from "
+                              "here on",
+                              "m.yaml:5:16: web.a.user_data: /long: is longer than 64 KiB; let it "
+                              "`#include` the rest"}));
+}
+
+TEST(Seed, UserDataIsOfAnyFormThatCloudInitTakes) {
+  const std::string manifest =
+      "web:\n  a:\n    ensure: running\n    network: cloud-init\n    user_data: /data\n"
+      "    balancer: [10.0.0.1, a]\n    server: [10.0.0.2, a]\n    database: [10.0.0.3, a]\n";
+  for (const std::string form : {"## template: jinja\n#cloud-config\n", "MIME-Version: 1.0\n"}) {
+    const Read read = read_manifest(manifest, "m.yaml", {{"/data", form}});
+    EXPECT_EQ(read.said, Lines{});
+    ASSERT_TRUE(read.resource);
+    EXPECT_EQ(expand(*read.resource, built_in("web")).front().cloud_init.user_data, form);
+  }
+}
+
+TEST(Seed, AHostSaysWhichNetworkItLacks) {
+  EXPECT_EQ(no_network("10.9.0.1"),
+            "no network of this host holds 10.9.0.1; add it to `networks:` of its configuration");
+}
+
+Instance server() {
+  Instance instance;
+  instance.name.value = "shop-server-1";
+  instance.address = "10.77.1.11";
+  instance.mac = "52:54:00:4d:01:0b";
+  instance.network = NetworkBy::cloud_init;
+  return instance;
+}
+
+TEST(Seed, NamesTheMachineAndTheInterfaceWithItsMac) {
+  const auto files =
+      seed_files(server(), {16, "10.77.0.1", {"10.77.0.2", "10.77.0.3"}}, "shop-server-1-5f");
+  EXPECT_EQ(files.at("meta-data"),
+            "instance-id: \"shop-server-1-5f\"\nlocal-hostname: \"shop-server-1\"\n");
+  EXPECT_EQ(files.at("network-config"), R"(version: 2
+ethernets:
+  eth0:
+    match: {macaddress: "52:54:00:4d:01:0b"}
+    set-name: eth0
+    addresses: ["10.77.1.11/16"]
+    routes: [{to: 0.0.0.0/0, via: "10.77.0.1"}]
+    nameservers: {addresses: ["10.77.0.2", "10.77.0.3"]}
+)");
+  EXPECT_EQ(files.at("user-data"), "#cloud-config\n{}\n");
+}
+
+TEST(Seed, LeavesOutWhatTheNetworkDoesNotHave) {
+  const std::string text = seed_files(server(), {24, "", {}}, "x").at("network-config");
+  EXPECT_EQ(text.find("routes"), text.npos);
+  EXPECT_EQ(text.find("nameservers"), text.npos);
+}
+
+// Neither can user data change what the host says, nor a key become more than one.
+TEST(Seed, PassesOnWhatTheManifestSaysAsItIs) {
+  Instance instance = server();
+  instance.cloud_init.user_data = "#!/bin/sh\necho \"$HOME\" 'x' \\\n";
+  instance.cloud_init.ssh_keys = {"ssh-ed25519 AAAA one \"two\"", "command=\"a\" ssh-rsa AAAA"};
+  const auto files = seed_files(instance, {}, "x");
+  EXPECT_EQ(files.at("user-data"), instance.cloud_init.user_data);
+  EXPECT_NE(
+      files.at("meta-data")
+          .find(R"(public-keys: ["ssh-ed25519 AAAA one \"two\"", "command=\"a\" ssh-rsa AAAA"])"),
+      std::string::npos)
+      << files.at("meta-data");
+}
+
+// ---- channel: ssh
+
+const std::string open_key =
+    "-----BEGIN OPENSSH PRIVATE KEY-----\nb3BlbnNzaC1rZXktdjEAAAAABG5vbmUAAAAE\n";
+
+Read read_with(const std::string& attributes) {
+  return read_manifest(
+      "web: {a: {ensure: running, balancer: [10.0.0.1, a], server: [10.0.0.2, a], "
+      "database: [10.0.0.3, a],\n" +
+          attributes + "}}\n",
+      "m.yaml",
+      {{"/key", open_key},
+       {"/closed", "-----BEGIN OPENSSH PRIVATE KEY-----\nb3BlbnNzaC1rZXktdjEAAAAACmFlczI1\n"}});
+}
+
+TEST(Ssh, IsForGuestsThatHaveAnAddressAndAKey) {
+  const Read plain = read_with("channel: ssh, network: cloud-init");
+  EXPECT_EQ(plain.said, Lines{});
+  ASSERT_TRUE(plain.resource);
+  const Instance instance = expand(*plain.resource, built_in("web")).front();
+  EXPECT_EQ(instance.ssh, (Ssh{"root", ""}));
+  EXPECT_NE(instance.spec_digest.find("|channel=ssh as root|"), std::string::npos);
+
+  const Read own = read_with("channel: ssh, network: image, ssh_user: admin, ssh_key: /key");
+  EXPECT_EQ(own.said, Lines{});
+  ASSERT_TRUE(own.resource);
+  EXPECT_EQ(own.resource->ssh, (Ssh{"admin", open_key}));
+
+  EXPECT_EQ(read_with("channel: ssh").said,
+            (Lines{"m.yaml:2:1: web.a.channel: a guest without an address cannot be reached by "
+                   "ssh: say `network: cloud-init` beside it, or `network: image` where the image "
+                   "has its own"}));
+  EXPECT_EQ(read_with("channel: ssh, network: image").said,
+            (Lines{"m.yaml:2:1: web.a.channel: needs `ssh_key` beside it: with `network: image` "
+                   "nothing brings a key into the guest"}));
+  EXPECT_EQ(read_with("ssh_user: admin").said,
+            (Lines{"m.yaml:2:1: web.a.ssh_user: needs `channel: ssh` beside it"}));
+  EXPECT_EQ(read_with("channel: ssh, network: cloud-init, ssh_user: -oProxyCommand=x").said,
+            (Lines{"m.yaml:2:46: web.a.ssh_user: must be the name of a user in the image, got "
+                   "'-oProxyCommand=x'"}));
+}
+
+// What stands in the place of the path may be the key itself.
+TEST(Ssh, AKeyIsInNoMessage) {
+  const std::string manifest = "channel: ssh, network: image, ssh_key: ";
+  EXPECT_EQ(read_with(manifest + "'MIIEpAIBA'").said,
+            (Lines{"m.yaml:2:40: web.a.ssh_key: must be the absolute path of a file with a private "
+                   "key"}));
+  EXPECT_EQ(read_with(manifest + "/closed").said,
+            (Lines{"m.yaml:2:40: web.a.ssh_key: /closed: must be a private key without a "
+                   "passphrase, as `ssh-keygen -t ed25519` makes it"}));
+}
+
+TEST(Ssh, TheSeedLetsTheHostIn) {
+  Instance instance = server();
+  instance.ssh.user = "root";
+  const std::string key = "ssh-ed25519 AAAA host's";
+  auto files = seed_files(instance, {}, "x", key);
+  EXPECT_EQ(files.at("vendor-data").rfind("#cloud-boothook\n#!/bin/sh\n", 0), 0U);
+  EXPECT_NE(files.at("vendor-data").find("\nkey='ssh-ed25519 AAAA host'\\''s'\n"),
+            std::string::npos)
+      << files.at("vendor-data");
+  EXPECT_EQ(files.at("vendor-data").find("qemu"), std::string::npos);
+  EXPECT_EQ(files.at("meta-data").find("public-keys"), std::string::npos);
+  instance.ssh.user = "debian";
+  files = seed_files(instance, {}, "x", key);
+  EXPECT_NE(files.at("meta-data").find("public-keys: [\"ssh-ed25519 AAAA host's\"]"),
+            std::string::npos);
+  EXPECT_NE(files.at("vendor-data").find("\nuser='debian'\n"), std::string::npos);
+}
+
+}  // namespace
+}  // namespace cierzo::test

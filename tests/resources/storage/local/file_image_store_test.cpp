@@ -1,0 +1,273 @@
+// Images of one host as others get them, on real files.
+#include "resources/storage/local/file_image_store.hpp"
+
+#include <gtest/gtest.h>
+#include <sys/stat.h>
+
+#include <filesystem>
+#include <fstream>
+#include <sstream>
+
+#include "resources/os/subprocess.hpp"
+
+namespace cierzo {
+namespace {
+
+namespace fs = std::filesystem;
+
+// The folders of one host.
+struct Shelf {
+  explicit Shelf(const fs::path& folder) : images(folder / "images"), state(folder / "state") {
+    fs::create_directories(images);
+    open();
+  }
+  void open() {
+    files.reset();
+    disks.emplace(images, state);
+    files.emplace(*disks, images, state);
+  }
+  // Long ago: what has just changed is not read yet.
+  void write(const std::string& name, const std::string& text) const {
+    fs::create_directories((images / name).parent_path());
+    std::ofstream(images / name, std::ios::binary) << text;
+    fs::last_write_time(images / name, fs::file_time_type::clock::now() - std::chrono::hours(1));
+  }
+  [[nodiscard]] std::string text(const std::string& name) const {
+    std::ostringstream text;
+    text << std::ifstream(images / name, std::ios::binary).rdbuf();
+    return text.str();
+  }
+  ImageContent content(const std::string& name) {
+    for (int i = 0; i < 100 && files->learn(); ++i) {
+    }
+    bool unread = false;
+    const auto all = files->contents(disks->images(), unread);
+    EXPECT_FALSE(unread);
+    const auto found = all.find(name);
+    return found == all.end() ? ImageContent{} : found->second;
+  }
+  [[nodiscard]] std::size_t entries() const {
+    return static_cast<std::size_t>(
+        std::distance(fs::directory_iterator(images), fs::directory_iterator()));
+  }
+
+  fs::path images, state;
+  std::optional<Disks> disks;
+  std::optional<ImageFiles> files;
+};
+
+class ImageFilesTest : public testing::Test {
+ protected:
+  void TearDown() override { fs::remove_all(folder_); }
+
+  // In parts of 1,000 bytes; the outcome of the last one.
+  Outcome copy(const std::string& image, const ImageContent& content) {
+    std::uint64_t done = 0;
+    Outcome outcome = to_.files->begin(image, content, done);
+    while (outcome.ok() && done < bytes_of(content)) {
+      std::string bytes;
+      outcome = from_.files->read(image, digest_of(content), done, 1000, bytes);
+      if (!outcome.ok()) return outcome;
+      outcome = to_.files->append(image, bytes);
+      done += bytes.size();
+    }
+    return outcome;
+  }
+
+  fs::path folder_ = [] {
+    std::string name = (fs::temp_directory_path() / "cierzo-images-XXXXXX").string();
+    return fs::path(mkdtemp(name.data()));
+  }();
+  Shelf from_{folder_ / "from"}, to_{folder_ / "to"};
+};
+
+// The disk of a VM that writes every minute would be read again and again.
+TEST_F(ImageFilesTest, what_changes_sooner_than_it_is_read_is_left_alone) {
+  from_.write("used.raw", "");
+  const fs::path disk = from_.images / "used.raw";
+  fs::resize_file(disk, std::uintmax_t{64} << 30);  // A hole: it takes no room.
+  fs::last_write_time(disk, fs::file_time_type::clock::now() - std::chrono::minutes(1));
+  EXPECT_FALSE(from_.files->learn());
+  bool unread = false;
+  EXPECT_TRUE(from_.files->contents(from_.disks->images(), unread).empty());
+  EXPECT_FALSE(unread);
+}
+
+TEST_F(ImageFilesTest, an_image_comes_with_what_boots_it) {
+  const std::string disk = std::string(5000, 'd') + std::string(3000, '\0') + "end";
+  from_.write("web.qcow2", disk);
+  from_.write("boot/vmlinuz", std::string(2500, 'k'));
+  from_.write("boot/web.cpio", "ram disk");
+  from_.write("web.qcow2.yaml",
+              "kernel: boot/vmlinuz\ninitrd: boot/web.cpio\ncmdline: 'a=\"b\": c'\n");
+  fs::permissions(from_.images / "web.qcow2", fs::perms(0640));
+  const ImageContent content = from_.content("web.qcow2");
+  ASSERT_EQ(content.files.size(), 3U) << content.problem;
+  EXPECT_EQ(content.files[0].sha256, sha256(disk));
+
+  to_.write("web.qcow2.yaml", "kernel: of-an-image-that-has-gone\n");
+  const Outcome outcome = copy("web.qcow2", content);
+  ASSERT_TRUE(outcome.ok()) << outcome.text;
+  EXPECT_EQ(to_.text("web.qcow2"), disk);
+  const Image made = to_.disks->find("web.qcow2");
+  ASSERT_TRUE(made.kernel);
+  EXPECT_EQ(made.kernel->kernel, to_.images / "web.qcow2.kernel");
+  EXPECT_EQ(to_.text("web.qcow2.kernel"), std::string(2500, 'k'));
+  EXPECT_EQ(to_.text("web.qcow2.initrd"), "ram disk");
+  EXPECT_EQ(made.kernel->cmdline, "a=\"b\": c");
+  EXPECT_EQ(to_.entries(), 4U) << "nothing else is left";
+  struct stat status {};
+  ASSERT_EQ(::stat((to_.images / "web.qcow2").c_str(), &status), 0);
+  EXPECT_EQ(status.st_mode & 0777, 0640U);
+  for (const char* name : {"web.qcow2", "web.qcow2.yaml", "web.qcow2.kernel", "web.qcow2.initrd"}) {
+    fs::last_write_time(to_.images / name,
+                        fs::file_time_type::clock::now() - std::chrono::hours(1));
+  }
+  EXPECT_EQ(digest_of(to_.content("web.qcow2")), digest_of(content)) << "the same from both";
+}
+
+TEST_F(ImageFilesTest, nothing_but_images_of_the_folder_is_read) {
+  std::ofstream(folder_ / "secret") << "a secret";
+  std::ofstream(folder_ / "secret.qcow2") << "a secret";
+  fs::create_symlink(folder_ / "secret", from_.images / "link.qcow2");
+  from_.write("outside.qcow2", "disk");
+  from_.write("outside.qcow2.yaml", "kernel: ../../secret\n");
+  from_.write("linked.qcow2", "disk");
+  fs::create_symlink(folder_ / "secret", from_.images / "vmlinuz");
+  from_.write("linked.qcow2.yaml", "kernel: vmlinuz\n");
+  from_.write("notes.txt", "no image");
+  fs::last_write_time(folder_ / "secret", fs::file_time_type::clock::now() - std::chrono::hours(1));
+  for (const char* name : {"link.qcow2", "outside.qcow2", "linked.qcow2"}) {
+    const ImageContent content = from_.content(name);
+    EXPECT_TRUE(content.files.empty()) << name;
+    EXPECT_NE(content.problem.find("lies outside of"), std::string::npos) << content.problem;
+    std::string bytes;
+    EXPECT_FALSE(from_.files->read(name, digest_of(content), 0, 100, bytes).ok());
+    EXPECT_EQ(bytes, "");
+  }
+  const ImageContent guessed{{{ImagePart::disk, 8, sha256("a secret")}}, {}, 0, {}};
+  const std::vector<std::string> names = {
+      "../../secret.qcow2", folder_ / "secret.qcow2", "notes.txt", "", ".", "..", "boot"};
+  for (const std::string& name : names) {
+    std::string bytes;
+    EXPECT_FALSE(from_.files->read(name, digest_of(guessed), 0, 100, bytes).ok()) << name;
+    EXPECT_EQ(bytes, "") << name;
+  }
+}
+
+// A link that is put there when the image is known already.
+TEST_F(ImageFilesTest, an_image_that_becomes_a_link_is_another_one) {
+  from_.write("web.qcow2", "disk");
+  const ImageContent content = from_.content("web.qcow2");
+  std::ofstream(folder_ / "secret") << "text";
+  fs::remove(from_.images / "web.qcow2");
+  fs::create_symlink(folder_ / "secret", from_.images / "web.qcow2");
+  std::string bytes;
+  EXPECT_FALSE(from_.files->read("web.qcow2", digest_of(content), 0, 100, bytes).ok());
+  EXPECT_EQ(bytes, "");
+}
+
+TEST_F(ImageFilesTest, nothing_is_written_but_an_image_that_is_not_there) {
+  std::uint64_t done = 0;
+  const ImageContent content{{{ImagePart::disk, 4, sha256("disk")}}, {}, 0644, {}};
+  for (const char* name :
+       {"../web.qcow2", "/tmp/web.qcow2", ".web.qcow2", "web.txt", "", "a/b.img"}) {
+    EXPECT_FALSE(to_.files->begin(name, content, done).ok()) << name;
+  }
+  const ImageFile kernel{ImagePart::kernel, 4, sha256("disk")};
+  EXPECT_FALSE(to_.files->begin("web.qcow2", {{kernel}, {}, 0644, {}}, done).ok());
+  to_.write("web.qcow2", "somebody's");
+  EXPECT_EQ(to_.files->begin("web.qcow2", content, done).kind, FailureKind::already_exists);
+  // Also where it came meanwhile.
+  ASSERT_TRUE(to_.files->begin("new.qcow2", content, done).ok());
+  to_.write("new.qcow2", "somebody's");
+  EXPECT_FALSE(to_.files->append("new.qcow2", "disk").ok());
+  EXPECT_EQ(to_.text("new.qcow2"), "somebody's");
+  EXPECT_EQ(to_.entries(), 2U);
+}
+
+// An image was deleted while disks that began on it are there still.
+TEST_F(ImageFilesTest, no_other_image_comes_below_a_disk) {
+  to_.write("web.raw", std::string(4096, 'a'));
+  const InstanceName name{"web-server-1"};
+  StartVm start;
+  start.instance.name = name;
+  ASSERT_TRUE(to_.disks->prepare(start, to_.disks->find("web.raw")));
+  fs::remove(to_.images / "web.raw");
+  std::uint64_t done = 0;
+  const ImageContent content{{{ImagePart::disk, 4, sha256("disk")}}, {}, 0644, {}};
+  EXPECT_EQ(to_.files->begin("web.raw", content, done).kind, FailureKind::already_exists);
+  to_.disks->remove(name);
+  EXPECT_TRUE(to_.files->begin("web.raw", content, done).ok());
+}
+
+TEST_F(ImageFilesTest, what_is_wrong_or_too_large_leaves_nothing) {
+  std::uint64_t done = 0;
+  const ImageContent content{{{ImagePart::disk, 4, sha256("disk")}}, {}, 0644, {}};
+  ASSERT_TRUE(to_.files->begin("web.qcow2", content, done).ok());
+  const Outcome wrong = to_.files->append("web.qcow2", "DISK");
+  EXPECT_NE(wrong.text.find("and should have " + sha256("disk")), std::string::npos) << wrong.text;
+  ASSERT_TRUE(to_.files->begin("web.qcow2", content, done).ok());
+  EXPECT_FALSE(to_.files->append("web.qcow2", "disks").ok()) << "more than it has";
+  const ImageContent huge{{{ImagePart::disk, 1ULL << 50, "x"}}, {}, 0644, {}};
+  const Outcome room = to_.files->begin("web.qcow2", huge, done);
+  EXPECT_EQ(room.kind, FailureKind::no_capacity);
+  EXPECT_NE(room.text.find("no room for its 1024 TiB"), std::string::npos) << room.text;
+  EXPECT_EQ(to_.entries(), 0U);
+}
+
+TEST_F(ImageFilesTest, an_overlay_is_refused_at_both_ends) {
+  const auto create = [this](std::vector<std::string> more) {
+    std::vector<std::string> command = {"qemu-img", "create", "-q", "-f", "qcow2"};
+    command.insert(command.end(), more.begin(), more.end());
+    const auto made = run_program(command, std::chrono::seconds(10));
+    ASSERT_TRUE(made.ok) << made.output;
+  };
+  create({from_.images / "base.qcow2", "1M"});
+  create({"-F", "qcow2", "-b", from_.images / "base.qcow2", from_.images / "over.qcow2"});
+  for (const char* name : {"base.qcow2", "over.qcow2"}) from_.write(name, from_.text(name));
+  EXPECT_EQ(from_.content("base.qcow2").problem, "");
+  EXPECT_NE(from_.content("over.qcow2").problem.find("it is an overlay of"), std::string::npos);
+  // Whatever the other end says: a guest must not see a file of this host through it.
+  const std::string bytes = from_.text("over.qcow2");
+  const ImageContent content{{{ImagePart::disk, bytes.size(), sha256(bytes)}}, {}, 0644, {}};
+  std::uint64_t done = 0;
+  ASSERT_TRUE(to_.files->begin("over.qcow2", content, done).ok());
+  EXPECT_FALSE(to_.files->append("over.qcow2", bytes).ok());
+  EXPECT_EQ(to_.entries(), 0U);
+}
+
+TEST_F(ImageFilesTest, a_copy_that_was_interrupted_goes_on_and_a_restart_clears_it_away) {
+  from_.write("web.raw", std::string(3000, 'x'));
+  const ImageContent content = from_.content("web.raw");
+  std::uint64_t done = 0;
+  ASSERT_TRUE(to_.files->begin("web.raw", content, done).ok());
+  ASSERT_TRUE(to_.files->append("web.raw", std::string(1000, 'x')).ok());
+  ASSERT_TRUE(to_.files->begin("web.raw", content, done).ok());
+  EXPECT_EQ(done, 1000U);
+  EXPECT_EQ(to_.entries(), 1U);
+  EXPECT_TRUE(to_.disks->images().empty()) << "half an image is none";
+  to_.open();
+  EXPECT_EQ(to_.entries(), 0U);
+  EXPECT_TRUE(copy("web.raw", content).ok());
+  EXPECT_EQ(to_.text("web.raw"), std::string(3000, 'x'));
+}
+
+TEST_F(ImageFilesTest, what_was_read_once_is_known_after_a_restart) {
+  from_.write("web.raw", "disk");
+  const ImageContent before = from_.content("web.raw");
+  from_.open();
+  EXPECT_TRUE(from_.files->learn());
+  EXPECT_FALSE(from_.files->learn()) << "one look, and no bytes";
+  EXPECT_EQ(from_.content("web.raw"), before);
+  // One that has just changed may be changing still: it is not read, and what was known is not
+  // said.
+  std::ofstream(from_.images / "web.raw") << "other";
+  EXPECT_FALSE(from_.files->learn());
+  EXPECT_EQ(from_.content("web.raw"), ImageContent{});
+  from_.write("web.raw", "other");
+  EXPECT_EQ(from_.content("web.raw").files.at(0).sha256, sha256("other"));
+}
+
+}  // namespace
+}  // namespace cierzo

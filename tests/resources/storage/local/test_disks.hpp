@@ -1,0 +1,29 @@
+// Disks with shorter calls, for tests that need no more of an instance than its name.
+#pragma once
+#include "resources/storage/local/qcow2.hpp"
+
+namespace cierzo {
+
+class TestDisks : public Disks {
+ public:
+  using Disks::Disks;
+  using Disks::prepare;
+
+  bool prepare(const InstanceName& name, const Image& image, bool fresh,
+               const Incarnation& incarnation) const {
+    return prepare({instance(name, image), incarnation, fresh}, image);
+  }
+  void expect(const InstanceName& name, const Image& image,
+              std::optional<std::uint64_t> bytes) const {
+    Disks::expect(instance(name, image), image, bytes);
+  }
+
+  static Instance instance(const InstanceName& name, const Image& image) {
+    Instance made;
+    made.name = name;
+    made.image = image.path.substr(image.path.rfind('/') + 1);
+    return made;
+  }
+};
+
+}  // namespace cierzo

@@ -1,0 +1,67 @@
+#include "tests/simulation/cluster/applied.hpp"
+
+#include <optional>
+#include <utility>
+
+#include <fstream>
+#include <iterator>
+
+#include "agent/proto/json.hpp"
+#include "manifests/parse.hpp"
+#include "resources/desired/expand.hpp"
+#include "resources/model/instance.hpp"
+#include "resources/schema/resource_parser.hpp"
+#include "resources/schema/type_loader.hpp"
+
+namespace cierzo::simulation {
+namespace {
+
+// The built-in ones, and those of the system tests.
+const std::map<std::string, Type>& known_types() {
+  static const TypesRead read =
+      load_types({CIERZO_SOURCE_DIR "/resources/types", CIERZO_SOURCE_DIR "/tests/system/types"});
+  return read.types;
+}
+
+Applied read(const std::string& manifest) {
+  Applied made;
+  const auto parsed = manifests::parse(manifest, "simulated.yaml");
+  std::vector<manifests::Diagnostic> found = parsed.diagnostics;
+  api::ApplyRequest request;
+  for (const manifests::Declaration& declaration : parsed.declarations) {
+    const Type& type = known_types().at(declaration.type);
+    ResourceRead read =
+        read_resource(declaration, type, [](const std::string& path, std::string& error) {
+          std::ifstream in(CIERZO_SOURCE_DIR "/tests/scenarios/manifests/" + path);
+          error = "there is no such file among the scenarios";
+          if (!in) return std::optional<std::string>();
+          return std::optional(std::string(std::istreambuf_iterator<char>(in), {}));
+        });
+    found.insert(found.end(), read.diagnostics.begin(), read.diagnostics.end());
+    if (!read.resource) continue;
+    std::set<InstanceName>& names = made.declared[declaration.title];
+    const Type& own = read.own_type ? *read.own_type : type;
+    for (const Instance& instance : expand(*read.resource, own)) {
+      names.insert(instance.name);
+      if (instance.stateful && instance.disk == Disk::local) made.stateful.insert(instance.name);
+    }
+    request.types[own.digest] = own.files;
+    request.resources.push_back(std::move(*read.resource));
+  }
+  for (const auto& mistake : found) {
+    if (mistake.severity == manifests::Severity::error) made.mistakes.push_back(to_string(mistake));
+  }
+  made.body = api::to_json(request);
+  return made;
+}
+
+}  // namespace
+
+const Applied& applied(const std::string& manifest) {
+  static std::map<std::string, Applied> known;
+  const auto found = known.find(manifest);
+  return found != known.end() ? found->second
+                              : known.emplace(manifest, read(manifest)).first->second;
+}
+
+}  // namespace cierzo::simulation

@@ -1,0 +1,179 @@
+#include "tests/simulation/cluster/guarantees.hpp"
+
+#include <algorithm>
+
+#include "agent/cluster/catalog_view.hpp"
+#include "agent/proto/codec.hpp"
+
+namespace cierzo::simulation {
+namespace {
+
+constexpr std::uint64_t no_disk = 0;  // No disk has this number.
+
+std::string name_of(HostIndex host) { return "host " + std::to_string(host + 1); }
+
+}  // namespace
+
+void Promises::acknowledged(const std::string& key) {
+  acknowledged_.insert(key);
+  seen_.reset();
+}
+
+void Promises::asked(const Write& write) {
+  Writes& writes = writes_[write.resource];
+  writes.stored.resource = write.resource;
+  writes.unanswered.push_back(write);
+}
+
+void Promises::answered(const Write& write, bool stored) {
+  Writes& writes = writes_.at(write.resource);
+  writes.unanswered.erase(std::find(writes.unanswered.begin(), writes.unanswered.end(), write));
+  if (stored) writes.stored.ensure = write.ensure;
+  if (stored && write.instances) writes.stored.instances = write.instances;
+  seen_.reset();
+}
+
+void Promises::compare(HostIndex host, const election::Catalog& committed,
+                       const Writes& writes) const {
+  const std::string key = resource_key(writes.stored.resource);
+  Write found;
+  if (const auto entry = committed.entries.find(key); entry != committed.entries.end()) {
+    std::string error;
+    const auto resource = decode_resource(entry->second, error);
+    if (!resource) return fail_("S3: " + name_of(host) + " cannot read " + key + ": " + error);
+    found.ensure = resource->ensure;
+    found.instances = 0;
+    for (const auto& [role, slots] : resource->slots)
+      *found.instances += static_cast<unsigned>(slots.size());
+  }
+  const auto must_be_written = [&](auto Write::*part, const char* what) {
+    const auto says_so = [&](const Write& write) { return write.*part == found.*part; };
+    if (says_so(writes.stored) ||
+        std::any_of(writes.unanswered.begin(), writes.unanswered.end(), says_so))
+      return;
+    fail_("S3: " + name_of(host) + " acts with another " + what + " of " + key +
+          " than was acknowledged");
+  };
+  must_be_written(&Write::ensure, "ensure");
+  if (found.ensure != Ensure::absent) must_be_written(&Write::instances, "size");
+}
+
+void Promises::acts(HostIndex host, const election::Catalog& committed) {
+  if (seen_ == std::pair(host, committed.stamp)) return;
+  seen_ = {host, committed.stamp};
+  for (const auto& [name, writes] : writes_) compare(host, committed, writes);
+  for (const std::string& key : acknowledged_) {
+    if (!committed.entries.contains(key)) {
+      fail_("S3: " + name_of(host) + " acts without " + key + ", which was acknowledged");
+    }
+  }
+}
+
+void Promises::heard(HostIndex host, const Term& leads) {
+  heard_[host] = std::max(heard_[host], leads);
+}
+
+void Promises::takes(HostIndex host, const Stamp& command) {
+  if (command.term < heard_[host]) {
+    fail_("S4: " + name_of(host) + " takes a command of term " +
+          std::to_string(command.term.counter) + " after it heard the leader of term " +
+          std::to_string(heard_[host].counter));
+  }
+}
+
+void Promises::permit(Time now, HostIndex host, Time until) {
+  Host& at = hosts_[host];
+  if (at.permit_until < now) ++at.spell;
+  at.permit_until = until;
+}
+
+void Promises::look(Time now, HostIndex host, const SimulatedProvider& hypervisor) {
+  hosts_[host].coming.clear();
+  for (const auto& [name, copy] : hypervisor.domains()) {
+    if (copy.arrival != Arrival::no && copy.disk != 0) hosts_[host].coming[name] = copy.disk;
+    // What came with a VM that moved is the disk that it had, unless that was written to since.
+    const bool moved = copy.arrival == Arrival::whole && !copy.outrun;
+    if (copy.fresh_disk || moved) fresh_[name].emplace(host, copy.disk);
+    if (copy.disk != 0) has(now, name, copy, host);
+    if (copy.disk == 0 && copy.runs && copy.outrun) {
+      fail_("disks: " + name.value + " goes on, on " + name_of(host) +
+            ", from before its shared disk was last written to");
+    }
+  }
+  std::map<InstanceName, std::uint64_t> left = hypervisor.overlays();
+  for (const auto& [name, number] : hosts_[host].disks) {
+    if (undeclared_.contains(name)) continue;
+    const auto last = last_.find(name);
+    if (last == last_.end() || !(last->second == Disk{host, number, {}, 0})) continue;
+    if (last->second.spell != hosts_[host].spell) continue;  // It was replaced meanwhile.
+    if (left.contains(name)) continue;  // Or another in its place: has() judges that.
+    fail_("disks: the disk of " + name.value + " was removed from " + name_of(host) +
+          ", and it is the one that it had last");
+    last_.erase(last);
+  }
+  hosts_[host].disks = std::move(left);
+}
+
+void Promises::ordered(const Command& command) {
+  const auto* start = std::get_if<StartVm>(&command.action.work);
+  if (start == nullptr) return;
+  ordered_ = std::max(ordered_, start->incarnation);
+  // (resources/reconciler/steps/start.cpp)
+  if (command.action.reason.find("an older one is there") != std::string::npos)
+    on_older_.insert(start->incarnation);
+}
+
+void Promises::has(Time now, const InstanceName& name, const SimulatedProvider::Copy& copy,
+                   HostIndex host) {
+  const auto before = ordered_before_.find(name);
+  if (before != ordered_before_.end() && copy.incarnation <= before->second) {
+    condemned_[name].emplace(host, copy.disk);
+  }
+  if (condemned_[name].contains({host, copy.disk})) return;
+  const Disk disk{host, copy.disk, copy.incarnation, hosts_[host].spell};
+  const auto known = last_.find(name);
+  // What was made and is destroyed before its CPUs ran has written nothing.
+  if (!copy.runs && (known == last_.end() || !(known->second == disk))) return;
+  const auto [last, first] = last_.emplace(name, disk);
+  if (first || undeclared_.contains(name)) return;
+  if (last->second.incarnation > copy.incarnation) return;
+  const Host& had_it = hosts_[last->second.host];
+  const bool interrupted = last->second.number == no_disk || had_it.spell != last->second.spell ||
+                           had_it.permit_until < now;
+  const bool told =
+      fresh_[name].contains({host, copy.disk}) || on_older_.contains(copy.incarnation);
+  if (!(last->second == disk) && !interrupted && !told) {
+    fail_("disks: " + name.value + " got another disk than its own, on " + name_of(host) +
+          ", and its start did not say so");
+  }
+  // A copy that is found paused did not run in this stretch.
+  if (!(last->second == disk) || copy.runs) last->second = disk;
+}
+
+void Promises::disks_lost(HostIndex host) {
+  // Which incarnation had it stays known: an older copy that was replaced by it is still stale.
+  for (auto& [name, disk] : last_) {
+    if (disk.host == host) disk.number = no_disk;
+  }
+  hosts_[host].disks.clear();
+}
+
+void Promises::undeclared(const std::set<InstanceName>& names) {
+  undeclared_.insert(names.begin(), names.end());
+}
+
+void Promises::declared(const std::set<InstanceName>& names) {
+  for (const InstanceName& name : names) {
+    if (undeclared_.erase(name) == 0) continue;
+    last_.erase(name);
+    ordered_before_[name] = ordered_;
+    for (HostIndex host = 0; host < hosts_.size(); ++host) {
+      for (const auto* disks : {&hosts_[host].disks, &hosts_[host].coming}) {
+        const auto disk = disks->find(name);
+        if (disk != disks->end()) condemned_[name].emplace(host, disk->second);
+      }
+    }
+  }
+}
+
+}  // namespace cierzo::simulation

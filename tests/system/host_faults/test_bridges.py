@@ -1,0 +1,64 @@
+"""Bridges of a host that come and go: guests notice nothing of it, and lose their network."""
+
+import pytest
+
+from harness import samples
+from harness.vms import hypervisors_of
+from harness.cluster import Cluster
+
+NAME, OTHER = "mine-node-1", "late-node-1"
+LATE = "{name: late, cidr: 10.88.0.0/16, bridge: br7}"
+# What ifupdown does for `systemctl restart networking`.
+ANEW = """\
+set -e
+mac=$(cat /sys/class/net/br0/address)
+address=$(ip -o -4 address show dev br0 | awk '{print $4}')
+up=$(ls /sys/class/net/br0/brif | grep -v vnet)
+ip link del br0
+ip link add br0 type bridge stp_state 0 forward_delay 0 mcast_snooping 0
+ip link set br0 address "$mac" up
+ip link set "$up" master br0 up
+ip address add "$address" dev br0
+"""
+
+
+class Bridged(Cluster):
+    """A host with a second network, whose bridge is made later."""
+
+    def configuration(self, host):
+        text = super().configuration(host)
+        return text.replace("networks:\n", f"networks:\n  - {LATE}\n")
+
+
+@pytest.fixture(scope="module")
+def site():
+    with Bridged(hosts=1, types=[samples.TYPES]) as made:
+        made.start_agents()
+        samples.apply(made, made.leader(), samples.manifest("bare", "mine", {"node": "10.77.9.1"}))
+        yield made
+
+
+def on_bridge(host, bridge):
+    """The interfaces of guests on it."""
+    return [name for name in host.run("ls", f"/sys/class/net/{bridge}/brif").split() if "vnet" in name]
+
+
+def test_a_machine_is_put_on_a_bridge_that_was_made_anew(site):
+    host = site.host(1)
+    assert len(on_bridge(host, "br0")) == 1
+    before = hypervisors_of(host)[NAME]
+    host.run("sh", "-c", ANEW)
+    assert not on_bridge(host, "br0")
+    site.wait_until(lambda: on_bridge(host, "br0"), 30, "it has its network again")
+    assert hypervisors_of(host)[NAME] == before
+
+
+def test_a_bridge_that_is_missing_is_waited_for(site):
+    host = site.host(1)
+    text = samples.manifest("bare", "late", {"node": "10.88.9.1"})
+    samples.apply(site, host, text, "--no-wait", name="late.yaml")
+    site.wait_until(lambda: "has no network that holds 10.88.9.1" in
+                    samples.instances(site, "late")[OTHER]["reason"], 30, "it is told")
+    host.run("sh", "-c", "ip link add br7 type bridge && ip link set br7 up")
+    site.wait_until(lambda: OTHER in hypervisors_of(host), 30, "it is started")
+    assert len(on_bridge(host, "br7")) == 1

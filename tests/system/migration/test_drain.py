@@ -1,0 +1,90 @@
+"""A host is emptied, switched off and used again, on real machines: nothing runs twice, nothing that
+must be kept is lost, and nobody else notices.
+"""
+
+import json
+
+import pytest
+
+from harness.vms import Watch, has_run, hypervisors, hypervisors_of
+from harness.cluster import CommandFailed
+from harness.samples import apply, instances, manifest, settled
+
+HOSTS = 3
+NAMES = {"idle-node-1", "idle-node-2", "idle-node-3"}
+
+
+@pytest.fixture(scope="module")
+def running(site):
+    """Three machines that may move, of which node1 has some, and one there that may not."""
+    site.start_agents()
+    apply(site, site.leader(), manifest("bare", "idle", {"node": "10.77.9.1-10.77.9.3"}))
+    apply(site, site.leader(), manifest("vault", "safe", {"store": "10.77.9.11"}, pool=["node1"]))
+    assert "safe-store-1" in hypervisors_of(site.host(1))
+    return site
+
+
+def drain(site, *options):
+    """`agentctl drain node1` at the other host; its exit status, and all it said."""
+    try:
+        return 0, site.agentctl(site.host(2), "drain", "node1", *options, seconds=150)
+    except CommandFailed as failed:
+        return failed.status, failed.output + failed.errors
+
+
+def test_a_drained_host_is_empty_but_for_what_must_not_be_lost(running):
+    status, told = drain(running, "--dry-run")
+    assert status == 0 and "while it runs" in told and "fresh disk" not in told
+    assert set(hypervisors()) == NAMES | {"safe-store-1"}, "it was not begun"
+    with Watch() as watch:
+        status, told = drain(running, "--yes")
+        assert watch.doubles == []
+    assert status == 2 and "safe-store-1 stays" in told
+    assert set(hypervisors_of(running.host(1))) == {"safe-store-1"}
+    assert set(hypervisors()) == NAMES | {"safe-store-1"}
+    running.wait_until(lambda: all(has_run(pid) for pid in hypervisors().values()), 20,
+                       "those that have come run, and are seen to")
+
+
+def test_then_it_can_be_switched_off_and_nobody_notices(running):
+    running.agentctl(running.host(2), "stop", "safe", seconds=60)
+    status, told = drain(running)
+    assert status == 0 and "node1 runs nothing: it can be switched off" in told
+    with pytest.raises(CommandFailed, match="undrain node1"):
+        running.agentctl(running.host(2), "start", "safe")
+    running.agentctl(running.host(1), "leader", "handover", "node2")
+    assert running.leader() is running.host(2)
+    before = hypervisors()
+    with Watch() as watch:
+        running.host(1).stop("agentd")
+        running.host(1).power_cut()
+        running.boot(running.host(1))
+        running.wait_until(lambda: {row["state"] for row in running.status()["hosts"]} == {"alive"},
+                           60, "all hosts are alive")
+        assert hypervisors() == before and len(watch.runs) == len(before)
+
+
+def test_undrained_it_is_used_again_and_has_its_disk(running):
+    host = json.loads(running.agentctl(running.host(2), "--output", "json", "hosts"))["hosts"][0]
+    assert host["drain"] == "all", "the mark has outlived the reboot"
+    running.agentctl(running.host(2), "undrain", "node1")
+    running.agentctl(running.host(2), "start", "safe", seconds=60)
+    settled(running, "safe", "running")
+    row = instances(running, "safe")["safe-store-1"]
+    assert row["host"] == "node1" and "fresh disk" not in row["reason"]
+
+
+def test_what_has_left_comes_back_when_it_is_asked_to(running):
+    def rebalance(*options):
+        return running.agentctl(running.host(2), "rebalance", *options, seconds=150)
+    assert {row["host"] for row in instances(running, "idle").values()} == {"node2", "node3"}
+    assert "to node1 while it runs" in rebalance("--dry-run")
+    with Watch() as watch:
+        told = rebalance("--yes")
+        assert watch.doubles == []
+    assert "to node1" in told and "the site is balanced" in told
+    assert {row["host"] for row in instances(running, "idle").values()} == \
+        {"node1", "node2", "node3"}
+    before = hypervisors()
+    assert "nothing to move" in rebalance()
+    assert hypervisors() == before

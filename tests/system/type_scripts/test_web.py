@@ -1,0 +1,235 @@
+"""The scripts of the web type, run in real guests as an agent runs them, but without any agent.
+
+Two guests: `front` is balancer and server, `back` is server and database.
+"""
+
+import contextlib
+import os
+import shlex
+import socket
+import subprocess
+import time
+import urllib.error
+import urllib.request
+
+import pytest
+
+from harness.guest import Guest
+from harness.cluster import REPOSITORY
+
+HOSTS = 2
+SCRIPTS = REPOSITORY / "resources" / "types" / "web"
+FRONT, BACK = "10.77.1.10", "10.77.1.11"
+SERVERS = "/etc/nginx/conf.d/cierzo-web-servers.conf"
+
+
+class WebGuest(Guest):
+    """A guest of the service image that runs the type's scripts."""
+
+    def __init__(self, site, host, name, address):
+        super().__init__(site, host, name, image="web.qcow2")
+        site.wait_until(self.answers, 60, "the guest agent answers")
+        status, said = self.shell(f"ip address add {address}/16 dev eth0 && ip link set eth0 up")
+        assert status == 0, said
+
+    def script(self, name, servers=(FRONT, BACK), role="", within=30, **attributes):
+        """Runs a script with the environment that the agent gives; (exit status, what it said)."""
+        attributes = {"port": 80, "application": "", "application_port": 8080,
+                      "application_check": "/alive", "database_password": "it's", **attributes}
+        variables = {
+            "CIERZO_NAME": self.name, "CIERZO_ROLE": role, "CIERZO_RUN": str(time.monotonic_ns()),
+            **{f"CIERZO_ATTRIBUTE_{key.upper()}": str(value) for key, value in attributes.items()},
+            "CIERZO_ADDRESSES_SERVER": " ".join(servers), "CIERZO_ADDRESSES_DATABASE": BACK,
+            "CIERZO_NAMES_DATABASE": "back",
+        }
+        exports = " ".join(f"{key}={shlex.quote(value)}" for key, value in variables.items())
+        text = (SCRIPTS / name).read_text(encoding="utf-8")
+        return self.shell(f"export {exports}; sh -c {shlex.quote(text)}", within)
+
+
+@pytest.fixture(scope="module")
+def guests(site):
+    """front and back, configured in the order of the type."""
+    front = WebGuest(site, site.host(1), "front", FRONT)
+    back = WebGuest(site, site.host(2), "back", BACK)
+    for guest, name in ((back, "database-start"), (back, "server-start"), (front, "server-start"),
+                        (front, "balancer-start")):
+        assert guest.script(name) == (0, "")
+    return front, back
+
+
+def page():
+    """The page through the balancer, as a dictionary of its lines."""
+    with urllib.request.urlopen(f"http://{FRONT}/", timeout=5) as answer:
+        return dict(line.split(": ", 1) for line in answer.read().decode().splitlines())
+
+
+def visit(lines):
+    """The number of the visit, counted by the database."""
+    return int(lines["database"].rpartition(" ")[2])
+
+
+def test_a_page_proves_all_three_tiers_and_counts_visits(guests):
+    first, second = page(), page()
+    assert first["balancer"] == "front"
+    assert {first["server"], second["server"]} == {"front", "back"}, "servers take turns"
+    assert first["database"].startswith("back, visit ")
+    assert visit(second) == visit(first) + 1
+
+
+def test_redis_syncs_every_write_before_it_acknowledges_it(guests):
+    _, back = guests
+    assert back.shell("redis-cli config get appendfsync") == (0, "appendfsync\nalways\n")
+
+
+def test_a_second_start_changes_nothing(guests):
+    front, back = guests
+    before = [guest.shell("pidof nginx; pidof redis-server; cat /run/cierzo-web-server.pid")
+              for guest in guests]
+    for guest, name in ((back, "database-start"), (back, "server-start"), (front, "server-start"),
+                        (front, "balancer-start")):
+        assert guest.script(name) == (0, "")
+    assert before == [
+        guest.shell("pidof nginx; pidof redis-server; cat /run/cierzo-web-server.pid")
+        for guest in guests]
+
+
+@pytest.mark.parametrize("role, where, kill", [
+    ("balancer", 0, "killall -9 nginx"),
+    ("server", 0, "kill -9 $(cat /run/cierzo-web-server.pid)"),
+    ("database", 1, "killall -9 redis-server"),
+])
+def test_a_service_that_was_killed_fails_its_check_and_a_start_brings_it_back(
+        site, guests, role, where, kill):
+    guest = guests[where]
+    counted = visit(page())
+    assert guest.script(f"{role}-check")[0] == 0
+    assert guest.shell(kill)[0] == 0
+    site.wait_until(lambda: guest.script(f"{role}-check")[0] == 1, 10, "the check fails")
+    status, said = guest.script(f"{role}-check")
+    assert status == 1 and said.strip(), "a failing check says why"
+    assert guest.script(f"{role}-start") == (0, "")
+    assert guest.script(f"{role}-check")[0] == 0
+    assert visit(page()) > counted, "an acknowledged visit is not forgotten"
+
+
+def test_a_machine_is_as_busy_as_it_has_connections(site, guests):
+    front, back = guests
+    for guest, role, address in ((back, "server", (BACK, 8080)), (front, "balancer", (FRONT, 80))):
+        site.wait_until(lambda: guest.script("metrics", role=role) == (0, "load=0\n"), 10, "idle")
+        with contextlib.ExitStack() as stack:
+            for _ in range(2):
+                stack.enter_context(socket.create_connection(address, timeout=5))
+            assert guest.script("metrics", role=role) == (0, "load=2\n")
+
+
+@pytest.mark.parametrize("left", [": >/etc/redis/cierzo.conf",
+                                  "sed -i /cierzo/d /etc/redis/redis.conf"])
+def test_settings_that_a_power_cut_left_half_written_cost_no_visit(guests, left):
+    """The log of redis has more than its dump, and is what counts."""
+    _, back = guests
+    assert back.shell("redis-cli save") == (0, "OK\n")
+    counted = visit(page())
+    assert back.shell(f"killall -9 redis-server; {left}")[0] == 0
+    assert back.script("database-start") == (0, "")
+    assert visit(page()) > counted
+
+
+def test_a_balancer_that_hangs_is_replaced(site, guests):
+    front, _ = guests
+    assert front.shell("killall -STOP nginx")[0] == 0
+    assert front.script("balancer-check")[0] == 1
+    assert front.script("balancer-start")[0] == 0
+    site.wait_until(page, 10, "the page is served")
+
+
+def test_a_server_is_healthy_without_its_database_and_says_that_it_is_missing(site, guests):
+    front, back = guests
+    assert back.script("database-stop") == (0, "")
+    assert back.script("database-stop") == (0, ""), "stopping what does not run is success"
+    assert front.script("server-check")[0] == 0
+    assert front.script("balancer-check")[0] == 0
+    with pytest.raises(urllib.error.HTTPError) as refused:
+        page()
+    assert refused.value.code == 503
+    assert "back does not answer" in refused.value.read().decode()
+    assert back.script("database-start") == (0, "")
+    site.wait_until(page, 10, "the page is served")
+
+
+def test_the_balancer_passes_over_a_dead_server_and_forgets_one_that_left(site, guests):
+    front, back = guests
+    assert back.script("server-stop") == (0, "")
+    assert {page()["server"] for _ in range(4)} == {"front"}
+    site.wait_until(lambda: front.script("balancer-check")[0] == 0 and
+                    front.shell(f"grep '{BACK}:8080 down' {SERVERS}")[0] == 0, 60, "it is marked")
+    assert front.script("balancer-start", servers=[FRONT]) == (0, "")
+    assert front.script("balancer-check")[0] == 0  # One that still knows of both.
+    assert front.shell(f"grep -c {BACK} {SERVERS}")[1] == "0\n"
+    assert back.script("server-start") == (0, "")
+    assert front.script("balancer-start") == (0, "")
+    site.wait_until(lambda: page()["server"] == "back", 10, "the server takes part again")
+
+
+@pytest.mark.parametrize("seconds, restarted", [(4, False), (1000, True)])
+def test_a_balancer_has_started_only_when_it_goes_by_its_new_servers(guests, seconds, restarted):
+    """A server that left is stopped next. nginx's master is late, or hangs, and its workers serve."""
+    front, _ = guests
+    assert front.script("balancer-start", servers=[BACK]) == (0, "")
+    master = int(front.shell("cat /run/nginx.pid")[1])
+    assert front.shell(f"kill -STOP {master}; "
+                       f"(sleep {seconds}; kill -CONT {master}) >/dev/null 2>&1 &") == (0, "")
+    assert front.script("balancer-check", servers=[FRONT])[0] == 0  # It is told first.
+    assert front.script("balancer-start", servers=[FRONT], within=120) == (0, "")
+    assert {page()["server"] for _ in range(4)} == {"front"}
+    assert (int(front.shell("cat /run/nginx.pid")[1]) != master) == restarted
+
+
+def test_a_start_that_cannot_work_says_why(guests):
+    front, _ = guests
+    status, said = front.script("balancer-start", servers=["not an address;"])
+    assert status != 0
+    assert "nginx refuses the configuration" in said
+    assert front.script("balancer-check")[0] == 0, "the balancer keeps its last good configuration"
+
+
+def test_an_application_of_ones_own_takes_the_place_of_our_pages(site, guests):
+    front, _ = guests
+    own = {"application": """mkdir -p /srv/shop
+echo "database: $CIERZO_ADDRESSES_DATABASE" >/srv/shop/index.html
+exec busybox httpd -f -p "$CIERZO_ATTRIBUTE_APPLICATION_PORT" -h /srv/shop""",
+           "application_port": 9000, "application_check": "/"}
+    assert front.script("server-start", **own) == (0, "")
+    assert front.script("balancer-start", servers=(FRONT,), **own) == (0, "")
+    assert page() == {"database": BACK}
+    pid = front.shell("cat /run/cierzo-web-server.pid")
+    assert front.script("server-start", **own) == (0, "")
+    assert front.shell("cat /run/cierzo-web-server.pid") == pid, "what serves is left alone"
+    assert front.script("server-stop", **own) == (0, "")
+    assert front.script("server-check", **own)[0] == 1
+    broken = {**own, "application": "echo 'no licence' >&2; exit 3"}
+    assert front.script("server-start", **broken) == (1, "the application has failed: no licence\n")
+
+
+@pytest.mark.parametrize("shell", ["dash", "bash", "busybox sh"])
+def test_another_application_ends_the_one_before_whichever_shell_a_guest_has(tmp_path, shell):
+    """Not in the guests, which have busybox alone."""
+    def run(script, version):
+        (tmp_path / version).mkdir(exist_ok=True)
+        (tmp_path / version / "index.html").write_text(version, encoding="utf-8")
+        text = (SCRIPTS / script).read_text(encoding="utf-8")
+        for folder in ("/run/", "/var/log/"):
+            text = text.replace(folder, f"{tmp_path}/")
+        subprocess.run([*shell.split(), "-c", text], check=True, timeout=120, env={
+            "PATH": os.environ["PATH"], "CIERZO_ATTRIBUTE_APPLICATION_PORT": "9001",
+            "CIERZO_ATTRIBUTE_APPLICATION_CHECK": "/",
+            "CIERZO_ATTRIBUTE_APPLICATION": f"busybox httpd -h {tmp_path / version} -f -p 9001; :"})
+
+    subprocess.run(["ip", "link", "set", "lo", "up"], check=True)
+    try:
+        for version in ("first", "second"):
+            run("server-start", version)
+            with urllib.request.urlopen("http://127.0.0.1:9001/", timeout=30) as answer:
+                assert answer.read().decode() == version
+    finally:
+        run("server-stop", "second")
