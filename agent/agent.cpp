@@ -152,7 +152,7 @@ void Agent::received(HostId from, PeerMessage message) {
     requests_.forwarded(from, *forward);
   } else if (const auto* answer = std::get_if<ForwardAnswer>(&message)) {
     requests_.forward_answered(from, *answer);
-  } else if (const auto* told = std::get_if<Told>(&message)) {
+  } else if (const auto* told = std::get_if<ReplicatedEvents>(&message)) {
     chronicle_.told(from, *told);
   }
 }
@@ -199,13 +199,13 @@ void Agent::fact(const election::Fact& happened) {
           leader_changed(it.leader);
         } else if constexpr (std::is_same_v<Fact, election::LeadershipReady>) {
           lead(it.term);
-        } else if constexpr (std::is_same_v<Fact, election::AuthorityEnded>) {
+        } else if constexpr (std::is_same_v<Fact, election::LeaderLeaseEnded>) {
           stop_leading();
         } else if constexpr (std::is_same_v<Fact, election::CatalogCommitted>) {
           if (leader_) leader_->catalog_changed(node_.committed());
         } else if constexpr (std::is_same_v<Fact, election::WriteCommitted>) {
           // Acknowledged only under authority that still holds. (rule 10)
-          const bool holds = node_.has_authority(now());
+          const bool holds = node_.has_leader_lease(now());
           write_done(it.write, holds ? WriteOutcome::committed : WriteOutcome::unknown,
                      "authority ended while it was stored");
         } else if constexpr (std::is_same_v<Fact, election::WriteUnknown>) {
@@ -224,21 +224,21 @@ void Agent::fact(const election::Fact& happened) {
         } else if constexpr (std::is_same_v<Fact, election::HostHeld>) {
           host_changed(it.host, HostState::held, "held: its agent was stopped, its VMs run on");
         } else if constexpr (std::is_same_v<Fact, election::HostLost>) {
-          const auto mark = node_.host(it.host, now()).lost_mark;
+          const auto mark = node_.host(it.host, now()).fencing_record;
           host_changed(it.host, HostState::lost,
                        mark && mark->added ? "added, and not heard yet"
                                            : "lost: its permit has certainly ended");
           host_lost(it.host, mark && mark->added);
         } else if constexpr (std::is_same_v<Fact, election::InventoryDigest>) {
           host_said(node_.host(it.host, now()));
-        } else if constexpr (std::is_same_v<Fact, election::SiteFounded>) {
+        } else if constexpr (std::is_same_v<Fact, election::ClusterFounded>) {
           events_.add("start", config_.name, config_.name + " started a new site");
         } else if constexpr (std::is_same_v<Fact, election::StateJoined>) {
           events_.add("start", config_.name, config_.name + " has the site's state now");
-        } else if constexpr (std::is_same_v<Fact, election::SiteRecovered>) {
-          site_recovered(it);
-        } else if constexpr (std::is_same_v<Fact, election::RivalSite>) {
-          events_.add("members", config_.name, rival_site(node_.members().name(it.by)));
+        } else if constexpr (std::is_same_v<Fact, election::ClusterRecovered>) {
+          cluster_recovered(it);
+        } else if constexpr (std::is_same_v<Fact, election::RivalCluster>) {
+          events_.add("members", config_.name, rival_cluster(node_.members().name(it.by)));
         }
       },
       happened);
@@ -336,7 +336,7 @@ WorkerHooks Agent::worker_hooks() {
   hooks.permit = [this] {
     election::CommandContext context;
     context.heard = node_.permit_term();
-    context.permit_valid = node_.permit_valid(now());
+    context.host_lease_valid = node_.host_lease_valid(now());
     context.permit_spell = node_.permit_spell(now());
     return context;
   };
@@ -474,7 +474,7 @@ void Agent::change_members(std::vector<election::Member> members, HostId leaves,
     leaving_.reset();
     if (outcome == WriteOutcome::committed) {
       tell_members();
-      forget_upkeep(leaves);
+      forget_maintenance(leaves);
     }
     done(outcome, why);
   };
@@ -483,7 +483,7 @@ void Agent::change_members(std::vector<election::Member> members, HostId leaves,
 }
 
 // Whatever was said of that machine does not hold for the next one under its number.
-void Agent::forget_upkeep(HostId host) {
+void Agent::forget_maintenance(HostId host) {
   std::vector<election::CatalogChange> changes;
   for (const std::string& key : {drain_key(host), maintenance_key(host)}) {
     const bool known = host != HostId{} && node_.committed().entries.contains(key);
@@ -536,7 +536,7 @@ void Agent::unhold_returned() {
     if (mark == entries.end()) continue;
     // A host leads also without a guard, and then has no permit at whose end its VMs would pause.
     const bool back = host.id == config_.self
-                          ? mark->second != process_ && node_.permit_valid(now())
+                          ? mark->second != process_ && node_.host_lease_valid(now())
                           : node_.may_unhold(host.id, mark->second, now());
     if (!back) continue;
     events_.add("host", host.name, "host " + host.name + ": back, no longer held");

@@ -66,7 +66,8 @@ struct AgentSeams {
   // The public keys of the open invitations from now on: whoever has one may ask to be let in, and
   // nothing else. May be empty.
   std::function<void(const std::set<std::string>&)> invited{};
-  Passage* passage = nullptr;  // None: no VM leaves this host, or comes to it, while it runs.
+  MigrationTunnel* passage =
+      nullptr;  // None: no VM leaves this host, or comes to it, while it runs.
 };
 
 class Agent {
@@ -94,7 +95,7 @@ class Agent {
   // For whoever looks from outside: the simulation's checkers.
   [[nodiscard]] const election::Node& node() const { return node_; }
   [[nodiscard]] const Leader* leader() const { return leader_.get(); }  // Null: it does not lead.
-  [[nodiscard]] const Events& events() const { return events_; }
+  [[nodiscard]] const EventLog& events() const { return events_; }
 
  private:
   // From outside to the cores.
@@ -116,17 +117,17 @@ class Agent {
   void lead(Term term);
   void stop_leading();
   void leader_changed(const std::optional<Term>& leader);
-  void site_recovered(const election::SiteRecovered& it);
+  void cluster_recovered(const election::ClusterRecovered& it);
   void host_changed(HostId host, HostState state, const std::string& text);
   void tell_members();
-  void forget_upkeep(HostId host);
+  void forget_maintenance(HostId host);
   void write(std::vector<election::CatalogChange> changes, WriteDone done);
   void write_done(election::WriteId write, WriteOutcome outcome, const std::string& why);
   void unhold_returned();
 
   // Proof that hosts are off: agent_fencing.cpp. (rule 14)
-  [[nodiscard]] election::LostMark lost_mark(HostId host, bool fenced) const;
-  void write_lost(const std::map<HostId, election::LostMark>& marks, const WriteDone& done);
+  [[nodiscard]] election::FencingRecord fencing_record(HostId host, bool fenced) const;
+  void write_lost(const std::map<HostId, election::FencingRecord>& marks, const WriteDone& done);
   void unmark(HostId host);
   void confirm_lost(const std::vector<HostId>& hosts, const WriteDone& done);
   void unmark_returned();
@@ -144,17 +145,17 @@ class Agent {
   void begin_boots();
   [[nodiscard]] BootRecord boots() const;  // As leaders have written it down.
   [[nodiscard]] BootsNow boots_now(const BootRecord& before) const;
-  [[nodiscard]] std::optional<Blackout> blackout() const;
+  [[nodiscard]] std::optional<FullOutage> blackout() const;
   void note_boots();
 
   // Hosts that come by a token: agent_join.cpp.
   void tell_invited();
   void give_votes();
-  [[nodiscard]] api::JoinView site_settings() const;
+  [[nodiscard]] api::JoinView cluster_settings() const;
 
   // What monitoring sees, and programs are told: agent_metrics.cpp.
   [[nodiscard]] std::string metrics() const;
-  [[nodiscard]] Ailment ailment() const;
+  [[nodiscard]] HostProblem ailment() const;
   void measure(Time due);
   void happened(api::HookView what) const;
   void host_lost(HostId host, bool added);
@@ -166,13 +167,13 @@ class Agent {
   [[nodiscard]] WorkerHooks worker_hooks();
   [[nodiscard]] LeaderHooks leader_hooks();
   [[nodiscard]] RequestHooks request_hooks();
-  [[nodiscard]] ChronicleHooks chronicle_hooks();
-  [[nodiscard]] GuestsHooks guests_hooks();
+  [[nodiscard]] EventReplicationHooks chronicle_hooks();
+  [[nodiscard]] GuestSessionsHooks guests_hooks();
   [[nodiscard]] std::vector<HostFacts> host_facts() const;
   [[nodiscard]] std::vector<HostFacts> usable_hosts() const;
   [[nodiscard]] std::vector<api::HostRow> host_rows() const;
   [[nodiscard]] std::vector<ResourceStatus> local_status() const;
-  [[nodiscard]] SiteAddresses site_addresses() const;
+  [[nodiscard]] ClusterAddresses cluster_addresses() const;
   void change_members(std::vector<election::Member> members, HostId leaves, WriteDone done);
   [[nodiscard]] std::string who_is_missing() const;
   [[nodiscard]] std::string taken_out() const;
@@ -183,18 +184,18 @@ class Agent {
   const AgentSeams seams_;
   Executor& executor_;
   Store& store_;
-  Events events_;
+  EventLog events_;
   election::Node node_;
   Outbox outbox_;
   std::unique_ptr<Worker> worker_;
   std::unique_ptr<Leader> leader_;
   Time leads_since_{}, boots_until_{};
-  std::unique_ptr<Fencer> fencer_;                // While this host leads.
-  std::map<HostId, election::LostMark> fencing_;  // As they were when their fencing began.
+  std::unique_ptr<Fencer> fencer_;                     // While this host leads.
+  std::map<HostId, election::FencingRecord> fencing_;  // As they were when their fencing began.
   Requests requests_;
-  Chronicle chronicle_;
-  Guests guests_;
-  Meter meter_;
+  EventReplication chronicle_;
+  GuestSessions guests_;
+  MetricsRegistry meter_;
 
   Time armed_ = Time::max();  // When the node's timer looks next.
   struct Writing {

@@ -22,9 +22,9 @@ const FenceDevice* fence_of(const Config& config, const election::Members& membe
 }  // namespace
 
 // A mark about the host as it was last heard.
-election::LostMark Agent::lost_mark(HostId host, bool fenced) const {
+election::FencingRecord Agent::fencing_record(HostId host, bool fenced) const {
   const election::HostStatus status = node_.host(host, now());
-  election::LostMark mark;
+  election::FencingRecord mark;
   mark.fenced = fenced;
   mark.term = node_.leader().value_or(Term{});
   mark.seq = status.heard ? status.seq : 0;
@@ -35,7 +35,8 @@ election::LostMark Agent::lost_mark(HostId host, bool fenced) const {
 
 // From now on none of these hosts gets a command, until its mark is gone again: what the mark
 // proves must stay all that can be there.
-void Agent::write_lost(const std::map<HostId, election::LostMark>& marks, const WriteDone& done) {
+void Agent::write_lost(const std::map<HostId, election::FencingRecord>& marks,
+                       const WriteDone& done) {
   std::vector<election::CatalogChange> changes;
   for (const auto& [host, mark] : marks) {
     ++marking_[host];
@@ -63,9 +64,9 @@ void Agent::unmark(HostId host) {
 }
 
 void Agent::confirm_lost(const std::vector<HostId>& hosts, const WriteDone& done) {
-  std::map<HostId, election::LostMark> marks;
+  std::map<HostId, election::FencingRecord> marks;
   for (const HostId host : hosts) {
-    marks[host] = lost_mark(host, false);
+    marks[host] = fencing_record(host, false);
     marks[host].in_brake = leader_ && leader_->brake().on;
   }
   write_lost(marks, done);
@@ -89,7 +90,7 @@ FencerHooks Agent::fencer_hooks() {
     if (member != nullptr) events_.add("fence", member->name, "host " + member->name + ": " + text);
   };
   hooks.began = [this, tell](HostId host) {
-    fencing_[host] = lost_mark(host, true);
+    fencing_[host] = fencing_record(host, true);
     if (const FenceDevice* device = fence_of(config_, node_.members(), host)) {
       tell(host, "fencing it with " + device->agent);
     }
@@ -105,7 +106,7 @@ FencerHooks Agent::fencer_hooks() {
 }
 
 // That an administrator did this must be found again. (rule 22)
-void Agent::site_recovered(const election::SiteRecovered& it) {
+void Agent::cluster_recovered(const election::ClusterRecovered& it) {
   const std::string text =
       it.here
           ? config_.name + " has made the site anew, and votes alone: site " + it.site +
@@ -127,11 +128,12 @@ void Agent::unmark_returned() {
     if (being_written(lost) || being_written(unjoined)) continue;  // That comes first.
     const election::HostStatus status = node_.host(host.id, now());
     std::vector<election::CatalogChange> changes;
-    if (entries.contains(lost) && (self || !status.lost_mark)) {
+    if (entries.contains(lost) && (self || !status.fencing_record)) {
       changes.push_back({lost, std::nullopt});
       events_.add("host", host.name, "host " + host.name + ": heard again; its loss is taken back");
-    } else if (status.lost_mark && status.lost_mark->in_brake && leader_->brake().away.empty()) {
-      election::LostMark mark = *status.lost_mark;
+    } else if (status.fencing_record && status.fencing_record->in_brake &&
+               leader_->brake().away.empty()) {
+      election::FencingRecord mark = *status.fencing_record;
       mark.in_brake = false;
       changes.push_back({lost, election::encode(mark)});
     }

@@ -62,7 +62,7 @@ void Agent::give_votes() {
 
 // Timing is the catalog's; in the file it is what a new site would begin with, and what
 // `agentd --check` shows.
-api::JoinView Agent::site_settings() const {
+api::JoinView Agent::cluster_settings() const {
   api::JoinView view;
   for (const NetworkConfig& network : config_.networks) {
     view.networks.push_back(

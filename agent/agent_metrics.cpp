@@ -69,7 +69,7 @@ std::string Agent::metrics() const {
   return out.text();
 }
 
-Ailment Agent::ailment() const {
+HostProblem Agent::ailment() const {
   if (stopping_) return {"the agent is being stopped", "start it: systemctl start agentd"};
   if (!node_.leader()) {
     return {"no leader: " + who_is_missing(), "see who answers with: agentctl hosts"};
@@ -114,7 +114,7 @@ void Agent::count(LeaderHooks& hooks) {
   hooks.failed = [this](const std::string& verb, bool refused) {
     ++(refused ? meter_.refusals : meter_.failures)[verb];
   };
-  hooks.breaker_opened = [this](const Breaker& breaker) {
+  hooks.breaker_opened = [this](const CircuitBreaker& breaker) {
     ++meter_.breakers_opened;
     happened({.event = "breaker-open",
               .instance = breaker.instance.value,

@@ -50,7 +50,8 @@ Agent::BootsNow Agent::boots_now(const BootRecord& before) const {
       after.boots[id] = self ? boot_ : status.stamp.boot;
       if (known != before.boots.end() && known->second == after.boots[id]) stayed_on.insert(id);
       if (!reported && before.missing.contains(id)) after.missing.insert(id);
-    } else if (known != before.boots.end() && !status.lost_mark && !(status.heard && reported)) {
+    } else if (known != before.boots.end() && !status.fencing_record &&
+               !(status.heard && reported)) {
       after.boots.insert(*known);
       if (lost) silent.insert(id);
       const bool is_open = !lost && status.liveness != election::Liveness::held && !status.unjoined;
@@ -78,11 +79,11 @@ Agent::BootsNow Agent::boots_now(const BootRecord& before) const {
   return made;
 }
 
-std::optional<Blackout> Agent::blackout() const {
+std::optional<FullOutage> Agent::blackout() const {
   if (now() >= std::max(boots_until_, leads_since_ + config_.boot_wait)) return std::nullopt;
   BootsNow seen = boots_now(boots());
   if (seen.record.missing.empty()) return std::nullopt;
-  return Blackout{std::move(seen.record.missing), std::move(seen.record.declared), seen.until};
+  return FullOutage{std::move(seen.record.missing), std::move(seen.record.declared), seen.until};
 }
 
 void Agent::note_boots() {

@@ -39,13 +39,13 @@ void fill_in(HostFacts& facts, const election::HostStatus& host, Time now) {
   facts.disks_released_at = host.disks_released_at;
   facts.proof_due = host.proof_due;
   facts.unjoined = host.unjoined;
-  if (host.lost_mark) {
-    facts.lost_proof = LostProof::proven;
-    facts.confirmed_lost = !host.lost_mark->fenced;
-    facts.in_brake = host.lost_mark->in_brake;
-    facts.added = host.lost_mark->added;
+  if (host.fencing_record) {
+    facts.lost_proof = FencingStatus::proven;
+    facts.confirmed_lost = !host.fencing_record->fenced;
+    facts.in_brake = host.fencing_record->in_brake;
+    facts.added = host.fencing_record->added;
   } else if (now >= host.disks_released_at) {
-    facts.lost_proof = LostProof::disks_released;
+    facts.lost_proof = FencingStatus::disks_released;
   }
 }
 
@@ -105,7 +105,8 @@ std::vector<api::HostRow> Agent::host_rows() const {
     if (host.heard) heard[host.id] = host.last_heard;
   }
   std::vector<api::HostRow> rows;
-  const Upkeep upkeep = leader_ ? leader_->desired().upkeep() : upkeep_of(node_.local_view());
+  const HostMaintenance upkeep =
+      leader_ ? leader_->desired().upkeep() : maintenance_of(node_.local_view());
   for (const HostFacts& facts : host_facts()) {
     const election::Member* member = node_.members().find(facts.id);
     const Report* report = leader_ ? leader_->report_of(facts.id) : nullptr;
@@ -137,7 +138,7 @@ std::vector<api::HostRow> Agent::host_rows() const {
       }
     }
     if (fencer_) add(fencer_->telling(facts.id));
-    if (node_.is_rival(facts.id, now())) add(rival_site(facts.name));
+    if (node_.is_rival(facts.id, now())) add(rival_cluster(facts.name));
     if (leader_ && facts.id == config_.self) add(votes_alone(node_.members(), node_.committed()));
     if (leader_ == nullptr && facts.id == config_.self) {
       const Report own = worker_->report();
@@ -156,20 +157,20 @@ std::vector<ResourceStatus> Agent::local_status() const {
   Inventory inventory;
   inventory.take(worker_->report(), now());
   const auto hosts = host_facts();
-  World world;
-  world.now = now();
-  world.desired = desired.list();
-  world.unreadable = desired.unreadable();
-  world.recovered = desired.recovered();
-  world.hosts = inventory.views(hosts);
-  world.observed = inventory.observed(hosts);
-  return status(world, plan(world));
+  ClusterState cluster;
+  cluster.now = now();
+  cluster.desired = desired.list();
+  cluster.unreadable = desired.unreadable();
+  cluster.recovered = desired.recovered();
+  cluster.hosts = inventory.views(hosts);
+  cluster.observed = inventory.observed(hosts);
+  return status(cluster, plan(cluster));
 }
 
 // The networks of this host's configuration, and those that others report: they need not be the
 // same everywhere.
-SiteAddresses Agent::site_addresses() const {
-  SiteAddresses site;
+ClusterAddresses Agent::cluster_addresses() const {
+  ClusterAddresses site;
   site.networks = config_.networks;
   for (const election::Member& host : node_.members().all()) {
     const auto endpoint = endpoint_of(host.address);
@@ -209,8 +210,8 @@ std::string Agent::who_is_missing() const {
   return text;
 }
 
-ChronicleHooks Agent::chronicle_hooks() {
-  ChronicleHooks hooks;
+EventReplicationHooks Agent::chronicle_hooks() {
+  EventReplicationHooks hooks;
   hooks.voters = [this] {
     std::vector<HostId> voters;
     for (const HostId host : node_.members().voters()) {
@@ -220,13 +221,13 @@ ChronicleHooks Agent::chronicle_hooks() {
   };
   hooks.votes = [this] { return node_.members().is_voter(config_.self); };
   hooks.name = [this](HostId host) { return node_.members().name(host); };
-  hooks.send = [this](HostId to, const Told& message) { seams_.send(to, message); };
+  hooks.send = [this](HostId to, const ReplicatedEvents& message) { seams_.send(to, message); };
   hooks.keep = seams_.keep_events;
   return hooks;
 }
 
-GuestsHooks Agent::guests_hooks() {
-  GuestsHooks hooks;
+GuestSessionsHooks Agent::guests_hooks() {
+  GuestSessionsHooks hooks;
   hooks.guest = [this](const InstanceName& name, std::string& why) {
     return worker_->guest(name, why);
   };
@@ -277,7 +278,7 @@ RequestHooks Agent::request_hooks() {
     change_members(std::move(members), leaves, std::move(done));
   };
   hooks.local_status = [this] { return local_status(); };
-  hooks.addresses = [this] { return site_addresses(); };
+  hooks.addresses = [this] { return cluster_addresses(); };
   hooks.types = [this] { return types_view(config_.types); };
   hooks.writing = [this] { return !writes_.empty(); };
   hooks.catalog = [this]() -> const election::Catalog& { return node_.committed(); };
@@ -297,7 +298,7 @@ RequestHooks Agent::request_hooks() {
   };
   hooks.committed = [this]() -> const election::Catalog& { return node_.committed(); };
   hooks.wall_seconds = wall_seconds;
-  hooks.site_settings = [this] { return site_settings(); };
+  hooks.cluster_settings = [this] { return cluster_settings(); };
   hooks.stored = [this] { return node_.local_view().stamp; };
   hooks.recovery_refused = [this](const std::set<HostId>& lost) {
     return node_.recovery_refused(now(), lost);

@@ -54,15 +54,15 @@ LibvirtConfig provider_config(const Config& config) {
   return made;
 }
 
-SocketPassageConfig passage_config(const Config& config) {
+SocketTunnelConfig tunnel_config(const Config& config) {
   return {provider_config(config).migration_folder,
           [uri = config.hypervisor] { return hypervisor_socket(uri); }};
 }
 
 std::unique_ptr<Guard> make_guard(const Config& config, const std::string& boot) {
   if (config.guard.require) {
-    return std::make_unique<GuardLink>(
-        GuardLinkConfig{config.guard.page, boot, config.guard.program});
+    return std::make_unique<GuardClient>(
+        GuardClientConfig{config.guard.page, boot, config.guard.program});
   }
   log::warning(
       "no guard looks after this host's VMs (guard: {require: false}): when it is cut off they run "
@@ -85,7 +85,7 @@ class Daemon::Impl {
         hooks_(executor_, hooks_in(config.hooks)),
         agent_(config, boot_, seams()),
         transport_(io, transport_config(config), transport_events()),
-        passage_(io, passage_config(config), passage_hooks()),
+        passage_(io, tunnel_config(config), tunnel_hooks()),
         server_(std::make_unique<api::Server>(
             io, config.socket,
             api::find_groups(config.operators, !config.operators_given, config.readers),
@@ -93,7 +93,7 @@ class Daemon::Impl {
               agent_.request(request, answer);
             })) {
     if (!config.http.address.empty()) {
-      web_ = std::make_unique<Web>(
+      web_ = std::make_unique<TcpListener>(
           io, config.http, [this](const api::ApiRequest& request, const api::Answer& answer) {
             agent_.request(request, answer);
           });
@@ -165,7 +165,7 @@ class Daemon::Impl {
 
   Transport::Events transport_events() {
     return {[this](HostId from, PeerMessage message) {
-              if (auto* part = std::get_if<PassagePart>(&message)) {
+              if (auto* part = std::get_if<TunnelPart>(&message)) {
                 return passage_.received(from, std::move(*part));
               }
               agent_.received(from, std::move(message));
@@ -181,8 +181,8 @@ class Daemon::Impl {
             [](const std::string& line) { log::info(line); }};
   }
 
-  SocketPassageHooks passage_hooks() {
-    return {[this](HostId to, const PassagePart& part) { return transport_.send(to, part); },
+  SocketTunnelHooks tunnel_hooks() {
+    return {[this](HostId to, const TunnelPart& part) { return transport_.send(to, part); },
             [this](HostId other, bool is) { transport_.set_passing(other, is); },
             [](const std::string& line) { log::info(line); }};
   }
@@ -190,16 +190,16 @@ class Daemon::Impl {
   asio::io_context& io_;
   const std::string boot_;
   SqliteStore store_;
-  EventFile events_;
+  EventStore events_;
   const std::unique_ptr<Provider> provider_;
   const std::unique_ptr<Guard> guard_;
   AsioExecutor executor_;  // Behind the provider: its pool is idle before that goes.
-  Hooks hooks_;
+  EventHooks hooks_;
   Agent agent_;  // Sends nothing before start(), so the transport may come after it.
   Transport transport_;
-  SocketPassage passage_;
+  SocketTunnel passage_;
   std::unique_ptr<api::Server> server_;
-  std::unique_ptr<Web> web_;
+  std::unique_ptr<TcpListener> web_;
   std::vector<Peer> peers_;  // The members, as the agent last named them.
   int exit_code_ = 0;
 };

@@ -102,7 +102,7 @@ void Node::State::step(Time now, HostId from, const Message& message) {
 void Node::State::expire(Time now) {
   last_now = now;
   // Steps down when authority ends, for ever in this term. (rules 8, 10)
-  if (lead && !has_authority(now)) give_up(now);
+  if (lead && !has_leader_lease(now)) give_up(now);
   if (candidacy && now >= candidacy->deadline) end_candidacy(now);
   if (!lead && known_leader && now >= known_until) set_leader(std::nullopt, now);
 }
@@ -205,7 +205,7 @@ void Node::State::change_catalog(const CatalogDelta& delta) {
 Shortage Node::State::shortage(Time now) const {
   const auto among = [&](const std::vector<HostId>& voters) {
     Shortage shortage;
-    shortage.needed = majority_of(voters.size());
+    shortage.needed = quorum_of(voters.size());
     shortage.voters = voters.size();
     for (const HostId id : voters) {
       const auto heard = last_heard.find(id);
@@ -273,7 +273,7 @@ std::optional<RecoveryRefusal> Node::recovery_refused(Time now,
 
 Output Node::recover(Time now, const Recovery& recovery) {
   state_->expire(now);
-  state_->recover_site(now, recovery);
+  state_->recover_cluster(now, recovery);
   state_->advance(now);
   check_invariants(*this, now);
   return state_->finish();
@@ -321,11 +321,11 @@ Role Node::role() const {
 
 std::optional<Term> Node::leader() const { return state_->known_leader; }
 Term Node::term() const { return std::max(state_->record.promised, state_->record.last_led); }
-bool Node::has_authority(Time now) const { return state_->has_authority(now); }
+bool Node::has_leader_lease(Time now) const { return state_->has_leader_lease(now); }
 bool Node::ready(Time now) const {
-  return state_->has_authority(now) && state_->lead->phase == Phase::ready;
+  return state_->has_leader_lease(now) && state_->lead->phase == Phase::ready;
 }
-Time Node::authority_until() const {
+Time Node::leader_lease_until() const {
   return state_->lead ? state_->lead->authority.until() : Time{};
 }
 std::optional<Beat> Node::newest_beat() const {
@@ -341,18 +341,18 @@ std::optional<Duration> Node::age_of(const Beat& beat, Time now) const {
 Shortage Node::shortage(Time now) const { return state_->shortage(now); }
 const Members& Node::members() const { return state_->members; }
 const Timing& Node::timing() const { return state_->timing; }
-bool Node::permit_valid(Time now) const { return state_->permit.valid(now); }
+bool Node::host_lease_valid(Time now) const { return state_->permit.valid(now); }
 Term Node::permit_term() const { return state_->permit.heard(); }
 std::uint64_t Node::permit_spell(Time now) const { return state_->permit.spell(now); }
 Time Node::deadline() const { return state_->permit.deadline(); }
 
 std::vector<HostStatus> Node::hosts(Time now) const {
   std::vector<HostStatus> all;
-  if (!has_authority(now)) return all;
+  if (!has_leader_lease(now)) return all;
   const Leadership& lead = *state_->lead;
-  std::optional<Marks> unmarked;
+  std::optional<FencingRecords> unmarked;
   if (lead.phase == Phase::ready && !any_marked(lead.committed))
-    unmarked = Marks{lead.term, false, {}, false};
+    unmarked = FencingRecords{lead.term, false, {}, false};
   all.reserve(state_->members.all().size());
   for (const Member& member : state_->members.all()) {
     if (member.id == state_->config.self) continue;
@@ -364,7 +364,7 @@ std::vector<HostStatus> Node::hosts(Time now) const {
 }
 
 HostStatus Node::host(HostId id, Time now) const {
-  if (!has_authority(now)) return {};
+  if (!has_leader_lease(now)) return {};
   return state_->lead->permits.status(id, now, state_->patient_timing(now), state_->marks(id),
                                       state_->config.mutations);
 }

@@ -21,9 +21,10 @@
 //    called. That is enough: a promise counts from its check in memory, and nothing that depends on
 //    it leaves before it is on disk. Never drop an Output that has a persist; messages alone may be
 //    dropped.
-//  * Before each effect (command sent, write acknowledged, read answered) ask has_authority with a
+//  * Before each effect (command sent, write acknowledged, read answered) ask has_leader_lease with
+//  a
 //    fresh clock. (rule 10) A write is acknowledged by the fact WriteCommitted, and only if
-//    has_authority(now) is still true when it is handled; otherwise its outcome is unknown.
+//    has_leader_lease(now) is still true when it is handled; otherwise its outcome is unknown.
 //
 // One thread. Time is nanoseconds.
 #pragma once
@@ -83,13 +84,13 @@ std::string to_string(const Shortage& shortage, const Members& members);
 struct LeaderChanged {
   std::optional<Term> leader;
 };  // Term::owner leads, as far as this host knows.
-struct AuthorityBegan {
+struct LeaderLeaseBegan {
   Term term;
 };  // This host leads; the catalog is not recovered yet.
 struct LeadershipReady {
   Term term;
 };  // It is recovered: now the leader acts. (rule 5)
-struct AuthorityEnded {
+struct LeaderLeaseEnded {
   Term term;
 };
 struct CatalogCommitted {
@@ -109,7 +110,7 @@ enum class RefusalReason {
   recovering,
   too_many,
   changing,      // Another change of the members is not finished. (rule 23)
-  invalid,       // mistakes_of_change(), or a write of members_key by propose().
+  invalid,       // errors_of_change(), or a write of members_key by propose().
   voter_silent,  // The host that is to vote does not answer, or cannot be given the catalog.
   no_majority,   // Too few of the voters that would be needed answer.
 };
@@ -140,25 +141,25 @@ struct InventoryDigest {
 struct MembersChanged {
   Members members;
 };  // Node::members() did: whom to listen to, and where they are.
-struct SiteFounded {
+struct ClusterFounded {
   std::string site;
 };  // This host started the site. (rule 22)
 struct StateJoined {
   std::string site;
   Stamp catalog;
 };  // This host got its state. (rule 22)
-struct SiteRecovered {
+struct ClusterRecovered {
   std::string former, site;
   bool here = false;  // By this host; otherwise it has joined what another made anew.
 };                    // This host belongs to another site now. (rule 22)
-struct RivalSite {
+struct RivalCluster {
   HostId by;
   std::string site;
 };  // `by` leads a site that was made out of this one, which lives. Told once. (rule 22)
-using Fact = std::variant<LeaderChanged, AuthorityBegan, LeadershipReady, AuthorityEnded,
+using Fact = std::variant<LeaderChanged, LeaderLeaseBegan, LeadershipReady, LeaderLeaseEnded,
                           CatalogCommitted, WriteCommitted, WriteUnknown, WriteRefused, HostHeard,
                           HostSuspect, HostHeld, HostLost, InventoryDigest, MembersChanged,
-                          SiteFounded, StateJoined, SiteRecovered, RivalSite>;
+                          ClusterFounded, StateJoined, ClusterRecovered, RivalCluster>;
 
 struct Output {
   Persist persist;  // persist.empty(): nothing to write.
@@ -247,11 +248,11 @@ class Node {
 
   // Who leads
   Role role() const;
-  std::optional<Term> leader() const;  // As far as known here; its owner leads.
-  Term term() const;                   // The highest this host has promised or heard.
-  bool has_authority(Time now) const;  // Ask with a fresh clock, at each effect. (rule 10)
-  bool ready(Time now) const;          // Authority, and the catalog recovered: may act. (rule 5)
-  Time authority_until() const;        // Zero: none.
+  std::optional<Term> leader() const;     // As far as known here; its owner leads.
+  Term term() const;                      // The highest this host has promised or heard.
+  bool has_leader_lease(Time now) const;  // Ask with a fresh clock, at each effect. (rule 10)
+  bool ready(Time now) const;             // Authority, and the catalog recovered: may act. (rule 5)
+  Time leader_lease_until() const;        // Zero: none.
   std::optional<Beat> newest_beat() const;  // Of leader(), where it is another host.
   // Since that one was sent, as the leader in its term; none: it is not of this leadership.
   std::optional<Duration> age_of(const Beat& beat, Time now) const;
@@ -260,8 +261,9 @@ class Node {
   const Timing& timing() const;       // In force.
 
   // This host's permit
-  bool permit_valid(Time now) const;  // Of the highest term heard, by a fresh clock. (rules 12, 17)
-  Term permit_term() const;           // The highest term a heartbeat was heard from. (rule 12)
+  bool host_lease_valid(
+      Time now) const;       // Of the highest term heard, by a fresh clock. (rules 12, 17)
+  Term permit_term() const;  // The highest term a heartbeat was heard from. (rule 12)
   std::uint64_t permit_spell(Time now) const;  // Which unbroken stretch; 0: none. (rule 17)
   Time deadline() const;  // Until when its VMs may run: for the guard. (rules 12, 13)
 

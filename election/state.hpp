@@ -59,14 +59,14 @@ struct Leadership {
   Leadership(Term t, const Members& members, HostId self) : term(t), authority(members, self) {}
 
   Term term;
-  Authority authority;
+  LeaderLease authority;
   Time first_authority{};     // When the majority was complete. (rule 15)
   std::set<HostId> accepted;  // The others get the Coordinator again.
   std::uint64_t seq = 0;
   Time next_heartbeat{};
   Time next_bump{};  // Not more often is a higher promise met by a new Coordinator.
 
-  PermitLedger permits;
+  HostLeaseLedger permits;
   std::map<HostId, Liveness> reported;  // The last fact about each host.
   Timing former;                        // Before it got shorter: silence is judged by it until
   Time former_until{};                  // everybody was asked at the new pace.
@@ -171,20 +171,20 @@ struct Node::State {
   void check_elected(Time now);
   void repeat_coordinator(Time now);
   void elected(Time now);
-  void assume_permits(Time now, const Candidacy& won);
+  void assume_host_leases(Time now, const Candidacy& won);
 
   // leader.cpp
-  bool has_authority(Time now) const { return lead && now < lead->authority.until(); }
+  bool has_leader_lease(Time now) const { return lead && now < lead->authority.until(); }
   void give_up(Time now, HostId successor = {});
   void end_candidacy(Time now);
   void end_leadership(Time now);
   void lower_own_deadline(Time now);
-  void authority_moved();
+  void leader_lease_moved();
   void lead_on(Time now);
   void heartbeat(Time now);
   void on(Time now, HostId from, const HeartbeatAck& message);
   void meet_higher_promise(Time now, Term promised);
-  std::optional<Marks> marks(HostId host) const;
+  std::optional<FencingRecords> marks(HostId host) const;
   void review_host(Time now, HostId host);
   void review_hosts(Time now);
 
@@ -218,8 +218,8 @@ struct Node::State {
   bool left_alone(Time now) const;
   bool calls_home(const Message& message) const;
   std::optional<RecoveryRefusal> recovery_refused(Time now, const std::set<HostId>& lost) const;
-  void leave_site(Time now, const std::string& site);
-  void recover_site(Time now, const Recovery& recovery);
+  void leave_cluster(Time now, const std::string& site);
+  void recover_cluster(Time now, const Recovery& recovery);
   bool ignores_call(Time now, HostId from);
   void called(Time now);
   bool join_recovered(Time now);
@@ -243,9 +243,9 @@ struct Node::State {
   std::map<HostId, std::uint64_t>
       dead;  // By owner: terms up to this counter were released. (rule 8)
   std::map<HostId, Time> last_heard;
-  Patience patience;
+  ElectionTimeouts patience;
   Grant grant;
-  PermitHolder permit;
+  HostLease permit;
   bool guarded = true;
   std::optional<Term> known_leader;
   Time known_until{};

@@ -47,19 +47,21 @@ std::string double_quoted(std::string_view text) {
 
 // Single quotes keep everything as it is; only control characters need the escapes of double
 // quotes.
-std::string quoted(std::string_view text) {
+std::string puppet_string(std::string_view text) {
   const bool control = std::any_of(text.begin(), text.end(), is_control);
   return control ? double_quoted(text) : single_quoted(text);
 }
 
-std::string key_text(const std::string& key) { return needs_no_quotes(key) ? key : quoted(key); }
+std::string key_text(const std::string& key) {
+  return needs_no_quotes(key) ? key : puppet_string(key);
+}
 
 struct OneLine {
   std::string operator()(std::monostate) const { return "undef"; }
   std::string operator()(bool value) const { return value ? "true" : "false"; }
   std::string operator()(std::int64_t value) const { return std::to_string(value); }
   std::string operator()(double value) const { return print_double(value); }
-  std::string operator()(const std::string& value) const { return quoted(value); }
+  std::string operator()(const std::string& value) const { return puppet_string(value); }
   std::string operator()(const Array& value) const {
     std::string text = "[";
     for (const Value& item : value) {
@@ -104,7 +106,7 @@ void append_value(std::string& out, const Value& value, std::size_t indent) {
 void append_declaration(std::string& out, const Declaration& declaration) {
   std::size_t longest = 0;
   for (const Entry& entry : declaration.attributes) longest = std::max(longest, entry.key.size());
-  out += declaration.type + " { " + quoted(declaration.title) + ":\n";
+  out += declaration.type + " { " + puppet_string(declaration.title) + ":\n";
   for (const Entry& entry : declaration.attributes) {
     out += "  " + entry.key + std::string(longest - entry.key.size(), ' ') + " => ";
     const auto* text = std::get_if<std::string>(&entry.value.data);

@@ -64,7 +64,7 @@ void append_escaped(std::string& out, std::string_view character) {
   if (code[0] == '\0') out += character;
 }
 
-std::string quoted(const std::string& text) {
+std::string yaml_string(const std::string& text) {
   std::string out = "\"";
   for (std::string_view rest = text; !rest.empty();) {
     const std::size_t length = std::max<std::size_t>(1, utf8_length(rest));
@@ -74,7 +74,9 @@ std::string quoted(const std::string& text) {
   return out + "\"";
 }
 
-std::string string_text(const std::string& text) { return is_plain(text) ? text : quoted(text); }
+std::string string_text(const std::string& text) {
+  return is_plain(text) ? text : yaml_string(text);
+}
 
 // The value on one line.
 struct Flow {

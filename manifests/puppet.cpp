@@ -57,7 +57,7 @@ struct Reader {
     // A second complaint about the same place says nothing new.
     if (rest_is_lost || !mistakes.insert(stop.offset).second) return;
     model.report(mistake(source.at(stop.offset), stop.what, stop.expected));
-    rest_is_lost = stop.last || model.too_many_mistakes() || rest(stop.offset).substr(0, 2) == "/*";
+    rest_is_lost = stop.last || model.too_many_errors() || rest(stop.offset).substr(0, 2) == "/*";
   }
 
   // Where something unexpected follows a string of several lines, that string has swallowed what

@@ -15,7 +15,7 @@ namespace cierzo::manifests::grammar {
 using namespace tao::pegtl;
 
 template <typename Rule>
-struct need : sor<Rule, raise<Rule>> {};
+struct need : sor<Rule, tao::pegtl::raise<Rule>> {};
 
 struct line_comment : seq<one<'#'>, until<eolf>> {};
 struct closed_comment : seq<string<'/', '*'>, until<string<'*', '/'>>> {
@@ -40,7 +40,7 @@ struct reference : upper {
   static constexpr const char* expected =
       "references and names of types are no values here; in quotes it is a string";
 };
-struct no_reference : seq<at<upper>, raise<reference>> {};
+struct no_reference : seq<at<upper>, tao::pegtl::raise<reference>> {};
 struct variable_name : seq<opt<two<':'>>, list<plus<identifier_other>, two<':'>>> {
   static constexpr const char* expected = "expected a variable's name after '$'";
 };
@@ -172,7 +172,7 @@ struct plain_resource : not_at<one<'@'>> {
       "virtual and exported resources are not read; write the resource without '@'";
 };
 struct statement
-    : seq<need<plain_resource>, sor<assignment, resource, defaults, raise<statement>>> {
+    : seq<need<plain_resource>, sor<assignment, resource, defaults, tao::pegtl::raise<statement>>> {
   static constexpr const char* expected =
       "expected a resource, as in: type { 'title': name => value }";
 };

@@ -73,7 +73,7 @@ class PuppetModel {
   // A variable whose value could not be read counts as assigned: its uses are no mistakes.
   void abandon_statement();
   void abandon_body();
-  [[nodiscard]] bool too_many_mistakes() const {
+  [[nodiscard]] bool too_many_errors() const {
     return parsed_.diagnostics.size() > diagnostics_max;
   }
 

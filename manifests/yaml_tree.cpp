@@ -19,7 +19,7 @@ namespace {
 
 // yaml-cpp gives one byte for the escapes \_ (U+00A0) and \N (U+0085), which is no UTF-8. All else
 // in a scalar is, so such a byte can be nothing else.
-std::string with_latin_escapes_mended(std::string_view text) {
+std::string with_latin_escapes_fixed(std::string_view text) {
   std::string mended;
   while (!text.empty()) {
     const std::size_t length = utf8_length(text);
@@ -106,7 +106,7 @@ class TreeBuilder : public YAML::EventHandler {
     check_tag(mark, tag);
     YamlNode scalar = node(YamlNode::Kind::scalar, mark);
     scalar.quoted = tag == "!";  // yaml-cpp's mark of a quoted or block scalar; a plain one has "?"
-    scalar.text = with_latin_escapes_mended(value);
+    scalar.text = with_latin_escapes_fixed(value);
     if (scalar.quoted) check_quotes(mark);
     if (value.find('\0') != std::string::npos) {
       diagnostics_.push_back(mistake(scalar.at, "a NUL in a string", "no value can hold one"));
@@ -289,7 +289,7 @@ std::optional<Diagnostic> unprintable(const Source& source) {
 }
 
 // yaml-cpp's own words, or the cause where it is plain to see.
-Diagnostic syntax_mistake(const Source& source, Position at, const YAML::Exception& error) {
+Diagnostic syntax_error(const Source& source, Position at, const YAML::Exception& error) {
   const std::string_view text = source.text();
   if (!error.mark.is_null()) {
     const std::size_t place = std::min(text.size(), static_cast<std::size_t>(error.mark.pos));
@@ -314,7 +314,7 @@ void read_events(const Source& source, TreeBuilder& builder, std::vector<Diagnos
   } catch (const Stop&) {
     // The builder has said so.
   } catch (const YAML::Exception& error) {
-    diagnostics.push_back(syntax_mistake(source, builder.place(error.mark), error));
+    diagnostics.push_back(syntax_error(source, builder.place(error.mark), error));
   }
 }
 

@@ -93,7 +93,7 @@ void Requests::answer_here(api::Route what, const api::Answer& answer) const {
   if (what == api::Route::live) {
     return answer(api::not_found("/v1/live: not on this socket", "use http.listen of agentd.yaml"));
   }
-  const Ailment ailment = what == api::Route::health ? hooks_.ailment() : Ailment{};
+  const HostProblem ailment = what == api::Route::health ? hooks_.ailment() : HostProblem{};
   if (!ailment.what.empty()) return answer(api::unwell(ailment.what, ailment.next));
   answer({200, api::to_json(api::VersionView{software_, host_})});
 }

@@ -83,15 +83,15 @@ Confirmed to_confirm(const std::vector<std::string>& names, const std::vector<Ho
 
 // What a lost host may run all the same: what it has reported, and what it was told to start since.
 // One that this leader never heard may run anything that is declared so. (rule 14)
-std::set<std::string> unproven_on(const World& world, const HostView& lost) {
+std::set<std::string> unproven_on(const ClusterState& cluster, const HostView& lost) {
   std::set<std::string> names;
-  for (const Observed& observed : world.observed) {
+  for (const Observed& observed : cluster.observed) {
     const bool ran = observed.host == lost.id && observed.presence != Presence::absent;
     if (ran && may_run_on(lost, observed)) {
       names.insert(observed.name.value);
     }
   }
-  for (const InFlight& sent : world.in_flight) {
+  for (const InFlight& sent : cluster.in_flight) {
     const auto* start =
         sent.action.on == lost.id ? std::get_if<StartVm>(&sent.action.work) : nullptr;
     if (start != nullptr && may_run_on(lost, start->instance)) {
@@ -99,7 +99,7 @@ std::set<std::string> unproven_on(const World& world, const HostView& lost) {
     }
   }
   if (lost.inventory_known) return names;
-  for (const DesiredResource& desired : world.desired) {
+  for (const DesiredResource& desired : cluster.desired) {
     for (const Instance& instance : desired.instances) {
       if (may_run_on(lost, instance)) names.insert(instance.name.value);
     }
@@ -108,7 +108,7 @@ std::set<std::string> unproven_on(const World& world, const HostView& lost) {
 }
 
 HostTies ties_of(const Leader& leader, const std::vector<HostFacts>& hosts, HostId host) {
-  const World world = leader.world();
+  const ClusterState cluster = leader.cluster();
   HostTies ties;
   // Of a witness, which is no part of that world.
   const Report* report = leader.report_of(host);
@@ -117,22 +117,22 @@ HostTies ties_of(const Leader& leader, const std::vector<HostFacts>& hosts, Host
   });
   ties.alive = ties.heard && report != nullptr && report->surveyed && report->hypervisor_answers;
   std::set<std::string> names;
-  for (const HostView& view : world.hosts) {
+  for (const HostView& view : cluster.hosts) {
     if (view.id != host) continue;
     ties.lost = view.state == HostState::lost;
     ties.known = ties.heard && view.inventory_known;
     ties.alive = ties.known && view.hypervisor_answers;
     if (!ties.lost) continue;
-    ties.disks = instances_awaiting(world, host);
-    names = unproven_on(world, view);
+    ties.disks = instances_awaiting(cluster, host);
+    names = unproven_on(cluster, view);
     ties.instances.assign(names.begin(), names.end());
     return ties;
   }
-  for (const Observed& observed : world.observed) {
+  for (const Observed& observed : cluster.observed) {
     const bool there = observed.presence != Presence::absent || observed.overlay;
     if (observed.host == host && there) names.insert(observed.name.value);
   }
-  for (const InFlight& sent : world.in_flight) {
+  for (const InFlight& sent : cluster.in_flight) {
     if (sent.action.on == host) names.insert(sent.action.instance.value);
   }
   ties.instances.assign(names.begin(), names.end());
@@ -141,7 +141,7 @@ HostTies ties_of(const Leader& leader, const std::vector<HostFacts>& hosts, Host
 
 }  // namespace
 
-Requests::Requests(Executor& executor, Events& events, std::string software, std::string host,
+Requests::Requests(Executor& executor, EventLog& events, std::string software, std::string host,
                    RequestHooks hooks)
     : executor_(executor),
       events_(events),
@@ -168,7 +168,7 @@ api::StatusView Requests::status_view(const api::Target& target) const {
     view.leader = hooks_.leader_view();
     view.brake = leader->brake().reason;
     if (leader->desired().upkeep().maintenance.contains(HostId{})) {
-      view.maintenance = site_in_maintenance(leader->maintenance_left(HostId{}));
+      view.maintenance = cluster_in_maintenance(leader->maintenance_left(HostId{}));
     }
   } else {
     view.local_view = true;
@@ -179,9 +179,9 @@ api::StatusView Requests::status_view(const api::Target& target) const {
     view.resources = resource_rows(hooks_.local_status(), hooks_.host_facts());
     return view;
   }
-  World now = leader->world();
+  ClusterState now = leader->cluster();
   view.resources = resource_rows(cierzo::status(now, cierzo::plan(now)), hooks_.host_facts());
-  view.reserve = lacking_reserve(std::move(now));
+  view.reserve = missing_failover_capacity(std::move(now));
   return view;
 }
 
@@ -210,7 +210,7 @@ void Requests::lead(Leader& leader, const api::ApiRequest& request, const api::T
     case api::Route::images:
       return images(leader, answer);
     case api::Route::disks:
-      return answer(ok(api::to_json(list_retained_disks(leader.world()))));
+      return answer(ok(api::to_json(list_retained_disks(leader.cluster()))));
     case api::Route::restore_disk:
     case api::Route::abandon_disk:
       return change_disk(leader, request, target, answer);

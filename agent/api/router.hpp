@@ -30,7 +30,7 @@ enum class WriteOutcome { committed, unknown, refused, busy, rejected };  // The
 using WriteDone = std::function<void(WriteOutcome, const std::string& why)>;
 
 // Why a host does not take part as it should, and what to do; empty: it does.
-struct Ailment {
+struct HostProblem {
   std::string what, next;
 };
 
@@ -58,8 +58,8 @@ struct RequestHooks {
   std::function<std::vector<ResourceStatus>()>
       local_status;  // Without a leader: what this host knows.
   std::function<api::TypesView()> types;
-  std::function<SiteAddresses()> addresses;    // What guests may have, and what is taken.
-  std::function<election::Members()> members;  // In force.
+  std::function<ClusterAddresses()> addresses;  // What guests may have, and what is taken.
+  std::function<election::Members()> members;   // In force.
   // `leaves` gets nothing to run from now on, unless it fails. (rule 23)
   std::function<void(std::vector<election::Member>, HostId leaves, WriteDone)> change_members;
   std::function<std::string(HostId)> held_run;  // The run of that host's agent, as it reported it.
@@ -75,9 +75,9 @@ struct RequestHooks {
   // has that is the same everywhere.
   std::function<const election::Catalog&()> committed;
   std::function<std::int64_t()> wall_seconds;
-  std::function<api::JoinView()> site_settings;
+  std::function<api::JoinView()> cluster_settings;
   std::function<std::string()> metrics;  // The text of /metrics.
-  std::function<Ailment()> ailment;      // Of this host, for /health.
+  std::function<HostProblem()> ailment;  // Of this host, for /health.
   // Writes down that an administrator says these hosts are down. (rule 14)
   std::function<void(const std::vector<HostId>&, WriteDone)> confirm_lost;
   std::function<void(HostId successor)> hand_over;  // Gives up leading in its favour.
@@ -85,7 +85,7 @@ struct RequestHooks {
 
 class Requests {
  public:
-  Requests(Executor& executor, Events& events, std::string software, std::string host,
+  Requests(Executor& executor, EventLog& events, std::string software, std::string host,
            RequestHooks hooks);
 
   // From the control socket.
@@ -182,7 +182,7 @@ class Requests {
   [[nodiscard]] api::StatusView status_view(const api::Target& target) const;
 
   Executor& executor_;
-  Events& events_;
+  EventLog& events_;
   std::string software_, host_;
   RequestHooks hooks_;
   std::map<std::string, Waiting> waiting_;

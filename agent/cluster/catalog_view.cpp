@@ -38,7 +38,7 @@ std::string resource_key(const ResourceName& name) { return resource_prefix + na
 
 std::string type_key(const std::string& digest) { return type_prefix + digest; }
 
-std::string breaker_key(const BreakerKey& key) {
+std::string breaker_key(const CircuitBreakerKey& key) {
   return breaker_prefix + key.first.value + "/" + key.second.value;
 }
 
@@ -60,8 +60,8 @@ std::string drain_key(HostId host) { return drain_prefix + std::to_string(host.v
 
 std::string maintenance_key(HostId host) { return maintenance_prefix + std::to_string(host.value); }
 
-Upkeep upkeep_of(const election::Catalog& catalog) {
-  Upkeep upkeep;
+HostMaintenance maintenance_of(const election::Catalog& catalog) {
+  HostMaintenance upkeep;
   std::string error;
   for_hosts(catalog, drain_prefix, [&](HostId host, const std::string& bytes) {
     upkeep.drained[host] = decode_drain(bytes, error).value_or(HostDrain::keep_disks);
@@ -75,7 +75,7 @@ Upkeep upkeep_of(const election::Catalog& catalog) {
 }
 
 void Desired::update(const election::Catalog& catalog) {
-  upkeep_ = upkeep_of(catalog);
+  upkeep_ = maintenance_of(catalog);
   mistakes_.clear();
   unreadable_.clear();
   update_types(catalog);

@@ -25,7 +25,7 @@ namespace cierzo {
 
 [[nodiscard]] std::string resource_key(const ResourceName& name);
 [[nodiscard]] std::string type_key(const std::string& digest);
-[[nodiscard]] std::string breaker_key(const BreakerKey& key);
+[[nodiscard]] std::string breaker_key(const CircuitBreakerKey& key);
 [[nodiscard]] std::string outputs_key(const RoleKey& key);
 // The change that stores the record, or deletes it if it is blank.
 [[nodiscard]] election::CatalogChange store_disk_record(const DiskRecord& record);
@@ -36,13 +36,13 @@ inline constexpr const char* move_key = "move";
 
 // What an administrator does with hosts. Of one that cannot be read it is as if he did: nothing is
 // done there that he may not want.
-struct Upkeep {
+struct HostMaintenance {
   std::map<HostId, HostDrain> drained;
   std::map<HostId, MaintenanceRecord> maintenance;  // Of nobody: of the whole site.
   std::optional<Move> move;                         // agentctl rebalance
-  bool operator==(const Upkeep&) const = default;
+  bool operator==(const HostMaintenance&) const = default;
 };
-[[nodiscard]] Upkeep upkeep_of(const election::Catalog& catalog);
+[[nodiscard]] HostMaintenance maintenance_of(const election::Catalog& catalog);
 
 class Desired {
  public:
@@ -61,7 +61,9 @@ class Desired {
   // Resources that the catalog declares and that are left out: what runs of them is not undeclared.
   [[nodiscard]] const std::set<ResourceName>& unreadable() const { return unreadable_; }
 
-  [[nodiscard]] const std::map<BreakerKey, Breaker>& breakers() const { return breakers_; }
+  [[nodiscard]] const std::map<CircuitBreakerKey, CircuitBreaker>& breakers() const {
+    return breakers_;
+  }
   [[nodiscard]] const std::map<InstanceName, DiskRecord>& disk_records() const {
     return disk_records_;
   }
@@ -71,7 +73,7 @@ class Desired {
   // counts as not wanted. Nothing where that is so already. (rule 22)
   [[nodiscard]] std::vector<election::CatalogChange> settling(const ResourceName& name) const;
 
-  [[nodiscard]] const Upkeep& upkeep() const { return upkeep_; }
+  [[nodiscard]] const HostMaintenance& upkeep() const { return upkeep_; }
 
   // As plan() wants it: ordered by name.
   [[nodiscard]] std::vector<DesiredResource> list() const;
@@ -93,14 +95,14 @@ class Desired {
   std::map<std::string, Seen> seen_;  // Key -> what it was made of.
   std::map<ResourceName, DesiredResource> resources_;
   std::map<std::string, std::shared_ptr<const Type>> types_;  // By digest.
-  std::map<BreakerKey, Breaker> breakers_;
+  std::map<CircuitBreakerKey, CircuitBreaker> breakers_;
   std::map<InstanceName, DiskRecord> disk_records_;
   std::map<ResourceName, std::map<RoleKey, Outputs>> outputs_;
   std::set<std::string> history_types_;
   std::vector<std::string> mistakes_;
   std::set<ResourceName> unreadable_;
   std::optional<Recovered> recovered_;
-  Upkeep upkeep_;
+  HostMaintenance upkeep_;
 };
 
 // Of a host that is held: what it ran. Empty where nothing was written down.

@@ -45,19 +45,21 @@ bool names(std::string_view text, std::string_view word) {
 
 }  // namespace
 
-Events::Events(std::string source, std::string host)
+EventLog::EventLog(std::string source, std::string host)
     : source_(std::move(source)), host_(std::move(host)) {}
 
-void Events::add(const std::string& kind, const std::string& subject, const std::string& message) {
+void EventLog::add(const std::string& kind, const std::string& subject,
+                   const std::string& message) {
   tell(kind, subject, message, false);
 }
 
-void Events::note(const std::string& kind, const std::string& subject, const std::string& message) {
+void EventLog::note(const std::string& kind, const std::string& subject,
+                    const std::string& message) {
   tell(kind, subject, message, true);
 }
 
-void Events::tell(const std::string& kind, const std::string& subject, const std::string& message,
-                  bool note) {
+void EventLog::tell(const std::string& kind, const std::string& subject, const std::string& message,
+                    bool note) {
   log::info(message, {{"kind", kind}, {"subject", subject}});
   // Notes have numbers of their own: others would wait for them in vain.
   const std::uint64_t number = note ? ++notes_ : ++own_;
@@ -65,7 +67,7 @@ void Events::tell(const std::string& kind, const std::string& subject, const std
        note);
 }
 
-bool Events::take(Event event) {
+bool EventLog::take(Event event) {
   if (event.process.empty() || event.process == source_ || event.number == 0) return false;
   const auto known = numbers_.find(event.process);
   if (known != numbers_.end() && known->second.contains(event.number)) return false;
@@ -73,7 +75,7 @@ bool Events::take(Event event) {
   return true;
 }
 
-void Events::push(Event event, bool note) {
+void EventLog::push(Event event, bool note) {
   if (event.message.size() > event_bytes_max) {
     event.message.resize(event_bytes_max);
     event.message += "...";
@@ -92,12 +94,12 @@ void Events::push(Event event, bool note) {
   for (const auto& [id, call] : std::exchange(waiting_, {})) call();
 }
 
-std::uint64_t Events::on_next(std::function<void()> call) {
+std::uint64_t EventLog::on_next(std::function<void()> call) {
   waiting_[next_waiting_] = std::move(call);
   return next_waiting_++;
 }
 
-api::EventsView Events::list(const Wanted& wanted) const {
+api::EventsView EventLog::list(const Filter& wanted) const {
   std::vector<const Row*> found;
   for (const Row& row : rows_) {
     const bool shown = row.sequence > wanted.after && row.event.at >= wanted.since;
@@ -115,7 +117,7 @@ api::EventsView Events::list(const Wanted& wanted) const {
   return view;
 }
 
-std::vector<api::EventRow> Events::own(std::uint64_t after) const {
+std::vector<api::EventRow> EventLog::own(std::uint64_t after) const {
   std::vector<api::EventRow> found;
   for (auto row = rows_.rbegin(); row != rows_.rend() && row->sequence > after; ++row) {
     const bool is_own = row->note || row->event.process == source_;
@@ -125,7 +127,7 @@ std::vector<api::EventRow> Events::own(std::uint64_t after) const {
   return found;
 }
 
-std::vector<Event> Events::heard(std::uint64_t after, bool own_only) const {
+std::vector<Event> EventLog::heard(std::uint64_t after, bool own_only) const {
   std::vector<Event> found;
   for (auto row = rows_.rbegin(); row != rows_.rend() && row->sequence > after; ++row) {
     const bool wanted = !row->note && (!own_only || row->event.process == source_);
@@ -136,7 +138,7 @@ std::vector<Event> Events::heard(std::uint64_t after, bool own_only) const {
 }
 
 // From the first one on that is here: older ones may have been forgotten by everybody.
-std::vector<EventsKnown> Events::known() const {
+std::vector<EventsKnown> EventLog::known() const {
   std::vector<EventsKnown> all;
   std::set<std::string> seen;
   for (auto row = rows_.rbegin(); row != rows_.rend() && all.size() < processes_told_max; ++row) {

@@ -18,10 +18,10 @@ inline constexpr std::size_t events_kept_max = 10'000;
 // Of one message: longer ones are cut. A reason is some hundred bytes long.
 inline constexpr std::size_t event_bytes_max = 2048;
 
-class Events {
+class EventLog {
  public:
   // `source` names this process; `host` is the name of this host.
-  Events(std::string source, std::string host);
+  EventLog(std::string source, std::string host);
 
   // kind: leader host instance resource action start. `message` reads on its own.
   void add(const std::string& kind, const std::string& subject, const std::string& message);
@@ -32,14 +32,14 @@ class Events {
   bool take(Event event);
 
   // What is asked for; where both are empty, everything.
-  struct Wanted {
+  struct Filter {
     std::uint64_t after = 0;
     Duration since{};                                // Since 1970.
     std::function<bool(const api::EventRow&)> only;  // Empty: all.
     bool notes = false;
   };
   // By the time at which they happened.
-  [[nodiscard]] api::EventsView list(const Wanted& wanted) const;
+  [[nodiscard]] api::EventsView list(const Filter& wanted) const;
   // What this process has told, notes too, in that order.
   [[nodiscard]] std::vector<api::EventRow> own(std::uint64_t after) const;
   [[nodiscard]] std::uint64_t last() const { return next_ - 1; }

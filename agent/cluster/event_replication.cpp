@@ -19,29 +19,29 @@ void keep_newest(std::vector<Event>& events) {
 
 }  // namespace
 
-Chronicle::Chronicle(Executor& executor, Events& events, ChronicleHooks hooks,
-                     std::vector<Event> kept)
+EventReplication::EventReplication(Executor& executor, EventLog& events,
+                                   EventReplicationHooks hooks, std::vector<Event> kept)
     : executor_(executor), events_(events), hooks_(std::move(hooks)) {
   for (Event& event : kept) events_.take(std::move(event));
   handed_on_ = events_.last();
   watch();
 }
 
-void Chronicle::watch() {
+void EventReplication::watch() {
   events_.on_next([this] { executor_.after(collected_for, [this] { hand_on(); }); });
 }
 
-bool Chronicle::is_voter(HostId host) const {
+bool EventReplication::is_voter(HostId host) const {
   const std::vector<HostId> voters = hooks_.voters();
   return std::find(voters.begin(), voters.end(), host) != voters.end();
 }
 
-void Chronicle::hand_on() {
+void EventReplication::hand_on() {
   const std::uint64_t from = std::exchange(handed_on_, events_.last());
   std::vector<Event> own = events_.heard(from, true);
   keep_newest(own);
   if (!own.empty()) {
-    const Told message{std::move(own), {}, false};
+    const ReplicatedEvents message{std::move(own), {}, false};
     for (const HostId host : hooks_.voters()) hooks_.send(host, message);
   }
   if (hooks_.keep) {
@@ -54,7 +54,7 @@ void Chronicle::hand_on() {
 
 // A voter is believed what others have told it, since one of them leads and could do worse; any
 // other host only what it says itself.
-void Chronicle::told(HostId from, const Told& message) {
+void EventReplication::told(HostId from, const ReplicatedEvents& message) {
   const bool voter = is_voter(from);
   std::size_t taken = 0;
   for (const Event& event : message.events) {
@@ -66,14 +66,16 @@ void Chronicle::told(HostId from, const Told& message) {
   if (message.asks) ask(from, false);
 }
 
-void Chronicle::leader_changed(HostId leader) {
+void EventReplication::leader_changed(HostId leader) {
   if (hooks_.votes() && is_voter(leader)) ask(leader, true);
 }
 
 // `asks`: it shall ask back, once, since it may have missed something itself.
-void Chronicle::ask(HostId whom, bool asks) { hooks_.send(whom, Told{{}, events_.known(), asks}); }
+void EventReplication::ask(HostId whom, bool asks) {
+  hooks_.send(whom, ReplicatedEvents{{}, events_.known(), asks});
+}
 
-void Chronicle::answer(HostId whom, const std::vector<EventsKnown>& known) {
+void EventReplication::answer(HostId whom, const std::vector<EventsKnown>& known) {
   std::map<std::string, std::uint64_t> up_to;
   for (const EventsKnown& one : known) up_to[one.process] = one.up_to;
   std::vector<Event> lacking = events_.heard(0, false);
@@ -82,7 +84,7 @@ void Chronicle::answer(HostId whom, const std::vector<EventsKnown>& known) {
     return found != up_to.end() && event.number <= found->second;
   });
   keep_newest(lacking);
-  if (!lacking.empty()) hooks_.send(whom, Told{std::move(lacking), {}, false});
+  if (!lacking.empty()) hooks_.send(whom, ReplicatedEvents{std::move(lacking), {}, false});
 }
 
 }  // namespace cierzo

@@ -19,21 +19,22 @@
 
 namespace cierzo {
 
-struct ChronicleHooks {
+struct EventReplicationHooks {
   std::function<std::vector<HostId>()> voters;  // But for this host.
   std::function<bool()> votes;                  // This host does.
   std::function<std::string(HostId)> name;
-  std::function<void(HostId, const Told&)> send;
+  std::function<void(HostId, const ReplicatedEvents&)> send;
   // For the disk, in order. May drop them; empty: there is none.
   std::function<void(std::vector<Event>)> keep;
 };
 
-class Chronicle {
+class EventReplication {
  public:
   // `kept`: what was handed to the disk by earlier processes, oldest first.
-  Chronicle(Executor& executor, Events& events, ChronicleHooks hooks, std::vector<Event> kept);
+  EventReplication(Executor& executor, EventLog& events, EventReplicationHooks hooks,
+                   std::vector<Event> kept);
 
-  void told(HostId from, const Told& message);
+  void told(HostId from, const ReplicatedEvents& message);
   // Asks it for what happened while this host did not hear it.
   void leader_changed(HostId leader);
 
@@ -45,8 +46,8 @@ class Chronicle {
   void answer(HostId whom, const std::vector<EventsKnown>& known);
 
   Executor& executor_;
-  Events& events_;
-  ChronicleHooks hooks_;
+  EventLog& events_;
+  EventReplicationHooks hooks_;
   std::uint64_t handed_on_ = 0;
 };
 

@@ -31,7 +31,7 @@ std::optional<JoinJudged> unfit(const api::JoinRequest& request, const Invitatio
     return refuse("the token is for a host named " + invitation.name + ", not " + request.name,
                   "agentctl host join --name " + invitation.name);
   }
-  if (const auto mistake = key_mistake(request.key)) {
+  if (const auto mistake = key_error(request.key)) {
     return refuse("key: " + *mistake, "agentctl keygen makes a good one");
   }
   const auto endpoint = endpoint_of(request.address);

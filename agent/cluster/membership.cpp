@@ -28,7 +28,7 @@ void check_address(const std::string& address, MembersJudged& judged) {
 }
 
 void check_key(const std::string& key, MembersJudged& judged) {
-  if (const auto mistake = key_mistake(key)) {
+  if (const auto mistake = key_error(key)) {
     judged.mistakes.push_back("key: " + *mistake);
     judged.next = "agentctl keygen prints the public key of a host, there";
   }
@@ -240,7 +240,7 @@ MembersJudged judge_change(const api::HostChange& change, const election::Member
       judged.next = "accepted: add, remove, set, replace";
     }
   }
-  const auto more = election::mistakes_of_change(members, judged.members);
+  const auto more = election::errors_of_change(members, judged.members);
   judged.mistakes.insert(judged.mistakes.end(), more.begin(), more.end());
   warn(judged);
   return judged;

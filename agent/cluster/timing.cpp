@@ -13,7 +13,7 @@ constexpr Duration plausible = std::chrono::minutes(1);   // Beyond it a length 
 constexpr int growth_most = 10;                           // by this factor at most.
 
 // Every key of `timing:` that is the site's.
-std::vector<const config::Key*> site_keys() {
+std::vector<const config::Key*> cluster_keys() {
   std::vector<const config::Key*> found;
   for (const config::Key& key : config::keys()) {
     if (key.path.starts_with(section) && !key.path.ends_with(not_of_the_site)) {
@@ -80,7 +80,7 @@ TimingJudged judge_timing(const std::vector<api::SettingRow>& settings,
   TimingJudged judged;
   config::Draft draft;
   std::vector<manifests::Diagnostic> wrong;
-  const std::vector<const config::Key*> keys = site_keys();
+  const std::vector<const config::Key*> keys = cluster_keys();
   std::vector<std::string> names;
   for (const config::Key* key : keys) names.emplace_back(key->path.substr(section.size()));
   const manifests::Position at{"timing", 0, 0};

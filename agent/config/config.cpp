@@ -166,7 +166,7 @@ class Checks {
     const std::string path = "hosts[" + std::to_string(i) + "].";
     const HostConfig& host = draft_.hosts[i].host;
     if (!host.address.empty()) address(path + "address", host.address, false);
-    if (const auto mistake = key_mistake(host.key); mistake && !host.key.empty())
+    if (const auto mistake = key_error(host.key); mistake && !host.key.empty())
       refuse(path + "key", *mistake);
     if (host.fence) fence(path + "fence.options", *host.fence);
     for (std::size_t j = 0; j < i; ++j) {
@@ -248,7 +248,7 @@ class Checks {
       refuse("host.name", "is " + draft_.config.name + ", but hosts[] calls host " +
                               std::to_string(self.value) + " " + host.name);
     }
-    if (draft_.config.secret_key.empty() || key_mistake(host.key)) return;
+    if (draft_.config.secret_key.empty() || key_error(host.key)) return;
     if (const std::string public_key = public_key_of(draft_.config.secret_key);
         public_key != host.key) {
       const std::string index = std::to_string(own - draft_.hosts.begin());
@@ -277,7 +277,7 @@ class Checks {
       // What a guest may not have, a gateway may not have either.
       NetworkConfig alone = network;
       alone.gateway.clear();
-      const std::string why = address_mistake({{alone}, {}, {}}, network.gateway);
+      const std::string why = address_error({{alone}, {}, {}}, network.gateway);
       if (!why.empty()) refuse(path + "gateway", network.gateway + " " + why);
     }
     for (const std::string& server : network.dns) {
@@ -362,7 +362,7 @@ ConfigRead read_config(std::string_view text, const std::string& file_name,
   for (DraftHost& host : draft.hosts) read.config->hosts.push_back(std::move(host.host));
   std::sort(read.config->hosts.begin(), read.config->hosts.end(),
             [](const HostConfig& a, const HostConfig& b) { return a.id < b.id; });
-  read.config->types = {builtin_types_folder(), site_types};
+  read.config->types = {builtin_types_directory(), site_types};
   for (const std::string& folder : draft.types) read.config->types.push_back(folder);
   read.config->types_given = std::move(draft.types);
   return read;
@@ -405,7 +405,7 @@ std::string config_manual(const std::string& version) {
   return page + ".SH SEE ALSO\n.BR agentd (8),\n.BR agentctl (1)\n";
 }
 
-std::string builtin_types_folder() {
+std::string builtin_types_directory() {
   std::error_code error;
   const auto program = std::filesystem::read_symlink("/proc/self/exe", error);
   const auto installed = program.parent_path().parent_path() / "share" / "cierzo" / "types";

@@ -111,6 +111,6 @@ using SecretReader = std::function<std::string(const std::string& path)>;
 
 // The folder of the types that come with the program: <prefix>/share/cierzo/types beside an
 // installed program, otherwise the source tree's.
-[[nodiscard]] std::string builtin_types_folder();
+[[nodiscard]] std::string builtin_types_directory();
 
 }  // namespace cierzo

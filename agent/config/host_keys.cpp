@@ -61,14 +61,14 @@ KeyPair generate_keys() {
 }
 
 std::string public_key_of(const std::string& secret_key) {
-  if (const auto mistake = key_mistake(secret_key)) throw KeyError("the secret key " + *mistake);
+  if (const auto mistake = key_error(secret_key)) throw KeyError("the secret key " + *mistake);
   char public_key[key_characters + 1];
   if (zmq_curve_public(public_key, secret_key.c_str()) != 0)
     throw KeyError("the secret key is no CURVE key");
   return public_key;
 }
 
-std::optional<std::string> key_mistake(std::string_view key) {
+std::optional<std::string> key_error(std::string_view key) {
   if (key.size() != key_characters) {
     return "must have 40 characters, got " + std::to_string(key.size());
   }
@@ -105,12 +105,12 @@ std::string read_secret_key(const std::string& path) {
     const std::size_t last = line.find_last_not_of(" \t\r");
     line.erase(last == std::string::npos ? 0 : last + 1);
     if (line.empty()) continue;
-    if (line[0] == '#' && key_mistake(line)) continue;  // '#' is a digit of Z85, too.
+    if (line[0] == '#' && key_error(line)) continue;  // '#' is a digit of Z85, too.
     if (!key.empty()) refuse(path, "holds more than one key");
     key = line;
   }
   if (key.empty()) refuse(path, "holds no key; make one with agentctl keygen");
-  if (const auto mistake = key_mistake(key)) refuse(path, "the key " + *mistake);
+  if (const auto mistake = key_error(key)) refuse(path, "the key " + *mistake);
   return key;
 }
 

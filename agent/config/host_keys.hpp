@@ -26,7 +26,7 @@ struct KeyError : std::runtime_error {
 
 // What is wrong with a public or secret key, if anything: its length, a character, or that
 // everybody knows it (the pairs printed in libzmq's manual pages).
-[[nodiscard]] std::optional<std::string> key_mistake(std::string_view key);
+[[nodiscard]] std::optional<std::string> key_error(std::string_view key);
 
 // A file with one secret key on a line of its own; empty lines and lines that begin with # do not
 // count. Refused (KeyError): a file that others than its owner can read or write, or anything but

@@ -15,7 +15,7 @@ int exit_of(int status) {
 }
 
 // The package is installed, and nothing else was done yet: the agent's unit is passed over.
-bool has_no_site(const Options& options) {
+bool has_no_cluster(const Options& options) {
   std::error_code error;
   return options.socket == "/run/cierzo/agent.sock" &&
          std::filesystem::status(Setup{}.config, error).type() ==
@@ -32,7 +32,7 @@ std::variant<std::string, Refusal> ask_text(const Options& options, const std::s
     std::string error = silent->error;
     if (silent->sent && method != "GET") error += "; it may have been done";
     std::string next = silent->next;
-    if (!silent->sent && has_no_site(options)) {
+    if (!silent->sent && has_no_cluster(options)) {
       next =
           "this host belongs to no site yet; make one: agentctl site init, or join one: agentctl "
           "host join";
@@ -61,7 +61,7 @@ int fail(const Options& options, Terminal& terminal, const Refusal& refusal) {
   return refusal.exit;
 }
 
-std::string quoted(const std::string& text) {
+std::string quote_argument(const std::string& text) {
   const auto plain = [](char c) {
     return (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z') || (c >= '0' && c <= '9') || c == '-' ||
            c == '_' || c == '.' || c == '/';

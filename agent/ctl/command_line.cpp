@@ -39,7 +39,7 @@ const std::map<std::string, Verb> verbs = {
     {"rollback", rollback},
     {"backup", backup},
     {"restore", restore},
-    {"site init", site_init},
+    {"site init", cluster_init},
     {"host invite", host_invite},
     {"drain", drain},
     {"undrain", undrain},
@@ -52,7 +52,7 @@ const std::map<std::string, Verb> verbs = {
     {"logs", logs},
     {"exec", exec},
     {"console", console},
-    {"site timing", site_timing},
+    {"site timing", cluster_timing},
     {"disk list", disk_list},
     {"disk restore", disk_restore},
     {"disk purge", disk_purge},
@@ -332,8 +332,8 @@ Kind kind_of(const std::string& value, const std::string& help) {
   return value == "NAME" && says("resource") ? Kind::resource : Kind::text;
 }
 
-VerbHelp read_table(CLI::App& app) {
-  VerbHelp verb{app.get_name(), app.get_description(), app.get_footer(), {}, {}};
+SubcommandHelp read_table(CLI::App& app) {
+  SubcommandHelp verb{app.get_name(), app.get_description(), app.get_footer(), {}, {}};
   for (CLI::Option* known : app.get_options()) {
     CLI::Option& option = *known;
     OptionHelp made;
@@ -456,7 +456,7 @@ int run(int argc, const char* const* argv, Terminal& terminal) {
   return ended ? *ended : verbs.at(options.verb)(options, terminal);
 }
 
-VerbHelp command_table() {
+SubcommandHelp command_table() {
   Options options;
   int seconds = 0;
   std::string output = "table";

@@ -19,25 +19,25 @@ struct OptionHelp {
   bool required = false, repeated = false;
 };
 
-struct VerbHelp {
+struct SubcommandHelp {
   std::string name, help, footer;
-  std::vector<OptionHelp> options;  // Those without names in their order.
-  std::vector<VerbHelp> verbs;      // "add" of "host"
+  std::vector<OptionHelp> options;    // Those without names in their order.
+  std::vector<SubcommandHelp> verbs;  // "add" of "host"
 };
 
 // Of agentctl, with every verb. (command_line.cpp)
-[[nodiscard]] VerbHelp command_table();
+[[nodiscard]] SubcommandHelp command_table();
 
 // The names there are of a kind, from the agent; empty where it does not answer at once.
 using NamesOf = std::function<std::vector<std::string>(Kind)>;
 
 // What the last word may become; `words` are those behind "agentctl". One that is ":files" says
 // that names of files are wanted, which the shell knows better.
-[[nodiscard]] std::vector<std::string> complete(const VerbHelp& table,
+[[nodiscard]] std::vector<std::string> complete(const SubcommandHelp& table,
                                                 const std::vector<std::string>& words,
                                                 const NamesOf& names_of);
 
 // As a page of the manual: agentctl(1), for man(7).
-[[nodiscard]] std::string manual_page(const VerbHelp& table, const std::string& version);
+[[nodiscard]] std::string manual_page(const SubcommandHelp& table, const std::string& version);
 
 }  // namespace cierzo::ctl

@@ -12,7 +12,7 @@ namespace {
 constexpr const char* files = ":files";
 constexpr Duration completion_timeout = std::chrono::milliseconds(500);  // Nobody waits for a TAB.
 
-const OptionHelp* find_option(const VerbHelp& verb, const std::string& name) {
+const OptionHelp* find_option(const SubcommandHelp& verb, const std::string& name) {
   for (const OptionHelp& option : verb.options) {
     if (std::find(option.names.begin(), option.names.end(), name) != option.names.end()) {
       return &option;
@@ -29,7 +29,7 @@ std::vector<std::string> values_of(const OptionHelp& option, const NamesOf& name
 }
 
 // The option without a name at this place; the last one may take all that follow.
-const OptionHelp* placed(const VerbHelp& verb, std::size_t place) {
+const OptionHelp* placed(const SubcommandHelp& verb, std::size_t place) {
   const OptionHelp* last = nullptr;
   for (const OptionHelp& option : verb.options) {
     if (!option.names.empty()) continue;
@@ -41,12 +41,12 @@ const OptionHelp* placed(const VerbHelp& verb, std::size_t place) {
 
 // Where the words before the last one have led.
 struct Place {
-  const VerbHelp* verb = nullptr;
+  const SubcommandHelp* verb = nullptr;
   const OptionHelp* value_of = nullptr;  // The next word is its value.
   std::size_t placed = 0;
 };
 
-Place walk(const VerbHelp& table, const std::vector<std::string>& words) {
+Place walk(const SubcommandHelp& table, const std::vector<std::string>& words) {
   Place at{&table, nullptr, 0};
   for (std::size_t i = 0; i + 1 < words.size(); ++i) {
     const std::string& word = words[i];
@@ -60,7 +60,7 @@ Place walk(const VerbHelp& table, const std::vector<std::string>& words) {
     } else {
       const auto& verbs = at.verb->verbs;
       const auto verb = std::find_if(verbs.begin(), verbs.end(),
-                                     [&](const VerbHelp& one) { return one.name == word; });
+                                     [&](const SubcommandHelp& one) { return one.name == word; });
       if (verb != verbs.end()) at = {&*verb, nullptr, 0};
       if (verb == verbs.end()) ++at.placed;
     }
@@ -70,15 +70,15 @@ Place walk(const VerbHelp& table, const std::vector<std::string>& words) {
 
 }  // namespace
 
-std::vector<std::string> complete(const VerbHelp& table, const std::vector<std::string>& words,
-                                  const NamesOf& names_of) {
+std::vector<std::string> complete(const SubcommandHelp& table,
+                                  const std::vector<std::string>& words, const NamesOf& names_of) {
   const std::string last = words.empty() || words.back() == "=" ? std::string() : words.back();
   const Place at = walk(table, words);
   std::vector<std::string> candidates;
   if (at.value_of != nullptr) {
     candidates = values_of(*at.value_of, names_of);
   } else if (last.starts_with("-")) {
-    for (const VerbHelp* verb : {at.verb, &table}) {
+    for (const SubcommandHelp* verb : {at.verb, &table}) {
       for (const OptionHelp& option : verb->options) {
         for (const std::string& name : option.names) {
           if (name.starts_with("--")) candidates.push_back(name);
@@ -86,7 +86,7 @@ std::vector<std::string> complete(const VerbHelp& table, const std::vector<std::
       }
     }
   } else if (!at.verb->verbs.empty()) {
-    for (const VerbHelp& verb : at.verb->verbs) candidates.push_back(verb.name);
+    for (const SubcommandHelp& verb : at.verb->verbs) candidates.push_back(verb.name);
   } else if (const OptionHelp* option = placed(*at.verb, at.placed)) {
     candidates = values_of(*option, names_of);
   }

@@ -50,8 +50,8 @@ std::variant<Stored, int> store_declared(const Options& options, Terminal& termi
                 {exit_failed,
                  {"it asks before it changes anything, and there is no terminal to ask on",
                   {},
-                  "to do it without a question: agentctl --socket " + quoted(options.socket) + " " +
-                      command}});
+                  "to do it without a question: agentctl --socket " +
+                      quote_argument(options.socket) + " " + command}});
   }
   if (asks) {
     auto answer = ask_view<api::PlanView>(options, "POST", "/v1/plan", api::to_json(request));

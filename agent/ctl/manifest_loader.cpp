@@ -108,7 +108,7 @@ void read_one(const Declaration& declaration, const TypesRead& types, const File
 }  // namespace
 
 std::vector<std::string> type_roots(const Options& options) {
-  std::vector<std::string> roots = {builtin_types_folder(), "/etc/cierzo/types"};
+  std::vector<std::string> roots = {builtin_types_directory(), "/etc/cierzo/types"};
   roots.insert(roots.end(), options.types.begin(), options.types.end());
   return roots;
 }

@@ -35,7 +35,7 @@ std::string meaning_of(const OptionHelp& option) {
   return text;
 }
 
-std::string options_of(const VerbHelp& verb) {
+std::string options_of(const SubcommandHelp& verb) {
   std::string out;
   for (const OptionHelp& option : verb.options) {
     std::string term;
@@ -51,7 +51,7 @@ std::string options_of(const VerbHelp& verb) {
   return out;
 }
 
-std::string synopsis(const std::string& words, const VerbHelp& verb) {
+std::string synopsis(const std::string& words, const SubcommandHelp& verb) {
   std::string out = bold(words);
   bool has_options = false;
   for (const OptionHelp& option : verb.options) {
@@ -67,9 +67,9 @@ std::string synopsis(const std::string& words, const VerbHelp& verb) {
 }
 
 // A verb, and those below it: "host add".
-std::string verbs_of(const std::string& before, const VerbHelp& table) {
+std::string verbs_of(const std::string& before, const SubcommandHelp& table) {
   std::string out;
-  for (const VerbHelp& verb : table.verbs) {
+  for (const SubcommandHelp& verb : table.verbs) {
     const std::string words = before + " " + verb.name;
     if (verb.verbs.empty()) {
       out += ".SS " + synopsis(words, verb) + "\n" + plain(verb.help) + ".\n" + options_of(verb);
@@ -81,7 +81,7 @@ std::string verbs_of(const std::string& before, const VerbHelp& table) {
 
 }  // namespace
 
-std::string manual_page(const VerbHelp& table, const std::string& version) {
+std::string manual_page(const SubcommandHelp& table, const std::string& version) {
   return ".TH AGENTCTL 1 \"\" \"Cierzo " + version + "\" \"Cierzo\"\n" +
          ".SH NAME\nagentctl \\- control a Cierzo site through the agent of this host\n" +
          ".SH SYNOPSIS\n.B agentctl\n[\\fIOPTION\\fR]... \\fIVERB\\fR [\\fIARGUMENT\\fR]...\n" +

@@ -136,7 +136,7 @@ bool start_units(const Setup& setup, std::vector<std::string>& warnings) {
   if (setup.no_start) return false;
   if (setup.config != usual) {
     warnings.push_back("the units read " + usual + ": start the agent yourself: agentd --config " +
-                       quoted(setup.config));
+                       quote_argument(setup.config));
     return false;
   }
   std::error_code ignored;

@@ -121,7 +121,7 @@ int finish_change(const Options& options, Terminal& terminal, api::ApplyAnswer a
       << "look with: agentctl status\n";
   for (const api::ChangeRow& row : answer.changes) {
     if (row.change != "changed" || row.details.empty()) continue;
-    terminal.err << "to have it as it was: agentctl rollback " << quoted(row.name) << "\n";
+    terminal.err << "to have it as it was: agentctl rollback " << quote_argument(row.name) << "\n";
   }
   print(options, terminal, answer, {});
   return exit_failed;

@@ -25,7 +25,7 @@ constexpr Duration agent_hangs_after = 1s;
 constexpr Duration agent_starts_within = 30s;
 constexpr Duration start_agent_again = 1s;
 
-Duration patience_with(const Page& page) {
+Duration timeouts_with(const SharedMemory& page) {
   if (page.agent_beat == 0 || page.permit == 0) return agent_starts_within;
   return std::max(Duration{page.permit.load() / 2}, agent_hangs_after);
 }
@@ -37,8 +37,8 @@ bool has_ended(int pidfd) {
 
 }  // namespace
 
-Keeper::Keeper(KeeperConfig config)
-    : config_(std::move(config)), page_([this]() -> Page& {
+Enforcer::Enforcer(EnforcerConfig config)
+    : config_(std::move(config)), page_([this]() -> SharedMemory& {
         mapped_.create(config_.page, boot_id());
         return *mapped_.get();
       }()) {
@@ -54,7 +54,7 @@ Keeper::Keeper(KeeperConfig config)
   take_over();
 }
 
-Keeper::~Keeper() {
+Enforcer::~Enforcer() {
   for (const int pidfd : pidfds_) {
     if (pidfd >= 0) close(pidfd);
   }
@@ -64,7 +64,7 @@ Keeper::~Keeper() {
 // What an earlier guard held. One that died at any instant leaves nothing running that the page
 // calls stopped: it writes first. The other way round is seen here: a process that stands still
 // although nobody says so is counted as paused, so that a command can resume it.
-void Keeper::take_over() {
+void Enforcer::take_over() {
   memory_ = {page_.generation, page_.late_seen, Time{page_.paused_at.load()}, page_.pausing != 0};
   for (std::size_t i = 0; i < slots_max; ++i) {
     Slot& slot = page_.slots[i];
@@ -83,7 +83,7 @@ void Keeper::take_over() {
 
 // ---- Looking
 
-Wishes Keeper::wishes() const {
+Wishes Enforcer::wishes() const {
   Wishes wishes;
   wishes.deadline = Time{page_.deadline.load()};  // First. (page.hpp)
   wishes.late = page_.late;
@@ -92,7 +92,7 @@ Wishes Keeper::wishes() const {
   return wishes;
 }
 
-void Keeper::look() {
+void Enforcer::look() {
   Look seen;
   do {
     processes_.clear();
@@ -125,7 +125,7 @@ void Keeper::look() {
 }
 
 // The page first, then the signals. (rules.hpp)
-void Keeper::carry_out() {
+void Enforcer::carry_out() {
   // In this order: until every process is noted as stopped, the next guard must see what this one
   // saw, and pause again.
   for (std::size_t n = 0; n < slots_.size(); ++n) {
@@ -160,7 +160,7 @@ void Keeper::carry_out() {
 
 // They count from before anybody is told that they are held: whoever lets them run after that finds
 // them stopped if the permit has ended. (rule 17)
-void Keeper::adopt() {
+void Enforcer::adopt() {
   offered_.clear();
   for (std::size_t i = 0; i < slots_max; ++i) {
     Slot& slot = page_.slots[i];
@@ -186,7 +186,7 @@ void Keeper::adopt() {
   ring(page_.answers);
 }
 
-void Keeper::release(std::size_t which) {
+void Enforcer::release(std::size_t which) {
   if (pidfds_[which] >= 0) close(pidfds_[which]);
   pidfds_[which] = -1;
   page_.slots[which].stopped_under = 0;
@@ -195,13 +195,13 @@ void Keeper::release(std::size_t which) {
   ++page_.changes;
 }
 
-void Keeper::reap() {
+void Enforcer::reap() {
   for (const std::size_t which : slots_) {
     if (pidfds_[which] >= 0 && has_ended(pidfds_[which])) release(which);
   }
 }
 
-void Keeper::go_round() {
+void Enforcer::go_round() {
   const std::uint32_t rung = page_.doorbell;
   look();
   // Whoever offers a process rings after that; and the slots are more than a cache holds.
@@ -212,7 +212,7 @@ void Keeper::go_round() {
   await(page_.doorbell, rung, std::min(next_ - now, look_every));
 }
 
-void Keeper::end() {
+void Enforcer::end() {
   look();
   guard::end(wishes(), processes_);
   carry_out();
@@ -221,7 +221,7 @@ void Keeper::end() {
 
 // ---- The agent
 
-void Keeper::watch_agent(Time now) {
+void Enforcer::watch_agent(Time now) {
   const Duration passed = std::min(now - std::exchange(last_look_, now), 2 * look_every);
   if (child_ && waitpid(static_cast<pid_t>(*child_), nullptr, WNOHANG) != 0) child_.reset();
   const std::int64_t pid = page_.agent.pid;
@@ -237,13 +237,13 @@ void Keeper::watch_agent(Time now) {
   const std::int64_t beat = page_.agent_beat;
   agent_silent_ = beat == std::exchange(agent_beat_, beat) ? agent_silent_ + passed : Duration{};
   const bool other = pid == other_agent_;  // It knows another page only: the permit does not wait.
-  if ((agent_silent_ < patience_with(page_) && !other) || agent_killed_) return;
+  if ((agent_silent_ < timeouts_with(page_) && !other) || agent_killed_) return;
   // Its successor begins only once it is gone: it is awaited above. (rule 8)
   agent_killed_ = send_signal(agent_pidfd_, SIGKILL);
   voice_.say(other ? "the agent is of another version: killed" : "the agent hangs: killed");
 }
 
-void Keeper::start_agent(Time now) {
+void Enforcer::start_agent(Time now) {
   if (config_.agent.empty() || child_ || now < start_agent_at_) return;
   start_agent_at_ = now + start_agent_again;
   std::vector<char*> words;

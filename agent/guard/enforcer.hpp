@@ -13,21 +13,21 @@
 
 namespace cierzo::guard {
 
-struct KeeperConfig {
+struct EnforcerConfig {
   std::string page = default_page;
   // Starts the agent again where nothing else does (systemd does): a program and its words. Empty:
   // not this guard's business.
   std::vector<std::string> agent;
-  std::uint32_t version = page_version;  // See MappedPage.
+  std::uint32_t version = page_version;  // See MappedMemory.
 };
 
-class Keeper {
+class Enforcer {
  public:
   // Takes the page and what an earlier guard left in it. Throws std::runtime_error with a sentence.
-  explicit Keeper(KeeperConfig config);
-  Keeper(const Keeper&) = delete;
-  Keeper& operator=(const Keeper&) = delete;
-  ~Keeper();
+  explicit Enforcer(EnforcerConfig config);
+  Enforcer(const Enforcer&) = delete;
+  Enforcer& operator=(const Enforcer&) = delete;
+  ~Enforcer();
 
   // One look at everything; then waits until there is more to do, or a signal arrives, or
   // `look_every` has passed.
@@ -52,11 +52,11 @@ class Keeper {
   void watch_agent(Time now);
   void start_agent(Time now);
 
-  const KeeperConfig config_;
-  const Voice voice_;
+  const EnforcerConfig config_;
+  const StderrLog voice_;
   Clock clock_;
-  MappedPage mapped_{config_.version};
-  Page& page_;
+  MappedMemory mapped_{config_.version};
+  SharedMemory& page_;
   std::array<int, slots_max> pidfds_{};  // -1: none.
   // What the rules are about: the slots that are held, and which those are.
   std::vector<Process> processes_;

@@ -32,7 +32,7 @@ volatile std::sig_atomic_t stop_wanted = 0;
 
 // What keeps it in time on a host that is short of memory or CPU. It does its work without, and
 // says what to allow.
-void claim_resources(const cierzo::guard::Voice& voice) {
+void claim_resources(const cierzo::guard::StderrLog& voice) {
   if (mlockall(MCL_CURRENT | MCL_FUTURE) != 0) {
     voice.say("its memory is not locked: ", std::strerror(errno),
               "; allow it: CAP_IPC_LOCK, or LimitMEMLOCK=infinity");
@@ -57,7 +57,7 @@ void claim_resources(const cierzo::guard::Voice& voice) {
 }  // namespace
 
 int main(int count, char** words) {
-  cierzo::guard::KeeperConfig config;
+  cierzo::guard::EnforcerConfig config;
   for (int i = 1; i < count; ++i) {
     const std::string word = words[i];
     if (word == "--help") {
@@ -85,9 +85,9 @@ int main(int count, char** words) {
   sigaction(SIGINT, &action, nullptr);
   std::signal(SIGPIPE, SIG_IGN);
   std::signal(SIGHUP, SIG_IGN);
-  const cierzo::guard::Voice voice;
+  const cierzo::guard::StderrLog voice;
   try {
-    cierzo::guard::Keeper keeper(std::move(config));
+    cierzo::guard::Enforcer keeper(std::move(config));
     claim_resources(voice);
     voice.say(CIERZO_VERSION " looks after this host's VMs");
     while (stop_wanted == 0) keeper.go_round();

@@ -30,10 +30,11 @@ std::string reason() { return std::strerror(errno); }
 std::string start_it() { return "start the guard: systemctl start cierzo-guard"; }
 
 void* map_file(int fd) {
-  void* const memory = mmap(nullptr, sizeof(Page), PROT_READ | PROT_WRITE, MAP_SHARED, fd, 0);
+  void* const memory =
+      mmap(nullptr, sizeof(SharedMemory), PROT_READ | PROT_WRITE, MAP_SHARED, fd, 0);
   if (memory == MAP_FAILED) return nullptr;
   // A child would keep the open file by its copy of the mapping, and with it the guard's lock.
-  madvise(memory, sizeof(Page), MADV_DONTFORK);
+  madvise(memory, sizeof(SharedMemory), MADV_DONTFORK);
   return memory;
 }
 
@@ -47,8 +48,8 @@ Verdict judge(int fd, const std::string& boot, std::uint32_t version) {
   using Is = Verdict::Is;
   struct stat file {};
   if (fstat(fd, &file) != 0) return {Is::no_page, "cannot be looked at: " + reason()};
-  Page header;
-  constexpr auto length = offsetof(Page, guard_beat);
+  SharedMemory header;
+  constexpr auto length = offsetof(SharedMemory, guard_beat);
   static_assert(length < 128);
   if (pread(fd, static_cast<void*>(&header), length, 0) != static_cast<ssize_t>(length) ||
       header.magic != page_magic) {
@@ -69,13 +70,13 @@ Verdict judge(int fd, const std::string& boot, std::uint32_t version) {
     return {Is::of_another_boot, "is of another boot of this host"};
   }
   if (header.version != version) return {Is::of_another_version, versions};
-  if (header.size != sizeof(Page)) return {Is::no_page, "is torn: it has another size"};
+  if (header.size != sizeof(SharedMemory)) return {Is::no_page, "is torn: it has another size"};
   return {Is::ours, {}};
 }
 
 // Everything but what either side says of itself: beats, and who rings. The agent is named all the
 // same: it goes on with the other page, so the guard replaces it.
-void copy_common(const Page& other, Page& mine) {
+void copy_common(const SharedMemory& other, SharedMemory& mine) {
   mine.generation = other.generation.load();
   mine.late_seen = other.late_seen.load();
   mine.paused_at = other.paused_at.load();
@@ -133,54 +134,55 @@ class Making {
 
 }  // namespace
 
-const Slot& slot_of(const Page& page, std::size_t which) {
+const Slot& slot_of(const SharedMemory& page, std::size_t which) {
   const char* const bytes = reinterpret_cast<const char*>(&page);
   return *reinterpret_cast<const Slot*>(bytes + page.slots_at + which * page.slot_size);
 }
 
-MappedPage::~MappedPage() { close(); }
+MappedMemory::~MappedMemory() { close(); }
 
-void MappedPage::close() {
-  if (page_ != nullptr) munmap(page_, sizeof(Page));
-  if (other_ != nullptr) munmap(const_cast<Page*>(other_), other_size_);
+void MappedMemory::close() {
+  if (page_ != nullptr) munmap(page_, sizeof(SharedMemory));
+  if (other_ != nullptr) munmap(const_cast<SharedMemory*>(other_), other_size_);
   if (fd_ >= 0) ::close(fd_);  // And with it the lock of the guard.
   page_ = nullptr;
   other_ = nullptr;
   fd_ = -1;
 }
 
-std::string MappedPage::map(int fd) {
+std::string MappedMemory::map(int fd) {
   close();
   void* const memory = map_file(fd);
   if (memory == nullptr) return "cannot be mapped: " + reason();
-  page_ = static_cast<Page*>(memory);
+  page_ = static_cast<SharedMemory*>(memory);
   fd_ = fd;
   return {};
 }
 
-std::string MappedPage::map_other(int fd) {
+std::string MappedMemory::map_other(int fd) {
   close();
   struct stat file {};
   const auto size = fstat(fd, &file) == 0 ? static_cast<std::size_t>(file.st_size) : 0;
   void* const other = mmap(nullptr, size, PROT_READ, MAP_SHARED, fd, 0);
   if (other == MAP_FAILED) return "cannot be mapped: " + reason();
-  other_ = static_cast<const Page*>(other);
+  other_ = static_cast<const SharedMemory*>(other);
   other_size_ = size;
   return {};
 }
 
 // A whole one takes the place of what is there: nobody ever sees half a page.
-void MappedPage::make(const std::string& path, const std::string& boot, const Page* other) {
+void MappedMemory::make(const std::string& path, const std::string& boot,
+                        const SharedMemory* other) {
   const std::string made = path + ".new";
   unlink(made.c_str());
   const int fd = ::open(made.c_str(), O_RDWR | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
   if (fd < 0) refuse(path, "cannot be made: " + made + ": " + reason());
-  if (ftruncate(fd, sizeof(Page)) != 0 || !map(fd).empty()) refuse(path, "cannot be made");
+  if (ftruncate(fd, sizeof(SharedMemory)) != 0 || !map(fd).empty()) refuse(path, "cannot be made");
   if (flock(fd, LOCK_EX | LOCK_NB) != 0) refuse(path, "cannot be locked: " + reason());
   page_->magic = page_magic;
   page_->version = version_;
-  page_->size = sizeof(Page);
-  page_->slots_at = offsetof(Page, slots);
+  page_->size = sizeof(SharedMemory);
+  page_->slots_at = offsetof(SharedMemory, slots);
   page_->slot_size = sizeof(Slot);
   page_->slot_count = slots_max;
   if (other != nullptr) copy_common(*other, *page_);
@@ -188,7 +190,7 @@ void MappedPage::make(const std::string& path, const std::string& boot, const Pa
   if (rename(made.c_str(), path.c_str()) != 0) refuse(path, "cannot be put there: " + reason());
 }
 
-void MappedPage::create(const std::string& path, const std::string& boot) {
+void MappedMemory::create(const std::string& path, const std::string& boot) {
   const Making only_one(path);
   const int fd = ::open(path.c_str(), O_RDWR | O_CLOEXEC | O_NOFOLLOW);
   if (fd < 0 && errno == ENOENT) return make(path, boot);
@@ -215,15 +217,16 @@ void MappedPage::create(const std::string& path, const std::string& boot) {
 }
 
 // With the other one locked until this one is there: its guard, if it is started again, finds this.
-void MappedPage::take_over(const std::string& path, const std::string& boot, int fd) {
-  MappedPage other(version_);
+void MappedMemory::take_over(const std::string& path, const std::string& boot, int fd) {
+  MappedMemory other(version_);
   if (const std::string why = other.map_other(fd); !why.empty()) refuse(path, why);
   make(path, boot, other.seen());
   taken_over_ = true;
   ::close(fd);
 }
 
-std::string MappedPage::open(const std::string& path, const std::string& boot, OlderGuard& older) {
+std::string MappedMemory::open(const std::string& path, const std::string& boot,
+                               OlderGuard& older) {
   older = {};
   const int fd = ::open(path.c_str(), O_RDWR | O_CLOEXEC | O_NOFOLLOW);
   if (fd < 0) {
@@ -248,7 +251,7 @@ std::string MappedPage::open(const std::string& path, const std::string& boot, O
   return "the guard's page " + path + " " + verdict.why + "; " + next;
 }
 
-bool MappedPage::is_at(const std::string& path) const {
+bool MappedMemory::is_at(const std::string& path) const {
   struct stat mine {
   }, there{};
   return fd_ >= 0 && fstat(fd_, &mine) == 0 && stat(path.c_str(), &there) == 0 &&

@@ -57,7 +57,7 @@ struct Slot {
   std::atomic<Generation> continue_under;  // Agent; the guard sets it to 0 when it has answered.
 };
 
-struct Page {
+struct SharedMemory {
   std::array<char, 8> magic;
   std::uint32_t version;
   std::uint32_t size;
@@ -91,10 +91,10 @@ struct Page {
 static_assert(std::atomic<std::uint64_t>::is_always_lock_free, "shared between processes");
 // What all versions have in common: these are sizes of version 2, and stay.
 inline constexpr std::size_t common_page = 224, common_slot = 304;
-static_assert(offsetof(Page, slots) == common_page && sizeof(Slot) == common_slot);
+static_assert(offsetof(SharedMemory, slots) == common_page && sizeof(Slot) == common_slot);
 
 // A slot of a page of whatever version: of what all have in common.
-[[nodiscard]] const Slot& slot_of(const Page& page, std::size_t which);
+[[nodiscard]] const Slot& slot_of(const SharedMemory& page, std::size_t which);
 
 // The guard of a page that an older version made. pid 0: there is none.
 struct OlderGuard {
@@ -103,13 +103,13 @@ struct OlderGuard {
 };
 
 // The mapping. Not copied; the file is closed with it, the page stays.
-class MappedPage {
+class MappedMemory {
  public:
   // `version`: for tests, which play other releases.
-  explicit MappedPage(std::uint32_t version = page_version) : version_(version) {}
-  MappedPage(const MappedPage&) = delete;
-  MappedPage& operator=(const MappedPage&) = delete;
-  ~MappedPage();
+  explicit MappedMemory(std::uint32_t version = page_version) : version_(version) {}
+  MappedMemory(const MappedMemory&) = delete;
+  MappedMemory& operator=(const MappedMemory&) = delete;
+  ~MappedMemory();
 
   // For the guard: makes the file where there is none of this boot, and keeps it for itself: one
   // guard at a time. Of a page of another version it makes one of this that says the same. Throws
@@ -123,21 +123,21 @@ class MappedPage {
 
   // Has create() made it from another version's?
   [[nodiscard]] bool taken_over() const { return taken_over_; }
-  [[nodiscard]] Page* get() const { return page_; }
+  [[nodiscard]] SharedMemory* get() const { return page_; }
   // Also the page of another version that open() has found: for reading, and only what all versions
   // have in common.
-  [[nodiscard]] const Page* seen() const { return page_ != nullptr ? page_ : other_; }
+  [[nodiscard]] const SharedMemory* seen() const { return page_ != nullptr ? page_ : other_; }
   // Is the file at `path` still this one? Somebody may have removed it.
   [[nodiscard]] bool is_at(const std::string& path) const;
 
  private:
-  void make(const std::string& path, const std::string& boot, const Page* other = nullptr);
+  void make(const std::string& path, const std::string& boot, const SharedMemory* other = nullptr);
   void take_over(const std::string& path, const std::string& boot, int fd);
   [[nodiscard]] std::string map(int fd);
   [[nodiscard]] std::string map_other(int fd);
   const std::uint32_t version_;
-  Page* page_ = nullptr;
-  const Page* other_ = nullptr;
+  SharedMemory* page_ = nullptr;
+  const SharedMemory* other_ = nullptr;
   std::size_t other_size_ = 0;
   int fd_ = -1;
   bool taken_over_ = false;

@@ -13,7 +13,7 @@ namespace cierzo::guard {
 // O_NONBLOCK belongs to the open file, which is shared with whoever else writes there: so it is set
 // on another one. A socket (journald's) cannot be opened again, but has send(). For a regular file
 // there is no such thing as waiting for a reader.
-Voice::Voice() {
+StderrLog::StderrLog() {
   struct stat target {};
   if (fstat(STDERR_FILENO, &target) != 0) return;
   socket_ = S_ISSOCK(target.st_mode);
@@ -24,11 +24,11 @@ Voice::Voice() {
   }
 }
 
-Voice::~Voice() {
+StderrLog::~StderrLog() {
   if (own_ >= 0) close(own_);
 }
 
-void Voice::say(const char* what, const char* about, const char* cure) const {
+void StderrLog::say(const char* what, const char* about, const char* cure) const {
   char line[512];
   const int length = std::snprintf(line, sizeof line, "cierzo-guard: %s%s%s\n", what, about, cure);
   if (length <= 0) return;

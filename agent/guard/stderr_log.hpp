@@ -4,12 +4,12 @@
 
 namespace cierzo::guard {
 
-class Voice {
+class StderrLog {
  public:
-  Voice();
-  Voice(const Voice&) = delete;
-  Voice& operator=(const Voice&) = delete;
-  ~Voice();
+  StderrLog();
+  StderrLog(const StderrLog&) = delete;
+  StderrLog& operator=(const StderrLog&) = delete;
+  ~StderrLog();
 
   // "cierzo-guard: ..." and a newline. A line that finds no room is lost. Takes no memory.
   void say(const char* what, const char* about = "", const char* cure = "") const;

@@ -24,7 +24,7 @@ std::string telling(const InstanceStatus& instance, const std::string& before) {
   return may_be_bad ? before : state;
 }
 
-void Leader::tell_brake(const Plan& plan) {
+void Leader::report_mass_failure(const Plan& plan) {
   if (plan.brake == brake_told_) return;
   if (plan.brake.empty()) {
     hooks_.event("brake", "", "brake: released; what lost hosts ran is replaced again");
@@ -35,7 +35,7 @@ void Leader::tell_brake(const Plan& plan) {
 }
 
 // What one host of the former site had and this catalog does not know. (rule 22)
-void Leader::tell_kept(const Plan& plan) {
+void Leader::report_kept(const Plan& plan) {
   std::set<Kept> now(plan.kept.begin(), plan.kept.end());
   for (const Kept& kept : now) {
     if (kept_.contains(kept)) continue;
@@ -46,14 +46,14 @@ void Leader::tell_kept(const Plan& plan) {
 }
 
 // Under one name different machines would start, by where there is room.
-void Leader::tell_images(const World& world) {
+void Leader::report_images(const ClusterState& cluster) {
   std::set<std::string> now;
-  for (const DesiredResource& resource : world.desired) {
+  for (const DesiredResource& resource : cluster.desired) {
     for (const Instance& instance : resource.instances) now.insert(instance.image);
   }
   std::set<std::string> told;
   for (const std::string& image : now) {
-    const std::string difference = image_difference(world.hosts, image);
+    const std::string difference = image_difference(cluster.hosts, image);
     if (difference.empty()) continue;
     told.insert(difference);
     if (images_told_.contains(difference)) continue;
@@ -64,9 +64,9 @@ void Leader::tell_images(const World& world) {
 
 // What has opened, was reset or has closed. One that was renewed for a copy that is resumed is what
 // it was.
-void Leader::tell_breakers(const std::map<BreakerKey, Breaker>& before) {
+void Leader::report_circuit_breakers(const std::map<CircuitBreakerKey, CircuitBreaker>& before) {
   const auto& now = desired_.breakers();
-  const auto tell = [&](const BreakerKey& key, const std::string& what) {
+  const auto tell = [&](const CircuitBreakerKey& key, const std::string& what) {
     hooks_.event("breaker", key.first.value,
                  "breaker of " + key.second.value + " in " + key.first.value + " " + what);
   };
@@ -114,7 +114,7 @@ void Leader::tell_outputs(const std::map<RoleKey, Outputs>& before) {
 }
 
 // One transition, one line: `myweb-server-1: booting => configuring (node2, 3.4 s)`.
-void Leader::tell_changes(const std::vector<ResourceStatus>& status) {
+void Leader::report_changes(const std::vector<ResourceStatus>& status) {
   const Time now = executor_.now();
   std::size_t instances = 0;
   for (const ResourceStatus& resource : status) {

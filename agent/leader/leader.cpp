@@ -38,11 +38,11 @@ void Leader::start(const election::Catalog& catalog) {
 void Leader::catalog_changed(const election::Catalog& catalog) {
   const auto breakers = desired_.breakers();
   const auto outputs = outputs_of(desired_);
-  const Upkeep upkeep = desired_.upkeep();
+  const HostMaintenance upkeep = desired_.upkeep();
   desired_.update(catalog);
-  tell_upkeep(upkeep);
+  report_maintenance(upkeep);
   note_maintenance();
-  tell_breakers(breakers);
+  report_circuit_breakers(breakers);
   tell_outputs(outputs);
   desired_changed_ = images_changed_ = true;
   for (const std::string& mistake : desired_.mistakes()) {
@@ -190,51 +190,51 @@ std::string Leader::host_name(HostId host) const {
   return found == names_.end() ? "host " + std::to_string(host.value) : found->second;
 }
 
-World Leader::world(const std::vector<DesiredResource>& changed) const {
-  World world;
-  world.desired = desired_.list();  // By name, and so it stays.
-  world.disk_records = desired_.disk_records();
+ClusterState Leader::cluster(const std::vector<DesiredResource>& changed) const {
+  ClusterState cluster;
+  cluster.desired = desired_.list();  // By name, and so it stays.
+  cluster.disk_records = desired_.disk_records();
   for (const DesiredResource& resource : changed) {
-    const auto at = std::lower_bound(world.desired.begin(), world.desired.end(), resource,
+    const auto at = std::lower_bound(cluster.desired.begin(), cluster.desired.end(), resource,
                                      [](const DesiredResource& a, const DesiredResource& b) {
                                        return a.resource->name < b.resource->name;
                                      });
-    if (at != world.desired.end() && at->resource->name == resource.resource->name) {
+    if (at != cluster.desired.end() && at->resource->name == resource.resource->name) {
       *at = resource;
     } else {
-      world.desired.insert(at, resource);
+      cluster.desired.insert(at, resource);
     }
   }
-  observe(world);
-  return world;
+  observe(cluster);
+  return cluster;
 }
 
 // Fills in everything but the desired resources and the disk records.
-void Leader::observe(World& world) const {
-  world.now = executor_.now();
-  world.unreadable = desired_.unreadable();
-  world.breakers = desired_.breakers();
-  world.action_failures = failures_;
-  world.storage_awaited = storage_awaited_;
-  world.recovered = desired_.recovered();
-  world.images_awaited = images_awaited_;
-  world.brake_share = hooks_.brake_share;
-  world.starts_max = hooks_.starts_max;
-  world.reserve = hooks_.reserve;
+void Leader::observe(ClusterState& cluster) const {
+  cluster.now = executor_.now();
+  cluster.unreadable = desired_.unreadable();
+  cluster.breakers = desired_.breakers();
+  cluster.action_failures = failures_;
+  cluster.storage_awaited = storage_awaited_;
+  cluster.recovered = desired_.recovered();
+  cluster.images_awaited = images_awaited_;
+  cluster.brake_share = hooks_.brake_share;
+  cluster.starts_max = hooks_.starts_max;
+  cluster.reserve = hooks_.reserve;
   const std::vector<HostFacts> hosts = hooks_.hosts();
   const bool one_is_lost = std::any_of(hosts.begin(), hosts.end(), [](const HostFacts& host) {
     return host.state == HostState::lost;
   });
-  world.blackout = one_is_lost && hooks_.blackout ? hooks_.blackout() : std::nullopt;
-  world.hosts = inventory_.views(hosts);
-  observe_upkeep(world);
-  world.observed = inventory_.observed(hosts, std::move(world.observed));
-  world.in_flight.clear();
+  cluster.blackout = one_is_lost && hooks_.blackout ? hooks_.blackout() : std::nullopt;
+  cluster.hosts = inventory_.views(hosts);
+  observe_maintenance(cluster);
+  cluster.observed = inventory_.observed(hosts, std::move(cluster.observed));
+  cluster.in_flight.clear();
   for (const HostFacts& host : hosts) {  // One that was removed will never answer.
     const auto commands = sent_.find(host.id);
     if (commands == sent_.end()) continue;
     for (const auto& [number, sent] : commands->second) {
-      world.in_flight.push_back({sent.command.action, sent.command.id});
+      cluster.in_flight.push_back({sent.command.action, sent.command.id});
     }
   }
   // What an earlier leader had begun is under way as well, until its host says otherwise. (rule 17)
@@ -245,33 +245,33 @@ void Leader::observe(World& world) const {
       const auto mine = sent_.find(host.id);
       const bool listed = unfinished.id.term == term_ && mine != sent_.end() &&
                           mine->second.contains(unfinished.id.sequence);
-      if (!listed) world.in_flight.push_back({unfinished.action, unfinished.id});
+      if (!listed) cluster.in_flight.push_back({unfinished.action, unfinished.id});
     }
   }
 }
 
 std::vector<ResourceStatus> Leader::status() const {
-  const World now = world();
+  const ClusterState now = cluster();
   return cierzo::status(now, plan(now));
 }
 
 Plan Leader::plan_without(const std::vector<HostId>& hosts) const {
-  World assumed = world();
+  ClusterState assumed = cluster();
   const bool braked = cierzo::brake(assumed.hosts, assumed.brake_share).on;
   for (HostView& host : assumed.hosts) {
     if (std::find(hosts.begin(), hosts.end(), host.id) == hosts.end()) continue;
     host.state = HostState::lost;
-    host.lost_proof = LostProof::proven;
+    host.lost_proof = FencingStatus::proven;
     host.confirmed_lost = true;
     host.in_brake = braked;
   }
   return plan(assumed);
 }
 
-Brake Leader::brake() const {
-  World seen;
+MassFailure Leader::brake() const {
+  ClusterState seen;
   seen.hosts = inventory_.views(hooks_.hosts());
-  observe_upkeep(seen);
+  observe_maintenance(seen);
   return cierzo::brake(seen.hosts, hooks_.brake_share);
 }
 
@@ -280,7 +280,7 @@ void Leader::converge_soon() {
   converge_pending_ = true;
   // At once where there was no plan lately: a single report must not wait for company.
   const Duration rest =
-      coalesce + coalesce_per_instance * static_cast<std::int64_t>(world_.observed.size());
+      coalesce + coalesce_per_instance * static_cast<std::int64_t>(cluster_.observed.size());
   const Duration pause = converged_at_ + rest - executor_.now();
   executor_.after(std::max(pause, Duration::zero()), [this, weak = std::weak_ptr<bool>(alive_)] {
     if (!weak.lock()) return;
@@ -295,13 +295,13 @@ void Leader::converge() {
   tend_maintenance();
   // Of a large site most is desired, and that seldom changes.
   if (std::exchange(desired_changed_, false)) {
-    world_.desired = desired_.list();
-    world_.disk_records = desired_.disk_records();
+    cluster_.desired = desired_.list();
+    cluster_.disk_records = desired_.disk_records();
   }
   expire_failures(failures_, executor_.now());
   if (!storage_probed_.empty()) update_storage_wanted();
-  observe(world_);
-  const World& now = world_;
+  observe(cluster_);
+  const ClusterState& now = cluster_;
   const Plan planned = plan(now);
   withheld_.clear();
   // The next leader must know where data may have been written. The stored record makes the plan
@@ -317,12 +317,12 @@ void Leader::converge() {
   write_breakers(planned);
   write_outputs(planned);
   end_move(planned);
-  tell_brake(planned);
-  tell_kept(planned);
-  if (std::exchange(images_changed_, false)) tell_images(now);
+  report_mass_failure(planned);
+  report_kept(planned);
+  if (std::exchange(images_changed_, false)) report_images(now);
   if (hooks_.prove_lost) hooks_.prove_lost(planned.proof_wanted);
   auto status = cierzo::status(now, planned);
-  tell_changes(status);
+  report_changes(status);
   if (hooks_.seen) hooks_.seen(std::move(status));
   look_again(planned);
 }
@@ -363,7 +363,7 @@ void Leader::issue(const Action& action) {
   command.state_id = header.state_id;
   command.permit_spell = header.permit_spell;
   sent_[action.on][header.number] = {command, executor_.now()};
-  const bool attends = std::holds_alternative<Attend>(action.work);
+  const bool attends = std::holds_alternative<SetHealthChecks>(action.work);
   const auto* script = std::get_if<RunScript>(&action.work);
   // Asked every few seconds; that the instance drains is told once, and that it has not drained yet
   // is no failure.

@@ -32,7 +32,7 @@ struct LeaderHooks {
   std::function<void(HostId, const PeerMessage&)> send;
   std::function<void(std::vector<election::CatalogChange>)> write;  // Of the leader's own accord.
   std::function<bool()> writing;  // Something is being stored: wait for it, and decide on that.
-  std::function<std::optional<Blackout>()> blackout{};  // World::blackout; may be empty.
+  std::function<std::optional<FullOutage>()> blackout{};  // ClusterState::blackout; may be empty.
   std::function<void(const std::string& kind, const std::string& subject,
                      const std::string& message)>
       event;
@@ -45,11 +45,11 @@ struct LeaderHooks {
   // things stand, at every plan.
   std::function<void(const Action&)> issued{};
   std::function<void(const std::string& verb, bool refused)> failed{};
-  std::function<void(const Breaker&)> breaker_opened{};
+  std::function<void(const CircuitBreaker&)> breaker_opened{};
   std::function<void(std::vector<ResourceStatus>)> seen{};
-  double brake_share = 0.5;  // World::brake_share, World::starts_max
+  double brake_share = 0.5;  // ClusterState::brake_share, ClusterState::starts_max
   int starts_max = 0;
-  std::optional<int> reserve{};  // World::reserve
+  std::optional<int> reserve{};  // ClusterState::reserve
 };
 
 // What is told of an instance: its state, and its health where that is bad. Until a check passes
@@ -96,17 +96,17 @@ class Leader {
   [[nodiscard]] const Desired& desired() const { return desired_; }
 
   // What would be planned if `changed` were desired in place of what has its names.
-  [[nodiscard]] World world(const std::vector<DesiredResource>& changed = {}) const;
+  [[nodiscard]] ClusterState cluster(const std::vector<DesiredResource>& changed = {}) const;
   [[nodiscard]] std::vector<ResourceStatus> status() const;
   // What would be done if an administrator confirmed that these hosts are down.
   [[nodiscard]] Plan plan_without(const std::vector<HostId>& hosts) const;
   [[nodiscard]] std::string host_name(HostId host) const;
-  [[nodiscard]] Brake brake() const;  // (rule 19)
+  [[nodiscard]] MassFailure brake() const;  // (rule 19)
   // What is left of an administrator's work on that host (nobody: on the site), as far as it is
   // known when that ends; zero: it is not.
   [[nodiscard]] Duration maintenance_left(HostId host) const;
   // Commands that hosts have not carried out yet, as of the last plan.
-  [[nodiscard]] std::size_t under_way() const { return world_.in_flight.size(); }
+  [[nodiscard]] std::size_t under_way() const { return cluster_.in_flight.size(); }
   // What hosts have from before the site's recovery that nothing declares. (rule 22)
   [[nodiscard]] const std::set<Kept>& kept() const { return kept_; }
 
@@ -116,12 +116,12 @@ class Leader {
     Time at{};
   };
 
-  void observe(World& world) const;
+  void observe(ClusterState& cluster) const;
   // agent/leader/maintenance.cpp
-  void observe_upkeep(World& world) const;
+  void observe_maintenance(ClusterState& cluster) const;
   void note_maintenance();
   void tend_maintenance();
-  void tell_upkeep(const Upkeep& before);
+  void report_maintenance(const HostMaintenance& before);
   // storage/leader.cpp
   void update_storage_wanted();
   [[nodiscard]] bool has_reported_storage(const Report& report) const;
@@ -132,17 +132,17 @@ class Leader {
   void issue(const Action& action);
   bool renew(const InstanceName& instance, Resume& resume);
   void send_again();
-  void forget_stopped(const World& world);
+  void forget_stopped(const ClusterState& cluster);
   void write_breakers(const Plan& plan);
   void end_move(const Plan& plan);
   void write_outputs(const Plan& plan);
   void remember(HostId host, std::uint64_t number, const Action& action);
-  void tell_brake(const Plan& plan);
-  void tell_kept(const Plan& plan);
-  void tell_images(const World& world);
-  void tell_breakers(const std::map<BreakerKey, Breaker>& before);
+  void report_mass_failure(const Plan& plan);
+  void report_kept(const Plan& plan);
+  void report_images(const ClusterState& cluster);
+  void report_circuit_breakers(const std::map<CircuitBreakerKey, CircuitBreaker>& before);
   void tell_outputs(const std::map<RoleKey, Outputs>& before);
-  void tell_changes(const std::vector<ResourceStatus>& status);
+  void report_changes(const std::vector<ResourceStatus>& status);
   void forget_told(const std::vector<ResourceStatus>& status);
   void look_again(const Plan& plan);
 
@@ -151,7 +151,7 @@ class Leader {
   Duration converge_every_;
   Desired desired_;
   bool desired_changed_ = true;
-  World world_;  // What the last plan was made from.
+  ClusterState cluster_;  // What the last plan was made from.
   std::map<HostId, std::string> names_;
   Inventory inventory_;
   election::CommandLedger ledger_;
@@ -186,14 +186,15 @@ class Leader {
       withheld_;  // Of the last plan: they have not acknowledged a permit of this term.
   std::map<ActionKey, Failure> failures_;  // resources/model/backoff.hpp
   std::vector<std::string> storage_declared_, storage_marked_, storage_wanted_;  // Sources, sorted.
-  std::map<std::string, Time> storage_awaited_;  // World::storage_awaited
+  std::map<std::string, Time> storage_awaited_;  // ClusterState::storage_awaited
   std::map<std::string, Time> storage_probed_;   // When a request first named each source.
   std::set<HostId> refused_;  // They refused a command: what was planned for them was out of date.
-  struct Said {
+  struct IssuedCommand {
     std::string subject, what, verb;
     ActionKey key;
   };
-  std::map<HostId, std::map<std::uint64_t, Said>> said_;  // Of commands, for their results.
+  std::map<HostId, std::map<std::uint64_t, IssuedCommand>>
+      said_;  // Of commands, for their results.
   bool converge_pending_ = false;
   Time converged_at_{};
   unsigned looks_ = 0;

@@ -18,11 +18,11 @@ constexpr Duration note_every = std::chrono::minutes(1);
 
 }  // namespace
 
-void Leader::observe_upkeep(World& world) const {
-  const Upkeep& upkeep = desired_.upkeep();
-  world.maintenance = upkeep.maintenance.contains(HostId{});
-  world.move = upkeep.move;
-  for (HostView& host : world.hosts) {
+void Leader::observe_maintenance(ClusterState& cluster) const {
+  const HostMaintenance& upkeep = desired_.upkeep();
+  cluster.maintenance = upkeep.maintenance.contains(HostId{});
+  cluster.move = upkeep.move;
+  for (HostView& host : cluster.hosts) {
     if (const auto drained = upkeep.drained.find(host.id); drained != upkeep.drained.end()) {
       host.drain = drained->second;
     }
@@ -69,8 +69,8 @@ Duration Leader::maintenance_left(HostId host) const {
 }
 
 // Whoever begins or ends it; that less is left of it is no news.
-void Leader::tell_upkeep(const Upkeep& before) {
-  const Upkeep& now = desired_.upkeep();
+void Leader::report_maintenance(const HostMaintenance& before) {
+  const HostMaintenance& now = desired_.upkeep();
   const auto tell = [&](HostId host, const std::string& what) {
     const std::string name = host == HostId{} ? "" : host_name(host);
     hooks_.event("host", name, (name.empty() ? "the site" : "host " + name) + ": " + what);

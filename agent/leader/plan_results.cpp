@@ -16,19 +16,19 @@ namespace {
 
 // A resource that was deleted is forgotten once nothing of it is left anywhere it could be;
 // likewise what a smaller manifest left out. Mostly there is neither, and plans are made often.
-std::vector<election::CatalogChange> forget_deleted(const World& world) {
+std::vector<election::CatalogChange> forget_deleted(const ClusterState& cluster) {
   const auto is_going = [](const DesiredResource& desired) {
     return desired.resource->ensure == Ensure::absent || !desired.resource->leaving.empty();
   };
-  if (std::none_of(world.desired.begin(), world.desired.end(), is_going)) return {};
-  if (unheard(world) != nullptr) return {};
-  std::set<InstanceName> instances_left = data_out_of_sight(world);
-  for (const Observed& seen : world.observed) {
+  if (std::none_of(cluster.desired.begin(), cluster.desired.end(), is_going)) return {};
+  if (unheard(cluster) != nullptr) return {};
+  std::set<InstanceName> instances_left = data_out_of_sight(cluster);
+  for (const Observed& seen : cluster.observed) {
     if (seen.presence != Presence::absent || seen.overlay) instances_left.insert(seen.name);
   }
-  for (const InFlight& flight : world.in_flight) instances_left.insert(flight.action.instance);
+  for (const InFlight& flight : cluster.in_flight) instances_left.insert(flight.action.instance);
   std::vector<election::CatalogChange> changes;
-  for (const DesiredResource& desired : world.desired) {
+  for (const DesiredResource& desired : cluster.desired) {
     if (!is_going(desired)) continue;
     const ResourceName& name = desired.resource->name;
     const auto is_left = [&](const Instance& one) { return instances_left.contains(one.name); };
@@ -55,7 +55,7 @@ std::vector<election::CatalogChange> forget_deleted(const World& world) {
 // stored under the new one first. False: not yet; what is stored makes the next plan.
 bool Leader::renew(const InstanceName& instance, Resume& resume) {
   const auto waiting = renewed_.find(instance);
-  std::vector<Breaker> open;
+  std::vector<CircuitBreaker> open;
   bool stored = waiting != renewed_.end();
   for (const auto& [key, breaker] : desired_.breakers()) {
     if (key.first != instance || breaker.reset || breaker.incarnation < resume.paused) continue;
@@ -70,7 +70,7 @@ bool Leader::renew(const InstanceName& instance, Resume& resume) {
   if (hooks_.writing()) return false;
   const Incarnation next = ledger_.next_incarnation();
   std::vector<election::CatalogChange> changes;
-  for (Breaker& breaker : open) {
+  for (CircuitBreaker& breaker : open) {
     breaker.incarnation = next;
     changes.push_back({breaker_key({breaker.instance, breaker.role}), encode_breaker(breaker)});
   }
@@ -81,11 +81,11 @@ bool Leader::renew(const InstanceName& instance, Resume& resume) {
 
 // Decided only on what is committed: never while something is stored. A type goes once no resource
 // names it.
-void Leader::forget_stopped(const World& world) {
+void Leader::forget_stopped(const ClusterState& cluster) {
   if (hooks_.writing()) return;
-  std::vector<election::CatalogChange> changes = forget_deleted(world);
+  std::vector<election::CatalogChange> changes = forget_deleted(cluster);
   std::set<std::string> types_used = desired_.types_of_history();
-  for (const DesiredResource& desired : world.desired) {
+  for (const DesiredResource& desired : cluster.desired) {
     types_used.insert(desired.resource->type_digest);
   }
   for (const std::string& digest : types_stored_) {
@@ -97,11 +97,12 @@ void Leader::forget_stopped(const World& world) {
   if (!changes.empty()) hooks_.write(std::move(changes));
 }
 
-// Planned again and again until it is stored; then it is told (tell_outputs, tell_breakers).
+// Planned again and again until it is stored; then it is told (tell_outputs,
+// report_circuit_breakers).
 void Leader::write_outputs(const Plan& plan) {
   if (hooks_.writing() || (plan.said.empty() && plan.unsaid.empty())) return;
   std::vector<election::CatalogChange> changes;
-  for (const cierzo::Said& said : plan.said) {
+  for (const cierzo::RoleOutputs& said : plan.said) {
     changes.push_back({outputs_key(said.key), encode_outputs(said)});
   }
   for (const RoleKey& key : plan.unsaid) changes.push_back({outputs_key(key), std::nullopt});
@@ -115,10 +116,11 @@ void Leader::end_move(const Plan& plan) {
 void Leader::write_breakers(const Plan& plan) {
   if (hooks_.writing() || (plan.opened.empty() && plan.closed.empty())) return;
   std::vector<election::CatalogChange> changes;
-  for (const Breaker& breaker : plan.opened) {
+  for (const CircuitBreaker& breaker : plan.opened) {
     changes.push_back({breaker_key({breaker.instance, breaker.role}), encode_breaker(breaker)});
   }
-  for (const BreakerKey& key : plan.closed) changes.push_back({breaker_key(key), std::nullopt});
+  for (const CircuitBreakerKey& key : plan.closed)
+    changes.push_back({breaker_key(key), std::nullopt});
   hooks_.write(std::move(changes));
 }
 

@@ -5,9 +5,9 @@
 
 namespace cierzo {
 
-std::optional<int> Door::accepted(int connection, std::string address, Instant now) {
+std::optional<int> ConnectionLimiter::accepted(int connection, std::string address, Instant now) {
   open_.insert_or_assign(connection, Connection{std::move(address), now, std::nullopt,
-                                                Budget::for_connection(now), 0});
+                                                RateLimit::for_connection(now), 0});
   std::map<std::string, std::size_t> silent;
   std::size_t count = 0;
   for (const auto& [fd, one] : open_) {
@@ -30,7 +30,7 @@ std::optional<int> Door::accepted(int connection, std::string address, Instant n
   return open_.extract(oldest).key();
 }
 
-std::optional<int> Door::spoke(int connection, HostId from, Instant now) {
+std::optional<int> ConnectionLimiter::spoke(int connection, HostId from, Instant now) {
   const auto known = open_.find(connection);
   if (known != open_.end() && known->second.host == from) return std::nullopt;
   // One that was hung up on, or that nobody told of: what it said before is still read.
@@ -51,19 +51,19 @@ std::optional<int> Door::spoke(int connection, HostId from, Instant now) {
   return open_.extract(leaves).key();
 }
 
-bool Door::admits(int connection, std::size_t bytes, Instant now) {
+bool ConnectionLimiter::admits(int connection, std::size_t bytes, Instant now) {
   const auto known = open_.find(connection);
   return known != open_.end() && known->second.budget.admit(bytes, now);
 }
 
-bool Door::unread(int connection) {
+bool ConnectionLimiter::unread(int connection) {
   const auto known = open_.find(connection);
   if (known == open_.end() || ++known->second.unread < unread_max) return false;
   open_.erase(known);
   return true;
 }
 
-std::vector<int> Door::overdue(Instant now) {
+std::vector<int> ConnectionLimiter::overdue(Instant now) {
   std::vector<int> all;
   for (const auto& [fd, one] : open_) {
     if (!one.host && now - one.since > silent_for_most) all.push_back(fd);

@@ -18,7 +18,7 @@
 
 namespace cierzo {
 
-class Door {
+class ConnectionLimiter {
  public:
   using Instant = std::chrono::steady_clock::time_point;
 
@@ -65,7 +65,7 @@ class Door {
     std::string address;
     Instant since;
     std::optional<HostId> host;  // Proven.
-    Budget budget;
+    RateLimit budget;
     std::uint64_t unread = 0;
   };
 

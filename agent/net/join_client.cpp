@@ -20,7 +20,7 @@ constexpr std::chrono::seconds connected_within{3};
 constexpr std::chrono::seconds heard_within{7};  // Invited has 5 s to reach us.
 constexpr std::chrono::seconds answered_within{45};
 constexpr std::chrono::seconds ask_every{1};
-constexpr Duration link_timeout = 2s;
+constexpr Duration join_link_timeout = 2s;
 constexpr int no_leader_status = 503, unknown_status = 504;
 // A voter learns of a new invitation within a moment.
 constexpr int rounds = 3;
@@ -73,7 +73,8 @@ class Asking {
     const std::string endpoint = endpoint_of(member.address).value_or("");
     heard_ = refused_ = false;
     answer_.reset();
-    zmq::socket_t socket = sending_socket(context_, endpoint, member.key, invitation, link_timeout);
+    zmq::socket_t socket =
+        sending_socket(context_, endpoint, member.key, invitation, join_link_timeout);
     const std::shared_ptr<Endpoint> watch = watched(socket);
     socket.connect(endpoint);
     const Outcome outcome = wait(socket, text);

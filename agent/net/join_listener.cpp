@@ -33,7 +33,7 @@ bool Invited::said(const std::string& key, const Endpoint::Frames& frames, Insta
   auto* request = std::get_if<api::JoinRequest>(&parsed);
   if (request == nullptr) return false;
   const auto endpoint = endpoint_of(request->address);
-  if (!endpoint || host_of(*endpoint) == "*" || key_mistake(request->key)) return false;
+  if (!endpoint || host_of(*endpoint) == "*" || key_error(request->key)) return false;
   // It says so again and again until it hears something; of several machines with one token the
   // first is answered first.
   if (guests_.contains(key) || guests_.size() >= guests_max) return true;

@@ -25,11 +25,12 @@ class Invited {
   static constexpr int heard = 102;
 
   // `shared` outlives this.
-  Invited(PeerLink::Shared& shared, Asked asked) : shared_(shared), asked_(std::move(asked)) {}
+  Invited(PeerConnection::Shared& shared, Asked asked)
+      : shared_(shared), asked_(std::move(asked)) {}
 
   // `key` is what the guest has proven. False: it is nothing that a guest may say.
   [[nodiscard]] bool said(const std::string& key, const Endpoint::Frames& frames, Instant now);
-  // To be called every PeerLink::tick_every while not calm.
+  // To be called every PeerConnection::tick_every while not calm.
   void tick(Instant now);
   [[nodiscard]] bool calm() const { return guests_.empty(); }
   void clear() { guests_.clear(); }
@@ -44,7 +45,7 @@ class Invited {
 
   void answer(const std::string& key, int status, const std::string& body);
 
-  PeerLink::Shared& shared_;
+  PeerConnection::Shared& shared_;
   Asked asked_;
   std::map<std::string, Guest> guests_;  // By their invitations.
   std::shared_ptr<bool> alive_ = std::make_shared<bool>(true);

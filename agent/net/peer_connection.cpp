@@ -31,19 +31,22 @@ constexpr milliseconds bulk_rests{10'000};  // Then its connection is closed.
 
 }  // namespace
 
-PeerLink::PeerLink(Shared& shared, Peer peer, Instant now)
-    : shared_(shared), peer_(std::move(peer)), pause_(pause_least), budget_(Budget::for_host(now)) {
+PeerConnection::PeerConnection(Shared& shared, Peer peer, Instant now)
+    : shared_(shared),
+      peer_(std::move(peer)),
+      pause_(pause_least),
+      budget_(RateLimit::for_host(now)) {
   link_.id = peer_.id;
   connect(now);
 }
 
-zmq::socket_t PeerLink::socket_to(const std::string& endpoint) const {
+zmq::socket_t PeerConnection::socket_to(const std::string& endpoint) const {
   const KeyPair own{shared_.public_key, shared_.config.secret_key};
   return sending_socket(shared_.context, endpoint, peer_.public_key, own,
                         shared_.config.link_timeout);
 }
 
-void PeerLink::connect(Instant now) {
+void PeerConnection::connect(Instant now) {
   const std::string endpoint = endpoint_of(peer_.address).value_or("");
   // A closed socket's monitor lives on for a moment: names are not used twice.
   const std::string events = "inproc://cierzo.link." + std::to_string(++shared_.monitors);
@@ -70,7 +73,7 @@ void PeerLink::connect(Instant now) {
 
 // libzmq's only I/O thread waits, for good, until an event that it was told to watch is taken: so
 // the watching ends before its reader does. (TRAPS Z10)
-void PeerLink::disconnect() {
+void PeerConnection::disconnect() {
   if (socket_) zmq_socket_monitor(socket_->handle(), nullptr, 0);
   if (monitor_) {
     monitor_->stop();
@@ -79,20 +82,20 @@ void PeerLink::disconnect() {
   socket_.reset();
 }
 
-PeerLink::~PeerLink() { disconnect(); }
+PeerConnection::~PeerConnection() { disconnect(); }
 
-bool PeerLink::calm() const {
+bool PeerConnection::calm() const {
   return link_.up && !asked_ && !owes_answer_ && !broken_ && ticks_unconnected_ == 0 && !bulk_ &&
          !passed_;
 }
 
-bool PeerLink::connected() {
+bool PeerConnection::connected() {
   if (!socket_) return false;
   const auto events = [this] { return socket_->get(zmq::sockopt::events); };
   return (uninterrupted(events) & ZMQ_POLLOUT) != 0;
 }
 
-bool PeerLink::push(std::optional<zmq::socket_t>& socket, const std::string& bytes) {
+bool PeerConnection::push(std::optional<zmq::socket_t>& socket, const std::string& bytes) {
   if (!socket) return false;
   const auto send = [&] {
     return socket->send(zmq::const_buffer(bytes.data(), bytes.size()), zmq::send_flags::dontwait)
@@ -101,7 +104,7 @@ bool PeerLink::push(std::optional<zmq::socket_t>& socket, const std::string& byt
   return uninterrupted(send);
 }
 
-bool PeerLink::send(const std::string& bytes, Instant now) {
+bool PeerConnection::send(const std::string& bytes, Instant now) {
   if (bytes.size() > message_bytes_max) {
     refuse_oversized(bytes.size());
     return false;
@@ -118,7 +121,7 @@ bool PeerLink::send(const std::string& bytes, Instant now) {
   return false;
 }
 
-bool PeerLink::send_bulk(const std::string& bytes, Instant now) {
+bool PeerConnection::send_bulk(const std::string& bytes, Instant now) {
   try {
     if (!bulk_) {
       const std::string endpoint = endpoint_of(peer_.address).value_or("");
@@ -141,9 +144,9 @@ bool PeerLink::send_bulk(const std::string& bytes, Instant now) {
   return false;
 }
 
-void PeerLink::set_passing(bool is, Instant now) {
+void PeerConnection::set_passing(bool is, Instant now) {
   if (is && passing_ && !passed_) return;  // For another domain.
-  budget_ = is ? Budget::for_passage(now) : Budget::for_host(now);
+  budget_ = is ? RateLimit::for_tunnel(now) : RateLimit::for_host(now);
   passed_.reset();
   if (!is) {
     passed_ = now;
@@ -159,7 +162,7 @@ void PeerLink::set_passing(bool is, Instant now) {
   }
 }
 
-bool PeerLink::send_passing(const std::string& bytes) {
+bool PeerConnection::send_passing(const std::string& bytes) {
   if (!passing_) return false;
   // As in send_bulk().
   const auto events = [this] { return passing_->get(zmq::sockopt::events); };
@@ -168,7 +171,7 @@ bool PeerLink::send_passing(const std::string& bytes) {
 
 // A mistake of ours, and one that repetition does not mend: it must not look like a slow peer. Told
 // once, since senders repeat themselves; the count goes on.
-void PeerLink::refuse_oversized(std::size_t bytes) {
+void PeerConnection::refuse_oversized(std::size_t bytes) {
   ++link_.unsent;
   if (std::exchange(oversized_told_, true)) return;
   shared_.log("a message of " + std::to_string(bytes) + " bytes to " + peer_.name +
@@ -176,12 +179,12 @@ void PeerLink::refuse_oversized(std::size_t bytes) {
               " bytes fit; further ones are only counted");
 }
 
-bool PeerLink::say_hello(bool answer) {
+bool PeerConnection::say_hello(bool answer) {
   return push(socket_,
               encode(Hello{wire_version, shared_.config.software, shared_.process, answer}));
 }
 
-void PeerLink::tick(Instant now) {
+void PeerConnection::tick(Instant now) {
   if (bulk_ && now - bulk_used_ >= bulk_rests) bulk_.reset();
   if (passed_ && now - *passed_ >= passing_ends) {
     passed_.reset();
@@ -206,7 +209,7 @@ void PeerLink::tick(Instant now) {
   }
 }
 
-void PeerLink::heard(const Hello& hello, Instant now) {
+void PeerConnection::heard(const Hello& hello, Instant now) {
   const bool restarted = !link_.process.empty() && link_.process != hello.process;
   link_.software = hello.software;
   link_.process = hello.process;
@@ -224,7 +227,7 @@ void PeerLink::heard(const Hello& hello, Instant now) {
   if (owes_answer_ && !link_.up && now - connected_at_ >= pause_when_heard) connect(now);
 }
 
-void PeerLink::set_up(bool up) {
+void PeerConnection::set_up(bool up) {
   if (link_.up == up) return;
   link_.up = up;
   asked_.reset();
@@ -238,7 +241,7 @@ void PeerLink::set_up(bool up) {
   shared_.changed(peer_.id, up);
 }
 
-void PeerLink::watch_events(const std::string& name) {
+void PeerConnection::watch_events(const std::string& name) {
   const int watched = ZMQ_EVENT_DISCONNECTED | ZMQ_EVENT_HANDSHAKE_FAILED_AUTH |
                       ZMQ_EVENT_HANDSHAKE_FAILED_NO_DETAIL | ZMQ_EVENT_HANDSHAKE_FAILED_PROTOCOL;
   zmq::socket_t events(shared_.context, zmq::socket_type::pair);
@@ -260,7 +263,7 @@ void PeerLink::watch_events(const std::string& name) {
 }
 
 // Two frames: number of the event, address.
-void PeerLink::take_event(const Endpoint::Frames& frames) {
+void PeerConnection::take_event(const Endpoint::Frames& frames) {
   if (frames.size() != 2 || frames[0].size() < sizeof(std::uint16_t)) return;
   const auto kind = *frames[0].data<std::uint16_t>();
   if (kind == ZMQ_EVENT_DISCONNECTED) {
@@ -279,7 +282,7 @@ void PeerLink::take_event(const Endpoint::Frames& frames) {
   }
 }
 
-bool PeerLink::received(std::size_t bytes, bool admitted, Instant now) {
+bool PeerConnection::received(std::size_t bytes, bool admitted, Instant now) {
   ++link_.received;
   if (admitted || budget_.admit(bytes, now)) return true;
   if (++link_.unread % unread_told_every == 1) {
@@ -290,7 +293,7 @@ bool PeerLink::received(std::size_t bytes, bool admitted, Instant now) {
   return false;
 }
 
-bool PeerLink::rubbish(const std::string& why) {
+bool PeerConnection::rubbish(const std::string& why) {
   ++link_.rubbish;
   if (link_.rubbish % rubbish_told_every == 1) {
     shared_.log(

@@ -21,7 +21,7 @@ namespace cierzo {
 // Of this process: Asio's timers run on it. It only spaces attempts; nothing safe depends on it.
 using Instant = std::chrono::steady_clock::time_point;
 
-class PeerLink {
+class PeerConnection {
  public:
   struct Shared {  // The same for every link of a transport; outlives them.
     asio::io_context& io;
@@ -36,10 +36,10 @@ class PeerLink {
     bool unwatched_told = false;  // That libzmq cannot watch a connection.
   };
 
-  PeerLink(Shared& shared, Peer peer, Instant now);
-  ~PeerLink();
-  PeerLink(const PeerLink&) = delete;
-  PeerLink& operator=(const PeerLink&) = delete;
+  PeerConnection(Shared& shared, Peer peer, Instant now);
+  ~PeerConnection();
+  PeerConnection(const PeerConnection&) = delete;
+  PeerConnection& operator=(const PeerConnection&) = delete;
 
   bool send(const std::string& bytes, Instant now);
   // Over a connection of its own, which is made when it is needed and closed when it has rested:
@@ -102,7 +102,7 @@ class PeerLink {
   bool refusal_told_ = false;  // Since it was last up.
   bool oversized_told_ = false;
   bool unmade_told_ = false;
-  Budget budget_;
+  RateLimit budget_;
   std::uint64_t rubbish_in_a_row_ = 0;
 };
 

@@ -11,7 +11,7 @@
 
 namespace cierzo {
 
-class Budget {
+class RateLimit {
  public:
   using Instant = std::chrono::steady_clock::time_point;
 
@@ -26,13 +26,13 @@ class Budget {
 
   // A host begins with its whole burst. A connection begins with nothing, or connecting again and
   // again would be worth it.
-  [[nodiscard]] static Budget for_host(Instant now) {
+  [[nodiscard]] static RateLimit for_host(Instant now) {
     return {now, of_host, of_host.messages_burst, of_host.bytes_burst};
   }
-  [[nodiscard]] static Budget for_passage(Instant now) {
+  [[nodiscard]] static RateLimit for_tunnel(Instant now) {
     return {now, of_passage, of_passage.messages_burst, of_passage.bytes_burst};
   }
-  [[nodiscard]] static Budget for_connection(Instant now) { return {now, of_connection, 0, 0}; }
+  [[nodiscard]] static RateLimit for_connection(Instant now) { return {now, of_connection, 0, 0}; }
 
   // False: it is beyond, and costs nothing more.
   [[nodiscard]] bool admit(std::size_t bytes, Instant now) {
@@ -48,7 +48,7 @@ class Budget {
   }
 
  private:
-  Budget(Instant now, const Rates& rates, double messages, double bytes)
+  RateLimit(Instant now, const Rates& rates, double messages, double bytes)
       : rates_(rates), filled_(now), messages_(messages), bytes_(bytes) {}
 
   Rates rates_;

@@ -6,12 +6,12 @@
 namespace cierzo {
 
 // Opened, not duplicated: it must count as a file of its own in the system's table, too (ENFILE).
-bool SpareDescriptor::take() {
+bool ReservedDescriptor::take() {
   if (fd_ < 0) fd_ = ::open("/dev/null", O_RDONLY | O_CLOEXEC);
   return fd_ >= 0;
 }
 
-void SpareDescriptor::give_up() {
+void ReservedDescriptor::give_up() {
   if (fd_ >= 0) ::close(fd_);
   fd_ = -1;
 }

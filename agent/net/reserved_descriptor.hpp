@@ -7,12 +7,12 @@
 
 namespace cierzo {
 
-class SpareDescriptor {
+class ReservedDescriptor {
  public:
-  SpareDescriptor() { (void)take(); }
-  ~SpareDescriptor() { give_up(); }
-  SpareDescriptor(const SpareDescriptor&) = delete;
-  SpareDescriptor& operator=(const SpareDescriptor&) = delete;
+  ReservedDescriptor() { (void)take(); }
+  ~ReservedDescriptor() { give_up(); }
+  ReservedDescriptor(const ReservedDescriptor&) = delete;
+  ReservedDescriptor& operator=(const ReservedDescriptor&) = delete;
 
   // True: it is held, since before or since now. False: there is still none to be had, neither for
   // this process nor, where the system itself is out of them, for any.

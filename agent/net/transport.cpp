@@ -79,8 +79,8 @@ class Transport::Impl : public std::enable_shared_from_this<Transport::Impl> {
   void allow();
   void on_frames(Endpoint::Frames frames);
   void on_guest(const std::string& key, int connection, const Endpoint::Frames& frames);
-  void watch_door(zmq::socket_t& socket);
-  void door_event(const Endpoint::Frames& frames);
+  void watch_connections(zmq::socket_t& socket);
+  void connection_event(const Endpoint::Frames& frames);
   void nobody_enters(int error);
   void hang_up(std::optional<int> connection);
   void log(const std::string& text) const {
@@ -88,19 +88,19 @@ class Transport::Impl : public std::enable_shared_from_this<Transport::Impl> {
   }
 
   // First, so that its number is low: it is of use below a limit that was lowered meanwhile, too.
-  SpareDescriptor spare_;
+  ReservedDescriptor spare_;
   asio::io_context& io_;
   Events events_;
   // In the order of their making, and destroyed in the opposite one: the handler before any server
   // socket (S3).
-  PeerLink::Shared shared_;
+  PeerConnection::Shared shared_;
   Zap zap_;
   std::shared_ptr<Endpoint> receiver_;
-  Door door_;
+  ConnectionLimiter door_;
   std::shared_ptr<Endpoint> door_events_;  // What libzmq tells of the receiver's connections.
   std::optional<Instant> shortage_told_;
   std::uint64_t hung_up_ = 0;
-  std::map<HostId, PeerLink> links_;
+  std::map<HostId, PeerConnection> links_;
   std::map<std::string, HostId> by_key_;
   std::set<std::string> invited_;
   Invited guests_;
@@ -146,7 +146,7 @@ void Transport::Impl::bind() {
   const auto endpoint = endpoint_of(shared_.config.listen);
   if (!endpoint) throw std::runtime_error("listen: '" + shared_.config.listen + "' is no address");
   zmq::socket_t socket = receiving_socket(shared_.context, *endpoint, shared_.config.secret_key);
-  watch_door(socket);  // Before anybody can come in.
+  watch_connections(socket);  // Before anybody can come in.
   try {
     socket.bind(*endpoint);
   } catch (const zmq::error_t& error) {
@@ -185,7 +185,8 @@ void Transport::Impl::schedule_tick() {
   const bool calm =
       guests_.calm() && std::all_of(links_.begin(), links_.end(),
                                     [](const auto& entry) { return entry.second.calm(); });
-  const Instant next = instant_now() + (calm ? PeerLink::tick_every_calm : PeerLink::tick_every);
+  const Instant next =
+      instant_now() + (calm ? PeerConnection::tick_every_calm : PeerConnection::tick_every);
   if (next >= tick_at_) return;  // It comes sooner anyway.
   tick_at_ = next;
   tick_.expires_at(next);
@@ -215,7 +216,7 @@ void Transport::Impl::on_frames(Endpoint::Frames frames) {
   const HostId from = known->second;
   const Instant now = instant_now();
   hang_up(door_.spoke(connection, from, now));
-  PeerLink& link = links_.at(from);
+  PeerConnection& link = links_.at(from);
   std::size_t bytes = 0;
   for (const zmq::message_t& frame : frames) bytes += frame.size();
   if (!link.received(bytes, door_.admits(connection, bytes, now), now)) {
@@ -242,7 +243,7 @@ void Transport::Impl::on_guest(const std::string& key, int connection,
   schedule_tick();
 }
 
-void Transport::Impl::watch_door(zmq::socket_t& socket) {
+void Transport::Impl::watch_connections(zmq::socket_t& socket) {
   constexpr const char* name = "inproc://cierzo.door";
   zmq::socket_t events(shared_.context, zmq::socket_type::pair);
   events.set(zmq::sockopt::linger, 0);
@@ -253,14 +254,14 @@ void Transport::Impl::watch_door(zmq::socket_t& socket) {
                              zmq_strerror(zmq_errno()));
   }
   events.connect(name);
-  const auto take = [this](const Endpoint::Frames& frames) { door_event(frames); };
+  const auto take = [this](const Endpoint::Frames& frames) { connection_event(frames); };
   door_events_ = std::make_shared<Endpoint>(io_, std::move(events), take);
   door_events_->start();
 }
 
 // Two frames: number and value of the event, address. The value is the connection's descriptor, or
 // why there is none.
-void Transport::Impl::door_event(const Endpoint::Frames& frames) {
+void Transport::Impl::connection_event(const Endpoint::Frames& frames) {
   std::uint16_t kind = 0;
   std::int32_t connection = -1;
   if (frames.size() != 2 || frames[0].size() < sizeof kind + sizeof connection) return;
@@ -317,7 +318,7 @@ bool Transport::Impl::send(HostId to, const PeerMessage& message) {
   }
   const auto link = links_.find(to);
   if (link == links_.end()) return false;
-  if (std::holds_alternative<PassagePart>(message))
+  if (std::holds_alternative<TunnelPart>(message))
     return link->second.send_passing(encode(message));
   const bool bulk = std::holds_alternative<ImageBytes>(message);
   return bulk ? link->second.send_bulk(encode(message), instant_now())

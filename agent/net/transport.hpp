@@ -6,7 +6,7 @@
 // proves, looked up for every message, so that a key which was taken off the list is deaf and dumb
 // at once, open connections included (S5).
 //
-// Parts of images (ImageBytes), and of a domain that moves (PassagePart), go over connections of
+// Parts of images (ImageBytes), and of a domain that moves (TunnelPart), go over connections of
 // their own to the same socket: heartbeats do not wait behind them.
 //
 // Delivery is at most once, without order across reconnections. Nothing waits in queues for a peer

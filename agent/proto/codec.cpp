@@ -70,7 +70,7 @@ void put(const ImageRequest& from, wire::Envelope& to) {
 void put(const ImageBytes& from, wire::Envelope& to) {
   *to.mutable_image_bytes() = codec::put(from);
 }
-void put(const PassagePart& from, wire::Envelope& to) {
+void put(const TunnelPart& from, wire::Envelope& to) {
   *to.mutable_passage_part() = codec::put(from);
 }
 
@@ -79,7 +79,7 @@ void put(const VmExpected& from, wire::Envelope& to) {
   *to.mutable_vm_expected() = codec::put(from);
 }
 
-void put(const Told& from, wire::Envelope& to) {
+void put(const ReplicatedEvents& from, wire::Envelope& to) {
   wire::Told& told = *to.mutable_told();
   for (const Event& event : from.events) {
     wire::Event& made = *told.add_events();
@@ -99,8 +99,8 @@ void put(const Told& from, wire::Envelope& to) {
   told.set_asks(from.asks);
 }
 
-Told get(const wire::Told& from, Checker& check) {
-  Told to;
+ReplicatedEvents get(const wire::Told& from, Checker& check) {
+  ReplicatedEvents to;
   for (const wire::Event& event : from.events()) {
     check.require(!event.process().empty() && event.number() != 0, "told: an event without a name");
     to.events.push_back({check.name(event.process(), "told: process too long"), event.number(),

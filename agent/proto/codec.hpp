@@ -91,13 +91,14 @@ struct Revision {
 [[nodiscard]] std::string encode_revision(const Revision& revision);
 [[nodiscard]] std::optional<Revision> decode_revision(std::string_view bytes, std::string& error);
 
-[[nodiscard]] std::string encode_outputs(const Said& said);
-[[nodiscard]] std::optional<Said> decode_outputs(std::string_view bytes, std::string& error);
+[[nodiscard]] std::string encode_outputs(const RoleOutputs& said);
+[[nodiscard]] std::optional<RoleOutputs> decode_outputs(std::string_view bytes, std::string& error);
 [[nodiscard]] std::string encode_disk_record(const DiskRecord& record);
 [[nodiscard]] std::optional<DiskRecord> decode_disk_record(std::string_view bytes,
                                                            std::string& error);
-[[nodiscard]] std::string encode_breaker(const Breaker& breaker);
-[[nodiscard]] std::optional<Breaker> decode_breaker(std::string_view bytes, std::string& error);
+[[nodiscard]] std::string encode_breaker(const CircuitBreaker& breaker);
+[[nodiscard]] std::optional<CircuitBreaker> decode_breaker(std::string_view bytes,
+                                                           std::string& error);
 
 // What the state database holds beside the catalog.
 [[nodiscard]] std::string encode_record(const election::Record& record);

@@ -356,15 +356,15 @@ RoleCheck get(const wire::RoleCheck& from, Checker& check) {
           from.without_start()};
 }
 
-void put(const Attend& from, wire::Action& to) {
+void put(const SetHealthChecks& from, wire::Action& to) {
   wire::Attend& attend = *to.mutable_attend();
   *attend.mutable_incarnation() = codec::put(from.incarnation);
   attend.set_digest(from.digest);
   for (const RoleCheck& one : from.checks) *attend.add_checks() = put(one);
   for (const RoleCheck& one : from.metrics) *attend.add_metrics() = put(one);
 }
-Attend get(const wire::Attend& from, Checker& check) {
-  Attend to{
+SetHealthChecks get(const wire::Attend& from, Checker& check) {
+  SetHealthChecks to{
       incarnation_of(from, check), {}, check.name(from.digest(), "attend: digest too long"), {}};
   for (const wire::RoleCheck& one : from.checks()) to.checks.push_back(get(one, check));
   for (const wire::RoleCheck& one : from.metrics()) to.metrics.push_back(get(one, check));
@@ -401,7 +401,7 @@ MigrateVm get(const wire::MigrateVm& from, Checker& check) {
           check.name(from.to_name(), "migrate: name of a host too long")};
 }
 
-Work work_of(const wire::Action& from, Checker& check) {
+ActionSpec work_of(const wire::Action& from, Checker& check) {
   if (from.has_migrate_vm()) return get(from.migrate_vm(), check);
   if (from.has_restore_disk()) return get(from.restore_disk(), check);
   using Case = wire::Action::WorkCase;

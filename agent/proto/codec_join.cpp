@@ -98,9 +98,9 @@ std::optional<Token> decode_token(std::string_view text, std::string& error) {
     return std::nullopt;
   }
   Token token{message.secret_key(), message.name(), members_of(message.members())};
-  bool usable = !token.members.empty() && !key_mistake(token.secret_key);
+  bool usable = !token.members.empty() && !key_error(token.secret_key);
   for (const api::MemberRow& member : token.members) {
-    usable = usable && endpoint_of(member.address) && !key_mistake(member.key);
+    usable = usable && endpoint_of(member.address) && !key_error(member.key);
   }
   if (!usable) return std::nullopt;
   error.clear();

@@ -104,8 +104,8 @@ wire::RetainedDisk put(const RetainedDisk& from);
 RetainedDisk get(const wire::RetainedDisk& from, Checker& check);
 
 // codec_tunnel.cpp
-wire::PassagePart put(const PassagePart& from);
-PassagePart get(const wire::PassagePart& from, Checker& check);
+wire::PassagePart put(const TunnelPart& from);
+TunnelPart get(const wire::PassagePart& from, Checker& check);
 
 using Pairs = google::protobuf::RepeatedPtrField<wire::Pair>;
 using Strings = google::protobuf::RepeatedPtrField<std::string>;

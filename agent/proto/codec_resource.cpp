@@ -353,7 +353,7 @@ std::optional<Move> decode_move(std::string_view bytes, std::string& error) {
   return to;
 }
 
-std::string encode_breaker(const Breaker& breaker) {
+std::string encode_breaker(const CircuitBreaker& breaker) {
   wire::BreakerRecord to;
   to.set_instance(breaker.instance.value);
   to.set_role(breaker.role.value);
@@ -364,13 +364,13 @@ std::string encode_breaker(const Breaker& breaker) {
   return to.SerializeAsString();
 }
 
-std::optional<Breaker> decode_breaker(std::string_view bytes, std::string& error) {
+std::optional<CircuitBreaker> decode_breaker(std::string_view bytes, std::string& error) {
   Checker check(error);
   wire::BreakerRecord from;
   if (!parse(from, bytes, check)) return std::nullopt;
   check.require(!from.instance().empty() && !from.role().empty() && from.has_incarnation(),
                 "breaker: a part is missing");
-  Breaker to;
+  CircuitBreaker to;
   to.instance.value = check.name(from.instance(), "breaker: name of an instance too long");
   to.role.value = check.name(from.role(), "breaker: name of a role too long");
   to.incarnation = codec::get(from.incarnation(), check);
@@ -381,7 +381,7 @@ std::optional<Breaker> decode_breaker(std::string_view bytes, std::string& error
   return to;
 }
 
-std::string encode_outputs(const Said& said) {
+std::string encode_outputs(const RoleOutputs& said) {
   wire::OutputsRecord to;
   to.set_resource(said.resource.value);
   to.set_instance(said.key.first.value);
@@ -390,13 +390,13 @@ std::string encode_outputs(const Said& said) {
   return to.SerializeAsString();
 }
 
-std::optional<Said> decode_outputs(std::string_view bytes, std::string& error) {
+std::optional<RoleOutputs> decode_outputs(std::string_view bytes, std::string& error) {
   Checker check(error);
   wire::OutputsRecord from;
   if (!parse(from, bytes, check)) return std::nullopt;
   check.require(!from.resource().empty() && !from.instance().empty() && !from.role().empty(),
                 "outputs: a part is missing");
-  Said to;
+  RoleOutputs to;
   to.resource.value = check.name(from.resource(), "outputs: name of a resource too long");
   to.key.first.value = check.name(from.instance(), "outputs: name of an instance too long");
   to.key.second.value = check.name(from.role(), "outputs: name of a role too long");

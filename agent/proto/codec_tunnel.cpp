@@ -3,7 +3,7 @@
 
 namespace cierzo::codec {
 
-wire::PassagePart put(const PassagePart& from) {
+wire::PassagePart put(const TunnelPart& from) {
   wire::PassagePart to;
   to.set_stream(from.stream);
   to.set_instance(from.instance.value);
@@ -16,13 +16,13 @@ wire::PassagePart put(const PassagePart& from) {
   return to;
 }
 
-PassagePart get(const wire::PassagePart& from, Checker& check) {
-  check.require(from.door() <= static_cast<std::uint32_t>(PassageDoor::disks),
+TunnelPart get(const wire::PassagePart& from, Checker& check) {
+  check.require(from.door() <= static_cast<std::uint32_t>(TunnelEndpoint::disks),
                 "passage: unknown door");
   check.require(from.bytes().size() <= passage_bytes_max, "passage: too many bytes at once");
   return {from.stream(),
           {check.name(from.instance(), "passage: name too long")},
-          static_cast<PassageDoor>(from.door()),
+          static_cast<TunnelEndpoint>(from.door()),
           from.offset(),
           from.bytes(),
           from.taken(),

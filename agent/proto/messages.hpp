@@ -122,7 +122,7 @@ struct EventsKnown {
 
 // Voter -> voter: what happened, so that whoever leads next knows it as well
 // (event_replication.hpp). Best effort. `asks`: for what the sender does not know.
-struct Told {
+struct ReplicatedEvents {
   std::vector<Event> events;
   std::vector<EventsKnown> known;
   bool asks = false;
@@ -131,23 +131,23 @@ struct Told {
 // Between the hypervisors of two hosts while a domain moves (socket_tunnel.hpp): what one end of a
 // connection has said, and how much of the other end's words it has taken. It travels over a
 // connection of its own.
-enum class PassageDoor { hypervisor, memory, disks };  // Of MigrationWay.
-struct PassagePart {
+enum class TunnelEndpoint { hypervisor, memory, disks };  // Of MigrationWay.
+struct TunnelPart {
   std::uint64_t stream = 0;  // Random: which connection.
   // Of the first part, from the host that the domain leaves. Then the others lack it.
   InstanceName instance{};
-  PassageDoor door{};
+  TunnelEndpoint door{};
   std::uint64_t offset = 0;  // Of the first of the bytes. Where some are missing it is over.
   std::string bytes;
   std::uint64_t taken = 0;
   bool end = false;     // Nothing follows these bytes.
   bool broken = false;  // It is over, both ways.
 };
-// Of one PassagePart: at 100 Mbit/s it keeps the network busy for 5 ms.
+// Of one TunnelPart: at 100 Mbit/s it keeps the network busy for 5 ms.
 inline constexpr std::size_t passage_bytes_max = 64 * 1024;
 
-using PeerMessage =
-    std::variant<Hello, election::Message, Report, ReportRequest, Command, CommandResult, Forward,
-                 ForwardAnswer, Told, ImageRequest, ImageBytes, ExpectVm, VmExpected, PassagePart>;
+using PeerMessage = std::variant<Hello, election::Message, Report, ReportRequest, Command,
+                                 CommandResult, Forward, ForwardAnswer, ReplicatedEvents,
+                                 ImageRequest, ImageBytes, ExpectVm, VmExpected, TunnelPart>;
 
 }  // namespace cierzo

@@ -7,7 +7,7 @@
 
 namespace cierzo {
 
-class Allowance {
+class TimeBudget {
  public:
   static constexpr int share = 10;                                  // One part in so many.
   static constexpr Duration most = std::chrono::milliseconds(500);  // What can be saved up.

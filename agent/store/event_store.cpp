@@ -80,7 +80,7 @@ void write(SQLite::Database& database, const std::vector<Event>& events, std::si
 
 }  // namespace
 
-class EventFile::Impl {
+class EventStore::Impl {
  public:
   Impl(const std::string& folder, std::size_t rows_max,
        std::function<void(const std::string&)> warn)
@@ -91,7 +91,7 @@ class EventFile::Impl {
       warn_("the events of before cannot be read, and are forgotten: " + std::string(error.what()));
       database_.reset();
       for (const char* more : {"", "-wal", "-shm"}) ::unlink((path_ + more).c_str());
-      begin_anew();
+      start_over();
     }
     writer_ = std::thread([this] { run(); });
   }
@@ -126,7 +126,7 @@ class EventFile::Impl {
     loaded_ = read(*database_);
   }
 
-  void begin_anew() {
+  void start_over() {
     try {
       begin();
     } catch (const std::exception& error) {
@@ -171,14 +171,14 @@ class EventFile::Impl {
   std::thread writer_;
 };
 
-EventFile::EventFile(const std::string& folder, std::size_t rows_max,
-                     std::function<void(const std::string&)> warn)
+EventStore::EventStore(const std::string& folder, std::size_t rows_max,
+                       std::function<void(const std::string&)> warn)
     : impl_(std::make_unique<Impl>(folder, rows_max, std::move(warn))) {}
 
-EventFile::~EventFile() = default;
+EventStore::~EventStore() = default;
 
-std::vector<Event> EventFile::loaded() { return impl_->loaded(); }
+std::vector<Event> EventStore::loaded() { return impl_->loaded(); }
 
-void EventFile::keep(std::vector<Event> events) { impl_->keep(std::move(events)); }
+void EventStore::keep(std::vector<Event> events) { impl_->keep(std::move(events)); }
 
 }  // namespace cierzo

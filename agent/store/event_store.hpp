@@ -14,15 +14,15 @@
 
 namespace cierzo {
 
-class EventFile {
+class EventStore {
  public:
   // Makes the file where there is none, and anew where it cannot be read. `warn` says what went
   // wrong, once, from any thread; then nothing is kept any more. Keeps the newest `rows_max`.
-  EventFile(const std::string& folder, std::size_t rows_max,
-            std::function<void(const std::string&)> warn);
-  ~EventFile();  // Writes what it was given.
-  EventFile(const EventFile&) = delete;
-  EventFile& operator=(const EventFile&) = delete;
+  EventStore(const std::string& folder, std::size_t rows_max,
+             std::function<void(const std::string&)> warn);
+  ~EventStore();  // Writes what it was given.
+  EventStore(const EventStore&) = delete;
+  EventStore& operator=(const EventStore&) = delete;
 
   // What earlier processes kept, oldest first.
   [[nodiscard]] std::vector<Event> loaded();

@@ -113,14 +113,14 @@ HookSeams hooks_in(const std::string& folder) {
           [farewell] { farewell->begin(); }};
 }
 
-Hooks::Hooks(Executor& executor, HookSeams seams)
+EventHooks::EventHooks(Executor& executor, HookSeams seams)
     : executor_(executor), seams_(std::make_shared<const HookSeams>(std::move(seams))) {}
 
-Hooks::~Hooks() {
+EventHooks::~EventHooks() {
   if (seams_->stop) seams_->stop();
 }
 
-void Hooks::happened(const api::HookView& what) {
+void EventHooks::happened(const api::HookView& what) {
   if (!admit()) return;
   // The folder may be on a disk that hangs: it is not read here.
   offload<std::vector<std::string>>(
@@ -133,7 +133,7 @@ void Hooks::happened(const api::HookView& what) {
       });
 }
 
-void Hooks::begin(const std::string& program, const api::HookView& what) {
+void EventHooks::begin(const std::string& program, const api::HookView& what) {
   if (!admit()) return;
   offload<HookEnd>(
       executor_, "hook " + program, hook_patience,
@@ -145,7 +145,7 @@ void Hooks::begin(const std::string& program, const api::HookView& what) {
       });
 }
 
-bool Hooks::admit() {
+bool EventHooks::admit() {
   if (waiting_ < hooks_waiting_max) {
     ++waiting_;
     return true;
@@ -156,7 +156,7 @@ bool Hooks::admit() {
   return false;
 }
 
-void Hooks::ended() {
+void EventHooks::ended() {
   if (--waiting_ > 0 || left_out_ == 0) return;
   log::warning("hooks: " + std::to_string(std::exchange(left_out_, 0)) + " were left out");
 }

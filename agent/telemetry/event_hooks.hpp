@@ -43,12 +43,12 @@ struct HookSeams {
                                int over = -1);
 [[nodiscard]] HookSeams hooks_in(const std::string& folder);
 
-class Hooks {
+class EventHooks {
  public:
-  Hooks(Executor& executor, HookSeams seams);
-  ~Hooks();  // What runs then has a moment to end: the agent does not wait for longer.
-  Hooks(const Hooks&) = delete;
-  Hooks& operator=(const Hooks&) = delete;
+  EventHooks(Executor& executor, HookSeams seams);
+  ~EventHooks();  // What runs then has a moment to end: the agent does not wait for longer.
+  EventHooks(const EventHooks&) = delete;
+  EventHooks& operator=(const EventHooks&) = delete;
 
   // The same program never runs twice at once, and sees everything in the order of its happening.
   void happened(const api::HookView& what);

@@ -21,10 +21,10 @@ constexpr Duration clock_again = 500ms;
 constexpr Duration configure_timeout = 30s;
 constexpr Duration cloud_init_timeout = 90s;  // The script waits for a minute of it.
 
-using Done = std::function<void(JobResult)>;
+using Done = std::function<void(ActionResult)>;
 
-JobResult result(Outcome outcome) {
-  JobResult made;
+ActionResult result(Outcome outcome) {
+  ActionResult made;
   made.outcome = std::move(outcome);
   return made;
 }
@@ -44,7 +44,7 @@ Outcome how_it_failed(const GuestProgress& progress, Duration limit) {
   return {FailureKind::other, "exit status " + std::to_string(progress.exit_code) + ": " + output};
 }
 
-void note_script(GuestWatch& watch, const RunScript& run, bool ok) {
+void note_script(GuestMonitor& watch, const RunScript& run, bool ok) {
   switch (run.kind) {
     case ScriptKind::start:
       watch.role_started(run.role, run.input.digest, ok);
@@ -62,9 +62,9 @@ void note_script(GuestWatch& watch, const RunScript& run, bool ok) {
 }
 
 // One action under way. Kept alive by the callbacks that it waits for.
-class Job : public std::enable_shared_from_this<Job> {
+class ActionRunner : public std::enable_shared_from_this<ActionRunner> {
  public:
-  Job(Action action, JobContext context, Done done)
+  ActionRunner(Action action, ActionContext context, Done done)
       : action_(std::move(action)), context_(std::move(context)), done_(std::move(done)) {}
 
   void start() {
@@ -76,7 +76,7 @@ class Job : public std::enable_shared_from_this<Job> {
   void finish(Outcome outcome) { done_(result(std::move(outcome))); }
 
   void refuse() {
-    JobResult made;
+    ActionResult made;
     made.refused = true;
     made.outcome = {FailureKind::other, "the permit of this term ended before it could begin"};
     done_(std::move(made));
@@ -100,7 +100,7 @@ class Job : public std::enable_shared_from_this<Job> {
   void begin(const Resume& resume);
   void begin(const Configure& configure);
   void begin(const RunScript& run);
-  void begin(const Attend& attend);
+  void begin(const SetHealthChecks& attend);
   // The worker keeps the counts: it forgets them when this is done.
   void begin(const ForgetFailures&) { finish({}); }
   void begin(const CopyImage& copy) { finish(context_.copy_image(copy)); }
@@ -122,11 +122,11 @@ class Job : public std::enable_shared_from_this<Job> {
   void script_ended(const RunScript& run, const GuestProgress& progress);
 
   Action action_;
-  JobContext context_;
+  ActionContext context_;
   Done done_;
 };
 
-void Job::begin(const StartVm& start) {
+void ActionRunner::begin(const StartVm& start) {
   call(
       "creating the domain", create_deadline,
       [provider = context_.provider, start] { return provider->create(start); },
@@ -138,7 +138,7 @@ void Job::begin(const StartVm& start) {
 
 // Rule 17: the domain exists and is paused. The guard gets its process before its CPUs run; so it
 // is stopped with the others if the permit ends from here on.
-void Job::hand_over(const StartVm& start) {
+void ActionRunner::hand_over(const StartVm& start) {
   call(
       "handing the domain to the guard", call_deadline,
       [provider = context_.provider, guard = context_.guard, start] {
@@ -157,7 +157,7 @@ void Job::hand_over(const StartVm& start) {
 }
 
 // A domain that must not run after all.
-void Job::undo(const StartVm& start, std::function<void()> then) {
+void ActionRunner::undo(const StartVm& start, std::function<void()> then) {
   call(
       "ending the domain", destroy_deadline,
       [provider = context_.provider, name = start.instance.name, incarnation = start.incarnation] {
@@ -167,7 +167,7 @@ void Job::undo(const StartVm& start, std::function<void()> then) {
 }
 
 // And only if this is still allowed.
-void Job::let_run(const StartVm& start) {
+void ActionRunner::let_run(const StartVm& start) {
   const InstanceName name = start.instance.name;
   if (!context_.may_begin()) return undo(start, [self = shared_from_this()] { self->refuse(); });
   call(
@@ -178,14 +178,14 @@ void Job::let_run(const StartVm& start) {
       [self = shared_from_this()](Outcome outcome) { self->finish(std::move(outcome)); });
 }
 
-void Job::begin(const StopVm& stop) {
+void ActionRunner::begin(const StopVm& stop) {
   // A stopped process hears nobody: what must go is killed. (rule 13)
   const bool stopped = context_.guard->stopped_under(action_.instance) != 0;
   if (stop.grace <= Duration::zero() || stopped) return destroy(stop);
   press(stop, context_.executor->now() + stop.grace, false);
 }
 
-void Job::press(const StopVm& stop, Time deadline, bool again) {
+void ActionRunner::press(const StopVm& stop, Time deadline, bool again) {
   const Time press_again = context_.executor->now() + press_every;
   call(
       "asking the guest to power off", call_deadline,
@@ -200,12 +200,12 @@ void Job::press(const StopVm& stop, Time deadline, bool again) {
       });
 }
 
-void Job::await_gone(const StopVm& stop, Time deadline, Time press_again) {
+void ActionRunner::await_gone(const StopVm& stop, Time deadline, Time press_again) {
   context_.executor->after(gone_every, [self = shared_from_this(), stop, deadline, press_again] {
-    offload<Survey>(
+    offload<HostPoll>(
         *self->context_.executor, self->action_.instance.value, call_deadline,
         [provider = self->context_.provider] { return provider->survey(); },
-        [self, stop, deadline, press_again](std::optional<Survey> survey) {
+        [self, stop, deadline, press_again](std::optional<HostPoll> survey) {
           bool there = true;  // Unknown is not gone. (rule 18)
           if (survey && survey->outcome.ok()) {
             there = false;
@@ -225,7 +225,7 @@ void Job::await_gone(const StopVm& stop, Time deadline, Time press_again) {
 }
 
 // Also after a guest that powered itself off: destroy() is what sees it gone.
-void Job::destroy(const StopVm& stop) {
+void ActionRunner::destroy(const StopVm& stop) {
   // The guest had its time to power off; meanwhile another leader may want it to run. (rule 17)
   if (!context_.may_begin()) return refuse();
   call(
@@ -239,7 +239,7 @@ void Job::destroy(const StopVm& stop) {
       });
 }
 
-void Job::remove_disk(Disposal disposal) {
+void ActionRunner::remove_disk(Disposal disposal) {
   if (!context_.may_begin()) return refuse();
   call(
       "removing the disk", call_deadline,
@@ -249,7 +249,7 @@ void Job::remove_disk(Disposal disposal) {
       [self = shared_from_this()](Outcome outcome) { self->finish(std::move(outcome)); });
 }
 
-void Job::begin(const RestoreDisk& restore) {
+void ActionRunner::begin(const RestoreDisk& restore) {
   call(
       "restoring the disk", call_deadline,
       [provider = context_.provider, name = action_.instance, restore] {
@@ -258,7 +258,7 @@ void Job::begin(const RestoreDisk& restore) {
       [self = shared_from_this()](Outcome outcome) { self->finish(std::move(outcome)); });
 }
 
-void Job::begin(const ResetVm& reset) {
+void ActionRunner::begin(const ResetVm& reset) {
   call(
       "resetting the domain", call_deadline,
       [provider = context_.provider, name = action_.instance, reset] {
@@ -272,7 +272,7 @@ void Job::begin(const ResetVm& reset) {
 
 // The new incarnation is there before the copy runs: whoever sees it run sees which one it is, also
 // if this agent ends in between. (rule 16)
-void Job::begin(const Resume& resume) {
+void ActionRunner::begin(const Resume& resume) {
   call(
       "writing the new incarnation", call_deadline,
       [provider = context_.provider, name = action_.instance, resume] {
@@ -286,7 +286,7 @@ void Job::begin(const Resume& resume) {
 }
 
 // Only the guard continues a process, and only what this command is about. (rule 13)
-void Job::go_on(const Resume& resume) {
+void ActionRunner::go_on(const Resume& resume) {
   call(
       "resuming the domain", call_deadline,
       [provider = context_.provider, guard = context_.guard, name = action_.instance, resume] {
@@ -308,7 +308,7 @@ void Job::go_on(const Resume& resume) {
 
 // Its clock stood still. The VM runs, whatever becomes of this; a guest without an agent, or one
 // that is still booting, sets its clock by itself or not at all.
-void Job::set_clock(const Resume& resume, Time give_up) {
+void ActionRunner::set_clock(const Resume& resume, Time give_up) {
   call(
       "setting the guest's clock", call_deadline,
       [provider = context_.provider, name = action_.instance] {
@@ -321,7 +321,7 @@ void Job::set_clock(const Resume& resume, Time give_up) {
       });
 }
 
-void Job::begin(const Configure& configure) {
+void ActionRunner::begin(const Configure& configure) {
   const auto watch = context_.watch();
   if (!watch) return finish({FailureKind::not_found, "the domain is not running here"});
   const NetworkConfig* network = network_of(context_.networks, configure.address);
@@ -344,7 +344,7 @@ void Job::begin(const Configure& configure) {
              });
 }
 
-void Job::begin(const RunScript& run) {
+void ActionRunner::begin(const RunScript& run) {
   const auto watch = context_.watch();
   if (!watch) return finish({FailureKind::not_found, "the domain is not running here"});
   GuestCommand command;
@@ -357,7 +357,7 @@ void Job::begin(const RunScript& run) {
   });
 }
 
-void Job::script_ended(const RunScript& run, const GuestProgress& progress) {
+void ActionRunner::script_ended(const RunScript& run, const GuestProgress& progress) {
   Outcome outcome = progress.outcome;
   if (outcome.ok() && !progress.finished) {
     outcome = {FailureKind::timeout, "it did not end"};
@@ -368,7 +368,7 @@ void Job::script_ended(const RunScript& run, const GuestProgress& progress) {
   finish(std::move(outcome));
 }
 
-void Job::begin(const Attend& attend) {
+void ActionRunner::begin(const SetHealthChecks& attend) {
   const auto watch = context_.watch();
   if (!watch) return finish({FailureKind::not_found, "the domain is not running here"});
   watch->attend(attend);
@@ -377,8 +377,8 @@ void Job::begin(const Attend& attend) {
 
 }  // namespace
 
-void perform(const Action& action, JobContext context, std::function<void(JobResult)> done) {
-  std::make_shared<Job>(action, std::move(context), std::move(done))->start();
+void perform(const Action& action, ActionContext context, std::function<void(ActionResult)> done) {
+  std::make_shared<ActionRunner>(action, std::move(context), std::move(done))->start();
 }
 
 }  // namespace cierzo

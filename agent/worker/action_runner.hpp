@@ -16,13 +16,13 @@
 
 namespace cierzo {
 
-struct JobResult {
+struct ActionResult {
   bool refused = false;  // The permit ended before it began: nothing was done.
   Outcome outcome;
 };
 
 // What a job needs of the worker.
-struct JobContext {
+struct ActionContext {
   Executor* executor = nullptr;
   Provider* provider = nullptr;
   Guard* guard = nullptr;
@@ -30,7 +30,7 @@ struct JobContext {
   // May an effect of this command begin now? With a fresh clock.
   std::function<bool()> may_begin;
   // The watch of the instance's guest; null while it has none.
-  std::function<std::shared_ptr<GuestWatch>()> watch;
+  std::function<std::shared_ptr<GuestMonitor>()> watch;
   // Begins to get an image from another host.
   std::function<Outcome(const CopyImage&)> copy_image;
   // Moves the domain to another host while it runs; calls back when that has ended.
@@ -38,6 +38,6 @@ struct JobContext {
 };
 
 // `done` is called exactly once, later or at once.
-void perform(const Action& action, JobContext context, std::function<void(JobResult)> done);
+void perform(const Action& action, ActionContext context, std::function<void(ActionResult)> done);
 
 }  // namespace cierzo

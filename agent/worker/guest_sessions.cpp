@@ -56,10 +56,12 @@ void with(const std::string& body, const api::Answer& answer, Then then) {
 
 }  // namespace
 
-Guests::Guests(Executor& executor, Provider& provider, std::string host, GuestsHooks hooks)
+GuestSessions::GuestSessions(Executor& executor, Provider& provider, std::string host,
+                             GuestSessionsHooks hooks)
     : executor_(executor), provider_(provider), host_(std::move(host)), hooks_(std::move(hooks)) {}
 
-void Guests::handle(const api::Target& target, const std::string& body, const api::Answer& answer) {
+void GuestSessions::handle(const api::Target& target, const std::string& body,
+                           const api::Answer& answer) {
   if (target.route == api::Route::exec) {
     return with<api::ExecRequest>(
         body, answer, [&](const api::ExecRequest& request) { exec(target, request, answer); });
@@ -74,8 +76,8 @@ void Guests::handle(const api::Target& target, const std::string& body, const ap
   });
 }
 
-void Guests::exec(const api::Target& target, const api::ExecRequest& request,
-                  const api::Answer& answer) {
+void GuestSessions::exec(const api::Target& target, const api::ExecRequest& request,
+                         const api::Answer& answer) {
   const InstanceName& name = target.instance;
   if (request.command.empty()) return answer(api::usage("no command is named"));
   std::string why;
@@ -113,8 +115,8 @@ void Guests::exec(const api::Target& target, const api::ExecRequest& request,
 
 // ---- Logs
 
-void Guests::logs(const InstanceName& name, const api::LogsRequest& request,
-                  const api::Answer& answer) {
+void GuestSessions::logs(const InstanceName& name, const api::LogsRequest& request,
+                         const api::Answer& answer) {
   api::LogsView view;
   view.instance = name.value;
   view.host = host_;
@@ -141,8 +143,8 @@ void Guests::logs(const InstanceName& name, const api::LogsRequest& request,
       });
 }
 
-void Guests::script_logs(const api::LogsRequest& request, api::LogsView view,
-                         const api::Answer& answer) {
+void GuestSessions::script_logs(const api::LogsRequest& request, api::LogsView view,
+                                const api::Answer& answer) {
   const auto lacks = [&view](const std::string& why) {
     view.lacks += (view.lacks.empty() ? "" : "; ") + ("no logs of its scripts: " + why);
   };
@@ -178,8 +180,8 @@ void Guests::script_logs(const api::LogsRequest& request, api::LogsView view,
 
 // ---- Console
 
-void Guests::console(const InstanceName& name, const api::ConsoleRequest& request,
-                     const api::Answer& answer) {
+void GuestSessions::console(const InstanceName& name, const api::ConsoleRequest& request,
+                            const api::Answer& answer) {
   if (request.session.empty()) return open_console(name, request.take, answer);
   const auto session = sessions_.find(name);
   if (session == sessions_.end() || session->second.id != request.session) {
@@ -196,7 +198,7 @@ void Guests::console(const InstanceName& name, const api::ConsoleRequest& reques
   answer(ok(api::to_json(api::ConsoleView{request.session, host_, {}})));
 }
 
-void Guests::open_console(const InstanceName& name, bool take, const api::Answer& answer) {
+void GuestSessions::open_console(const InstanceName& name, bool take, const api::Answer& answer) {
   offload<Outcome>(
       executor_, console_strand(name), console_deadline,
       [&provider = provider_, name, take] { return provider.console_open(name, take); },
@@ -214,8 +216,8 @@ void Guests::open_console(const InstanceName& name, bool take, const api::Answer
       });
 }
 
-void Guests::talk(const InstanceName& name, const std::string& session, const std::string& input,
-                  Time until, const api::Answer& answer) {
+void GuestSessions::talk(const InstanceName& name, const std::string& session,
+                         const std::string& input, Time until, const api::Answer& answer) {
   struct Written {
     Outcome outcome;
     std::string output;
@@ -242,7 +244,7 @@ void Guests::talk(const InstanceName& name, const std::string& session, const st
       });
 }
 
-void Guests::close_idle(const InstanceName& name, const std::string& session) {
+void GuestSessions::close_idle(const InstanceName& name, const std::string& session) {
   executor_.after(console_idle, [this, name, session] {
     const auto found = sessions_.find(name);
     if (found == sessions_.end() || found->second.id != session) return;

@@ -14,15 +14,15 @@
 
 namespace cierzo {
 
-struct GuestsHooks {
+struct GuestSessionsHooks {
   // Worker::guest
-  std::function<std::shared_ptr<GuestWatch>(const InstanceName&, std::string& why)> guest;
+  std::function<std::shared_ptr<GuestMonitor>(const InstanceName&, std::string& why)> guest;
   std::function<std::string()> fresh_id;  // Nobody can guess it.
 };
 
-class Guests {
+class GuestSessions {
  public:
-  Guests(Executor& executor, Provider& provider, std::string host, GuestsHooks hooks);
+  GuestSessions(Executor& executor, Provider& provider, std::string host, GuestSessionsHooks hooks);
 
   // exec, logs or console. The answer comes within the request's limit and some seconds.
   void handle(const api::Target& target, const std::string& body, const api::Answer& answer);
@@ -47,7 +47,7 @@ class Guests {
   Executor& executor_;
   Provider& provider_;
   const std::string host_;
-  GuestsHooks hooks_;
+  GuestSessionsHooks hooks_;
   int commands_ = 0;  // Of people, under way.
   std::map<InstanceName, Session> sessions_;
 };

@@ -21,7 +21,7 @@ constexpr int reading_max = 16;  // Bits for others under way; who asks for more
 
 }  // namespace
 
-ImageCopier::ImageCopier(Executor& executor, ImageFolder& folder, CopierHooks hooks)
+ImageCopier::ImageCopier(Executor& executor, ImageStore& folder, CopierHooks hooks)
     : executor_(executor), folder_(folder), hooks_(std::move(hooks)) {}
 
 template <class Result>

@@ -38,7 +38,7 @@ class ImageCopier {
   static constexpr Duration patience = std::chrono::seconds(10);
   static constexpr Duration kept_for = std::chrono::hours(1);
 
-  ImageCopier(Executor& executor, ImageFolder& folder, CopierHooks hooks);
+  ImageCopier(Executor& executor, ImageStore& folder, CopierHooks hooks);
   ImageCopier(const ImageCopier&) = delete;
   ImageCopier& operator=(const ImageCopier&) = delete;
 
@@ -78,7 +78,7 @@ class ImageCopier {
             std::function<void(std::optional<Result>)> then);
 
   Executor& executor_;
-  ImageFolder& folder_;
+  ImageStore& folder_;
   CopierHooks hooks_;
   bool learning_ = false, learned_ = false;
   std::optional<Copy> copy_;

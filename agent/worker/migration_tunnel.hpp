@@ -12,12 +12,12 @@
 
 namespace cierzo {
 
-class Passage {
+class MigrationTunnel {
  public:
-  Passage() = default;
-  Passage(const Passage&) = delete;
-  Passage& operator=(const Passage&) = delete;
-  virtual ~Passage() = default;
+  MigrationTunnel() = default;
+  MigrationTunnel(const MigrationTunnel&) = delete;
+  MigrationTunnel& operator=(const MigrationTunnel&) = delete;
+  virtual ~MigrationTunnel() = default;
 
   // Source: sockets here whose bytes come out at the other host, which has admitted this one.
   // `opened` is called exactly once, later or at once, unless close() comes first.

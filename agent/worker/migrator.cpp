@@ -255,7 +255,7 @@ void Migrator::received(HostId from, const ExpectVm& wanted) {
       });
 }
 
-void Migrator::tidy(const Survey& survey) {
+void Migrator::tidy(const HostPoll& survey) {
   if (admitted_.empty()) return;
   std::set<InstanceName> coming(survey.unarrived.begin(), survey.unarrived.end());
   for (const DomainSeen& domain : survey.domains) {

@@ -1,8 +1,9 @@
 // VMs on their way to another host while they run, both ends of it (rule 24). Main loop only.
 //
-//   MigrateVm -> begin() -> ExpectVm -> that host: Provider::expect(), Passage::admit() ->
+//   MigrateVm -> begin() -> ExpectVm -> that host: Provider::expect(), MigrationTunnel::admit() ->
 //   VmExpected
-//             -> Passage::open() -> Provider::migrate() -> asked how far it is, until it has ended
+//             -> MigrationTunnel::open() -> Provider::migrate() -> asked how far it is, until it
+//             has ended
 //
 // Nothing is decided here: what arrives stays paused, and what becomes of both copies follows from
 // what the two hosts report. So either end may vanish at any point.
@@ -34,7 +35,7 @@ class Migrator {
   using Done = std::function<void(Outcome)>;
 
   // No passage: nothing leaves this host, or comes to it.
-  Migrator(Executor& executor, Provider& provider, Passage* passage, MigratorHooks hooks)
+  Migrator(Executor& executor, Provider& provider, MigrationTunnel* passage, MigratorHooks hooks)
       : executor_(executor), provider_(provider), passage_(passage), hooks_(std::move(hooks)) {}
   Migrator(const Migrator&) = delete;
   Migrator& operator=(const Migrator&) = delete;
@@ -60,7 +61,7 @@ class Migrator {
   void announced(const Command& order);
   void received(HostId from, const ExpectVm& wanted);
   // After each survey: whoever has been let run here, or does not come any more, needs no passage.
-  void tidy(const Survey& survey);
+  void tidy(const HostPoll& survey);
 
  private:
   struct Move {
@@ -92,7 +93,7 @@ class Migrator {
 
   Executor& executor_;
   Provider& provider_;
-  Passage* const passage_;
+  MigrationTunnel* const passage_;
   MigratorHooks hooks_;
   std::map<InstanceName, Move> moves_;
   std::map<InstanceName, Leave> leaves_;

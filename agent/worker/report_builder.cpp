@@ -111,7 +111,7 @@ Report Worker::report() const {
   report.hypervisor_answers = hypervisor_answers_;
   if (!hypervisor_answers_) report.hypervisor_error = hypervisor_error_;
   report.guard_error = guard_.error(now);
-  const Survey& survey = last_survey_;
+  const HostPoll& survey = last_survey_;
   report.memory_total_kib = survey.memory_total_kib;
   report.memory_kept_kib = survey.memory_kept_kib;
   const std::uint64_t used = std::min(survey.memory_used_kib, survey.memory_total_kib);

@@ -22,16 +22,17 @@ using Error = boost::system::error_code;
 
 constexpr std::chrono::seconds speak_every{1};
 constexpr std::chrono::milliseconds try_again{2};
-constexpr std::size_t acknowledge_every = SocketPassage::window / 8;
-constexpr std::array doors{PassageDoor::hypervisor, PassageDoor::memory, PassageDoor::disks};
+constexpr std::size_t acknowledge_every = SocketTunnel::window / 8;
+constexpr std::array doors{TunnelEndpoint::hypervisor, TunnelEndpoint::memory,
+                           TunnelEndpoint::disks};
 
-const std::string& socket_of(const MigrationWay& way, PassageDoor door) {
+const std::string& socket_of(const MigrationWay& way, TunnelEndpoint door) {
   switch (door) {
-    case PassageDoor::memory:
+    case TunnelEndpoint::memory:
       return way.memory;
-    case PassageDoor::disks:
+    case TunnelEndpoint::disks:
       return way.disks;
-    case PassageDoor::hypervisor:
+    case TunnelEndpoint::hypervisor:
       break;
   }
   return way.hypervisor;
@@ -57,7 +58,7 @@ struct Stream {
   std::uint64_t received = 0, written = 0, told = 0;
   bool writing = false, other_ended = false;
 
-  std::optional<PassageDoor> opens;  // To be said with the first part.
+  std::optional<TunnelEndpoint> opens;  // To be said with the first part.
   Clock::time_point heard = Clock::now();
   bool speaks = true;  // Something is to be said, if only that it lives.
   bool over = false;
@@ -71,9 +72,9 @@ MigrationWay migration_way(const std::string& folder, const InstanceName& who) {
   return {folder + "/h" + name, folder + "/m" + name, folder + "/d" + name};
 }
 
-class SocketPassage::Impl : public std::enable_shared_from_this<SocketPassage::Impl> {
+class SocketTunnel::Impl : public std::enable_shared_from_this<SocketTunnel::Impl> {
  public:
-  Impl(asio::io_context& io, SocketPassageConfig config, SocketPassageHooks hooks)
+  Impl(asio::io_context& io, SocketTunnelConfig config, SocketTunnelHooks hooks)
       : io_(io), config_(std::move(config)), hooks_(std::move(hooks)), tick_(io), retry_(io) {}
 
   void stop() {
@@ -85,7 +86,7 @@ class SocketPassage::Impl : public std::enable_shared_from_this<SocketPassage::I
   MigrationWay open(HostId to, const InstanceName& who);
   void admit(HostId from, const InstanceName& who);
   void close(const InstanceName& who);
-  void received(HostId from, PassagePart part);
+  void received(HostId from, TunnelPart part);
 
  private:
   // Of one instance that leaves this host, or comes to it.
@@ -97,13 +98,13 @@ class SocketPassage::Impl : public std::enable_shared_from_this<SocketPassage::I
     bool told = false;  // Why a connection broke.
   };
 
-  void make_folder() const;
+  void make_directory() const;
   void remove_sockets(const InstanceName& who) const;
-  void accept(const std::shared_ptr<Local::acceptor>& acceptor, PassageDoor door,
+  void accept(const std::shared_ptr<Local::acceptor>& acceptor, TunnelEndpoint door,
               const InstanceName& who);
-  void let_in(HostId from, const PassagePart& part);
+  void let_in(HostId from, const TunnelPart& part);
   StreamPtr add(Local::socket socket, HostId other, const InstanceName& who, std::uint64_t id);
-  void take(const StreamPtr& stream, PassagePart part);
+  void take(const StreamPtr& stream, TunnelPart part);
   void read(const StreamPtr& stream);
   void write(const StreamPtr& stream);
   void speak(const StreamPtr& stream);
@@ -111,7 +112,7 @@ class SocketPassage::Impl : public std::enable_shared_from_this<SocketPassage::I
   void end(const StreamPtr& stream);
   void break_off(const StreamPtr& stream, const std::string& why);
   void refuse(HostId to, std::uint64_t id) {
-    PassagePart part;
+    TunnelPart part;
     part.stream = id;
     part.broken = true;
     (void)hooks_.send(to, part);
@@ -122,8 +123,8 @@ class SocketPassage::Impl : public std::enable_shared_from_this<SocketPassage::I
   void tick_later();
 
   asio::io_context& io_;
-  const SocketPassageConfig config_;
-  const SocketPassageHooks hooks_;
+  const SocketTunnelConfig config_;
+  const SocketTunnelHooks hooks_;
   std::map<InstanceName, Way> ways_;
   std::map<std::pair<HostId, std::uint64_t>, StreamPtr> streams_;
   std::mt19937_64 random_{std::random_device{}()};
@@ -133,7 +134,7 @@ class SocketPassage::Impl : public std::enable_shared_from_this<SocketPassage::I
 
 // ---- Ways
 
-void SocketPassage::Impl::make_folder() const {
+void SocketTunnel::Impl::make_directory() const {
   std::error_code error;
   // QEMU runs as a user of its own, and must pass through.
   if (std::filesystem::create_directories(config_.folder, error)) {
@@ -141,18 +142,18 @@ void SocketPassage::Impl::make_folder() const {
   }
 }
 
-void SocketPassage::Impl::remove_sockets(const InstanceName& who) const {
+void SocketTunnel::Impl::remove_sockets(const InstanceName& who) const {
   const MigrationWay way = migration_way(config_.folder, who);
   for (const std::string& path : {way.hypervisor, way.memory, way.disks}) ::unlink(path.c_str());
 }
 
-MigrationWay SocketPassage::Impl::open(HostId to, const InstanceName& who) {
+MigrationWay SocketTunnel::Impl::open(HostId to, const InstanceName& who) {
   close(who);
-  make_folder();
+  make_directory();
   remove_sockets(who);  // Of an agent that was killed.
   const MigrationWay way = migration_way(config_.folder, who);
   Way made{to, true};
-  for (const PassageDoor door : doors) {
+  for (const TunnelEndpoint door : doors) {
     const auto acceptor = std::make_shared<Local::acceptor>(io_);
     acceptor->open();
     // Before it has a name: whoever can connect to it reaches the other host's hypervisor.
@@ -168,15 +169,15 @@ MigrationWay SocketPassage::Impl::open(HostId to, const InstanceName& who) {
   return way;
 }
 
-void SocketPassage::Impl::admit(HostId from, const InstanceName& who) {
+void SocketTunnel::Impl::admit(HostId from, const InstanceName& who) {
   close(who);
-  make_folder();
+  make_directory();
   ways_.insert_or_assign(who, Way{from});
   hooks_.passing(from, true);
   tick_later();
 }
 
-void SocketPassage::Impl::close(const InstanceName& who) {
+void SocketTunnel::Impl::close(const InstanceName& who) {
   const auto way = ways_.find(who);
   if (way == ways_.end()) return;
   const HostId other = way->second.other;
@@ -198,7 +199,7 @@ void SocketPassage::Impl::close(const InstanceName& who) {
   if (!more) hooks_.passing(other, false);
 }
 
-void SocketPassage::Impl::tell(const InstanceName& who, const std::string& what) {
+void SocketTunnel::Impl::tell(const InstanceName& who, const std::string& what) {
   const auto way = ways_.find(who);
   if (way != ways_.end() && !std::exchange(way->second.told, true)) {
     hooks_.log("the way of " + who.value + " between two hosts: " + what);
@@ -207,8 +208,8 @@ void SocketPassage::Impl::tell(const InstanceName& who, const std::string& what)
 
 // ---- Connections begin
 
-void SocketPassage::Impl::accept(const std::shared_ptr<Local::acceptor>& acceptor, PassageDoor door,
-                                 const InstanceName& who) {
+void SocketTunnel::Impl::accept(const std::shared_ptr<Local::acceptor>& acceptor,
+                                TunnelEndpoint door, const InstanceName& who) {
   acceptor->async_accept(
       [self = shared_from_this(), acceptor, door, who](Error error, Local::socket socket) {
         if (!acceptor->is_open()) return;
@@ -227,8 +228,8 @@ void SocketPassage::Impl::accept(const std::shared_ptr<Local::acceptor>& accepto
 }
 
 // Null: there are too many.
-StreamPtr SocketPassage::Impl::add(Local::socket socket, HostId other, const InstanceName& who,
-                                   std::uint64_t id) {
+StreamPtr SocketTunnel::Impl::add(Local::socket socket, HostId other, const InstanceName& who,
+                                  std::uint64_t id) {
   const auto open = std::count_if(streams_.begin(), streams_.end(),
                                   [&](const auto& one) { return one.second->who == who; });
   if (static_cast<std::size_t>(open) >= connections_max) {
@@ -241,7 +242,7 @@ StreamPtr SocketPassage::Impl::add(Local::socket socket, HostId other, const Ins
   return stream;
 }
 
-void SocketPassage::Impl::let_in(HostId from, const PassagePart& part) {
+void SocketTunnel::Impl::let_in(HostId from, const TunnelPart& part) {
   const auto way = ways_.find(part.instance);
   const bool admitted =
       way != ways_.end() && !way->second.leaves && way->second.other == from && part.offset == 0;
@@ -265,14 +266,14 @@ void SocketPassage::Impl::let_in(HostId from, const PassagePart& part) {
 
 // ---- Bytes
 
-void SocketPassage::Impl::received(HostId from, PassagePart part) {
+void SocketTunnel::Impl::received(HostId from, TunnelPart part) {
   const std::pair key(from, part.stream);
   if (!streams_.contains(key) && !part.broken) let_in(from, part);
   const auto found = streams_.find(key);
   if (found != streams_.end()) take(StreamPtr(found->second), std::move(part));
 }
 
-void SocketPassage::Impl::take(const StreamPtr& stream, PassagePart part) {
+void SocketTunnel::Impl::take(const StreamPtr& stream, TunnelPart part) {
   stream->heard = Clock::now();
   if (part.broken) {
     tell(stream->who, "the other host has ended a connection");
@@ -291,7 +292,7 @@ void SocketPassage::Impl::take(const StreamPtr& stream, PassagePart part) {
   read(stream);
 }
 
-void SocketPassage::Impl::read(const StreamPtr& stream) {
+void SocketTunnel::Impl::read(const StreamPtr& stream) {
   const std::uint64_t under_way = stream->sent - stream->taken;
   if (stream->over || stream->reading || stream->ended || !stream->unsent.empty() ||
       under_way >= window) {
@@ -317,14 +318,14 @@ void SocketPassage::Impl::read(const StreamPtr& stream) {
 
 // What there is to say: bytes, how many were taken, the end. Where the transport has no room it is
 // tried again soon.
-void SocketPassage::Impl::speak(const StreamPtr& stream) {
+void SocketTunnel::Impl::speak(const StreamPtr& stream) {
   const bool has_words = stream->speaks || !stream->unsent.empty() ||
                          stream->ended != stream->end_sent ||
                          stream->written - stream->told >= acknowledge_every ||
                          (stream->other_ended && stream->told != stream->received &&
                           stream->written == stream->received);
   if (stream->over || !has_words) return;
-  PassagePart part;
+  TunnelPart part;
   part.stream = stream->id;
   if (stream->opens) {
     part.instance = stream->who;
@@ -348,7 +349,7 @@ void SocketPassage::Impl::speak(const StreamPtr& stream) {
   settle(stream);
 }
 
-void SocketPassage::Impl::write(const StreamPtr& stream) {
+void SocketTunnel::Impl::write(const StreamPtr& stream) {
   if (stream->over || stream->writing) return;
   if (stream->arrived.empty()) {
     if (stream->other_ended) {
@@ -381,20 +382,20 @@ void SocketPassage::Impl::write(const StreamPtr& stream) {
 // ---- Connections end
 
 // Both ends have said all, and know that it has arrived.
-void SocketPassage::Impl::settle(const StreamPtr& stream) {
+void SocketTunnel::Impl::settle(const StreamPtr& stream) {
   const bool done = stream->end_sent && stream->taken == stream->sent && stream->other_ended &&
                     stream->told == stream->received;
   if (done) end(stream);
 }
 
-void SocketPassage::Impl::end(const StreamPtr& stream) {
+void SocketTunnel::Impl::end(const StreamPtr& stream) {
   if (std::exchange(stream->over, true)) return;
   Error ignored;
   stream->socket.close(ignored);
   streams_.erase({stream->other, stream->id});
 }
 
-void SocketPassage::Impl::break_off(const StreamPtr& stream, const std::string& why) {
+void SocketTunnel::Impl::break_off(const StreamPtr& stream, const std::string& why) {
   if (stream->over) return;
   tell(stream->who, why);
   refuse(stream->other, stream->id);
@@ -403,7 +404,7 @@ void SocketPassage::Impl::break_off(const StreamPtr& stream, const std::string& 
 
 // ---- Time
 
-void SocketPassage::Impl::try_soon() {
+void SocketTunnel::Impl::try_soon() {
   if (std::exchange(retrying_, true)) return;
   retry_.expires_after(try_again);
   retry_.async_wait([self = shared_from_this()](Error error) {
@@ -417,7 +418,7 @@ void SocketPassage::Impl::try_soon() {
   });
 }
 
-void SocketPassage::Impl::tick_later() {
+void SocketTunnel::Impl::tick_later() {
   if (stopped_ || ways_.empty() || std::exchange(ticking_, true)) return;
   tick_.expires_after(speak_every);
   tick_.async_wait([self = shared_from_this()](Error error) {
@@ -426,7 +427,7 @@ void SocketPassage::Impl::tick_later() {
   });
 }
 
-void SocketPassage::Impl::tick() {
+void SocketTunnel::Impl::tick() {
   const auto now = Clock::now();
   const auto streams = streams_;
   for (const auto& [id, stream] : streams) {
@@ -447,13 +448,12 @@ void SocketPassage::Impl::tick() {
 
 // ---- The seam
 
-SocketPassage::SocketPassage(asio::io_context& io, SocketPassageConfig config,
-                             SocketPassageHooks hooks)
+SocketTunnel::SocketTunnel(asio::io_context& io, SocketTunnelConfig config, SocketTunnelHooks hooks)
     : impl_(std::make_shared<Impl>(io, std::move(config), std::move(hooks))) {}
-SocketPassage::~SocketPassage() { impl_->stop(); }
+SocketTunnel::~SocketTunnel() { impl_->stop(); }
 
-void SocketPassage::open(HostId to, const InstanceName& who,
-                         std::function<void(Outcome, MigrationWay)> opened) {
+void SocketTunnel::open(HostId to, const InstanceName& who,
+                        std::function<void(Outcome, MigrationWay)> opened) {
   Outcome outcome;
   MigrationWay way;
   try {
@@ -463,9 +463,9 @@ void SocketPassage::open(HostId to, const InstanceName& who,
   }
   opened(std::move(outcome), std::move(way));
 }
-void SocketPassage::admit(HostId from, const InstanceName& who) { impl_->admit(from, who); }
-void SocketPassage::close(const InstanceName& who) { impl_->close(who); }
-void SocketPassage::received(HostId from, PassagePart part) {
+void SocketTunnel::admit(HostId from, const InstanceName& who) { impl_->admit(from, who); }
+void SocketTunnel::close(const InstanceName& who) { impl_->close(who); }
+void SocketTunnel::received(HostId from, TunnelPart part) {
   impl_->received(from, std::move(part));
 }
 

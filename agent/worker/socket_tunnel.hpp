@@ -25,22 +25,22 @@ class io_context;
 
 namespace cierzo {
 
-struct SocketPassageConfig {
+struct SocketTunnelConfig {
   // The same on every host, since libvirt has but one name for both ends of a socket. It is made
   // here; who runs QEMU must be able to make sockets in it (factory.hpp).
   std::string folder;
   std::function<std::string()> hypervisor;  // The socket of this host's libvirtd, as it is now.
 };
 
-struct SocketPassageHooks {
+struct SocketTunnelHooks {
   // False: not now.
-  std::function<bool(HostId to, const PassagePart&)> send;
+  std::function<bool(HostId to, const TunnelPart&)> send;
   // Something is open between here and that host, or nothing any more: Transport::set_passing().
   std::function<void(HostId other, bool)> passing;
   std::function<void(const std::string&)> log;
 };
 
-class SocketPassage : public Passage {
+class SocketTunnel : public MigrationTunnel {
  public:
   // Bytes of one connection on their way: at 1 Gbit/s, what is read within 16 ms.
   static constexpr std::size_t window = 2 * 1024 * 1024;
@@ -52,15 +52,15 @@ class SocketPassage : public Passage {
   // Without any connection, who was admitted is admitted no longer.
   static constexpr std::chrono::seconds admitted_for{60};
 
-  SocketPassage(boost::asio::io_context& io, SocketPassageConfig config, SocketPassageHooks hooks);
-  ~SocketPassage() override;
+  SocketTunnel(boost::asio::io_context& io, SocketTunnelConfig config, SocketTunnelHooks hooks);
+  ~SocketTunnel() override;
 
   void open(HostId to, const InstanceName& who,
             std::function<void(Outcome, MigrationWay)> opened) override;
   void admit(HostId from, const InstanceName& who) override;
   void close(const InstanceName& who) override;
 
-  void received(HostId from, PassagePart part);
+  void received(HostId from, TunnelPart part);
 
  private:
   class Impl;

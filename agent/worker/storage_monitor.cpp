@@ -32,8 +32,9 @@ std::string format_wall_time(std::int64_t seconds) {
   return text.substr(0, text.find('.')) + "Z";
 }
 
-StorageWatch::StorageWatch(Executor& executor, HostStorage& storage, HostId host,
-                           std::string host_name, RetentionPolicy policy, Dependencies dependencies)
+StorageMonitor::StorageMonitor(Executor& executor, HostStorage& storage, HostId host,
+                               std::string host_name, RetentionPolicy policy,
+                               Dependencies dependencies)
     : executor_(executor),
       storage_(storage),
       host_(host),
@@ -41,8 +42,8 @@ StorageWatch::StorageWatch(Executor& executor, HostStorage& storage, HostId host
       policy_(policy),
       dependencies_(std::move(dependencies)) {}
 
-void StorageWatch::watch(const std::vector<std::string>& sources,
-                         const std::vector<std::string>& marked) {
+void StorageMonitor::watch(const std::vector<std::string>& sources,
+                           const std::vector<std::string>& marked) {
   std::map<std::string, Sources> grouped;
   for (const std::string& source : sources) {
     grouped[strand_of(source)][source] = std::binary_search(marked.begin(), marked.end(), source);
@@ -56,11 +57,11 @@ void StorageWatch::watch(const std::vector<std::string>& sources,
   identify();
 }
 
-void StorageWatch::identify() {
+void StorageMonitor::identify() {
   for (const auto& [strand, sources] : sources_) identify(strand, sources);
 }
 
-void StorageWatch::identify(const std::string& strand, const Sources& sources) {
+void StorageMonitor::identify(const std::string& strand, const Sources& sources) {
   if (!identifying_.insert(strand).second) return;
   offload<StorageIdentities>(
       executor_, strand, identify_deadline,
@@ -88,7 +89,7 @@ void StorageWatch::identify(const std::string& strand, const Sources& sources) {
       });
 }
 
-void StorageWatch::update(const Survey& survey) {
+void StorageMonitor::update(const HostPoll& survey) {
   identify();
   std::set<std::string> known, still_listed;
   for (const RetainedDisk& disk : retained_) known.insert(disk.id);
@@ -114,7 +115,7 @@ void StorageWatch::update(const Survey& survey) {
   if (deleted_.empty() && !evicting_) evict(survey);
 }
 
-void StorageWatch::evict(const Survey& survey) {
+void StorageMonitor::evict(const HostPoll& survey) {
   std::erase_if(retry_at_, [&](const auto& entry) { return entry.second <= executor_.now(); });
   std::vector<RetainedDisk> candidates = retained_;
   std::erase_if(candidates, [&](const RetainedDisk& disk) { return retry_at_.contains(disk.id); });
@@ -140,8 +141,8 @@ void StorageWatch::evict(const Survey& survey) {
          });
 }
 
-void StorageWatch::purge(const InstanceName& instance, const std::string& id,
-                         std::function<void(const Outcome&)> done) {
+void StorageMonitor::purge(const InstanceName& instance, const std::string& id,
+                           std::function<void(const Outcome&)> done) {
   RetainedDisk disk;
   disk.instance = instance;
   disk.id = id;
@@ -149,8 +150,8 @@ void StorageWatch::purge(const InstanceName& instance, const std::string& id,
 }
 
 // The instance's strand orders the deletion with a restore of the same disk.
-void StorageWatch::remove(const RetainedDisk& disk, const std::string& why,
-                          std::function<void(const Outcome&)> done) {
+void StorageMonitor::remove(const RetainedDisk& disk, const std::string& why,
+                            std::function<void(const Outcome&)> done) {
   offload<Outcome>(
       executor_, disk.instance.value, purge_deadline,
       [&storage = storage_, disk] { return storage.purge(disk.instance, disk.id); },
@@ -170,7 +171,7 @@ void StorageWatch::remove(const RetainedDisk& disk, const std::string& why,
       });
 }
 
-std::string StorageWatch::describe(const RetainedDisk& disk) const {
+std::string StorageMonitor::describe(const RetainedDisk& disk) const {
   return "disk " + disk.id + " of " + disk.instance.value + " on " + host_name_;
 }
 

@@ -15,7 +15,7 @@
 
 namespace cierzo {
 
-class StorageWatch {
+class StorageMonitor {
  public:
   struct Dependencies {
     std::function<void()> changed;  // What this host reports has changed.
@@ -23,14 +23,14 @@ class StorageWatch {
     std::function<void(const InstanceName& subject, const std::string& message)> event;
   };
 
-  StorageWatch(Executor& executor, HostStorage& storage, HostId host, std::string host_name,
-               RetentionPolicy policy, Dependencies dependencies);
+  StorageMonitor(Executor& executor, HostStorage& storage, HostId host, std::string host_name,
+                 RetentionPolicy policy, Dependencies dependencies);
 
   // Sets the sources that identities() reports on from now on. The `marked` ones among them get a
   // marker file.
   void watch(const std::vector<std::string>& sources, const std::vector<std::string>& marked);
   // Takes the result of a poll whose disks are known. Polls must be passed in their order.
-  void update(const Survey& survey);
+  void update(const HostPoll& survey);
   // Deletes a retained disk for an administrator, then calls `done`.
   void purge(const InstanceName& instance, const std::string& id,
              std::function<void(const Outcome&)> done);
@@ -43,7 +43,7 @@ class StorageWatch {
 
   void identify();
   void identify(const std::string& strand, const Sources& sources);
-  void evict(const Survey& survey);
+  void evict(const HostPoll& survey);
   void remove(const RetainedDisk& disk, const std::string& why,
               std::function<void(const Outcome&)> done);
   [[nodiscard]] std::string describe(const RetainedDisk& disk) const;

@@ -21,7 +21,7 @@ Action without_texts(Action action) {
   if (auto* run = std::get_if<RunScript>(&action.work)) {
     run->text.clear();
     run->input = ScriptInput{};
-  } else if (auto* attend = std::get_if<Attend>(&action.work)) {
+  } else if (auto* attend = std::get_if<SetHealthChecks>(&action.work)) {
     attend->checks.clear();
     attend->metrics.clear();
   } else if (auto* start = std::get_if<StartVm>(&action.work)) {
@@ -37,7 +37,7 @@ Action without_texts(Action action) {
 
 // Gives the guard every process that it does not hold yet. False: there is one that it could not
 // take, or that is not known: whether that one runs nobody can say. (rule 18)
-bool hand_over(const Survey& survey, Guard& guard) {
+bool hand_over(const HostPoll& survey, Guard& guard) {
   bool all = true;
   for (const DomainSeen& domain : survey.domains) {
     if (domain.process.pid == 0) {
@@ -63,10 +63,10 @@ Worker::Worker(Executor& executor, Provider& provider, Guard& guard, WorkerConfi
       config_(std::move(config)),
       hooks_(std::move(hooks)),
       high_water_(config_.high_water),
-      copier_(executor, provider.image_folder(), copier_hooks()),
+      copier_(executor, provider.image_store(), copier_hooks()),
       migrator_(executor, provider, config_.passage, migrator_hooks()),
       storage_(executor, provider.storage(), config_.self, config_.name, config_.retention,
-               {[this] { changed_soon(); }, [this] { survey_soon(); },
+               {[this] { changed_soon(); }, [this] { poll_soon(); },
                 [this](const InstanceName& name, const std::string& message) {
                   if (hooks_.disk_event) hooks_.disk_event(name, message);
                 }}) {
@@ -85,11 +85,11 @@ MigratorHooks Worker::migrator_hooks() {
             if (local != locals_.end() && !local->second.queue.empty()) {
               return "a command for it is under way there";
             }
-            return retired_ || !context().permit_valid ? "it has no permit now" : "";
+            return retired_ || !context().host_lease_valid ? "it has no permit now" : "";
           },
           [this](const InstanceName& name) {
             locals_[name].died.reset();  // The next one has the incarnation of the last.
-            survey_soon();
+            poll_soon();
           }};
 }
 
@@ -101,7 +101,7 @@ Worker::~Worker() {
 
 CopierHooks Worker::copier_hooks() {
   return {[this](HostId to, const PeerMessage& message) { return hooks_.send(to, message); },
-          [this] { changed_soon(); }, [this] { survey_soon(); },
+          [this] { changed_soon(); }, [this] { poll_soon(); },
           [this](const std::string& line) { hooks_.log(line); }};
 }
 
@@ -177,7 +177,7 @@ void Worker::run_next(const InstanceName& name) {
       found->second.watch->role_failing(run->role)) {
     found->second.restarted[run->role] = executor_.now();
   }
-  JobContext job;
+  ActionContext job;
   job.executor = &executor_;
   job.provider = &provider_;
   job.guard = &guard_;
@@ -186,7 +186,7 @@ void Worker::run_next(const InstanceName& name) {
     return election::judge_at_begin(header(command), context(), config_.mutations) ==
            election::CommandVerdict::accepted;
   };
-  job.watch = [this, name]() -> std::shared_ptr<GuestWatch> {
+  job.watch = [this, name]() -> std::shared_ptr<GuestMonitor> {
     const auto local = locals_.find(name);
     return local == locals_.end() ? nullptr : local->second.watch;
   };
@@ -196,11 +196,13 @@ void Worker::run_next(const InstanceName& name) {
     migrator_.begin(id, migrate, may_begin, std::move(done));
   };
   hooks_.log(to_string(command.action, "this host"));
-  perform(command.action, std::move(job),
-          [this, name, command](const JobResult& result) { job_ended(name, command, result); });
+  perform(command.action, std::move(job), [this, name, command](const ActionResult& result) {
+    action_ended(name, command, result);
+  });
 }
 
-void Worker::job_ended(const InstanceName& name, const Command& command, const JobResult& result) {
+void Worker::action_ended(const InstanceName& name, const Command& command,
+                          const ActionResult& result) {
   Local& local = locals_[name];
   if (!result.refused) note_outcome(local, command.action, result.outcome);
   CommandResult answer;
@@ -213,7 +215,7 @@ void Worker::job_ended(const InstanceName& name, const Command& command, const J
   if (loads_host(command.action.work)) {
     // Only a survey that begins from now on shows what it did; until then it is under way.
     ended_.push_back({command.id, surveys_ + 1});
-    survey_soon();
+    poll_soon();
   } else {
     end_command(command.id);
   }
@@ -318,7 +320,7 @@ void Worker::event(const DomainEvent& event) {
     const auto found = locals_.find(event.instance);
     if (found != locals_.end() && found->second.watch) found->second.watch->look_now();
   }
-  survey_soon();
+  poll_soon();
 }
 
 // Reported at once, not with the next survey: a survey waits for the daemon, which is busy with the
@@ -331,7 +333,7 @@ void Worker::process_died(const InstanceName& name, const Incarnation& incarnati
   if (!local.domain || local.domain->metadata.incarnation != incarnation) return;
   hooks_.log("the hypervisor process of " + name.value + " has ended");
   // What it took is free: the plan that starts it again must not find the host full of it.
-  Survey& survey = last_survey_;
+  HostPoll& survey = last_survey_;
   survey.memory_used_kib -= std::min(survey.memory_used_kib, local.domain->memory_kib);
   survey.memory_returning_kib += local.domain->memory_kib;
   survey.cpus_used -= std::min(survey.cpus_used, local.domain->vcpus);
@@ -342,7 +344,7 @@ void Worker::process_died(const InstanceName& name, const Incarnation& incarnati
   changed_soon();
 }
 
-void Worker::survey_soon() {
+void Worker::poll_soon() {
   survey_wanted_ = true;
   if (!survey_running_) survey();
 }
@@ -351,11 +353,11 @@ void Worker::survey() {
   survey_wanted_ = false;
   survey_running_ = true;
   const unsigned number = ++surveys_;
-  offload<Survey>(
+  offload<HostPoll>(
       executor_, survey_strand, survey_deadline,
       [&provider = provider_, &guard = guard_, asked = images_asked_] {
         const std::uint64_t era = guard.era();
-        Survey survey = provider.survey();
+        HostPoll survey = provider.survey();
         if (survey.outcome.ok() && hand_over(survey, guard)) guard.note_complete(era);
         for (const std::string& path : asked) {
           if (!survey.images.contains(path) && provider.has_image(path)) survey.images[path] = path;
@@ -363,14 +365,14 @@ void Worker::survey() {
         return survey;
       },
       [this, weak = std::weak_ptr<bool>(alive_), number,
-       asked = images_asked_](std::optional<Survey> survey) {
+       asked = images_asked_](std::optional<HostPoll> survey) {
         if (!weak.lock()) return;
         if (survey && survey->outcome.ok()) images_looked_for_ = asked;
-        take_survey(std::move(survey), number);
+        take_poll(std::move(survey), number);
       });
 }
 
-void Worker::take_survey(std::optional<Survey> survey, unsigned number) {
+void Worker::take_poll(std::optional<HostPoll> survey, unsigned number) {
   survey_running_ = false;
   copier_.tidy();
   note_answer(survey ? survey->outcome : Outcome{FailureKind::timeout, no_reply}, number);
@@ -414,7 +416,7 @@ void Worker::note_answer(const Outcome& outcome, unsigned survey) {
               "Look with: systemctl status libvirtd");
 }
 
-void Worker::take_domains(const Survey& survey) {
+void Worker::take_domains(const HostPoll& survey) {
   const Time now = executor_.now();
   std::map<InstanceName, const DomainSeen*> domains;
   for (const DomainSeen& domain : survey.domains) {
@@ -521,7 +523,7 @@ void Worker::keep_watch(const InstanceName& name, Local& local) {
   if (!runs || local.watch) return;
   local.watched = local.domain->metadata.incarnation;
   local.watch =
-      std::make_shared<GuestWatch>(executor_, provider_, name, [this] { changed_soon(); });
+      std::make_shared<GuestMonitor>(executor_, provider_, name, [this] { changed_soon(); });
   local.watch->start();
 }
 
@@ -559,10 +561,10 @@ void Worker::ask_images(std::vector<std::string> paths) {
   std::sort(paths.begin(), paths.end());
   if (paths == images_asked_) return;
   images_asked_ = std::move(paths);
-  survey_soon();
+  poll_soon();
 }
 
-std::shared_ptr<GuestWatch> Worker::guest(const InstanceName& name, std::string& why) const {
+std::shared_ptr<GuestMonitor> Worker::guest(const InstanceName& name, std::string& why) const {
   const auto found = locals_.find(name);
   if (found == locals_.end() || !found->second.domain) {
     why = "has no machine on this host";

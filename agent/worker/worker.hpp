@@ -38,9 +38,9 @@ struct WorkerConfig {
   Stamp high_water;  // As it was on disk.
   std::vector<Command>
       unfinished;  // The same: accepted by an earlier process, and cut short with it.
-  election::Mutations mutations{};  // For tests only.
-  Passage* passage = nullptr;       // AgentSeams::passage
-  std::string name{};               // Of this host.
+  election::Mutations mutations{};     // For tests only.
+  MigrationTunnel* passage = nullptr;  // AgentSeams::passage
+  std::string name{};                  // Of this host.
   RetentionPolicy retention{};
 };
 
@@ -82,11 +82,12 @@ class Worker {
   // What other hosts send and ask for.
   [[nodiscard]] ImageCopier& copier() { return copier_; }
   [[nodiscard]] Migrator& migrator() { return migrator_; }
-  [[nodiscard]] StorageWatch& storage() { return storage_; }
+  [[nodiscard]] StorageMonitor& storage() { return storage_; }
 
   // The guest of an instance whose machine runs here. Null: `why` says why not, as the end of
   // "myweb-server-1 ...".
-  [[nodiscard]] std::shared_ptr<GuestWatch> guest(const InstanceName& name, std::string& why) const;
+  [[nodiscard]] std::shared_ptr<GuestMonitor> guest(const InstanceName& name,
+                                                    std::string& why) const;
 
   // Of now: its times are ages. Term and permit are those of the hooks.
   [[nodiscard]] Report report() const;
@@ -104,10 +105,10 @@ class Worker {
     std::optional<Incarnation> died;   // The last one whose process was seen to end.
     std::optional<DiskUse> overlay;    // None: it has none here.
     int diskless = 0;  // Surveys in a row that found it running, and the disk of its own gone.
-    bool unarrived = false;  // Survey::unarrived
+    bool unarrived = false;  // HostPoll::unarrived
     // The last one that ran here by a disk that is on no host: only this one remembers it.
     Incarnation shared;
-    std::shared_ptr<GuestWatch> watch;
+    std::shared_ptr<GuestMonitor> watch;
     Incarnation watched;
     Failure start, configure, resume;
     Incarnation stalled;  // The last one whose disk's failure was counted: each is let run once.
@@ -127,18 +128,18 @@ class Worker {
   };
 
   void process_died(const InstanceName& name, const Incarnation& incarnation);
-  void survey_soon();
+  void poll_soon();
   void survey();
-  void take_survey(std::optional<Survey> survey, unsigned number);
+  void take_poll(std::optional<HostPoll> survey, unsigned number);
   void note_answer(const Outcome& outcome, unsigned survey);
-  void take_domains(const Survey& survey);
+  void take_domains(const HostPoll& survey);
   void note_run(const InstanceName& name, Local& local);
   void note_disk(const InstanceName& name, Local& local);
   void note_end(Local& local);
   void note_health(Local& local);
   void keep_watch(const InstanceName& name, Local& local);
   void run_next(const InstanceName& name);
-  void job_ended(const InstanceName& name, const Command& command, const JobResult& result);
+  void action_ended(const InstanceName& name, const Command& command, const ActionResult& result);
   static Failure& counted(Local& local, const RunScript& run);
   void note_outcome(Local& local, const Action& action, const Outcome& outcome);
   void end_command(Stamp id);
@@ -159,11 +160,11 @@ class Worker {
   Stamp high_water_;
   ImageCopier copier_;
   Migrator migrator_;
-  StorageWatch storage_;
+  StorageMonitor storage_;
   std::map<InstanceName, Local> locals_;
   std::map<Stamp, Action> unfinished_;
   std::vector<Ended> ended_;
-  Survey last_survey_;
+  HostPoll last_survey_;
   // Sorted. What the leader wants to know, and what the last survey has looked for: until it has,
   // an image is unknown, not absent.
   std::vector<std::string> images_asked_, images_looked_for_;

@@ -8,22 +8,22 @@ namespace {
 constexpr int failures_max = 4;  // More do not make it more patient.
 }
 
-void Patience::measured(Duration round_trip, const Timing& timing) {
+void ElectionTimeouts::measured(Duration round_trip, const Timing& timing) {
   // It may contain a pause of a process, which says nothing about the network.
   round_trip = std::min(round_trip, timing.lease / 4);
   round_trip_ = round_trip_ == Duration{0} ? round_trip : (7 * round_trip_ + round_trip) / 8;
 }
 
-Duration Patience::answer(const Timing& timing) const {
+Duration ElectionTimeouts::answer(const Timing& timing) const {
   return std::clamp(4 * round_trip_, timing.answer, std::max(timing.answer, timing.lease / 4));
 }
 
-Duration Patience::standing(const Timing& timing, int failures) const {
+Duration ElectionTimeouts::standing(const Timing& timing, int failures) const {
   const Duration once = 3 * answer(timing) + std::min(round_trip_, answer(timing));
   return once * (1 + std::min(failures, failures_max));
 }
 
-Duration Patience::round(const Timing& timing) const { return 4 * answer(timing); }
+Duration ElectionTimeouts::round(const Timing& timing) const { return 4 * answer(timing); }
 
 RoundDecision decide(const Round& round, const RoundContext& context, Time now) {
   RoundDecision decision;

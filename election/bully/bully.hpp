@@ -12,7 +12,7 @@ namespace cierzo::election {
 
 // When a candidate has waited long enough. Grows with the network's round trip, so that a slow
 // network does not make every candidate impatient.
-class Patience {
+class ElectionTimeouts {
  public:
   void measured(Duration round_trip, const Timing& timing);
   Duration round_trip() const { return round_trip_; }
@@ -38,7 +38,7 @@ struct RoundContext {
   const std::map<HostId, Time>&
       stood;  // Since when each lower id stands, in this election. (rule 6)
   const Timing& timing;
-  const Patience& patience;
+  const ElectionTimeouts& patience;
   int failures = 0;  // Candidacies of this host since the last leader.
 };
 

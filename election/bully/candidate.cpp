@@ -91,7 +91,7 @@ void Node::State::on(Time now, HostId from, const Accept& message) {
     lead->authority.granted(from, 0);
     Stamp& stamp = lead->stamps[from];
     stamp = std::max(stamp, message.catalog);
-    authority_moved();
+    leader_lease_moved();
     try_commit(now);
   }
 }
@@ -150,7 +150,7 @@ void Node::State::elected(Time now) {
     if (record.longest.include(accept.longest)) record_changed = true;
   }
   use_timing(won.timing);
-  assume_permits(now, won);
+  assume_host_leases(now, won);
   record.last_led = won.term;
   record_changed = true;
 
@@ -159,13 +159,13 @@ void Node::State::elected(Time now) {
   permit.hear(won.term, std::nullopt, Duration{0}, now, config.mutations);
   permit.lower(lead->authority.until() + timing.at_least(timing.permit - timing.lease));
   set_leader(won.term, lead->authority.until());
-  fact(AuthorityBegan{won.term});
+  fact(LeaderLeaseBegan{won.term});
   recover(now, won);
 }
 
 // A new leader knows nothing of the permits that others gave: every host, silent or not, has at
 // least the bound that the longest permit of the last leader can reach. (rule 15)
-void Node::State::assume_permits(Time now, const Candidacy& won) {
+void Node::State::assume_host_leases(Time now, const Candidacy& won) {
   Term last_led;
   Term promised_before;
   for (const auto& [voter_id, accept] : won.accepts) {

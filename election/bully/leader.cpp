@@ -45,7 +45,7 @@ void Node::State::lower_own_deadline(Time now) {
 void Node::State::end_leadership(Time now) {
   const Leadership ended = std::move(*lead);
   lead.reset();
-  fact(AuthorityEnded{ended.term});
+  fact(LeaderLeaseEnded{ended.term});
   // What was sent to a voter may be stored there: unknown, not refused. (rule 10)
   if (ended.under_way)
     for (const WriteId write : ended.under_way->writes) fact(WriteUnknown{write});
@@ -58,7 +58,7 @@ void Node::State::end_leadership(Time now) {
 
 // Authority may have grown: the grant to oneself and the own host's deadline follow it. (rules 9,
 // 15)
-void Node::State::authority_moved() {
+void Node::State::leader_lease_moved() {
   const Time until = lead->authority.until();
   const bool moved = until > known_until;
   if (moved) known_until = until;
@@ -85,7 +85,7 @@ void Node::State::lead_on(Time now) {
 void Node::State::heartbeat(Time now) {
   lead->next_heartbeat = now + timing.heartbeat;
   lead->authority.sent(++lead->seq, now, timing);  // (rule 9)
-  authority_moved();
+  leader_lease_moved();
   const Stamp committed = lead->committed.stamp;
   for (const Member& member : members.all()) {
     if (member.id == config.self) continue;
@@ -107,7 +107,7 @@ void Node::State::on(Time now, HostId from, const HeartbeatAck& message) {
   // An acknowledgement of a host as a host is not a vote. (rule 9)
   if (message.granted || off(Mutation::rule_9_granted)) {
     lead->authority.granted(from, message.seq);
-    authority_moved();
+    leader_lease_moved();
   }
   HostStatus status;
   status.id = from;
@@ -164,11 +164,11 @@ void Node::State::meet_higher_promise(Time now, Term promised) {
 }
 
 // None while the catalog is not recovered: the marks are not known yet. (rule 14)
-std::optional<Marks> Node::State::marks(HostId host) const {
+std::optional<FencingRecords> Node::State::marks(HostId host) const {
   if (lead->phase != Phase::ready) return std::nullopt;
   const auto& entries = lead->committed.entries;
-  Marks found{lead->term, entries.count(held_key(host)) > 0, std::nullopt,
-              entries.count(unjoined_key(host)) > 0};
+  FencingRecords found{lead->term, entries.count(held_key(host)) > 0, std::nullopt,
+                       entries.count(unjoined_key(host)) > 0};
   if (const auto lost = entries.find(lost_key(host)); lost != entries.end())
     found.lost = lost->second;
   return found;

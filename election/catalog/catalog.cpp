@@ -60,7 +60,7 @@ std::optional<Term> first_term(const Catalog& catalog) {
 
 std::string settled_key(const std::string& resource) { return settled_prefix + resource; }
 
-std::string encode(const LostMark& mark) {
+std::string encode(const FencingRecord& mark) {
   std::ostringstream out;
   const char* kind = mark.added ? "added" : mark.fenced ? "fenced" : "confirmed";
   out << kind << " term=" << mark.term.counter << "." << mark.term.owner.value
@@ -69,9 +69,9 @@ std::string encode(const LostMark& mark) {
   return out.str();
 }
 
-std::optional<LostMark> decode_lost_mark(const std::string& text) {
+std::optional<FencingRecord> decode_fencing_record(const std::string& text) {
   std::istringstream in(text);
-  LostMark mark;
+  FencingRecord mark;
   std::string word;
   if (!(in >> word)) return std::nullopt;
   mark.fenced = word == "fenced";

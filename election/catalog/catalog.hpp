@@ -46,7 +46,7 @@ std::string held_key(HostId host);
 // Rule 14: proof that a host is off. It is about the host as it was last heard: one that is heard
 // later has disproved it. From its proposal until it is removed again the host gets no command, so
 // that what a mark proves stays all that can be there.
-struct LostMark {
+struct FencingRecord {
   bool fenced = false;    // A fence program cut its power; otherwise an administrator's word.
   Term term;              // Of the leader that wrote it,
   std::uint64_t seq = 0;  // and the last heartbeat that the host had acknowledged in it; 0: none.
@@ -56,12 +56,12 @@ struct LostMark {
   // away. (rule 19)
   bool in_brake = false;
   bool added = false;  // Neither: it is new among the members, so nothing was ever started there.
-  bool operator==(const LostMark&) const = default;
+  bool operator==(const FencingRecord&) const = default;
 };
 std::string lost_key(HostId host);
 std::string encode(
-    const LostMark& mark);  // "confirmed|fenced|added term=3.1 seq=17 boot=... state=..."
-std::optional<LostMark> decode_lost_mark(const std::string& text);
+    const FencingRecord& mark);  // "confirmed|fenced|added term=3.1 seq=17 boot=... state=..."
+std::optional<FencingRecord> decode_fencing_record(const std::string& text);
 
 // The ids of the sites that this one was recovered from, oldest first. (rule 22)
 inline constexpr const char* former_key = "site/former";

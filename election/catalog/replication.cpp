@@ -76,7 +76,7 @@ void Node::State::begin_next_batch(Time now) {
 // Committed when a majority of voters has it, under this term, and authority still holds. (rules
 // 10, 20)
 void Node::State::try_commit(Time now) {
-  if (!lead || !lead->under_way || !has_authority(now)) return;
+  if (!lead || !lead->under_way || !has_leader_lease(now)) return;
   const Stamp wanted = lead->under_way->delta.stamp;
   const bool stored = members.majority([&](HostId id) {
     const auto stamp = lead->stamps.find(id);
@@ -154,7 +154,7 @@ void Node::State::propose(Time now, WriteId write, std::vector<CatalogChange> ch
   const auto refuse_it = [&](RefusalReason reason) {
     fact(WriteRefused{write, reason, shortage(now)});
   };
-  if (!has_authority(now)) return refuse_it(RefusalReason::not_leader);  // (rule 21)
+  if (!has_leader_lease(now)) return refuse_it(RefusalReason::not_leader);  // (rule 21)
   for (const CatalogChange& change : changes)
     if (change.key == members_key) return refuse_it(RefusalReason::invalid);  // change_members()
   if (lead->phase != Phase::ready) return refuse_it(RefusalReason::recovering);

@@ -29,7 +29,7 @@ CommandVerdict judge_at_begin(const CommandHeader& header, const CommandContext&
   if (header.term < context.heard || header.term < context.high_water.term)
     return CommandVerdict::old_term;
   // Also when the command's term is above the heard one: its permit has not arrived yet.
-  if (header.term != context.heard || !context.permit_valid) return CommandVerdict::no_permit;
+  if (header.term != context.heard || !context.host_lease_valid) return CommandVerdict::no_permit;
   if (header.permit_spell != context.permit_spell && !has(mutations, Mutation::rule_17_spell))
     return CommandVerdict::no_permit;
   return CommandVerdict::accepted;

@@ -5,7 +5,7 @@
 namespace cierzo::election {
 
 // A newer term commands from now on; the deadline already given stands.
-void PermitHolder::hear_term(Term term) {
+void HostLease::hear_term(Term term) {
   if (term <= heard_) return;
   heard_ = term;
   until_in_term_ = Time{};
@@ -13,8 +13,8 @@ void PermitHolder::hear_term(Term term) {
   held_ = false;
 }
 
-void PermitHolder::hear(Term term, const std::optional<BootTime>& echo, Duration permit, Time now,
-                        const Mutations& mutations) {
+void HostLease::hear(Term term, const std::optional<BootTime>& echo, Duration permit, Time now,
+                     const Mutations& mutations) {
   hear_term(term);
   if (!echo || echo->at > now) return;
   if (echo->boot != boot_ && !has(mutations, Mutation::rule_12_boot)) return;
@@ -28,7 +28,7 @@ void PermitHolder::hear(Term term, const std::optional<BootTime>& echo, Duration
   deadline_ = std::max(deadline_, until_in_term_);
 }
 
-void PermitHolder::follow(Term term, Time deadline, Time now) {
+void HostLease::follow(Term term, Time deadline, Time now) {
   hear_term(term);
   if (!valid(now) && held_) ++interruptions_;
   held_ = true;
@@ -36,23 +36,23 @@ void PermitHolder::follow(Term term, Time deadline, Time now) {
   deadline_ = deadline;
 }
 
-void PermitHolder::end(Term term) {
+void HostLease::end(Term term) {
   if (term == heard_) until_in_term_ = Time{};
 }
 
-void PermitHolder::lower(Time deadline) {
+void HostLease::lower(Time deadline) {
   until_in_term_ = std::min(until_in_term_, deadline);
   deadline_ = std::min(deadline_, deadline);
 }
 
-void PermitLedger::begin(HostId host, Time bound) {
+void HostLeaseLedger::begin(HostId host, Time bound) {
   HostStatus status;
   status.id = host;
   status.bound = bound;
   hosts_[host] = {status, 0};
 }
 
-bool PermitLedger::hear(Time now, std::uint64_t seq, const HostStatus& status) {
+bool HostLeaseLedger::hear(Time now, std::uint64_t seq, const HostStatus& status) {
   const auto found = hosts_.find(status.id);
   if (found == hosts_.end()) return false;
   Entry& entry = found->second;
@@ -66,7 +66,7 @@ bool PermitLedger::hear(Time now, std::uint64_t seq, const HostStatus& status) {
   return true;
 }
 
-std::optional<BootTime> PermitLedger::echo(HostId host, const Timing& timing) {
+std::optional<BootTime> HostLeaseLedger::echo(HostId host, const Timing& timing) {
   const auto found = hosts_.find(host);
   if (found == hosts_.end() || !found->second.last.heard) return std::nullopt;
   if (found->second.last.stamp.at == Time{}) return std::nullopt;  // It has no guard. (rule 13)
@@ -75,9 +75,9 @@ std::optional<BootTime> PermitLedger::echo(HostId host, const Timing& timing) {
   return last.stamp;
 }
 
-HostStatus PermitLedger::status(HostId host, Time now, const Timing& timing,
-                                const std::optional<Marks>& marks,
-                                const Mutations& mutations) const {
+HostStatus HostLeaseLedger::status(HostId host, Time now, const Timing& timing,
+                                   const std::optional<FencingRecords>& marks,
+                                   const Mutations& mutations) const {
   const auto found = hosts_.find(host);
   if (found == hosts_.end()) return {};
   HostStatus status = found->second.last;
@@ -85,12 +85,12 @@ HostStatus PermitLedger::status(HostId host, Time now, const Timing& timing,
   status.disks_released_at = status.bound + timing.disks_held();
   if (marks && marks->lost) {
     status.marked = true;
-    const auto mark = decode_lost_mark(*marks->lost);
+    const auto mark = decode_fencing_record(*marks->lost);
     // Heard since: whoever said that it is off was wrong, or it is on again. (rule 14)
     const bool stands =
         mark && (!status.heard || (mark->term == marks->term && status.seq <= mark->seq) ||
                  has(mutations, Mutation::rule_14_heard_since));
-    if (stands) status.lost_mark = mark;
+    if (stands) status.fencing_record = mark;
   }
   if (status.heard && now < status.last_heard + timing.lease) {
     status.liveness = Liveness::alive;
@@ -99,10 +99,10 @@ HostStatus PermitLedger::status(HostId host, Time now, const Timing& timing,
   status.liveness = Liveness::suspect;
   if (!marks) return status;
   // Others may lead it, in the site that it has not left. (rule 22)
-  status.unjoined = marks->unjoined && !status.heard && !status.lost_mark &&
+  status.unjoined = marks->unjoined && !status.heard && !status.fencing_record &&
                     !has(mutations, Mutation::rule_22_unjoined);
   if (status.unjoined) return status;
-  if (marks->held && !status.lost_mark && !has(mutations, Mutation::rule_14_held)) {
+  if (marks->held && !status.fencing_record && !has(mutations, Mutation::rule_14_held)) {
     status.liveness = Liveness::held;
     return status;
   }
@@ -110,9 +110,9 @@ HostStatus PermitLedger::status(HostId host, Time now, const Timing& timing,
   // An administrator's word does not shorten the wait: whoever mistakes a host that is cut off for
   // a dead one must not thereby run what its guard would have paused. A power cut is a fact; but a
   // new leader, that has heard nobody yet, hears the others first, so that its brake knows them.
-  const bool fenced = status.lost_mark && status.lost_mark->fenced && status.heard;
+  const bool fenced = status.fencing_record && status.fencing_record->fenced && status.heard;
   // Without a guard nobody pauses its VMs in time: then time alone proves nothing. (rules 13, 14)
-  const bool unguarded = status.heard && status.stamp.at == Time{} && !status.lost_mark;
+  const bool unguarded = status.heard && status.stamp.at == Time{} && !status.fencing_record;
   const bool bound_passed = now >= status.bound + timing.at_most(timing.guard_delay);
   if (fenced || silent_is_lost || (bound_passed && !unguarded)) {
     status.liveness = Liveness::lost;
@@ -125,7 +125,7 @@ HostStatus PermitLedger::status(HostId host, Time now, const Timing& timing,
   return status;
 }
 
-Time PermitLedger::next_change(HostId host, Time now, const Timing& timing) const {
+Time HostLeaseLedger::next_change(HostId host, Time now, const Timing& timing) const {
   const HostStatus& last = hosts_.at(host).last;
   Time next = Time::max();
   const auto consider = [&](Time at) {

@@ -14,10 +14,10 @@
 namespace cierzo::election {
 
 // The host's side. (rule 12)
-class PermitHolder {
+class HostLease {
  public:
   // As left by an earlier run: it may have held permits of the term last heard.
-  PermitHolder(std::string boot, Time deadline, Term heard, std::uint64_t interruptions)
+  HostLease(std::string boot, Time deadline, Term heard, std::uint64_t interruptions)
       : boot_(std::move(boot)),
         heard_(heard),
         deadline_(deadline),
@@ -79,14 +79,15 @@ struct HostStatus {
   // Silent, and when it was heard last nobody guarded its VMs: time proves nothing of it, and this
   // is from when a fence program shall. Zero: it is not so. (rules 13, 14)
   Time proof_due{};
-  bool marked = false;                // A lost mark stands, disproved or not: it gets no command.
-  std::optional<LostMark> lost_mark;  // The same where the host was not heard since: proof.
+  bool marked = false;  // A lost mark stands, disproved or not: it gets no command.
+  std::optional<FencingRecord>
+      fencing_record;  // The same where the host was not heard since: proof.
   bool unjoined =
       false;  // Not heard since the site was recovered: unknown, however long. (rule 22)
 };
 
 // What the committed catalog says of a host. (rule 14)
-struct Marks {
+struct FencingRecords {
   Term term;                        // The leader's.
   bool held = false;                // Stopped cleanly: not lost by time,
   std::optional<std::string> lost;  // but by proof: the text of its lost mark.
@@ -94,7 +95,7 @@ struct Marks {
 };
 
 // The leader's ledger. (rules 12, 14, 15)
-class PermitLedger {
+class HostLeaseLedger {
  public:
   // `bound` is rule 15's for a host that this leader has not heard yet.
   void begin(HostId host, Time bound);
@@ -106,8 +107,8 @@ class PermitLedger {
   std::optional<BootTime> echo(HostId host, const Timing& timing);
 
   // `marks` are the committed ones; none while the catalog is not recovered: then nobody is lost.
-  HostStatus status(HostId host, Time now, const Timing& timing, const std::optional<Marks>& marks,
-                    const Mutations& mutations) const;
+  HostStatus status(HostId host, Time now, const Timing& timing,
+                    const std::optional<FencingRecords>& marks, const Mutations& mutations) const;
   // When `status` may next change by time alone.
   Time next_change(HostId host, Time now, const Timing& timing) const;
 

@@ -18,9 +18,9 @@ struct Grant {
 };
 
 // What a leader holds in one term while a majority's grants are certainly unexpired. (rule 9)
-class Authority {
+class LeaderLease {
  public:
-  Authority(const Members& members, HostId self) : members_(&members), self_(self) {}
+  LeaderLease(const Members& members, HostId self) : members_(&members), self_(self) {}
 
   // Something that asks for grants of `lease` leaves now, or never: what counts is when it was
   // sent. Seq 0 is the Coordinator. The leader's own grant comes with it.

@@ -64,7 +64,7 @@ void Node::State::consider_founding() {
   record.votes = true;
   record.founding = others;
   record_changed = true;
-  fact(SiteFounded{record.site});
+  fact(ClusterFounded{record.site});
   for (const auto& [id, state_id] : others) send(id, Found{state_id});
 }
 

@@ -65,7 +65,7 @@ class Members {
 };
 
 // How many voters are more than half of so many: 2 of 3, 3 of 4.
-constexpr std::size_t majority_of(std::size_t voters) { return voters / 2 + 1; }
+constexpr std::size_t quorum_of(std::size_t voters) { return voters / 2 + 1; }
 
 // The catalog's entry under members_key, as text, a line for each host. A text that does not
 // decode, or has mistakes, is none.
@@ -84,7 +84,7 @@ struct Configuration {
 
 // A change of the members, all at once: what the present ones would become, and what is wrong with
 // that, one sentence each. At most one voter changes: one is added, or removed, or one for another.
-std::vector<std::string> mistakes_of_change(const Members& from, const std::vector<Member>& to);
+std::vector<std::string> errors_of_change(const Members& from, const std::vector<Member>& to);
 // The members while that change is not finished, and after it.
 Members joint(const Members& from, std::vector<Member> to, Stamp version);
 Members finished(const Members& from, Stamp version);

@@ -100,7 +100,7 @@ bool Members::majority(const std::function<bool(HostId)>& has) const {
   for (const std::vector<HostId>* voters : {&present_, &before_}) {
     if (voters->empty()) continue;
     const auto count = std::count_if(voters->begin(), voters->end(), has);
-    if (static_cast<std::size_t>(count) < majority_of(voters->size())) return false;
+    if (static_cast<std::size_t>(count) < quorum_of(voters->size())) return false;
   }
   return !present_.empty();
 }
@@ -111,7 +111,7 @@ Time Members::reached(const std::function<Time(HostId)>& until) const {
     if (voters->empty()) continue;
     std::vector<Time> ends;
     for (const HostId id : *voters) ends.push_back(until(id));
-    const auto nth = ends.begin() + static_cast<std::ptrdiff_t>(majority_of(ends.size()) - 1);
+    const auto nth = ends.begin() + static_cast<std::ptrdiff_t>(quorum_of(ends.size()) - 1);
     std::nth_element(ends.begin(), nth, ends.end(), std::greater<>());
     reached = std::min(reached, *nth);
   }
@@ -182,7 +182,7 @@ std::vector<std::string> mistakes(const std::vector<Member>& members) {
   return found;
 }
 
-std::vector<std::string> mistakes_of_change(const Members& from, const std::vector<Member>& to) {
+std::vector<std::string> errors_of_change(const Members& from, const std::vector<Member>& to) {
   std::vector<std::string> found = mistakes(to);
   for (std::size_t i = 0; i < to.size(); ++i)
     for (std::size_t j = 0; j < i; ++j)

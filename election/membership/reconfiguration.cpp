@@ -100,7 +100,7 @@ void Node::State::lead_under(const Members& former) {
   // Under other voters authority may end sooner; the own host's deadline follows it. (rule 15)
   lead->authority.recount();
   known_until = Time{};
-  authority_moved();
+  leader_lease_moved();
 }
 
 // `told_version`: what the receiver goes by, which then needs no text.
@@ -135,7 +135,7 @@ void Node::State::propose_members(Time now, WriteId write, std::vector<Member> t
   const auto refuse_it = [&](RefusalReason reason) {
     fact(WriteRefused{write, reason, shortage(now)});
   };
-  if (!has_authority(now)) return refuse_it(RefusalReason::not_leader);  // (rule 21)
+  if (!has_leader_lease(now)) return refuse_it(RefusalReason::not_leader);  // (rule 21)
   // A leader has committed something in its own term first. (rule 23)
   if (lead->phase != Phase::ready) return refuse_it(RefusalReason::recovering);
   if (lead->change || (members.changing() && !off(Mutation::rule_23_one_at_a_time)))
@@ -143,7 +143,7 @@ void Node::State::propose_members(Time now, WriteId write, std::vector<Member> t
   const bool this_one_replaced = std::any_of(to.begin(), to.end(), [this](const Member& member) {
     return member.id == config.self && member.key != config.key;
   });
-  if (this_one_replaced || !mistakes_of_change(members, to).empty())
+  if (this_one_replaced || !errors_of_change(members, to).empty())
     return refuse_it(RefusalReason::invalid);
   lead->change = PendingChange{write, std::move(to), now + change_leases * timing.lease};
   begin_change(now);
@@ -194,7 +194,7 @@ void Node::State::begin_change(Time now) {
       continue;
     }
     // A new machine: until it is heard it is known that nothing is there. (rule 14)
-    LostMark mark;
+    FencingRecord mark;
     mark.added = true;
     delta.changes.push_back({lost_key(member.id), encode(mark)});
     delta.changes.push_back({unjoined_key(member.id), std::nullopt});

@@ -54,7 +54,7 @@ std::optional<RecoveryRefusal> Node::State::recovery_refused(Time now,
     const auto others = std::count_if(voters.begin(), voters.end(), [&](HostId id) {
       return id != config.self && lost.count(id) == 0;
     });
-    return !voters.empty() && static_cast<std::size_t>(others) >= majority_of(voters.size());
+    return !voters.empty() && static_cast<std::size_t>(others) >= quorum_of(voters.size());
   };
   const bool others_suffice = suffice(members.present()) || suffice(members.before());
   if (others_suffice && !off(Mutation::rule_22_suffice)) return RecoveryRefusal::others_suffice;
@@ -62,7 +62,7 @@ std::optional<RecoveryRefusal> Node::State::recovery_refused(Time now,
 }
 
 // Whatever was promised and stored for the former site is nothing to the new one.
-void Node::State::leave_site(Time now, const std::string& site) {
+void Node::State::leave_cluster(Time now, const std::string& site) {
   if (candidacy) give_up(now);
   stop_suspecting();
   grant = {};
@@ -74,9 +74,9 @@ void Node::State::leave_site(Time now, const std::string& site) {
   record_changed = true;
 }
 
-void Node::State::recover_site(Time now, const Recovery& recovery) {
+void Node::State::recover_cluster(Time now, const Recovery& recovery) {
   const std::string former = record.site;
-  leave_site(now, recovery.site);
+  leave_cluster(now, recovery.site);
   seen_counter += terms_skipped;
   const Term term{++seen_counter, config.self};
   promise(term);  // Above the last leader that was heard: no exception for its host. (rule 15)
@@ -89,7 +89,7 @@ void Node::State::recover_site(Time now, const Recovery& recovery) {
     // Marks of the former site may be older than what its last leader knew.
     delta.changes.push_back({held_key(member.id), std::nullopt});
     if (recovery.lost.count(member.id) > 0) {
-      delta.changes.push_back({lost_key(member.id), encode(LostMark{})});
+      delta.changes.push_back({lost_key(member.id), encode(FencingRecord{})});
       delta.changes.push_back({unjoined_key(member.id), std::nullopt});
     } else {
       delta.changes.push_back({lost_key(member.id), std::nullopt});
@@ -107,7 +107,7 @@ void Node::State::recover_site(Time now, const Recovery& recovery) {
   delta.changes.push_back({members_key, encode(Members(std::move(all), {}, delta.stamp))});
   change_catalog(delta);
   retry_at = now;
-  fact(SiteRecovered{former, record.site, true});
+  fact(ClusterRecovered{former, record.site, true});
 }
 
 // Whoever is led knows that its site lives, and that the other was made by mistake. It must
@@ -127,7 +127,7 @@ bool Node::State::ignores_call(Time now, HostId from) {
   if (rivals.size() == rivals_max) rivals.erase(rivals.begin());
   rivals.push_back(site_of_message);
   record_changed = true;
-  fact(RivalSite{from, site_of_message});
+  fact(RivalCluster{from, site_of_message});
   return true;
 }
 
@@ -147,10 +147,10 @@ bool Node::State::join_recovered(Time now) {
   const bool led_is_no_matter = off(Mutation::rule_22_alone) && !lead && !candidacy;
   if (!left_alone(now) && !led_is_no_matter) return false;
   const std::string former = record.site;
-  leave_site(now, site_of_message);
+  leave_cluster(now, site_of_message);
   record.votes = false;
   members_as_of = Stamp{};  // The new site's are in force, whatever this host had heard.
-  fact(SiteRecovered{former, record.site});
+  fact(ClusterRecovered{former, record.site});
   return true;
 }
 

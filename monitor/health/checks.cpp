@@ -24,10 +24,10 @@ bool Checks::Results::alike(int newest) const {
   return count >= newest && ((bits & mask) == 0 || (bits & mask) == mask);
 }
 
-void Checks::attend(const Attend& attend, Time now) {
-  std::map<RoleName, Attended> next;
+void Checks::attend(const SetHealthChecks& attend, Time now) {
+  std::map<RoleName, Monitored> next;
   for (const RoleCheck& check : attend.checks) {
-    Attended attended;
+    Monitored attended;
     if (const auto before = roles_.find(check.role); before != roles_.end()) {
       attended = before->second;
       attended.under_way = false;
@@ -46,7 +46,7 @@ void Checks::forget(Time now) {
   for (auto& [role, attended] : roles_) {
     const int restarts = attended.restarts;
     const RoleCheck check = attended.check;
-    attended = Attended{};
+    attended = Monitored{};
     attended.check = check;
     attended.restarts = restarts;
     if (check.without_start) attended.grace_until = now + startup_grace;
@@ -57,7 +57,7 @@ void Checks::forget(Time now) {
 void Checks::started(const RoleName& role, bool because_failing, Time now) {
   const auto found = roles_.find(role);
   if (found == roles_.end()) return;
-  Attended& attended = found->second;
+  Monitored& attended = found->second;
   if (because_failing) ++attended.restarts;
   attended.health = Health::unknown;
   attended.failures = 0;
@@ -100,13 +100,13 @@ std::set<RoleName> Checks::roles_without_start() const {
 void Checks::finished(const RoleName& role, const Result& result, Time now) {
   const auto found = roles_.find(role);
   if (found == roles_.end() || !found->second.under_way) return;
-  Attended& attended = found->second;
+  Monitored& attended = found->second;
   attended.under_way = false;
   attended.due = now + attended.check.every;
   judge(attended, result, now);
 }
 
-void Checks::judge(Attended& attended, const Result& result, Time now) {
+void Checks::judge(Monitored& attended, const Result& result, Time now) {
   if (result.kind == Result::Kind::unanswered) {
     attended.health = Health::unknown;
     attended.error = result.text;
@@ -167,7 +167,7 @@ void Checks::describe(std::map<RoleName, RoleObserved>& roles) const {
 
 bool Checks::all_settled(Time now) const {
   return std::all_of(roles_.begin(), roles_.end(), [now](const auto& entry) {
-    const Attended& attended = entry.second;
+    const Monitored& attended = entry.second;
     return attended.health == Health::passing &&
            now - *attended.passing_since >= settled_after(attended.restarts);
   });

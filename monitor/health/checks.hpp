@@ -32,7 +32,7 @@ class Checks {
   };
 
   // Replaces what is attended; a role that stays keeps its history. The first run is due at once.
-  void attend(const Attend& attend, Time now);
+  void attend(const SetHealthChecks& attend, Time now);
   // The guest was restarted or is gone: nothing is known of its services.
   void forget(Time now);
   // `start` was run: the check is due at once, and its history begins anew.
@@ -70,7 +70,7 @@ class Checks {
     [[nodiscard]] int changes() const;
     [[nodiscard]] bool alike(int newest) const;
   };
-  struct Attended {
+  struct Monitored {
     RoleCheck check;
     Time due{};
     bool under_way = false;
@@ -82,9 +82,9 @@ class Checks {
     Time grace_until{};  // The end of startup_grace; zero once the check has passed.
     std::string error;   // Of the last failure, while it is failing or flapping.
   };
-  static void judge(Attended& attended, const Result& result, Time now);
+  static void judge(Monitored& attended, const Result& result, Time now);
 
-  std::map<RoleName, Attended> roles_;
+  std::map<RoleName, Monitored> roles_;
   std::string digest_;
 };
 

@@ -43,24 +43,24 @@ bool same_facts(const GuestKnowledge& one, const GuestKnowledge& other) {
 
 }  // namespace
 
-GuestWatch::GuestWatch(Executor& executor, Provider& provider, InstanceName name,
-                       std::function<void()> changed)
+GuestMonitor::GuestMonitor(Executor& executor, Provider& provider, InstanceName name,
+                           std::function<void()> changed)
     : executor_(executor),
       provider_(provider),
       name_(std::move(name)),
       changed_(std::move(changed)),
       answers_since_(executor.now()) {}
 
-void GuestWatch::start() { turn(); }
+void GuestMonitor::start() { turn(); }
 
-void GuestWatch::stop() { stopped_ = true; }
+void GuestMonitor::stop() { stopped_ = true; }
 
-void GuestWatch::look_now() {
+void GuestMonitor::look_now() {
   probe_due_ = executor_.now();
   turn_after(0ms);
 }
 
-void GuestWatch::turn_after(Duration delay) {
+void GuestMonitor::turn_after(Duration delay) {
   const unsigned number = ++turns_;
   executor_.after(delay, [weak = weak_from_this(), number] {
     const auto self = weak.lock();
@@ -69,7 +69,7 @@ void GuestWatch::turn_after(Duration delay) {
 }
 
 // One step of: answer -> tell what you know -> checks, for ever.
-void GuestWatch::turn() {
+void GuestMonitor::turn() {
   if (stopped_ || asking_) return;
   const Time now = executor_.now();
   if (!answers_) return ping();
@@ -86,7 +86,7 @@ void GuestWatch::turn() {
 
 // A guest without an agent is known at once to libvirt, one that hangs only after seconds. It is
 // asked ever more rarely the longer it lets wait, and where it holds up only its like.
-void GuestWatch::ping() {
+void GuestMonitor::ping() {
   asking_ = true;
   const Time asked = executor_.now();
   offload<Outcome>(
@@ -110,7 +110,7 @@ void GuestWatch::ping() {
       });
 }
 
-void GuestWatch::probe() {
+void GuestMonitor::probe() {
   asking_ = true;
   GuestCommand command;
   command.script = probe_script();
@@ -124,7 +124,7 @@ void GuestWatch::probe() {
                 });
 }
 
-void GuestWatch::take_probe(const GuestProgress& progress, unsigned changes) {
+void GuestMonitor::take_probe(const GuestProgress& progress, unsigned changes) {
   const Time now = executor_.now();
   if (changes != changes_) return turn();
   GuestKnowledge knowledge;
@@ -144,7 +144,7 @@ void GuestWatch::take_probe(const GuestProgress& progress, unsigned changes) {
   turn();
 }
 
-void GuestWatch::answered(bool answers) {
+void GuestMonitor::answered(bool answers) {
   if (answers == answers_) return;
   answers_ = answers;
   answers_since_ = executor_.now();
@@ -152,13 +152,13 @@ void GuestWatch::answered(bool answers) {
   changed_();
 }
 
-void GuestWatch::forget_results() {
+void GuestMonitor::forget_results() {
   checks_.forget(executor_.now());
   metrics_.forget(executor_.now());
   loads_.clear();
 }
 
-void GuestWatch::run_check(const RoleCheck& check) {
+void GuestMonitor::run_check(const RoleCheck& check) {
   GuestCommand command;
   command.script = check_script(check);
   command.environment = check.input.environment;
@@ -177,7 +177,7 @@ void GuestWatch::run_check(const RoleCheck& check) {
   });
 }
 
-void GuestWatch::take_check(const RoleName& role, const GuestProgress& progress) {
+void GuestMonitor::take_check(const RoleName& role, const GuestProgress& progress) {
   Checks::Result result;
   result.text = brief(progress.last_lines);
   if (!progress.outcome.ok() || !progress.finished) {
@@ -206,7 +206,7 @@ void GuestWatch::take_check(const RoleName& role, const GuestProgress& progress)
   if (told() != before) changed_();
 }
 
-void GuestWatch::run_metrics(const RoleCheck& metrics) {
+void GuestMonitor::run_metrics(const RoleCheck& metrics) {
   GuestCommand command;
   command.script = metrics_script(metrics);
   command.environment = metrics.input.environment;
@@ -222,7 +222,7 @@ void GuestWatch::run_metrics(const RoleCheck& metrics) {
 }
 
 // One that fails says nothing: how busy the role is, is not known then.
-void GuestWatch::take_metrics(const RoleName& role, const GuestProgress& progress) {
+void GuestMonitor::take_metrics(const RoleName& role, const GuestProgress& progress) {
   metrics_.finished(role, {Checks::Result::Kind::passed, {}}, executor_.now());
   const bool ended = progress.outcome.ok() && progress.finished && progress.exit_code == 0;
   const std::optional<int> load = ended ? read_load(progress.last_lines) : std::nullopt;
@@ -233,7 +233,7 @@ void GuestWatch::take_metrics(const RoleName& role, const GuestProgress& progres
   if (loads_ != before) changed_();
 }
 
-void GuestWatch::run(GuestCommand command, std::function<void(GuestProgress)> done) {
+void GuestMonitor::run(GuestCommand command, std::function<void(GuestProgress)> done) {
   ++commands_;
   ++changes_;
   start_command(std::move(command),
@@ -247,7 +247,7 @@ void GuestWatch::run(GuestCommand command, std::function<void(GuestProgress)> do
                 });
 }
 
-void GuestWatch::start_command(GuestCommand command, std::function<void(GuestProgress)> done) {
+void GuestMonitor::start_command(GuestCommand command, std::function<void(GuestProgress)> done) {
   struct Started {
     Outcome outcome;
     GuestHandle handle;
@@ -278,7 +278,7 @@ void GuestWatch::start_command(GuestCommand command, std::function<void(GuestPro
       });
 }
 
-void GuestWatch::poll(Asking asking, std::function<void(GuestProgress)> done) {
+void GuestMonitor::poll(Asking asking, std::function<void(GuestProgress)> done) {
   const Duration pause = asking.pause;
   executor_.after(pause, [self = shared_from_this(), asking = std::move(asking),
                           done = std::move(done)]() mutable {
@@ -310,22 +310,22 @@ void GuestWatch::poll(Asking asking, std::function<void(GuestProgress)> done) {
 
 // What had ended by the first question is asked after a little sooner next time, so that the
 // question follows the end and not the other way round.
-void GuestWatch::learn(const std::string& log, Duration took, bool at_first_question) {
+void GuestMonitor::learn(const std::string& log, Duration took, bool at_first_question) {
   const Duration guess = at_first_question ? took * 9 / 10 : took;
   usual_[log] = std::clamp(guess, poll_first, poll_slowest);
 }
 
-void GuestWatch::attend(const Attend& attend) {
+void GuestMonitor::attend(const SetHealthChecks& attend) {
   checks_.attend(attend, executor_.now());
   metrics_.attend({attend.incarnation, attend.metrics, attend.digest, {}}, executor_.now());
   turn_after(0ms);
 }
 
-void GuestWatch::configured(const std::string& network_digest) {
+void GuestMonitor::configured(const std::string& network_digest) {
   knowledge_.network_digest = network_digest;
 }
 
-void GuestWatch::role_started(const RoleName& role, const std::string& digest, bool ok) {
+void GuestMonitor::role_started(const RoleName& role, const std::string& digest, bool ok) {
   checks_.started(role, role_failing(role), executor_.now());
   knowledge_.drained.erase(role);
   if (!ok) return;
@@ -333,9 +333,9 @@ void GuestWatch::role_started(const RoleName& role, const std::string& digest, b
   knowledge_.configured[role] = digest;
 }
 
-void GuestWatch::ask_outputs() { probe_due_ = executor_.now(); }
+void GuestMonitor::ask_outputs() { probe_due_ = executor_.now(); }
 
-void GuestWatch::role_drained(const RoleName& role, bool done) {
+void GuestMonitor::role_drained(const RoleName& role, bool done) {
   knowledge_.configured.erase(role);
   loads_.erase(role);
   const Duration up = knowledge_.up + (executor_.now() - known_at_);
@@ -344,7 +344,7 @@ void GuestWatch::role_drained(const RoleName& role, bool done) {
   drained->second.done = done;
 }
 
-void GuestWatch::told(const RunScript& run, bool ok) {
+void GuestMonitor::told(const RunScript& run, bool ok) {
   auto& joined = knowledge_.joined;
   const bool joins = run.kind == ScriptKind::join;
   const auto known = std::find_if(joined.begin(), joined.end(), [&run](const Joined& one) {
@@ -364,14 +364,14 @@ void GuestWatch::told(const RunScript& run, bool ok) {
   }
 }
 
-void GuestWatch::role_stopped(const RoleName& role, const std::string& digest) {
+void GuestMonitor::role_stopped(const RoleName& role, const std::string& digest) {
   knowledge_.configured.erase(role);
   loads_.erase(role);
   knowledge_.drained.erase(role);
   knowledge_.stopped[role] = digest;
 }
 
-void GuestWatch::was_reset() {
+void GuestMonitor::was_reset() {
   ++changes_;
   knowledge_ = GuestKnowledge{};
   answered(false);
@@ -379,23 +379,23 @@ void GuestWatch::was_reset() {
   turn_after(ping_every);
 }
 
-bool GuestWatch::all_settled() const { return answers_ && checks_.all_settled(executor_.now()); }
+bool GuestMonitor::all_settled() const { return answers_ && checks_.all_settled(executor_.now()); }
 
-bool GuestWatch::role_failing(const RoleName& role) const {
+bool GuestMonitor::role_failing(const RoleName& role) const {
   std::map<RoleName, RoleObserved> roles;
   checks_.describe(roles);
   const auto found = roles.find(role);
   return found != roles.end() && found->second.health == Health::failing;
 }
 
-std::set<RoleName> GuestWatch::configured_roles() const {
+std::set<RoleName> GuestMonitor::configured_roles() const {
   std::set<RoleName> roles = checks_.roles_without_start();
   roles.merge(metrics_.roles_without_start());
   for (const auto& [role, digest] : knowledge_.configured) roles.insert(role);
   return roles;
 }
 
-void GuestWatch::describe(Observed& observed) const {
+void GuestMonitor::describe(Observed& observed) const {
   observed.guest_answers = answers_;
   observed.guest_error = error_;
   observed.network_digest = knowledge_.network_digest;

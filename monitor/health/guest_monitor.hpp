@@ -13,11 +13,11 @@
 
 namespace cierzo {
 
-class GuestWatch : public std::enable_shared_from_this<GuestWatch> {
+class GuestMonitor : public std::enable_shared_from_this<GuestMonitor> {
  public:
   // `changed` is called when anything that a report would say has changed.
-  GuestWatch(Executor& executor, Provider& provider, InstanceName name,
-             std::function<void()> changed);
+  GuestMonitor(Executor& executor, Provider& provider, InstanceName name,
+               std::function<void()> changed);
 
   void start();
   void stop();  // The domain is gone: whatever is still under way says nothing any more.
@@ -34,7 +34,7 @@ class GuestWatch : public std::enable_shared_from_this<GuestWatch> {
     start_command(std::move(command), std::move(done));
   }
 
-  void attend(const Attend& attend);
+  void attend(const SetHealthChecks& attend);
 
   // What commands did to the guest, known without asking it.
   void configured(const std::string& network_digest);

@@ -18,9 +18,9 @@ struct HostFacts {
   std::string name, address;
   HostState state = HostState::suspect;
   std::set<InstanceName> held_instances;
-  LostProof lost_proof = LostProof::permit_ended;  // Where it is lost. (rule 14)
-  Time disks_released_at{};                        // See HostView.
-  Time proof_due{};                                // Likewise.
+  FencingStatus lost_proof = FencingStatus::permit_ended;  // Where it is lost. (rule 14)
+  Time disks_released_at{};                                // See HostView.
+  Time proof_due{};                                        // Likewise.
   bool confirmed_lost = false;
   bool in_brake = false;   // See HostView.
   bool returning = false;  // It answers, but the proof of its loss is not yet taken back.

@@ -122,7 +122,7 @@ void add_resources(Exposition& out, const std::vector<ResourceStatus>& status) {
   }
 }
 
-void add_leader(Exposition& out, const Meter& meter) {
+void add_leader(Exposition& out, const MetricsRegistry& meter) {
   const auto by_verb = [&out](const char* name, const char* help, const auto& counts) {
     out.family(name, "counter", help);
     for (const auto& [verb, count] : counts) {

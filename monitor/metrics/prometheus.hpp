@@ -39,6 +39,6 @@ class Exposition {
 void add_resources(Exposition& out, const std::vector<ResourceStatus>& status);
 
 // What a leader has counted.
-void add_leader(Exposition& out, const Meter& meter);
+void add_leader(Exposition& out, const MetricsRegistry& meter);
 
 }  // namespace cierzo

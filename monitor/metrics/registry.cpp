@@ -28,7 +28,7 @@ void Lowest::add(Time now, double value) {
   now_ = std::min(now_, value);
 }
 
-void Meter::issued(const Action& action, const std::string& verb) {
+void MetricsRegistry::issued(const Action& action, const std::string& verb) {
   ++actions[verb];
   const auto* start = std::get_if<StartVm>(&action.work);
   const auto* script = std::get_if<RunScript>(&action.work);
@@ -37,13 +37,13 @@ void Meter::issued(const Action& action, const std::string& verb) {
   if (std::holds_alternative<ResetVm>(action.work)) ++resets;
 }
 
-void Meter::begin_term() {
+void MetricsRegistry::begin_term() {
   status_.clear();
   unsettled_.clear();
 }
 
 // How long each resource takes from its first step away from what is declared until it is so again.
-void Meter::seen(Time now, std::vector<ResourceStatus> status) {
+void MetricsRegistry::seen(Time now, std::vector<ResourceStatus> status) {
   std::set<ResourceName> names;
   for (const ResourceStatus& resource : status) {
     names.insert(resource.name);

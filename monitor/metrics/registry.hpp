@@ -36,7 +36,7 @@ class Lowest {
   Time since_{};
 };
 
-class Meter {
+class MetricsRegistry {
  public:
   // Of this host
   std::uint64_t leader_changes = 0;

@@ -16,19 +16,22 @@ constexpr std::size_t named_max = 3;
 constexpr std::size_t looks_max = 200'000;
 
 struct Tenant {
-  std::size_t resource = 0;  // World::desired
+  std::size_t resource = 0;  // ClusterState::desired
   const Instance* instance = nullptr;
 };
 
 class Rehearsal {
  public:
-  explicit Rehearsal(World& world)
-      : world_(world), index_(world), rooms_(world, index_), siblings_(world.desired.size()) {}
+  explicit Rehearsal(ClusterState& cluster)
+      : cluster_(cluster),
+        index_(cluster),
+        rooms_(cluster, index_),
+        siblings_(cluster.desired.size()) {}
 
   // Everything to where it is, or will be. False: so much is missing that it takes too long to say.
   bool settle();
   // The first loss of so many hosts for which there is no room.
-  std::string first_without_room(std::size_t number);
+  std::string first_without_capacity(std::size_t number);
 
  private:
   using OnHosts = std::map<HostId, int>;
@@ -43,9 +46,9 @@ class Rehearsal {
   std::string told(const std::vector<HostView*>& hosts, const std::vector<Tenant>& homeless,
                    const std::string& reason) const;
 
-  World& world_;
-  WorldIndex index_;
-  Rooms rooms_;  // Looks at world_.hosts: a host that is made lost there takes nothing.
+  ClusterState& cluster_;
+  StateIndex index_;
+  CapacityLedger rooms_;  // Looks at cluster_.hosts: a host that is made lost there takes nothing.
   std::vector<std::map<RoleName, OnHosts>> siblings_;  // Of each resource.
   std::map<HostId, std::vector<Tenant>> tenants_;      // By priority, those that would move.
   std::size_t looks_ = 0;
@@ -65,7 +68,7 @@ bool Rehearsal::would_move(const Tenant& tenant) const {
 // it to wait for those that are.
 bool Rehearsal::has_choice(const Instance& instance) const {
   bool any_left = false;
-  for (const HostView& host : world_.hosts) {
+  for (const HostView& host : cluster_.hosts) {
     if (host.state == HostState::lost) continue;
     any_left = true;
     const bool allowed =
@@ -78,7 +81,7 @@ bool Rehearsal::has_choice(const Instance& instance) const {
 // Is there a host left that its image can be copied from?
 bool Rehearsal::is_sent(const Instance& instance) const {
   return may_be_copied(instance) &&
-         std::any_of(world_.hosts.begin(), world_.hosts.end(), [&](const HostView& host) {
+         std::any_of(cluster_.hosts.begin(), cluster_.hosts.end(), [&](const HostView& host) {
            const auto content = host.contents.find(instance.image);
            return host.state == HostState::alive && content != host.contents.end() &&
                   content->second.problem.empty();
@@ -88,18 +91,18 @@ bool Rehearsal::is_sent(const Instance& instance) const {
 Placement Rehearsal::find(const Tenant& tenant) {
   static const std::vector<const Observed*> nothing_failed;
   const Instance& instance = *tenant.instance;
-  Wish wish;
+  PlacementRequest wish;
   wish.instance = &instance;
   wish.siblings = &siblings_[tenant.resource][instance.roles.front()];
   wish.tried = &nothing_failed;
-  looks_ += world_.hosts.size();
+  looks_ += cluster_.hosts.size();
   Placement placement = place(wish, rooms_);
   if (!placement.host && is_sent(instance)) placement.host = place_copy(wish, rooms_);
   return placement;
 }
 
 void Rehearsal::see(std::size_t resource, const Instance& instance, std::vector<Tenant>& missing) {
-  const DesiredResource& desired = world_.desired[resource];
+  const DesiredResource& desired = cluster_.desired[resource];
   const std::size_t which = static_cast<std::size_t>(&instance - desired.instances.data());
   const Copies copies = index_.copies(resource, which);
   if (desired.resource->ensure != Ensure::running) {
@@ -123,14 +126,14 @@ void Rehearsal::see(std::size_t resource, const Instance& instance, std::vector<
 
 bool Rehearsal::settle() {
   std::vector<Tenant> missing;
-  for (const std::size_t i : by_priority(world_.desired)) {
-    for (const Instance& instance : world_.desired[i].instances) see(i, instance, missing);
-    for (const auto& [name, idle] : world_.desired[i].idle) {
+  for (const std::size_t i : by_priority(cluster_.desired)) {
+    for (const Instance& instance : cluster_.desired[i].instances) see(i, instance, missing);
+    for (const auto& [name, idle] : cluster_.desired[i].idle) {
       const Observed* going = index_.may_run(name);
       if (going && going->presence == Presence::present) rooms_.give_back(going->host, idle);
     }
   }
-  if (missing.size() * world_.hosts.size() > looks_max) return false;
+  if (missing.size() * cluster_.hosts.size() > looks_max) return false;
   for (const Tenant& tenant : missing) {
     const HostView* host = find(tenant).host;
     if (!host) continue;  // It is told of already.
@@ -141,9 +144,9 @@ bool Rehearsal::settle() {
   return true;
 }
 
-std::string Rehearsal::first_without_room(std::size_t number) {
+std::string Rehearsal::first_without_capacity(std::size_t number) {
   std::vector<std::pair<std::uint64_t, HostView*>> fullest;
-  for (HostView& host : world_.hosts) {
+  for (HostView& host : cluster_.hosts) {
     if (host.state != HostState::alive || host.maintenance || !tenants_.contains(host.id)) continue;
     std::uint64_t memory = 0;
     for (const Tenant& tenant : tenants_.at(host.id)) memory += tenant.instance->memory_kib;
@@ -172,7 +175,7 @@ std::string Rehearsal::lose(const std::vector<HostView*>& hosts) {
     moving.insert(moving.end(), here.begin(), here.end());
   }
   const auto priority = [&](const Tenant& tenant) {
-    return world_.desired[tenant.resource].resource->priority;
+    return cluster_.desired[tenant.resource].resource->priority;
   };
   std::stable_sort(moving.begin(), moving.end(),
                    [&](const Tenant& a, const Tenant& b) { return priority(a) > priority(b); });
@@ -220,10 +223,11 @@ std::string Rehearsal::told(const std::vector<HostView*>& hosts,
     memory += instance.memory_kib;
     cpus += instance.vcpus;
     const bool sent = is_sent(instance);
-    only_room = only_room && std::any_of(world_.hosts.begin(), world_.hosts.end(), [&](auto& host) {
-                  return pool_rank(instance, host) && could_ever_take(host, instance) &&
-                         (sent || host.images.contains(instance.image));
-                });
+    only_room =
+        only_room && std::any_of(cluster_.hosts.begin(), cluster_.hosts.end(), [&](auto& host) {
+          return pool_rank(instance, host) && could_ever_take(host, instance) &&
+                 (sent || host.images.contains(instance.image));
+        });
   }
   if (homeless.size() > named_max) names += ", ...";
   for (const HostView* host : hosts) lost += (lost.empty() ? "" : " and ") + host->name;
@@ -238,18 +242,18 @@ std::string Rehearsal::told(const std::vector<HostView*>& hosts,
 
 }  // namespace
 
-std::string lacking_reserve(World world) {
-  const int usual = world.hosts.size() >= hosts_with_reserve ? 1 : 0;
-  const int number = world.reserve.value_or(usual);
-  if (number <= 0 || brake(world.hosts, world.brake_share).on) return {};
-  for (HostView& host : world.hosts) {
+std::string missing_failover_capacity(ClusterState cluster) {
+  const int usual = cluster.hosts.size() >= hosts_with_reserve ? 1 : 0;
+  const int number = cluster.reserve.value_or(usual);
+  if (number <= 0 || brake(cluster.hosts, cluster.brake_share).on) return {};
+  for (HostView& host : cluster.hosts) {
     // A silence that may end in a moment takes no room away; what runs there is not known.
     if (host.state == HostState::suspect && host.inventory_known) host.state = HostState::alive;
     if (host.state == HostState::alive && !host.inventory_known) return {};
   }
-  Rehearsal rehearsal(world);
+  Rehearsal rehearsal(cluster);
   if (!rehearsal.settle()) return {};
-  return rehearsal.first_without_room(static_cast<std::size_t>(number));
+  return rehearsal.first_without_capacity(static_cast<std::size_t>(number));
 }
 
 }  // namespace cierzo

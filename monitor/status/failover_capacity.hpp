@@ -12,12 +12,12 @@
 namespace cierzo {
 
 // "no room for the loss of node2: 3 instances (web-server-1, ...) would not fit elsewhere; they
-// need 3 GiB of memory and 3 CPUs". Empty: there is room for the loss of any World::reserve hosts,
-// or it cannot be told now: hosts have yet to report, or the brake holds.
+// need 3 GiB of memory and 3 CPUs". Empty: there is room for the loss of any ClusterState::reserve
+// hosts, or it cannot be told now: hosts have yet to report, or the brake holds.
 //
 // Takes what is desired as done: what does not run yet has its room already. Not counted is what
 // would wait for its host to return, or may run nowhere else by its pool or a rule of its role. The
 // world is used up.
-[[nodiscard]] std::string lacking_reserve(World world);
+[[nodiscard]] std::string missing_failover_capacity(ClusterState cluster);
 
 }  // namespace cierzo

@@ -14,15 +14,15 @@ namespace {
 
 class Reporter {
  public:
-  Reporter(const World& world, const Plan& plan)
-      : world_(world), index_(world), neighbours_(world, index_) {
+  Reporter(const ClusterState& cluster, const Plan& plan)
+      : cluster_(cluster), index_(cluster), neighbours_(cluster, index_) {
     for (const Blocked& blocked : plan.blocked) blocked_[blocked.instance.value] = &blocked;
     for (const Leaving& one : plan.leaving) leaving_[one.instance.value] = &one;
     for (const Action& action : plan.actions) planned_[action.instance.value] = &action;
   }
 
   ResourceStatus report(std::size_t resource) {
-    const DesiredResource& desired = world_.desired[resource];
+    const DesiredResource& desired = cluster_.desired[resource];
     ResourceStatus status;
     status.type = desired.type->name;
     status.name = desired.resource->name;
@@ -31,7 +31,7 @@ class Reporter {
       status.instances.push_back(report(resource, which, index_.copies(resource, which)));
     }
     status.state = state_of(*desired.type, status);
-    add_retiring(desired, status);
+    add_scale_in(desired, status);
     status.scale = scale_of(*desired.resource, *desired.type);
     return status;
   }
@@ -66,7 +66,7 @@ class Reporter {
 
   // What is scaled down and still there. It is not what the resource is made of, so its state does
   // not depend on it.
-  void add_retiring(const DesiredResource& desired, ResourceStatus& status) {
+  void add_scale_in(const DesiredResource& desired, ResourceStatus& status) {
     if (desired.resource->ensure != Ensure::running) return;
     for (const auto& [name, idle] : desired.idle) {
       const Observed* copy = index_.may_run(name);
@@ -98,7 +98,7 @@ class Reporter {
   }
 
   InstanceStatus report(std::size_t resource, std::size_t which, const Copies& copies) {
-    const DesiredResource& desired = world_.desired[resource];
+    const DesiredResource& desired = cluster_.desired[resource];
     const Instance& instance = desired.instances[which];
     InstanceStatus status{
         instance.name, instance.roles, instance.address, {}, {}, "unknown", {}, {}};
@@ -129,10 +129,10 @@ class Reporter {
     status.reason = reason_of(desired, which, copy);
     if (status.state == "absent" && status.reason.empty() &&
         desired.resource->ensure == Ensure::absent) {
-      const HostView* host = copies.lost ? copies.lost : unheard(world_);
+      const HostView* host = copies.lost ? copies.lost : unheard(cluster_);
       if (host) status.reason = "waits for " + host->name + ", which may still have its disk";
     }
-    if (copy && !why_anew(world_, desired, instance, *copy).empty())
+    if (copy && !restart_reason(cluster_, desired, instance, *copy).empty())
       outdated_.insert(instance.name.value);
     for (const RoleName& role : instance.roles) {
       const auto load = copy ? role_of(*copy, role).load : std::nullopt;
@@ -140,8 +140,8 @@ class Reporter {
       status.load += (status.load.empty() ? "" : " ") + role.value + "=" + std::to_string(*load);
     }
     for (std::size_t i = 0; copy && i < instance.roles.size(); ++i) {
-      const Breaker* open = open_breaker(world_, instance.name, instance.roles[i], *copy,
-                                         desired.wanted[which].start_digests[i]);
+      const CircuitBreaker* open = open_breaker(cluster_, instance.name, instance.roles[i], *copy,
+                                                desired.wanted[which].start_digests[i]);
       if (open) status.breakers.push_back(*open);
     }
     const Instance* deaf =
@@ -175,13 +175,13 @@ class Reporter {
         break;
     }
     const Instance& instance = desired.instances[which];
-    const Wanted& wanted = desired.wanted[which];
+    const DesiredDigests& wanted = desired.wanted[which];
     if (desired.resource->ensure != Ensure::running) return "stopping";
     if (!copy.guest_answers) {
       if (!needs_guest(desired, instance)) return "running";
       return copy.network_digest.empty() ? "booting" : "unknown";
     }
-    if (is_taken_down(copy) && !why_anew(world_, desired, instance, copy).empty())
+    if (is_taken_down(copy) && !restart_reason(cluster_, desired, instance, copy).empty())
       return "draining";
     bool started = copy.network_digest == wanted.network_digest;
     if (!started && copy.configure.count >= failures_before_failed) return "failed";
@@ -192,7 +192,7 @@ class Reporter {
       if (is_started(role, copy, wanted.start_digests[i])) continue;
       started = false;
       // Also where the host has forgotten what it counted.
-      if (open_breaker(world_, instance.name, role.name, copy, wanted.start_digests[i])) {
+      if (open_breaker(cluster_, instance.name, role.name, copy, wanted.start_digests[i])) {
         return "failed";
       }
       if (role_of(copy, role.name).start.count >= failures_before_failed) return "failed";
@@ -234,7 +234,7 @@ class Reporter {
       return true;
     };
     // What failed and has come about all the same, by the guest's own doing, is no news.
-    const Wanted& wanted = desired.wanted[which];
+    const DesiredDigests& wanted = desired.wanted[which];
     if (copy->network_digest != wanted.network_digest) {
       add_failure("setting its guest's address", copy->configure);
     }
@@ -254,7 +254,7 @@ class Reporter {
       }
     }
     const std::string differs = spec_difference(copy->spec_digest, instance.spec_digest);
-    const bool manual = why_anew(world_, desired, instance, *copy).empty();
+    const bool manual = restart_reason(cluster_, desired, instance, *copy).empty();
     if (!differs.empty() && text.find(differs) == std::string::npos) {
       add("outdated: " + differs + (manual ? " (takes a stop and a start)" : ""));
     }
@@ -271,7 +271,7 @@ class Reporter {
   // A first health check normally passes within seconds, which needs no explanation.
   [[nodiscard]] bool is_check_overdue(const RoleType& role, const Observed& vm) const {
     return role.check && vm.guest_answers && role_of(vm, role.name).health == Health::unknown &&
-           world_.now - vm.since > std::chrono::seconds(10);
+           cluster_.now - vm.since > std::chrono::seconds(10);
   }
 
   // Of the whole: `failed` where nothing serves and something is wrong, `degraded` where the rest
@@ -308,9 +308,9 @@ class Reporter {
                        [&](const RoleName& role) { return type.role(role)->check.has_value(); });
   }
 
-  const World& world_;
-  WorldIndex index_;
-  Neighbours neighbours_;
+  const ClusterState& cluster_;
+  StateIndex index_;
+  Affinity neighbours_;
   std::unordered_map<std::string_view, const Blocked*> blocked_;
   std::unordered_map<std::string_view, const Action*> planned_;
   std::unordered_map<std::string_view, const Leaving*> leaving_;
@@ -319,10 +319,10 @@ class Reporter {
 
 }  // namespace
 
-std::vector<ResourceStatus> status(const World& world, const Plan& plan) {
-  Reporter reporter(world, plan);
+std::vector<ResourceStatus> status(const ClusterState& cluster, const Plan& plan) {
+  Reporter reporter(cluster, plan);
   std::vector<ResourceStatus> all;
-  for (std::size_t i = 0; i < world.desired.size(); ++i) all.push_back(reporter.report(i));
+  for (std::size_t i = 0; i < cluster.desired.size(); ++i) all.push_back(reporter.report(i));
   return all;
 }
 

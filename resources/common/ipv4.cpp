@@ -89,7 +89,7 @@ std::optional<std::vector<std::string>> parse_range(std::string_view text) {
   return addresses;
 }
 
-std::string_view range_mistake(std::string_view text) {
+std::string_view range_error(std::string_view text) {
   const auto ends = ends_of(text);
   if (ends && ends->last < ends->first) return "a range must not end before it begins";
   static_assert(range_max == 4096);

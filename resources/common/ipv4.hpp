@@ -23,7 +23,7 @@ namespace cierzo {
 inline constexpr std::uint32_t range_max = 4096;
 [[nodiscard]] std::optional<std::vector<std::string>> parse_range(std::string_view text);
 // What is wrong with one that is none.
-[[nodiscard]] std::string_view range_mistake(std::string_view text);
+[[nodiscard]] std::string_view range_error(std::string_view text);
 
 // Is the address inside "10.0.0.0/24"? False where either is not well formed.
 [[nodiscard]] bool in_network(std::string_view address, std::string_view cidr);

@@ -7,7 +7,7 @@ namespace cierzo {
 
 // The same text as one word of the shell. Inside single quotes everything but the quote itself
 // stands for itself.
-[[nodiscard]] inline std::string quoted(std::string_view text) {
+[[nodiscard]] inline std::string shell_quote(std::string_view text) {
   std::string out = "'";
   for (const char c : text) {
     if (c == '\'') {

@@ -112,7 +112,7 @@ DesiredResource make_desired(std::shared_ptr<const Resource> resource,
   }
   const std::string hosts_digest = sha256(desired.hosts_file);
   for (const Instance& instance : desired.instances) {
-    Wanted wanted;
+    DesiredDigests wanted;
     wanted.network_digest = network_digest(instance, hosts_digest);
     for (const RoleName& role : instance.roles) {
       wanted.start_digests.push_back(input_digest(role_digests[role], instance, role));
@@ -138,9 +138,10 @@ Configure make_configure(const DesiredResource& desired, std::size_t which,
           instance.network};
 }
 
-Attend make_attend(const DesiredResource& desired, std::size_t which, const Incarnation& copy) {
+SetHealthChecks make_set_health_checks(const DesiredResource& desired, std::size_t which,
+                                       const Incarnation& copy) {
   const Instance& instance = desired.instances[which];
-  Attend attend{copy, {}, desired.wanted[which].checks_digest, {}};
+  SetHealthChecks attend{copy, {}, desired.wanted[which].checks_digest, {}};
   for (const RoleName& name : instance.roles) {
     const RoleType* role = desired.type->role(name);
     if (!role || (!role->check && !role->metrics)) continue;

@@ -19,8 +19,8 @@ namespace cierzo {
 // are those of the copy that is meant. `which` indexes `desired.instances`.
 [[nodiscard]] Configure make_configure(const DesiredResource& desired, std::size_t which,
                                        const Incarnation& copy);
-[[nodiscard]] Attend make_attend(const DesiredResource& desired, std::size_t which,
-                                 const Incarnation& copy);
+[[nodiscard]] SetHealthChecks make_set_health_checks(const DesiredResource& desired,
+                                                     std::size_t which, const Incarnation& copy);
 // start, stop or drain, in an instance that is wanted or idle. Precondition: the role has it.
 [[nodiscard]] RunScript make_run(const DesiredResource& desired, const Instance& instance,
                                  const RoleName& role, ScriptKind kind, const Incarnation& copy);

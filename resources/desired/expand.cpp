@@ -32,8 +32,8 @@ std::string mac_of(const Resource& resource, const std::string& address, int slo
 
 // Every declared address in the order of the type's roles, with what is declared for it. Slots
 // that a role does not want are left out, but keep their place: nothing shifts when a role scales.
-std::map<std::string, Machine> machines_of(const Resource& resource, const Type& type,
-                                           std::vector<std::string>& order) {
+std::map<std::string, Machine> vms_of(const Resource& resource, const Type& type,
+                                      std::vector<std::string>& order) {
   std::map<std::string, Machine> machines;
   for (const RoleType& role : type.roles) {
     const auto slots = resource.slots.find(role.name);
@@ -105,7 +105,7 @@ std::string host_part(const RoleName& role) {
 
 std::vector<Instance> expand(const Resource& resource, const Type& type) {
   std::vector<std::string> order;
-  const std::map<std::string, Machine> machines = machines_of(resource, type, order);
+  const std::map<std::string, Machine> machines = vms_of(resource, type, order);
   const std::set<RoleName> present = present_roles(resource, type);
   std::map<RoleName, int> last_position;  // of each role, so that parts are numbered after it
   for (const auto& [address, machine] : machines) {

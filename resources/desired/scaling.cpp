@@ -25,8 +25,7 @@ std::optional<int> declared_count(const Resource& resource, const RoleName& role
 }
 
 // Why this role of the resource cannot have so many instances; empty: it can.
-std::string mistake_of(const Resource& resource, const Type& type, const RoleName& role,
-                       int wanted) {
+std::string error_of(const Resource& resource, const Type& type, const RoleName& role, int wanted) {
   const std::string what = resource.name.value + "." + role.value;
   const int slots = slots_of(resource, role);
   const RoleType* known = type.role(role);
@@ -79,11 +78,11 @@ void choose(Resource& resource, const RoleName& role, int number, const Loads& l
 
 }  // namespace
 
-Loads loads_of(const World& world, const ResourceName& resource) {
+Loads loads_of(const ClusterState& cluster, const ResourceName& resource) {
   Loads loads;
-  const WorldIndex index(world);
-  for (std::size_t i = 0; i < world.desired.size(); ++i) {
-    const DesiredResource& desired = world.desired[i];
+  const StateIndex index(cluster);
+  for (std::size_t i = 0; i < cluster.desired.size(); ++i) {
+    const DesiredResource& desired = cluster.desired[i];
     if (desired.resource->name != resource) continue;
     for (const RoleType& role : desired.type->roles) {
       if (!role.metrics) continue;
@@ -110,7 +109,7 @@ std::vector<std::string> scale(Resource& resource, const Type& type,
   Resource scaled = resource;
   for (const auto& [name, number] : wanted) {
     const RoleName role{name};
-    std::string mistake = mistake_of(resource, type, role, number);
+    std::string mistake = error_of(resource, type, role, number);
     if (!mistake.empty()) {
       mistakes.push_back(std::move(mistake));
       continue;
@@ -146,7 +145,7 @@ std::vector<std::string> keep_scaled(const Resource& before, Resource& declared,
     const auto count = declared_count(declared, role);
     const int as_declared = count.value_or(slots);
     const bool same = count == declared_count(before, role);
-    const bool fits = mistake_of(declared, type, role, number).empty();
+    const bool fits = error_of(declared, type, role, number).empty();
     const std::string manifest = count ? "its manifest says " + std::to_string(as_declared)
                                        : "its manifest has " + std::to_string(slots) +
                                              (slots == 1 ? " address" : " addresses");

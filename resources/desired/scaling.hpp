@@ -25,7 +25,7 @@ namespace cierzo {
 // for busier than all others; an instance that is absent is emptier than all.
 using Loads = std::map<RoleName, std::map<std::string, int>>;
 inline constexpr int load_of_absent = -1;
-[[nodiscard]] Loads loads_of(const World& world, const ResourceName& resource);
+[[nodiscard]] Loads loads_of(const ClusterState& cluster, const ResourceName& resource);
 
 // Takes `wanted` into `resource`. What cannot be is returned, all of it, and then nothing is
 // changed: a role that is none of its, more than it has addresses, fewer than its type allows.

@@ -262,7 +262,7 @@ std::string domain_xml(const DomainInput& input) {
   parse_template(text.empty() ? built_in_template : text, placeholder_values(input, uuid),
                  document);
   xml_node domain = document.document_element();
-  forget_machine(domain);
+  forget_vm(domain);
   set_text(domain, "name", input.instance.name.value);
   set_text(domain, "uuid", uuid);
   set_size(domain, input.instance);

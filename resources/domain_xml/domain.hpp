@@ -44,7 +44,7 @@ inline constexpr const char* metadata_uri = "https://cierzo.org/xmlns/instance/1
 inline constexpr const char* metadata_prefix = "cierzo";
 
 // Text of the domain. Throws std::invalid_argument where the template cannot be used, which
-// template_mistakes() found when it was applied.
+// template_errors() found when it was applied.
 [[nodiscard]] std::string domain_xml(const DomainInput& input);
 
 // The metadata element as text (no namespace prefix of its own, as virDomainSetMetadata wants it)

@@ -58,7 +58,7 @@ void forget_device(xml_node device) {
 
 }  // namespace
 
-void forget_machine(xml_node domain) {
+void forget_vm(xml_node domain) {
   domain.remove_attribute("id");
   for (const char* name : {"seclabel", "genid", "title", "resource", "numatune"}) {
     remove_all(domain, name);

@@ -12,7 +12,7 @@ namespace cierzo {
 // Takes out what belongs to the machine the XML was dumped from, and would clash or point nowhere
 // here: its id, labels and aliases, where its parts ran on that host, and the host's ends of its
 // interfaces, sockets and terminals.
-void forget_machine(pugi::xml_node domain);
+void forget_vm(pugi::xml_node domain);
 
 // Memory and processors of the instance. What divides the old ones up goes: NUMA cells, modules of
 // memory, states and places of single processors.

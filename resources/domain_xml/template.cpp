@@ -94,9 +94,8 @@ std::string fill_placeholders(const std::string& text, const PlaceholderValues& 
   return out + text.substr(done);
 }
 
-std::vector<manifests::Diagnostic> template_mistakes(const std::string& text,
-                                                     const std::string& file,
-                                                     const std::string& where) {
+std::vector<manifests::Diagnostic> template_errors(const std::string& text, const std::string& file,
+                                                   const std::string& where) {
   std::vector<manifests::Diagnostic> found;
   const manifests::Source source(text, file);
   if (auto defect = source.defect()) return {*std::move(defect)};

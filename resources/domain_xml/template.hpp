@@ -20,8 +20,8 @@ using PlaceholderValues = std::map<std::string, std::string>;
 
 // Everything that is wrong with a template, with places in `file`; `where` names the attribute in
 // messages. Empty: domain_xml() can use it. Not checked: what libvirt will say to its content.
-[[nodiscard]] std::vector<manifests::Diagnostic> template_mistakes(const std::string& text,
-                                                                   const std::string& file,
-                                                                   const std::string& where);
+[[nodiscard]] std::vector<manifests::Diagnostic> template_errors(const std::string& text,
+                                                                 const std::string& file,
+                                                                 const std::string& where);
 
 }  // namespace cierzo

@@ -56,7 +56,7 @@ done
 )sh";
 
 std::string set(const char* name, std::string_view value) {
-  return std::string(name) + "=" + quoted(value) + "\n";
+  return std::string(name) + "=" + shell_quote(value) + "\n";
 }
 
 // The end of a sequence that begins with an escape character at `at`.
@@ -80,7 +80,7 @@ std::size_t sequence_end(std::string_view text, std::size_t at) {
 std::string exec_script(const std::vector<std::string>& command, Duration limit) {
   const auto seconds = std::chrono::ceil<std::chrono::seconds>(limit).count();
   std::string words;
-  for (const std::string& word : command) words += " " + quoted(word);
+  for (const std::string& word : command) words += " " + shell_quote(word);
   return "# cierzo exec\n" + set("most", std::to_string(exec_output_max + 1)) +
          set("limit", std::to_string(std::max<long>(seconds, 1))) + "set --" + words +
          std::string(around_command);
@@ -95,12 +95,12 @@ std::string logs_script(const LogsWanted& wanted, const std::string& token) {
     text += "    *) return 0 ;;\n";
   } else {
     for (const char* kind : {"start", "stop", "drain", "join", "leave", "check", "metrics"}) {
-      text += "    " + quoted(wanted.role.value + "-" + kind) + ") return 0 ;;\n";
+      text += "    " + shell_quote(wanted.role.value + "-" + kind) + ") return 0 ;;\n";
     }
   }
   text += "  esac\n  return 1\n}\nmark() {\n  case $1 in\n";
   for (const auto& [file, bytes] : wanted.marks) {
-    text += "    " + quoted(file) + ") echo " + std::to_string(bytes) + " ;;\n";
+    text += "    " + shell_quote(file) + ") echo " + std::to_string(bytes) + " ;;\n";
   }
   if (wanted.go_on) text += "    *) echo 0 ;;\n";
   return text + "  esac\n}" + std::string(around_logs);

@@ -71,7 +71,7 @@ std::string vendor_data(const Instance& instance, const std::string& ssh_key) {
   if (instance.ssh.user.empty()) return agent_script;
   return "#cloud-boothook\n#!/bin/sh\n# Cierzo configures this machine, and watches it, by ssh.\n"
          "user=" +
-         quoted(instance.ssh.user) + "\nkey=" + quoted(ssh_key) + "\n" + key_script;
+         shell_quote(instance.ssh.user) + "\nkey=" + shell_quote(ssh_key) + "\n" + key_script;
 }
 
 std::string json_list(const std::vector<std::string>& texts) {

@@ -195,7 +195,7 @@ std::optional<std::string> decode_base64(std::string_view text) {
   return out;
 }
 
-std::optional<std::string> command_mistake(const GuestCommand& command) {
+std::optional<std::string> command_error(const GuestCommand& command) {
   const auto plain = [](char c) {
     return (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z') || (c >= '0' && c <= '9') || c == '_' ||
            c == '-' || c == '.';
@@ -271,9 +271,9 @@ std::string exec_request(const GuestCommand& command, std::string_view token) {
 std::string shell_input(const GuestCommand& command, std::string_view token) {
   std::string text = "{\n";
   for (const auto& [name, value] : environment_of(command, token)) {
-    text += "export " + name + "=" + quoted(value) + "\n";
+    text += "export " + name + "=" + shell_quote(value) + "\n";
   }
-  const std::string run = "/bin/sh -c " + quoted(wrapper);
+  const std::string run = "/bin/sh -c " + shell_quote(wrapper);
   if (command.input.empty()) return text + "exec " + run + " </dev/null\n}\n";
   return text + "base64 -d <<'end of input' | " + run + "\n" + encode_base64(command.input) +
          "\nend of input\n}\n";

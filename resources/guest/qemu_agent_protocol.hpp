@@ -25,11 +25,11 @@ namespace cierzo {
 // Why a command cannot be sent, if so: a log name that is not one, bytes that are not UTF-8, more
 // than the agent takes. (qemu-ga 7.2 took 200 KiB, and hung for good on 300 KiB.)
 inline constexpr std::size_t request_max = 192 * 1024;  // bytes of the request, escapes included
-[[nodiscard]] std::optional<std::string> command_mistake(const GuestCommand& command);
+[[nodiscard]] std::optional<std::string> command_error(const GuestCommand& command);
 
 // `guest-exec` of the command. The guest first prints `token`, so that after a reboot of the guest
 // another command's output under the same process id is not taken for this one's.
-// Precondition of sending it: no command_mistake.
+// Precondition of sending it: no command_error.
 [[nodiscard]] std::string exec_request(const GuestCommand& command, std::string_view token);
 [[nodiscard]] std::string status_request(std::int64_t pid);
 
@@ -51,7 +51,7 @@ struct ExecStatus {
 [[nodiscard]] GuestProgress progress_of(const ExecStatus& status, const GuestHandle& handle);
 
 // The same command for a guest without the agent: a text for the standard input of its /bin/sh,
-// which runs nothing of it before it has all. Precondition: no command_mistake.
+// which runs nothing of it before it has all. Precondition: no command_error.
 [[nodiscard]] std::string shell_input(const GuestCommand& command, std::string_view token);
 
 }  // namespace cierzo

@@ -32,16 +32,16 @@ std::string interpreter_of(const std::string& text) {
   const bool shell = program == "/bin/sh" || program == "/usr/bin/sh" ||
                      (program == "/usr/bin/env" && argument == "sh");
   if (program.empty() || shell) return {};
-  return quoted(program) + (argument.empty() ? "" : " " + quoted(argument));
+  return shell_quote(program) + (argument.empty() ? "" : " " + shell_quote(argument));
 }
 
 // Runs the text in a process of its own. It is no operand of || or `if`, because `set -e` has no
 // effect inside those.
 std::string run_text(const std::string& text, const std::string& file) {
   const std::string interpreter = interpreter_of(text);
-  if (interpreter.empty()) return "(eval " + quoted(text) + ")\n";
-  return "printf %s " + quoted(text) + " >" + file + " || exit 1\n" + interpreter + " " + file +
-         "\n";
+  if (interpreter.empty()) return "(eval " + shell_quote(text) + ")\n";
+  return "printf %s " + shell_quote(text) + " >" + file + " || exit 1\n" + interpreter + " " +
+         file + "\n";
 }
 
 // An agent that was restarted, or another leader, does not know that a script still runs here: the
@@ -318,14 +318,14 @@ std::string configure_script(const Configure& configure, const GuestNetwork& net
   for (const auto& server : network.dns) resolv += "nameserver " + server + "\n";
   std::string text = first_line("configure", "", configure.digest);
   text += prelude;
-  text += "mac=" + quoted(lower(mac)) + "\n";
-  text += "address=" + quoted(configure.address) + "\n";
+  text += "mac=" + shell_quote(lower(mac)) + "\n";
+  text += "address=" + shell_quote(configure.address) + "\n";
   text += "prefix=" + std::to_string(network.prefix) + "\n";
-  text += "gateway=" + quoted(network.gateway) + "\n";
-  text += "hostname=" + quoted(configure.hostname) + "\n";
-  text += "hosts=" + quoted(configure.hosts_file) + "\n";
-  text += "resolv=" + quoted(resolv) + "\n";
-  text += "digest=" + quoted(configure.digest) + "\n";
+  text += "gateway=" + shell_quote(network.gateway) + "\n";
+  text += "hostname=" + shell_quote(configure.hostname) + "\n";
+  text += "hosts=" + shell_quote(configure.hosts_file) + "\n";
+  text += "resolv=" + shell_quote(resolv) + "\n";
+  text += "digest=" + shell_quote(configure.digest) + "\n";
   switch (configure.network) {
     case NetworkBy::agent:
       text.append(network_part).append(hosts_part).append(names_part);
@@ -345,23 +345,23 @@ std::string role_script(const RunScript& run) {
   std::string text =
       first_line(kind, run.role.value, run.input.digest, tells ? words_of(run.member) : "");
   text += prelude;
-  text += "doing=" + kind + " inputs=" + quoted(run.input.digest) + "\n";
-  text += "fact=" + quoted("/run/cierzo/roles/" + run.role.value) + "\n";
-  text += "lock=" + quoted("/run/cierzo/" + run.role.value + ".lock") + "\n";
-  text += "said=" + quoted("/run/cierzo/outputs/" + run.role.value) + "\n";
+  text += "doing=" + kind + " inputs=" + shell_quote(run.input.digest) + "\n";
+  text += "fact=" + shell_quote("/run/cierzo/roles/" + run.role.value) + "\n";
+  text += "lock=" + shell_quote("/run/cierzo/" + run.role.value + ".lock") + "\n";
+  text += "said=" + shell_quote("/run/cierzo/outputs/" + run.role.value) + "\n";
   text += lock_part;
   // Only root reads it: attributes may be secrets.
-  text += "(umask 077; printf %s " + quoted(run.input.json) +
+  text += "(umask 077; printf %s " + shell_quote(run.input.json) +
           " >/run/cierzo/resource.json.new) &&\n"
           "  mv -f /run/cierzo/resource.json.new /run/cierzo/resource.json || exit 1\n";
   if (tells) {
     const std::string record = run.member.name.value + "." + run.member.role.value;
-    text += "role=" + quoted(run.role.value) + " name=" + quoted(record) +
-            " member=" + quoted(words_of(run.member)) + "\n";
+    text += "role=" + shell_quote(run.role.value) + " name=" + shell_quote(record) +
+            " member=" + shell_quote(words_of(run.member)) + "\n";
   }
   if (run.kind == ScriptKind::start) text += scope_part;
   text += around(run.kind).before;
-  text += run_text(run.text, quoted("/run/cierzo/" + run.role.value + "." + kind));
+  text += run_text(run.text, shell_quote("/run/cierzo/" + run.role.value + "." + kind));
   text += "status=$?\n[ $status = 0 ] || exit $status\n";
   text += around(run.kind).after;
   return text;
@@ -373,7 +373,7 @@ std::string watching_script(const std::string& kind, const RoleCheck& check) {
   std::string text = first_line(kind, check.role.value, "");
   if (interpreter_of(check.text).empty()) return text + "cd /\n" + check.text + "\n";
   text += prelude;
-  return text + run_text(check.text, quoted("/run/cierzo/" + check.role.value + "." + kind));
+  return text + run_text(check.text, shell_quote("/run/cierzo/" + check.role.value + "." + kind));
 }
 
 }  // namespace

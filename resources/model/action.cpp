@@ -40,7 +40,7 @@ std::string sentence(const Action& action) {
                    (about ? w.member.role.value + " for " + w.member.name.value : w.role.value) +
                    " in " + name + " on ";
           },
-          [&](const Attend&) { return "check " + name + " on "; },
+          [&](const SetHealthChecks&) { return "check " + name + " on "; },
           [&](const ForgetFailures& w) {
             return "forget failures of " + w.role.value + " in " + name + " on ";
           },
@@ -68,13 +68,13 @@ std::string_view to_string(ScriptKind kind) {
   std::abort();
 }
 
-bool loads_host(const Work& work) {
+bool loads_host(const ActionSpec& work) {
   return !std::holds_alternative<Configure>(work) && !std::holds_alternative<RunScript>(work) &&
-         !std::holds_alternative<Attend>(work) && !std::holds_alternative<ForgetFailures>(work) &&
-         !std::holds_alternative<CopyImage>(work);
+         !std::holds_alternative<SetHealthChecks>(work) &&
+         !std::holds_alternative<ForgetFailures>(work) && !std::holds_alternative<CopyImage>(work);
 }
 
-ActionKey action_key(const InstanceName& instance, HostId on, const Work& work) {
+ActionKey action_key(const InstanceName& instance, HostId on, const ActionSpec& work) {
   ActionKey key{instance, on, work.index(), {}};
   if (const auto* script = std::get_if<RunScript>(&work)) {
     // Other inputs are another action: a corrected manifest does not wait for the faulty one.
@@ -111,7 +111,7 @@ struct Word {
     const bool about = !run.member.name.value.empty();
     return std::string(to_string(run.kind)) + (about ? "" : "-role");
   }
-  std::string operator()(const Attend&) const { return "attend"; }
+  std::string operator()(const SetHealthChecks&) const { return "attend"; }
   std::string operator()(const ForgetFailures&) const { return "forget-failures"; }
   std::string operator()(const CopyImage&) const { return "copy-image"; }
   std::string operator()(const MigrateVm&) const { return "migrate"; }
@@ -119,6 +119,6 @@ struct Word {
 
 }  // namespace
 
-std::string verb_of(const Work& work) { return std::visit(Word{}, work); }
+std::string verb_of(const ActionSpec& work) { return std::visit(Word{}, work); }
 
 }  // namespace cierzo

@@ -93,7 +93,7 @@ struct RoleCheck {
   int failures = 3;
   bool without_start = false;  // The role has no `start`: the guest starts its service itself.
 };
-struct Attend {
+struct SetHealthChecks {
   Incarnation incarnation;
   std::vector<RoleCheck> checks;
   std::string digest;
@@ -126,17 +126,17 @@ struct MigrateVm {
   std::string to_name;  // For people.
 };
 
-using Work = std::variant<StartVm, StopVm, RemoveDisk, ResetVm, Resume, Configure, RunScript,
-                          Attend, ForgetFailures, CopyImage, MigrateVm, RestoreDisk>;
+using ActionSpec = std::variant<StartVm, StopVm, RemoveDisk, ResetVm, Resume, Configure, RunScript,
+                                SetHealthChecks, ForgetFailures, CopyImage, MigrateVm, RestoreDisk>;
 
 // Does the host's hypervisor carry it out? The others are done by the guest itself, and may take as
 // long as a script does, or by the agent, at once.
-[[nodiscard]] bool loads_host(const Work& work);
+[[nodiscard]] bool loads_host(const ActionSpec& work);
 
 struct Action {
   InstanceName instance;
   HostId on;
-  Work work;
+  ActionSpec work;
   std::string reason;  // "host node1 lost", "declared", "check of server failed 3 times: ..."
 };
 
@@ -144,16 +144,16 @@ struct Action {
 struct ActionKey {
   InstanceName instance;
   HostId on;
-  std::size_t kind = 0;  // Work::index()
+  std::size_t kind = 0;  // ActionSpec::index()
   std::string detail;    // Which script, image or disk.
   auto operator<=>(const ActionKey&) const = default;
 };
-[[nodiscard]] ActionKey action_key(const InstanceName& instance, HostId on, const Work& work);
+[[nodiscard]] ActionKey action_key(const InstanceName& instance, HostId on, const ActionSpec& work);
 
 // "start myweb-server-1 on node2: host node1 lost". `host` is the name of action.on.
 [[nodiscard]] std::string to_string(const Action& action, const std::string& host);
 
 // One word for a script, or a metric, to look at: start, stop, start-role, ...
-[[nodiscard]] std::string verb_of(const Work& work);
+[[nodiscard]] std::string verb_of(const ActionSpec& work);
 
 }  // namespace cierzo

@@ -141,7 +141,7 @@ struct ImageCopy {
 enum class HostState { alive, suspect, lost, held };
 
 // What a lost host certainly runs no more. (rule 14)
-enum class LostProof {
+enum class FencingStatus {
   permit_ended,    // VMs on their own disk: its guard has paused them.
   disks_released,  // Also those on shared disks: they are killed by now.
   proven,  // Everything, `on_isolation: ignore` included: a fence program, a new boot id or an
@@ -156,7 +156,7 @@ struct HostView {
   HostId id;
   std::string name, address;
   HostState state = HostState::suspect;
-  LostProof lost_proof = LostProof::permit_ended;  // Where the state is lost.
+  FencingStatus lost_proof = FencingStatus::permit_ended;  // Where the state is lost.
   // When time alone makes that disks_released; 0: never.
   Time disks_released_at{};
   // Where the state is suspect: its guard did not run when it was heard last, so time never makes
@@ -212,7 +212,7 @@ struct InFlight {
 // Nothing that was tried for a role of this copy, with these inputs, has made it well: it is left
 // alone until an operator resets it, or another copy or other inputs give a reason to try again.
 // Kept in the catalog, since hosts forget what they counted when their agents are restarted.
-struct Breaker {
+struct CircuitBreaker {
   InstanceName instance;
   RoleName role;
   Incarnation incarnation;
@@ -220,13 +220,13 @@ struct Breaker {
   std::string reason;  // What failed, how often; for people.
   // An operator wants it tried again: the host is told to forget its failures, then this goes.
   bool reset = false;
-  bool operator==(const Breaker&) const = default;
+  bool operator==(const CircuitBreaker&) const = default;
 };
-using BreakerKey = RoleKey;
+using CircuitBreakerKey = RoleKey;
 
 // What an instance is compared with. Made once, by make_desired (desired.hpp): plans are made far
 // more often than resources change.
-struct Wanted {
+struct DesiredDigests {
   std::string network_digest;              // Of its Configure.
   std::string checks_digest;               // Of its Attend; empty: nothing is attended.
   std::vector<std::string> start_digests;  // Of the inputs of each role, beside Instance::roles.
@@ -238,8 +238,8 @@ struct Wanted {
 struct DesiredResource {
   std::shared_ptr<const Resource> resource;
   std::shared_ptr<const Type> type;
-  std::vector<Instance> instances;  // expand(*resource, *type), kept.
-  std::vector<Wanted> wanted;       // Beside `instances`.
+  std::vector<Instance> instances;     // expand(*resource, *type), kept.
+  std::vector<DesiredDigests> wanted;  // Beside `instances`.
   // Declared, but beyond what its roles are scaled to, or declared before: what runs of these has
   // to go.
   std::map<InstanceName, Instance> idle;
@@ -265,17 +265,17 @@ struct Move {
 
 // The site had no majority, as after a power cut of all hosts. These have not been heard since, and
 // may still be booting with the disks that they had.
-struct Blackout {
+struct FullOutage {
   std::set<HostId> missing;
   std::set<ResourceName> declared;  // Then: of others they have nothing.
   Time until{};                     // On the leader's clock: they are waited for so long.
 };
 
-struct World {
+struct ClusterState {
   std::vector<DesiredResource> desired;  // Ordered by name.
   // Declared, but not understood by this version: what of them runs or has a disk stays as it is.
   std::set<ResourceName> unreadable;
-  std::map<BreakerKey, Breaker> breakers;
+  std::map<CircuitBreakerKey, CircuitBreaker> breakers;
   std::map<InstanceName, DiskRecord> disk_records;  // As the catalog has them.
   std::map<ActionKey, Failure> action_failures;     // Counted by this leader (backoff.hpp).
   std::optional<Recovered> recovered;               // None: the site never was.
@@ -294,7 +294,7 @@ struct World {
   // wants.
   std::optional<int> reserve;
   std::optional<Move> move;
-  std::optional<Blackout> blackout;
+  std::optional<FullOutage> blackout;
   bool maintenance = false;  // Of the whole site: as HostView::maintenance of every host.
   Time now{};                // The leader's clock.
 };

@@ -57,7 +57,7 @@ struct Member {
 // started with it.
 using Outputs = std::map<std::string, std::string>;
 using RoleKey = std::pair<InstanceName, RoleName>;
-struct Said {
+struct RoleOutputs {
   ResourceName resource;
   RoleKey key;  // Whose `start` has said it.
   Outputs outputs;

@@ -63,7 +63,7 @@ const NetworkConfig* network_of(const std::vector<NetworkConfig>& networks,
   return best;
 }
 
-std::string address_mistake(const SiteAddresses& site, std::string_view address) {
+std::string address_error(const ClusterAddresses& site, std::string_view address) {
   if (const auto host = site.hosts.find(std::string(address)); host != site.hosts.end()) {
     return "is the address of host " + host->second;
   }

@@ -38,7 +38,7 @@ struct Cidr {
                                               std::string_view address);
 
 // What a site knows of addresses: the networks of its guests, and those of its hosts by name.
-struct SiteAddresses {
+struct ClusterAddresses {
   std::vector<NetworkConfig> networks;
   std::vector<std::string> cidrs;            // More networks, of which only this is known.
   std::map<std::string, std::string> hosts;  // IPv4 addresses to names
@@ -46,7 +46,7 @@ struct SiteAddresses {
 
 // Why no guest of this site may have the address: "is the address of host node1"; empty: it may. A
 // site without networks leaves addresses to its templates.
-[[nodiscard]] std::string address_mistake(const SiteAddresses& site, std::string_view address);
+[[nodiscard]] std::string address_error(const ClusterAddresses& site, std::string_view address);
 
 // What to say where network_of() found none: "no network of this host holds 10.0.0.1; ...".
 [[nodiscard]] std::string no_network(const std::string& address);

@@ -12,13 +12,13 @@
 #include "manifests/diagnostic.hpp"
 #include "manifests/value.hpp"
 #include "resources/common/ids.hpp"
+#include "resources/model/storage_traits.hpp"
 #include "resources/model/type.hpp"
 
 namespace cierzo {
 
 enum class Ensure { running, stopped, absent };
 enum class OnIsolation { pause, ignore };
-enum class Disk { local, shared };
 // What becomes of VMs that run with another image, memory, number of processors or template than is
 // declared now. rolling: they are started anew, one at a time (rolling_update.cpp). manual: left as
 // they are until they are stopped and started.

@@ -62,7 +62,7 @@ inline constexpr Duration well_before_next = std::chrono::seconds(10);
 
 // Has the ladder of this copy been climbed to its end? Hosts keep these counts, over resets and
 // after the domain has ended, until every role was passing or the disk is gone or made anew.
-[[nodiscard]] inline bool worn_out(const Observed& copy) {
+[[nodiscard]] inline bool is_exhausted(const Observed& copy) {
   if (copy.resets < resets_max) return false;
   for (const auto& [role, seen] : copy.roles) {
     if (seen.restarts >= restarts_max || seen.health == Health::failing) return true;

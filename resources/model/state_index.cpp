@@ -8,7 +8,7 @@ namespace {
 
 constexpr std::size_t npos = ObservedByName::npos;
 
-std::string wait_for_proof(const HostView& lost, OnIsolation on_isolation) {
+std::string wait_for_fencing(const HostView& lost, OnIsolation on_isolation) {
   return on_isolation == OnIsolation::ignore
              ? "host " + lost.name + " is lost without proof that it is off, and this VM runs on " +
                    "when isolated; bring the host back, or say that it is really down " +
@@ -35,11 +35,11 @@ bool newer(const Observed* a, const Observed* b) {
 
 bool is_unfenced(const HostView& lost, OnIsolation on_isolation, bool shares_storage) {
   switch (lost.lost_proof) {
-    case LostProof::proven:
+    case FencingStatus::proven:
       return false;
-    case LostProof::disks_released:
+    case FencingStatus::disks_released:
       return on_isolation == OnIsolation::ignore;
-    case LostProof::permit_ended:
+    case FencingStatus::permit_ended:
       return on_isolation == OnIsolation::ignore || shares_storage;
   }
   return true;
@@ -104,9 +104,10 @@ std::size_t ObservedByName::first(std::string_view name) const {
   return slot.first == empty ? npos : slot.first;
 }
 
-WorldIndex::WorldIndex(const World& world) : world_(world), by_name_(world.observed) {
-  hosts_.reserve(world.hosts.size());
-  for (const HostView& host : world.hosts) {
+StateIndex::StateIndex(const ClusterState& cluster)
+    : cluster_(cluster), by_name_(cluster.observed) {
+  hosts_.reserve(cluster.hosts.size());
+  for (const HostView& host : cluster.hosts) {
     hosts_.emplace(host.id.value, &host);
     const bool keeps_them = host.state == HostState::held ||  //
                             (host.state == HostState::lost && host.maintenance);
@@ -116,8 +117,8 @@ WorldIndex::WorldIndex(const World& world) : world_(world), by_name_(world.obser
     if (host.inventory_known || host.state == HostState::held) continue;
     (host.state == HostState::lost ? silent_lost_ : silent_).push_back(&host);
   }
-  declared_.resize(world.observed.size());
-  for (const DesiredResource& desired : world.desired) {
+  declared_.resize(cluster.observed.size());
+  for (const DesiredResource& desired : cluster.desired) {
     offsets_.push_back(first_of_.size());
     for (const Instance& instance : desired.instances) {
       const std::size_t first = by_name_.first(instance.name.value);
@@ -125,7 +126,7 @@ WorldIndex::WorldIndex(const World& world) : world_(world), by_name_(world.obser
       if (first != npos) declared_[first] = true;
     }
   }
-  for (const InFlight& command : world.in_flight) {
+  for (const InFlight& command : cluster.in_flight) {
     const HostView* on = host(command.action.on);
     // An image on its way to some host is no reason to leave what runs on another one alone.
     if (!on || std::holds_alternative<CopyImage>(command.action.work)) continue;
@@ -137,22 +138,22 @@ WorldIndex::WorldIndex(const World& world) : world_(world), by_name_(world.obser
   }
 }
 
-const HostView* WorldIndex::host(HostId id) const {
+const HostView* StateIndex::host(HostId id) const {
   const auto found = hosts_.find(id.value);
   return found == hosts_.end() ? nullptr : found->second;
 }
 
-std::string WorldIndex::host_name(HostId id) const {
+std::string StateIndex::host_name(HostId id) const {
   const HostView* found = host(id);
   return found ? found->name : "host " + std::to_string(id.value);
 }
 
-std::vector<const Observed*> WorldIndex::undeclared() const {
+std::vector<const Observed*> StateIndex::undeclared() const {
   std::vector<const Observed*> all;
   by_name_.for_each([&](std::size_t first) {
     if (declared_[first]) return;
     for (std::size_t i = first; i != npos; i = by_name_.next(i)) {
-      all.push_back(&world_.observed[i]);
+      all.push_back(&cluster_.observed[i]);
     }
   });
   const auto key = [](const Observed* one) {
@@ -164,35 +165,35 @@ std::vector<const Observed*> WorldIndex::undeclared() const {
   return all;
 }
 
-const Observed* WorldIndex::may_run(const InstanceName& name) const {
+const Observed* StateIndex::may_run(const InstanceName& name) const {
   for (std::size_t i = by_name_.first(name.value); i != npos; i = by_name_.next(i)) {
-    const Observed& seen = world_.observed[i];
+    const Observed& seen = cluster_.observed[i];
     const HostView* on = host(seen.host);
     if (seen.presence != Presence::absent && on && on->state != HostState::lost) return &seen;
   }
   return nullptr;
 }
 
-std::vector<const Observed*> WorldIndex::observed(const InstanceName& name) const {
+std::vector<const Observed*> StateIndex::observed(const InstanceName& name) const {
   std::vector<const Observed*> all;
   for (std::size_t i = by_name_.first(name.value); i != npos; i = by_name_.next(i)) {
-    if (host(world_.observed[i].host)) all.push_back(&world_.observed[i]);
+    if (host(cluster_.observed[i].host)) all.push_back(&cluster_.observed[i]);
   }
   std::sort(all.begin(), all.end(),
             [](const Observed* a, const Observed* b) { return a->host < b->host; });
   return all;
 }
 
-const InFlight* WorldIndex::in_flight(const InstanceName& name) const {
+const InFlight* StateIndex::in_flight(const InstanceName& name) const {
   const auto found = in_flight_.find(name.value);
   return found == in_flight_.end() ? nullptr : found->second;
 }
 
-bool WorldIndex::answers(const HostView& host) {
+bool StateIndex::answers(const HostView& host) {
   return host.state == HostState::alive && host.inventory_known && host.hypervisor_answers;
 }
 
-void WorldIndex::add_copy(const Observed& seen, const Instance& instance, Copies& copies) const {
+void StateIndex::add_copy(const Observed& seen, const Instance& instance, Copies& copies) const {
   const HostView* on = host(seen.host);
   if (!on) return;  // no host of the site any more: an administrator has removed it
   // What has left does not come back: it counts whatever became of that host since.
@@ -205,7 +206,7 @@ void WorldIndex::add_copy(const Observed& seen, const Instance& instance, Copies
     }
     const bool ran = seen.presence != Presence::absent;
     if (ran && may_run_on(*on, seen)) {
-      copies.unknown = wait_for_proof(*on, seen.on_isolation);
+      copies.unknown = wait_for_fencing(*on, seen.on_isolation);
       copies.unproven = on;
     }
     copies.lost = on;
@@ -240,7 +241,7 @@ void WorldIndex::add_copy(const Observed& seen, const Instance& instance, Copies
   }
 }
 
-void WorldIndex::look_at_silent_hosts(const Instance& instance, Copies& copies) const {
+void StateIndex::look_at_silent_hosts(const Instance& instance, Copies& copies) const {
   if (!silent_.empty()) copies.unknown = why_silent(*silent_.front()) + ": it may run there";
   for (const HostView* silent : silent_) {
     if (silent->proof_due != Time{}) copies.unproven = silent;
@@ -253,34 +254,34 @@ void WorldIndex::look_at_silent_hosts(const Instance& instance, Copies& copies) 
     if (!copies.lost) copies.lost = lost;
     copies.lost_unconfirmed = copies.lost_unconfirmed || !lost->confirmed_lost;
     if (may_run_on(*lost, instance)) {
-      copies.unknown = wait_for_proof(*lost, instance.on_isolation);
+      copies.unknown = wait_for_fencing(*lost, instance.on_isolation);
       copies.unproven = lost;
     }
   }
 }
 
-Copies WorldIndex::copies(std::size_t resource, std::size_t which) const {
+Copies StateIndex::copies(std::size_t resource, std::size_t which) const {
   return copies_from(first_of_[offsets_[resource] + which],
-                     world_.desired[resource].instances[which]);
+                     cluster_.desired[resource].instances[which]);
 }
 
-Copies WorldIndex::copies(const Instance& idle) const {
+Copies StateIndex::copies(const Instance& idle) const {
   return copies_from(by_name_.first(idle.name.value), idle);
 }
 
 // `first`: the first Observed of its name, or npos.
-Copies WorldIndex::copies_from(std::size_t first, const Instance& instance) const {
+Copies StateIndex::copies_from(std::size_t first, const Instance& instance) const {
   Copies copies;
   look_at_silent_hosts(instance, copies);
   if (first == npos) return copies;
   if (!by_name_.has_next(first)) {  // nearly always
-    add_copy(world_.observed[first], instance, copies);
+    add_copy(cluster_.observed[first], instance, copies);
     copies.newest_is_live = !copies.live.empty();
     return copies;
   }
   // Of several the order in which hosts were heard must not matter.
   std::vector<const Observed*> all;
-  for (std::size_t i = first; i != npos; i = by_name_.next(i)) all.push_back(&world_.observed[i]);
+  for (std::size_t i = first; i != npos; i = by_name_.next(i)) all.push_back(&cluster_.observed[i]);
   std::sort(all.begin(), all.end(),
             [](const Observed* a, const Observed* b) { return a->host < b->host; });
   for (const Observed* seen : all) add_copy(*seen, instance, copies);

@@ -73,13 +73,13 @@ class ObservedByName {
 [[nodiscard]] bool may_run_on(const HostView& lost, const Observed& vm);
 [[nodiscard]] bool may_run_on(const HostView& lost, const Instance& instance);
 
-// For people: why a host that is neither lost nor held does not answer (WorldIndex::answers).
+// For people: why a host that is neither lost nor held does not answer (StateIndex::answers).
 [[nodiscard]] std::string why_silent(const HostView& host);
 
 // Pointers into the world, which must outlive it.
-class WorldIndex {
+class StateIndex {
  public:
-  explicit WorldIndex(const World& world);
+  explicit StateIndex(const ClusterState& cluster);
 
   // Of world.desired[resource].instances[which].
   [[nodiscard]] Copies copies(std::size_t resource, std::size_t which) const;
@@ -107,7 +107,7 @@ class WorldIndex {
   void add_copy(const Observed& seen, const Instance& instance, Copies& copies) const;
   void look_at_silent_hosts(const Instance& instance, Copies& copies) const;
 
-  const World& world_;
+  const ClusterState& cluster_;
   std::unordered_map<std::uint32_t, const HostView*> hosts_;
   ObservedByName by_name_;
   std::vector<bool> declared_;         // of the first ones

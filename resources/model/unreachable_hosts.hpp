@@ -17,18 +17,19 @@ namespace cierzo {
 
 // A host that may still have some of what was deleted, which is not forgotten before it has
 // reported or is lost. None: whatever is not observed is nowhere.
-[[nodiscard]] inline const HostView* unheard(const World& world) {
-  const auto found = std::find_if(world.hosts.begin(), world.hosts.end(), [](const HostView& host) {
-    const bool known = host.inventory_known && host.hypervisor_answers;
-    return host.state != HostState::lost && (host.state != HostState::alive || !known);
-  });
-  return found == world.hosts.end() ? nullptr : &*found;
+[[nodiscard]] inline const HostView* unheard(const ClusterState& cluster) {
+  const auto found =
+      std::find_if(cluster.hosts.begin(), cluster.hosts.end(), [](const HostView& host) {
+        const bool known = host.inventory_known && host.hypervisor_answers;
+        return host.state != HostState::lost && (host.state != HostState::alive || !known);
+      });
+  return found == cluster.hosts.end() ? nullptr : &*found;
 }
 
 // Machines that a running resource no longer wants, and whose data may lie on a lost host that this
 // leader never heard. Once forgotten, their disks would be removed when that host is back, although
 // a service may still need them. While the brake is on that is all of them: they may have work.
 // (scale_in.cpp)
-[[nodiscard]] std::set<InstanceName> data_out_of_sight(const World& world);
+[[nodiscard]] std::set<InstanceName> data_out_of_sight(const ClusterState& cluster);
 
 }  // namespace cierzo

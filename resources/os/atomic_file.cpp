@@ -31,10 +31,10 @@ void write_whole_file(const std::string& path, const std::string& text) {
   close(file);
   if (!written) refuse(unfinished, error);
   if (std::rename(unfinished.c_str(), path.c_str()) != 0) refuse(path, errno);
-  sync_folder(std::filesystem::path(path).parent_path().string());
+  sync_directory(std::filesystem::path(path).parent_path().string());
 }
 
-void sync_folder(const std::string& path) {
+void sync_directory(const std::string& path) {
   const int folder = open(path.c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC);
   if (folder < 0) refuse(path, errno);
   const bool synced = fsync(folder) == 0;

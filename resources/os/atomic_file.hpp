@@ -9,6 +9,6 @@ namespace cierzo {
 void write_whole_file(const std::string& path, const std::string& text);
 
 // What was made, renamed or removed in this folder stays so. Throws Refused.
-void sync_folder(const std::string& path);
+void sync_directory(const std::string& path);
 
 }  // namespace cierzo

@@ -17,8 +17,8 @@ struct Refused {
 }
 
 // Where exceptions end.
-template <class Work>
-Outcome guarded(Work work) {
+template <class Call>
+Outcome guarded(Call work) {
   try {
     work();
     return {};

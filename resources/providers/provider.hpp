@@ -45,7 +45,7 @@ struct DomainSeen {
   bool disk_fails = false;
 };
 
-struct Survey {
+struct HostPoll {
   Outcome outcome;  // Not ok: nothing below is known, but for the overlays if disks_known.
   // The overlays are known: they are files, and need no hypervisor.
   bool disks_known = false;
@@ -66,7 +66,7 @@ struct Survey {
   std::map<std::string, std::string> images;  // Name -> digest (size and time of change will do).
   // What those of the images' folder consist of, by name, as far as they have been read.
   std::map<std::string, ImageContent> contents;
-  bool images_unread = false;  // ImageFolder::learn() would find something to do.
+  bool images_unread = false;  // ImageStore::learn() would find something to do.
   std::uint64_t memory_total_kib = 0,
                 memory_used_kib = 0;  // Used: by every domain of the host, ours or not,
   std::uint64_t memory_kept_kib = 0;  // For the host itself: not in the total.
@@ -133,12 +133,12 @@ class Provider {
   Provider& operator=(const Provider&) = delete;
   virtual ~Provider() = default;
 
-  [[nodiscard]] virtual Survey survey() = 0;
+  [[nodiscard]] virtual HostPoll survey() = 0;
   // Is there an image at this absolute path? The survey lists those of the images' folder only.
   [[nodiscard]] virtual bool has_image(const std::string& path) = 0;
 
   // The same images for other hosts, and what comes from them. Lives as long as the provider.
-  [[nodiscard]] virtual ImageFolder& image_folder() = 0;
+  [[nodiscard]] virtual ImageStore& image_store() = 0;
 
   // The retention area and the external disks. Lives as long as the provider.
   [[nodiscard]] virtual HostStorage& storage() = 0;
@@ -175,7 +175,7 @@ class Provider {
                                              const RestoreDisk& restore) = 0;
 
   // ---- To another host while it runs (rule 24). As with a guest's commands, none of these waits
-  // for the end. A provider that cannot do it says so in Survey::migrates.
+  // for the end. A provider that cannot do it says so in HostPoll::migrates.
 
   // Destination: makes ready for a domain like this one, with its incarnation: an empty overlay of
   // that size on that image, or none for a shared disk, and a durable mark that it has yet to

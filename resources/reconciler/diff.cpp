@@ -238,9 +238,9 @@ void add_effects(const DesiredResource& before, const DesiredResource& after, Di
 }
 
 // True when an instance that is declared again would get its old disk back, but not its old image.
-bool has_disk_of_other_image(const World& world, const Instance& instance,
+bool has_disk_of_other_image(const ClusterState& cluster, const Instance& instance,
                              const DiskRecord& record) {
-  for (const HostView& host : world.hosts) {
+  for (const HostView& host : cluster.hosts) {
     for (const RetainedDisk& disk : host.retained) {
       const bool is_recorded = disk.instance == instance.name && disk.last >= record.incarnation;
       if (is_recorded && disk.image != instance.image) return true;
@@ -263,16 +263,17 @@ Difference difference(const DesiredResource* before, const DesiredResource& afte
 }
 
 std::vector<std::string> disks_put_aside(const DesiredResource& before,
-                                         const DesiredResource& after, const World& world) {
+                                         const DesiredResource& after,
+                                         const ClusterState& cluster) {
   std::vector<std::string> names;
   if (after.resource->ensure == Ensure::absent) return names;
   // Of what did not answer yet nothing is known.
   const bool all_known = std::all_of(
-      world.hosts.begin(), world.hosts.end(),
+      cluster.hosts.begin(), cluster.hosts.end(),
       [](const HostView& host) { return host.inventory_known || host.state == HostState::lost; });
   std::set<std::string> with_disk;
   std::map<std::string, std::string> images;  // of VMs that an earlier change has not reached
-  for (const Observed& seen : world.observed) {
+  for (const Observed& seen : cluster.observed) {
     if (seen.presence != Presence::absent || seen.overlay) with_disk.insert(seen.name.value);
     const std::string image = image_of(seen.spec_digest);
     if (begins_to_renew(before, after) && !image.empty()) images[seen.name.value] = image;
@@ -282,11 +283,11 @@ std::vector<std::string> disks_put_aside(const DesiredResource& before,
   for (const auto& [name, surplus] : after.idle) all.emplace(name, &surplus);
   for (const auto& [name, now] : all) {
     if (may_be_replaced(*now)) continue;
-    const auto record = world.disk_records.find(name);
-    const bool recorded = record != world.disk_records.end() && !record->second.abandoned;
+    const auto record = cluster.disk_records.find(name);
+    const bool recorded = record != cluster.disk_records.end() && !record->second.abandoned;
     const auto was = old.find(name);
     if (was == old.end()) {
-      if (recorded && has_disk_of_other_image(world, *now, record->second)) {
+      if (recorded && has_disk_of_other_image(cluster, *now, record->second)) {
         names.push_back(name.value);
       }
       continue;
@@ -302,14 +303,15 @@ std::vector<std::string> disks_put_aside(const DesiredResource& before,
 }
 
 std::vector<std::string> find_renamed_stateful(const DesiredResource& before,
-                                               const DesiredResource& after, const World& world) {
+                                               const DesiredResource& after,
+                                               const ClusterState& cluster) {
   std::vector<std::string> errors;
   if (before.resource->ensure == Ensure::absent || after.resource->ensure == Ensure::absent) {
     return errors;
   }
   std::map<std::string, InstanceName> with_data;  // By address.
   for (const Instance& old : before.instances) {
-    const bool has_run = world.disk_records.contains(old.name);
+    const bool has_run = cluster.disk_records.contains(old.name);
     if (has_local_data(old) && has_run) with_data.emplace(old.address, old.name);
   }
   for (const Instance& now : after.instances) {

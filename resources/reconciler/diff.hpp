@@ -23,12 +23,12 @@ struct Difference {
 // stateful or on a shared disk, and get another image or another kind of disk.
 [[nodiscard]] std::vector<std::string> disks_put_aside(const DesiredResource& before,
                                                        const DesiredResource& after,
-                                                       const World& world);
+                                                       const ClusterState& cluster);
 
 // One error for each stateful VM whose address the change gives to an instance of another name. A
 // disk belongs to a name, so that address would be served without its data.
 [[nodiscard]] std::vector<std::string> find_renamed_stateful(const DesiredResource& before,
                                                              const DesiredResource& after,
-                                                             const World& world);
+                                                             const ClusterState& cluster);
 
 }  // namespace cierzo

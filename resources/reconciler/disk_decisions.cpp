@@ -18,9 +18,9 @@ struct Found {
   DiskDecision refusal{};  // Why there is none.
 };
 
-Found find_wanted(const World& world, const InstanceName& name) {
+Found find_wanted(const ClusterState& cluster, const InstanceName& name) {
   std::vector<std::string> names;
-  for (const DesiredResource& desired : world.desired) {
+  for (const DesiredResource& desired : cluster.desired) {
     if (desired.resource->ensure == Ensure::absent) continue;
     if (desired.idle.contains(name)) {
       return {
@@ -42,17 +42,17 @@ Found find_wanted(const World& world, const InstanceName& name) {
 }
 
 // True when no host where the instance could start has the storage that it has written to.
-bool lacks_storage(const World& world, const Instance& instance, const DiskRecord& record,
+bool lacks_storage(const ClusterState& cluster, const Instance& instance, const DiskRecord& record,
                    const Copies& copies) {
   if (record.storage.empty()) return false;
-  return std::none_of(world.hosts.begin(), world.hosts.end(), [&](const HostView& host) {
+  return std::none_of(cluster.hosts.begin(), cluster.hosts.end(), [&](const HostView& host) {
     const bool has_disk = copies.disks.empty() || copies.disks.front()->host == host.id;
-    return has_disk && WorldIndex::answers(host) && pool_rank(instance, host) &&
+    return has_disk && StateIndex::answers(host) && pool_rank(instance, host) &&
            storage_problem(instance, record, host, false).empty();
   });
 }
 
-std::string describe_fallback(const WorldIndex& index, const DiskRecord& record,
+std::string describe_fallback(const StateIndex& index, const DiskRecord& record,
                               const Copies& copies) {
   if (copies.right()) return "its paused VM on " + index.host_name(copies.right()->host);
   for (const Observed* disk : copies.disks) {
@@ -69,14 +69,14 @@ bool is_based_on(const RetainedDisk& disk, const std::string& image) {
 
 }  // namespace
 
-DiskDecision abandon_disk(const World& world, const InstanceName& name) {
-  const Found found = find_wanted(world, name);
+DiskDecision abandon_disk(const ClusterState& cluster, const InstanceName& name) {
+  const Found found = find_wanted(cluster, name);
   if (!found.instance) return found.refusal;
   const Instance& instance = *found.instance;
-  const WorldIndex index(world);
+  const StateIndex index(cluster);
   const Copies copies = index.copies(instance);
-  DiskRecord record = DiskRecords(world, index).of(instance);
-  const auto awaited = find_awaited_disk(world, index, *found.desired, instance, record, copies);
+  DiskRecord record = DiskRecords(cluster, index).of(instance);
+  const auto awaited = find_awaited_disk(cluster, index, *found.desired, instance, record, copies);
   const Observed* vm = copies.right();
   const bool is_stale_vm =
       vm && vm->run == RunState::paused && awaited && awaited->host != vm->host;
@@ -90,14 +90,14 @@ DiskDecision abandon_disk(const World& world, const InstanceName& name) {
   }
   // A guard only pauses such a VM, which then still has its external disks open. (rule 14)
   if (const HostView* lost = awaited ? index.host(awaited->host) : nullptr;
-      lost && lost->state == HostState::lost && lost->lost_proof != LostProof::proven &&
+      lost && lost->state == HostState::lost && lost->lost_proof != FencingStatus::proven &&
       !instance.external_disks.empty()) {
     return {Verdict::refused,
             "a paused VM on " + lost->name + " may still have " +
                 instance.external_disks.front().source + " open",
             "power the host off, then first: agentctl confirm-lost " + lost->name};
   }
-  if (!awaited && lacks_storage(world, instance, record, copies)) {
+  if (!awaited && lacks_storage(cluster, instance, record, copies)) {
     std::string sources;
     for (const auto& [source, identity] : record.storage) {
       sources += (sources.empty() ? "" : ", ") + source;
@@ -122,28 +122,30 @@ DiskDecision abandon_disk(const World& world, const InstanceName& name) {
           record};
 }
 
-DiskDecision request_restore(const World& world, const InstanceName& name, const std::string& id) {
-  const Found found = find_wanted(world, name);
+DiskDecision request_restore(const ClusterState& cluster, const InstanceName& name,
+                             const std::string& id) {
+  const Found found = find_wanted(cluster, name);
   if (!found.instance) return found.refusal;
   const Instance& instance = *found.instance;
-  const auto host = std::find_if(world.hosts.begin(), world.hosts.end(), [&](const HostView& one) {
-    const RetainedDisk* disk = find_retained(&one, id);
-    return disk != nullptr && disk->instance == name;
-  });
-  if (host == world.hosts.end()) {
+  const auto host =
+      std::find_if(cluster.hosts.begin(), cluster.hosts.end(), [&](const HostView& one) {
+        const RetainedDisk* disk = find_retained(&one, id);
+        return disk != nullptr && disk->instance == name;
+      });
+  if (host == cluster.hosts.end()) {
     return {Verdict::unknown_name, name.value + " has no retained disk " + id,
             "see its disks: agentctl disk list " + name.value};
   }
   const RetainedDisk& disk = *find_retained(&*host, id);
   const std::string subject = "disk " + id + " of " + name.value;
   const std::string on_host = subject + " is on " + host->name + ", which ";
-  if (!WorldIndex::answers(*host)) {
+  if (!StateIndex::answers(*host)) {
     return {Verdict::refused, on_host + "is offline", "bring the host back, then try again"};
   }
   if (host->drain != HostDrain::no) {
     return {Verdict::refused, on_host + "is drained", "first: agentctl undrain " + host->name};
   }
-  if (host->maintenance || world.maintenance) {
+  if (host->maintenance || cluster.maintenance) {
     return {Verdict::refused, on_host + "is in maintenance", "first: agentctl maintenance off"};
   }
   if (!pool_rank(instance, *host)) {
@@ -156,8 +158,8 @@ DiskDecision request_restore(const World& world, const InstanceName& name, const
                 (instance.disk == Disk::local ? "names " + instance.image : "says disk: shared"),
             "go back to that image: agentctl rollback " + instance.resource.value};
   }
-  const WorldIndex index(world);
-  Rooms rooms(world, index);
+  const StateIndex index(cluster);
+  CapacityLedger rooms(cluster, index);
   // The VM must not be shut down if it could not start again.
   const Observed* vm = index.copies(instance).right();
   const bool needs_capacity =
@@ -185,16 +187,16 @@ DiskDecision request_restore(const World& world, const InstanceName& name, const
           record};
 }
 
-std::vector<std::string> instances_awaiting(const World& world, HostId lost) {
-  const WorldIndex index(world);
-  const DiskRecords records(world, index);
+std::vector<std::string> instances_awaiting(const ClusterState& cluster, HostId lost) {
+  const StateIndex index(cluster);
+  const DiskRecords records(cluster, index);
   std::vector<std::string> names;
-  for (const DesiredResource& desired : world.desired) {
+  for (const DesiredResource& desired : cluster.desired) {
     if (desired.resource->ensure == Ensure::absent) continue;
     for (const Instance& instance : desired.instances) {
       const Copies copies = index.copies(instance);
       const auto awaited =
-          find_awaited_disk(world, index, desired, instance, records.of(instance), copies);
+          find_awaited_disk(cluster, index, desired, instance, records.of(instance), copies);
       if (awaited && awaited->host == lost && copies.live.empty()) {
         names.push_back(instance.name.value);
       }

@@ -18,13 +18,13 @@ struct DiskDecision {
 // Gives up what the instance waits for: its local disk if that is unavailable, otherwise external
 // storage that no usable host has, otherwise the local disk that it has. Refuses while the VM runs
 // or may run.
-[[nodiscard]] DiskDecision abandon_disk(const World& world, const InstanceName& instance);
+[[nodiscard]] DiskDecision abandon_disk(const ClusterState& cluster, const InstanceName& instance);
 
 // Asks the planner to put the retained disk with this id back in use.
-[[nodiscard]] DiskDecision request_restore(const World& world, const InstanceName& instance,
-                                           const std::string& id);
+[[nodiscard]] DiskDecision request_restore(const ClusterState& cluster,
+                                           const InstanceName& instance, const std::string& id);
 
 // The stateful instances that cannot start without this lost host.
-[[nodiscard]] std::vector<std::string> instances_awaiting(const World& world, HostId lost);
+[[nodiscard]] std::vector<std::string> instances_awaiting(const ClusterState& cluster, HostId lost);
 
 }  // namespace cierzo

@@ -5,7 +5,7 @@ namespace {
 
 constexpr std::size_t names_shown_max = 8;  // The rest is in `agentctl hosts`.
 
-std::string reason_of(const Brake& brake, const std::vector<std::string>& names) {
+std::string reason_of(const MassFailure& brake, const std::vector<std::string>& names) {
   std::string listed;
   for (std::size_t i = 0; i < names.size() && i < names_shown_max; ++i) listed += " " + names[i];
   if (names.size() > names_shown_max) listed += " ...";
@@ -16,8 +16,8 @@ std::string reason_of(const Brake& brake, const std::vector<std::string>& names)
 
 }  // namespace
 
-Brake brake(const std::vector<HostView>& hosts, double share) {
-  Brake made;
+MassFailure brake(const std::vector<HostView>& hosts, double share) {
+  MassFailure made;
   std::vector<std::string> names;
   bool any_lost = false;
   for (const HostView& host : hosts) {

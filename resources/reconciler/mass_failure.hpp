@@ -16,7 +16,7 @@
 
 namespace cierzo {
 
-struct Brake {
+struct MassFailure {
   std::vector<HostId> away;  // Lost or suspect, and not confirmed lost.
   std::size_t gone = 0;      // These, and those of the same blow that were confirmed.
   std::size_t known = 0;     // What they are a share of: these and the hosts that are alive.
@@ -29,6 +29,6 @@ struct Brake {
 
 // `share`: of the known hosts, 0 to 1; exactly that many may be away. Held hosts and those whose
 // loss was confirmed otherwise count neither way: of them it is known how they are.
-[[nodiscard]] Brake brake(const std::vector<HostView>& hosts, double share);
+[[nodiscard]] MassFailure brake(const std::vector<HostView>& hosts, double share);
 
 }  // namespace cierzo

@@ -12,13 +12,13 @@
 
 namespace cierzo {
 
-Plan plan(const World& world) { return Planner(world).make(); }
+Plan plan(const ClusterState& cluster) { return Planner(cluster).make(); }
 
 Plan Planner::make() {
   plan_.brake = brake_.reason;
-  await_proof();
+  await_fencing();
   count_starting();
-  for (const Observed& seen : world_.observed) {
+  for (const Observed& seen : cluster_.observed) {
     const bool was_there = seen.overlay || seen.disk == Disk::shared;
     if (seen.presence == Presence::absent && was_there) returning_.insert(seen.name.value);
   }
@@ -26,10 +26,10 @@ Plan Planner::make() {
   count_moves();
   while (!places_.empty()) give_up_place(places_.begin()->first);
   tend_breakers();
-  remove_leftovers();  // first: it makes room
-  const std::vector<std::size_t> order = by_priority(world_.desired);
+  collect_garbage();  // first: it makes room
+  const std::vector<std::size_t> order = by_priority(cluster_.desired);
   const auto priority = [&](std::size_t at) {
-    return world_.desired[order[at]].resource->priority;
+    return cluster_.desired[order[at]].resource->priority;
   };
   if (!order.empty()) lowest_priority_ = priority(order.size() - 1);
   for (std::size_t i = 0; i < order.size(); ++i) {
@@ -58,10 +58,10 @@ std::vector<std::size_t> by_priority(const std::vector<DesiredResource>& desired
 void Planner::keep_from_lower() {
   for (const Claim& claim : claims_) {
     const Instance& instance = *claim.instance;
-    const Room& room = *rooms_.of(claim.on);
+    const FreeCapacity& room = *rooms_.of(claim.on);
     const bool has_image = room.host->images.contains(instance.image) ||
                            (may_be_copied(instance) && !supply(instance.image).hosts.empty());
-    const Room free = claim.returns ? for_return(room) : room;
+    const FreeCapacity free = claim.returns ? for_return(room) : room;
     if (!has_image || !cannot_take_with_image(free, instance).empty()) continue;
     rooms_.take(claim.on, instance);
     kept_from_lower_ = "; room is kept for " + instance.name.value + ", which has priority";
@@ -70,11 +70,11 @@ void Planner::keep_from_lower() {
 }
 
 // Time alone frees shared disks, and makes proof wanted; nothing else tells when. (rule 14)
-void Planner::await_proof() {
-  for (const HostView& host : world_.hosts) {
-    if (host.proof_due > world_.now) look_again(host.proof_due);
-    const bool later = host.disks_released_at > world_.now;
-    if (host.state == HostState::lost && host.lost_proof == LostProof::permit_ended && later) {
+void Planner::await_fencing() {
+  for (const HostView& host : cluster_.hosts) {
+    if (host.proof_due > cluster_.now) look_again(host.proof_due);
+    const bool later = host.disks_released_at > cluster_.now;
+    if (host.state == HostState::lost && host.lost_proof == FencingStatus::permit_ended && later) {
       look_again(host.disks_released_at);
     }
   }
@@ -82,7 +82,7 @@ void Planner::await_proof() {
 
 // It is to run, and does on no host that answers: whose loss must be proved before it may? (rule
 // 14)
-void Planner::want_proof(const Subject& s) {
+void Planner::request_fencing(const Subject& s) {
   const HostView* unproven = s.copies.unproven;
   if (const InFlight* command = index_.in_flight(s.instance.name); command && !unproven) {
     const HostView* on = index_.host(command->action.on);
@@ -90,40 +90,40 @@ void Planner::want_proof(const Subject& s) {
   }
   if (!unproven) return;
   // Whoever is booting must not have its power cut for that.
-  const auto& blackout = world_.blackout;
-  if (blackout && world_.now < blackout->until && blackout->missing.contains(unproven->id)) {
+  const auto& blackout = cluster_.blackout;
+  if (blackout && cluster_.now < blackout->until && blackout->missing.contains(unproven->id)) {
     return look_again(blackout->until);
   }
-  const bool due = unproven->proof_due <= world_.now && !unproven->maintenance;
-  if (due && !brake_.too_many && !world_.maintenance) plan_.proof_wanted.insert(unproven->id);
+  const bool due = unproven->proof_due <= cluster_.now && !unproven->maintenance;
+  if (due && !brake_.too_many && !cluster_.maintenance) plan_.proof_wanted.insert(unproven->id);
 }
 
 // Those whose start is under way, and those whose guests boot: both keep hosts and storage busy.
 void Planner::count_starting() {
-  if (world_.starts_max <= 0) return;
-  for (const InFlight& command : world_.in_flight) {
+  if (cluster_.starts_max <= 0) return;
+  for (const InFlight& command : cluster_.in_flight) {
     if (!tells_of_its_work(index_.host(command.action.on))) continue;
     if (std::holds_alternative<StartVm>(command.action.work)) ++starting_;
   }
-  for (const Observed& seen : world_.observed) {
+  for (const Observed& seen : cluster_.observed) {
     const bool boots = seen.presence == Presence::present && seen.run == RunState::running &&
                        !seen.guest_answers && seen.network_digest.empty();
-    if (!boots || world_.now - seen.since >= boot_patience) continue;
+    if (!boots || cluster_.now - seen.since >= boot_patience) continue;
     ++starting_;
     look_again(seen.since + boot_patience);
   }
 }
 
 bool Planner::too_many_starting(const InstanceName& instance) {
-  if (world_.starts_max <= 0 || starting_ < world_.starts_max) return false;
+  if (cluster_.starts_max <= 0 || starting_ < cluster_.starts_max) return false;
   block(instance, true,
         std::to_string(starting_) + (starting_ == 1 ? " VM is" : " VMs are") +
-            " starting already, and recovery.starts allows " + std::to_string(world_.starts_max));
+            " starting already, and recovery.starts allows " + std::to_string(cluster_.starts_max));
   return true;
 }
 
 void Planner::decide(std::size_t resource) {
-  const DesiredResource& desired = world_.desired[resource];
+  const DesiredResource& desired = cluster_.desired[resource];
   if (desired.wanted.size() != desired.instances.size()) {
     std::fputs("plan: a desired resource was not made by make_desired\n", stderr);
     std::abort();
@@ -135,7 +135,7 @@ void Planner::decide(std::size_t resource) {
   for (const std::size_t which : in_order(desired)) {
     const InstanceName& name = desired.instances[which].name;
     const Subject s = subject(desired, which);
-    if (run && !s.copies.right()) want_proof(s);
+    if (run && !s.copies.right()) request_fencing(s);
     if (const InFlight* command = index_.in_flight(name)) {
       const auto* migrate = std::get_if<MigrateVm>(&command->action.work);
       block(name, true, migrate ? how_far(s, *migrate) : under_way(command->action));
@@ -188,10 +188,10 @@ Planner::Subject Planner::subject(const DesiredResource& desired, std::size_t wh
 
 // Every command passes here. This enforces the limit per host and the backoff after failures, and
 // sends nothing to a host that does not answer. (rule 18)
-void Planner::act(const InstanceName& instance, HostId on, Work work, std::string reason,
+void Planner::act(const InstanceName& instance, HostId on, ActionSpec work, std::string reason,
                   bool always) {
-  Room* room = rooms_.of(on);
-  if (!room || !WorldIndex::answers(*room->host)) {
+  FreeCapacity* room = rooms_.of(on);
+  if (!room || !StateIndex::answers(*room->host)) {
     block(instance, true, "host " + index_.host_name(on) + " does not answer");
     return;
   }
@@ -203,19 +203,19 @@ void Planner::act(const InstanceName& instance, HostId on, Work work, std::strin
   // A host that was cut off has paused its VMs itself: maintenance must not keep them so.
   const auto* resume = std::get_if<Resume>(&work);
   const bool ends_pause = always || (resume && resume->generation != 0);
-  if (!ends_pause && (world_.maintenance || room->host->maintenance)) {
-    const std::string what = world_.maintenance ? "the site" : "host " + room->host->name;
+  if (!ends_pause && (cluster_.maintenance || room->host->maintenance)) {
+    const std::string what = cluster_.maintenance ? "the site" : "host " + room->host->name;
     block(instance, true, what + " is in maintenance: nothing is done there");
     return;
   }
-  if (const auto& failures = world_.action_failures; !failures.empty()) {
+  if (const auto& failures = cluster_.action_failures; !failures.empty()) {
     const auto failure = failures.find(action_key(instance, on, work));
-    if (failure != failures.end() && retry_at(failure->second) > world_.now) {
+    if (failure != failures.end() && retry_at(failure->second) > cluster_.now) {
       const Time next = retry_at(failure->second);
       look_again(next);
       block(instance, true,
             to_string({instance, on, std::move(work), {}}, room->host->name) + " failed " +
-                times(failure->second.count) + ", next try in " + in_words(next - world_.now) +
+                times(failure->second.count) + ", next try in " + in_words(next - cluster_.now) +
                 ": " + brief(failure->second.error));
       return;
     }
@@ -238,7 +238,7 @@ std::string Planner::under_way(const Action& action) const {
       "its start",  "its stop",          "removing its disk", "its reset",
       "its resume", "configuring it",    "a script in it",    "setting up its checks",
       "its reset",  "copying its image", "its migration",     "restoring its disk"};
-  static_assert(std::size(verbs) == std::variant_size_v<Work>);
+  static_assert(std::size(verbs) == std::variant_size_v<ActionSpec>);
   const HostView* on = index_.host(action.on);
   // Until its hypervisor answers, a host cannot see that a command has ended. (rule 17)
   const bool is_stuck = on && on->state == HostState::alive && !on->hypervisor_answers;
@@ -255,10 +255,10 @@ void Planner::look_again(Time at) {
 }
 
 std::string Planner::why_later(const std::string& what, const Failure& failure) {
-  if (failure.count == 0 || due(failure) <= world_.now) return {};
+  if (failure.count == 0 || due(failure) <= cluster_.now) return {};
   look_again(due(failure));
   return what + " failed " + times(failure.count) + ", next try in " +
-         in_words(due(failure) - world_.now) + ": " + brief(failure.error);
+         in_words(due(failure) - cluster_.now) + ": " + brief(failure.error);
 }
 
 bool Planner::backs_off(const InstanceName& instance, const std::string& what,

@@ -28,7 +28,7 @@ struct Kept {
 // "is not declared since the site was recovered, so it is kept as it is: ..." and what to do.
 [[nodiscard]] std::string why_kept(const Kept& kept);
 
-// An instance on a host that is drained, or that it is to leave by World::move.
+// An instance on a host that is drained, or that it is to leave by ClusterState::move.
 struct Leaving {
   // goes: it is being stopped there. waits: it will be, one after the other. stays: it cannot be.
   enum class Way { goes, waits, stays };
@@ -50,10 +50,10 @@ struct Plan {
   // Why nothing is replaced, though hosts are lost; empty: it is. (rule 19)
   std::string brake;
   // To be written into the catalog: breakers that open, and those that have no reason to stay.
-  std::vector<Breaker> opened;
-  std::vector<BreakerKey> closed;
+  std::vector<CircuitBreaker> opened;
+  std::vector<CircuitBreakerKey> closed;
   // Likewise: what roles have said about themselves, and of whom nothing is kept any more.
-  std::vector<Said> said;
+  std::vector<RoleOutputs> said;
   std::vector<RoleKey> unsaid;
   // Disk records to store; a blank one is deleted. An action that needs the hypervisor must not be
   // sent before the record of its instance is stored.
@@ -63,19 +63,20 @@ struct Plan {
   std::set<HostId> proof_wanted;
   std::vector<Kept> kept;  // Each is blocked, too.
   std::vector<Leaving> leaving;
-  bool move_over = false;  // World::move has ended, or cannot begin: the catalog is to forget it.
+  bool move_over =
+      false;  // ClusterState::move has ended, or cannot begin: the catalog is to forget it.
 };
 
 // Same world, same bytes. Nothing is ever done to an unknown instance; never two starts of one
 // instance; a start only when every host that may hold it has reported or is lost (rules 14, 15);
 // applying the plan and planning again gives nothing.
-[[nodiscard]] Plan plan(const World& world);
+[[nodiscard]] Plan plan(const ClusterState& cluster);
 
 // What an operator's reset writes: a breaker for every role of the resource, or of one instance of
 // it (an empty name: all), that is open or has failures counted against it.
-[[nodiscard]] std::vector<Breaker> breakers_to_reset(const World& world,
-                                                     const ResourceName& resource,
-                                                     const InstanceName& only);
+[[nodiscard]] std::vector<CircuitBreaker> breakers_to_reset(const ClusterState& cluster,
+                                                            const ResourceName& resource,
+                                                            const InstanceName& only);
 
 // ---- What to tell people, from the same world and plan.
 
@@ -91,7 +92,7 @@ struct InstanceStatus {
   std::string reason;  // Why it is not simply running; "fresh disk"; "outdated: memory ..."; empty
                        // if nothing.
   std::string load{};  // How busy its roles say they are: "node=5 web=0"; empty: none says it.
-  std::vector<Breaker> breakers{};  // Those that are open, by the order of its roles.
+  std::vector<CircuitBreaker> breakers{};  // Those that are open, by the order of its roles.
 };
 
 // Of a role with several slots, or with other than all of them wanted.
@@ -111,7 +112,7 @@ struct ResourceStatus {
   std::vector<RoleScale> scale;
 };
 
-[[nodiscard]] std::vector<ResourceStatus> status(const World& world, const Plan& plan);
+[[nodiscard]] std::vector<ResourceStatus> status(const ClusterState& cluster, const Plan& plan);
 
 // True when the instance may be restarted on an empty disk: it is stateless and its disk is local.
 [[nodiscard]] bool may_be_replaced(const Instance& instance);

@@ -26,11 +26,11 @@ namespace cierzo {
 
 class Planner {
  public:
-  explicit Planner(const World& world)
-      : world_(world),
-        index_(world),
-        rooms_(world, index_),
-        brake_(brake(world.hosts, world.brake_share)) {}
+  explicit Planner(const ClusterState& cluster)
+      : cluster_(cluster),
+        index_(cluster),
+        rooms_(cluster, index_),
+        brake_(brake(cluster.hosts, cluster.brake_share)) {}
 
   Plan make();
 
@@ -40,7 +40,7 @@ class Planner {
     const DesiredResource& desired;
     std::size_t which;
     const Instance& instance;
-    const Wanted& wanted;
+    const DesiredDigests& wanted;
     Copies copies;
   };
   // Of those that are to be started anew: at most one at a time.
@@ -50,7 +50,7 @@ class Planner {
   };
   // Of one resource: which it is, and what is computed only when something of it needs it.
   struct Shared {
-    std::size_t resource = 0;  // world_.desired[resource]
+    std::size_t resource = 0;  // cluster_.desired[resource]
     std::optional<std::map<RoleName, std::map<HostId, int>>> siblings;
     std::map<RoleName, std::optional<InstanceName>> not_ready;  // the first one of a role
     std::map<RoleName, int> depths;                             // longest chain of `after`
@@ -68,7 +68,7 @@ class Planner {
   std::vector<std::size_t> in_order(const DesiredResource& desired);
   Subject subject(const DesiredResource& desired, std::size_t which) const;
   // `always`: also where an administrator works on that host.
-  void act(const InstanceName& instance, HostId on, Work work, std::string reason,
+  void act(const InstanceName& instance, HostId on, ActionSpec work, std::string reason,
            bool always = false);
   void block(const InstanceName& instance, bool waiting, std::string reason);
   [[nodiscard]] std::string under_way(const Action& action) const;
@@ -78,8 +78,8 @@ class Planner {
   // True, and the instance is blocked, where that says something.
   bool backs_off(const InstanceName& instance, const std::string& what, const Failure& failure);
   bool destroy_duplicate(const Subject& s);
-  void await_proof();
-  void want_proof(const Subject& s);
+  void await_fencing();
+  void request_fencing(const Subject& s);
   void count_starting();
   bool too_many_starting(const InstanceName& instance);
 
@@ -97,7 +97,7 @@ class Planner {
   bool keep_place(const Subject& s);
   void give_up_place(const InstanceName& name);
   [[nodiscard]] std::string kept_for_others() const;
-  Wish wish_of(const Subject& s);
+  PlacementRequest placement_request(const Subject& s);
   const Instance* comes_after_kept(const Subject& s) const;
   void start_somewhere(const Subject& s, const Observed* worn);
   void serve(const Subject& s, const Observed& copy);
@@ -109,7 +109,8 @@ class Planner {
   bool await_disk(const Subject& s);
   bool restore_disk(const Subject& s);
   bool await_storage_reports(const Subject& s);
-  void act_to_run(const Subject& s, HostId on, Work work, std::string reason, bool always = false);
+  void act_to_run(const Subject& s, HostId on, ActionSpec work, std::string reason,
+                  bool always = false);
   void remove_stale_disk(const Subject& s);
 
   // ---- dependencies.cpp
@@ -123,11 +124,11 @@ class Planner {
   void note_move(const Subject& s, const Action& action);
   bool moves_away(const Subject& s, const Observed& copy);
   bool waits_to_leave(const Subject& s) const;
-  void tell_move(const Subject& s);
+  void report_move(const Subject& s);
   std::string why_not_yet(const Subject& s, const Observed& copy);
   std::string why_bound(const Subject& s, const Observed& copy) const;
   std::optional<InstanceName> other_unready(const Subject& s);
-  bool goes_without(const Subject& s, const Observed& disk);
+  bool must_leave_disk_behind(const Subject& s, const Observed& disk);
   // Why it is to leave this host, where it runs or has its disk; empty: it is not.
   [[nodiscard]] std::string why_leaves(const Subject& s, const Observed& there) const;
   bool refuses(const Subject& s, const Placement& there) const;
@@ -168,37 +169,38 @@ class Planner {
   const HostView& sender(const Supply& supply);
   std::optional<Delay> why_not_copied(const std::string& image, const HostView& to);
   void copy_image(const Subject& s, const HostView& to, std::string reason);
-  bool fetch_image(const Subject& s, const Wish& wish, const std::string& why_nowhere);
+  bool fetch_image(const Subject& s, const PlacementRequest& wish, const std::string& why_nowhere);
   bool lacks_image(const Subject& s, const Observed& copy);
   bool renew_image(const Subject& s, const Observed& copy);
-  bool send_image_ahead(const Subject& s, const Wish& wish, Leaving& leaving);
+  bool send_image_ahead(const Subject& s, const PlacementRequest& wish, Leaving& leaving);
   bool spread_image(const Subject& s);
 
   // ---- rolling_update.cpp
-  Room room_without(const Observed& copy);
+  FreeCapacity capacity_without(const Observed& copy);
   std::string lacks_beside_image(const Subject& s, const Observed& copy);
   std::string lacks(const Subject& s, const Observed& copy);
-  std::string not_well(const Subject& s);
+  std::string why_unhealthy(const Subject& s);
   const Turn& turn(const DesiredResource& desired);
   bool takes_its_turn(const Subject& s, const Observed& copy);
   void take_down(const Subject& s, const Observed& copy, const std::string& why);
-  void tell_turn(const Subject& s, const Observed& copy);
+  void report_rolling_update(const Subject& s, const Observed& copy);
 
   // ---- circuit_breaker.cpp
   void tend_breakers();
   bool knows_breaker(const InstanceName& instance) const;
   bool forget_failures(const Subject& s, const Observed& copy);
   bool waits_to_close(const Subject& s, const Observed& copy, std::size_t role);
-  const Breaker* open_breaker(const Subject& s, const Observed& copy, std::size_t role) const;
-  const Breaker* left_alone(const Subject& s, const Observed& copy,
-                            std::vector<std::size_t>& others) const;
+  const CircuitBreaker* open_breaker(const Subject& s, const Observed& copy,
+                                     std::size_t role) const;
+  const CircuitBreaker* left_alone(const Subject& s, const Observed& copy,
+                                   std::vector<std::size_t>& others) const;
   void open(const Subject& s, const Observed& copy, std::size_t role, std::string reason);
-  void tell_open(const Subject& s, const Breaker& breaker);
+  void report_open_breaker(const Subject& s, const CircuitBreaker& breaker);
 
   // ---- remediation.cpp
-  bool climb_ladder(const Subject& s, const Observed& copy, std::size_t role);
-  static std::string why_attend(const Subject& s, const Observed& copy);
-  void tell_flapping(const Subject& s, const Observed& copy, const RoleType& role);
+  bool apply_restart_policy(const Subject& s, const Observed& copy, std::size_t role);
+  static std::string health_check_reason(const Subject& s, const Observed& copy);
+  void report_flapping(const Subject& s, const Observed& copy, const RoleType& role);
 
   // ---- members.cpp
   bool let_go(const Subject& s, const Observed& copy);
@@ -207,12 +209,12 @@ class Planner {
   [[nodiscard]] std::optional<std::string> untold(const Subject& s, const Observed& copy,
                                                   const RoleName& on, const RoleType& role,
                                                   std::size_t which) const;
-  bool tell_deaf(const Subject& s, const Observed& copy);
+  bool report_unresponsive_guest(const Subject& s, const Observed& copy);
   void tell_joins_ahead(const Subject& s, const Observed& copy);
 
   // ---- outputs.cpp
   void keep_outputs(std::size_t resource);
-  bool tell_unsaid(const Subject& s, const Observed& copy);
+  bool report_missing_outputs(const Subject& s, const Observed& copy);
 
   // ---- scale_in.cpp
   bool retires(std::size_t resource, const Instance& idle, const Observed& copy);
@@ -235,13 +237,13 @@ class Planner {
   int deepest_live(const DesiredResource& desired);
 
   // ---- garbage_collection.cpp
-  void remove_leftovers();
+  void collect_garbage();
   [[nodiscard]] std::pair<std::size_t, const Instance*> idle_one(const InstanceName& name) const;
 
-  const World& world_;
-  WorldIndex index_;
-  Rooms rooms_;
-  Brake brake_;
+  const ClusterState& cluster_;
+  StateIndex index_;
+  CapacityLedger rooms_;
+  MassFailure brake_;
   int starting_ = 0;  // VMs that are starting or booting; counted only where that is limited
   int moves_ = 0;     // Instances on their way from drained hosts,
   std::map<InstanceName, HostId> room_for_;  // and where room is kept for those without a VM.
@@ -284,11 +286,12 @@ class Planner {
 [[nodiscard]] std::string storage_advice(const InstanceName& instance, const std::string& refusal);
 
 // Why a VM that runs is to be started anew on purpose; empty: it is not.
-[[nodiscard]] std::string why_anew(const World& world, const DesiredResource& desired,
-                                   const Instance& instance, const Observed& copy);
+[[nodiscard]] std::string restart_reason(const ClusterState& cluster,
+                                         const DesiredResource& desired, const Instance& instance,
+                                         const Observed& copy);
 
 // Does that command end what an instance serves?
-[[nodiscard]] bool ends_it(const Work& work);
+[[nodiscard]] bool ends_it(const ActionSpec& work);
 
 // Has its work been asked to end, or have its services been stopped, in this boot of its guest?
 [[nodiscard]] bool is_taken_down(const Observed& copy);
@@ -303,7 +306,7 @@ class Planner {
 
 // Of a member, in a role, that is to be told to another role: what `join` is given, this copy of it
 // included.
-[[nodiscard]] std::string join_digest(const Wanted& wanted, const RoleName& role,
+[[nodiscard]] std::string join_digest(const DesiredDigests& wanted, const RoleName& role,
                                       const RoleName& on, const Observed& copy);
 
 // Could this role of a copy be told that a member leaves? Not where its service does not run; one
@@ -317,7 +320,7 @@ class Planner {
 
 // Is one of its roles still to be told to another that could hear of it? That other instance;
 // nullptr: none is.
-[[nodiscard]] const Instance* not_told(const WorldIndex& index, const DesiredResource& desired,
+[[nodiscard]] const Instance* not_told(const StateIndex& index, const DesiredResource& desired,
                                        std::size_t resource, std::size_t which,
                                        const Observed& copy);
 
@@ -346,9 +349,9 @@ class Planner {
 [[nodiscard]] bool to_be_stopped(const RoleType& role, const Observed& copy);
 
 // The breaker of this role, where it is open for this copy with these inputs; nullptr: none is.
-[[nodiscard]] const Breaker* open_breaker(const World& world, const InstanceName& instance,
-                                          const RoleName& role, const Observed& copy,
-                                          const std::string& inputs);
+[[nodiscard]] const CircuitBreaker* open_breaker(const ClusterState& cluster,
+                                                 const InstanceName& instance, const RoleName& role,
+                                                 const Observed& copy, const std::string& inputs);
 
 // What is known of a role of a copy; an empty value where nothing is.
 [[nodiscard]] const RoleObserved& role_of(const Observed& copy, const RoleName& role);

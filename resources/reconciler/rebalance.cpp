@@ -29,7 +29,7 @@ struct Tenant {
 // What a move is for; an earlier one goes before all later ones.
 enum class Aim { rule, spread, pool, fullness };
 
-double fullness(const Room& room) {
+double fullness(const FreeCapacity& room) {
   const auto total = static_cast<double>(room.host->memory_total_kib);
   return total <= 0 ? 1 : 1 - static_cast<double>(room.memory_free_kib) / total;
 }
@@ -40,10 +40,12 @@ std::string percent(double share) {
 
 class Balance {
  public:
-  explicit Balance(const World& world) : world_(world), index_(world), rooms_(world, index_) {
-    for (std::size_t i = 0; i < world.desired.size(); ++i) {
-      if (world.desired[i].resource->ensure != Ensure::running) continue;
-      for (std::size_t which = 0; which < world.desired[i].instances.size(); ++which) add(i, which);
+  explicit Balance(const ClusterState& cluster)
+      : cluster_(cluster), index_(cluster), rooms_(cluster, index_) {
+    for (std::size_t i = 0; i < cluster.desired.size(); ++i) {
+      if (cluster.desired[i].resource->ensure != Ensure::running) continue;
+      for (std::size_t which = 0; which < cluster.desired[i].instances.size(); ++which)
+        add(i, which);
     }
     // Those whose leaving costs nothing but time first, then the largest: so fewer move.
     std::stable_sort(tenants_.begin(), tenants_.end(), [](const Tenant& a, const Tenant& b) {
@@ -87,7 +89,7 @@ class Balance {
 
  private:
   void add(std::size_t resource, std::size_t which) {
-    const DesiredResource& desired = world_.desired[resource];
+    const DesiredResource& desired = cluster_.desired[resource];
     const Instance& instance = desired.instances[which];
     const auto on = seat_of(index_, desired, resource, which);
     if (!on || !rooms_.of(*on)) return;
@@ -128,7 +130,7 @@ class Balance {
 
   // Why it is worse off there than it could be; empty: it is not, in this respect.
   std::string complaint(const Tenant& tenant, Aim aim) {
-    const Room& from = *rooms_.of(tenant.on);
+    const FreeCapacity& from = *rooms_.of(tenant.on);
     const auto rank = pool_rank(*tenant.instance, *from.host);
     switch (aim) {
       case Aim::rule: {
@@ -152,13 +154,13 @@ class Balance {
     return {};
   }
 
-  bool is_better(const Tenant& tenant, const Room& to, Aim aim) {
+  bool is_better(const Tenant& tenant, const FreeCapacity& to, Aim aim) {
     if (aim == Aim::rule) return true;
     auto& siblings = siblings_[{tenant.instance->resource, tenant.role()}];
     const int here = siblings[tenant.on], there = siblings[to.host->id];
     if (aim == Aim::spread) return here - there >= 2;
     if (there + 1 > here) return false;
-    const Room& from = *rooms_.of(tenant.on);
+    const FreeCapacity& from = *rooms_.of(tenant.on);
     const auto rank_here = pool_rank(*tenant.instance, *from.host);
     const auto rank_there = pool_rank(*tenant.instance, *to.host);
     if (aim == Aim::pool) return rank_there < rank_here;
@@ -169,15 +171,15 @@ class Balance {
     return rank_there <= rank_here && fullness(from) - fullness(to) >= uneven && left >= got;
   }
 
-  const Room* find(const Tenant& tenant, Aim aim) {
-    Wish wish;
+  const FreeCapacity* find(const Tenant& tenant, Aim aim) {
+    PlacementRequest wish;
     wish.instance = tenant.instance;
     wish.leaves = tenant.on;
     if (tenant.only_live) wish.live_from = tenant.live_from;
     const auto& siblings = siblings_[{tenant.instance->resource, tenant.role()}];
-    const Room* best = nullptr;
+    const FreeCapacity* best = nullptr;
     std::tuple<int, std::size_t, double> best_key;
-    for (const Room& room : rooms_.all()) {
+    for (const FreeCapacity& room : rooms_.all()) {
       ++looks_;
       const bool allowed = pool_rank(*tenant.instance, *room.host).has_value() &&
                            !failed_start(tenant.tried, room.host->id);
@@ -211,10 +213,10 @@ class Balance {
     double fullest_that_gave = 0;
     for (Tenant* tenant : order) {
       if (looks_ >= looks_max) break;
-      const Room& from = *rooms_.of(tenant->on);
+      const FreeCapacity& from = *rooms_.of(tenant->on);
       if (aim == Aim::fullness && fullness(from) < fullest_that_gave) break;
       std::string why = complaint(*tenant, aim);
-      const Room* to = why.empty() ? nullptr : find(*tenant, aim);
+      const FreeCapacity* to = why.empty() ? nullptr : find(*tenant, aim);
       if (!to || is_followed(*tenant)) continue;
       move(*tenant, *to, aim, std::move(why));
       fullest_that_gave = std::max(fullest_that_gave, fullness(from));
@@ -222,10 +224,10 @@ class Balance {
     return moves_.size() > before;
   }
 
-  void move(Tenant& tenant, const Room& to, Aim aim, std::string why) {
+  void move(Tenant& tenant, const FreeCapacity& to, Aim aim, std::string why) {
     auto& siblings = siblings_[{tenant.instance->resource, tenant.role()}];
     const HostId there = to.host->id;
-    Wish live;
+    PlacementRequest live;
     live.instance = tenant.instance;
     live.live_from = tenant.live_from;
     const bool runs_on = tenant.live_from && refusal(live, rooms_, to).empty();
@@ -243,9 +245,9 @@ class Balance {
     tenant.stays = true;
   }
 
-  const World& world_;
-  WorldIndex index_;
-  Rooms rooms_;
+  const ClusterState& cluster_;
+  StateIndex index_;
+  CapacityLedger rooms_;
   std::vector<Tenant> tenants_;
   std::map<std::pair<ResourceName, RoleName>, std::map<HostId, int>> siblings_;
   std::vector<Better> moves_;
@@ -254,12 +256,14 @@ class Balance {
 
 }  // namespace
 
-std::vector<Better> rebalance(const World& world) { return Balance(world).make(); }
+std::vector<Better> rebalance(const ClusterState& cluster) { return Balance(cluster).make(); }
 
-std::vector<std::string> bound_by_storage(const World& world) {
-  return Balance(world).bound_by_storage();
+std::vector<std::string> bound_by_storage(const ClusterState& cluster) {
+  return Balance(cluster).bound_by_storage();
 }
 
-std::vector<std::string> broken_rules(const World& world) { return Balance(world).broken(); }
+std::vector<std::string> broken_rules(const ClusterState& cluster) {
+  return Balance(cluster).broken();
+}
 
 }  // namespace cierzo

@@ -35,7 +35,7 @@ bool shuns(const Resource& resource, const One& one, const Other& other) {
 
 }  // namespace
 
-std::optional<HostId> seat_of(const WorldIndex& index, const DesiredResource& desired,
+std::optional<HostId> seat_of(const StateIndex& index, const DesiredResource& desired,
                               std::size_t resource, std::size_t which) {
   // Others may be about what is left of it elsewhere: its old disk, say.
   const InFlight* command = index.in_flight(desired.instances[which].name);
@@ -47,12 +47,12 @@ std::optional<HostId> seat_of(const WorldIndex& index, const DesiredResource& de
   return std::nullopt;
 }
 
-Neighbours::Neighbours(const World& world, const WorldIndex& index) {
+Affinity::Affinity(const ClusterState& cluster, const StateIndex& index) {
   std::unordered_map<std::string_view, const Resource*> all;
-  for (const DesiredResource& desired : world.desired) {
+  for (const DesiredResource& desired : cluster.desired) {
     if (desired.resource->rules.empty()) continue;
     if (all.empty()) {
-      for (const DesiredResource& one : world.desired) {
+      for (const DesiredResource& one : cluster.desired) {
         all.emplace(one.resource->name.value, one.resource.get());
       }
     }
@@ -65,8 +65,8 @@ Neighbours::Neighbours(const World& world, const WorldIndex& index) {
     }
   }
   if (concerned_.empty()) return;
-  for (std::size_t i = 0; i < world.desired.size(); ++i) {
-    const DesiredResource& desired = world.desired[i];
+  for (std::size_t i = 0; i < cluster.desired.size(); ++i) {
+    const DesiredResource& desired = cluster.desired[i];
     if (!concerned_.contains(desired.resource->name.value)) continue;
     for (std::size_t which = 0; which < desired.instances.size(); ++which) {
       const Instance& instance = desired.instances[which];
@@ -80,7 +80,7 @@ Neighbours::Neighbours(const World& world, const WorldIndex& index) {
   }
 }
 
-void Neighbours::put(HostId on, const Instance& instance) {
+void Affinity::put(HostId on, const Instance& instance) {
   if (!concerned_.contains(instance.resource.value)) return;
   auto& there = on_[on.value];
   const auto is_it = [&](const Tenant& one) { return one.name == instance.name; };
@@ -88,13 +88,13 @@ void Neighbours::put(HostId on, const Instance& instance) {
   there.push_back({instance.name, instance.resource, instance.roles});
 }
 
-void Neighbours::remove(HostId on, const Instance& instance) {
+void Affinity::remove(HostId on, const Instance& instance) {
   const auto there = on_.find(on.value);
   if (there == on_.end()) return;
   std::erase_if(there->second, [&](const Tenant& one) { return one.name == instance.name; });
 }
 
-std::string Neighbours::against(const Instance& instance, HostId on) const {
+std::string Affinity::against(const Instance& instance, HostId on) const {
   const auto own = concerned_.find(instance.resource.value);
   if (own == concerned_.end()) return {};
   static const std::vector<Tenant> nobody;

@@ -15,10 +15,10 @@
 namespace cierzo {
 
 // Who is where, as far as a rule is about them. Without any rule there is nothing in it.
-class Neighbours {
+class Affinity {
  public:
   // As it is, and as commands under way make it. The world must outlive this.
-  Neighbours(const World& world, const WorldIndex& index);
+  Affinity(const ClusterState& cluster, const StateIndex& index);
 
   void put(HostId on, const Instance& instance);
   void remove(HostId on, const Instance& instance);
@@ -38,7 +38,7 @@ class Neighbours {
 };
 
 // The host on which a desired instance runs, is being started, or has its disk; none: on none.
-[[nodiscard]] std::optional<HostId> seat_of(const WorldIndex& index, const DesiredResource& desired,
+[[nodiscard]] std::optional<HostId> seat_of(const StateIndex& index, const DesiredResource& desired,
                                             std::size_t resource, std::size_t which);
 
 }  // namespace cierzo

@@ -32,7 +32,7 @@ std::string state_problem(const HostView& host) {
 }
 
 // What runs there may be started again there; nothing else is.
-std::string closed(const HostView& host, const Wish* wish = nullptr) {
+std::string closed(const HostView& host, const PlacementRequest* wish = nullptr) {
   if (wish && wish->leaves == host.id) return "is the one that it leaves";
   if (host.drain != HostDrain::no) return "is drained";
   return host.maintenance ? "is in maintenance" : "";
@@ -67,7 +67,7 @@ std::string network_problem(const HostView& host, const Instance& instance) {
   return "has no network that holds " + instance.address;
 }
 
-std::string room_problem(const Room& room, const Instance& instance, bool beside_kept) {
+std::string capacity_problem(const FreeCapacity& room, const Instance& instance, bool beside_kept) {
   const std::uint64_t memory_kept = beside_kept ? room.memory_kept_kib : 0;
   const std::uint64_t memory = room.memory_free_kib - std::min(room.memory_free_kib, memory_kept);
   if (memory < instance.memory_kib) {
@@ -88,7 +88,7 @@ std::string room_problem(const Room& room, const Instance& instance, bool beside
 using Preference =
     std::tuple<bool, bool, int, int, std::size_t, std::uint64_t, int, std::string_view>;
 
-Preference preference(const Wish& wish, const Room& room, std::size_t rank) {
+Preference preference(const PlacementRequest& wish, const FreeCapacity& room, std::size_t rank) {
   const HostId id = room.host->id;
   const Failure* failure = failed_start(*wish.tried, id);
   const int failures = failure ? failure->count : 0;
@@ -104,14 +104,14 @@ Preference preference(const Wish& wish, const Room& room, std::size_t rank) {
 }
 
 // Why it cannot come there from `wish.live_from` while it runs, its image apart.
-std::string live_problem(const Wish& wish, const HostView& host) {
+std::string live_problem(const PlacementRequest& wish, const HostView& host) {
   if (!wish.live_from || host.migrates) return {};
   const std::string& why = host.migration_problem;
   return "takes no VM that runs" + (why.empty() ? "" : ": " + why);
 }
 
 // What comes is less than the whole disk: the rest is in the image.
-std::string other_image(const Wish& wish, const HostView& host) {
+std::string other_image(const PlacementRequest& wish, const HostView& host) {
   const Instance& instance = *wish.instance;
   if (!wish.live_from || instance.disk == Disk::shared) return {};
   const auto here = wish.live_from->contents.find(instance.image);
@@ -143,21 +143,21 @@ class Refusals {
   std::size_t count_ = 0;
 };
 
-bool is_of_site(const std::string& name, const Rooms& rooms) {
-  return std::any_of(rooms.all().begin(), rooms.all().end(), [&](const Room& room) {
+bool is_of_cluster(const std::string& name, const CapacityLedger& rooms) {
+  return std::any_of(rooms.all().begin(), rooms.all().end(), [&](const FreeCapacity& room) {
     return room.host->name == name || room.host->address == name;
   });
 }
 
 }  // namespace
 
-void Room::take(std::uint64_t memory_kib, int cpus) {
+void FreeCapacity::take(std::uint64_t memory_kib, int cpus) {
   memory_free_kib -= std::min(memory_free_kib, memory_kib);
   memory_returning_kib -= std::min(memory_returning_kib, memory_kib);
   cpus_free -= cpus;
 }
 
-void Room::give_back(std::uint64_t memory_kib, int cpus) {
+void FreeCapacity::give_back(std::uint64_t memory_kib, int cpus) {
   // Where nothing is free the host may have lent of its own: it gets that first.
   const std::uint64_t own = host->memory_kept_kib;
   const std::uint64_t lent = memory_free_kib == 0 ? own - std::min(own, memory_returning_kib) : 0;
@@ -166,25 +166,25 @@ void Room::give_back(std::uint64_t memory_kib, int cpus) {
   cpus_free += cpus;
 }
 
-Room for_return(Room room) {
+FreeCapacity for_return(FreeCapacity room) {
   room.memory_free_kib = room.memory_returning_kib;
   return room;
 }
 
-Rooms::Rooms(const World& world, const WorldIndex& index)
-    : neighbours_(world, index), records_(world, index) {
-  rooms_.reserve(world.hosts.size());
-  for (const HostView& host : world.hosts) {
+CapacityLedger::CapacityLedger(const ClusterState& cluster, const StateIndex& index)
+    : neighbours_(cluster, index), records_(cluster, index) {
+  rooms_.reserve(cluster.hosts.size());
+  for (const HostView& host : cluster.hosts) {
     by_id_.emplace(host.id.value, rooms_.size());
-    Room& room = rooms_.emplace_back();
+    FreeCapacity& room = rooms_.emplace_back();
     room.host = &host;
     room.memory_free_kib = host.memory_free_kib;
     room.memory_returning_kib = std::max(host.memory_free_kib, host.memory_returning_kib);
     room.cpus_free = host.cpus_free;
   }
-  for (const InFlight& command : world.in_flight) {
+  for (const InFlight& command : cluster.in_flight) {
     if (!index.host(command.action.on)) continue;
-    Room* room = of(command.action.on);
+    FreeCapacity* room = of(command.action.on);
     if (loads_host(command.action.work)) ++room->actions;
     if (const auto* start = std::get_if<StartVm>(&command.action.work)) {
       take(command.action.on, start->instance);
@@ -193,7 +193,7 @@ Rooms::Rooms(const World& world, const WorldIndex& index)
       if (!tells_of_its_work(room->host)) continue;
       // Once it has begun to arrive, that host counts it itself.
       const bool there =
-          std::any_of(world.observed.begin(), world.observed.end(), [&](const Observed& seen) {
+          std::any_of(cluster.observed.begin(), cluster.observed.end(), [&](const Observed& seen) {
             return seen.arrival != Arrival::no && seen.presence == Presence::present &&
                    seen.host == migrate->to && seen.name == command.action.instance;
           });
@@ -202,23 +202,23 @@ Rooms::Rooms(const World& world, const WorldIndex& index)
   }
 }
 
-Room* Rooms::of(HostId id) {
+FreeCapacity* CapacityLedger::of(HostId id) {
   const auto found = by_id_.find(id.value);
   return found == by_id_.end() ? nullptr : &rooms_[found->second];
 }
 
-std::string Rooms::storage_problem(const Instance& instance, const HostView& host,
-                                   bool live) const {
+std::string CapacityLedger::storage_problem(const Instance& instance, const HostView& host,
+                                            bool live) const {
   if (instance.external_disks.empty()) return {};
   return cierzo::storage_problem(instance, records_.of(instance), host, live);
 }
 
-std::string Rooms::why_storage_binds(const Instance& instance, HostId home) const {
+std::string CapacityLedger::why_storage_binds(const Instance& instance, HostId home) const {
   if (instance.external_disks.empty()) return {};
   std::string why;
-  for (const Room& room : rooms_) {
+  for (const FreeCapacity& room : rooms_) {
     const HostView& host = *room.host;
-    if (host.id == home || !WorldIndex::answers(host) || !pool_rank(instance, host)) continue;
+    if (host.id == home || !StateIndex::answers(host) || !pool_rank(instance, host)) continue;
     const std::string problem = storage_problem(instance, host);
     if (problem.empty() || find_unreported(instance, host)) return {};
     if (why.empty()) why = host.name + " " + problem;
@@ -226,38 +226,38 @@ std::string Rooms::why_storage_binds(const Instance& instance, HostId home) cons
   return why;
 }
 
-void Rooms::take(HostId id, const Instance& instance) {
-  Room* room = of(id);
+void CapacityLedger::take(HostId id, const Instance& instance) {
+  FreeCapacity* room = of(id);
   if (!room) return;
   room->take(instance.memory_kib, instance.vcpus);
   neighbours_.put(id, instance);
 }
 
-void Rooms::give_back(HostId id, const Instance& instance) {
-  Room* room = of(id);
+void CapacityLedger::give_back(HostId id, const Instance& instance) {
+  FreeCapacity* room = of(id);
   if (!room) return;
   room->give_back(instance.memory_kib, instance.vcpus);
   neighbours_.remove(id, instance);
 }
 
-void Rooms::keep(HostId id, const Instance& instance) {
-  Room* room = of(id);
+void CapacityLedger::keep(HostId id, const Instance& instance) {
+  FreeCapacity* room = of(id);
   if (!room) return;
   kept_ = true;
   room->memory_kept_kib += instance.memory_kib;
   room->cpus_kept += instance.vcpus;
 }
 
-void Rooms::forget_kept() {
+void CapacityLedger::forget_kept() {
   if (!kept_) return;
   kept_ = false;
-  for (Room& room : rooms_) {
+  for (FreeCapacity& room : rooms_) {
     room.memory_kept_kib = 0;
     room.cpus_kept = 0;
   }
 }
 
-std::string cannot_take(const Room& room, const Instance& instance, bool beside_kept) {
+std::string cannot_take(const FreeCapacity& room, const Instance& instance, bool beside_kept) {
   const HostView& host = *room.host;
   if (const std::string problem = state_problem(host); !problem.empty()) return problem;
   if (const std::string problem = image_problem(host, instance.image); !problem.empty()) {
@@ -266,7 +266,8 @@ std::string cannot_take(const Room& room, const Instance& instance, bool beside_
   return cannot_take_with_image(room, instance, beside_kept);
 }
 
-std::string cannot_take_with_image(const Room& room, const Instance& instance, bool beside_kept) {
+std::string cannot_take_with_image(const FreeCapacity& room, const Instance& instance,
+                                   bool beside_kept) {
   const HostView& host = *room.host;
   if (const std::string problem = state_problem(host); !problem.empty()) return problem;
   if (const std::string problem = release_problem(host, instance); !problem.empty()) {
@@ -275,7 +276,7 @@ std::string cannot_take_with_image(const Room& room, const Instance& instance, b
   if (const std::string problem = network_problem(host, instance); !problem.empty()) {
     return problem;
   }
-  return room_problem(room, instance, beside_kept);
+  return capacity_problem(room, instance, beside_kept);
 }
 
 bool could_ever_take(const HostView& host, const Instance& instance) {
@@ -284,9 +285,9 @@ bool could_ever_take(const HostView& host, const Instance& instance) {
          instance.vcpus <= host.cpus_total;
 }
 
-std::vector<std::string> awaited(const Instance& instance, const Rooms& rooms) {
+std::vector<std::string> awaited(const Instance& instance, const CapacityLedger& rooms) {
   std::vector<std::string> names;
-  for (const Room& room : rooms.all()) {
+  for (const FreeCapacity& room : rooms.all()) {
     const bool open = state_problem(*room.host).empty() && closed(*room.host).empty();
     if (!open || !pool_rank(instance, *room.host)) continue;
     if (!has_answered(*room.host, instance.image)) names.push_back(room.host->name);
@@ -301,7 +302,8 @@ const Failure* failed_start(const std::vector<const Observed*>& tried, HostId ho
   return nullptr;
 }
 
-std::string refusal(const Wish& wish, const Rooms& rooms, const Room& room) {
+std::string refusal(const PlacementRequest& wish, const CapacityLedger& rooms,
+                    const FreeCapacity& room) {
   std::string why = closed(*room.host, &wish);
   // Storage comes before a missing base image or a lack of memory: fixing those would not help.
   const Instance& instance = *wish.instance;
@@ -320,15 +322,15 @@ std::string refusal(const Wish& wish, const Rooms& rooms, const Room& room) {
   return why;
 }
 
-Placement place(const Wish& wish, const Rooms& rooms) {
+Placement place(const PlacementRequest& wish, const CapacityLedger& rooms) {
   const Instance& instance = *wish.instance;
   Refusals refusals;
   for (const std::string& name : instance.pool) {
-    if (!is_of_site(name, rooms)) refusals.add(name, "is in its pool but no host of this site");
+    if (!is_of_cluster(name, rooms)) refusals.add(name, "is in its pool but no host of this site");
   }
-  const Room* best = nullptr;
+  const FreeCapacity* best = nullptr;
   Preference best_preference;
-  for (const Room& room : rooms.all()) {
+  for (const FreeCapacity& room : rooms.all()) {
     const auto rank = pool_rank(instance, *room.host);
     if (!rank) continue;
     const std::string why = refusal(wish, rooms, room);
@@ -354,11 +356,11 @@ Placement place(const Wish& wish, const Rooms& rooms) {
   return placement;
 }
 
-const HostView* place_copy(const Wish& wish, const Rooms& rooms) {
+const HostView* place_copy(const PlacementRequest& wish, const CapacityLedger& rooms) {
   const Instance& instance = *wish.instance;
   const HostView* best = nullptr;
   std::tuple<bool, bool, int, Preference> best_preference;
-  for (const Room& room : rooms.all()) {
+  for (const FreeCapacity& room : rooms.all()) {
     const HostView& host = *room.host;
     const auto rank = pool_rank(instance, host);
     if (!rank || host.outdated || host.images.contains(instance.image) ||
@@ -382,20 +384,20 @@ const HostView* place_copy(const Wish& wish, const Rooms& rooms) {
   return best;
 }
 
-const HostView* place_later(const Wish& wish, const Rooms& rooms) {
+const HostView* place_later(const PlacementRequest& wish, const CapacityLedger& rooms) {
   const Instance& instance = *wish.instance;
   const HostView* best = nullptr;
   std::tuple<bool, bool, Preference> best_preference;
-  for (const Room& room : rooms.all()) {
+  for (const FreeCapacity& room : rooms.all()) {
     const auto rank = pool_rank(instance, *room.host);
     if (!rank || !closed(*room.host, &wish).empty() || !could_ever_take(*room.host, instance) ||
         !rooms.storage_problem(instance, *room.host).empty() ||
         !rooms.neighbours().against(instance, room.host->id).empty()) {
       continue;
     }
-    const std::tuple<bool, bool, Preference> this_one{!room.host->images.contains(instance.image),
-                                                      !room_problem(room, instance, true).empty(),
-                                                      preference(wish, room, *rank)};
+    const std::tuple<bool, bool, Preference> this_one{
+        !room.host->images.contains(instance.image),
+        !capacity_problem(room, instance, true).empty(), preference(wish, room, *rank)};
     if (best && !(this_one < best_preference)) continue;
     best = room.host;
     best_preference = this_one;

@@ -15,7 +15,7 @@ namespace cierzo {
 
 // What is left of a host while a plan is made: what it reports as free, less what commands under
 // way and the actions planned so far will take.
-struct Room {
+struct FreeCapacity {
   const HostView* host = nullptr;
   std::uint64_t memory_free_kib = 0;
   int cpus_free = 0;
@@ -30,16 +30,16 @@ struct Room {
 };
 
 // The same host for a VM that was there: it may have of what the host keeps for itself.
-[[nodiscard]] Room for_return(Room room);
+[[nodiscard]] FreeCapacity for_return(FreeCapacity room);
 
 // Every host's room, in the order of world.hosts, and who has company there.
-class Rooms {
+class CapacityLedger {
  public:
-  Rooms(const World& world, const WorldIndex& index);
+  CapacityLedger(const ClusterState& cluster, const StateIndex& index);
 
-  [[nodiscard]] Room* of(HostId id);
-  [[nodiscard]] const std::vector<Room>& all() const { return rooms_; }
-  [[nodiscard]] const Neighbours& neighbours() const { return neighbours_; }
+  [[nodiscard]] FreeCapacity* of(HostId id);
+  [[nodiscard]] const std::vector<FreeCapacity>& all() const { return rooms_; }
+  [[nodiscard]] const Affinity& neighbours() const { return neighbours_; }
   [[nodiscard]] const DiskRecords& records() const { return records_; }
   [[nodiscard]] DiskRecords& records() { return records_; }
   // Why the host's storage rules the instance out; empty when it does not (same_storage.hpp).
@@ -55,15 +55,15 @@ class Rooms {
   void forget_kept();
 
  private:
-  Neighbours neighbours_;
+  Affinity neighbours_;
   DiskRecords records_;
-  std::vector<Room> rooms_;
+  std::vector<FreeCapacity> rooms_;
   std::unordered_map<std::uint32_t, std::size_t> by_id_;
   bool kept_ = false;
 };
 
 // What concerns one instance only.
-struct Wish {
+struct PlacementRequest {
   const Instance* instance = nullptr;
   const std::map<HostId, int>* siblings = nullptr;      // instances of its first role on each host
   const std::vector<const Observed*>* tried = nullptr;  // failed starts, by host
@@ -85,34 +85,37 @@ struct Placement {
 // those with the fewest instances of its role (an outage takes as few of them as can be); then the
 // pool's order of preference; then the one with the most memory free, the most CPUs, and the first
 // name.
-[[nodiscard]] Placement place(const Wish& wish, const Rooms& rooms);
+[[nodiscard]] Placement place(const PlacementRequest& wish, const CapacityLedger& rooms);
 
 // Why this host of its pool is not taken now, a rule of its role included; empty: it may be.
-[[nodiscard]] std::string refusal(const Wish& wish, const Rooms& rooms, const Room& room);
+[[nodiscard]] std::string refusal(const PlacementRequest& wish, const CapacityLedger& rooms,
+                                  const FreeCapacity& room);
 
 // The one host on which room is worth keeping for an instance that cannot start now: of those that
 // could take it if they were empty and had its image, one that has the image, then one that has the
 // room beside what is kept already, then as place() prefers. Nullptr: none ever could.
-[[nodiscard]] const HostView* place_later(const Wish& wish, const Rooms& rooms);
+[[nodiscard]] const HostView* place_later(const PlacementRequest& wish,
+                                          const CapacityLedger& rooms);
 
 // Where the image of an instance, which no host that could take it has, is to be copied to: of
 // those that could take it with the image one to which it is on its way, then one that gets no
 // other, then one where copying it has failed least, then as place() prefers. Nullptr: none could.
-[[nodiscard]] const HostView* place_copy(const Wish& wish, const Rooms& rooms);
+[[nodiscard]] const HostView* place_copy(const PlacementRequest& wish, const CapacityLedger& rooms);
 
 // Could this host take the instance if nothing ran there and it had the image?
 [[nodiscard]] bool could_ever_take(const HostView& host, const Instance& instance);
 
 // Why this host cannot take the instance now; empty: it can. Its pool is not looked at.
-[[nodiscard]] std::string cannot_take(const Room& room, const Instance& instance,
+[[nodiscard]] std::string cannot_take(const FreeCapacity& room, const Instance& instance,
                                       bool beside_kept = false);
 
 // Likewise, if it had the image.
-[[nodiscard]] std::string cannot_take_with_image(const Room& room, const Instance& instance,
+[[nodiscard]] std::string cannot_take_with_image(const FreeCapacity& room, const Instance& instance,
                                                  bool beside_kept = false);
 
 // Hosts of its pool that would take the instance but have not said yet whether they have its image.
-[[nodiscard]] std::vector<std::string> awaited(const Instance& instance, const Rooms& rooms);
+[[nodiscard]] std::vector<std::string> awaited(const Instance& instance,
+                                               const CapacityLedger& rooms);
 
 // What is known of copying an image to that host; nullptr: nothing.
 [[nodiscard]] const ImageCopy* copy_to(const HostView& host, const std::string& image);

@@ -41,7 +41,7 @@ bool is_apart(const Resource& resource, const RoleName& role, const RoleName& ot
 }
 
 // Has any machine this role: declared, or brought along by one that is?
-bool has_machines(const std::vector<Instance>& machines, const RoleName& role) {
+bool has_vms(const std::vector<Instance>& machines, const RoleName& role) {
   return std::any_of(machines.begin(), machines.end(), [&](const Instance& one) {
     return std::find(one.roles.begin(), one.roles.end(), role) != one.roles.end();
   });
@@ -101,7 +101,7 @@ void check_rules(const Resource& resource, const Type& type,
       } else if (is_apart(resource, role, other) || is_apart(resource, other, role)) {
         diagnostics.push_back(manifests::mistake(
             at, what, "is to be with " + other.value + " and apart from it: say one of the two"));
-      } else if (machines && !role_at.contains(other) && !has_machines(*machines, other)) {
+      } else if (machines && !role_at.contains(other) && !has_vms(*machines, other)) {
         diagnostics.push_back(manifests::mistake(at, what + ".with",
                                                  "there is no " + other.value +
                                                      " in this resource: declare one, or "

@@ -41,7 +41,7 @@ std::optional<std::string> read_text(const std::string& path, const Position& at
 
 // Why this is no public key; empty: it is one. Options may stand before it. Every one of OpenSSH's
 // keys begins with its length, which Base64 writes as AAAA.
-std::string_view key_mistake(std::string_view line) {
+std::string_view key_error(std::string_view line) {
   if (line.find("PRIVATE KEY") != line.npos) {
     return "is a private key: it stays where it is; give the public one (.pub)";
   }
@@ -94,7 +94,7 @@ class KeyReader {
   }
 
   void add(const std::string& key, const Position& at) {
-    if (const auto why = key_mistake(key); !why.empty()) return error(at, std::string(why));
+    if (const auto why = key_error(key); !why.empty()) return error(at, std::string(why));
     if (keys.size() == keys_max) {
       return error(at, "has more than 64 keys from here on");
     }

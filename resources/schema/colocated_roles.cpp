@@ -8,9 +8,10 @@ std::string names_of(const std::set<RoleName>& roles) {
   return text;
 }
 
-void check_apart(const Resource& resource, const Type& type,
-                 const std::map<RoleName, manifests::Position>& role_at, const std::string& prefix,
-                 std::vector<manifests::Diagnostic>& diagnostics) {
+void check_anti_affinity(const Resource& resource, const Type& type,
+                         const std::map<RoleName, manifests::Position>& role_at,
+                         const std::string& prefix,
+                         std::vector<manifests::Diagnostic>& diagnostics) {
   for (const std::set<RoleName>& apart : type.apart) {
     std::map<std::string, RoleName> taken;  // by address
     for (const RoleType& role : type.roles) {
@@ -28,7 +29,7 @@ void check_apart(const Resource& resource, const Type& type,
   }
 }
 
-void warn_of_shared_machines(const Resource& resource, const Type& type,
+void warn_of_colocated_roles(const Resource& resource, const Type& type,
                              const std::map<RoleName, manifests::Position>& role_at,
                              const std::string& prefix,
                              std::vector<manifests::Diagnostic>& diagnostics) {

@@ -15,13 +15,14 @@ namespace cierzo {
 [[nodiscard]] std::string names_of(const std::set<RoleName>& roles);  // "head, login"
 
 // Roles that the type wants on machines of their own.
-void check_apart(const Resource& resource, const Type& type,
-                 const std::map<RoleName, manifests::Position>& role_at, const std::string& prefix,
-                 std::vector<manifests::Diagnostic>& diagnostics);
+void check_anti_affinity(const Resource& resource, const Type& type,
+                         const std::map<RoleName, manifests::Position>& role_at,
+                         const std::string& prefix,
+                         std::vector<manifests::Diagnostic>& diagnostics);
 
 // One address in several roles is one VM with all of them. It may be meant, or be copied by
 // mistake; only where the type finds nothing in it nothing is said.
-void warn_of_shared_machines(const Resource& resource, const Type& type,
+void warn_of_colocated_roles(const Resource& resource, const Type& type,
                              const std::map<RoleName, manifests::Position>& role_at,
                              const std::string& prefix,
                              std::vector<manifests::Diagnostic>& diagnostics);

@@ -56,7 +56,7 @@ struct Machine {
   std::string place;
 };
 
-std::map<std::string, Machine> machines_of(const Claimant& claimant) {
+std::map<std::string, Machine> vms_of(const Claimant& claimant) {
   const Resource& resource = *claimant.resource;
   std::map<std::string, Machine> machines;  // by address
   auto all = resource.slots;
@@ -93,7 +93,7 @@ std::vector<std::string> conflicts(const std::vector<Claimant>& claimants) {
     }
     const auto first_mac = parse_mac(resource.first_mac);
     std::uint64_t slot = 0;
-    for (const auto& [address, machine] : machines_of(claimant)) {
+    for (const auto& [address, machine] : vms_of(claimant)) {
       const User user{machine.name, machine.place, places != nullptr, goes};
       // Two machines of one address would have one MAC, too: that says nothing new.
       if (!uses.claim(address, user) && !first_mac) continue;

@@ -40,7 +40,7 @@ bool contains(const List& list, std::string_view word) {
 }
 
 // A YAML scalar in double quotes, whatever the text is.
-std::string quoted(std::string_view text) {
+std::string yaml_quote(std::string_view text) {
   constexpr std::string_view hex = "0123456789abcdef";
   std::string out = "\"";
   for (const char c : text) {
@@ -60,7 +60,7 @@ std::string quoted(std::string_view text) {
 }
 
 std::string pair(std::string_view key, const std::string& value) {
-  return quoted(key) + ": " + value;
+  return yaml_quote(key) + ": " + value;
 }
 
 bool is_known(std::string_view field) {
@@ -150,7 +150,7 @@ class Opener {
     const auto* hash = std::get_if<Hash>(&entry.value.data);
     // What is given one address, `ip`, there is one of, always; with `ips` there are some, or none.
     const bool one = hash && manifests::find_entry(*hash, "ip") != nullptr;
-    std::string fields = pair("count", quoted(one ? "1" : "0.."));
+    std::string fields = pair("count", yaml_quote(one ? "1" : "0.."));
     if (!hash) rest.value = entry.value;
     for (const Entry& field : hash ? *hash : Hash{}) {
       if (std::holds_alternative<std::monostate>(field.value.data) && is_known(field.key)) continue;
@@ -196,7 +196,7 @@ class Opener {
       return {};
     }
     files_[file] = *said + (said->ends_with('\n') ? "" : "\n");
-    std::string made = pair("run", quoted(file));
+    std::string made = pair("run", yaml_quote(file));
     for (const Entry& more : hash ? *hash : Hash{}) {
       if (more.key == "run") continue;
       made += ", " + pair(more.key, scalar(more.value, where + "." + more.key));
@@ -263,7 +263,7 @@ class Opener {
     std::string names;
     const auto* array = std::get_if<Array>(&value.data);
     for (const Value& element : array ? *array : Array{value}) {
-      names += (names.empty() ? "" : ", ") + quoted(scalar_text(element).value_or(""));
+      names += (names.empty() ? "" : ", ") + yaml_quote(scalar_text(element).value_or(""));
     }
     return "[" + names + "]";
   }
@@ -271,7 +271,7 @@ class Opener {
   std::string scalar(const Value& value, const std::string& where) {
     const auto text = scalar_text(value);
     if (!text) error(value.at, where, "must be one value, got " + manifests::shown(value));
-    return quoted(text.value_or(""));
+    return yaml_quote(text.value_or(""));
   }
 
   // What read_type() says of "roles.store.check.every" stands in the manifest, as far as it can be

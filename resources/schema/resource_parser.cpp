@@ -74,12 +74,12 @@ class ResourceReader {
     }
     fill_defaults();
     check_layout();
-    check_apart(resource_, type_, role_at_, prefix_, diagnostics_);
+    check_anti_affinity(resource_, type_, role_at_, prefix_, diagnostics_);
     check_cardinality();
     check_most_of();
     check_rules(resource_, type_, role_at_, prefix_, diagnostics_);
     read_vms();
-    warn_of_shared_machines(resource_, type_, role_at_, prefix_, diagnostics_);
+    warn_of_colocated_roles(resource_, type_, role_at_, prefix_, diagnostics_);
     warn_of_images(resource_, type_, role_at_, prefix_, diagnostics_);
     warn_of_vms(resource_, type_, role_at_, prefix_, diagnostics_);
     places_.title = to_string(declaration_.at);
@@ -288,7 +288,7 @@ class ResourceReader {
     std::string reason;
     const auto text = read_file_(path, reason);
     if (!text) return error(entry.value.at, prefix_ + "vm_domain", path + ": " + reason);
-    const auto mistakes = template_mistakes(*text, path, prefix_ + "vm_domain");
+    const auto mistakes = template_errors(*text, path, prefix_ + "vm_domain");
     diagnostics_.insert(diagnostics_.end(), mistakes.begin(), mistakes.end());
     resource_.domain_template = *text;
   }

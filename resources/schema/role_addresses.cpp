@@ -245,7 +245,7 @@ class Reader {
     for (const Word& word : words) {
       const auto range = parse_range(word.text);
       if (!range) {
-        error(word.at, where_, std::string(range_mistake(word.text)) + ", got " + shown(word));
+        error(word.at, where_, std::string(range_error(word.text)) + ", got " + shown(word));
         continue;
       }
       // Of a range only the first that cannot be used is named.

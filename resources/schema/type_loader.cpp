@@ -10,7 +10,8 @@
 namespace cierzo {
 namespace fs = std::filesystem;
 
-std::map<std::string, std::string> read_type_folder(const std::string& folder, std::string& error) {
+std::map<std::string, std::string> read_type_directory(const std::string& folder,
+                                                       std::string& error) {
   std::map<std::string, std::string> files;
   std::size_t bytes = 0;
   std::error_code failed;
@@ -55,7 +56,7 @@ TypesRead load_types(const std::vector<std::string>& roots) {
     }
     for (const std::string& folder : folders) {
       std::string error;
-      const auto files = read_type_folder(folder, error);
+      const auto files = read_type_directory(folder, error);
       if (!error.empty()) {
         read.diagnostics.push_back(manifests::mistake({folder, 0, 0}, "type", error));
         const std::string name = fs::path(folder).filename().string();

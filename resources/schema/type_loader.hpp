@@ -15,8 +15,8 @@ inline constexpr std::size_t type_bytes_max = 256 * 1024;  // of all of them: th
 
 // The files of a folder, by name. Folders within it, hidden files and what is no regular file are
 // left out. Empty, with the reason in `error`, where it cannot be read or is too large.
-[[nodiscard]] std::map<std::string, std::string> read_type_folder(const std::string& folder,
-                                                                  std::string& error);
+[[nodiscard]] std::map<std::string, std::string> read_type_directory(const std::string& folder,
+                                                                     std::string& error);
 
 struct TypesRead {
   std::map<std::string, Type> types;  // By name; only those without mistakes.

@@ -16,12 +16,12 @@
 
 namespace cierzo {
 
-class ImageFolder {
+class ImageStore {
  public:
-  ImageFolder() = default;
-  ImageFolder(const ImageFolder&) = delete;
-  ImageFolder& operator=(const ImageFolder&) = delete;
-  virtual ~ImageFolder() = default;
+  ImageStore() = default;
+  ImageStore(const ImageStore&) = delete;
+  ImageStore& operator=(const ImageStore&) = delete;
+  virtual ~ImageStore() = default;
 
   // Reads on in those whose content is not known yet, for a few MiB. False: there are none.
   [[nodiscard]] virtual bool learn() = 0;

@@ -13,7 +13,7 @@ constexpr HostId nobody{};
 // A restore is canceled after this many failures, so that the VM starts on its current disk again.
 constexpr int restore_attempts = 3;
 
-bool answers(const HostView* host) { return host != nullptr && WorldIndex::answers(*host); }
+bool answers(const HostView* host) { return host != nullptr && StateIndex::answers(*host); }
 
 DiskRecord blank_record(const InstanceName& instance) {
   DiskRecord record;
@@ -37,8 +37,8 @@ bool has_run(const Observed& seen) {
 
 // True when the disk goes with a deleted resource. If the resource is declared again meanwhile, it
 // must not wait for that disk.
-bool is_being_erased(const World& world, const Observed& seen) {
-  return std::any_of(world.in_flight.begin(), world.in_flight.end(), [&](const InFlight& sent) {
+bool is_being_erased(const ClusterState& cluster, const Observed& seen) {
+  return std::any_of(cluster.in_flight.begin(), cluster.in_flight.end(), [&](const InFlight& sent) {
     if (sent.action.on != seen.host || sent.action.instance != seen.name) return false;
     const auto* stop = std::get_if<StopVm>(&sent.action.work);
     const auto* remove = std::get_if<RemoveDisk>(&sent.action.work);
@@ -59,8 +59,8 @@ const RetainedDisk* find_recorded_disk(const HostView& host, const DiskRecord& r
 
 // True when the instance may have run without a record: under a release that kept none, or before
 // the cluster was recovered from an older catalog.
-bool may_lack_record(const World& world, const DesiredResource& desired) {
-  const auto& recovered = world.recovered;
+bool may_lack_record(const ClusterState& cluster, const DesiredResource& desired) {
+  const auto& recovered = cluster.recovered;
   if (recovered && !recovered->settled.contains(desired.resource->name)) return true;
   const auto& roles = desired.type->roles;
   return std::any_of(roles.begin(), roles.end(),
@@ -96,15 +96,15 @@ const RetainedDisk* find_retained(const HostView* host, const std::string& id) {
 
 const DiskRecord& DiskRecords::of(const Instance& instance) const {
   static const DiskRecord blank;
-  if (!needs_record(instance) && !world_.disk_records.contains(instance.name)) return blank;
+  if (!needs_record(instance) && !cluster_.disk_records.contains(instance.name)) return blank;
   const auto [found, added] = records_.try_emplace(instance.name);
   if (added) found->second = derive(instance);
   return found->second;
 }
 
 DiskRecord DiskRecords::derive(const Instance& instance) const {
-  const auto stored = world_.disk_records.find(instance.name);
-  const bool is_stored = stored != world_.disk_records.end();
+  const auto stored = cluster_.disk_records.find(instance.name);
+  const bool is_stored = stored != cluster_.disk_records.end();
   DiskRecord record = is_stored ? stored->second : blank_record(instance.name);
   record.resource = instance.resource;
   apply_reports(instance, is_stored, record);
@@ -123,7 +123,7 @@ void DiskRecords::apply_reports(const Instance& instance, bool stored, DiskRecor
   for (const Observed* seen : reports) {
     const bool counts = writer_known || seen->presence != Presence::absent ||
                         seen->host == writer || seen->host == record.restore_host;
-    if (!counts || !has_run(*seen) || (!stored && is_being_erased(world_, *seen))) continue;
+    if (!counts || !has_run(*seen) || (!stored && is_being_erased(cluster_, *seen))) continue;
     if (!newest || seen->incarnation > newest->incarnation) newest = seen;
   }
   if (newest && (record.host == nobody || newest->incarnation > record.incarnation)) {
@@ -135,7 +135,7 @@ void DiskRecords::apply_reports(const Instance& instance, bool stored, DiskRecor
   }
   for (const Observed* seen : reports) {
     // Without a stored record, nobody has noted these steps before they were taken.
-    if (stored || seen->incarnation < record.incarnation || is_being_erased(world_, *seen))
+    if (stored || seen->incarnation < record.incarnation || is_being_erased(cluster_, *seen))
       continue;
     if (seen->leave.state == Leave::State::left) record.next_host = seen->leave.to;
     const bool paused = seen->presence != Presence::absent && seen->run == RunState::paused;
@@ -155,11 +155,11 @@ void DiskRecords::apply_reports(const Instance& instance, bool stored, DiskRecor
 void DiskRecords::end_finished_steps(DiskRecord& record) const {
   if (!record.restore.empty()) {
     const HostView* host = index_.host(record.restore_host);
-    const auto failure = world_.action_failures.find(
+    const auto failure = cluster_.action_failures.find(
         action_key(record.instance, record.restore_host, RestoreDisk{record.restore, {}}));
     const bool failed =
         host == nullptr || host->state == HostState::lost ||
-        (failure != world_.action_failures.end() && failure->second.count >= restore_attempts);
+        (failure != cluster_.action_failures.end() && failure->second.count >= restore_attempts);
     const bool done = answers(host) && !find_retained(host, record.restore);
     if (failed || (done && !index_.in_flight(record.instance))) {
       record.restore.clear();
@@ -216,12 +216,12 @@ std::vector<DiskRecord> DiskRecords::changes() const {
   std::set<InstanceName> compared;
   const auto compare = [&](const DiskRecord& record) {
     if (record.instance.value.empty() || !compared.insert(record.instance).second) return;
-    const auto stored = world_.disk_records.find(record.instance);
-    const bool is_stored = stored != world_.disk_records.end();
+    const auto stored = cluster_.disk_records.find(record.instance);
+    const bool is_stored = stored != cluster_.disk_records.end();
     if (is_stored ? stored->second != record : !is_blank(record)) changed.push_back(record);
   };
   std::set<ResourceName> deleted;
-  for (const DesiredResource& desired : world_.desired) {
+  for (const DesiredResource& desired : cluster_.desired) {
     if (desired.resource->ensure == Ensure::absent) {
       deleted.insert(desired.resource->name);
       continue;
@@ -231,8 +231,8 @@ std::vector<DiskRecord> DiskRecords::changes() const {
       if (of(surplus).instance == name) compare(derive_surplus(of(surplus), true));
     }
   }
-  for (const auto& [name, record] : world_.disk_records) {
-    if (compared.contains(name) || world_.unreadable.contains(record.resource)) continue;
+  for (const auto& [name, record] : cluster_.disk_records) {
+    if (compared.contains(name) || cluster_.unreadable.contains(record.resource)) continue;
     compare(deleted.contains(record.resource) ? blank_record(name) : derive_surplus(record, false));
   }
   return changed;
@@ -256,7 +256,7 @@ std::string DiskRecords::find_other_writer(const Instance& instance, const HostV
   if (instance.external_disks.empty()) return {};
   if (!writers_) {
     writers_.emplace();
-    for (const DesiredResource& desired : world_.desired) {
+    for (const DesiredResource& desired : cluster_.desired) {
       const bool wanted = desired.resource->ensure != Ensure::absent;
       for (const Instance& other : desired.instances) add_writer(other, wanted);
       for (const auto& [name, surplus] : desired.idle) add_writer(surplus, false);
@@ -276,7 +276,7 @@ std::string DiskRecords::find_other_writer(const Instance& instance, const HostV
   return {};
 }
 
-std::optional<AwaitedDisk> find_awaited_disk(const World& world, const WorldIndex& index,
+std::optional<AwaitedDisk> find_awaited_disk(const ClusterState& cluster, const StateIndex& index,
                                              const DesiredResource& desired,
                                              const Instance& instance, const DiskRecord& record,
                                              const Copies& copies) {
@@ -290,7 +290,7 @@ std::optional<AwaitedDisk> find_awaited_disk(const World& world, const WorldInde
   }
   if (record.abandoned) return std::nullopt;
   if (record.host == nobody) {
-    if (!copies.lost || copies.lost->inventory_known || !may_lack_record(world, desired)) {
+    if (!copies.lost || copies.lost->inventory_known || !may_lack_record(cluster, desired)) {
       return std::nullopt;
     }
     return AwaitedDisk{"its disk may be on " + describe_host(copies.lost), copies.lost->id};

@@ -15,7 +15,8 @@ namespace cierzo {
 // belongs to one thread.
 class DiskRecords {
  public:
-  DiskRecords(const World& world, const WorldIndex& index) : world_(world), index_(index) {}
+  DiskRecords(const ClusterState& cluster, const StateIndex& index)
+      : cluster_(cluster), index_(index) {}
 
   // The record of a declared instance. It is blank when the instance needs none.
   [[nodiscard]] const DiskRecord& of(const Instance& instance) const;
@@ -43,8 +44,8 @@ class DiskRecords {
   void end_finished_steps(DiskRecord& record) const;
   void add_writer(const Instance& instance, bool wanted) const;
 
-  const World& world_;
-  const WorldIndex& index_;
+  const ClusterState& cluster_;
+  const StateIndex& index_;
   mutable std::map<InstanceName, DiskRecord> records_;
   mutable std::optional<std::multimap<std::string, Writer>> writers_;  // By storage identity.
 };
@@ -71,7 +72,7 @@ struct AwaitedDisk {
 // The disk that the instance must wait for; none when it may start on the newest of `copies.disks`,
 // or on an empty disk if there is none.
 [[nodiscard]] std::optional<AwaitedDisk> find_awaited_disk(
-    const World& world, const WorldIndex& index, const DesiredResource& desired,
+    const ClusterState& cluster, const StateIndex& index, const DesiredResource& desired,
     const Instance& instance, const DiskRecord& record, const Copies& copies);
 
 }  // namespace cierzo

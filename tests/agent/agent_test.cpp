@@ -25,12 +25,12 @@ class MemoryStore : public Store {
 };
 
 // Knows whether somebody would be called.
-class WatchedProvider : public SimulatedProvider {
+class WatchedProvider : public FakeProvider {
  public:
-  using SimulatedProvider::SimulatedProvider;
+  using FakeProvider::FakeProvider;
   void listen(std::function<void(DomainEvent)> listener) override {
     listened = listener != nullptr;
-    SimulatedProvider::listen(std::move(listener));
+    FakeProvider::listen(std::move(listener));
   }
   bool listened = false;
 };

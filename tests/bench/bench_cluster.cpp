@@ -53,13 +53,13 @@ class Bench {
 
   Measured idle() {
     const HostId leader = *site_.leader();
-    const Site::Traffic before = site_.traffic(leader);
+    const Simulator::Traffic before = site_.traffic(leader);
     counted_ = leader;
     wire_ = {};
     result_ = {};
     site_.run_for(measured);
     counted_ = HostId{0};
-    const Site::Traffic after = site_.traffic(leader);
+    const Simulator::Traffic after = site_.traffic(leader);
     const double seconds = std::chrono::duration<double>(measured).count();
     const auto ms = [seconds](Duration time) {
       return std::chrono::duration<double, std::milli>(time).count() / seconds;
@@ -74,8 +74,8 @@ class Bench {
   }
 
  private:
-  SiteOptions options(unsigned hosts, unsigned voters) {
-    SiteOptions made;
+  ClusterOptions options(unsigned hosts, unsigned voters) {
+    ClusterOptions made;
     made.hosts = hosts;
     made.voters = voters;
     made.measure_cpu = true;
@@ -106,7 +106,7 @@ class Bench {
   HostId counted_{0};
   Measured result_;
   Duration wire_{}, aside_{};
-  Site site_;
+  Simulator site_;
 };
 
 unsigned option(int argc, char** argv, const std::string& name, unsigned otherwise) {

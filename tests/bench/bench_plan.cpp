@@ -79,7 +79,7 @@ HostView host(std::uint32_t number) {
 // As a host reports it when everything that was wanted has been done.
 Observed running(const DesiredResource& desired, std::size_t which, HostId on) {
   const Instance& instance = desired.instances[which];
-  const Wanted& wanted = desired.wanted[which];
+  const DesiredDigests& wanted = desired.wanted[which];
   Observed seen;
   seen.name = instance.name;
   seen.host = on;
@@ -100,55 +100,55 @@ Observed running(const DesiredResource& desired, std::size_t which, HostId on) {
   return seen;
 }
 
-World converged_site(int instance_count) {
+ClusterState converged_site(int instance_count) {
   const auto type = shop_type();
-  World world;
-  world.now = now;
-  for (std::uint32_t i = 1; i <= host_count; ++i) world.hosts.push_back(host(i));
+  ClusterState cluster;
+  cluster.now = now;
+  for (std::uint32_t i = 1; i <= host_count; ++i) cluster.hosts.push_back(host(i));
   std::uint32_t next = 0;
   for (int i = 0; i < instance_count / instances_of_a_resource; ++i) {
-    world.desired.push_back(make_desired(shop(*type, i), type));
-    const DesiredResource& desired = world.desired.back();
+    cluster.desired.push_back(make_desired(shop(*type, i), type));
+    const DesiredResource& desired = cluster.desired.back();
     for (std::size_t which = 0; which < desired.instances.size(); ++which) {
-      world.observed.push_back(running(desired, which, HostId{next++ % host_count + 1}));
+      cluster.observed.push_back(running(desired, which, HostId{next++ % host_count + 1}));
     }
   }
   // Otherwise something else would be measured than what is written above.
-  const Plan nothing = plan(world);
-  if (world.observed.size() != static_cast<std::size_t>(instance_count) ||
+  const Plan nothing = plan(cluster);
+  if (cluster.observed.size() != static_cast<std::size_t>(instance_count) ||
       !nothing.actions.empty() || !nothing.blocked.empty()) {
     give_up("the site is not converged: " + std::to_string(nothing.actions.size()) + " actions, " +
             std::to_string(nothing.blocked.size()) + " blocked");
   }
-  return world;
+  return cluster;
 }
 
 void plan_converged(benchmark::State& state) {
-  const World world = converged_site(static_cast<int>(state.range(0)));
-  for (auto _ : state) benchmark::DoNotOptimize(plan(world));
+  const ClusterState cluster = converged_site(static_cast<int>(state.range(0)));
+  for (auto _ : state) benchmark::DoNotOptimize(plan(cluster));
   state.SetItemsProcessed(state.iterations() * state.range(0));
 }
 BENCHMARK(plan_converged)->Arg(1'000)->Arg(10'000)->Arg(100'000)->Unit(benchmark::kMillisecond);
 
 void status_converged(benchmark::State& state) {
-  const World world = converged_site(static_cast<int>(state.range(0)));
-  const Plan made = plan(world);
-  for (auto _ : state) benchmark::DoNotOptimize(status(world, made));
+  const ClusterState cluster = converged_site(static_cast<int>(state.range(0)));
+  const Plan made = plan(cluster);
+  for (auto _ : state) benchmark::DoNotOptimize(status(cluster, made));
   state.SetItemsProcessed(state.iterations() * state.range(0));
 }
 BENCHMARK(status_converged)->Arg(1'000)->Arg(10'000)->Arg(100'000)->Unit(benchmark::kMillisecond);
 
 // Twenty hosts have come back empty. A leader that does this hears nobody meanwhile.
 void rebalance_uneven(benchmark::State& state) {
-  World world = converged_site(static_cast<int>(state.range(0)));
-  for (Observed& seen : world.observed) {
+  ClusterState cluster = converged_site(static_cast<int>(state.range(0)));
+  for (Observed& seen : cluster.observed) {
     if (seen.host.value <= 20) seen.host.value += 20;
   }
-  for (HostView& host : world.hosts) {
+  for (HostView& host : cluster.hosts) {
     if (host.id.value > 20) host.memory_free_kib /= 2;
   }
   std::size_t moves = 0;
-  for (auto _ : state) moves = rebalance(world).size();
+  for (auto _ : state) moves = rebalance(cluster).size();
   if (moves == 0) give_up("nothing would move");
   state.counters["moves"] = static_cast<double>(moves);
 }

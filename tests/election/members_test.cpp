@@ -85,12 +85,12 @@ TEST(MembersChangeTest, AnotherMachineDoesNotSpeakForTheOneBefore) {
 
 TEST(MembersChangeTest, OneVoterChangesAtATime) {
   const Members three(voters({1, 2, 3}));
-  EXPECT_TRUE(mistakes_of_change(three, voters({1, 2, 3, 4})).empty());
-  EXPECT_TRUE(mistakes_of_change(three, voters({1, 2})).empty());
-  EXPECT_TRUE(mistakes_of_change(three, voters({1, 2, 4})).empty()) << "one for another";
-  EXPECT_FALSE(mistakes_of_change(three, voters({1, 2, 3, 4, 5})).empty());
-  EXPECT_FALSE(mistakes_of_change(three, voters({1, 4, 5})).empty());
-  EXPECT_FALSE(mistakes_of_change(Members(voters({1})), {}).empty()) << "the last one";
+  EXPECT_TRUE(errors_of_change(three, voters({1, 2, 3, 4})).empty());
+  EXPECT_TRUE(errors_of_change(three, voters({1, 2})).empty());
+  EXPECT_TRUE(errors_of_change(three, voters({1, 2, 4})).empty()) << "one for another";
+  EXPECT_FALSE(errors_of_change(three, voters({1, 2, 3, 4, 5})).empty());
+  EXPECT_FALSE(errors_of_change(three, voters({1, 4, 5})).empty());
+  EXPECT_FALSE(errors_of_change(Members(voters({1})), {}).empty()) << "the last one";
 }
 
 TEST(MembersChangeTest, HostsWithoutAVoteComeAndGoAtOnce) {

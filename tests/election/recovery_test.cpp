@@ -78,7 +78,7 @@ TEST(RecoveryTest, KeepsWitnessesAsSuchAndForgetsWhatWasSettledBefore) {
   const auto one = node(n1, Members(members), {{settled_key("shop"), ""}, {held_key(n2), "run"}});
   ASSERT_EQ(one->recovery_refused(later, {n2}), std::nullopt);
   (void)one->recover(later, Recovery{"new", members, {n2}});
-  EXPECT_TRUE(one->has_authority(later)) << "it votes alone";
+  EXPECT_TRUE(one->has_leader_lease(later)) << "it votes alone";
   const Members now = one->members();
   EXPECT_EQ(now.voters(), std::vector<HostId>{n1});
   ASSERT_NE(now.find(n3), nullptr);
@@ -200,8 +200,8 @@ TEST(BeatTest, TheNewestOfTheLeaderIsKnownAndItsAgeToTheLeaderAlone) {
 
   auto leads = node(n1, Members(voters({1})));
   Time now = later;
-  for (int i = 0; i < 100 && !leads->has_authority(now); ++i) (void)leads->tick(now += 100ms);
-  ASSERT_TRUE(leads->has_authority(now));
+  for (int i = 0; i < 100 && !leads->has_leader_lease(now); ++i) (void)leads->tick(now += 100ms);
+  ASSERT_TRUE(leads->has_leader_lease(now));
   const Term own = *leads->leader();
   EXPECT_FALSE(leads->newest_beat());
   EXPECT_EQ(leads->age_of({own, now - 3s}, now), Duration(3s));
@@ -245,7 +245,7 @@ TEST(RecoveryTest, WhoIsCalledWhileLedIgnoresThatSiteForGood) {
   ASSERT_TRUE(told.persist.record) << "before anything else happens";
   EXPECT_EQ(told.persist.record->rivals, std::vector<std::string>{"new"});
   EXPECT_TRUE(std::any_of(told.facts.begin(), told.facts.end(), [](const Fact& fact) {
-    return std::holds_alternative<RivalSite>(fact);
+    return std::holds_alternative<RivalCluster>(fact);
   }));
   EXPECT_TRUE(led->is_rival(n3, now));
   EXPECT_FALSE(led->is_rival(n1, now));

@@ -23,7 +23,7 @@ Members voters(std::uint32_t count) {
 
 TEST(AuthorityTest, RunsFromTheSendingOfTheNewestThatAMajorityGranted) {
   const Members five = voters(5);
-  Authority authority(five, n1);
+  LeaderLease authority(five, n1);
   authority.sent(0, 1s, default_timing());
   authority.granted(n2, 0);
   EXPECT_EQ(authority.until(), 0s) << "two of five";
@@ -38,7 +38,7 @@ TEST(AuthorityTest, RunsFromTheSendingOfTheNewestThatAMajorityGranted) {
 
 TEST(AuthorityTest, CountsAVoterOnceAndNobodyElse) {
   const Members three = voters(3);
-  Authority authority(three, n1);
+  LeaderLease authority(three, n1);
   authority.sent(0, 1s, default_timing());
   authority.granted(n1, 0);
   authority.granted(n5, 0);
@@ -49,7 +49,7 @@ TEST(AuthorityTest, CountsAVoterOnceAndNobodyElse) {
 
 TEST(AuthorityTest, KnowsWhatItWouldBeWithoutAVoter) {
   const Members three = voters(3);
-  Authority authority(three, n1);
+  LeaderLease authority(three, n1);
   authority.sent(0, 1s, default_timing());
   authority.granted(n2, 0);
   EXPECT_EQ(authority.until_without(n3), 1s + 495ms);
@@ -58,7 +58,7 @@ TEST(AuthorityTest, KnowsWhatItWouldBeWithoutAVoter) {
 
 class PermitHolderTest : public testing::Test {
  protected:
-  PermitHolder holder{"boot", 0s, Term{}, 0};
+  HostLease holder{"boot", 0s, Term{}, 0};
   void hear(Term term, std::optional<BootTime> echo, Time now) {
     holder.hear(term, echo, 2s, now, {});
   }
@@ -100,7 +100,7 @@ TEST_F(PermitHolderTest, EachUnbrokenStretchHasANumber) {
   EXPECT_EQ(holder.spell(13s), 0U) << "it has ended";
   hear(t1, BootTime{"boot", 13s}, 13s);
   EXPECT_EQ(holder.spell(13s), 2U);
-  PermitHolder restarted{"boot", 0s, t1, holder.interruptions()};
+  HostLease restarted{"boot", 0s, t1, holder.interruptions()};
   restarted.hear(t1, BootTime{"boot", 14s}, 2s, 14s, {});
   EXPECT_EQ(restarted.spell(14s), 3U) << "a restart is an interruption";
 }
@@ -116,17 +116,17 @@ TEST_F(PermitHolderTest, LoweringNeverRaises) {
 class PermitLedgerTest : public testing::Test {
  protected:
   PermitLedgerTest() { ledger.begin(n4, 102s); }
-  HostStatus status(Time now, const Marks& marks) {
+  HostStatus status(Time now, const FencingRecords& marks) {
     return ledger.status(n4, now, timing, marks, {});
   }
   Liveness at(Time now, bool held = false) {
     return status(now, {term, held, std::nullopt}).liveness;
   }
-  Marks confirmed(std::uint64_t seq, bool held = false) {
-    return {term, held, encode(LostMark{false, term, seq, "b", "s"})};
+  FencingRecords confirmed(std::uint64_t seq, bool held = false) {
+    return {term, held, encode(FencingRecord{false, term, seq, "b", "s"})};
   }
-  Marks fenced(std::uint64_t seq) {
-    return {term, false, encode(LostMark{true, term, seq, "b", "s"})};
+  FencingRecords fenced(std::uint64_t seq) {
+    return {term, false, encode(FencingRecord{true, term, seq, "b", "s"})};
   }
 
   Time at_bound() { return status(110s, {term, false, std::nullopt}).bound; }
@@ -138,7 +138,7 @@ class PermitLedgerTest : public testing::Test {
   }
   Timing timing = default_timing();
   Term term{4, n1};
-  PermitLedger ledger;
+  HostLeaseLedger ledger;
 };
 
 TEST_F(PermitLedgerTest, ASilentHostHasTheBoundOfRule15) {
@@ -160,8 +160,8 @@ TEST_F(PermitLedgerTest, AConfirmedLossIsProofButNoShortcut) {
   EXPECT_EQ(status(112s + 69ms, confirmed(7)).liveness, Liveness::suspect);
   const HostStatus lost = status(112s + 71ms, confirmed(7));
   EXPECT_EQ(lost.liveness, Liveness::lost);
-  ASSERT_TRUE(lost.lost_mark);
-  EXPECT_EQ(lost.lost_mark->boot, "b");
+  ASSERT_TRUE(lost.fencing_record);
+  EXPECT_EQ(lost.fencing_record->boot, "b");
 }
 
 TEST_F(PermitLedgerTest, AConfirmedLossEndsHeld) {
@@ -183,41 +183,41 @@ TEST_F(PermitLedgerTest, AFencedHostIsLostAtOnce) {
 // command before that is written down.
 TEST_F(PermitLedgerTest, AMarkIsVoidOnceItsHostIsHeardAgain) {
   EXPECT_TRUE(hear(110s, 7, "b"));
-  EXPECT_TRUE(status(120s, confirmed(7)).lost_mark.has_value());
+  EXPECT_TRUE(status(120s, confirmed(7)).fencing_record.has_value());
   EXPECT_TRUE(hear(121s, 8, "c"));
   for (const Time later : {121s, 125s, 500s}) {
-    EXPECT_FALSE(status(later, confirmed(7)).lost_mark) << later.count();
-    EXPECT_FALSE(status(later, fenced(7)).lost_mark) << later.count();
+    EXPECT_FALSE(status(later, confirmed(7)).fencing_record) << later.count();
+    EXPECT_FALSE(status(later, fenced(7)).fencing_record) << later.count();
     EXPECT_TRUE(status(later, confirmed(7)).marked) << later.count();
   }
   // One of an earlier leader's term, about what this one has heard itself.
-  const Marks earlier{term, false, encode(LostMark{false, {3, n2}, 900, "b", "s"})};
-  EXPECT_FALSE(status(500s, earlier).lost_mark);
+  const FencingRecords earlier{term, false, encode(FencingRecord{false, {3, n2}, 900, "b", "s"})};
+  EXPECT_FALSE(status(500s, earlier).fencing_record);
 }
 
 TEST_F(PermitLedgerTest, AMarkThatCannotBeReadProvesNothing) {
   for (const char* text : {"", "confirmed", "confirmed term=1 seq=1", "confirmed term=1.1 seq=x",
                            "perhaps term=1.1 seq=1 boot=b state=s"}) {
     const HostStatus found = status(500s, {term, true, text});
-    EXPECT_FALSE(found.lost_mark) << text;
+    EXPECT_FALSE(found.fencing_record) << text;
     EXPECT_EQ(found.liveness, Liveness::held) << text;
   }
-  const LostMark mark{true, {7, n2}, 12, "boot-id", "state-id"};
-  EXPECT_EQ(decode_lost_mark(encode(mark)), mark);
-  const LostMark unknown{false, {7, n2}, 0, "", ""};
-  EXPECT_EQ(decode_lost_mark(encode(unknown)), unknown);
-  const LostMark braked{false, {7, n2}, 12, "boot-id", "state-id", true};
-  EXPECT_EQ(decode_lost_mark(encode(braked)), braked);
-  const LostMark added{false, {}, 0, "", "", false, true};
-  EXPECT_EQ(decode_lost_mark(encode(added)), added);
+  const FencingRecord mark{true, {7, n2}, 12, "boot-id", "state-id"};
+  EXPECT_EQ(decode_fencing_record(encode(mark)), mark);
+  const FencingRecord unknown{false, {7, n2}, 0, "", ""};
+  EXPECT_EQ(decode_fencing_record(encode(unknown)), unknown);
+  const FencingRecord braked{false, {7, n2}, 12, "boot-id", "state-id", true};
+  EXPECT_EQ(decode_fencing_record(encode(braked)), braked);
+  const FencingRecord added{false, {}, 0, "", "", false, true};
+  EXPECT_EQ(decode_fencing_record(encode(added)), added);
 }
 
 // Rule 22: after a recovery others may lead it, in the site that it has not left.
 TEST_F(PermitLedgerTest, AHostThatHasNotJoinedTheRecoveredSiteIsUnknownHoweverLong) {
-  Marks marks{term, true, std::nullopt, true};
+  FencingRecords marks{term, true, std::nullopt, true};
   EXPECT_EQ(status(500s, marks).liveness, Liveness::suspect);
   EXPECT_TRUE(status(500s, marks).unjoined);
-  marks.lost = encode(LostMark{});
+  marks.lost = encode(FencingRecord{});
   EXPECT_EQ(status(500s, marks).liveness, Liveness::lost) << "an administrator's word ends it";
   marks.lost.reset();
   marks.held = false;
@@ -279,7 +279,7 @@ class RoundTest : public testing::Test {
   }
   Members members = voters(5);
   Timing timing = default_timing();
-  Patience patience;
+  ElectionTimeouts patience;
 };
 
 TEST_F(RoundTest, WaitsForLowerIdsAndAMajority) {
@@ -338,7 +338,7 @@ TEST_F(CommandTest, IsRefusedForEveryReasonOfRule17) {
   EXPECT_EQ(judge_at_receipt(header, other), CommandVerdict::no_permit)
       << "its term has given none yet";
   other = context;
-  other.permit_valid = false;
+  other.host_lease_valid = false;
   EXPECT_EQ(judge_at_begin(header, other), CommandVerdict::no_permit);
   other = context;
   other.permit_spell = 2;

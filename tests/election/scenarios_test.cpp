@@ -61,7 +61,7 @@ class Story {
       options.members.push_back({HostId{id}, "node" + std::to_string(id), id <= voters});
       if (id > voters + others) options.spares.insert(HostId{id});
     }
-    world_ = std::make_unique<World>(options);
+    world_ = std::make_unique<SimulatedNetwork>(options);
     world_->on_fact = [this](HostId host, const Fact& fact) { log(host, fact); };
     if (command.option("start", "all") == "all")
       for (const Member& member : options.members) world_->start_agent(member.id);
@@ -69,7 +69,7 @@ class Story {
   }
 
   void log(HostId host, const Fact& fact) {
-    if (std::holds_alternative<HostHeard>(fact) || std::holds_alternative<AuthorityBegan>(fact))
+    if (std::holds_alternative<HostHeard>(fact) || std::holds_alternative<LeaderLeaseBegan>(fact))
       return;
     if (const auto* changed = std::get_if<LeaderChanged>(&fact))
       if (changed->leader && changed->leader->owner == host) return;
@@ -98,13 +98,13 @@ class Story {
       }
       const Node& node = world_->node(member.id);
       const auto leader = node.leader();
-      text += node.role() == Role::stateless     ? "no state"
-              : world_->has_authority(member.id) ? "leads"
+      text += node.role() == Role::stateless        ? "no state"
+              : world_->has_leader_lease(member.id) ? "leads"
               : leader ? "follows node" + std::to_string(leader->owner.value)
                        : "no leader: " +
                              to_string(node.shortage(world_->clock(member.id)), node.members());
-      text +=
-          node.permit_valid(world_->clock(member.id)) ? ", has a permit\n" : ", has no permit\n";
+      text += node.host_lease_valid(world_->clock(member.id)) ? ", has a permit\n"
+                                                              : ", has no permit\n";
     }
     return text;
   }
@@ -175,7 +175,7 @@ class Story {
     throw std::runtime_error("a time is 20ms or 5s, not " + text);
   }
 
-  std::unique_ptr<World> world_;
+  std::unique_ptr<SimulatedNetwork> world_;
   std::string log_;
 };
 

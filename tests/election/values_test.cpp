@@ -14,10 +14,10 @@ TEST(MembersTest, AMajorityIsMoreThanHalfOfTheVoters) {
   const std::vector<std::size_t> majority{1, 2, 2, 3, 3, 4, 4, 5, 5};
   for (std::uint32_t id = 1; id <= 9; ++id) {
     members.push_back({HostId{id}, "node", true});
-    EXPECT_EQ(majority_of(Members(members).voters().size()), majority[id - 1]) << id << " voters";
+    EXPECT_EQ(quorum_of(Members(members).voters().size()), majority[id - 1]) << id << " voters";
   }
   members.push_back({HostId{10}, "other", false});
-  EXPECT_EQ(majority_of(Members(members).voters().size()), 5U)
+  EXPECT_EQ(quorum_of(Members(members).voters().size()), 5U)
       << "a host without a vote does not count";
 }
 

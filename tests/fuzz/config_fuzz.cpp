@@ -31,7 +31,7 @@ void check_config(const Config& config) {
   for (const HostConfig& host : config.hosts) {
     check(host.id.value != 0 && !host.name.empty(), "an id and a name");
     check(endpoint_of(host.address).has_value(), "an address");
-    check(!key_mistake(host.key), "a key");
+    check(!key_error(host.key), "a key");
     if (host.voter) ++voters;
     if (host.id == config.self) self = &host;
   }

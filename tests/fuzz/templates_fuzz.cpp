@@ -11,7 +11,7 @@
 extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size) {
   using namespace cierzo;
   const std::string text(reinterpret_cast<const char*>(data), size);
-  if (text.empty() || !template_mistakes(text, "t", "vm_domain").empty()) return 0;
+  if (text.empty() || !template_errors(text, "t", "vm_domain").empty()) return 0;
   DomainInput input;
   input.instance.name.value = "a-server-1";
   input.instance.mac = "52:54:00:00:00:01";

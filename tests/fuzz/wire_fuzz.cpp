@@ -70,6 +70,6 @@ extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size
   const auto as_text = [](const auto& value) { return election::encode(value); };
   check_entry(bytes, "members", election::decode_members, as_text);
   check_entry(bytes, "timing", election::decode_timing, as_text);
-  check_entry(bytes, "lost mark", election::decode_lost_mark, as_text);
+  check_entry(bytes, "lost mark", election::decode_fencing_record, as_text);
   return 0;
 }

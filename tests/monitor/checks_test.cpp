@@ -13,8 +13,8 @@ using Kind = Checks::Result::Kind;
 const RoleName server{"server"};
 const std::set<RoleName> configured{server};
 
-Attend attend_server(int failures) {
-  Attend attend;
+SetHealthChecks attend_server(int failures) {
+  SetHealthChecks attend;
   attend.digest = "d1";
   RoleCheck check;
   check.role = server;
@@ -46,7 +46,7 @@ TEST(Checks, AreNotRunBeforeTheirServiceWasStarted) {
 
 TEST(Checks, GiveAServiceThatItsGuestStartsTimeToComeUp) {
   Checks checks;
-  Attend attend = attend_server(1);
+  SetHealthChecks attend = attend_server(1);
   attend.checks.front().without_start = true;
   checks.attend(attend, 0s);
   EXPECT_EQ(checks.roles_without_start(), configured);
@@ -221,7 +221,7 @@ TEST(Checks, KeepTheirHistoryWhenTheyAreChanged) {
   Checks checks;
   checks.attend(attend_server(3), 0s);
   run_once(checks, Kind::passed, 0s);
-  Attend changed = attend_server(2);
+  SetHealthChecks changed = attend_server(2);
   changed.digest = "d2";
   checks.attend(changed, 1s);
   EXPECT_EQ(checks.digest(), "d2");

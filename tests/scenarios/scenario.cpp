@@ -70,8 +70,8 @@ std::set<HostId> hosts_of(const std::string& names) {
 }
 
 // Without faults of its own, and the same every time: what is told must not depend on luck.
-SiteOptions options_of(const test::Command& command) {
-  SiteOptions options;
+ClusterOptions options_of(const test::Command& command) {
+  ClusterOptions options;
   options.hosts = number(command, "hosts", "3");
   options.voters = number(command, "voters", command.option("hosts", "3"));
   if (command.option("timing") == "fast") options.timing = election::fast_timing();
@@ -123,12 +123,12 @@ std::string Scenario::do_command(const test::Command& command) {
     for (std::string name; std::getline(names, name, ',');) {
       images[name] = command.option("content", "1");
     }
-    site_->provider(host(command.words.at(0))).image_folder().set(images);
+    site_->provider(host(command.words.at(0))).image_store().set(images);
     return taken();
   }
   if (command.verb == "spoil-images" || command.verb == "mend-images") {
     const bool spoilt = command.verb == "spoil-images";
-    site_->provider(host(command.words.at(0))).image_folder().set_corrupt(spoilt);
+    site_->provider(host(command.words.at(0))).image_store().set_corrupt(spoilt);
     return taken();
   }
   if (command.verb == "ignore-power-button") {
@@ -174,9 +174,9 @@ std::string Scenario::manifest(const std::string& name) const {
 
 std::string Scenario::begin(const test::Command& command) {
   stateful_ = command.option("stateful") != "no";
-  SiteOptions options = options_of(command);
+  ClusterOptions options = options_of(command);
   options.on_event = [this](Time now, const api::EventRow& event) { told(now, event); };
-  site_ = std::make_unique<Site>(std::move(options));
+  site_ = std::make_unique<Simulator>(std::move(options));
   if (const std::string small = command.option("small"); !small.empty()) {
     site_->provider(host(small)).add_foreign_domain(1ULL << 40, 0);
   }
@@ -356,7 +356,7 @@ HostId Scenario::asked(const test::Command& command) const {
   throw std::runtime_error("no agent runs");
 }
 
-std::string Scenario::answer_of(const Site::Reply& reply, const std::string& verb) {
+std::string Scenario::answer_of(const Simulator::Reply& reply, const std::string& verb) {
   const bool answered = site_->run_until([&] { return reply->has_value(); }, answer_limit);
   const std::string log = taken();
   if (!answered) return log + "  " + verb + " failed: no answer\n";
@@ -417,7 +417,7 @@ std::string Scenario::agentctl(const test::Command& command) {
   const std::string& verb = command.words.at(0);
   const auto name = [&] { return "/v1/resources/" + command.words.at(1); };
   if (verb == "apply") {
-    const Site::Reply reply = site_->apply(at, manifest(command.words.at(1)));
+    const Simulator::Reply reply = site_->apply(at, manifest(command.words.at(1)));
     std::string text = answer_of(reply, verb);
     if (*reply) expect_starts((**reply).body);
     return text;
@@ -503,7 +503,7 @@ std::string Scenario::agentctl(const test::Command& command) {
 // agentctl disk list, disk restore|purge|abandon INSTANCE: of its newest retained disk
 std::string Scenario::disk(const test::Command& command) {
   const std::string& what = command.words.at(1);
-  const Site::Reply listed = site_->request(asked(command), "GET", "/v1/disks");
+  const Simulator::Reply listed = site_->request(asked(command), "GET", "/v1/disks");
   if (what == "list") return answer_of(listed, "disk list");
   site_->run_until([&] { return listed->has_value(); }, answer_limit);
   const auto view = std::get<api::DisksView>(api::from_json<api::DisksView>(listed->value().body));

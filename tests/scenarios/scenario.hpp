@@ -17,7 +17,7 @@ class Scenario {
   std::string operator()(const test::Command& command);
 
   // The invariants that were broken, S1 to S4 among them; null before the first command.
-  [[nodiscard]] Site* site() { return site_.get(); }
+  [[nodiscard]] Simulator* site() { return site_.get(); }
 
  private:
   std::string begin(const test::Command& command);
@@ -34,7 +34,7 @@ class Scenario {
   [[nodiscard]] std::string manifest(const std::string& name) const;
   std::string disk(const test::Command& command);
   std::string ask(HostId at, const std::string& method, const std::string& target);
-  std::string answer_of(const Site::Reply& reply, const std::string& verb);
+  std::string answer_of(const Simulator::Reply& reply, const std::string& verb);
   [[nodiscard]] std::string in_words(const std::string& verb, const std::string& body) const;
 
   void told(Time now, const api::EventRow& event);
@@ -42,7 +42,7 @@ class Scenario {
   [[nodiscard]] HostId host(const std::string& name) const;
   [[nodiscard]] HostId asked(const test::Command& command) const;
 
-  std::unique_ptr<Site> site_;
+  std::unique_ptr<Simulator> site_;
   bool stateful_ = true;
   Time began_{};
   std::string log_;         // Since it was printed last.

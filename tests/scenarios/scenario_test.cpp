@@ -21,7 +21,7 @@ TEST_P(Scenarios, ReadAsWritten) {
   EXPECT_EQ(scenario.site()->checker().started_too_often(), "");
 }
 
-INSTANTIATE_TEST_SUITE_P(Site, Scenarios,
+INSTANTIATE_TEST_SUITE_P(Simulator, Scenarios,
                          testing::ValuesIn(test::transcripts_in("tests/scenarios")),
                          [](const auto& file) { return test::transcript_name(file.param); });
 

@@ -20,13 +20,13 @@ namespace cierzo {
 namespace {
 
 // Addresses that no guest of this site can have, each with its place.
-void check_addresses(const Resource& resource, const Places& places, const SiteAddresses& site,
+void check_addresses(const Resource& resource, const Places& places, const ClusterAddresses& site,
                      std::vector<std::string>& mistakes) {
   if (resource.ensure == Ensure::absent) return;
   for (const auto& [role, slots] : resource.slots) {
     std::string said;  // of a range, or of one entry of a file, one address is enough
     for (const Slot& slot : slots) {
-      const std::string why = address_mistake(site, slot.address);
+      const std::string why = address_error(site, slot.address);
       const auto found = places.addresses.find(slot.address);
       const std::string place = found == places.addresses.end() ? "" : found->second + ": ";
       if (why.empty() || (!place.empty() && place == said)) continue;
@@ -93,7 +93,7 @@ bool nobody_has(const Instance& instance, const std::vector<HostView>& hosts,
       continue;
     }
     const bool said =
-        WorldIndex::answers(host) &&
+        StateIndex::answers(host) &&
         (!is_path || std::find(asked.begin(), asked.end(), instance.image) != asked.end());
     if (!said || host.images.contains(instance.image)) return false;
     for (const auto& [image, digest] : host.images) {
@@ -138,15 +138,15 @@ api::ChangeRow change_of(const DesiredResource* before, const DesiredResource& a
   return row;
 }
 
-void check_disks(const DesiredResource* before, const DesiredResource& after, const World& world,
-                 std::vector<std::string>& mistakes) {
+void check_disks(const DesiredResource* before, const DesiredResource& after,
+                 const ClusterState& cluster, std::vector<std::string>& mistakes) {
   if (!before) return;
-  for (const std::string& error : find_renamed_stateful(*before, after, world)) {
+  for (const std::string& error : find_renamed_stateful(*before, after, cluster)) {
     mistakes.push_back(error +
                        ". Keep the names and the order of roles and addresses; or if that " +
                        "is intended, add --new-disks");
   }
-  for (const std::string& name : disks_put_aside(*before, after, world)) {
+  for (const std::string& name : disks_put_aside(*before, after, cluster)) {
     mistakes.push_back(name +
                        ": the new image or `disk` setting would start it on another disk, without "
                        "its data. The old disk would be kept, but not used. If that is intended, "
@@ -200,7 +200,7 @@ std::vector<std::string> storage_to_probe(const api::ApplyRequest& request,
 }
 
 Declared declared(const api::ApplyRequest& request, const Desired& desired,
-                  const SiteAddresses& site, const World& world,
+                  const ClusterAddresses& site, const ClusterState& cluster,
                   const std::function<std::string()>& fresh_secret) {
   Declared made;
   std::map<std::string, std::shared_ptr<const Type>> types;
@@ -248,7 +248,7 @@ Declared declared(const api::ApplyRequest& request, const Desired& desired,
     const DesiredResource* const was = stored ? &before->second : nullptr;
     made.changes.push_back(change_of(was, made.resources.back()));
     check_planned(request, made.changes.back(), made.mistakes);
-    if (!request.new_disks) check_disks(was, made.resources.back(), world, made.mistakes);
+    if (!request.new_disks) check_disks(was, made.resources.back(), cluster, made.mistakes);
   }
   static const Places nowhere;
   const auto places_of = [&](const ResourceName& name) {
@@ -275,7 +275,7 @@ Declared declared(const api::ApplyRequest& request, const Desired& desired,
   }
   // What is deleted has its addresses as long as it may run: on a host that is held, perhaps for
   // hours.
-  const WorldIndex index(world);
+  const StateIndex index(cluster);
   const auto may_run = [&](const ResourceName& name) {
     const auto before = known.find(name);
     if (before == known.end()) return false;
@@ -296,14 +296,14 @@ Declared declared(const api::ApplyRequest& request, const Desired& desired,
     claimants.push_back(claimant);
     disk_claimants.push_back({expanded.at(name), deleted ? nullptr : claimant.places});
   }
-  for (std::string& conflict : find_disk_conflicts(disk_claimants, world.hosts)) {
+  for (std::string& conflict : find_disk_conflicts(disk_claimants, cluster.hosts)) {
     made.mistakes.push_back(std::move(conflict));
   }
   for (std::string& conflict : conflicts(claimants)) made.mistakes.push_back(std::move(conflict));
   for (const DesiredResource& resource : made.resources) {
-    pool_warnings(*resource.resource, world.hosts, made.warnings);
+    pool_warnings(*resource.resource, cluster.hosts, made.warnings);
     rule_warnings(resource, all, made.warnings);
-    image_warnings(resource, world.hosts, made.warnings);
+    image_warnings(resource, cluster.hosts, made.warnings);
   }
   return made;
 }

@@ -26,7 +26,7 @@ struct Declared {
 // said, what leaves. `world` is the site as it is now: what it lacks is warned of. A mistake, too:
 // what was planned when a resource was another, and disks that must not be put aside unasked.
 [[nodiscard]] Declared declared(const api::ApplyRequest& request, const Desired& desired,
-                                const SiteAddresses& site, const World& world,
+                                const ClusterAddresses& site, const ClusterState& cluster,
                                 const std::function<std::string()>& fresh_secret);
 
 // The sources of the request's external disks and base images that hosts must identify before

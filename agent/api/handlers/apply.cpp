@@ -94,8 +94,8 @@ bool is_new_to_older(const DesiredResource& desired) {
 }
 
 // Of the site as it will be, and of who may lead it.
-void warn_of_site(const Leader& leader, const election::Members& members, Declared& made) {
-  World world = leader.world(made.resources);
+void warn_of_cluster(const Leader& leader, const election::Members& members, Declared& made) {
+  ClusterState cluster = leader.cluster(made.resources);
   std::string younger;
   for (const DesiredResource& one : made.resources) {
     if (is_new_to_older(one)) {
@@ -103,14 +103,14 @@ void warn_of_site(const Leader& leader, const election::Members& members, Declar
     }
   }
   if (!younger.empty()) {
-    auto blind =
-        blind_leaders(world, members, "cannot read all of " + younger + " and may leave it alone");
+    auto blind = blind_leaders(cluster, members,
+                               "cannot read all of " + younger + " and may leave it alone");
     std::move(blind.begin(), blind.end(), std::back_inserter(made.warnings));
   }
-  for (const std::string& broken : broken_rules(world)) {
+  for (const std::string& broken : broken_rules(cluster)) {
     made.warnings.push_back(broken + "; to mend it: agentctl rebalance");
   }
-  std::string lacking = lacking_reserve(std::move(world));
+  std::string lacking = missing_failover_capacity(std::move(cluster));
   if (!lacking.empty()) made.warnings.push_back(std::move(lacking));
 }
 
@@ -125,16 +125,16 @@ void Requests::plan(Leader& leader, const std::string& body, const api::Answer& 
     }
     auto& asked = std::get<api::ApplyRequest>(parsed);
     auto mistakes = go_back(asked, hooks_.catalog(), leader.desired());
-    request =
-        declared(asked, leader.desired(), hooks_.addresses(), leader.world(), hooks_.fresh_secret);
+    request = declared(asked, leader.desired(), hooks_.addresses(), leader.cluster(),
+                       hooks_.fresh_secret);
     request.mistakes.insert(request.mistakes.begin(), mistakes.begin(), mistakes.end());
   }
   if (!request.mistakes.empty()) {
     return answer(api::refused("this cannot be planned", std::move(request.mistakes)));
   }
   api::PlanView view =
-      plan_view(cierzo::plan(leader.world(request.resources)), hooks_.host_facts());
-  warn_of_site(leader, hooks_.members(), request);
+      plan_view(cierzo::plan(leader.cluster(request.resources)), hooks_.host_facts());
+  warn_of_cluster(leader, hooks_.members(), request);
   view.warnings = std::move(request.warnings);
   view.changes = std::move(request.changes);
   answer({200, api::to_json(view)});
@@ -148,7 +148,7 @@ void Requests::apply(Leader& leader, const api::ApiRequest& request, const api::
   auto& asked = std::get<api::ApplyRequest>(parsed);
   auto mistakes = go_back(asked, hooks_.catalog(), leader.desired());
   Declared made =
-      declared(asked, leader.desired(), hooks_.addresses(), leader.world(), hooks_.fresh_secret);
+      declared(asked, leader.desired(), hooks_.addresses(), leader.cluster(), hooks_.fresh_secret);
   made.mistakes.insert(made.mistakes.begin(), mistakes.begin(), mistakes.end());
   if (!made.mistakes.empty()) {
     return answer(api::refused("nothing was changed", std::move(made.mistakes)));
@@ -163,7 +163,7 @@ void Requests::apply(Leader& leader, const api::ApiRequest& request, const api::
     }
     if (row.change == "unchanged") continue;
     if (resource.ensure == Ensure::running && !leader.desired().upkeep().drained.empty()) {
-      const auto left = left_on_drained(leader.world(), resource.name);
+      const auto left = left_on_drained(leader.cluster(), resource.name);
       if (!left.empty()) return answer(would_lose_disks(left));
     }
     changed.push_back({0, wall_clock(), request.user, what_of(asked, row), row.details, resource});
@@ -179,7 +179,7 @@ void Requests::apply(Leader& leader, const api::ApiRequest& request, const api::
   }
   std::vector<election::CatalogChange> changes;
   for (auto& [key, value] : values) changes.push_back({key, std::move(value)});
-  warn_of_site(leader, hooks_.members(), made);
+  warn_of_cluster(leader, hooks_.members(), made);
   api::ApplyAnswer accepted;
   accepted.warnings = std::move(made.warnings);
   accepted.changes = std::move(made.changes);

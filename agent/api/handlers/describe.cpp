@@ -55,22 +55,22 @@ const char* word(Health health) {
 
 class Describer {
  public:
-  explicit Describer(const Subject& subject) : subject_(subject), world_(subject.world) {
+  explicit Describer(const Subject& subject) : subject_(subject), cluster_(subject.cluster) {
     view_.name = subject.name;
   }
 
   std::variant<api::DescribeView, UnknownSubject> describe() {
-    for (const DesiredResource& desired : world_.desired) {
+    for (const DesiredResource& desired : cluster_.desired) {
       if (desired.resource->name.value == subject_.name) return resource(desired);
     }
-    for (const DesiredResource& desired : world_.desired) {
+    for (const DesiredResource& desired : cluster_.desired) {
       for (const Instance& one : desired.instances) {
         if (one.name.value == subject_.name) return instance(desired, one);
       }
       const auto idle = desired.idle.find(InstanceName{subject_.name});
       if (idle != desired.idle.end()) return instance(desired, idle->second);
     }
-    for (const HostView& one : world_.hosts) {
+    for (const HostView& one : cluster_.hosts) {
       if (one.name == subject_.name) return host(one);
     }
     // Those that run nothing are in no plan.
@@ -99,10 +99,10 @@ class Describer {
   void failure(const std::string& about, const std::string& what, const Failure& failed) {
     if (failed.count == 0) return;
     fact(about, what + " failed",
-         times(failed.count) + ", last " + ago(failed.last, world_.now) + ": " + failed.error);
+         times(failed.count) + ", last " + ago(failed.last, cluster_.now) + ": " + failed.error);
   }
   [[nodiscard]] std::string host_name(HostId id) const {
-    for (const HostView& one : world_.hosts) {
+    for (const HostView& one : cluster_.hosts) {
       if (one.id == id) return one.name;
     }
     return "host " + std::to_string(id.value);
@@ -114,8 +114,8 @@ class Describer {
   }
 
   // The rows of those instances, under their resources.
-  template <class Wanted>
-  void show_instances(Wanted wanted) {
+  template <class Filter>
+  void show_instances(Filter wanted) {
     for (api::ResourceRow row : subject_.resources) {
       std::erase_if(row.instances, [&](const api::InstanceRow& one) { return !wanted(one); });
       if (!row.instances.empty()) view_.resources.push_back(std::move(row));
@@ -123,7 +123,7 @@ class Describer {
   }
 
   void breakers(const std::function<bool(const InstanceName&)>& wanted, const ResourceName& of) {
-    for (const auto& [key, breaker] : world_.breakers) {
+    for (const auto& [key, breaker] : cluster_.breakers) {
       if (breaker.reset || breaker.reason.empty() || !wanted(key.first)) continue;
       fact(key.first.value + " " + key.second.value, "breaker", "open: " + breaker.reason);
       view_.next.push_back("when the cause is mended: agentctl reset " + of.value + "/" +
@@ -132,7 +132,7 @@ class Describer {
   }
 
   void commands(const std::function<bool(const Action&)>& wanted) {
-    for (const InFlight& sent : world_.in_flight) {
+    for (const InFlight& sent : cluster_.in_flight) {
       if (!wanted(sent.action)) continue;
       fact(sent.action.instance.value, "under way",
            to_string(sent.action, host_name(sent.action.on)));
@@ -186,7 +186,7 @@ class Describer {
     fact("", "machine", mib(it.memory_kib) + ", " + std::to_string(it.vcpus) + " CPUs");
     fact("", "hosts", it.pool.empty() ? "any" : join(it.pool));
     std::set<std::string> shown;
-    for (const Observed& seen : world_.observed) {
+    for (const Observed& seen : cluster_.observed) {
       if (seen.name != it.name) continue;
       copy(desired, it, seen);
       if (shown.insert(host_name(seen.host)).second) show_host(host_name(seen.host));
@@ -207,7 +207,7 @@ class Describer {
     if (seen.presence == Presence::unknown) {
       fact(on, "machine", "not known: the host has not said it lately");
     } else if (there) {
-      fact(on, "machine", std::string(word(seen.run)) + ", since " + ago(seen.since, world_.now));
+      fact(on, "machine", std::string(word(seen.run)) + ", since " + ago(seen.since, cluster_.now));
     } else if (seen.overlay) {
       fact(on, "machine", "none");
     }
@@ -245,13 +245,13 @@ class Describer {
     }
     if (role.restarts > 0) {
       fact(about, "restarted",
-           times(role.restarts) + ", last " + ago(role.last_restart, world_.now));
+           times(role.restarts) + ", last " + ago(role.last_restart, cluster_.now));
     }
     failure(about, "start", role.start);
     failure(about, "stop", role.stop);
     failure(about, "drain", role.drain);
     if (role.draining == Draining::asked) {
-      fact(about, "drains", "asked " + ago(role.drain_since, world_.now));
+      fact(about, "drains", "asked " + ago(role.drain_since, cluster_.now));
     }
     if (role.load) fact(about, "load", std::to_string(*role.load));
   }
@@ -274,7 +274,7 @@ class Describer {
     }
     fact("", "images", images.empty() ? "none" : join(images));
     std::vector<std::string> disks;
-    for (const Observed& seen : world_.observed) {
+    for (const Observed& seen : cluster_.observed) {
       const bool disk_alone = seen.presence == Presence::absent && seen.overlay;
       if (seen.host == it.id && disk_alone) disks.push_back(seen.name.value);
     }
@@ -291,7 +291,7 @@ class Describer {
   }
 
   const Subject& subject_;
-  const World& world_;
+  const ClusterState& cluster_;
   api::DescribeView view_;
 };
 

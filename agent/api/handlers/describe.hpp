@@ -12,7 +12,7 @@ namespace cierzo {
 
 struct Subject {
   const std::string& name;
-  const World& world;
+  const ClusterState& cluster;
   const std::vector<ResourceStatus>& status;
   const std::vector<api::ResourceRow>& resources;  // Of `status`.
   const std::vector<api::HostRow>& hosts;

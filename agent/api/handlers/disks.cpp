@@ -32,24 +32,24 @@ api::ApiResponse purged(const api::DiskRequest& request) {
                                       "retained disk " + request.id + " is deleted"))};
 }
 
-bool is_restoring(const World& world, const RetainedDisk& disk) {
-  const auto record = world.disk_records.find(disk.instance);
-  return record != world.disk_records.end() && record->second.restore == disk.id;
+bool is_restoring(const ClusterState& cluster, const RetainedDisk& disk) {
+  const auto record = cluster.disk_records.find(disk.instance);
+  return record != cluster.disk_records.end() && record->second.restore == disk.id;
 }
 
 }  // namespace
 
-api::DisksView list_retained_disks(const World& world) {
+api::DisksView list_retained_disks(const ClusterState& cluster) {
   api::DisksView view;
-  for (const HostView& host : world.hosts) {
-    if (!WorldIndex::answers(host)) {
+  for (const HostView& host : cluster.hosts) {
+    if (!StateIndex::answers(host)) {
       view.warnings.push_back(host.name + " is offline, so its retained disks may not be listed");
     }
     for (auto disk = host.retained.rbegin(); disk != host.retained.rend(); ++disk) {
       view.disks.push_back({disk->id, disk->instance.value, host.name, disk->image, disk->stateful,
                             disk->bytes, format_wall_time(disk->retained_at),
                             format_wall_time(disk->expires_at), disk->reason,
-                            is_restoring(world, *disk)});
+                            is_restoring(cluster, *disk)});
     }
   }
   std::stable_sort(view.disks.begin(), view.disks.end(),
@@ -57,7 +57,7 @@ api::DisksView list_retained_disks(const World& world) {
   return view;
 }
 
-void purge_here(StorageWatch& storage, const std::string& body, const api::Answer& answer) {
+void purge_here(StorageMonitor& storage, const std::string& body, const api::Answer& answer) {
   const auto request = read_request(body, answer);
   if (!request) return;
   storage.purge({request->instance}, request->id, [request, answer](const Outcome& outcome) {
@@ -74,8 +74,8 @@ void Requests::change_disk(Leader& leader, const api::ApiRequest& request,
   if (!asked) return;
   const InstanceName name{asked->instance};
   const bool abandons = target.route == api::Route::abandon_disk;
-  const DiskDecision decision = abandons ? abandon_disk(leader.world(), name)
-                                         : request_restore(leader.world(), name, asked->id);
+  const DiskDecision decision = abandons ? abandon_disk(leader.cluster(), name)
+                                         : request_restore(leader.cluster(), name, asked->id);
   switch (decision.outcome) {
     case DiskDecision::Outcome::unknown_name:
       return answer(api::not_found(decision.text, decision.next));
@@ -102,11 +102,11 @@ void Requests::purge_disk(Leader& leader, const api::ApiRequest& request, api::T
   const auto asked = read_request(request.body, answer);
   if (!asked) return;
   target.instance.value = asked->instance;
-  const World world = leader.world();
-  for (const HostView& host : world.hosts) {
+  const ClusterState cluster = leader.cluster();
+  for (const HostView& host : cluster.hosts) {
     const RetainedDisk* disk = find_retained(&host, asked->id);
     if (disk == nullptr || disk->instance != target.instance) continue;
-    if (is_restoring(world, *disk)) {
+    if (is_restoring(cluster, *disk)) {
       return answer(api::refused("disk " + disk->id + " is being restored", {}));
     }
     if (asked->dry_run) return answer(purged(*asked));

@@ -10,9 +10,9 @@
 namespace cierzo {
 
 // The retained disks of all hosts, as far as they have reported to this leader.
-[[nodiscard]] api::DisksView list_retained_disks(const World& world);
+[[nodiscard]] api::DisksView list_retained_disks(const ClusterState& cluster);
 
 // Answers the DiskRequest of a purge that the leader has sent on to this host.
-void purge_here(StorageWatch& storage, const std::string& body, const api::Answer& answer);
+void purge_here(StorageMonitor& storage, const std::string& body, const api::Answer& answer);
 
 }  // namespace cierzo

@@ -18,7 +18,7 @@ api::ApiResponse events_response(std::string body) { return {200, std::move(body
 
 api::EventsView Requests::events_view(const api::Target& target) const {
   const Leader* leader = hooks_.leader();
-  Events::Wanted wanted;
+  EventLog::Filter wanted;
   wanted.after = target.after;
   wanted.since = target.since;
   wanted.notes = leader == nullptr;
@@ -58,10 +58,10 @@ void Requests::events(const api::Target& target, const api::Answer& answer) {
 void Requests::describe(Leader& leader, const api::Target& target, const api::Answer& answer) {
   const std::vector<HostFacts> hosts = hooks_.host_facts();
   const std::vector<ResourceStatus> status = leader.status();
-  const World world = leader.world();
+  const ClusterState cluster = leader.cluster();
   const std::vector<api::ResourceRow> resources = resource_rows(status, hosts);
   const std::vector<api::HostRow> rows = hooks_.hosts();
-  auto described = cierzo::describe({target.about, world, status, resources, rows});
+  auto described = cierzo::describe({target.about, cluster, status, resources, rows});
   if (const auto* unknown = std::get_if<UnknownSubject>(&described)) {
     return answer(api::not_found("nothing here is called " + target.about, unknown->next));
   }

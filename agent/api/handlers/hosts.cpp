@@ -34,7 +34,7 @@ const HostFacts* find(const std::vector<HostFacts>& hosts, const std::string& na
 
 // Who can lead at once: it votes, and answers. Rather one that nobody works on, then by its id.
 const HostFacts* successor_of(const std::vector<HostFacts>& hosts, const election::Members& members,
-                              const Upkeep& upkeep, HostId self) {
+                              const HostMaintenance& upkeep, HostId self) {
   const HostFacts* best = nullptr;
   const auto busy = [&](const HostFacts& host) {
     return upkeep.drained.contains(host.id) || upkeep.maintenance.contains(host.id);
@@ -57,18 +57,18 @@ void Requests::drain(Leader& leader, const std::string& body, const api::Answer&
   const std::vector<HostFacts> hosts = hooks_.host_facts();
   const HostFacts* host = find(hosts, request.host);
   if (!host) return answer(no_host(hosts, request.host));
-  World world = leader.world();
-  const auto there = std::find_if(world.hosts.begin(), world.hosts.end(),
+  ClusterState cluster = leader.cluster();
+  const auto there = std::find_if(cluster.hosts.begin(), cluster.hosts.end(),
                                   [&](const HostView& one) { return one.id == host->id; });
-  if (there == world.hosts.end()) {
+  if (there == cluster.hosts.end()) {
     return answer(api::refused(request.host + " runs no VMs: it is a witness", {}));
   }
   const HostDrain before = there->drain;
   there->drain = request.undo         ? HostDrain::no
                  : request.keep_disks ? HostDrain::keep_disks
                                       : HostDrain::all;
-  api::DrainView view = drain_view(world, cierzo::plan(world), host->id);
-  if (!request.undo) view.warnings = blind_leaders(world, hooks_.members());
+  api::DrainView view = drain_view(cluster, cierzo::plan(cluster), host->id);
+  if (!request.undo) view.warnings = blind_leaders(cluster, hooks_.members());
   const std::string text = api::to_json(view);
   if (request.dry_run || there->drain == before) return answer({200, text});
   std::optional<std::string> mark;
@@ -83,14 +83,14 @@ void Requests::rebalance(Leader& leader, const std::string& body, const api::Ans
     return answer(api::usage("the request cannot be read: " + error->text));
   }
   const std::string& wanted = std::get<api::RebalanceRequest>(parsed).begin;
-  World world = leader.world();
-  const Plan now = cierzo::plan(world);
+  ClusterState cluster = leader.cluster();
+  const Plan now = cierzo::plan(cluster);
   // While one moves nobody knows what is best then, and who waits for it asks often.
-  const bool moves = world.move && !now.move_over;
-  const std::vector<Better> better = moves ? std::vector<Better>() : cierzo::rebalance(world);
-  api::RebalanceView view = rebalance_view(world, now, better);
+  const bool moves = cluster.move && !now.move_over;
+  const std::vector<Better> better = moves ? std::vector<Better>() : cierzo::rebalance(cluster);
+  api::RebalanceView view = rebalance_view(cluster, now, better);
   if (wanted.empty() || !view.moving.empty()) return answer({200, api::to_json(view)});
-  if (world.maintenance) {
+  if (cluster.maintenance) {
     return answer(api::refused("the site is in maintenance: nothing is moved", {},
                                "end it first: agentctl maintenance off"));
   }
@@ -98,8 +98,8 @@ void Requests::rebalance(Leader& leader, const std::string& body, const api::Ans
     return answer(api::refused(wanted + " is not the next to move: the site has changed", {},
                                "see what would move now: agentctl rebalance --dry-run"));
   }
-  world.move = better.front().move;
-  const Plan then = cierzo::plan(world);
+  cluster.move = better.front().move;
+  const Plan then = cierzo::plan(cluster);
   const auto leaving = std::find_if(then.leaving.begin(), then.leaving.end(),
                                     [&](const auto& one) { return one.instance.value == wanted; });
   if (leaving == then.leaving.end() || leaving->way == Leaving::Way::stays) {
@@ -113,7 +113,7 @@ void Requests::rebalance(Leader& leader, const std::string& body, const api::Ans
     return answer({200, api::to_json(view)});
   }
   view.moving = wanted;
-  store({{move_key, encode_move(*world.move)}}, api::to_json(view), answer);
+  store({{move_key, encode_move(*cluster.move)}}, api::to_json(view), answer);
 }
 
 void Requests::maintenance(Leader& leader, const std::string& body, const api::Answer& answer) {
@@ -141,7 +141,7 @@ void Requests::maintenance(Leader& leader, const std::string& body, const api::A
     if (known == under.end()) return answer({200, api::to_json(accepted)});
     return write({{maintenance_key(id), std::nullopt}}, std::move(accepted), answer);
   }
-  accepted.warnings = blind_leaders(leader.world(), hooks_.members());
+  accepted.warnings = blind_leaders(leader.cluster(), hooks_.members());
   MaintenanceRecord record;
   record.left = std::chrono::seconds(request.seconds);
   // Whoever is lost by now had it when this began.

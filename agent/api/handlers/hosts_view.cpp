@@ -35,8 +35,8 @@ std::string until(Duration left) {
   return left == Duration::zero() ? "" : " for another " + in_words(left);
 }
 
-const DesiredResource* resource_of(const World& world, const InstanceName& name) {
-  for (const DesiredResource& desired : world.desired) {
+const DesiredResource* resource_of(const ClusterState& cluster, const InstanceName& name) {
+  for (const DesiredResource& desired : cluster.desired) {
     const auto is_it = [&](const Instance& instance) { return instance.name == name; };
     const auto& all = desired.instances;
     if (std::any_of(all.begin(), all.end(), is_it)) return &desired;
@@ -45,9 +45,9 @@ const DesiredResource* resource_of(const World& world, const InstanceName& name)
 }
 
 // One that the plan says nothing of: only its disk is there, or it is on its way.
-api::LeavingRow row_of(const World& world, const Plan& plan, const Observed& seen) {
+api::LeavingRow row_of(const ClusterState& cluster, const Plan& plan, const Observed& seen) {
   api::LeavingRow row{seen.name.value, "goes", false, {}, false};
-  const DesiredResource* desired = resource_of(world, seen.name);
+  const DesiredResource* desired = resource_of(cluster, seen.name);
   const bool stopped = desired && desired->resource->ensure == Ensure::stopped;
   if (stopped && seen.presence == Presence::absent) {
     row.way = "disk";
@@ -66,7 +66,7 @@ api::LeavingRow row_of(const World& world, const Plan& plan, const Observed& see
 
 }  // namespace
 
-void add_upkeep(api::HostRow& row, const Upkeep& upkeep, Duration left) {
+void add_upkeep(api::HostRow& row, const HostMaintenance& upkeep, Duration left) {
   const HostId host{row.id};
   const auto add = [&row](const std::string& text) {
     row.reason += (row.reason.empty() ? "" : "; ") + text;
@@ -84,17 +84,17 @@ void add_upkeep(api::HostRow& row, const Upkeep& upkeep, Duration left) {
   }
 }
 
-std::string earlier_release(const Upkeep& upkeep, bool votes) {
+std::string earlier_release(const HostMaintenance& upkeep, bool votes) {
   const bool marked = !upkeep.drained.empty() || !upkeep.maintenance.empty();
   return std::string("its agent is of an earlier release: it gets no images from other hosts") +
          (votes && marked ? ", and takes no notice of drain and maintenance if it leads" : "") +
          "; upgrade it";
 }
 
-std::vector<std::string> blind_leaders(const World& world, const election::Members& members,
-                                       const std::string& does) {
+std::vector<std::string> blind_leaders(const ClusterState& cluster,
+                                       const election::Members& members, const std::string& does) {
   std::vector<std::string> warnings;
-  for (const HostView& host : world.hosts) {
+  for (const HostView& host : cluster.hosts) {
     if (!host.outdated || !members.is_voter(host.id)) continue;
     warnings.push_back("the agent of " + host.name + " is of an earlier release, which " + does +
                        " if it leads: upgrade it first");
@@ -102,14 +102,14 @@ std::vector<std::string> blind_leaders(const World& world, const election::Membe
   return warnings;
 }
 
-std::string site_in_maintenance(Duration left) {
+std::string cluster_in_maintenance(Duration left) {
   return "maintenance: nothing is started, stopped or repaired on any host" + until(left) +
          "; to end it: agentctl maintenance off";
 }
 
-api::DrainView drain_view(const World& world, const Plan& plan, HostId host) {
+api::DrainView drain_view(const ClusterState& cluster, const Plan& plan, HostId host) {
   api::DrainView view;
-  for (const HostView& one : world.hosts) {
+  for (const HostView& one : cluster.hosts) {
     if (one.id != host) continue;
     view.host = one.name;
     view.drain = to_string(one.drain);
@@ -121,12 +121,12 @@ api::DrainView drain_view(const World& world, const Plan& plan, HostId host) {
     view.instances.push_back(
         {one.instance.value, to_string(one.way), one.loses_disk, one.reason, one.live});
   }
-  for (const Observed& seen : world.observed) {
+  for (const Observed& seen : cluster.observed) {
     const bool there = seen.presence != Presence::absent || seen.overlay;
     if (seen.host != host || !there || !listed.insert(seen.name.value).second) continue;
-    view.instances.push_back(row_of(world, plan, seen));
+    view.instances.push_back(row_of(cluster, plan, seen));
   }
-  for (const InFlight& sent : world.in_flight) {
+  for (const InFlight& sent : cluster.in_flight) {
     const std::string& name = sent.action.instance.value;
     if (sent.action.on != host || !listed.insert(name).second) continue;
     view.instances.push_back({name, "goes", false, "a command for it is under way", false});
@@ -134,39 +134,39 @@ api::DrainView drain_view(const World& world, const Plan& plan, HostId host) {
   return view;
 }
 
-api::RebalanceView rebalance_view(const World& world, const Plan& plan,
+api::RebalanceView rebalance_view(const ClusterState& cluster, const Plan& plan,
                                   const std::vector<Better>& better) {
   const auto name_of = [&](HostId id) {
-    const auto found = std::find_if(world.hosts.begin(), world.hosts.end(),
+    const auto found = std::find_if(cluster.hosts.begin(), cluster.hosts.end(),
                                     [&](const HostView& host) { return host.id == id; });
-    return found == world.hosts.end() ? std::string() : found->name;
+    return found == cluster.hosts.end() ? std::string() : found->name;
   };
   api::RebalanceView view;
   for (const Better& one : better) {
     view.moves.push_back({one.move.instance.value, name_of(one.move.from), name_of(one.move.to),
                           one.reason, one.loses_disk, one.live});
   }
-  view.staying = bound_by_storage(world);
-  if (!world.move || plan.move_over) return view;
-  view.moving = world.move->instance.value;
+  view.staying = bound_by_storage(cluster);
+  if (!cluster.move || plan.move_over) return view;
+  view.moving = cluster.move->instance.value;
   view.moves.clear();  // Until it has come nobody knows what is best then.
   for (const Blocked& blocked : plan.blocked) {
-    if (blocked.instance != world.move->instance) continue;
+    if (blocked.instance != cluster.move->instance) continue;
     view.reason = blocked.reason;
     view.failed = !blocked.waiting;
   }
   return view;
 }
 
-std::map<std::string, std::string> left_on_drained(const World& world,
+std::map<std::string, std::string> left_on_drained(const ClusterState& cluster,
                                                    const ResourceName& resource) {
   std::map<std::string, std::string> left;
-  for (const Observed& seen : world.observed) {
-    const DesiredResource* desired = resource_of(world, seen.name);
+  for (const Observed& seen : cluster.observed) {
+    const DesiredResource* desired = resource_of(cluster, seen.name);
     const bool stopped = desired && desired->resource->name == resource &&
                          desired->resource->ensure == Ensure::stopped;
     if (!stopped || seen.presence != Presence::absent || !seen.overlay) continue;
-    for (const HostView& host : world.hosts) {
+    for (const HostView& host : cluster.hosts) {
       if (host.id == seen.host && host.drain == HostDrain::all) left[host.name] = seen.name.value;
     }
   }

@@ -12,30 +12,30 @@
 namespace cierzo {
 
 // What is said of the host, and until when. `left`: of its maintenance; zero: it has no end.
-void add_upkeep(api::HostRow& row, const Upkeep& upkeep, Duration left);
+void add_upkeep(api::HostRow& row, const HostMaintenance& upkeep, Duration left);
 
 // Of a host whose agent is of an earlier release: what that means, and to do. `votes`: it may lead.
-[[nodiscard]] std::string earlier_release(const Upkeep& upkeep, bool votes);
+[[nodiscard]] std::string earlier_release(const HostMaintenance& upkeep, bool votes);
 
 // What an administrator is told who marks hosts, or declares something, that not every leader would
 // look at: what an older one does with it.
 [[nodiscard]] std::vector<std::string> blind_leaders(
-    const World& world, const election::Members& members,
+    const ClusterState& cluster, const election::Members& members,
     const std::string& does = "takes no notice of this");
 
 // "maintenance: nothing is started, ... for another 2 h; to end it: agentctl maintenance off"
-[[nodiscard]] std::string site_in_maintenance(Duration left);
+[[nodiscard]] std::string cluster_in_maintenance(Duration left);
 
 // Every VM and disk that is still on the host, and what becomes of it. `plan` is that of `world`.
-[[nodiscard]] api::DrainView drain_view(const World& world, const Plan& plan, HostId host);
+[[nodiscard]] api::DrainView drain_view(const ClusterState& cluster, const Plan& plan, HostId host);
 
 // What would move to balance the site, and what is moving. `plan` is that of `world`.
-[[nodiscard]] api::RebalanceView rebalance_view(const World& world, const Plan& plan,
+[[nodiscard]] api::RebalanceView rebalance_view(const ClusterState& cluster, const Plan& plan,
                                                 const std::vector<Better>& better);
 
 // Instances of a stopped resource whose disks are on drained hosts: started now they would begin on
 // fresh ones, elsewhere. By the name of the host.
-[[nodiscard]] std::map<std::string, std::string> left_on_drained(const World& world,
+[[nodiscard]] std::map<std::string, std::string> left_on_drained(const ClusterState& cluster,
                                                                  const ResourceName& resource);
 
 // The refusal to start them, which says what to do.

@@ -30,14 +30,14 @@ api::ImageRow row_of(const std::string& image, const HostView& host,
 }  // namespace
 
 void Requests::images(Leader& leader, const api::Answer& answer) {
-  const World world = leader.world();
+  const ClusterState cluster = leader.cluster();
   api::ImagesView view;
   std::map<std::string, std::string> differences;
-  for (const HostView& host : world.hosts) {
+  for (const HostView& host : cluster.hosts) {
     for (const auto& [image, digest] : host.images) {
       if (image.starts_with('/')) continue;
       const auto [known, added] = differences.try_emplace(image);
-      if (added) known->second = image_difference(world.hosts, image);
+      if (added) known->second = image_difference(cluster.hosts, image);
       view.images.push_back(row_of(image, host, known->second));
     }
     for (const ImageCopy& copy : host.copies) {

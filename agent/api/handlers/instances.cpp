@@ -36,11 +36,11 @@ Found find_instance(const std::vector<ResourceStatus>& status, const InstanceNam
 }
 
 // Where it runs, or else where its disk and its console have stayed.
-std::optional<HostId> host_of(const InstanceStatus& instance, const World& world) {
+std::optional<HostId> host_of(const InstanceStatus& instance, const ClusterState& cluster) {
   if (instance.host) return instance.host;
   std::optional<HostId> found;
   Incarnation newest;
-  for (const Observed& seen : world.observed) {
+  for (const Observed& seen : cluster.observed) {
     if (seen.name != instance.name || (seen.presence == Presence::absent && !seen.overlay))
       continue;
     if (found && seen.incarnation < newest) continue;
@@ -64,7 +64,7 @@ void Requests::guest(Leader& leader, const api::ApiRequest& request, const api::
   }
   const std::string state = found.instance->state;
   const bool must_run = target.route != api::Route::logs;
-  const auto where = host_of(*found.instance, leader.world());
+  const auto where = host_of(*found.instance, leader.cluster());
   if (!where || (must_run && (state == "absent" || state == "paused" || state == "unknown"))) {
     const std::string& reason = found.instance->reason;
     return answer(api::refused(name + " is " + state + (reason.empty() ? "" : ": " + reason), {},

@@ -48,7 +48,7 @@ void Requests::invite(const std::string& body, const api::Answer& answer) {
   const auto& request = std::get<api::InviteRequest>(parsed);
   if (request.revoke) return take_back(request.name, answer);
   std::vector<std::string> mistakes;
-  if (const auto mistake = key_mistake(request.key)) mistakes.push_back("key: " + *mistake);
+  if (const auto mistake = key_error(request.key)) mistakes.push_back("key: " + *mistake);
   if (!request.name.empty() && !is_name(request.name)) {
     mistakes.emplace_back("name: must be letters, digits, '.', '-' and '_', 63 at most");
   }
@@ -143,7 +143,7 @@ void Requests::let_in(const api::JoinRequest& request, const api::Answer& answer
       changes.push_back({vote_key(judged.id), request.key});
       return hooks_.write(std::move(changes), next);
     case JoinJudged::Step::answer: {
-      api::JoinView view = hooks_.site_settings();
+      api::JoinView view = hooks_.cluster_settings();
       view.id = judged.id.value;
       view.members = rows(hooks_.members());
       return answer({200, api::to_json(view)});

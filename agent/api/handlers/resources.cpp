@@ -60,7 +60,7 @@ void Requests::ensure(Leader& leader, const api::ApiRequest& request, const api:
     return answer(ok(accepted));
   }
   if (wanted == Ensure::running && !leader.desired().upkeep().drained.empty()) {
-    const auto left = left_on_drained(leader.world(), resource.name);
+    const auto left = left_on_drained(leader.cluster(), resource.name);
     if (!left.empty()) return answer(would_lose_disks(left));
   }
   resource.ensure = wanted;
@@ -86,12 +86,12 @@ void Requests::scale(Leader& leader, const api::ApiRequest& request, const api::
   Resource resource = before;
   std::vector<std::string> mistakes =
       cierzo::scale(resource, *found->second.type, std::get<api::ScaleRequest>(parsed).roles,
-                    loads_of(leader.world(), target.name));
+                    loads_of(leader.cluster(), target.name));
   if (before.ensure == Ensure::absent) mistakes = {before.name.value + " is being deleted"};
   if (!mistakes.empty()) return answer(api::refused("nothing was changed", std::move(mistakes)));
   const DesiredResource scaled =
       make_desired(std::make_shared<const Resource>(resource), found->second.type);
-  if (auto renamed = find_renamed_stateful(found->second, scaled, leader.world());
+  if (auto renamed = find_renamed_stateful(found->second, scaled, leader.cluster());
       !renamed.empty()) {
     return answer(
         api::refused("nothing was changed", std::move(renamed),
@@ -129,7 +129,7 @@ void Requests::reset(Leader& leader, const api::Target& target, const std::strin
   }
   api::ApplyAnswer accepted;
   std::vector<election::CatalogChange> changes;
-  for (const Breaker& breaker : breakers_to_reset(leader.world(), target.name, only)) {
+  for (const CircuitBreaker& breaker : breakers_to_reset(leader.cluster(), target.name, only)) {
     accepted.changes.push_back({breaker.instance.value + " " + breaker.role.value, "reset"});
     changes.push_back({breaker_key({breaker.instance, breaker.role}), encode_breaker(breaker)});
   }

@@ -19,11 +19,11 @@ std::string proof_of(const HostFacts& host) {
   if (host.confirmed_lost) return "confirmed";
   if (host.state != HostState::lost) return "";
   switch (host.lost_proof) {
-    case LostProof::permit_ended:
+    case FencingStatus::permit_ended:
       return "permit-ended";
-    case LostProof::disks_released:
+    case FencingStatus::disks_released:
       return "disks-released";
-    case LostProof::proven:
+    case FencingStatus::proven:
       return "fenced";
   }
   return "";
@@ -66,7 +66,7 @@ std::string to_string(Ensure ensure) {
   return "unknown";
 }
 
-std::string rival_site(const std::string& host) {
+std::string rival_cluster(const std::string& host) {
   return host + " has made another site out of this one: there stop its agent, and " +
          "rm /var/lib/cierzo/state.db* (in the folder that its configuration calls state); see " +
          "docs/safety.md";
@@ -177,7 +177,7 @@ std::vector<api::ResourceRow> resource_rows(const std::vector<ResourceStatus>& s
       if (instance.incarnation) made.incarnation = to_string(*instance.incarnation);
       made.reason = instance.reason;
       made.load = instance.load;
-      for (const Breaker& open : instance.breakers) {
+      for (const CircuitBreaker& open : instance.breakers) {
         made.breakers.push_back({open.role.value, open.reason});
       }
       row.instances.push_back(std::move(made));

@@ -175,7 +175,7 @@ void Connection::write(ApiResponse response, bool keep_alive) {
 
 // ---- The live view: an answer without an end
 
-void Connection::live(Feed& feed) {
+void Connection::live(EventStream& feed) {
   http::response<http::empty_body> head;
   head.version(11);
   protect(head, "text/event-stream");
@@ -184,14 +184,14 @@ void Connection::live(Feed& feed) {
   text << head.base();
   watch_for_end();  // First, without an end to its time: what is set later is the writes' alone.
   push(std::make_shared<const std::string>(text.str()));
-  subscription_ = feed.subscribe([weak = weak_from_this()](const Feed::Text& said) {
+  subscription_ = feed.subscribe([weak = weak_from_this()](const EventStream::Text& said) {
     if (const auto self = weak.lock()) self->push(said);
   });
   if (!closed_) feed.unsubscribe(*subscription_);  // It was too much at once.
 }
 
 // Who does not read is hung up on: it asks again, and begins with how things are then.
-void Connection::push(const Feed::Text& text) {
+void Connection::push(const EventStream::Text& text) {
   unsent_bytes_ += text->size();
   unsent_.push_back(text);
   if (unsent_.size() > 1 && unsent_bytes_ > unsent_max) return close();

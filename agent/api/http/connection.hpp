@@ -27,7 +27,7 @@ struct Service {
   Handler handler;
   // Why this one may not ask for that; none: it may.
   std::function<std::optional<ApiResponse>(const Caller&, const WebRequest&)> refusal;
-  std::shared_ptr<Feed> feed;                 // Null: there is no live view here.
+  std::shared_ptr<EventStream> feed;          // Null: there is no live view here.
   std::shared_ptr<asio::ssl::context> tls{};  // Null: plain.
 };
 
@@ -61,8 +61,8 @@ class Connection : public std::enable_shared_from_this<Connection> {
   [[nodiscard]] bool client_has_gone();
   void answer(std::uint64_t request, ApiResponse response);
   void write(ApiResponse response, bool keep_alive);
-  void live(Feed& feed);
-  void push(const Feed::Text& text);
+  void live(EventStream& feed);
+  void push(const EventStream::Text& text);
   void write_next();
   void watch_for_end();
 
@@ -80,7 +80,7 @@ class Connection : public std::enable_shared_from_this<Connection> {
   bool waiting_ = false;        // For the handler's answer to request `requests_`.
   bool unread_ = false;         // It was answered, and is still being sent.
   std::optional<std::uint64_t> subscription_;  // Of the feed.
-  std::deque<Feed::Text> unsent_;              // The first is being written.
+  std::deque<EventStream::Text> unsent_;       // The first is being written.
   std::size_t unsent_bytes_ = 0;
 };
 

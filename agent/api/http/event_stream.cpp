@@ -17,22 +17,23 @@ constexpr Duration beat_every = 2s;
 constexpr Duration after_failure = 1s;
 constexpr std::size_t bytes_per_second = 256 * 1024;  // Of the pictures of a large site.
 
-Feed::Text frame(const std::string& event, const std::string& json) {
+EventStream::Text frame(const std::string& event, const std::string& json) {
   return std::make_shared<const std::string>("event: " + event + "\ndata: " + json + "\n\n");
 }
 
-const Feed::Text still_here = std::make_shared<const std::string>(": still here\n\n");
-const Feed::Text unchanged = frame("unchanged", "{}");
+const EventStream::Text still_here = std::make_shared<const std::string>(": still here\n\n");
+const EventStream::Text unchanged = frame("unchanged", "{}");
 
 }  // namespace
 
-Feed::Feed(Handler ask, After after) : ask_(std::move(ask)), after_(std::move(after)) {}
+EventStream::EventStream(Handler ask, After after)
+    : ask_(std::move(ask)), after_(std::move(after)) {}
 
-std::uint64_t Feed::subscribe(const Sink& sink) {
+std::uint64_t EventStream::subscribe(const Sink& sink) {
   const std::uint64_t subscription = next_++;
   sinks_[subscription] = sink;
   if (agent_) sink(agent_);
-  if (!agent_) ask("/v1/version", &Feed::learnt);
+  if (!agent_) ask("/v1/version", &EventStream::learnt);
   // What was known when somebody last watched may be old: it is looked at anew first.
   if (looking_ && status_) sink(status_);
   if (!recent_.empty()) {
@@ -44,7 +45,7 @@ std::uint64_t Feed::subscribe(const Sink& sink) {
   return subscription;
 }
 
-void Feed::ask(const std::string& target, void (Feed::*then)(const ApiResponse&)) {
+void EventStream::ask(const std::string& target, void (EventStream::*then)(const ApiResponse&)) {
   ApiRequest request;
   request.method = "GET";
   request.target = target;
@@ -53,25 +54,25 @@ void Feed::ask(const std::string& target, void (Feed::*then)(const ApiResponse&)
   });
 }
 
-void Feed::later(Duration pause, void (Feed::*then)()) {
+void EventStream::later(Duration pause, void (EventStream::*then)()) {
   after_(pause, [this, then, weak = std::weak_ptr<bool>(alive_)] {
     if (weak.lock()) (this->*then)();
   });
 }
 
-void Feed::tell(const Text& text) const {
+void EventStream::tell(const Text& text) const {
   const auto sinks = sinks_;  // One that cannot take it unsubscribes.
   for (const auto& [subscription, sink] : sinks) sink(text);
 }
 
 // An answer may take long, where the leader is just being lost: this host is there all the same.
-void Feed::beat() {
+void EventStream::beat() {
   beating_ = !sinks_.empty();
   tell(still_here);
-  if (beating_) later(beat_every, &Feed::beat);
+  if (beating_) later(beat_every, &EventStream::beat);
 }
 
-void Feed::learnt(const ApiResponse& response) {
+void EventStream::learnt(const ApiResponse& response) {
   if (response.status != 200) return;
   agent_ = frame("agent", response.body);
   tell(agent_);
@@ -79,17 +80,17 @@ void Feed::learnt(const ApiResponse& response) {
 
 // ---- How things are
 
-void Feed::look() {
+void EventStream::look() {
   if (sinks_.empty()) {
     looking_ = false;
     status_.reset();
     return;
   }
   news_ = false;
-  ask("/v1/status", &Feed::looked);
+  ask("/v1/status", &EventStream::looked);
 }
 
-void Feed::looked(const ApiResponse& response) {
+void EventStream::looked(const ApiResponse& response) {
   const Text text = frame(response.status == 200 ? "status" : "trouble", response.body);
   if (status_ && *status_ == *text) {
     tell(unchanged);
@@ -98,23 +99,23 @@ void Feed::looked(const ApiResponse& response) {
     tell(text);
   }
   const Duration rest = 1s * (response.body.size() / bytes_per_second);
-  later((news_ ? look_at_news : look_every) + rest, &Feed::look);
+  later((news_ ? look_at_news : look_every) + rest, &EventStream::look);
 }
 
 // ---- What happens
 
-void Feed::listen() {
+void EventStream::listen() {
   if (sinks_.empty()) {
     listening_ = false;
     return;
   }
-  ask("/v1/events?after=" + std::to_string(seen_) + "&wait=5", &Feed::heard);
+  ask("/v1/events?after=" + std::to_string(seen_) + "&wait=5", &EventStream::heard);
 }
 
-void Feed::heard(const ApiResponse& response) {
+void EventStream::heard(const ApiResponse& response) {
   auto read = response.status == 200 ? from_json<EventsView>(response.body) : JsonError{};
   auto* view = std::get_if<EventsView>(&read);
-  if (view == nullptr) return later(after_failure, &Feed::listen);
+  if (view == nullptr) return later(after_failure, &EventStream::listen);
   // Another leader counts for itself: what it has is all new.
   if (view->source != source_) {
     source_ = view->source;
@@ -135,7 +136,7 @@ void Feed::heard(const ApiResponse& response) {
     tell(frame("events", to_json(*view)));
   }
   // Without a leader an answer comes at once, whether there is something new or not.
-  later(events.empty() ? after_failure : listen_again, &Feed::listen);
+  later(events.empty() ? after_failure : listen_again, &EventStream::listen);
 }
 
 }  // namespace cierzo::api

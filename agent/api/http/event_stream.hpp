@@ -24,22 +24,22 @@ namespace cierzo::api {
 
 inline constexpr std::size_t recent_max = 300;  // Events that who comes anew is told.
 
-class Feed {
+class EventStream {
  public:
   using Text = std::shared_ptr<const std::string>;
   using Sink = std::function<void(const Text&)>;
   // Calls after so long.
   using After = std::function<void(Duration, std::function<void()>)>;
 
-  Feed(Handler ask, After after);
+  EventStream(Handler ask, After after);
 
   // At once what is known, then what happens. It may unsubscribe within the call.
   std::uint64_t subscribe(const Sink& sink);
   void unsubscribe(std::uint64_t subscription) { sinks_.erase(subscription); }
 
  private:
-  void ask(const std::string& target, void (Feed::*then)(const ApiResponse&));
-  void later(Duration pause, void (Feed::*then)());
+  void ask(const std::string& target, void (EventStream::*then)(const ApiResponse&));
+  void later(Duration pause, void (EventStream::*then)());
   void look();
   void looked(const ApiResponse& response);
   void listen();

@@ -233,7 +233,7 @@ Server::Server(asio::io_context& io, std::string path, Access access, Handler ha
 }
 
 Server::Server(asio::io_context& io, const WebPlace& place, WebAccess access, Handler handler,
-               std::shared_ptr<Feed> feed) {
+               std::shared_ptr<EventStream> feed) {
   const auto refused = [access = std::move(access)](const Caller&, const WebRequest& asked) {
     return refusal(access, asked);
   };

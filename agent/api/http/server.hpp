@@ -40,7 +40,7 @@ inline constexpr auto request_timeout = std::chrono::seconds(30);
 // Of the live view, in bytes: what one client has not taken yet. Beyond: it is hung up on.
 inline constexpr std::size_t unsent_max = 8 * 1024 * 1024;
 
-class Feed;
+class EventStream;
 
 // Where to listen over TCP. Port 0: any free one.
 struct WebPlace {
@@ -58,7 +58,7 @@ class Server {
   Server(boost::asio::io_context& io, std::string path, Access access, Handler handler);
   // The same over TCP. `feed`: the live view; null: none.
   Server(boost::asio::io_context& io, const WebPlace& place, WebAccess access, Handler handler,
-         std::shared_ptr<Feed> feed);
+         std::shared_ptr<EventStream> feed);
   ~Server();
   Server(const Server&) = delete;
   Server& operator=(const Server&) = delete;

@@ -25,7 +25,7 @@ Time steady_now() { return std::chrono::steady_clock::now().time_since_epoch(); 
 
 }  // namespace
 
-struct Web::State {
+struct TcpListener::State {
   struct Question {
     api::ApiRequest request;
     api::Answer answer;
@@ -37,10 +37,10 @@ struct Web::State {
         answers(std::move(handler)),
         io(std::make_shared<asio::io_context>(1)),
         retry(*io),
-        feed(std::make_shared<api::Feed>(handler_here(),
-                                         [this](Duration pause, std::function<void()> then) {
-                                           after(pause, std::move(then));
-                                         })) {
+        feed(std::make_shared<api::EventStream>(handler_here(),
+                                                [this](Duration pause, std::function<void()> then) {
+                                                  after(pause, std::move(then));
+                                                })) {
     asio::post(*io, [this] { serve(); });
     thread = std::thread([this] { io->run(); });
   }
@@ -107,7 +107,7 @@ struct Web::State {
 
   void answered(std::size_t bytes) {
     const Duration cost = std::chrono::milliseconds(bytes / bytes_per_ms);
-    if (cost > Allowance::least) allowance.spend(steady_now(), cost);
+    if (cost > TimeBudget::least) allowance.spend(steady_now(), cost);
   }
 
   void serve() {
@@ -141,16 +141,16 @@ struct Web::State {
   asio::steady_timer retry;
   std::deque<Question> waiting;
   bool asking = false;
-  Allowance allowance;  // Of the main loop's time.
-  const std::shared_ptr<api::Feed> feed;
+  TimeBudget allowance;  // Of the main loop's time.
+  const std::shared_ptr<api::EventStream> feed;
   std::unique_ptr<api::Server> server;
   std::string told;  // What is wrong, as it was logged last.
   std::thread thread;
 };
 
-Web::Web(asio::io_context& loop, const HttpConfig& config, api::Handler handler)
+TcpListener::TcpListener(asio::io_context& loop, const HttpConfig& config, api::Handler handler)
     : state_(std::make_unique<State>(loop, config, std::move(handler))) {}
 
-Web::~Web() = default;
+TcpListener::~TcpListener() = default;
 
 }  // namespace cierzo

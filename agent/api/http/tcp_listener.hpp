@@ -13,14 +13,14 @@ class io_context;
 
 namespace cierzo {
 
-class Web {
+class TcpListener {
  public:
   // `handler` is called on `loop`. Where the address cannot be had, or a file cannot be read, that
   // is logged and tried again: an agent does not go down for its page.
-  Web(boost::asio::io_context& loop, const HttpConfig& config, api::Handler handler);
-  ~Web();  // Before `loop` and what `handler` needs.
-  Web(const Web&) = delete;
-  Web& operator=(const Web&) = delete;
+  TcpListener(boost::asio::io_context& loop, const HttpConfig& config, api::Handler handler);
+  ~TcpListener();  // Before `loop` and what `handler` needs.
+  TcpListener(const TcpListener&) = delete;
+  TcpListener& operator=(const TcpListener&) = delete;
 
  private:
   struct State;

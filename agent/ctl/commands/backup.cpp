@@ -25,14 +25,15 @@ std::string held_in(const api::BackupView& view) {
 }
 
 // Hosts are not changed by a restore: each has to be reachable, and to have its key.
-void tell_hosts(Terminal& terminal, const api::BackupView& view, const api::StatusView& now) {
+void report_hosts(Terminal& terminal, const api::BackupView& view, const api::StatusView& now) {
   std::set<std::string> known;
   for (const api::HostRow& host : now.hosts) known.insert(host.name);
   for (const api::HostChange& host : view.hosts) {
     if (known.contains(host.name)) continue;
     terminal.err << host.name << ": was a host of that site and is none of this one; to add it: "
-                 << "agentctl host add " << quoted(host.name) << " --id " << host.id
-                 << " --address " << quoted(host.address) << " --key " << quoted(host.key) << "\n";
+                 << "agentctl host add " << quote_argument(host.name) << " --id " << host.id
+                 << " --address " << quote_argument(host.address) << " --key "
+                 << quote_argument(host.key) << "\n";
   }
 }
 
@@ -123,7 +124,7 @@ int restore(const Options& options, Terminal& terminal) {
   auto status = ask_view<api::StatusView>(options, "GET", "/v1/status");
   if (const auto* refusal = std::get_if<Refusal>(&status)) return fail(options, terminal, *refusal);
   terminal.err << options.name << ": of " << view->time << ": " << held_in(*view) << "\n";
-  tell_hosts(terminal, *view, std::get<api::StatusView>(status));
+  report_hosts(terminal, *view, std::get<api::StatusView>(status));
   tell_others(terminal, *view, std::get<api::StatusView>(status));
   // All are declared before any is waited for: one VM that cannot start must not keep the rest out.
   std::vector<api::ApplyRequest> parts = parts_of(view->declared);
@@ -135,7 +136,7 @@ int restore(const Options& options, Terminal& terminal) {
     }
     parts[i].new_disks = options.new_disks;
     auto stored = store_declared(options, terminal, std::move(parts[i]), Unasked::refuses,
-                                 "restore --yes " + quoted(options.name));
+                                 "restore --yes " + quote_argument(options.name));
     if (const int* code = std::get_if<int>(&stored)) {
       if (parts.size() > 1) {
         terminal.err << "part " << i + 1 << " and what comes after it was not restored; "

@@ -42,9 +42,11 @@ std::string next_steps(const api::RecoverView& view) {
 }
 
 Refusal needs_yes(const Options& options, const api::RecoverView& view) {
-  std::string command = "agentctl --socket " + quoted(options.socket) + " site recover --yes";
-  for (const std::string& host : options.recover.lost) command += " --lost " + quoted(host);
-  for (const std::string& text : options.recover.addresses) command += " --address " + quoted(text);
+  std::string command =
+      "agentctl --socket " + quote_argument(options.socket) + " site recover --yes";
+  for (const std::string& host : options.recover.lost) command += " --lost " + quote_argument(host);
+  for (const std::string& text : options.recover.addresses)
+    command += " --address " + quote_argument(text);
   return {exit_failed,
           {"it makes the site anew, and there is no terminal to ask on",
            {show_recovery(view)},

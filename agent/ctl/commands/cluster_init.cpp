@@ -107,7 +107,7 @@ ConfigFile filled(const Setup& setup, std::vector<std::string>& warnings) {
 
 }  // namespace
 
-int site_init(const Options& options, Terminal& terminal) {
+int cluster_init(const Options& options, Terminal& terminal) {
   const Setup& setup = options.setup;
   std::error_code ignored;
   if (std::filesystem::exists(std::filesystem::symlink_status(setup.config, ignored))) {

@@ -15,7 +15,7 @@ std::string show_timing(const api::TimingView& view) {
 
 }  // namespace
 
-int site_timing(const Options& options, Terminal& terminal) {
+int cluster_timing(const Options& options, Terminal& terminal) {
   if (options.settings.empty()) {
     auto answer = ask_view<api::TimingView>(options, "GET", "/v1/site/timing");
     if (const auto* refusal = std::get_if<Refusal>(&answer)) {

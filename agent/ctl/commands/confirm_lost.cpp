@@ -21,8 +21,9 @@ std::string starts(const api::ConfirmView& view) {
 }
 
 Refusal needs_yes(const Options& options, const api::ConfirmView& view) {
-  std::string command = "agentctl --socket " + quoted(options.socket) + " confirm-lost --yes";
-  for (const std::string& host : options.hosts) command += " " + quoted(host);
+  std::string command =
+      "agentctl --socket " + quote_argument(options.socket) + " confirm-lost --yes";
+  for (const std::string& host : options.hosts) command += " " + quote_argument(host);
   std::vector<std::string> said = view.warnings;
   for (const api::ActionRow& action : view.actions) said.push_back("would " + action.text);
   return {exit_failed,

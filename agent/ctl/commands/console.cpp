@@ -117,12 +117,13 @@ class Session {
 
 int console(const Options& options, Terminal& terminal) {
   if (!terminal.asks || !terminal.live) {
-    return fail(options, terminal,
-                {exit_failed,
-                 {"it needs a terminal",
-                  {},
-                  "what it has written: agentctl logs " + quoted(options.name) +
-                      "; a command in it: agentctl exec " + quoted(options.name) + " -- CMD"}});
+    return fail(
+        options, terminal,
+        {exit_failed,
+         {"it needs a terminal",
+          {},
+          "what it has written: agentctl logs " + quote_argument(options.name) +
+              "; a command in it: agentctl exec " + quote_argument(options.name) + " -- CMD"}});
   }
   Session session(options, terminal);
   auto refusal = session.open();

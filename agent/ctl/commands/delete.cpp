@@ -8,8 +8,8 @@
 namespace cierzo::ctl {
 int remove(const Options& options, Terminal& terminal) {
   if (!options.yes && !terminal.asks) {
-    const std::string command =
-        "agentctl --socket " + quoted(options.socket) + " delete --yes " + quoted(options.name);
+    const std::string command = "agentctl --socket " + quote_argument(options.socket) +
+                                " delete --yes " + quote_argument(options.name);
     return fail(
         options, terminal,
         {exit_failed,

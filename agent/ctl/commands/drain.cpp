@@ -38,8 +38,8 @@ std::string in_words(const api::LeavingRow& row) {
 }
 
 Refusal needs_yes(const Options& options, const api::DrainView& view) {
-  std::string command = "agentctl --socket " + quoted(options.socket) + " drain ";
-  command += quoted(options.drain.host);
+  std::string command = "agentctl --socket " + quote_argument(options.socket) + " drain ";
+  command += quote_argument(options.drain.host);
   std::vector<std::string> said;
   for (const api::LeavingRow& row : view.instances) {
     if (loses(row))
@@ -53,8 +53,8 @@ Refusal needs_yes(const Options& options, const api::DrainView& view) {
 }
 
 // Says what has changed since the last look: `known` is how each was leaving then.
-void tell_changes(Waiting& waiting, const api::DrainView& view,
-                  std::map<std::string, std::string>& known) {
+void report_changes(Waiting& waiting, const api::DrainView& view,
+                    std::map<std::string, std::string>& known) {
   std::map<std::string, std::string> now;
   for (const api::LeavingRow& row : view.instances) {
     now[row.instance] = row.way;
@@ -96,7 +96,7 @@ int wait_until_empty(const Options& options, Terminal& terminal, api::DrainView 
     }
     waiting.trouble({});
     view = std::move(std::get<api::DrainView>(answer));
-    tell_changes(waiting, view, known);
+    report_changes(waiting, view, known);
     const auto& rows = view.instances;
     if (std::none_of(rows.begin(), rows.end(), is_there)) {
       print(options, terminal, view, show_drain(view));

@@ -65,8 +65,8 @@ std::string read_token(const Options& options, Terminal& terminal) {
 std::string way_out(const std::string& config) {
   const ConfigRead read = load_config(config);
   const std::string state = read.config ? read.config->state : "/var/lib/cierzo";
-  const std::string clear =
-      "systemctl stop agentd && rm " + quoted(config) + " " + quoted(state) + "/*.db*";
+  const std::string clear = "systemctl stop agentd && rm " + quote_argument(config) + " " +
+                            quote_argument(state) + "/*.db*";
   return "see: agentctl hosts. If it is alone there and runs nothing: " + clear +
          "; then join again. Otherwise stop its agent, and move " + config + " and all of " +
          state + " away";

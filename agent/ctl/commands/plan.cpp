@@ -26,7 +26,7 @@ int plan(const Options& options, Terminal& terminal) {
   }
   print(options, terminal, view, show_plan(view));
   if (!options.out_file.empty()) {
-    terminal.err << "to do exactly this: agentctl apply --plan " << quoted(options.out_file)
+    terminal.err << "to do exactly this: agentctl apply --plan " << quote_argument(options.out_file)
                  << "\n";
   }
   return exit_done;

@@ -25,7 +25,7 @@ Refusal needs_yes(const Options& options, const api::RebalanceView& view) {
            {},
            "see which: agentctl rebalance --dry-run; to do it without a question: agentctl "
            "--socket " +
-               quoted(options.socket) + " rebalance --yes"}};
+               quote_argument(options.socket) + " rebalance --yes"}};
 }
 
 // Moves what was agreed to, and nothing that only came up since.

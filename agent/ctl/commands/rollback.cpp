@@ -19,7 +19,7 @@ int rollback(const Options& options, Terminal& terminal) {
   api::ApplyRequest request;
   request.rollback[options.name] = options.revision;
   request.new_disks = options.new_disks;
-  std::string command = "rollback --yes " + quoted(options.name);
+  std::string command = "rollback --yes " + quote_argument(options.name);
   if (options.revision != 0) command += " --to " + std::to_string(options.revision);
   if (options.new_disks) command += " --new-disks";
   return change_declared(options, terminal, std::move(request), Unasked::refuses, command);

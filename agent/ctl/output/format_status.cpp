@@ -33,7 +33,7 @@ std::string wanted_lines(const api::StatusView& view, const Look& look) {
   return out;
 }
 
-std::string show_troubles(const std::vector<Trouble>& found, const Look& look) {
+std::string show_troubles(const std::vector<Problem>& found, const Look& look) {
   if (found.empty()) return {};
   std::string out =
       "\n" +
@@ -41,14 +41,14 @@ std::string show_troubles(const std::vector<Trouble>& found, const Look& look) {
                Paint::bad},
               look.colour) +
       "\n";
-  for (const Trouble& trouble : found) {
+  for (const Problem& trouble : found) {
     out += folded("- ", trouble.what, look.columns);
     if (!trouble.next.empty()) out += folded("    => ", trouble.next, look.columns);
   }
   return out;
 }
 
-bool is_well(const api::InstanceRow& instance) {
+bool is_healthy(const api::InstanceRow& instance) {
   return instance.state == "running" && instance.health != "failing" &&
          instance.health != "flapping" && instance.reason.empty();
 }
@@ -95,7 +95,7 @@ std::string show_resource(const api::ResourceRow& resource, bool whole, const Lo
   std::vector<Row> rows;
   std::size_t passed_over = 0;
   for (const api::InstanceRow& instance : resource.instances) {
-    if (!whole && is_well(instance)) {
+    if (!whole && is_healthy(instance)) {
       ++passed_over;
       continue;
     }

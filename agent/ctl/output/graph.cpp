@@ -22,7 +22,7 @@ std::vector<const api::InstanceRow*> in_role(const api::DescribeView& view,
 }
 
 // How many others start before it, one after the other. Roles that are not declared hold up nobody.
-std::map<std::string, std::size_t> levels_of(const std::vector<api::RoleRow>& roles) {
+std::map<std::string, std::size_t> dependency_levels(const std::vector<api::RoleRow>& roles) {
   std::map<std::string, std::size_t> levels;
   for (const api::RoleRow& role : roles) levels[role.name] = 0;
   for (std::size_t round = 0; round < roles.size(); ++round) {  // A type has no cycles.
@@ -75,7 +75,7 @@ std::string draw(const api::DescribeView& view, const Look& look) {
           painted(state_cell(view.resources[0].state), look.colour);
   }
   out += "\n";
-  const auto levels = levels_of(view.roles);
+  const auto levels = dependency_levels(view.roles);
   std::size_t names = 0;
   for (const api::ResourceRow& resource : view.resources) {
     for (const api::InstanceRow& one : resource.instances) names = std::max(names, width(one.name));
@@ -140,7 +140,7 @@ int graph(const Options& options, Terminal& terminal) {
         {exit_failed,
          {options.name + " is no resource but " + (view.kind == "host" ? "a " : "an ") + view.kind,
           {},
-          "see: agentctl describe " + quoted(options.name)}});
+          "see: agentctl describe " + quote_argument(options.name)}});
   }
   if (options.dot) {
     terminal.out << to_dot(view);

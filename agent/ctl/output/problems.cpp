@@ -21,7 +21,7 @@ std::string some_of(const std::vector<std::string>& names) {
 std::string next_of(const api::HostRow& host) {
   if (host.reason.find("agentctl ") != host.reason.npos) return {};
   // One that leads a site of its own is silent here and runs all the same: whoever took it for off
-  // would have its VMs twice. Its reason says what to do. (status_view.cpp, rival_site)
+  // would have its VMs twice. Its reason says what to do. (status_view.cpp, rival_cluster)
   if (host.reason.find("stop its agent") != host.reason.npos) return {};
   if (host.state == "held") {
     return "start its agent there: systemctl start agentd; or if it is off for good: agentctl "
@@ -35,7 +35,7 @@ std::string next_of(const api::HostRow& host) {
   return "look at the machine; if it is off for good: agentctl confirm-lost " + host.name;
 }
 
-void add_hosts(const api::StatusView& view, std::vector<Trouble>& found) {
+void add_hosts(const api::StatusView& view, std::vector<Problem>& found) {
   std::map<std::string, std::vector<const api::HostRow*>> away;
   for (const api::HostRow& host : view.hosts) {
     if (host.state != "alive") {
@@ -88,11 +88,11 @@ std::string next_of_unplaced(const std::string& reason) {
 }
 
 // One with its name, its host and what helps; several by what they have in common.
-Trouble told(const std::string& resource, const std::string& state, const std::string& reason,
+Problem told(const std::string& resource, const std::string& state, const std::string& reason,
              const std::vector<const api::InstanceRow*>& instances) {
   const std::string why = reason.empty() ? "" : ": " + reason;
   const api::InstanceRow& first = *instances.front();
-  Trouble trouble;
+  Problem trouble;
   if (instances.size() == 1) {
     trouble.what =
         first.name + is(state, false) + (first.host.empty() ? "" : " on " + first.host) + why;
@@ -129,8 +129,8 @@ bool is_wrong(const api::InstanceRow& instance, const api::ResourceRow& resource
          !instance.reason.starts_with("waits for ");
 }
 
-std::vector<Trouble> troubles(const api::StatusView& view) {
-  std::vector<Trouble> found;
+std::vector<Problem> troubles(const api::StatusView& view) {
+  std::vector<Problem> found;
   add_hosts(view, found);
   for (const api::ResourceRow& resource : view.resources) {
     std::vector<std::pair<std::string, std::string>> order;  // State and reason, as they come.

@@ -8,13 +8,13 @@
 
 namespace cierzo::ctl {
 
-struct Trouble {
+struct Problem {
   std::string what;  // "myweb-server-1 failed on node2: start failed 3 times: ..."
   std::string next;  // What to do; empty: nothing, or `what` says it.
 };
 
 // Hosts first. What has the same reason is one trouble. What is merely under way is none.
-[[nodiscard]] std::vector<Trouble> troubles(const api::StatusView& view);
+[[nodiscard]] std::vector<Problem> troubles(const api::StatusView& view);
 
 [[nodiscard]] bool is_wrong(const api::InstanceRow& instance, const api::ResourceRow& resource);
 

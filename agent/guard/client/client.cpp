@@ -14,7 +14,7 @@ namespace cierzo {
 namespace {
 
 using namespace std::chrono_literals;
-using guard::Page;
+using guard::SharedMemory;
 using guard::SlotState;
 
 // A guard looks 50 times a second. Stamps are withheld after this: long before a permit could end
@@ -28,7 +28,7 @@ constexpr const char* start_it = "start it: systemctl start cierzo-guard";
 
 // Until `done`, at most answer_limit.
 template <class Done>
-bool await_answer(Page& page, Done done) {
+bool await_answer(SharedMemory& page, Done done) {
   const auto give_up = std::chrono::steady_clock::now() + answer_limit;
   for (;;) {
     const std::uint32_t seen = page.answers;
@@ -55,14 +55,14 @@ Outcome refused(const InstanceName& name) {
 
 }  // namespace
 
-GuardLink::GuardLink(GuardLinkConfig config) : config_(std::move(config)) { open(); }
+GuardClient::GuardClient(GuardClientConfig config) : config_(std::move(config)) { open(); }
 
 // The page keeps all of it for the next agent. One that ends without standing down leaves its id
 // there: the guard sees that it has died.
-GuardLink::~GuardLink() = default;
+GuardClient::~GuardClient() = default;
 
-void GuardLink::open() {
-  auto mapped = std::make_shared<guard::MappedPage>(config_.version);
+void GuardClient::open() {
+  auto mapped = std::make_shared<guard::MappedMemory>(config_.version);
   guard::OlderGuard older;
   std::string why = mapped->open(config_.page, config_.boot, older);
   if (older.pid != 0) replace_older(older);
@@ -81,7 +81,7 @@ void GuardLink::open() {
 }
 
 // What an earlier agent has handed over.
-void GuardLink::read_slots() {
+void GuardClient::read_slots() {
   for (std::size_t i = 0; i < guard::slots_max; ++i) {
     const guard::Slot& slot = page()->slots[i];
     const SlotState state = slot.state;
@@ -95,7 +95,7 @@ void GuardLink::read_slots() {
 
 // ---- Main loop
 
-void GuardLink::beat(Time now) {
+void GuardClient::beat(Time now) {
   const Duration passed = std::min(now - std::exchange(beat_at_, now), 2 * beat_every);
   if (child_ && waitpid(*child_, nullptr, WNOHANG) != 0) child_.reset();
   if (page() != nullptr) {
@@ -118,8 +118,8 @@ void GuardLink::beat(Time now) {
 // the guard continues a process; the next one finds them standing still, and takes them for paused.
 // Also where there is no page to work with, but another version's or the last one: nobody writes a
 // later deadline to it.
-void GuardLink::pause_unguarded(Time now) {
-  const guard::Page* const page = seen();
+void GuardClient::pause_unguarded(Time now) {
+  const guard::SharedMemory* const page = seen();
   if (page == nullptr) return;
   const Time deadline{page->deadline.load()};
   if (deadline == guard::stood_down || deadline > now) return;
@@ -140,7 +140,7 @@ void GuardLink::pause_unguarded(Time now) {
   }
 }
 
-void GuardLink::replace_guard(Time now) {
+void GuardClient::replace_guard(Time now) {
   if (page() != nullptr) {
     const int pidfd = guard::open_process(page()->guard.pid, page()->guard.started);
     if (pidfd >= 0) {
@@ -157,7 +157,7 @@ void GuardLink::replace_guard(Time now) {
 // The guard that runs is of the release before: its unit, or this agent, starts the installed one,
 // which takes its page over. Killed, not told to end: then it would kill what is paused. Once: if
 // the same one comes back an administrator has to look.
-void GuardLink::replace_older(const guard::OlderGuard& older) {
+void GuardClient::replace_older(const guard::OlderGuard& older) {
   if (replaced_older_) return;
   const int pidfd = guard::open_process(older.pid, older.started);
   if (pidfd < 0) return;
@@ -166,7 +166,7 @@ void GuardLink::replace_older(const guard::OlderGuard& older) {
 }
 
 // In a session of its own, with nothing of this agent's but its standard streams: it outlives it.
-void GuardLink::start_guard() {
+void GuardClient::start_guard() {
   std::string program = config_.program, option = "--page", file = config_.page;
   char* words[] = {program.data(), option.data(), file.data(), nullptr};
   posix_spawnattr_t attributes;
@@ -183,26 +183,26 @@ void GuardLink::start_guard() {
   posix_spawnattr_destroy(&attributes);
 }
 
-bool GuardLink::alive(Time now) const {
+bool GuardClient::alive(Time now) const {
   if (page() == nullptr) return false;
   const Time beat{page()->guard_beat.load()};
   return beat != Time{} && now - beat < guard_lives && beat - now < guard_lives;
 }
 
-std::string GuardLink::error(Time now) const {
+std::string GuardClient::error(Time now) const {
   if (page() == nullptr) return why_not_open_;
   if (!alive(now)) return std::string("its guard does not run, or hangs; ") + start_it;
   if (!complete()) return "its guard does not hold every VM yet: libvirtd has not named them";
   return {};
 }
 
-Time GuardLink::deadline() const {
+Time GuardClient::deadline() const {
   if (seen() == nullptr) return Time{};
   const Time deadline{seen()->deadline.load()};
   return deadline == guard::stood_down ? Time{} : deadline;
 }
 
-void GuardLink::set_deadline(Time deadline, Time now) {
+void GuardClient::set_deadline(Time deadline, Time now) {
   if (page() == nullptr) return;
   // Read before it is written over: the guard may not have looked in between. Where both clocks
   // differ by a little the guard has seen it for itself, or the extension was in time.
@@ -211,50 +211,52 @@ void GuardLink::set_deadline(Time deadline, Time now) {
   guard::ring(page()->doorbell);
 }
 
-void GuardLink::set_lengths(Duration permit, Duration destroy_after) {
+void GuardClient::set_lengths(Duration permit, Duration destroy_after) {
   if (page() == nullptr) return;
   page()->permit = permit.count();
   page()->destroy_after = destroy_after.count();
 }
 
-void GuardLink::stand_down() {
+void GuardClient::stand_down() {
   if (page() == nullptr) return;
   page()->deadline = guard::stood_down.count();
   page()->agent.pid = 0;
   guard::ring(page()->doorbell);
 }
 
-bool GuardLink::complete() const { return page() != nullptr && page()->complete != 0; }
+bool GuardClient::complete() const { return page() != nullptr && page()->complete != 0; }
 
-void GuardLink::note_complete(std::uint64_t era) {
+void GuardClient::note_complete(std::uint64_t era) {
   const std::lock_guard lock(mutex_);
   if (page() != nullptr && era == era_) page()->complete = 1;
 }
 
-std::uint64_t GuardLink::era() const {
+std::uint64_t GuardClient::era() const {
   const std::lock_guard lock(mutex_);
   return era_;
 }
 
-std::uint64_t GuardLink::changes() const { return page() == nullptr ? 0 : page()->changes.load(); }
+std::uint64_t GuardClient::changes() const {
+  return page() == nullptr ? 0 : page()->changes.load();
+}
 
 // ---- Any thread
 
-guard::Slot* GuardLink::find(const InstanceName& name) const {
+guard::Slot* GuardClient::find(const InstanceName& name) const {
   const auto found = slots_.find(name);
   if (found == slots_.end()) return nullptr;
   guard::Slot& slot = page()->slots[found->second];
   return slot.state == SlotState::held || slot.state == SlotState::offered ? &slot : nullptr;
 }
 
-guard::Generation GuardLink::stopped_under(const InstanceName& name) const {
+guard::Generation GuardClient::stopped_under(const InstanceName& name) const {
   const std::lock_guard lock(mutex_);
   if (page() == nullptr) return 0;
   const guard::Slot* const slot = find(name);
   return slot == nullptr ? 0 : slot->stopped_under.load();
 }
 
-guard::Slot* GuardLink::free_slot() const {
+guard::Slot* GuardClient::free_slot() const {
   for (guard::Slot& slot : page()->slots) {
     const SlotState state = slot.state;
     if (state == SlotState::empty || state == SlotState::ended) return &slot;
@@ -262,7 +264,7 @@ guard::Slot* GuardLink::free_slot() const {
   return nullptr;
 }
 
-void GuardLink::put(const ManagedDomain& domain, guard::Slot& slot) {
+void GuardClient::put(const ManagedDomain& domain, guard::Slot& slot) {
   const auto index = static_cast<std::size_t>(&slot - page()->slots.data());
   // Of whoever had it before: otherwise that name would stand for this process, too.
   std::erase_if(slots_, [index](const auto& entry) { return entry.second == index; });
@@ -279,7 +281,7 @@ void GuardLink::put(const ManagedDomain& domain, guard::Slot& slot) {
   slot.state = SlotState::offered;
 }
 
-Outcome GuardLink::manage(const ManagedDomain& domain) {
+Outcome GuardClient::manage(const ManagedDomain& domain) {
   std::unique_lock lock(mutex_);
   if (page() == nullptr) return {FailureKind::unreachable, why_not_open_};
   guard::Slot* slot = find(domain.name);
@@ -297,7 +299,7 @@ Outcome GuardLink::manage(const ManagedDomain& domain) {
   const auto mapped = mapped_;
   const std::uint64_t serial = slot->serial;
   lock.unlock();
-  Page& shared = *mapped->get();
+  SharedMemory& shared = *mapped->get();
   guard::ring(shared.doorbell);
   const auto decided = [&] { return slot->state != SlotState::offered || slot->serial != serial; };
   if (!await_answer(shared, decided)) return no_answer();
@@ -305,7 +307,7 @@ Outcome GuardLink::manage(const ManagedDomain& domain) {
   return {FailureKind::not_found, "the process of " + domain.name.value + " has ended"};
 }
 
-Outcome GuardLink::go_on(const InstanceName& name, guard::Generation generation) {
+Outcome GuardClient::go_on(const InstanceName& name, guard::Generation generation) {
   std::unique_lock lock(mutex_);
   if (page() == nullptr) return {FailureKind::unreachable, why_not_open_};
   guard::Slot* const slot = find(name);

@@ -13,19 +13,19 @@
 
 namespace cierzo {
 
-struct GuardLinkConfig {
+struct GuardClientConfig {
   std::string page = guard::default_page;
   std::string boot;
   // Starts the guard where nothing else does (systemd does): this program with --page. Empty: not
   // this agent's business.
   std::string program;
-  std::uint32_t version = guard::page_version;  // See MappedPage.
+  std::uint32_t version = guard::page_version;  // See MappedMemory.
 };
 
-class GuardLink : public Guard {
+class GuardClient : public Guard {
  public:
-  explicit GuardLink(GuardLinkConfig config);
-  ~GuardLink() override;
+  explicit GuardClient(GuardClientConfig config);
+  ~GuardClient() override;
 
   void beat(Time now) override;
   [[nodiscard]] bool alive(Time now) const override;
@@ -45,9 +45,9 @@ class GuardLink : public Guard {
  private:
   void open();
   void read_slots();
-  [[nodiscard]] guard::Page* page() const { return mapped_ ? mapped_->get() : nullptr; }
+  [[nodiscard]] guard::SharedMemory* page() const { return mapped_ ? mapped_->get() : nullptr; }
   // What is known of the page where it cannot be worked with: another version's, or the last one.
-  [[nodiscard]] const guard::Page* seen() const { return seen_ ? seen_->seen() : nullptr; }
+  [[nodiscard]] const guard::SharedMemory* seen() const { return seen_ ? seen_->seen() : nullptr; }
   void put(const ManagedDomain& domain, guard::Slot& slot);
   [[nodiscard]] guard::Slot* find(const InstanceName& name) const;
   [[nodiscard]] guard::Slot* free_slot() const;
@@ -56,12 +56,13 @@ class GuardLink : public Guard {
   void start_guard();
   void pause_unguarded(Time now);
 
-  const GuardLinkConfig config_;
+  const GuardClientConfig config_;
   // Only the main loop maps another page; pool threads take this one along while they wait for an
   // answer, and nobody waits with the mutex held.
   mutable std::mutex mutex_;
-  std::shared_ptr<guard::MappedPage> mapped_;
-  std::shared_ptr<guard::MappedPage> seen_;  // The main loop's alone. mapped_, where there is one.
+  std::shared_ptr<guard::MappedMemory> mapped_;
+  std::shared_ptr<guard::MappedMemory>
+      seen_;  // The main loop's alone. mapped_, where there is one.
   std::string why_not_open_;
   std::uint64_t era_ = 0;                      // Of pages taken.
   std::map<InstanceName, std::size_t> slots_;  // By the newest process of each instance.

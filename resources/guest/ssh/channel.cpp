@@ -59,27 +59,27 @@ std::string new_token() {
 
 }  // namespace
 
-struct SshGuests::Guest {
+struct SshChannel::Guest {
   std::timed_mutex mutex;
   // As prepare() has noted it.
   std::string address, user, disk, private_key;
   // The connection; what follows is of it.
-  std::unique_ptr<SshLink> link;
+  std::unique_ptr<SshSession> link;
   std::string machine;
   Until begun;
   std::int64_t question = 0;  // What asks it which machine it is; 0: not yet.
   bool is_proven = false;
 };
 
-SshGuests::SshGuests(std::string folder) : folder_(std::move(folder)) {
+SshChannel::SshChannel(std::string folder) : folder_(std::move(folder)) {
   if (mkdir(folder_.c_str(), 0700) != 0 && errno != EEXIST) {
     refuse(FailureKind::other, folder_ + ": " + std::strerror(errno));
   }
 }
 
-SshGuests::~SshGuests() = default;
+SshChannel::~SshChannel() = default;
 
-SshKey SshGuests::own_key() {
+SshKey SshChannel::own_key() {
   const std::lock_guard lock(mutex_);
   const std::string path = folder_ + "/host.key";
   const std::string known = read_file(path);
@@ -89,13 +89,13 @@ SshKey SshGuests::own_key() {
   return made;
 }
 
-std::string SshGuests::public_key(const Ssh& ssh) {
+std::string SshChannel::public_key(const Ssh& ssh) {
   return ssh.key.empty() ? own_key().public_key : public_ssh_key(ssh.key);
 }
 
-std::string SshGuests::secret() { return sha256_of({"cierzo machines", own_key().private_key}); }
+std::string SshChannel::secret() { return sha256_of({"cierzo machines", own_key().private_key}); }
 
-void SshGuests::prepare(const Instance& instance, const std::string& disk_id) {
+void SshChannel::prepare(const Instance& instance, const std::string& disk_id) {
   const std::string path = folder_ + "/" + instance.name.value;
   const Ssh& ssh = instance.ssh;
   if (!ssh.user.empty()) {
@@ -107,7 +107,7 @@ void SshGuests::prepare(const Instance& instance, const std::string& disk_id) {
   guests_.erase(instance.name);
 }
 
-void SshGuests::forget(const InstanceName& name) {
+void SshChannel::forget(const InstanceName& name) {
   for (const char* suffix : {"", ".hostkeys"}) {
     (void)std::remove((folder_ + "/" + name.value + suffix).c_str());
   }
@@ -115,7 +115,7 @@ void SshGuests::forget(const InstanceName& name) {
   guests_.erase(name);
 }
 
-std::shared_ptr<SshGuests::Guest> SshGuests::find(const InstanceName& name) {
+std::shared_ptr<SshChannel::Guest> SshChannel::find(const InstanceName& name) {
   const std::lock_guard lock(mutex_);
   const auto [found, added] = guests_.try_emplace(name);
   if (!added) return found->second;
@@ -129,11 +129,11 @@ std::shared_ptr<SshGuests::Guest> SshGuests::find(const InstanceName& name) {
   return found->second;
 }
 
-bool SshGuests::has(const InstanceName& name) { return find(name) != nullptr; }
+bool SshChannel::has(const InstanceName& name) { return find(name) != nullptr; }
 
 // Goes on where the last call has left it. Throws where it needs more time.
-void SshGuests::connect(const InstanceName& name, Guest& guest, const std::string& machine,
-                        Until until) {
+void SshChannel::connect(const InstanceName& name, Guest& guest, const std::string& machine,
+                         Until until) {
   if (guest.machine != machine) guest.link.reset();  // Of the domain there was before.
   const std::string known_path = folder_ + "/" + name.value + ".hostkeys";
   if (!guest.link) {
@@ -143,7 +143,7 @@ void SshGuests::connect(const InstanceName& name, Guest& guest, const std::strin
     for (std::string disk, key; known >> disk && std::getline(known >> std::ws, key);) {
       if (disk == guest.disk) target.host_key = key;
     }
-    guest.link = std::make_unique<SshLink>(std::move(target));
+    guest.link = std::make_unique<SshSession>(std::move(target));
     guest.machine = machine;
     guest.begun = steady_clock::now();
     guest.question = 0;
@@ -158,7 +158,7 @@ void SshGuests::connect(const InstanceName& name, Guest& guest, const std::strin
 }
 
 // Its host key is kept once it has proven to be the machine that is meant.
-void SshGuests::prove(const InstanceName& name, Guest& guest, Until until) {
+void SshChannel::prove(const InstanceName& name, Guest& guest, Until until) {
   if (guest.question == 0) {
     guest.question =
         guest.link->start(shell_of(guest.user),
@@ -192,8 +192,9 @@ void SshGuests::prove(const InstanceName& name, Guest& guest, Until until) {
 
 // A connection that has failed is given up, with the commands on it; one that is only slow or full
 // is not.
-template <class Work>
-void SshGuests::with(const InstanceName& name, const std::string& machine, Until until, Work work) {
+template <class Call>
+void SshChannel::with(const InstanceName& name, const std::string& machine, Until until,
+                      Call work) {
   const auto guest = find(name);
   if (!guest) refuse(FailureKind::not_found, name.value + " is not got into by ssh");
   const std::unique_lock lock(guest->mutex, until);
@@ -207,13 +208,13 @@ void SshGuests::with(const InstanceName& name, const std::string& machine, Until
   }
 }
 
-void SshGuests::answer(const InstanceName& name, const std::string& machine) {
+void SshChannel::answer(const InstanceName& name, const std::string& machine) {
   with(name, machine, steady_clock::now() + answer_limit, [](Guest&) {});
 }
 
-GuestHandle SshGuests::start(const InstanceName& name, const std::string& machine,
-                             const GuestCommand& command) {
-  if (auto mistake = command_mistake(command)) {
+GuestHandle SshChannel::start(const InstanceName& name, const std::string& machine,
+                              const GuestCommand& command) {
+  if (auto mistake = command_error(command)) {
     refuse(FailureKind::other, std::move(*mistake));
   }
   GuestHandle handle;
@@ -227,7 +228,7 @@ GuestHandle SshGuests::start(const InstanceName& name, const std::string& machin
   return handle;
 }
 
-GuestProgress SshGuests::progress(const InstanceName& name, const GuestHandle& handle) {
+GuestProgress SshChannel::progress(const InstanceName& name, const GuestHandle& handle) {
   const auto guest = find(name);
   const Until until = steady_clock::now() + start_limit;
   if (!guest) refuse(FailureKind::not_found, name.value + " is not got into by ssh");
@@ -247,7 +248,7 @@ GuestProgress SshGuests::progress(const InstanceName& name, const GuestHandle& h
 }
 
 // Busybox's `date` knows no parts of a second.
-void SshGuests::set_clock(const InstanceName& name, const std::string& machine) {
+void SshChannel::set_clock(const InstanceName& name, const std::string& machine) {
   const Until until = steady_clock::now() + start_limit;
   with(name, machine, until, [&](Guest& guest) {
     const auto now = std::chrono::duration_cast<std::chrono::milliseconds>(
@@ -266,7 +267,7 @@ void SshGuests::set_clock(const InstanceName& name, const std::string& machine) 
   });
 }
 
-void SshGuests::ask_to_power_off(const InstanceName& name, const std::string& machine) {
+void SshChannel::ask_to_power_off(const InstanceName& name, const std::string& machine) {
   const Until until = steady_clock::now() + power_off_limit;
   try {
     with(name, machine, until, [&](Guest& guest) {

@@ -22,12 +22,12 @@
 
 namespace cierzo {
 
-class SshGuests {
+class SshChannel {
  public:
-  explicit SshGuests(std::string folder);
-  SshGuests(const SshGuests&) = delete;
-  SshGuests& operator=(const SshGuests&) = delete;
-  ~SshGuests();
+  explicit SshChannel(std::string folder);
+  SshChannel(const SshChannel&) = delete;
+  SshChannel& operator=(const SshChannel&) = delete;
+  ~SshChannel();
 
   // The public key that the guest has to let in. Throws Refused.
   [[nodiscard]] std::string public_key(const Ssh& ssh);
@@ -58,8 +58,8 @@ class SshGuests {
   [[nodiscard]] SshKey own_key();
   void connect(const InstanceName& name, Guest& guest, const std::string& machine, Until until);
   void prove(const InstanceName& name, Guest& guest, Until until);
-  template <class Work>
-  void with(const InstanceName& name, const std::string& machine, Until until, Work work);
+  template <class Call>
+  void with(const InstanceName& name, const std::string& machine, Until until, Call work);
 
   const std::string folder_;
   std::mutex mutex_;

@@ -86,7 +86,7 @@ struct Command {
 
 }  // namespace
 
-struct SshLink::State {
+struct SshSession::State {
   enum class Stage { begin, reaching, greeting, proving, ready };
 
   explicit State(SshTarget to) : target(std::move(to)) {}
@@ -134,7 +134,7 @@ struct SshLink::State {
   std::map<std::int64_t, Command> commands;
 };
 
-void SshLink::State::reach() {
+void SshSession::State::reach() {
   sockaddr_in to{};
   to.sin_family = AF_INET;
   to.sin_port = htons(port);
@@ -150,7 +150,7 @@ void SshLink::State::reach() {
   }
 }
 
-bool SshLink::State::is_reached() const {
+bool SshSession::State::is_reached() const {
   pollfd one{file, POLLOUT, 0};
   if (poll(&one, 1, 0) <= 0) return false;
   int error = 0;
@@ -160,7 +160,7 @@ bool SshLink::State::is_reached() const {
   return true;
 }
 
-void SshLink::State::greet() {
+void SshSession::State::greet() {
   session.reset(ssh_new());
   if (!session) refuse(FailureKind::other, "libssh cannot be used");
   const auto set = [&](ssh_options_e option, const void* value) {
@@ -177,7 +177,7 @@ void SshLink::State::greet() {
   ssh_set_blocking(session.get(), 0);
 }
 
-void SshLink::State::look_at_host_key() {
+void SshSession::State::look_at_host_key() {
   ssh_key shown = nullptr;
   if (ssh_get_server_publickey(session.get(), &shown) != SSH_OK) lost();
   const Key held(shown);
@@ -190,12 +190,12 @@ void SshLink::State::look_at_host_key() {
                                  target.host_key_from + " on its host");
 }
 
-SshLink::SshLink(SshTarget target) : state_(std::make_unique<State>(std::move(target))) {}
-SshLink::~SshLink() = default;
+SshSession::SshSession(SshTarget target) : state_(std::make_unique<State>(std::move(target))) {}
+SshSession::~SshSession() = default;
 
-const std::string& SshLink::host_key() const { return state_->host_key; }
+const std::string& SshSession::host_key() const { return state_->host_key; }
 
-bool SshLink::connect(Until until) {
+bool SshSession::connect(Until until) {
   State& it = *state_;
   using Stage = State::Stage;
   if (it.stage == Stage::begin) {
@@ -238,7 +238,7 @@ bool SshLink::connect(Until until) {
 }
 
 // An sshd takes but some channels at once (MaxSessions, 10): then one that ends makes place.
-Channel SshLink::State::open(Until until) {
+Channel SshSession::State::open(Until until) {
   for (;;) {
     Channel channel(ssh_channel_new(session.get()));
     if (!channel) lost();
@@ -255,7 +255,7 @@ Channel SshLink::State::open(Until until) {
   }
 }
 
-std::int64_t SshLink::start(const std::string& command, const std::string& input, Until until) {
+std::int64_t SshSession::start(const std::string& command, const std::string& input, Until until) {
   State& it = *state_;
   std::erase_if(it.commands, [](const auto& one) {
     return steady_clock::now() - one.second.looked > forgotten_after;
@@ -286,7 +286,7 @@ std::int64_t SshLink::start(const std::string& command, const std::string& input
   return number;
 }
 
-void SshLink::State::read(Command& command, bool errors) const {
+void SshSession::State::read(Command& command, bool errors) const {
   std::string& kept = errors ? command.output.errors : command.output.output;
   std::array<char, 16 * 1024> part{};
   // So much at most in one call: a guest that prints for ever must not hold up who looks.
@@ -301,7 +301,7 @@ void SshLink::State::read(Command& command, bool errors) const {
 }
 
 // Reads what there is. One that has ended gives its channel back, which sshd counts until then.
-void SshLink::State::gather(Command& command) const {
+void SshSession::State::gather(Command& command) const {
   if (command.output.ended) return;
   read(command, false);
   read(command, true);
@@ -318,7 +318,7 @@ void SshLink::State::gather(Command& command) const {
   command.channel.reset();
 }
 
-SshOutput SshLink::look(std::int64_t command) {
+SshOutput SshSession::look(std::int64_t command) {
   State& it = *state_;
   const auto found = it.commands.find(command);
   if (found == it.commands.end()) {
@@ -332,7 +332,7 @@ SshOutput SshLink::look(std::int64_t command) {
   return output;
 }
 
-SshOutput SshLink::wait(std::int64_t command, Until until) {
+SshOutput SshSession::wait(std::int64_t command, Until until) {
   for (;;) {
     SshOutput output = look(command);
     if (output.ended || !state_->wait(until)) return output;

@@ -28,12 +28,12 @@ struct SshOutput {
 };
 inline constexpr std::size_t ssh_output_max = 1024 * 1024;  // bytes
 
-class SshLink {
+class SshSession {
  public:
-  explicit SshLink(SshTarget target);
-  SshLink(const SshLink&) = delete;
-  SshLink& operator=(const SshLink&) = delete;
-  ~SshLink();
+  explicit SshSession(SshTarget target);
+  SshSession(const SshSession&) = delete;
+  SshSession& operator=(const SshSession&) = delete;
+  ~SshSession();
 
   // Goes on with connecting, where the last call has left it. False: it needs more time. Throws
   // Refused and is of no use any more: `unreachable` where nobody answers, `other` where the host

@@ -10,9 +10,9 @@ namespace cierzo {
 
 // Around every call of a simulated provider: the mutex, what is due, a failure that was ordered;
 // and the events afterwards, when the listener may call back.
-class SimulatedProvider::Call {
+class FakeProvider::Call {
  public:
-  Call(SimulatedProvider& provider, const std::string& call, const std::string& about)
+  Call(FakeProvider& provider, const std::string& call, const std::string& about)
       : provider_(provider), lock_(provider.mutex_) {
     provider_.settle();
     if (call.empty()) return;  // Something that befalls the host.
@@ -39,7 +39,7 @@ class SimulatedProvider::Call {
   [[nodiscard]] const Outcome& failure() const { return failure_; }
 
  private:
-  SimulatedProvider& provider_;
+  FakeProvider& provider_;
   std::unique_lock<std::mutex> lock_;
   Outcome failure_;
 };

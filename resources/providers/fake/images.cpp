@@ -4,16 +4,16 @@
 
 namespace cierzo {
 
-ImageContent SimulatedImages::content_of(const std::string& digest) const {
+ImageContent FakeImageStore::content_of(const std::string& digest) const {
   return {{{ImagePart::disk, bytes_, digest}}, {}, 0644, {}};
 }
 
-std::map<std::string, std::string> SimulatedImages::all() const {
+std::map<std::string, std::string> FakeImageStore::all() const {
   const std::lock_guard lock(mutex_);
   return images_;
 }
 
-std::map<std::string, ImageContent> SimulatedImages::contents() const {
+std::map<std::string, ImageContent> FakeImageStore::contents() const {
   std::map<std::string, ImageContent> contents;
   for (const auto& [image, digest] : all()) {
     if (!image.starts_with('/')) contents[image] = content_of(digest);
@@ -21,23 +21,23 @@ std::map<std::string, ImageContent> SimulatedImages::contents() const {
   return contents;
 }
 
-void SimulatedImages::set(std::map<std::string, std::string> images) {
+void FakeImageStore::set(std::map<std::string, std::string> images) {
   const std::lock_guard lock(mutex_);
   images_ = std::move(images);
 }
 
-void SimulatedImages::set_corrupt(bool is) {
+void FakeImageStore::set_corrupt(bool is) {
   const std::lock_guard lock(mutex_);
   corrupt_ = is;
 }
 
-void SimulatedImages::set_full(bool is) {
+void FakeImageStore::set_full(bool is) {
   const std::lock_guard lock(mutex_);
   full_ = is;
 }
 
-Outcome SimulatedImages::read(const std::string& image, const std::string& digest,
-                              std::uint64_t offset, std::size_t count, std::string& bytes) {
+Outcome FakeImageStore::read(const std::string& image, const std::string& digest,
+                             std::uint64_t offset, std::size_t count, std::string& bytes) {
   const std::lock_guard lock(mutex_);
   const auto found = images_.find(image);
   if (found == images_.end() || digest_of(content_of(found->second)) != digest) {
@@ -49,8 +49,8 @@ Outcome SimulatedImages::read(const std::string& image, const std::string& diges
   return {};
 }
 
-Outcome SimulatedImages::begin(const std::string& image, const ImageContent& content,
-                               std::uint64_t& done) {
+Outcome FakeImageStore::begin(const std::string& image, const ImageContent& content,
+                              std::uint64_t& done) {
   const std::lock_guard lock(mutex_);
   if (images_.contains(image)) return {FailureKind::already_exists, image + " is there already"};
   if (full_) return {FailureKind::no_capacity, "there is no room for it"};
@@ -60,7 +60,7 @@ Outcome SimulatedImages::begin(const std::string& image, const ImageContent& con
   return {};
 }
 
-Outcome SimulatedImages::append(const std::string& image, const std::string& bytes) {
+Outcome FakeImageStore::append(const std::string& image, const std::string& bytes) {
   const std::lock_guard lock(mutex_);
   const auto found = writing_.find(image);
   if (found == writing_.end()) return {FailureKind::not_found, image + " is not being copied"};
@@ -76,7 +76,7 @@ Outcome SimulatedImages::append(const std::string& image, const std::string& byt
   return {FailureKind::other, "what came of " + image + " has another sha256 than it should"};
 }
 
-void SimulatedImages::drop(const std::string& image) {
+void FakeImageStore::drop(const std::string& image) {
   const std::lock_guard lock(mutex_);
   writing_.erase(image);
 }

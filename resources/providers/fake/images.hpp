@@ -9,10 +9,10 @@
 
 namespace cierzo {
 
-class SimulatedImages : public ImageFolder {
+class FakeImageStore : public ImageStore {
  public:
   // Name or path -> digest; each is so long.
-  SimulatedImages(std::map<std::string, std::string> images, std::uint64_t bytes)
+  FakeImageStore(std::map<std::string, std::string> images, std::uint64_t bytes)
       : images_(std::move(images)), bytes_(bytes) {}
 
   [[nodiscard]] std::map<std::string, std::string> all() const;

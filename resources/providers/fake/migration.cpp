@@ -9,8 +9,7 @@ namespace cierzo {
 
 using What = DomainEvent::What;
 
-Outcome SimulatedProvider::expect(const StartVm& like, std::uint64_t disk_bytes,
-                                  std::string& there) {
+Outcome FakeProvider::expect(const StartVm& like, std::uint64_t disk_bytes, std::string& there) {
   const Instance& instance = like.instance;
   const Call call(*this, "expect", instance.name.value);
   if (call.failed()) return call.failure();
@@ -34,15 +33,15 @@ Outcome SimulatedProvider::expect(const StartVm& like, std::uint64_t disk_bytes,
   return {};
 }
 
-Outcome SimulatedProvider::disk_size(const InstanceName& name, std::uint64_t& bytes) {
+Outcome FakeProvider::disk_size(const InstanceName& name, std::uint64_t& bytes) {
   const Call call(*this, "disk_size", name.value);
   if (call.failed()) return call.failure();
   bytes = overlays_.contains(name) ? config_.image_bytes : 0;
   return {};
 }
 
-Outcome SimulatedProvider::migrate(const InstanceName& name, const Incarnation& copy,
-                                   const MigrationWay& way, const std::string& /*there*/) {
+Outcome FakeProvider::migrate(const InstanceName& name, const Incarnation& copy,
+                              const MigrationWay& way, const std::string& /*there*/) {
   const Call call(*this, "migrate", name.value);
   if (call.failed()) return call.failure();
   Outcome outcome;
@@ -51,7 +50,7 @@ Outcome SimulatedProvider::migrate(const InstanceName& name, const Incarnation& 
   if (const auto last = migrations_.find(name); last != migrations_.end() && *last->second.flows) {
     return {FailureKind::already_exists, name.value + " is being migrated already"};
   }
-  SimulatedProvider* const there = config_.reach ? config_.reach(way.hypervisor) : nullptr;
+  FakeProvider* const there = config_.reach ? config_.reach(way.hypervisor) : nullptr;
   if (there == nullptr) return {FailureKind::unreachable, "the other hypervisor does not answer"};
   Migration migration{
       copy, way.hypervisor, now_(), now_() + config_.migration, std::make_shared<bool>(true), {}};
@@ -61,7 +60,7 @@ Outcome SimulatedProvider::migrate(const InstanceName& name, const Incarnation& 
   return outcome;
 }
 
-MigrationProgress SimulatedProvider::migration(const InstanceName& name) {
+MigrationProgress FakeProvider::migration(const InstanceName& name) {
   const Call call(*this, "migration", name.value);
   const auto found = migrations_.find(name);
   if (found == migrations_.end()) {
@@ -70,20 +69,20 @@ MigrationProgress SimulatedProvider::migration(const InstanceName& name) {
   return found->second.progress;
 }
 
-void SimulatedProvider::abort_migration(const InstanceName& name) {
+void FakeProvider::abort_migration(const InstanceName& name) {
   const Call call(*this, "abort_migration", name.value);
   const auto found = migrations_.find(name);
   if (call.failed() || found == migrations_.end() || !*found->second.flows) return;
   fail(found->second, {FailureKind::other, "the migration was aborted"});
 }
 
-void SimulatedProvider::fail(Migration& migration, Outcome outcome) {
+void FakeProvider::fail(Migration& migration, Outcome outcome) {
   *migration.flows = false;
   migration.progress.outcome = std::move(outcome);
   ++changes_;
 }
 
-void SimulatedProvider::settle_migrations() {
+void FakeProvider::settle_migrations() {
   std::erase_if(domains_, [&](const auto& entry) {  // The other end of what is broken.
     const bool stale = entry.second.arrival == Arrival::coming && !*entry.second.flows;
     if (stale) remember(What::stopped, entry.first);
@@ -97,7 +96,7 @@ void SimulatedProvider::settle_migrations() {
       fail(migration, {FailureKind::not_found, "its domain has ended"});
       continue;
     }
-    SimulatedProvider* const there = config_.reach(migration.way);
+    FakeProvider* const there = config_.reach(migration.way);
     if (there == nullptr) {
       fail(migration, {FailureKind::unreachable, "the way to the other host broke"});
       continue;
@@ -111,8 +110,7 @@ void SimulatedProvider::settle_migrations() {
   }
 }
 
-void SimulatedProvider::hand_over(const InstanceName& name, Migration& migration,
-                                  SimulatedProvider& there) {
+void FakeProvider::hand_over(const InstanceName& name, Migration& migration, FakeProvider& there) {
   const auto disk = overlays_.find(name);
   const Outcome arrived =
       there.end_arrival(name, domains_.at(name), now_(),
@@ -133,8 +131,8 @@ void SimulatedProvider::hand_over(const InstanceName& name, Migration& migration
 
 // ---- At the other host, while this one holds its own mutex.
 
-Outcome SimulatedProvider::begin_arrival(const InstanceName& name, const Domain& domain,
-                                         const std::shared_ptr<bool>& flows) {
+Outcome FakeProvider::begin_arrival(const InstanceName& name, const Domain& domain,
+                                    const std::shared_ptr<bool>& flows) {
   const Call call(*this, "begin_arrival", name.value);
   if (call.failed()) return call.failure();
   if (find(name) != nullptr || !expected_.contains(name)) {
@@ -152,8 +150,8 @@ Outcome SimulatedProvider::begin_arrival(const InstanceName& name, const Domain&
   return {};
 }
 
-Outcome SimulatedProvider::end_arrival(const InstanceName& name, const Domain& domain,
-                                       Time now_there, std::vector<std::uint64_t> data) {
+Outcome FakeProvider::end_arrival(const InstanceName& name, const Domain& domain, Time now_there,
+                                  std::vector<std::uint64_t> data) {
   const Call call(*this, "", {});
   Domain* const here = find(name);
   if (here == nullptr || here->arrival != Arrival::coming) {
@@ -172,7 +170,7 @@ Outcome SimulatedProvider::end_arrival(const InstanceName& name, const Domain& d
   return {};
 }
 
-void SimulatedProvider::note_outrun(const InstanceName& name) {
+void FakeProvider::note_outrun(const InstanceName& name) {
   const Call call(*this, "", {});
   if (Domain* const here = find(name)) here->outrun = true;
 }

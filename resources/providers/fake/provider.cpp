@@ -11,14 +11,14 @@ namespace cierzo {
 
 using What = DomainEvent::What;
 
-SimulatedProvider::SimulatedProvider(SimulatedConfig config, std::function<Time()> now)
+FakeProvider::FakeProvider(FakeConfig config, std::function<Time()> now)
     : config_(std::move(config)),
       now_(std::move(now)),
       images_(config_.images, config_.image_bytes) {}
 
 // ---- Time
 
-void SimulatedProvider::settle() {
+void FakeProvider::settle() {
   settle_migrations();
   const Time now = now_();
   for (auto at = domains_.begin(); at != domains_.end();) {
@@ -43,7 +43,7 @@ void SimulatedProvider::settle() {
   }
 }
 
-void SimulatedProvider::boot(Domain& domain) {
+void FakeProvider::boot(Domain& domain) {
   domain.guest = {};
   domain.guest.boot = "boot-" + std::to_string(++boots_);
   domain.guest.booted = now_();
@@ -51,7 +51,7 @@ void SimulatedProvider::boot(Domain& domain) {
   domain.answers_from = now_() + config_.boot;
 }
 
-void SimulatedProvider::end_command(Guest& guest, Command& command) {
+void FakeProvider::end_command(Guest& guest, Command& command) {
   command.ended = true;
   const auto& [kind, role, digest, member] = command.purpose;
   using Kind = ScriptPurpose::Kind;
@@ -112,37 +112,35 @@ void SimulatedProvider::end_command(Guest& guest, Command& command) {
   }
 }
 
-void SimulatedProvider::remember(What what, const InstanceName& name,
-                                 const Incarnation& incarnation) {
+void FakeProvider::remember(What what, const InstanceName& name, const Incarnation& incarnation) {
   ++changes_;
   events_.push_back({what, name, incarnation});
 }
 
 // ---- Looking
 
-SimulatedProvider::Domain* SimulatedProvider::find(const InstanceName& name) {
+FakeProvider::Domain* FakeProvider::find(const InstanceName& name) {
   const auto found = domains_.find(name);
   return found == domains_.end() ? nullptr : &found->second;
 }
 
-SimulatedProvider::Domain* SimulatedProvider::find(const InstanceName& name,
-                                                   const Incarnation& incarnation,
-                                                   Outcome& outcome) {
+FakeProvider::Domain* FakeProvider::find(const InstanceName& name, const Incarnation& incarnation,
+                                         Outcome& outcome) {
   Domain* const domain = find(name);
   if (domain != nullptr && domain->metadata.incarnation == incarnation) return domain;
   outcome = {FailureKind::not_found, "there is no domain " + name.value + " of that incarnation"};
   return nullptr;
 }
 
-bool SimulatedProvider::answers(const InstanceName& name, const Domain& domain) const {
+bool FakeProvider::answers(const InstanceName& name, const Domain& domain) const {
   const auto faults = faults_.find(name);
   const bool silent = faults != faults_.end() && faults->second.silent;
   return domain.connected && !domain.paused && !domain.stopped && !silent;
 }
 
-Survey SimulatedProvider::survey() {
+HostPoll FakeProvider::survey() {
   const Call call(*this, "survey", {});
-  Survey survey;
+  HostPoll survey;
   survey.outcome = call.failure();
   list_disks(survey);
   if (call.failed()) return survey;
@@ -172,18 +170,18 @@ Survey SimulatedProvider::survey() {
   return survey;
 }
 
-bool SimulatedProvider::has(const std::string& image) const {
+bool FakeProvider::has(const std::string& image) const {
   return images_.has(image) || image.starts_with("/shared/");
 }
 
-bool SimulatedProvider::has_image(const std::string& path) {
+bool FakeProvider::has_image(const std::string& path) {
   const Call call(*this, "", {});
   return !path.empty() && path.front() == '/' && has(path);
 }
 
 // ---- Domains
 
-Outcome SimulatedProvider::create(const StartVm& start) {
+Outcome FakeProvider::create(const StartVm& start) {
   const auto& instance = start.instance;
   const Call call(*this, "create", instance.name.value);
   if (call.failed()) return call.failure();
@@ -217,8 +215,8 @@ Outcome SimulatedProvider::create(const StartVm& start) {
   return {};
 }
 
-Outcome SimulatedProvider::find_process(const InstanceName& name, const Incarnation& incarnation,
-                                        HypervisorProcess& found) {
+Outcome FakeProvider::find_process(const InstanceName& name, const Incarnation& incarnation,
+                                   HypervisorProcess& found) {
   const Call call(*this, "find_process", name.value);
   if (call.failed()) return call.failure();
   Outcome outcome;
@@ -226,13 +224,13 @@ Outcome SimulatedProvider::find_process(const InstanceName& name, const Incarnat
   return outcome;
 }
 
-void SimulatedProvider::note_use(const InstanceName& name, const Incarnation& copy) {
+void FakeProvider::note_use(const InstanceName& name, const Incarnation& copy) {
   const auto overlay = overlays_.find(name);
   if (overlay != overlays_.end()) overlay->second.use = {copy, false};
 }
 
 // What a stopped process is asked waits in its socket: it happens once the process goes on.
-Outcome SimulatedProvider::run(const InstanceName& name, const Incarnation& incarnation) {
+Outcome FakeProvider::run(const InstanceName& name, const Incarnation& incarnation) {
   const Call call(*this, "run", name.value);
   if (call.failed()) return call.failure();
   Outcome outcome;
@@ -247,7 +245,7 @@ Outcome SimulatedProvider::run(const InstanceName& name, const Incarnation& inca
   return outcome;
 }
 
-Outcome SimulatedProvider::renew(const InstanceName& name, const Resume& resume) {
+Outcome FakeProvider::renew(const InstanceName& name, const Resume& resume) {
   const Call call(*this, "renew", name.value);
   if (call.failed()) return call.failure();
   Outcome outcome;
@@ -263,7 +261,7 @@ Outcome SimulatedProvider::renew(const InstanceName& name, const Resume& resume)
   return {};
 }
 
-Outcome SimulatedProvider::set_guest_clock(const InstanceName& name) {
+Outcome FakeProvider::set_guest_clock(const InstanceName& name) {
   const Call call(*this, "set_guest_clock", name.value);
   if (call.failed()) return call.failure();
   const Domain* const domain = find(name);
@@ -271,7 +269,7 @@ Outcome SimulatedProvider::set_guest_clock(const InstanceName& name) {
   return {FailureKind::unreachable, "the guest agent of " + name.value + " does not answer"};
 }
 
-Outcome SimulatedProvider::shutdown(const InstanceName& name, const Incarnation& incarnation) {
+Outcome FakeProvider::shutdown(const InstanceName& name, const Incarnation& incarnation) {
   const Call call(*this, "shutdown", name.value);
   if (call.failed()) return call.failure();
   Outcome outcome;
@@ -285,7 +283,7 @@ Outcome SimulatedProvider::shutdown(const InstanceName& name, const Incarnation&
   return outcome;
 }
 
-Outcome SimulatedProvider::destroy(const InstanceName& name, const Incarnation& incarnation) {
+Outcome FakeProvider::destroy(const InstanceName& name, const Incarnation& incarnation) {
   const Call call(*this, "destroy", name.value);
   if (call.failed()) return call.failure();
   Outcome nobody;  // A domain that is not there is success.
@@ -295,7 +293,7 @@ Outcome SimulatedProvider::destroy(const InstanceName& name, const Incarnation& 
   return {};
 }
 
-Outcome SimulatedProvider::reset(const InstanceName& name, const Incarnation& incarnation) {
+Outcome FakeProvider::reset(const InstanceName& name, const Incarnation& incarnation) {
   const Call call(*this, "reset", name.value);
   if (call.failed()) return call.failure();
   Outcome outcome;
@@ -305,15 +303,14 @@ Outcome SimulatedProvider::reset(const InstanceName& name, const Incarnation& in
 
 // ---- Guests
 
-Outcome SimulatedProvider::guest_answers(const InstanceName& name) {
+Outcome FakeProvider::guest_answers(const InstanceName& name) {
   const Call call(*this, "guest_answers", name.value);
   const Domain* const domain = find(name);
   if (!call.failed() && domain != nullptr && answers(name, *domain)) return {};
   return {FailureKind::unreachable, {}};
 }
 
-ScriptResult SimulatedProvider::result_of(const InstanceName& name,
-                                          const ScriptPurpose& purpose) const {
+ScriptResult FakeProvider::result_of(const InstanceName& name, const ScriptPurpose& purpose) const {
   for (const auto& who : {name, InstanceName{}}) {
     const auto found = scripts_.find({who, purpose.kind, purpose.role});
     if (found != scripts_.end()) return found->second;
@@ -321,13 +318,13 @@ ScriptResult SimulatedProvider::result_of(const InstanceName& name,
   return {};
 }
 
-Outcome SimulatedProvider::guest_start(const InstanceName& name, const GuestCommand& command,
-                                       GuestHandle& handle) {
+Outcome FakeProvider::guest_start(const InstanceName& name, const GuestCommand& command,
+                                  GuestHandle& handle) {
   const Call call(*this, "guest_start", name.value + " " + command.log);
   if (call.failed()) return call.failure();
   Domain* const domain = find(name);
   if (domain == nullptr) return {FailureKind::not_found, "there is no domain " + name.value};
-  if (const auto mistake = command_mistake(command)) return {FailureKind::other, *mistake};
+  if (const auto mistake = command_error(command)) return {FailureKind::other, *mistake};
   if (!answers(name, *domain)) {
     return {FailureKind::unreachable, "the guest agent of " + name.value + " does not answer"};
   }
@@ -343,8 +340,7 @@ Outcome SimulatedProvider::guest_start(const InstanceName& name, const GuestComm
   return {};
 }
 
-GuestProgress SimulatedProvider::guest_progress(const InstanceName& name,
-                                                const GuestHandle& handle) {
+GuestProgress FakeProvider::guest_progress(const InstanceName& name, const GuestHandle& handle) {
   const Call call(*this, "guest_progress", name.value);
   GuestProgress progress;
   progress.outcome = call.failure();
@@ -368,8 +364,8 @@ GuestProgress SimulatedProvider::guest_progress(const InstanceName& name,
   return progress;
 }
 
-ConsoleText SimulatedProvider::console_text(const InstanceName& name,
-                                            std::optional<std::uint64_t> from) {
+ConsoleText FakeProvider::console_text(const InstanceName& name,
+                                       std::optional<std::uint64_t> from) {
   const Call call(*this, "console_text", name.value);
   if (call.failed()) return {call.failure(), {}, 0};
   const Domain* const domain = find(name);
@@ -378,7 +374,7 @@ ConsoleText SimulatedProvider::console_text(const InstanceName& name,
   return {{}, text.substr(std::min<std::size_t>(from.value_or(0), text.size())), text.size()};
 }
 
-Outcome SimulatedProvider::console_open(const InstanceName& name, bool take) {
+Outcome FakeProvider::console_open(const InstanceName& name, bool take) {
   const Call call(*this, "console_open", name.value);
   if (call.failed()) return call.failure();
   if (find(name) == nullptr) return {FailureKind::not_found, "there is no domain " + name.value};
@@ -388,8 +384,8 @@ Outcome SimulatedProvider::console_open(const InstanceName& name, bool take) {
   return {};
 }
 
-Outcome SimulatedProvider::console_talk(const InstanceName& name, const std::string& input,
-                                        std::string& output) {
+Outcome FakeProvider::console_talk(const InstanceName& name, const std::string& input,
+                                   std::string& output) {
   const Call call(*this, "console_talk", name.value);
   if (call.failed()) return call.failure();
   if (find(name) == nullptr || !consoles_.contains(name)) {
@@ -399,42 +395,42 @@ Outcome SimulatedProvider::console_talk(const InstanceName& name, const std::str
   return {};
 }
 
-void SimulatedProvider::console_close(const InstanceName& name) {
+void FakeProvider::console_close(const InstanceName& name) {
   const Call call(*this, "console_close", name.value);
   consoles_.erase(name);
 }
 
-void SimulatedProvider::listen(std::function<void(DomainEvent)> listener) {
+void FakeProvider::listen(std::function<void(DomainEvent)> listener) {
   const Call call(*this, "", {});
   listener_ = std::move(listener);
 }
 
 // ---- What befalls the host
 
-void SimulatedProvider::tick() { const Call call(*this, "", {}); }
+void FakeProvider::tick() { const Call call(*this, "", {}); }
 
-void SimulatedProvider::fail_next(const std::string& name, Outcome outcome, int times) {
+void FakeProvider::fail_next(const std::string& name, Outcome outcome, int times) {
   const Call call(*this, "", {});
   for (int i = 0; i < times; ++i) failures_[name].push_back(outcome);
 }
 
-void SimulatedProvider::forget_failures() {
+void FakeProvider::forget_failures() {
   const Call call(*this, "", {});
   failures_.clear();
 }
 
-void SimulatedProvider::set_hypervisor_answers(bool is) {
+void FakeProvider::set_hypervisor_answers(bool is) {
   const Call call(*this, "", {});
   if (std::exchange(hypervisor_answers_, is) == is) return;
   remember(is ? What::hypervisor_back : What::hypervisor_gone, {});
 }
 
-void SimulatedProvider::set_disk_full(bool is) {
+void FakeProvider::set_disk_full(bool is) {
   const Call call(*this, "", {});
   disk_full_ = is;
 }
 
-void SimulatedProvider::lose_disks() {
+void FakeProvider::lose_disks() {
   const Call call(*this, "", {});
   overlays_.clear();
   retained_.clear();
@@ -442,7 +438,7 @@ void SimulatedProvider::lose_disks() {
   ++changes_;
 }
 
-void SimulatedProvider::lose_power() {
+void FakeProvider::lose_power() {
   const Call call(*this, "", {});
   ++changes_;
   domains_.clear();
@@ -453,19 +449,19 @@ void SimulatedProvider::lose_power() {
   foreign_vcpus_ = 0;
 }
 
-void SimulatedProvider::add_foreign_domain(std::uint64_t memory_kib, int vcpus) {
+void FakeProvider::add_foreign_domain(std::uint64_t memory_kib, int vcpus) {
   const Call call(*this, "", {});
   foreign_memory_kib_ += memory_kib;
   foreign_vcpus_ += vcpus;
 }
 
-void SimulatedProvider::set_name_taken(const InstanceName& name, bool is) {
+void FakeProvider::set_name_taken(const InstanceName& name, bool is) {
   const Call call(*this, "", {});
   if (is) names_taken_.insert(name);
   if (!is) names_taken_.erase(name);
 }
 
-void SimulatedProvider::crash(const InstanceName& name) {
+void FakeProvider::crash(const InstanceName& name) {
   const Call call(*this, "", {});
   const Domain* const domain = find(name);
   if (domain == nullptr) return;
@@ -473,13 +469,13 @@ void SimulatedProvider::crash(const InstanceName& name) {
   domains_.erase(name);
 }
 
-void SimulatedProvider::pause(const InstanceName& name) {
+void FakeProvider::pause(const InstanceName& name) {
   const Call call(*this, "", {});
   Domain* const domain = find(name);
   if (domain != nullptr && !std::exchange(domain->paused, true)) remember(What::paused, name);
 }
 
-void SimulatedProvider::set_disk_fails(const InstanceName& name, bool is) {
+void FakeProvider::set_disk_fails(const InstanceName& name, bool is) {
   {
     const Call call(*this, "", {});
     faults_[name].disk_fails = is;
@@ -487,8 +483,8 @@ void SimulatedProvider::set_disk_fails(const InstanceName& name, bool is) {
   if (is) pause(name);
 }
 
-void SimulatedProvider::set_stopped(const InstanceName& name, const HypervisorProcess& process,
-                                    bool is) {
+void FakeProvider::set_stopped(const InstanceName& name, const HypervisorProcess& process,
+                               bool is) {
   const Call call(*this, "", {});
   Domain* const domain = find(name);
   if (domain == nullptr || domain->process != process) return;
@@ -496,7 +492,7 @@ void SimulatedProvider::set_stopped(const InstanceName& name, const HypervisorPr
   if (std::exchange(domain->stopped, is) != is) ++changes_;
 }
 
-void SimulatedProvider::kill(const InstanceName& name, const HypervisorProcess& process) {
+void FakeProvider::kill(const InstanceName& name, const HypervisorProcess& process) {
   const Call call(*this, "", {});
   const Domain* const domain = find(name);
   if (domain == nullptr || domain->process != process) return;
@@ -504,7 +500,7 @@ void SimulatedProvider::kill(const InstanceName& name, const HypervisorProcess& 
   domains_.erase(name);
 }
 
-void SimulatedProvider::reboot_guest(const InstanceName& name) {
+void FakeProvider::reboot_guest(const InstanceName& name) {
   const Call call(*this, "", {});
   Domain* const domain = find(name);
   if (domain == nullptr) return;
@@ -512,28 +508,28 @@ void SimulatedProvider::reboot_guest(const InstanceName& name) {
   boot(*domain);
 }
 
-void SimulatedProvider::set_guest_silent(const InstanceName& name, bool is) {
+void FakeProvider::set_guest_silent(const InstanceName& name, bool is) {
   const Call call(*this, "", {});
   faults_[name].silent = is;
 }
 
-void SimulatedProvider::set_ignores_shutdown(const InstanceName& name, bool is) {
+void FakeProvider::set_ignores_shutdown(const InstanceName& name, bool is) {
   const Call call(*this, "", {});
   faults_[name].ignores_shutdown = is;
 }
 
-void SimulatedProvider::set_script(const InstanceName& name, ScriptPurpose::Kind kind,
-                                   const RoleName& role, ScriptResult result) {
+void FakeProvider::set_script(const InstanceName& name, ScriptPurpose::Kind kind,
+                              const RoleName& role, ScriptResult result) {
   const Call call(*this, "", {});
   scripts_[{name, kind, role}] = std::move(result);
 }
 
-std::vector<std::string> SimulatedProvider::calls() const {
+std::vector<std::string> FakeProvider::calls() const {
   const std::lock_guard lock(mutex_);
   return calls_;
 }
 
-std::map<InstanceName, SimulatedProvider::Copy> SimulatedProvider::domains() const {
+std::map<InstanceName, FakeProvider::Copy> FakeProvider::domains() const {
   const std::lock_guard lock(mutex_);
   const Time now = now_();
   std::map<InstanceName, Copy> copies;
@@ -551,7 +547,7 @@ std::map<InstanceName, SimulatedProvider::Copy> SimulatedProvider::domains() con
   return copies;
 }
 
-std::map<InstanceName, std::uint64_t> SimulatedProvider::overlays() const {
+std::map<InstanceName, std::uint64_t> FakeProvider::overlays() const {
   const std::lock_guard lock(mutex_);
   std::map<InstanceName, std::uint64_t> numbers;
   for (const auto& [name, overlay] : overlays_) {
@@ -560,7 +556,7 @@ std::map<InstanceName, std::uint64_t> SimulatedProvider::overlays() const {
   return numbers;
 }
 
-std::uint64_t SimulatedProvider::changes() const {
+std::uint64_t FakeProvider::changes() const {
   const std::lock_guard lock(mutex_);
   return changes_;
 }

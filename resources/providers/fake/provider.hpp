@@ -28,9 +28,9 @@ struct ScriptResult {
   Duration takes = std::chrono::milliseconds(100);  // At the command's timeout it is killed: 137.
 };
 
-class SimulatedProvider;
+class FakeProvider;
 
-struct SimulatedConfig {
+struct FakeConfig {
   std::map<std::string, std::string> images = {{"mini.qcow2", "1"}};  // Name or path -> digest.
   std::uint64_t image_bytes = 64ULL * 1024 * 1024;                    // Of each of them.
   std::uint64_t memory_total_kib = 16ULL * 1024 * 1024;
@@ -40,17 +40,17 @@ struct SimulatedConfig {
   Duration migration = std::chrono::seconds(4);
   // Where MigrationWay::hypervisor leads to; null: it is broken. Empty: no domain ever leaves. One
   // thread only, then: a call here may do something there.
-  std::function<SimulatedProvider*(const std::string& way)> reach{};
+  std::function<FakeProvider*(const std::string& way)> reach{};
 };
 
-class SimulatedProvider : public Provider, private HostStorage {
+class FakeProvider : public Provider, private HostStorage {
  public:
-  SimulatedProvider(SimulatedConfig config, std::function<Time()> now);
+  FakeProvider(FakeConfig config, std::function<Time()> now);
 
   // ---- The seam. What is due by now has happened when a call looks.
-  [[nodiscard]] Survey survey() override;
+  [[nodiscard]] HostPoll survey() override;
   [[nodiscard]] bool has_image(const std::string& path) override;
-  [[nodiscard]] SimulatedImages& image_folder() override { return images_; }
+  [[nodiscard]] FakeImageStore& image_store() override { return images_; }
   [[nodiscard]] HostStorage& storage() override { return *this; }
   [[nodiscard]] Outcome create(const StartVm& start) override;
   [[nodiscard]] Outcome find_process(const InstanceName& name, const Incarnation& incarnation,
@@ -204,11 +204,11 @@ class SimulatedProvider : public Provider, private HostStorage {
   [[nodiscard]] Outcome prepare_disk(const StartVm& start);
   void set_aside(const InstanceName& name, bool stateful, const std::string& reason,
                  bool image_changed);
-  void list_disks(Survey& survey) const;
+  void list_disks(HostPoll& survey) const;
   [[nodiscard]] std::int64_t wall_time() const;
   // resources/providers/fake/migration.cpp
   void settle_migrations();
-  void hand_over(const InstanceName& name, Migration& migration, SimulatedProvider& there);
+  void hand_over(const InstanceName& name, Migration& migration, FakeProvider& there);
   void fail(Migration& migration, Outcome outcome);
   [[nodiscard]] Outcome begin_arrival(const InstanceName& name, const Domain& domain,
                                       const std::shared_ptr<bool>& flows);
@@ -229,14 +229,14 @@ class SimulatedProvider : public Provider, private HostStorage {
 
   using ScriptKey = std::tuple<InstanceName, ScriptPurpose::Kind, RoleName>;
 
-  const SimulatedConfig config_;
+  const FakeConfig config_;
   const std::function<Time()> now_;
   mutable std::mutex mutex_;
   std::function<void(DomainEvent)> listener_;
   std::vector<DomainEvent> events_;  // Sent when the call that found them lets go of the mutex.
   std::vector<std::string> calls_;
   std::map<std::string, std::vector<Outcome>> failures_;
-  SimulatedImages images_;
+  FakeImageStore images_;
   std::map<InstanceName, Domain> domains_;
   struct Overlay {
     std::string image;

@@ -16,12 +16,12 @@ Outcome no_such_disk(const InstanceName& name, const std::string& id) {
 
 }  // namespace
 
-std::int64_t SimulatedProvider::wall_time() const {
+std::int64_t FakeProvider::wall_time() const {
   constexpr std::int64_t new_year_2030 = 1'893'456'000;
   return new_year_2030 + std::chrono::duration_cast<std::chrono::seconds>(now_()).count();
 }
 
-void SimulatedProvider::list_disks(Survey& survey) const {
+void FakeProvider::list_disks(HostPoll& survey) const {
   for (const auto& [name, overlay] : overlays_) {
     if (!expected_.contains(name)) survey.overlays[name] = overlay.use;
   }
@@ -33,7 +33,7 @@ void SimulatedProvider::list_disks(Survey& survey) const {
 }
 
 // Follows Disks::prepare().
-Outcome SimulatedProvider::prepare_disk(const StartVm& start) {
+Outcome FakeProvider::prepare_disk(const StartVm& start) {
   const Instance& instance = start.instance;
   const auto found = overlays_.find(instance.name);
   const bool present = found != overlays_.end();
@@ -65,8 +65,8 @@ Outcome SimulatedProvider::prepare_disk(const StartVm& start) {
   return {};
 }
 
-void SimulatedProvider::set_aside(const InstanceName& name, bool stateful,
-                                  const std::string& reason, bool image_changed) {
+void FakeProvider::set_aside(const InstanceName& name, bool stateful, const std::string& reason,
+                             bool image_changed) {
   const bool incomplete = expected_.erase(name) > 0;
   auto entry = overlays_.extract(name);
   if (incomplete || entry) ++changes_;
@@ -83,8 +83,8 @@ void SimulatedProvider::set_aside(const InstanceName& name, bool stateful,
                        image_changed});
 }
 
-Outcome SimulatedProvider::remove_disk(const InstanceName& name, Disposal disposal,
-                                       const std::string& reason) {
+Outcome FakeProvider::remove_disk(const InstanceName& name, Disposal disposal,
+                                  const std::string& reason) {
   const Call call(*this, "remove_disk", name.value);
   if (call.failed()) return call.failure();
   if (find(name) != nullptr) {
@@ -95,7 +95,7 @@ Outcome SimulatedProvider::remove_disk(const InstanceName& name, Disposal dispos
   return {};
 }
 
-Outcome SimulatedProvider::restore_disk(const InstanceName& name, const RestoreDisk& restore) {
+Outcome FakeProvider::restore_disk(const InstanceName& name, const RestoreDisk& restore) {
   const Call call(*this, "restore_disk", name.value);
   if (call.failed()) return call.failure();
   if (find(name) != nullptr) {
@@ -115,7 +115,7 @@ Outcome SimulatedProvider::restore_disk(const InstanceName& name, const RestoreD
   return {};
 }
 
-Outcome SimulatedProvider::purge(const InstanceName& instance, const std::string& id) {
+Outcome FakeProvider::purge(const InstanceName& instance, const std::string& id) {
   const Call call(*this, "purge", instance.value);
   if (call.failed()) return call.failure();
   const auto is_it = [&](const Retained& one) {
@@ -124,23 +124,23 @@ Outcome SimulatedProvider::purge(const InstanceName& instance, const std::string
   return std::erase_if(retained_, is_it) > 0 ? Outcome{} : no_such_disk(instance, id);
 }
 
-std::string SimulatedProvider::identify(const std::string& source, bool /*mark*/) {
+std::string FakeProvider::identify(const std::string& source, bool /*mark*/) {
   const Call call(*this, "", {});
   const auto found = storage_.find(source);
   return found == storage_.end() ? "shared:" + source : found->second;
 }
 
-void SimulatedProvider::set_free_space(std::uint64_t bytes) {
+void FakeProvider::set_free_space(std::uint64_t bytes) {
   const Call call(*this, "", {});
   free_bytes_ = bytes;
 }
 
-void SimulatedProvider::set_storage(const std::string& source, const std::string& identity) {
+void FakeProvider::set_storage(const std::string& source, const std::string& identity) {
   const Call call(*this, "", {});
   storage_[source] = identity;
 }
 
-bool SimulatedProvider::write_data(const InstanceName& name, std::uint64_t write) {
+bool FakeProvider::write_data(const InstanceName& name, std::uint64_t write) {
   const std::lock_guard lock(mutex_);
   const Domain* const domain = find(name);
   const auto disk = overlays_.find(name);
@@ -150,7 +150,7 @@ bool SimulatedProvider::write_data(const InstanceName& name, std::uint64_t write
   return true;
 }
 
-std::vector<std::uint64_t> SimulatedProvider::data(const InstanceName& name) const {
+std::vector<std::uint64_t> FakeProvider::data(const InstanceName& name) const {
   const std::lock_guard lock(mutex_);
   const auto disk = overlays_.find(name);
   return disk == overlays_.end() ? std::vector<std::uint64_t>{} : disk->second.data;

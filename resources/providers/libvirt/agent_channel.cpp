@@ -51,7 +51,7 @@ bool set_guest_clock(const DomainFound& domain) {
 
 GuestHandle guest_start(Link& link, const Connection& connection, const DomainFound& domain,
                         const GuestCommand& command) {
-  if (auto mistake = command_mistake(command)) {
+  if (auto mistake = command_error(command)) {
     throw Refused{{FailureKind::other, std::move(*mistake)}};
   }
   GuestHandle handle;

@@ -6,8 +6,8 @@
 
 namespace cierzo::libvirt {
 
-void HostRoom::fill(Survey& survey, const Link& link, const Connection& connection,
-                    const std::vector<DomainRow>& rows) {
+void HostMemory::fill(HostPoll& survey, const Link& link, const Connection& connection,
+                      const std::vector<DomainRow>& rows) {
   {
     // The machine does not grow while a daemon lives: asked once for each.
     const std::lock_guard lock(mutex_);

@@ -9,12 +9,12 @@
 
 namespace cierzo::libvirt {
 
-class HostRoom {
+class HostMemory {
  public:
   // `invented`: the host of libvirt's test driver, not this machine.
-  HostRoom(Capacity capacity, bool invented) : capacity_(capacity), invented_(invented) {}
+  HostMemory(Capacity capacity, bool invented) : capacity_(capacity), invented_(invented) {}
   // `rows`: every domain of the host.
-  void fill(Survey& survey, const Link& link, const Connection& connection,
+  void fill(HostPoll& survey, const Link& link, const Connection& connection,
             const std::vector<DomainRow>& rows);
 
  private:

@@ -214,7 +214,7 @@ std::string id_of_arrived_disk(const DomainFound& domain) {
   return moved_disk_id(metadata.get());
 }
 
-void make_migration_folder(const Connection& connection, const std::string& folder) {
+void make_migration_directory(const Connection& connection, const std::string& folder) {
   std::error_code error;
   std::filesystem::create_directories(folder, error);
   if (!error) std::filesystem::permissions(folder, std::filesystem::perms(0711), error);

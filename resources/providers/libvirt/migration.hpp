@@ -46,7 +46,7 @@ class Migrations {
 [[nodiscard]] std::string id_of_arrived_disk(const DomainFound& domain);
 
 // A folder where QEMU, as whoever it runs, can make the sockets that the copy comes in by.
-void make_migration_folder(const Connection& connection, const std::string& folder);
+void make_migration_directory(const Connection& connection, const std::string& folder);
 
 // Why no domain can leave or come to this host while it runs; empty: it can.
 [[nodiscard]] std::string migration_problem(const Connection& connection);

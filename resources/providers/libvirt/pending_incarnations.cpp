@@ -12,7 +12,7 @@ namespace cierzo {
 namespace fs = std::filesystem;
 
 // Not synced: what it is about ends with the machine's power, too.
-void Renewed::write(const ProcessName& domain, const Incarnation& incarnation) const {
+void PendingIncarnations::write(const ProcessName& domain, const Incarnation& incarnation) const {
   std::error_code error;
   fs::create_directories(folder_, error);
   const std::string path = path_of(domain.domain), draft = folder_ + "/.new-" + domain.domain;
@@ -24,7 +24,7 @@ void Renewed::write(const ProcessName& domain, const Incarnation& incarnation) c
   if (!file || error) throw Refused{{FailureKind::other, path + ": cannot be written"}};
 }
 
-void Renewed::apply(const ProcessName& domain, DomainMetadata& metadata) const {
+void PendingIncarnations::apply(const ProcessName& domain, DomainMetadata& metadata) const {
   std::ifstream file(path_of(domain.domain));
   std::string uuid;
   Incarnation renewed;
@@ -34,7 +34,7 @@ void Renewed::apply(const ProcessName& domain, DomainMetadata& metadata) const {
   }
 }
 
-void Renewed::forget(const std::string& name) const {
+void PendingIncarnations::forget(const std::string& name) const {
   std::error_code ignored;
   fs::remove(path_of(name), ignored);
 }

@@ -11,9 +11,9 @@
 
 namespace cierzo {
 
-class Renewed {
+class PendingIncarnations {
  public:
-  explicit Renewed(std::string folder) : folder_(std::move(folder)) {}
+  explicit PendingIncarnations(std::string folder) : folder_(std::move(folder)) {}
 
   // Throws Refused where it cannot be written. Of each name one is kept, the last.
   void write(const ProcessName& domain, const Incarnation& incarnation) const;

@@ -46,8 +46,8 @@ DomainFound LibvirtProvider::must_find(const Connection& connection, const Insta
 
 // ---- Survey
 
-Survey LibvirtProvider::survey() {
-  Survey survey;
+HostPoll LibvirtProvider::survey() {
+  HostPoll survey;
   survey.has_processes = !test_driver_;
   survey.outcome = guarded([&] {
     const auto connection = link_.get();
@@ -363,7 +363,7 @@ Outcome LibvirtProvider::expect(const StartVm& like, std::uint64_t disk_bytes, s
     const auto image = disks_.find(instance.image);
     const bool local = instance.disk == Disk::local;
     disks_.expect(instance, image, local ? std::optional(disk_bytes) : std::nullopt);
-    make_migration_folder(connection, config_.migration_folder);
+    make_migration_directory(connection, config_.migration_folder);
     there = arrival_text(xml_of(like, image));
   });
 }

@@ -54,9 +54,9 @@ class LibvirtProvider : public Provider {
     domains_.drop_handles();
   }
 
-  Survey survey() override;
+  HostPoll survey() override;
   bool has_image(const std::string& path) override;
-  ImageFolder& image_folder() override { return image_files_; }
+  ImageStore& image_store() override { return image_files_; }
   HostStorage& storage() override { return storage_; }
   Outcome create(const StartVm& start) override;
   Outcome find_process(const InstanceName& name, const Incarnation& incarnation,
@@ -121,13 +121,13 @@ class LibvirtProvider : public Provider {
   const bool test_driver_;  // libvirt's own, whose host and domains are invented.
   const std::string virtualization_;
   const Disks disks_;
-  ImageFiles image_files_;
+  FileImageStore image_files_;
   LocalStorage storage_;
-  SshGuests ssh_;
-  const Renewed renewed_;
+  SshChannel ssh_;
+  const PendingIncarnations renewed_;
   Consoles consoles_;
   const std::shared_ptr<EventSink> events_;
-  HostRoom room_;
+  HostMemory room_;
   DomainList domains_;
   ProcessWatch processes_;
   Migrations migrations_;

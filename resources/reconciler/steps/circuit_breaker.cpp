@@ -2,7 +2,7 @@
 // again. What opens one is counted by hosts (restart_policy.hpp); that it is open is in the
 // catalog, so that neither another leader nor an agent that was restarted begins anew.
 //
-//   failures -> open() -> Plan::opened -> catalog -> World::breakers
+//   failures -> open() -> Plan::opened -> catalog -> ClusterState::breakers
 //   agentctl reset, another copy, other inputs -> ForgetFailures -> nothing counted -> Plan::closed
 #include <algorithm>
 
@@ -12,7 +12,7 @@ namespace cierzo {
 namespace {
 
 // Does the role do what it should, without any more tries?
-bool is_well(const RoleType& role, const Observed& copy, const std::string& inputs) {
+bool is_healthy(const RoleType& role, const Observed& copy, const std::string& inputs) {
   return is_started(role, copy, inputs) &&
          (!role.check || role_of(copy, role.name).health == Health::passing);
 }
@@ -23,22 +23,24 @@ bool nothing_counted(const RoleObserved& seen) {
 
 }  // namespace
 
-const Breaker* open_breaker(const World& world, const InstanceName& instance, const RoleName& role,
-                            const Observed& copy, const std::string& inputs) {
-  const auto found = world.breakers.find({instance, role});
-  if (found == world.breakers.end()) return nullptr;
-  const Breaker& breaker = found->second;
+const CircuitBreaker* open_breaker(const ClusterState& cluster, const InstanceName& instance,
+                                   const RoleName& role, const Observed& copy,
+                                   const std::string& inputs) {
+  const auto found = cluster.breakers.find({instance, role});
+  if (found == cluster.breakers.end()) return nullptr;
+  const CircuitBreaker& breaker = found->second;
   // One that is ahead of its copy: it is about to be resumed, and to get that incarnation.
   const bool of_this = breaker.incarnation >= copy.incarnation && breaker.inputs == inputs;
   return of_this && !breaker.reset ? &breaker : nullptr;
 }
 
-std::vector<Breaker> breakers_to_reset(const World& world, const ResourceName& resource,
-                                       const InstanceName& only) {
-  std::vector<Breaker> made;
-  const WorldIndex index(world);
-  for (std::size_t i = 0; i < world.desired.size(); ++i) {
-    const DesiredResource& desired = world.desired[i];
+std::vector<CircuitBreaker> breakers_to_reset(const ClusterState& cluster,
+                                              const ResourceName& resource,
+                                              const InstanceName& only) {
+  std::vector<CircuitBreaker> made;
+  const StateIndex index(cluster);
+  for (std::size_t i = 0; i < cluster.desired.size(); ++i) {
+    const DesiredResource& desired = cluster.desired[i];
     if (desired.resource->name != resource) continue;
     for (std::size_t which = 0; which < desired.instances.size(); ++which) {
       const Instance& instance = desired.instances[which];
@@ -47,11 +49,11 @@ std::vector<Breaker> breakers_to_reset(const World& world, const ResourceName& r
       const Observed* copy = copies.right();
       for (std::size_t role = 0; role < instance.roles.size(); ++role) {
         const RoleName& name = instance.roles[role];
-        const auto known = world.breakers.find({instance.name, name});
+        const auto known = cluster.breakers.find({instance.name, name});
         const bool counted = copy && !nothing_counted(role_of(*copy, name));
-        if (known == world.breakers.end() && !counted) continue;
-        Breaker breaker;
-        if (known != world.breakers.end()) breaker = known->second;
+        if (known == cluster.breakers.end() && !counted) continue;
+        CircuitBreaker breaker;
+        if (known != cluster.breakers.end()) breaker = known->second;
         breaker.instance = instance.name;
         breaker.role = name;
         if (copy) breaker.incarnation = copy->incarnation;
@@ -64,39 +66,39 @@ std::vector<Breaker> breakers_to_reset(const World& world, const ResourceName& r
   return made;
 }
 
-const Breaker* Planner::open_breaker(const Subject& s, const Observed& copy,
-                                     std::size_t role) const {
-  return cierzo::open_breaker(world_, s.instance.name, s.instance.roles[role], copy,
+const CircuitBreaker* Planner::open_breaker(const Subject& s, const Observed& copy,
+                                            std::size_t role) const {
+  return cierzo::open_breaker(cluster_, s.instance.name, s.instance.roles[role], copy,
                               s.wanted.start_digests[role]);
 }
 
 // Of any of its roles, open, reset or of an earlier try.
 bool Planner::knows_breaker(const InstanceName& instance) const {
-  const auto first = world_.breakers.lower_bound({instance, RoleName{}});
-  return first != world_.breakers.end() && first->first.first == instance;
+  const auto first = cluster_.breakers.lower_bound({instance, RoleName{}});
+  return first != cluster_.breakers.end() && first->first.first == instance;
 }
 
 // Which of them have no reason to stay. Of an instance that is absent or unknown nothing is said:
 // its next copy decides.
 void Planner::tend_breakers() {
-  if (world_.breakers.empty()) return;
+  if (cluster_.breakers.empty()) return;
   std::map<InstanceName, std::pair<std::size_t, std::size_t>> declared;
-  for (std::size_t i = 0; i < world_.desired.size(); ++i) {
-    const DesiredResource& desired = world_.desired[i];
+  for (std::size_t i = 0; i < cluster_.desired.size(); ++i) {
+    const DesiredResource& desired = cluster_.desired[i];
     if (desired.resource->ensure == Ensure::absent) continue;
     for (std::size_t which = 0; which < desired.instances.size(); ++which) {
       declared.emplace(desired.instances[which].name, std::pair{i, which});
     }
   }
-  for (const auto& [key, breaker] : world_.breakers) {
+  for (const auto& [key, breaker] : cluster_.breakers) {
     const auto found = declared.find(key.first);
     if (found == declared.end()) {
       // It may be of a resource that this version cannot read.
-      if (world_.unreadable.empty()) plan_.closed.push_back(key);
+      if (cluster_.unreadable.empty()) plan_.closed.push_back(key);
       continue;
     }
     const auto [resource, which] = found->second;
-    const DesiredResource& desired = world_.desired[resource];
+    const DesiredResource& desired = cluster_.desired[resource];
     // Whoever stops it and starts it wants it tried again. Until then the entry says that what its
     // host has counted is to be forgotten first.
     if (desired.resource->ensure == Ensure::stopped) {
@@ -116,8 +118,8 @@ void Planner::tend_breakers() {
     if (at != roles.end()) {
       const auto place = static_cast<std::size_t>(at - roles.begin());
       const std::string& inputs = desired.wanted[which].start_digests[place];
-      stays = cierzo::open_breaker(world_, key.first, key.second, *copy, inputs) != nullptr &&
-              !is_well(*desired.type->role(key.second), *copy, inputs);
+      stays = cierzo::open_breaker(cluster_, key.first, key.second, *copy, inputs) != nullptr &&
+              !is_healthy(*desired.type->role(key.second), *copy, inputs);
     }
     if (!stays && nothing_counted(role_of(*copy, key.second))) plan_.closed.push_back(key);
   }
@@ -128,7 +130,7 @@ void Planner::tend_breakers() {
 bool Planner::waits_to_close(const Subject& s, const Observed& copy, std::size_t role) {
   const RoleName& name = s.instance.roles[role];
   const RoleObserved& seen = role_of(copy, name);
-  if (!world_.breakers.contains({s.instance.name, name}) || open_breaker(s, copy, role) ||
+  if (!cluster_.breakers.contains({s.instance.name, name}) || open_breaker(s, copy, role) ||
       !nothing_counted(seen)) {
     return false;
   }
@@ -139,15 +141,15 @@ bool Planner::waits_to_close(const Subject& s, const Observed& copy, std::size_t
 }
 
 // The first of its roles that is left alone because its breaker is open; `others` gets the rest.
-const Breaker* Planner::left_alone(const Subject& s, const Observed& copy,
-                                   std::vector<std::size_t>& others) const {
-  const Breaker* first = nullptr;
+const CircuitBreaker* Planner::left_alone(const Subject& s, const Observed& copy,
+                                          std::vector<std::size_t>& others) const {
+  const CircuitBreaker* first = nullptr;
   for (std::size_t i = 0; i < s.instance.roles.size(); ++i) {
-    const Breaker* breaker = open_breaker(s, copy, i);
+    const CircuitBreaker* breaker = open_breaker(s, copy, i);
     if (!breaker) {
       others.push_back(i);
     } else if (!first &&
-               !is_well(*s.desired.type->role(breaker->role), copy, s.wanted.start_digests[i])) {
+               !is_healthy(*s.desired.type->role(breaker->role), copy, s.wanted.start_digests[i])) {
       first = breaker;
     }
   }
@@ -158,8 +160,8 @@ const Breaker* Planner::left_alone(const Subject& s, const Observed& copy,
 bool Planner::forget_failures(const Subject& s, const Observed& copy) {
   for (std::size_t i = 0; i < s.instance.roles.size(); ++i) {
     const RoleName& role = s.instance.roles[i];
-    const auto found = world_.breakers.find({s.instance.name, role});
-    if (found == world_.breakers.end() || open_breaker(s, copy, i)) continue;
+    const auto found = cluster_.breakers.find({s.instance.name, role});
+    if (found == cluster_.breakers.end() || open_breaker(s, copy, i)) continue;
     if (nothing_counted(role_of(copy, role))) continue;
     act(s.instance.name, copy.host, ForgetFailures{copy.incarnation, role},
         found->second.reset ? "its breaker was reset" : "its breaker was that of an earlier try");
@@ -169,14 +171,14 @@ bool Planner::forget_failures(const Subject& s, const Observed& copy) {
 }
 
 void Planner::open(const Subject& s, const Observed& copy, std::size_t role, std::string reason) {
-  const Breaker breaker{s.instance.name,   s.instance.roles[role],
-                        copy.incarnation,  s.wanted.start_digests[role],
-                        std::move(reason), false};
-  tell_open(s, breaker);
+  const CircuitBreaker breaker{s.instance.name,   s.instance.roles[role],
+                               copy.incarnation,  s.wanted.start_digests[role],
+                               std::move(reason), false};
+  report_open_breaker(s, breaker);
   plan_.opened.push_back(breaker);
 }
 
-void Planner::tell_open(const Subject& s, const Breaker& breaker) {
+void Planner::report_open_breaker(const Subject& s, const CircuitBreaker& breaker) {
   block(s.instance.name, false,
         "the breaker of " + breaker.role.value + " is open: " + breaker.reason +
             "; nothing more is tried before agentctl reset " + s.instance.resource.value + "/" +

@@ -26,7 +26,7 @@ std::string storage_advice(const InstanceName& instance, const std::string& refu
 
 // Returns true when the instance has its action or waits, because it lacks the disk with its data.
 bool Planner::await_disk(const Subject& s) {
-  const auto awaited = find_awaited_disk(world_, index_, s.desired, s.instance,
+  const auto awaited = find_awaited_disk(cluster_, index_, s.desired, s.instance,
                                          rooms_.records().of(s.instance), s.copies);
   if (!awaited) return false;
   if (awaited->retained) {
@@ -48,7 +48,7 @@ bool Planner::restore_disk(const Subject& s) {
   const std::string why = "an administrator restores disk " + record.restore;
   const HostView& host = *index_.host(record.restore_host);
   const Observed* vm = s.copies.right();
-  if (!WorldIndex::answers(host) || !s.copies.unknown.empty()) {
+  if (!StateIndex::answers(host) || !s.copies.unknown.empty()) {
     if (vm) return false;  // It serves until the restore can be finished.
     block(s.instance.name, true,
           why + "; " + (s.copies.unknown.empty() ? why_silent(host) : s.copies.unknown));
@@ -67,12 +67,12 @@ bool Planner::restore_disk(const Subject& s) {
 // Returns true, and blocks the instance, while hosts are still looking at its external disks.
 bool Planner::await_storage_reports(const Subject& s) {
   if (s.instance.external_disks.empty()) return false;
-  for (const HostView& host : world_.hosts) {
-    if (!WorldIndex::answers(host) || !pool_rank(s.instance, host)) continue;
+  for (const HostView& host : cluster_.hosts) {
+    if (!StateIndex::answers(host) || !pool_rank(s.instance, host)) continue;
     const ExternalDisk* disk = find_unreported(s.instance, host);
     if (disk == nullptr) continue;
-    const auto until = world_.storage_awaited.find(disk->source);
-    if (until == world_.storage_awaited.end() || until->second <= world_.now) continue;
+    const auto until = cluster_.storage_awaited.find(disk->source);
+    if (until == cluster_.storage_awaited.end() || until->second <= cluster_.now) continue;
     look_again(until->second);
     block(s.instance.name, true, host.name + " has not reported on " + disk->source + " yet");
     return true;
@@ -82,7 +82,8 @@ bool Planner::await_storage_reports(const Subject& s) {
 
 // Starts or resumes a VM, unless another VM has one of its writable disks. The catalog learns where
 // before the command is sent.
-void Planner::act_to_run(const Subject& s, HostId on, Work work, std::string reason, bool always) {
+void Planner::act_to_run(const Subject& s, HostId on, ActionSpec work, std::string reason,
+                         bool always) {
   const HostView& host = *index_.host(on);
   const bool is_start = std::holds_alternative<StartVm>(work);
   if (is_start) {

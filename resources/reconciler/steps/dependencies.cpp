@@ -12,7 +12,7 @@ bool Planner::is_ready(const DesiredResource& desired, std::size_t which, std::s
   const RoleType& role = *desired.type->role(instance.roles[role_of_it]);
   const Copies copies = index_.copies(shared_.resource, which);
   const Observed* copy = copies.right();
-  const Wanted& wanted = desired.wanted[which];
+  const DesiredDigests& wanted = desired.wanted[which];
   const bool configured =
       copy && (copy->network_digest == wanted.network_digest || !needs_guest(desired, instance));
   return configured && copy->run == RunState::running &&
@@ -35,11 +35,11 @@ bool Planner::is_held_up(const Subject& s, const RoleName& role) const {
                    : std::none_of(plan_.actions.begin(), plan_.actions.end(), is_its_start);
   }
   const RoleObserved& seen = role_of(*copy, role);
-  const bool boots = copy->network_digest.empty() && world_.now - copy->since < boot_patience;
-  const auto breaker = world_.breakers.find({name, role});
+  const bool boots = copy->network_digest.empty() && cluster_.now - copy->since < boot_patience;
+  const auto breaker = cluster_.breakers.find({name, role});
   return index_.host(copy->host)->maintenance || (!copy->guest_answers && !boots) ||
          seen.health == Health::failing || fails(seen.start) || fails(copy->configure) ||
-         fails(copy->resume) || (breaker != world_.breakers.end() && !breaker->second.reset);
+         fails(copy->resume) || (breaker != cluster_.breakers.end() && !breaker->second.reset);
 }
 
 // Whom the roles after this one wait for.

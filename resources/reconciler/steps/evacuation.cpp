@@ -16,7 +16,7 @@
 
 namespace cierzo {
 
-bool ends_it(const Work& work) {
+bool ends_it(const ActionSpec& work) {
   const auto* script = std::get_if<RunScript>(&work);
   const bool stops = script != nullptr && (script->kind == ScriptKind::stop ||  //
                                            script->kind == ScriptKind::drain);
@@ -27,7 +27,7 @@ std::string Planner::why_leaves(const Subject& s, const Observed& there) const {
   const HostView* host = index_.host(there.host);
   if (host != nullptr && host->drain != HostDrain::no) return "host " + host->name + " is drained";
   // One that had to come back runs under another incarnation, and stays. A disk alone has none.
-  const auto& move = world_.move;
+  const auto& move = cluster_.move;
   const bool is_it = move && move->instance == s.instance.name && move->from == there.host &&
                      (there.presence != Presence::present || there.incarnation == move->copy);
   return is_it ? "the site is balanced" : "";
@@ -35,24 +35,24 @@ std::string Planner::why_leaves(const Subject& s, const Observed& there) const {
 
 // Before anything is placed: who has left a host already needs room more than who may stay.
 void Planner::count_moves() {
-  const auto& hosts = world_.hosts;
-  if (!world_.move && std::none_of(hosts.begin(), hosts.end(), [](const HostView& host) {
+  const auto& hosts = cluster_.hosts;
+  if (!cluster_.move && std::none_of(hosts.begin(), hosts.end(), [](const HostView& host) {
         return host.drain != HostDrain::no;
       })) {
     return;
   }
-  for (std::size_t i = 0; i < world_.desired.size(); ++i) {
-    if (world_.desired[i].resource->ensure != Ensure::running) continue;
+  for (std::size_t i = 0; i < cluster_.desired.size(); ++i) {
+    if (cluster_.desired[i].resource->ensure != Ensure::running) continue;
     shared_ = Shared{};
     shared_.resource = i;
-    for (std::size_t which = 0; which < world_.desired[i].instances.size(); ++which) {
+    for (std::size_t which = 0; which < cluster_.desired[i].instances.size(); ++which) {
       count_move(i, which);
     }
   }
 }
 
 void Planner::count_move(std::size_t resource, std::size_t which) {
-  const Subject s = subject(world_.desired[resource], which);
+  const Subject s = subject(cluster_.desired[resource], which);
   const Observed* copy = s.copies.right();
   const auto& disks = s.copies.disks;
   const auto left = [&](const Observed* there) { return !why_leaves(s, *there).empty(); };
@@ -72,7 +72,7 @@ void Planner::count_move(std::size_t resource, std::size_t which) {
   if (!goes) return;
   ++moves_;
   if (command && std::holds_alternative<StartVm>(command->action.work)) return;  // It is counted.
-  const Placement there = place(wish_of(s), rooms_);
+  const Placement there = place(placement_request(s), rooms_);
   if (!there.host) return;
   rooms_.take(there.host->id, s.instance);
   room_for_[s.instance.name] = there.host->id;
@@ -113,10 +113,10 @@ bool Planner::moves_away(const Subject& s, const Observed& copy) {
     leaving.reason += ", and it cannot move while it runs: " + why_not_live;
   }
   if (leaving.reason.empty() && !room_for_.contains(s.instance.name)) {
-    const Placement there = place(wish_of(s), rooms_);
+    const Placement there = place(placement_request(s), rooms_);
     if (!there.host) {
       leaving.reason = there.reason;
-      if (send_image_ahead(s, wish_of(s), leaving)) {
+      if (send_image_ahead(s, placement_request(s), leaving)) {
         plan_.leaving.push_back(std::move(leaving));
         return true;
       }
@@ -124,7 +124,7 @@ bool Planner::moves_away(const Subject& s, const Observed& copy) {
       leaving.reason = "starting it on " + there.host->name + " failed: " + brief(there.reason) +
                        "; mend that and restart agentd there, or wait: it is tried again a day "
                        "after the last time";
-    } else if (there.not_before.value_or(Time{}) > world_.now) {
+    } else if (there.not_before.value_or(Time{}) > cluster_.now) {
       look_again(*there.not_before);
       leaving.way = Leaving::Way::waits;
       leaving.reason = "starting it on " + there.host->name + " failed: " + brief(there.reason);
@@ -179,7 +179,7 @@ std::string Planner::why_not_yet(const Subject& s, const Observed& copy) {
     }
     if (const auto other = other_unready(s)) return "waits until " + other->value + " serves";
   }
-  const int most = world_.starts_max > 0 ? std::min(moves_max, world_.starts_max) : moves_max;
+  const int most = cluster_.starts_max > 0 ? std::min(moves_max, cluster_.starts_max) : moves_max;
   return moves_ < most ? "" : "waits for others that move: " + std::to_string(moves_);
 }
 
@@ -190,7 +190,7 @@ bool Planner::waits_to_leave(const Subject& s) const {
 }
 
 // Where there is nothing else to say of it.
-void Planner::tell_move(const Subject& s) {
+void Planner::report_move(const Subject& s) {
   if (!waits_to_leave(s)) return;
   const Leaving& leaving = plan_.leaving.back();
   block(s.instance.name, true,
@@ -224,24 +224,24 @@ bool Planner::refuses(const Subject& s, const Placement& there) const {
 
 // Its disk is on a host that it leaves: does it start elsewhere without it? Not where nothing has
 // room, or nothing can start it, while that host can.
-bool Planner::goes_without(const Subject& s, const Observed& disk) {
+bool Planner::must_leave_disk_behind(const Subject& s, const Observed& disk) {
   if (const auto kept = room_for_.find(s.instance.name); kept != room_for_.end()) {
     rooms_.give_back(kept->second, s.instance);
     room_for_.erase(kept);
   }
   if (why_leaves(s, disk).empty() || !why_bound(s, disk).empty()) return false;
-  const Placement there = place(wish_of(s), rooms_);
+  const Placement there = place(placement_request(s), rooms_);
   const bool has_way_back = cannot_take(for_return(*rooms_.of(disk.host)), s.instance).empty();
   return there.host != nullptr && !(refuses(s, there) && has_way_back);
 }
 
-// Has World::move ended, or come to where it cannot begin?
+// Has ClusterState::move ended, or come to where it cannot begin?
 void Planner::tend_move() {
-  if (!world_.move) return;
-  for (std::size_t i = 0; i < world_.desired.size(); ++i) {
-    const DesiredResource& desired = world_.desired[i];
+  if (!cluster_.move) return;
+  for (std::size_t i = 0; i < cluster_.desired.size(); ++i) {
+    const DesiredResource& desired = cluster_.desired[i];
     for (std::size_t which = 0; which < desired.instances.size(); ++which) {
-      if (desired.instances[which].name != world_.move->instance) continue;
+      if (desired.instances[which].name != cluster_.move->instance) continue;
       shared_ = Shared{};
       shared_.resource = i;
       plan_.move_over =

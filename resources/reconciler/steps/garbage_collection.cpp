@@ -24,9 +24,9 @@ bool is_from_before(const Observed& seen, const std::optional<Recovered>& recove
 // The instance of that name which its role is scaled down below, and its resource; nullptr: there
 // is none.
 std::pair<std::size_t, const Instance*> Planner::idle_one(const InstanceName& name) const {
-  for (std::size_t i = 0; i < world_.desired.size(); ++i) {
-    const auto found = world_.desired[i].idle.find(name);
-    if (found != world_.desired[i].idle.end()) return {i, &found->second};
+  for (std::size_t i = 0; i < cluster_.desired.size(); ++i) {
+    const auto found = cluster_.desired[i].idle.find(name);
+    if (found != cluster_.desired[i].idle.end()) return {i, &found->second};
   }
   return {0, nullptr};
 }
@@ -52,14 +52,14 @@ std::string why_kept(const Kept& kept) {
          " and it runs on, or remove it (agentctl delete " + name + ")";
 }
 
-void Planner::remove_leftovers() {
+void Planner::collect_garbage() {
   const InstanceName* last = nullptr;  // has its action already: at most one for an instance
   for (const Observed* one : index_.undeclared()) {
     const Observed& seen = *one;
     if (last && *last == seen.name) continue;
-    if (may_be_declared(seen, world_.unreadable)) continue;
+    if (may_be_declared(seen, cluster_.unreadable)) continue;
     const HostView* on = index_.host(seen.host);
-    if (!on || !WorldIndex::answers(*on)) continue;  // held hosts keep what they hold, too
+    if (!on || !StateIndex::answers(*on)) continue;  // held hosts keep what they hold, too
     const bool removable = seen.disk == Disk::local;
     const bool stop = seen.presence == Presence::present && seen.run != RunState::stopping;
     const bool has_disk = seen.overlay && removable;
@@ -71,7 +71,7 @@ void Planner::remove_leftovers() {
       block(seen.name, true, under_way(command->action));
       continue;
     }
-    if (is_from_before(seen, world_.recovered)) {
+    if (is_from_before(seen, cluster_.recovered)) {
       plan_.kept.push_back({seen.name, seen.host, seen.resource});
       block(seen.name, false, "on " + on->name + " " + why_kept(plan_.kept.back()));
       continue;
@@ -79,10 +79,10 @@ void Planner::remove_leftovers() {
     last = &seen.name;
     const auto [resource, idle] = idle_one(seen.name);
     const std::string why =
-        idle ? why_idle(world_.desired[resource], *idle) : "nothing declares it any more";
+        idle ? why_idle(cluster_.desired[resource], *idle) : "nothing declares it any more";
     if (stop && idle && !comes && retires(resource, *idle, seen)) continue;
     const Instance* reader = idle && !comes ? needs_data_of(resource, *idle) : nullptr;
-    const bool deleted = idle && world_.desired[resource].resource->ensure == Ensure::absent;
+    const bool deleted = idle && cluster_.desired[resource].resource->ensure == Ensure::absent;
     const Disposal disposal = comes || deleted ? Disposal::erase
                               : idle           ? retention_of(*idle)
                                                : Disposal::retain;

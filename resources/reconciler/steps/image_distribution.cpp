@@ -54,7 +54,7 @@ std::string image_difference(const std::vector<HostView>& hosts, const std::stri
 Planner::Traffic& Planner::traffic() {
   if (traffic_) return *traffic_;
   traffic_.emplace();
-  for (const HostView& host : world_.hosts) {
+  for (const HostView& host : cluster_.hosts) {
     if (!tells_of_its_work(&host)) continue;
     for (const ImageCopy& copy : host.copies) {
       if (!copy.under_way) continue;
@@ -62,7 +62,7 @@ Planner::Traffic& Planner::traffic() {
       traffic_->taken[host.id] = copy.image;
     }
   }
-  for (const InFlight& command : world_.in_flight) {
+  for (const InFlight& command : cluster_.in_flight) {
     const auto* copy = std::get_if<CopyImage>(&command.action.work);
     if (!copy || traffic_->taken.contains(command.action.on)) continue;
     if (!tells_of_its_work(index_.host(command.action.on))) continue;
@@ -79,7 +79,7 @@ const Planner::Supply& Planner::supply(const std::string& image) {
   Supply& supply = found->second;
   if (!added) return supply;
   std::map<std::string, std::vector<const HostView*>> by_digest;
-  for (const HostView& host : world_.hosts) {
+  for (const HostView& host : cluster_.hosts) {
     if (!sends(host) || !host.images.contains(image)) continue;
     const auto content = host.contents.find(image);
     if (content == host.contents.end()) {
@@ -156,7 +156,8 @@ void Planner::copy_image(const Subject& s, const HostView& to, std::string reaso
 
 // True: it is copied to a host that could take the instance, or it is said why not yet. Where it is
 // on its way, that host's room is the instance's own from now on.
-bool Planner::fetch_image(const Subject& s, const Wish& wish, const std::string& why_nowhere) {
+bool Planner::fetch_image(const Subject& s, const PlacementRequest& wish,
+                          const std::string& why_nowhere) {
   const std::string& image = s.instance.image;
   const HostView* to = may_be_copied(s.instance) ? place_copy(wish, rooms_) : nullptr;
   if (!to) return false;
@@ -189,17 +190,17 @@ bool Planner::lacks_image(const Subject& s, const Observed& copy) {
 
 // To where it runs, while it runs on. True: it has got its action.
 bool Planner::renew_image(const Subject& s, const Observed& copy) {
-  if (why_anew(world_, s.desired, s.instance, copy).empty()) return false;
+  if (restart_reason(cluster_, s.desired, s.instance, copy).empty()) return false;
   if (waits_to_leave(s) || !lacks_image(s, copy)) return false;
   const HostView& home = *index_.host(copy.host);
-  if (why_not_copied(s.instance.image, home)) return false;  // tell_turn() says it.
+  if (why_not_copied(s.instance.image, home)) return false;  // report_rolling_update() says it.
   copy_image(s, home, s.instance.name.value + " is to be started anew by it");
   return true;
 }
 
 // It is to leave a drained host, and nobody who has its image can take it. True: it has got its
 // action.
-bool Planner::send_image_ahead(const Subject& s, const Wish& wish, Leaving& leaving) {
+bool Planner::send_image_ahead(const Subject& s, const PlacementRequest& wish, Leaving& leaving) {
   const HostView* to = may_be_copied(s.instance) ? place_copy(wish, rooms_) : nullptr;
   if (!to) return false;
   const auto delay = why_not_copied(s.instance.image, *to);
@@ -217,7 +218,7 @@ bool Planner::spread_image(const Subject& s) {
   const std::string& image = s.instance.image;
   if (spread_.contains(image)) return false;
   std::size_t having = 0;
-  for (const HostView& host : world_.hosts) {
+  for (const HostView& host : cluster_.hosts) {
     if (host.state != HostState::lost && host.images.contains(image)) ++having;
   }
   if (having >= hosts_with_image) {
@@ -229,13 +230,13 @@ bool Planner::spread_image(const Subject& s) {
   if (from.hosts.empty()) return false;
   const HostView* best = nullptr;
   int best_failures = 0;
-  for (const HostView& host : world_.hosts) {
+  for (const HostView& host : cluster_.hosts) {
     const bool open = host.drain == HostDrain::no && !host.maintenance && !host.outdated;
     const bool useful = open && pool_rank(s.instance, host) && could_ever_take(host, s.instance);
     if (traffic().taken.contains(host.id) && traffic().taken.at(host.id) == image) return false;
     if (!useful || host.images.contains(image) || traffic().taken.contains(host.id)) continue;
     const ImageCopy* copy = copy_to(host, image);
-    if (copy && due(copy->failure) > world_.now && copy->failure.count > 0) {
+    if (copy && due(copy->failure) > cluster_.now && copy->failure.count > 0) {
       look_again(due(copy->failure));
       continue;
     }

@@ -34,7 +34,7 @@ bool can_migrate(const HostView& home, const Instance& instance, const Observed&
 const std::map<HostId, InstanceName>& Planner::migrating() {
   if (migrating_) return *migrating_;
   migrating_.emplace();
-  for (const InFlight& command : world_.in_flight) {
+  for (const InFlight& command : cluster_.in_flight) {
     const auto* migrate = std::get_if<MigrateVm>(&command.action.work);
     if (!migrate || !tells_of_its_work(index_.host(command.action.on))) continue;
     migrating_->emplace(command.action.on, command.action.instance);
@@ -83,9 +83,9 @@ std::string Planner::still_read(const Subject& s, const HostView& home) const {
   const std::string& image = s.instance.image;
   std::string unread;
   bool has_target = false;
-  for (const HostView& host : world_.hosts) {
+  for (const HostView& host : cluster_.hosts) {
     const bool counts = host.id == home.id || (host.migrates && host.drain == HostDrain::no);
-    if (!counts || !WorldIndex::answers(host)) continue;
+    if (!counts || !StateIndex::answers(host)) continue;
     if (const ExternalDisk* disk = find_unreported(s.instance, host)) {
       return host.name + " has not reported on " + disk->source + " yet";
     }
@@ -110,7 +110,7 @@ std::optional<bool> Planner::migrates_away(const Subject& s, const Observed& cop
     why_not = problem.value_or("");
     return std::nullopt;
   }
-  Wish wish = wish_of(s);
+  PlacementRequest wish = placement_request(s);
   wish.live_from = index_.host(copy.host);
   if (copy.leave.failure.count > 0) wish.avoid = copy.leave.to;
   Leaving leaving{s.instance.name, copy.host, Leaving::Way::waits, false, {}, true};
@@ -216,7 +216,7 @@ bool Planner::awaits_arrival(const Subject& s) {
   if (std::any_of(s.copies.tried.begin(), s.copies.tried.end(), is_newer)) return false;
   const HostView* to = index_.host(left->leave.to);
   const Time until = left->since + arrival_patience;
-  if (!to || to->state == HostState::lost || until <= world_.now) return false;
+  if (!to || to->state == HostState::lost || until <= cluster_.now) return false;
   look_again(until);
   block(s.instance.name, true, "has left for " + to->name + ", which has yet to report it");
   return true;

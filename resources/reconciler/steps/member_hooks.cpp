@@ -54,7 +54,7 @@ bool could_let_go(const DesiredResource& desired, const Observed& copy, const Ro
   return role && (!role->start || !role_of(copy, name).configured_digest.empty());
 }
 
-std::string join_digest(const Wanted& wanted, const RoleName& role, const RoleName& on,
+std::string join_digest(const DesiredDigests& wanted, const RoleName& role, const RoleName& on,
                         const Observed& copy) {
   const Incarnation& copy_of = copy.incarnation;
   return wanted.join_digests.at({role, on}) + "." + std::to_string(copy_of.term.counter) + "." +
@@ -69,9 +69,9 @@ const Joined* joined_to(const Observed& copy, const RoleName& on, const Instance
   return found == copy.joined.end() ? nullptr : &*found;
 }
 
-const Instance* not_told(const WorldIndex& index, const DesiredResource& desired,
+const Instance* not_told(const StateIndex& index, const DesiredResource& desired,
                          std::size_t resource, std::size_t which, const Observed& copy) {
-  const Wanted& wanted = desired.wanted[which];
+  const DesiredDigests& wanted = desired.wanted[which];
   for (const auto& [edge, base] : wanted.join_digests) {
     const auto& [role, on] = edge;
     for (std::size_t other = 0; other < desired.instances.size(); ++other) {
@@ -91,9 +91,9 @@ bool Planner::let_go(const Subject& s, const Observed& copy) {
   for (const Joined& joined : copy.joined) {
     if (wants(s.desired, joined.member) || still_drains(s.desired, joined)) continue;
     const Observed* copy_of = index_.may_run(joined.member.name);
-    if (copy_of && is_from_before(*copy_of, world_.recovered)) continue;  // It is kept. (rule 22)
+    if (copy_of && is_from_before(*copy_of, cluster_.recovered)) continue;  // It is kept. (rule 22)
     if (!could_let_go(s.desired, copy, joined.on)) continue;
-    if (joined.failure.count > 0 && due(joined.failure) > world_.now) {
+    if (joined.failure.count > 0 && due(joined.failure) > cluster_.now) {
       look_again(due(joined.failure));
       continue;
     }
@@ -119,7 +119,7 @@ bool Planner::take_in(const Subject& s, const Observed& copy) {
 }
 
 // Who could not be taken in or let go. True: there is something to be told.
-bool Planner::tell_deaf(const Subject& s, const Observed& copy) {
+bool Planner::report_unresponsive_guest(const Subject& s, const Observed& copy) {
   return std::any_of(copy.joined.begin(), copy.joined.end(), [&](const Joined& joined) {
     const bool left = !wants(s.desired, joined.member);
     return backs_off(s.instance.name, what_failed(joined, left), joined.failure);
@@ -165,7 +165,7 @@ bool Planner::take_in(const Subject& s, const Observed& copy, const RoleName& on
     if (!digest) continue;
     const Instance& one = s.desired.instances[which];
     const Joined* known = joined_to(copy, on, one.name, role.name);
-    if (known && known->failure.count > 0 && due(known->failure) > world_.now) {
+    if (known && known->failure.count > 0 && due(known->failure) > cluster_.now) {
       look_again(due(known->failure));
       continue;
     }

@@ -37,7 +37,7 @@ bool outputs_kept(const DesiredResource& desired, const Instance& instance, cons
 
 // Of what is absent or unknown the last word stays.
 void Planner::keep_outputs(std::size_t resource) {
-  const DesiredResource& desired = world_.desired[resource];
+  const DesiredResource& desired = cluster_.desired[resource];
   const auto& roles = desired.type->roles;
   const bool any = std::any_of(roles.begin(), roles.end(),
                                [](const RoleType& role) { return !role.outputs.empty(); });
@@ -65,7 +65,7 @@ void Planner::keep_outputs(std::size_t resource) {
 }
 
 // True: others may wait for something that it has not said.
-bool Planner::tell_unsaid(const Subject& s, const Observed& copy) {
+bool Planner::report_missing_outputs(const Subject& s, const Observed& copy) {
   for (const RoleName& name : s.instance.roles) {
     const RoleType& role = *s.desired.type->role(name);
     const Outputs& said = role_of(copy, name).outputs;

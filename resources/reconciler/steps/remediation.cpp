@@ -3,7 +3,7 @@
 
 namespace cierzo {
 // True: this instance has got its action, or waits for its turn.
-bool Planner::climb_ladder(const Subject& s, const Observed& copy, std::size_t which_role) {
+bool Planner::apply_restart_policy(const Subject& s, const Observed& copy, std::size_t which_role) {
   const RoleType& role = *s.desired.type->role(s.instance.roles[which_role]);
   const RoleObserved& seen = role_of(copy, role.name);
   const std::string detail = brief(seen.error);
@@ -42,13 +42,13 @@ bool Planner::climb_ladder(const Subject& s, const Observed& copy, std::size_t w
     return true;
   }
   const Time next = seen.last_restart + backoff(seen.restarts);
-  if (seen.restarts > 0 && next > world_.now) {
+  if (seen.restarts > 0 && next > cluster_.now) {
     look_again(next);
     block(s.instance.name, true,
           failing + "; restarted " + times(seen.restarts) + " already" +
               (copy.resets > 0 ? " and reset" : "") +
               (copy.fresh_disk ? ", also on a fresh disk" : "") + ", next try in " +
-              in_words(next - world_.now));
+              in_words(next - cluster_.now));
     return true;
   }
   RunScript again = make_run(s.desired, s.instance, role.name, ScriptKind::start, copy.incarnation);
@@ -59,7 +59,7 @@ bool Planner::climb_ladder(const Subject& s, const Observed& copy, std::size_t w
 
 // It serves some of the time, and a restart is no better than the next passing check: a person
 // looks. When it settles, for better or worse, it is treated as what it settled on.
-void Planner::tell_flapping(const Subject& s, const Observed& copy, const RoleType& role) {
+void Planner::report_flapping(const Subject& s, const Observed& copy, const RoleType& role) {
   const RoleObserved& seen = role_of(copy, role.name);
   const std::string detail = brief(seen.error);
   block(s.instance.name, false,

@@ -39,19 +39,19 @@ bool is_taken_down(const Observed& copy) {
   });
 }
 
-std::string why_anew(const World& world, const DesiredResource& desired, const Instance& instance,
-                     const Observed& copy) {
+std::string restart_reason(const ClusterState& cluster, const DesiredResource& desired,
+                           const Instance& instance, const Observed& copy) {
   if (desired.resource->update == Update::manual) return {};
   // A recovered catalog may be older than what runs: somebody says first what is wanted. (rule 22)
-  const auto& recovered = world.recovered;
+  const auto& recovered = cluster.recovered;
   if (recovered && !recovered->settled.contains(desired.resource->name)) return {};
   const std::string differs = spec_difference(copy.spec_digest, instance.spec_digest);
   return differs.empty() ? differs : "outdated: " + differs;
 }
 
 // What its host has free for it once it has ended there.
-Room Planner::room_without(const Observed& copy) {
-  Room room = *rooms_.of(copy.host);
+FreeCapacity Planner::capacity_without(const Observed& copy) {
+  FreeCapacity room = *rooms_.of(copy.host);
   const Size now = size_of(copy.spec_digest);
   room.give_back(now.memory_kib, now.vcpus);
   return for_return(room);
@@ -60,7 +60,7 @@ Room Planner::room_without(const Observed& copy) {
 // What its host lacks to start it anew, beside the image, which can be copied; empty: nothing.
 std::string Planner::lacks_beside_image(const Subject& s, const Observed& copy) {
   const HostView& home = *index_.host(copy.host);
-  std::string why = cannot_take_with_image(room_without(copy), s.instance);
+  std::string why = cannot_take_with_image(capacity_without(copy), s.instance);
   if (why.empty()) why = rooms_.storage_problem(s.instance, home);
   if (why.empty()) {
     std::string conflict = rooms_.records().find_other_writer(s.instance, home);
@@ -75,12 +75,12 @@ std::string Planner::lacks_beside_image(const Subject& s, const Observed& copy) 
 std::string Planner::lacks(const Subject& s, const Observed& copy) {
   std::string why = lacks_beside_image(s, copy);
   if (!why.empty()) return why;
-  why = cannot_take(room_without(copy), s.instance);
+  why = cannot_take(capacity_without(copy), s.instance);
   return why.empty() ? why : index_.host_name(copy.host) + " " + why;
 }
 
 // Why the others wait for this instance; empty: they do not.
-std::string Planner::not_well(const Subject& s) {
+std::string Planner::why_unhealthy(const Subject& s) {
   const Observed* copy = s.copies.right();
   if (!copy) {
     if (!s.copies.unknown.empty()) return s.copies.unknown;
@@ -116,7 +116,7 @@ std::string Planner::not_well(const Subject& s) {
   if (const Instance* deaf = not_told(index_, s.desired, shared_.resource, s.which, *copy)) {
     return deaf->name.value + " has not taken it in";
   }
-  if (well_since + well_before_next <= world_.now) return {};
+  if (well_since + well_before_next <= cluster_.now) return {};
   look_again(well_since + well_before_next);
   return "has only just become well";
 }
@@ -129,9 +129,9 @@ const Planner::Turn& Planner::turn(const DesiredResource& desired) {
     const Subject s = subject(desired, which);
     const Observed* copy = s.copies.right();
     const bool old = copy && copy->run == RunState::running &&
-                     !why_anew(world_, desired, s.instance, *copy).empty();
+                     !restart_reason(cluster_, desired, s.instance, *copy).empty();
     if (!old) {
-      const std::string why = turn.waits_for.empty() ? not_well(s) : "";
+      const std::string why = turn.waits_for.empty() ? why_unhealthy(s) : "";
       if (why.empty()) continue;
       turn.waits_for = s.instance.name.value + " (" + why + ")";
       if (copy && is_broken(*copy)) turn.waits_for += undo + desired.resource->name.value;
@@ -156,7 +156,7 @@ const Planner::Turn& Planner::turn(const DesiredResource& desired) {
 
 // True: it is being taken down.
 bool Planner::takes_its_turn(const Subject& s, const Observed& copy) {
-  const std::string why = why_anew(world_, s.desired, s.instance, copy);
+  const std::string why = restart_reason(cluster_, s.desired, s.instance, copy);
   if (why.empty() || turn(s.desired).whose != s.which) return false;
   take_down(s, copy, why);
   return true;
@@ -174,8 +174,8 @@ void Planner::take_down(const Subject& s, const Observed& copy, const std::strin
 }
 
 // Of one whose turn it is not, and of which there is nothing else to say.
-void Planner::tell_turn(const Subject& s, const Observed& copy) {
-  if (why_anew(world_, s.desired, s.instance, copy).empty()) return;
+void Planner::report_rolling_update(const Subject& s, const Observed& copy) {
+  if (restart_reason(cluster_, s.desired, s.instance, copy).empty()) return;
   if (std::string why = lacks(s, copy); !why.empty()) {
     const HostView& home = *index_.host(copy.host);
     std::optional<Delay> delay;

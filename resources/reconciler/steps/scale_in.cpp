@@ -65,7 +65,7 @@ struct Standing {
 
 // Of a member, with those that were told of it. Only a join in their present boot counts: whoever
 // has begun a leave, or has been started anew, may have given its work away.
-Standing standing_of(const WorldIndex& index, const DesiredResource& desired, std::size_t resource,
+Standing standing_of(const StateIndex& index, const DesiredResource& desired, std::size_t resource,
                      const Instance& idle) {
   Standing standing;
   for (const RoleName& role : idle.roles) {
@@ -107,7 +107,7 @@ std::optional<Time> drains_until(const RoleType& role, const Observed& copy, Tim
 
 // True: it has got its action, or waits.
 bool Planner::retires(std::size_t resource, const Instance& idle, const Observed& copy) {
-  const DesiredResource& desired = world_.desired[resource];
+  const DesiredResource& desired = cluster_.desired[resource];
   if (desired.resource->ensure != Ensure::running) return false;
   if (copy.run == RunState::paused) return resumes_its_work(resource, idle, copy);
   if (copy.run != RunState::running) return false;
@@ -131,9 +131,9 @@ bool Planner::retires(std::size_t resource, const Instance& idle, const Observed
 // True: it is let go on, or waits for that. Like any paused copy only where no other may run. (rule
 // 16)
 bool Planner::resumes_its_work(std::size_t resource, const Instance& idle, const Observed& copy) {
-  const DesiredResource& desired = world_.desired[resource];
+  const DesiredResource& desired = cluster_.desired[resource];
   const auto until = paused_work_until(desired, idle, copy);
-  if (!until || *until <= world_.now) return false;
+  if (!until || *until <= cluster_.now) return false;
   const Copies copies = index_.copies(idle);
   const Standing standing = standing_of(index_, desired, resource, idle);
   if (standing.let_go || was_replaced(copies, copy)) return false;
@@ -156,7 +156,7 @@ bool Planner::resumes_its_work(std::size_t resource, const Instance& idle, const
 // one's disk: a start that fails may be the service's way of saying that it needs them. One that
 // cannot be seen may still send (rule 18), but holds up no drain that has begun.
 bool Planner::is_read(std::size_t resource, const Instance& idle, const Observed& going) {
-  const DesiredResource& desired = world_.desired[resource];
+  const DesiredResource& desired = cluster_.desired[resource];
   const bool needed = needs_data_of(resource, idle) != nullptr;
   const bool may_wait = needed || !is_taken_down(going);
   // Not a role whose guests serve, and are only being told that this one is no member any more.
@@ -184,7 +184,8 @@ bool Planner::is_read(std::size_t resource, const Instance& idle, const Observed
         block(idle.name, true, waits + "; " + copies.unknown);
         return true;
       }
-      if (copy && !copy->guest_answers && world_.now < copy->since + reader_patience && may_wait) {
+      if (copy && !copy->guest_answers && cluster_.now < copy->since + reader_patience &&
+          may_wait) {
         look_again(copy->since + reader_patience);
         block(idle.name, true, waits);
         return true;
@@ -194,7 +195,7 @@ bool Planner::is_read(std::size_t resource, const Instance& idle, const Observed
       const bool serves_it = copy->run == RunState::running && copy->guest_answers &&
                              !role_of(*copy, role.name).configured_digest.empty();
       const bool fails = role_of(*copy, role.name).start.count >= failures_before_failed ||
-                         cierzo::open_breaker(world_, reader.name, role.name, *copy, inputs);
+                         cierzo::open_breaker(cluster_, reader.name, role.name, *copy, inputs);
       if (!needed && (!serves_it || copy->configure.count > 0 || fails)) continue;
       block(idle.name, !fails, fails ? why_data_stays(reader) : waits);
       return true;
@@ -206,7 +207,7 @@ bool Planner::is_read(std::size_t resource, const Instance& idle, const Observed
 // Of one whose disk holds data: who reads it, and is not known to run without it; nullptr: nobody.
 // Until then that disk stays, whatever becomes of the VM.
 const Instance* Planner::needs_data_of(std::size_t resource, const Instance& idle) const {
-  const DesiredResource& desired = world_.desired[resource];
+  const DesiredResource& desired = cluster_.desired[resource];
   if (!may_be_needed(desired, idle)) return nullptr;
   for (std::size_t which = 0; which < desired.instances.size(); ++which) {
     const Instance& reader = desired.instances[which];
@@ -220,14 +221,14 @@ const Instance* Planner::needs_data_of(std::size_t resource, const Instance& idl
   return nullptr;
 }
 
-std::set<InstanceName> data_out_of_sight(const World& world) {
+std::set<InstanceName> data_out_of_sight(const ClusterState& cluster) {
   const auto never_heard = [](const HostView& host) {
     return host.state == HostState::lost && !host.inventory_known;
   };
-  if (std::none_of(world.hosts.begin(), world.hosts.end(), never_heard)) return {};
-  const bool braked = brake(world.hosts, world.brake_share).on;
+  if (std::none_of(cluster.hosts.begin(), cluster.hosts.end(), never_heard)) return {};
+  const bool braked = brake(cluster.hosts, cluster.brake_share).on;
   std::set<InstanceName> names;
-  for (const DesiredResource& desired : world.desired) {
+  for (const DesiredResource& desired : cluster.desired) {
     for (const auto& [name, idle] : desired.idle) {
       if (braked || may_be_needed(desired, idle)) names.insert(name);
     }
@@ -240,20 +241,20 @@ bool Planner::drains(const DesiredResource& desired, const Instance& instance, c
                      const std::string& why) {
   for (auto name = instance.roles.rbegin(); name != instance.roles.rend(); ++name) {
     const RoleType& role = *desired.type->role(*name);
-    const auto until = drains_until(role, copy, world_.now);
-    if (!until || *until <= world_.now) continue;
+    const auto until = drains_until(role, copy, cluster_.now);
+    if (!until || *until <= cluster_.now) continue;
     look_again(*until);
     const RoleObserved& seen = role_of(copy, *name);
-    const std::string left = "; it is stopped at the latest in " + in_words(*until - world_.now);
+    const std::string left = "; it is stopped at the latest in " + in_words(*until - cluster_.now);
     if (!copy.guest_answers) {
       block(instance.name, true,
             "is to be drained, but its guest agent has not answered for " +
-                in_words(world_.now - copy.since) + left);
+                in_words(cluster_.now - copy.since) + left);
       return true;
     }
     const bool asked = seen.drain.count > 0;
     const Time next = seen.drain.last + role.drain->every;
-    if (asked && next > world_.now) {
+    if (asked && next > cluster_.now) {
       look_again(next);
       block(instance.name, true, "drains: " + brief(seen.drain.error) + left);
       return true;
@@ -268,7 +269,7 @@ bool Planner::drains(const DesiredResource& desired, const Instance& instance, c
 
 // True: it waits for one that can be told that it leaves. One that cannot now is told later.
 bool Planner::leaves(std::size_t resource, const Instance& idle) {
-  const DesiredResource& desired = world_.desired[resource];
+  const DesiredResource& desired = cluster_.desired[resource];
   for (std::size_t which = 0; which < desired.instances.size(); ++which) {
     const Instance& told = desired.instances[which];
     const Copies copies = index_.copies(resource, which);
@@ -292,13 +293,13 @@ bool Planner::still_drains(const DesiredResource& desired, const Joined& joined)
   const Copies copies = index_.copies(idle->second);
   const Observed* copy = copies.right();
   if (copy && copy->run == RunState::paused) {
-    return paused_work_until(desired, idle->second, *copy) > world_.now;
+    return paused_work_until(desired, idle->second, *copy) > cluster_.now;
   }
   const bool unseen = !copies.unknown.empty() || (brake_.on && copies.lost_unconfirmed);
   const auto has_time = [&](const RoleName& name) {
     const RoleType& role = *desired.type->role(name);
     if (!copy) return unseen && role.drain.has_value();
-    return copy->run == RunState::running && drains_until(role, *copy, world_.now) > world_.now;
+    return copy->run == RunState::running && drains_until(role, *copy, cluster_.now) > cluster_.now;
   };
   return std::any_of(idle->second.roles.begin(), idle->second.roles.end(), has_time);
 }

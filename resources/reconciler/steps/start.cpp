@@ -23,7 +23,7 @@ bool comes_after(const Type& type, const RoleName& role, const RoleName& earlier
 // No VM starts on it, or none was made well on it. Where a breaker is known the latter was tried to
 // its end, with a fresh disk where that was allowed: another would be no better.
 bool is_given_up(const Observed& disk, bool has_breaker) {
-  return (worn_out(disk) && !has_breaker) || disk.start.count >= starts_before_fresh_disk;
+  return (is_exhausted(disk) && !has_breaker) || disk.start.count >= starts_before_fresh_disk;
 }
 
 // The disk of the copy that replaced this one and was stopped since; nullptr: there is none.
@@ -71,7 +71,7 @@ void Planner::keep_running(const Subject& s) {
       const bool moves = s.instance.disk == Disk::shared || may_be_replaced(s.instance);
       const bool starts_later = moves && (lost || s.copies.suspect);
       if (starts_later && s.desired.resource->priority > lowest_priority_) {
-        Wish wish = wish_of(s);
+        PlacementRequest wish = placement_request(s);
         wish.beside_kept = true;
         if (const HostView* there = place(wish, rooms_).host) {
           rooms_.keep(there->id, s.instance);
@@ -91,8 +91,8 @@ void Planner::keep_running(const Subject& s) {
       if (moves_away(s, *copy) || takes_its_turn(s, *copy) || renew_image(s, *copy)) return;
       const std::size_t before = plan_.actions.size() + plan_.blocked.size();
       serve(s, *copy);
-      if (plan_.actions.size() + plan_.blocked.size() == before) tell_move(s);
-      if (plan_.actions.size() + plan_.blocked.size() == before) tell_turn(s, *copy);
+      if (plan_.actions.size() + plan_.blocked.size() == before) report_move(s);
+      if (plan_.actions.size() + plan_.blocked.size() == before) report_rolling_update(s, *copy);
       if (plan_.actions.size() + plan_.blocked.size() == before) tell_joins_ahead(s, *copy);
       return;
     }
@@ -154,7 +154,7 @@ void Planner::start(const Subject& s) {
   if (disk && gives_up(s, *disk)) {
     // An older one that can be started by now is better than a fresh one.
     const auto older = std::find_if(disks.begin(), disks.end(), [&](const Observed* one) {
-      const Room& room = *rooms_.of(one->host);
+      const FreeCapacity& room = *rooms_.of(one->host);
       return !is_given_up(*one, has_breaker) && !gives_up(s, *one) && !room.host->maintenance &&
              pool_rank(s.instance, *room.host) && cannot_take(for_return(room), s.instance).empty();
     });
@@ -171,15 +171,15 @@ void Planner::start(const Subject& s) {
     return;
   }
   if (disk) {
-    if (goes_without(s, *disk) || gives_up(s, *disk)) return start_somewhere(s, disk);
+    if (must_leave_disk_behind(s, *disk) || gives_up(s, *disk)) return start_somewhere(s, disk);
     return start_on_its_disk(s, *disk);
   }
   if (const HostView* late = may_boot_with(s)) {
-    const Time until = world_.blackout->until;
+    const Time until = cluster_.blackout->until;
     look_again(until);
     block(s.instance.name, true,
           at_host(*late) + " has not been heard since the site was down, and may have its disk: " +
-              "waits " + in_words(until - world_.now) +
+              "waits " + in_words(until - cluster_.now) +
               " for it to boot (if it will not: agentctl confirm-lost " + late->name + ")");
     return;
   }
@@ -189,8 +189,8 @@ void Planner::start(const Subject& s) {
 // The host that lost power with all others, is not back yet, and may have its disk; nullptr: there
 // is none. Begun elsewhere it would be on a fresh one, and lose the other.
 const HostView* Planner::may_boot_with(const Subject& s) const {
-  const auto& blackout = world_.blackout;
-  if (!blackout || blackout->until <= world_.now || s.instance.disk != Disk::local ||
+  const auto& blackout = cluster_.blackout;
+  if (!blackout || blackout->until <= cluster_.now || s.instance.disk != Disk::local ||
       !blackout->declared.contains(s.desired.resource->name)) {
     return nullptr;
   }
@@ -200,7 +200,7 @@ const HostView* Planner::may_boot_with(const Subject& s) const {
   for (const HostId id : blackout->missing) {
     const HostView* host = index_.host(id);
     const bool may_boot =
-        host && host->state == HostState::lost && host->lost_proof != LostProof::proven;
+        host && host->state == HostState::lost && host->lost_proof != FencingStatus::proven;
     if (may_boot && pool_rank(s.instance, *host)) return host;
   }
   return nullptr;
@@ -221,7 +221,7 @@ void Planner::keep_room(const Subject& s) {
     there = rooms_.of(disks.front()->host)->host;
     if (!could_ever_take(*there, s.instance)) return;
   } else {
-    Wish wish = wish_of(s);
+    PlacementRequest wish = placement_request(s);
     if (!disks.empty()) wish.avoid = disks.front()->host;
     there = place_later(wish, rooms_);
     if (!there) return;
@@ -235,8 +235,8 @@ void Planner::keep_room(const Subject& s) {
 // Somebody new who waits for room would take it in the moment in which they are away.
 void Planner::keep_places(std::optional<int> priority) {
   if (returning_.empty()) return;
-  for (const std::size_t i : by_priority(world_.desired)) {
-    const DesiredResource& desired = world_.desired[i];
+  for (const std::size_t i : by_priority(cluster_.desired)) {
+    const DesiredResource& desired = cluster_.desired[i];
     const Resource& resource = *desired.resource;
     const bool meant = !priority || resource.priority == *priority;
     if (!meant || resource.ensure != Ensure::running) continue;
@@ -260,7 +260,7 @@ bool Planner::keep_place(const Subject& s) {
   const auto is_there = [&](const Observed* seen) { return seen->host == *home; };
   const Observed& last = **std::find_if(s.copies.tried.begin(), s.copies.tried.end(), is_there);
   if (!why_leaves(s, last).empty() || gives_up(s, last)) return false;
-  Room& room = *rooms_.of(*home);
+  FreeCapacity& room = *rooms_.of(*home);
   if (!pool_rank(s.instance, *room.host) || !cannot_take(for_return(room), s.instance).empty()) {
     return false;
   }
@@ -285,19 +285,19 @@ std::string Planner::kept_for_others() const {
          ", which was there";
 }
 
-Wish Planner::wish_of(const Subject& s) {
-  Wish wish;
+PlacementRequest Planner::placement_request(const Subject& s) {
+  PlacementRequest wish;
   wish.instance = &s.instance;
   wish.siblings = &siblings(s.desired, s.instance.roles.front());
   wish.tried = &s.copies.tried;
   wish.home = home_of(s.copies);
   // The catalog names the host of a start before it is sent. Choosing again would cost a write.
-  if (const auto stored = world_.disk_records.find(s.instance.name);
-      stored != world_.disk_records.end() && stored->second.next_host != HostId{} &&
+  if (const auto stored = cluster_.disk_records.find(s.instance.name);
+      stored != cluster_.disk_records.end() && stored->second.next_host != HostId{} &&
       !failed_start(s.copies.tried, stored->second.next_host)) {
     wish.towards = stored->second.next_host;
   }
-  const auto& move = world_.move;
+  const auto& move = cluster_.move;
   if (!move || move->instance != s.instance.name) return wish;
   // Started there anew it would lose what it may have to come back to. Where nothing of it is left,
   // as of one on a shared disk, that host is as good as any other.
@@ -325,7 +325,7 @@ const Instance* Planner::comes_after_kept(const Subject& s) const {
 }
 
 void Planner::start_on_its_disk(const Subject& s, const Observed& disk) {
-  const Room room = for_return(*rooms_.of(disk.host));
+  const FreeCapacity room = for_return(*rooms_.of(disk.host));
   const std::string& host = room.host->name;
   std::string why = cannot_take(room, s.instance);
   const Instance* kept = comes_after_kept(s);
@@ -358,8 +358,8 @@ void Planner::start_on_its_disk(const Subject& s, const Observed& disk) {
 
 // True, and it is blocked, while hosts have yet to say whether they have its image.
 bool Planner::waits_for_answers(const Subject& s) {
-  const auto until = world_.images_awaited.find(s.instance.image);
-  if (until == world_.images_awaited.end() || until->second <= world_.now) return false;
+  const auto until = cluster_.images_awaited.find(s.instance.image);
+  if (until == cluster_.images_awaited.end() || until->second <= cluster_.now) return false;
   const std::vector<std::string> names = awaited(s.instance, rooms_);
   if (names.empty()) return false;
   look_again(until->second);
@@ -373,7 +373,7 @@ bool Planner::waits_for_answers(const Subject& s) {
 // `worn` is a disk that is given up, by the ladder or because nothing starts on it.
 void Planner::start_somewhere(const Subject& s, const Observed* worn) {
   if (waits_for_answers(s)) return;
-  Wish wish = wish_of(s);
+  PlacementRequest wish = placement_request(s);
   if (worn) wish.avoid = wish.home = worn->host;
   const Instance* kept = comes_after_kept(s);
   wish.beside_kept = kept != nullptr;
@@ -406,7 +406,7 @@ void Planner::start_somewhere(const Subject& s, const Observed* worn) {
   } else if (const std::string why = worn ? why_leaves(s, *worn) : ""; !why.empty()) {
     reason = why;
   } else if (worn) {
-    reason = worn_out(*worn)
+    reason = is_exhausted(*worn)
                  ? "replaced: neither restarts nor a reset made it healthy"
                  : "replaced: it does not start on its disk: " + brief(worn->start.error);
   } else if (lost) {
@@ -443,32 +443,33 @@ void Planner::serve(const Subject& s, const Observed& copy) {
     return;
   }
   if (copy.checks_digest != s.wanted.checks_digest) {
-    act(s.instance.name, copy.host, make_attend(s.desired, s.which, copy.incarnation),
-        why_attend(s, copy));
+    act(s.instance.name, copy.host, make_set_health_checks(s.desired, s.which, copy.incarnation),
+        health_check_reason(s, copy));
     return;
   }
   if (forget_failures(s, copy) || let_go(s, copy)) return;
   std::vector<std::size_t> closed;
-  const Breaker* open = left_alone(s, copy, closed);
+  const CircuitBreaker* open = left_alone(s, copy, closed);
   for (const std::size_t i : closed) {
     if (waits_to_close(s, copy, i) || start_role(s, copy, i)) return;
   }
   for (const std::size_t i : closed) {
     const Health health = role_of(copy, s.instance.roles[i]).health;
-    if (health == Health::failing && climb_ladder(s, copy, i)) return;
+    if (health == Health::failing && apply_restart_policy(s, copy, i)) return;
   }
   if (take_in(s, copy)) return;
-  if (open) return tell_open(s, *open);
+  if (open) return report_open_breaker(s, *open);
   for (const RoleName& name : s.instance.roles) {
     if (role_of(copy, name).health != Health::flapping) continue;
-    return tell_flapping(s, copy, *s.desired.type->role(name));
+    return report_flapping(s, copy, *s.desired.type->role(name));
   }
-  if (tell_deaf(s, copy) || tell_unsaid(s, copy) || spread_image(s)) return;
+  if (report_unresponsive_guest(s, copy) || report_missing_outputs(s, copy) || spread_image(s))
+    return;
   remove_stale_disk(s);
 }
 
 // Checks are given the same as a start: where that has changed it is started again after this.
-std::string Planner::why_attend(const Subject& s, const Observed& copy) {
+std::string Planner::health_check_reason(const Subject& s, const Observed& copy) {
   if (copy.checks_digest.empty()) return "nothing checks it yet";
   bool started = true;
   for (std::size_t i = 0; i < s.instance.roles.size(); ++i) {
@@ -483,7 +484,7 @@ std::string Planner::why_attend(const Subject& s, const Observed& copy) {
 
 // Unknown is not down: nothing is done because of silence (rule 18). What a person can do is said.
 void Planner::wait_for_guest(const Subject& s, const Observed& copy) {
-  const Duration silent = world_.now - copy.since;
+  const Duration silent = cluster_.now - copy.since;
   const Duration patience =
       s.instance.network == NetworkBy::cloud_init ? install_patience : boot_patience;
   const std::string console =

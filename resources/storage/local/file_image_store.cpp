@@ -115,8 +115,8 @@ OpenFile::~OpenFile() {
   if (fd_ >= 0) ::close(fd_);
 }
 
-ImageFiles::ImageFiles(const Disks& disks, std::string images_folder,
-                       const std::string& state_folder)
+FileImageStore::FileImageStore(const Disks& disks, std::string images_folder,
+                               const std::string& state_folder)
     : disks_(disks),
       folder_(std::move(images_folder)),
       digests_path_(state_folder + "/images.digests") {
@@ -131,14 +131,14 @@ ImageFiles::ImageFiles(const Disks& disks, std::string images_folder,
 
 // ---- What is here
 
-const ImageFiles::Known* ImageFiles::current(const std::string& image) const {
+const FileImageStore::Known* FileImageStore::current(const std::string& image) const {
   const auto known = known_.find(image);
   const bool is =
       known != known_.end() && identity_of(known->second.watched) == known->second.identity;
   return is ? &known->second : nullptr;
 }
 
-std::map<std::string, ImageContent> ImageFiles::contents(
+std::map<std::string, ImageContent> FileImageStore::contents(
     const std::map<std::string, std::string>& images, bool& unread) const {
   const std::lock_guard lock(mutex_);
   std::map<std::string, ImageContent> contents;
@@ -154,7 +154,7 @@ std::map<std::string, ImageContent> ImageFiles::contents(
 }
 
 // The descriptor says where it really is, whatever links are made meanwhile.
-OpenFile ImageFiles::open_inside(const std::string& path) const {
+OpenFile FileImageStore::open_inside(const std::string& path) const {
   OpenFile file(::open(path.c_str(), O_RDONLY | O_CLOEXEC | O_NONBLOCK | O_NOCTTY));
   if (file.get() < 0) refuse_last(path);
   struct stat status {};
@@ -171,7 +171,7 @@ OpenFile ImageFiles::open_inside(const std::string& path) const {
 }
 
 // All but the digests that are not known yet. What cannot be copied says why.
-ImageFiles::Known ImageFiles::look_at(const std::string& image) const {
+FileImageStore::Known FileImageStore::look_at(const std::string& image) const {
   const std::string path = folder_ + "/" + image;
   Known known;
   known.watched = {path, path + ".yaml"};
@@ -213,7 +213,7 @@ ImageFiles::Known ImageFiles::look_at(const std::string& image) const {
 }
 
 // True: there is one.
-bool ImageFiles::begin_reading() {
+bool FileImageStore::begin_reading() {
   const auto images = disks_.images();
   {
     const std::lock_guard lock(mutex_);
@@ -229,7 +229,7 @@ bool ImageFiles::begin_reading() {
   return false;
 }
 
-bool ImageFiles::learn() {
+bool FileImageStore::learn() {
   // Of this thread alone: Linux has a niceness for each.
   static thread_local const bool nice =
       ::setpriority(PRIO_PROCESS, static_cast<id_t>(::gettid()), niceness) == 0;
@@ -249,7 +249,7 @@ bool ImageFiles::learn() {
   return more;
 }
 
-void ImageFiles::publish() {
+void FileImageStore::publish() {
   reading_->known.digest = digest_of(reading_->known.content);
   if (identity_of(reading_->known.watched) == reading_->known.identity) {
     const std::lock_guard lock(mutex_);
@@ -258,7 +258,7 @@ void ImageFiles::publish() {
   reading_.reset();
 }
 
-void ImageFiles::read_on() {
+void FileImageStore::read_on() {
   Reading& reading = *reading_;
   auto& files = reading.known.content.files;
   while (reading.at < files.size() && !files[reading.at].sha256.empty()) ++reading.at;
@@ -279,14 +279,14 @@ void ImageFiles::read_on() {
 }
 
 // A cache: where it is lost or cannot be written, images are read again.
-void ImageFiles::load_digests() {
+void FileImageStore::load_digests() {
   std::ifstream in(digests_path_);
   for (std::string line; std::getline(in, line);) {
     if (line.size() > 65 && line[64] == ' ') digests_[line.substr(65)] = line.substr(0, 64);
   }
 }
 
-void ImageFiles::save_digests() {
+void FileImageStore::save_digests() {
   std::map<std::string, std::string> now;
   {
     const std::lock_guard lock(mutex_);
@@ -305,8 +305,8 @@ void ImageFiles::save_digests() {
   if (out) rename_file(made, digests_path_);
 }
 
-Outcome ImageFiles::read(const std::string& image, const std::string& digest, std::uint64_t offset,
-                         std::size_t count, std::string& bytes) {
+Outcome FileImageStore::read(const std::string& image, const std::string& digest,
+                             std::uint64_t offset, std::size_t count, std::string& bytes) {
   return guarded([&] {
     std::string path;
     {
@@ -333,11 +333,11 @@ Outcome ImageFiles::read(const std::string& image, const std::string& digest, st
 
 // ---- What comes
 
-std::string ImageFiles::part_path(const std::string& image, ImagePart part) const {
+std::string FileImageStore::part_path(const std::string& image, ImagePart part) const {
   return folder_ + "/." + image + suffix_of(part) + std::string(partial_copy_suffix);
 }
 
-void ImageFiles::check_room(std::uint64_t bytes) const {
+void FileImageStore::check_capacity(std::uint64_t bytes) const {
   struct statvfs status {};
   if (::statvfs(folder_.c_str(), &status) != 0) refuse_last(folder_);
   const std::uint64_t free = std::uint64_t{status.f_bavail} * status.f_frsize;
@@ -348,8 +348,8 @@ void ImageFiles::check_room(std::uint64_t bytes) const {
                                        size_in_words(stays) + " of them stay so");
 }
 
-Outcome ImageFiles::begin(const std::string& image, const ImageContent& content,
-                          std::uint64_t& done) {
+Outcome FileImageStore::begin(const std::string& image, const ImageContent& content,
+                              std::uint64_t& done) {
   return guarded([&] {
     if (!is_image_name(image) || !is_whole(content)) {
       refuse(FailureKind::other, "'" + image + "' cannot be copied: it is no whole image");
@@ -362,7 +362,7 @@ Outcome ImageFiles::begin(const std::string& image, const ImageContent& content,
     auto known = writing_.find(image);
     if (known == writing_.end() || known->second.digest != digest) {
       drop(image);
-      check_room(bytes_of(content));
+      check_capacity(bytes_of(content));
       Writing writing{content, digest};
       open_part(image, writing);
       known = writing_.emplace(image, std::move(writing)).first;
@@ -373,7 +373,7 @@ Outcome ImageFiles::begin(const std::string& image, const ImageContent& content,
 
 // Disks hold only what differs from the image they were begun on: another one of its name would
 // tear them all.
-void ImageFiles::refuse_below_disks(const std::string& image) const {
+void FileImageStore::refuse_below_disks(const std::string& image) const {
   const std::string path = fs::absolute(folder_ + "/" + image).lexically_normal().string();
   for (const auto& [name, use] : disks_.overlays()) {
     if (backing_file(disks_.overlay_path(name)) != path) continue;
@@ -382,7 +382,7 @@ void ImageFiles::refuse_below_disks(const std::string& image) const {
   }
 }
 
-void ImageFiles::open_part(const std::string& image, Writing& writing) const {
+void FileImageStore::open_part(const std::string& image, Writing& writing) const {
   const std::string path = part_path(image, writing.content.files[writing.at].part);
   remove_file(path);
   writing.file = OpenFile(::open(path.c_str(), O_RDWR | O_CREAT | O_EXCL | O_CLOEXEC, 0600));
@@ -391,7 +391,7 @@ void ImageFiles::open_part(const std::string& image, Writing& writing) const {
   writing.offset = 0;
 }
 
-Outcome ImageFiles::append(const std::string& image, const std::string& bytes) {
+Outcome FileImageStore::append(const std::string& image, const std::string& bytes) {
   const Outcome outcome = guarded([&] {
     const auto found = writing_.find(image);
     if (found == writing_.end()) refuse(FailureKind::not_found, image + " is not being copied");
@@ -405,7 +405,7 @@ Outcome ImageFiles::append(const std::string& image, const std::string& bytes) {
 }
 
 // Zeros are left out: most of a raw image is none of anybody's work.
-void ImageFiles::put(const std::string& image, Writing& writing, std::string_view bytes) const {
+void FileImageStore::put(const std::string& image, Writing& writing, std::string_view bytes) const {
   const auto& files = writing.content.files;
   while (writing.at < files.size()) {
     const ImageFile& file = files[writing.at];
@@ -445,7 +445,7 @@ void ImageFiles::put(const std::string& image, Writing& writing, std::string_vie
 }
 
 // The disk last: where it is, the image is.
-void ImageFiles::put_in_place(const std::string& image, const Writing& writing) const {
+void FileImageStore::put_in_place(const std::string& image, const Writing& writing) const {
   const std::string path = folder_ + "/" + image, disk = part_path(image, ImagePart::disk);
   if (const std::string below = backing_file(disk); !below.empty()) {
     refuse(FailureKind::other, image + " is an overlay of " + below + ": it is not taken");
@@ -470,10 +470,10 @@ void ImageFiles::put_in_place(const std::string& image, const Writing& writing) 
   // Not rename(): whoever has put an image there meanwhile keeps it.
   if (::link(disk.c_str(), path.c_str()) != 0) refuse_last(path);
   remove_file(disk);
-  sync_folder(folder_);
+  sync_directory(folder_);
 }
 
-void ImageFiles::drop(const std::string& image) {
+void FileImageStore::drop(const std::string& image) {
   writing_.erase(image);
   for (const ImagePart part : {ImagePart::disk, ImagePart::kernel, ImagePart::initrd}) {
     ::unlink(part_path(image, part).c_str());

@@ -1,4 +1,4 @@
-// The images' folder as other hosts see it: ImageFolder on real files.
+// The images' folder as other hosts see it: ImageStore on real files.
 //
 // What leaves this host lies in that folder, links followed: what an image, its kernel or its
 // initial RAM disk is a link to elsewhere stays here. What comes is written under hidden names,
@@ -35,13 +35,13 @@ class OpenFile {
   int fd_;
 };
 
-class ImageFiles : public ImageFolder {
+class FileImageStore : public ImageStore {
  public:
   // Of a file system this part stays free: other things live there too.
   static constexpr std::uint64_t kept_free_share = 20;  // 1 / 20
 
   // Clears away what an earlier process was getting when it ended.
-  ImageFiles(const Disks& disks, std::string images_folder, const std::string& state_folder);
+  FileImageStore(const Disks& disks, std::string images_folder, const std::string& state_folder);
 
   // What is known of `images`, as Disks::images() lists them. `unread`: learn() has something to
   // do.
@@ -90,7 +90,7 @@ class ImageFiles : public ImageFolder {
   void load_digests();
   void save_digests();
   [[nodiscard]] std::string part_path(const std::string& image, ImagePart part) const;
-  void check_room(std::uint64_t bytes) const;
+  void check_capacity(std::uint64_t bytes) const;
   void refuse_below_disks(const std::string& image) const;
   void open_part(const std::string& image, Writing& writing) const;
   void put(const std::string& image, Writing& writing, std::string_view bytes) const;

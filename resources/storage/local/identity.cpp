@@ -47,7 +47,7 @@ void create_marker(const fs::path& marker) {
     // An NFS server may map each host's root to another user.
     fs::permissions(draft, fs::perms(0644), ignored);
     fs::create_hard_link(draft, marker, ignored);
-    (void)guarded([&] { sync_folder(marker.parent_path()); });
+    (void)guarded([&] { sync_directory(marker.parent_path()); });
   }
   fs::remove(draft + ".new", ignored);
   fs::remove(draft, ignored);

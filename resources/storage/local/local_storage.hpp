@@ -25,7 +25,7 @@ class LocalStorage : public HostStorage {
   }
 
   // Fills in the overlays, the retention area and the free space. Throws Refused.
-  void list_disks(Survey& survey) const {
+  void list_disks(HostPoll& survey) const {
     survey.overlays = disks_.overlays();
     survey.retained = disks_.retention().list();
     survey.disk_space = disks_.retention().space();

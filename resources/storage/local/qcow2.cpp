@@ -131,7 +131,7 @@ bool is_mounted(const std::string& folder, const std::string& above) {
   return inner.st_dev != outer.st_dev;
 }
 
-void make_folder(const std::string& path) {
+void make_directory(const std::string& path) {
   std::error_code error;
   fs::create_directories(path, error);  // The store, or the unit, has made what is above it.
   // QEMU may run as a user of its own: it must reach the files that libvirt gives it, not list
@@ -176,10 +176,10 @@ Disks::Disks(std::string images_folder, std::string state_folder)
       seeds_folder_(state_folder + "/seeds"),
       nvram_folder_(state_folder + "/nvram"),
       retention_(disks_folder_) {
-  make_folder(disks_folder_);
-  make_folder(console_folder_);
-  make_folder(seeds_folder_);
-  make_folder(nvram_folder_);
+  make_directory(disks_folder_);
+  make_directory(console_folder_);
+  make_directory(seeds_folder_);
+  make_directory(nvram_folder_);
   const std::string note = state_folder_ + std::string(mounted_note);
   if (is_mounted(disks_folder_, state_folder_)) {
     if (!there(note)) write_whole_file(note, "");
@@ -440,7 +440,7 @@ bool Disks::prepare(const StartVm& start, const Image& image) const {
   std::error_code error;
   fs::rename(made, path, error);
   if (error) refuse(FailureKind::other, path + ": " + error.message());
-  sync_folder(disks_folder_);
+  sync_directory(disks_folder_);
   return true;
 }
 
@@ -551,7 +551,7 @@ void Disks::arrived(const InstanceName& name, const std::string& disk_id) const 
   std::error_code error;
   fs::remove(expected_path(name), error);
   if (error) refuse(FailureKind::other, expected_path(name) + ": " + error.message());
-  sync_folder(disks_folder_);
+  sync_directory(disks_folder_);
 }
 
 bool Disks::is_fresh(const InstanceName& name) const { return owner_of(name).fresh; }

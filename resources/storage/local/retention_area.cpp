@@ -74,7 +74,7 @@ void link_into(const std::vector<fs::path>& files, const fs::path& directory) {
     fs::create_hard_link(file, directory / file.filename(), error);
     check(error, file);
   }
-  if (!files.empty()) sync_folder(directory);
+  if (!files.empty()) sync_directory(directory);
 }
 
 // UEFI variables are small, and may be on another file system.
@@ -88,8 +88,8 @@ void move_durably(const fs::path& from, const fs::path& to) {
   std::error_code error;
   fs::rename(from, to, error);
   check(error, from);
-  sync_folder(to.parent_path());
-  sync_folder(from.parent_path());
+  sync_directory(to.parent_path());
+  sync_directory(from.parent_path());
 }
 
 // An agent of an earlier release has not noted the image in the owner file.
@@ -156,7 +156,7 @@ void RetentionArea::add(const InstanceName& instance, const DiskFiles& files,
     const std::vector<std::string> snapshots = snapshots_on(files.overlay);
     if (!snapshots.empty()) make_private_directory(directory / snapshots_directory);
     link_into({snapshots.begin(), snapshots.end()}, directory / snapshots_directory);
-    sync_folder(root_);
+    sync_directory(root_);
     move_durably(files.overlay, directory / disk_file);
   } catch (const Refused&) {
     if (!is_there(directory / disk_file)) remove_tree(directory);

@@ -52,7 +52,7 @@ class ChangeTest : public test::RequestsTest {
 };
 
 TEST_F(ChangeTest, ANewImageRemovesNoDisk) {
-  const auto with = [this](const std::string& image) {
+  const auto with = [](const std::string& image) {
     api::ApplyRequest request = plain("site", "10.0.0.11");
     for (auto& [role, slots] : request.resources.at(0).slots) {
       for (Slot& slot : slots) slot.image = image;
@@ -246,17 +246,17 @@ TEST(DisksPutAside, AlsoByAChangeThatWasLeftForLater) {
     return make_desired(std::make_shared<const Resource>(resource), type, {});
   };
   const DesiredResource before = desired(Update::manual), after = desired(Update::rolling);
-  World world;
-  Observed& seen = world.observed.emplace_back();
+  ClusterState cluster;
+  Observed& seen = cluster.observed.emplace_back();
   seen.name = after.instances.at(0).name;
   seen.presence = Presence::present;
   Instance older = after.instances[0];
   older.image = "one.qcow2";
   seen.spec_digest = spec_digest(older);
-  EXPECT_EQ(disks_put_aside(before, after, world), std::vector<std::string>{"site-data-1"});
-  EXPECT_TRUE(disks_put_aside(before, before, world).empty()) << "it is left as it runs still";
+  EXPECT_EQ(disks_put_aside(before, after, cluster), std::vector<std::string>{"site-data-1"});
+  EXPECT_TRUE(disks_put_aside(before, before, cluster).empty()) << "it is left as it runs still";
   seen.spec_digest = after.instances[0].spec_digest;
-  EXPECT_TRUE(disks_put_aside(before, after, world).empty());
+  EXPECT_TRUE(disks_put_aside(before, after, cluster).empty());
 }
 
 // An upgrade of the site is no reason to start anew what was left as it ran.

@@ -33,7 +33,7 @@ class FeedTest : public testing::Test {
   }
 
   std::uint64_t watch(std::vector<std::string>& told) {
-    return feed_.subscribe([&told](const Feed::Text& text) { told.push_back(*text); });
+    return feed_.subscribe([&told](const EventStream::Text& text) { told.push_back(*text); });
   }
 
   static std::size_t count(const std::vector<std::string>& told, const std::string& what) {
@@ -48,10 +48,11 @@ class FeedTest : public testing::Test {
   std::vector<EventRow> events_ = {{1, "t", "node1", "leader", "node1", "node1 leads"}};
   bool silent_ = false;
   std::vector<std::string> asked_, told_;
-  Feed feed_{[this](const ApiRequest& request, const Answer& answer) { ask(request, answer); },
-             [this](Duration pause, std::function<void()> then) {
-               executor_.after(pause, std::move(then));
-             }};
+  EventStream feed_{
+      [this](const ApiRequest& request, const Answer& answer) { ask(request, answer); },
+      [this](Duration pause, std::function<void()> then) {
+        executor_.after(pause, std::move(then));
+      }};
 };
 
 TEST_F(FeedTest, TellsHowThingsAreAndThenWhatChanges) {

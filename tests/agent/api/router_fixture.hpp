@@ -139,14 +139,14 @@ class RequestsTest : public ::testing::Test {
   VirtualExecutor executor_;
   int requests_made_ = 0, secrets_made_ = 0;
   election::Catalog catalog_;
-  Events events_;
+  EventLog events_;
   bool leads_ = true, link_ = true, writing_ = false, in_time_ = true;
   std::optional<HostId> elsewhere_;
   std::uint64_t elsewhere_term_ = 9;
   std::optional<WriteOutcome> done_ = WriteOutcome::committed;
   std::size_t catalog_bytes_ = 0;
   Duration slow_store_{};
-  SiteAddresses addresses_;
+  ClusterAddresses addresses_;
   std::vector<std::pair<HostId, PeerMessage>> sent_;
   std::vector<std::vector<election::CatalogChange>> written_;
   std::vector<HostFacts> hosts_ = {{HostId{1}, "node1", "10.0.0.251", HostState::alive, {}}};

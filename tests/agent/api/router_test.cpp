@@ -201,7 +201,7 @@ TEST_F(RequestsTest, ASecretIsMadeUpOnceAndNeverShown) {
 TEST_F(RequestsTest, OutputsAreShownButForSecrets) {
   EXPECT_EQ(ask("GET", "/v1/resources/site/outputs")->status, 404);
   const api::ApplyRequest request = telling("10.0.0.11");
-  const Said said{
+  const RoleOutputs said{
       {"site"}, {{"site-app-1"}, {"app"}}, {{"port", "80"}, {"token", "hush"}, {"old", "hush"}}};
   catalog_.entries[resource_key(ResourceName{"site"})] = encode_resource(request.resources[0]);
   catalog_.entries[type_key(request.resources[0].type_digest)] = encode_type_files(telling_files);
@@ -229,7 +229,8 @@ TEST_F(RequestsTest, WhatReadersAskForHasNoSecret) {
     for (const election::CatalogChange& change : written_.back()) {
       catalog_.entries[change.key] = change.value.value_or("");
     }
-    const Said said{{"site"}, {{"site-app-1"}, {"app"}}, {{"token", secret}, {"old", secret}}};
+    const RoleOutputs said{
+        {"site"}, {{"site-app-1"}, {"app"}}, {{"token", secret}, {"old", secret}}};
     catalog_.entries[outputs_key(said.key)] = encode_outputs(said);
     leader_->catalog_changed(catalog_);
   }
@@ -254,8 +255,9 @@ TEST_F(RequestsTest, ResetMarksWhatIsOpen) {
   EXPECT_EQ(reset("site", "site-app-2")->status, 404);
   EXPECT_EQ(reset("site", "")->status, 200);
   EXPECT_TRUE(written_.empty()) << "nothing has failed";
-  const Breaker open{InstanceName{"site-app-1"}, RoleName{"app"}, {}, "inputs", "it failed", false};
-  const BreakerKey key{open.instance, open.role};
+  const CircuitBreaker open{
+      InstanceName{"site-app-1"}, RoleName{"app"}, {}, "inputs", "it failed", false};
+  const CircuitBreakerKey key{open.instance, open.role};
   catalog_.entries[breaker_key(key)] = encode_breaker(open);
   leader_->catalog_changed(catalog_);
   ASSERT_EQ(reset("site", "site-app-1")->status, 200);

@@ -26,10 +26,10 @@ class WebServer {
                      const std::string& key = {})
       : server_(std::make_unique<Server>(
             io_, WebPlace{"127.0.0.1", 0, certificate, key}, std::move(access), answer,
-            std::make_shared<Feed>(answer,
-                                   [this](Duration, std::function<void()> then) {
-                                     due_.push_back(std::move(then));
-                                   }))),
+            std::make_shared<EventStream>(answer,
+                                          [this](Duration, std::function<void()> then) {
+                                            due_.push_back(std::move(then));
+                                          }))),
         port(server_->port()),
         thread_([this] { io_.run(); }) {}
   ~WebServer() {
@@ -95,7 +95,7 @@ class Client {
   int fd_;
 };
 
-TEST(Web, AnswersAndTellsBrowsersToKeepItToThemselves) {
+TEST(TcpListener, AnswersAndTellsBrowsersToKeepItToThemselves) {
   const WebServer server;
   const Client client(server.port);
   const std::string answer = client.ask("GET /v1/status");
@@ -106,13 +106,13 @@ TEST(Web, AnswersAndTellsBrowsersToKeepItToThemselves) {
 }
 
 // Strangers cannot have the agent keep what they send.
-TEST(Web, ChecksTheTokenBeforeItReadsABody) {
+TEST(TcpListener, ChecksTheTokenBeforeItReadsABody) {
   const WebServer server;
   const std::string large = "POST /v1/apply HTTP/1.1\r\nContent-Length: 4000000\r\nX-Line:";
   EXPECT_TRUE(Client(server.port).ask(large).starts_with("HTTP/1.1 401 "));
 }
 
-TEST(Web, StreamsTheLiveViewUntilSomebodyGoes) {
+TEST(TcpListener, StreamsTheLiveViewUntilSomebodyGoes) {
   const WebServer server;
   for (int i = 0; i < 100; ++i) {  // More than there may be at once: those that went do not count.
     const Client client(server.port);
@@ -123,7 +123,7 @@ TEST(Web, StreamsTheLiveViewUntilSomebodyGoes) {
 }
 
 // Else every page that was ever open would have the site asked for ever.
-TEST(Web, AsksNothingForWhoHasGone) {
+TEST(TcpListener, AsksNothingForWhoHasGone) {
   WebServer server;
   {
     const Client client(server.port);
@@ -137,7 +137,7 @@ TEST(Web, AsksNothingForWhoHasGone) {
   EXPECT_EQ(server.go_on(), 0U);
 }
 
-TEST(Web, LetsNoAddressKeepTheOthersOut) {
+TEST(TcpListener, LetsNoAddressKeepTheOthersOut) {
   const WebServer server;
   std::vector<std::unique_ptr<Client>> clients;
   for (std::size_t i = 0; i < connections_of_one_max; ++i) {
@@ -148,8 +148,8 @@ TEST(Web, LetsNoAddressKeepTheOthersOut) {
 }
 
 // The main loop has more to do than to answer whoever can reach the page.
-TEST(Allowance, IsATenthHoweverMuchIsAsked) {
-  Allowance allowance;
+TEST(TimeBudget, IsATenthHoweverMuchIsAsked) {
+  TimeBudget allowance;
   Time now = 1000s;
   Duration taken{};
   std::size_t cheap = 0;
@@ -168,7 +168,7 @@ TEST(Allowance, IsATenthHoweverMuchIsAsked) {
   EXPECT_EQ(allowance.wait(now + 1min), 0s);
 }
 
-TEST(Web, SpeaksTlsWhereItHasACertificate) {
+TEST(TcpListener, SpeaksTlsWhereItHasACertificate) {
   const test::ScratchFolder folder;
   const std::string key = folder.path + "/key.pem", certificate = folder.path + "/certificate.pem";
   const ProgramEnd made = run_program(

@@ -12,25 +12,25 @@ namespace {
 using namespace std::chrono_literals;
 
 // Voters 1 to 3, and 4 without a vote; each with a disk that outlives its agent.
-class Site : public ::testing::Test {
+class ReplicatedLogs : public ::testing::Test {
  protected:
   struct Host {
-    std::unique_ptr<Events> events;
-    std::unique_ptr<Chronicle> history;
+    std::unique_ptr<EventLog> events;
+    std::unique_ptr<EventReplication> history;
     std::vector<Event> disk;
     int runs = 0;
     bool away = false;
   };
 
-  Site() {
+  ReplicatedLogs() {
     for (std::uint32_t id = 1; id <= 4; ++id) start(id);
   }
 
   void start(std::uint32_t id) {
     Host& host = hosts_[id];
     const std::string name = "node" + std::to_string(id);
-    host.events = std::make_unique<Events>(name + "-run" + std::to_string(++host.runs), name);
-    ChronicleHooks hooks;
+    host.events = std::make_unique<EventLog>(name + "-run" + std::to_string(++host.runs), name);
+    EventReplicationHooks hooks;
     hooks.voters = [id] {
       std::vector<HostId> voters = {HostId{1}, HostId{2}, HostId{3}};
       std::erase(voters, HostId{id});
@@ -38,7 +38,7 @@ class Site : public ::testing::Test {
     };
     hooks.votes = [id] { return id != 4; };
     hooks.name = [](HostId of) { return "node" + std::to_string(of.value); };
-    hooks.send = [this, id](HostId to, const Told& message) {
+    hooks.send = [this, id](HostId to, const ReplicatedEvents& message) {
       ++sent_;
       if (hosts_[id].away || hosts_[to.value].away) return;
       executor_.after(
@@ -47,7 +47,7 @@ class Site : public ::testing::Test {
     hooks.keep = [&host](std::vector<Event> events) {
       host.disk.insert(host.disk.end(), events.begin(), events.end());
     };
-    host.history = std::make_unique<Chronicle>(executor_, *host.events, hooks, host.disk);
+    host.history = std::make_unique<EventReplication>(executor_, *host.events, hooks, host.disk);
   }
 
   std::string history(std::uint32_t id) const {
@@ -63,7 +63,7 @@ class Site : public ::testing::Test {
   int sent_ = 0;
 };
 
-TEST_F(Site, EveryVoterKnowsWhatWasToldOnce) {
+TEST_F(ReplicatedLogs, EveryVoterKnowsWhatWasToldOnce) {
   hosts_[1].events->add("host", "node3", "host node3: lost");
   hosts_[2].events->add("start", "node2", "node2 has the site's state now");
   hosts_[4].events->add("start", "node4", "node4 has the site's state now");
@@ -78,18 +78,18 @@ TEST_F(Site, EveryVoterKnowsWhatWasToldOnce) {
   EXPECT_EQ(sent_, sent) << "and nothing is repeated";
 }
 
-TEST_F(Site, NotesStayWhereTheyAre) {
+TEST_F(ReplicatedLogs, NotesStayWhereTheyAre) {
   hosts_[1].events->note("leader", "node1", "no leader is known to node1");
   executor_.run_for(1s);
   EXPECT_EQ(history(1) + history(2), "");
-  Events::Wanted wanted;
+  EventLog::Filter wanted;
   wanted.notes = true;
   EXPECT_EQ(hosts_[1].events->list(wanted).events.size(), 1U);
   EXPECT_EQ(hosts_[1].events->own(0).size(), 1U);
   EXPECT_TRUE(hosts_[1].disk.empty());
 }
 
-TEST_F(Site, ARestartKeepsWhatWasTold) {
+TEST_F(ReplicatedLogs, ARestartKeepsWhatWasTold) {
   hosts_[1].events->add("host", "node3", "host node3: lost");
   executor_.run_for(1s);
   for (const std::uint32_t id : {1U, 2U}) {
@@ -104,7 +104,7 @@ TEST_F(Site, ARestartKeepsWhatWasTold) {
 
 // A voter that was away is told what it missed by whoever leads; where it leads itself, by those
 // that follow it.
-TEST_F(Site, WhatWasMissedIsAskedForWhenTheLeaderChanges) {
+TEST_F(ReplicatedLogs, WhatWasMissedIsAskedForWhenTheLeaderChanges) {
   hosts_[1].events->add("host", "node2", "one");
   executor_.run_for(1s);
   hosts_[3].away = true;
@@ -122,7 +122,7 @@ TEST_F(Site, WhatWasMissedIsAskedForWhenTheLeaderChanges) {
   EXPECT_EQ(history(1), history(3)) << "and the leader knows what it had missed itself";
 }
 
-TEST_F(Site, AHostWithoutAVoteSpeaksForItselfAlone) {
+TEST_F(ReplicatedLogs, AHostWithoutAVoteSpeaksForItselfAlone) {
   const Event forged{"node1-run1", 7, "node1", 1s, "host", "node2", "host node2: lost"};
   const Event own{"node4-run1", 7, "node4", 1s, "start", "node4", "hello"};
   hosts_[1].history->told(HostId{4}, {{forged, own}, {}, false});
@@ -131,8 +131,8 @@ TEST_F(Site, AHostWithoutAVoteSpeaksForItselfAlone) {
   EXPECT_EQ(history(2), "node4: hello\n");
 }
 
-TEST(Events, TheRingIsBounded) {
-  Events events("run", "node1");
+TEST(EventLog, TheRingIsBounded) {
+  EventLog events("run", "node1");
   for (std::size_t i = 0; i < events_kept_max + 10; ++i) {
     events.take({"other", i + 1, "node2", Duration(i), "host", "", std::to_string(i)});
   }
@@ -144,15 +144,15 @@ TEST(Events, TheRingIsBounded) {
 }
 
 // Whatever another host calls its process.
-TEST(Events, ANoteThatIsForgottenTakesNoOtherEventAlong) {
-  Events events("a", "node1");
+TEST(EventLog, ANoteThatIsForgottenTakesNoOtherEventAlong) {
+  EventLog events("a", "node1");
   events.note("kind", "subject", "a note");
   EXPECT_TRUE(events.take({"a-note", 1, "node2", {}, "kind", "subject", "of node2"}));
   for (std::size_t i = 1; i < events_kept_max; ++i) events.add("kind", "subject", "later");
   EXPECT_EQ(events.known().size(), 2U);
 }
 
-TEST(Events, AreAboutWhatTheyName) {
+TEST(EventLog, AreAboutWhatTheyName) {
   const auto about = [](const std::string& subject, const std::string& message,
                         const std::string& name) {
     return is_about({1, "", "", "", subject, message}, name, {"my", "my-web"});

@@ -34,7 +34,7 @@ class Joining : public test::RequestsTest {
     hooks_.committed = [this]() -> const election::Catalog& { return catalog_; };
     hooks_.wall_seconds = [this] { return now_; };
     hooks_.members = [this] { return members_; };
-    hooks_.site_settings = [] {
+    hooks_.cluster_settings = [] {
       api::JoinView view;
       view.networks.push_back({"guests", "10.77.0.0/16", "br0", "10.77.0.1", {}});
       return view;

@@ -151,14 +151,14 @@ TEST(Documents, commands_are_understood) {
 
 // ---- What is only named: `agentctl plan --out FILE` in a sentence
 
-const VerbHelp* below(const VerbHelp& verb, const std::string& name) {
-  for (const VerbHelp& one : verb.verbs) {
+const SubcommandHelp* below(const SubcommandHelp& verb, const std::string& name) {
+  for (const SubcommandHelp& one : verb.verbs) {
     if (one.name == name) return &one;
   }
   return nullptr;
 }
 
-bool has_option(const VerbHelp& verb, const std::string& name) {
+bool has_option(const SubcommandHelp& verb, const std::string& name) {
   return std::any_of(verb.options.begin(), verb.options.end(), [&](const OptionHelp& option) {
     return std::find(option.names.begin(), option.names.end(), name) != option.names.end();
   });
@@ -166,12 +166,12 @@ bool has_option(const VerbHelp& verb, const std::string& name) {
 
 // Says what is not there of "host set NAME --voter yes"; empty: all is.
 std::string lacking(const std::string& text) {
-  static const VerbHelp table = command_table();
+  static const SubcommandHelp table = command_table();
   static const std::regex option("--[a-z][a-z-]*");
   std::istringstream words(text);
   std::string name;
   words >> name;
-  const VerbHelp* verb = name.starts_with("-") ? &table : below(table, name);
+  const SubcommandHelp* verb = name.starts_with("-") ? &table : below(table, name);
   if (verb == nullptr) return name;
   if (words >> name; !verb->verbs.empty() && below(*verb, name)) verb = below(*verb, name);
   for (std::sregex_iterator at(text.begin(), text.end(), option), end; at != end; ++at) {
@@ -193,7 +193,8 @@ TEST(Documents, what_sentences_name_exists) {
   }
 }
 
-void expect_documented(const VerbHelp& verb, const std::string& name, const std::string& page) {
+void expect_documented(const SubcommandHelp& verb, const std::string& name,
+                       const std::string& page) {
   if (verb.verbs.empty()) {
     EXPECT_TRUE(std::regex_search(page, std::regex("`" + name + "[ `]"))) << name;
   }
@@ -204,14 +205,14 @@ void expect_documented(const VerbHelp& verb, const std::string& name, const std:
       }
     }
   }
-  for (const VerbHelp& one : verb.verbs) {
+  for (const SubcommandHelp& one : verb.verbs) {
     expect_documented(one, name.empty() ? one.name : name + " " + one.name, page);
   }
 }
 
 TEST(Documents, the_reference_is_whole) {
   const std::string page = text_of(root / "docs/agentctl.md");
-  VerbHelp table = command_table();
+  SubcommandHelp table = command_table();
   expect_documented(table, "", page);
   std::istringstream lines(page);
   std::size_t rows = 0;
@@ -282,7 +283,8 @@ std::set<std::string> anchors(const std::string& path) {
   std::set<std::string> found;
   for (const std::string& heading : headings(path)) {
     std::string made = "#";
-    for (const unsigned char c : heading) {
+    for (const char letter : heading) {
+      const auto c = static_cast<unsigned char>(letter);
       if (std::isalnum(c) || c == '-') made += static_cast<char>(std::tolower(c));
       if (c == ' ') made += '-';
     }

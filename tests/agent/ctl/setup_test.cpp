@@ -167,14 +167,14 @@ TEST(CompletionTest, verbs_options_values_and_names) {
 }
 
 TEST(ManualTest, has_every_verb_and_option) {
-  const VerbHelp table = command_table();
+  const SubcommandHelp table = command_table();
   const std::string page = manual_page(table, "1");
   ASSERT_GT(table.verbs.size(), 15U);
   const auto escaped = [](std::string text) {
     for (std::size_t at = 0; (at = text.find('-', at)) != text.npos; at += 2) text.insert(at, "\\");
     return text;
   };
-  for (const VerbHelp& verb : table.verbs) {
+  for (const SubcommandHelp& verb : table.verbs) {
     EXPECT_NE(page.find(escaped("agentctl " + verb.name)), std::string::npos) << verb.name;
     EXPECT_FALSE(verb.help.empty()) << verb.name;
   }

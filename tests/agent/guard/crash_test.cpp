@@ -11,12 +11,12 @@
 namespace cierzo::test {
 namespace {
 
-using guard::Page;
+using guard::SharedMemory;
 using guard::Slot;
 
 constexpr std::size_t processes = 3;
 // What of the page a round with so few processes can change.
-constexpr std::size_t looked_at = offsetof(Page, slots) + processes * sizeof(Slot);
+constexpr std::size_t looked_at = offsetof(SharedMemory, slots) + processes * sizeof(Slot);
 
 // The file's bytes, and what the processes did then.
 struct Instant {
@@ -33,7 +33,7 @@ class GuardCrash : public GuardProcess {
     if (traced == 0) {
       // It keeps the page from here on, as cierzo-guard does; nothing that throws may get out.
       try {
-        guard::Keeper keeper(keeper_config());
+        guard::Enforcer keeper(keeper_config());
         if (ptrace(PTRACE_TRACEME, 0, nullptr, nullptr) != 0) _exit(1);
         raise(SIGSTOP);
         keeper.go_round();
@@ -46,7 +46,7 @@ class GuardCrash : public GuardProcess {
     int status = 0;
     waitpid(traced, &status, 0);
     EXPECT_TRUE(WIFSTOPPED(status)) << "can processes be traced here?";
-    guard::MappedPage mapped;
+    guard::MappedMemory mapped;
     EXPECT_EQ(open_page(mapped), "");
     const char* const bytes = reinterpret_cast<const char*>(mapped.get());
     std::vector<Instant> instants;
@@ -57,7 +57,7 @@ class GuardCrash : public GuardProcess {
       ended = WIFSTOPPED(status) && WSTOPSIG(status) == SIGSTOP;
       if (last.size() == looked_at && std::memcmp(last.data(), bytes, looked_at) == 0) continue;
       last.assign(bytes, looked_at);
-      Instant instant{std::string(bytes, sizeof(Page)), {}};
+      Instant instant{std::string(bytes, sizeof(SharedMemory)), {}};
       for (std::size_t i = 0; i < processes; ++i) {
         instant.stopped[i] = children[i]->state() == 'T';
       }
@@ -66,7 +66,7 @@ class GuardCrash : public GuardProcess {
     ::kill(traced, SIGKILL);
     waitpid(traced, &status, 0);
     // And when all signals have arrived.
-    Instant end{std::string(bytes, sizeof(Page)), {}};
+    Instant end{std::string(bytes, sizeof(SharedMemory)), {}};
     for (std::size_t i = 0; i < processes; ++i) end.stopped[i] = becomes(*children[i], 'T');
     instants.push_back(std::move(end));
     return instants;
@@ -84,7 +84,7 @@ TEST_F(GuardCrash, between_two_words_of_the_page_forgets_no_pause) {
   for (std::size_t i = 0; i < processes; ++i) EXPECT_TRUE(manage(names[i], *children[i]).ok());
   guard_.reset();
   {
-    guard::MappedPage mapped;
+    guard::MappedMemory mapped;
     ASSERT_EQ(open_page(mapped), "");
     mapped.get()->deadline = clock_.now().count();
   }
@@ -102,7 +102,7 @@ TEST_F(GuardCrash, between_two_words_of_the_page_forgets_no_pause) {
     std::size_t noted_by = 0;
     for (std::size_t i = 0; i < processes; ++i) {
       const auto* slot =
-          reinterpret_cast<const Slot*>(instant.page.data() + offsetof(Page, slots)) + i;
+          reinterpret_cast<const Slot*>(instant.page.data() + offsetof(SharedMemory, slots)) + i;
       noted = std::max<guard::Generation>(noted, slot->stopped_under);
       noted_by += slot->stopped_under != 0 ? 1 : 0;
     }
@@ -112,7 +112,7 @@ TEST_F(GuardCrash, between_two_words_of_the_page_forgets_no_pause) {
     std::ofstream(page_, std::ios::binary | std::ios::trunc) << instant.page;
     connect();
     permit(5min);
-    guard::Keeper next(keeper_config());
+    guard::Enforcer next(keeper_config());
     next.go_round();
     for (std::size_t i = 0; i < processes; ++i) {
       EXPECT_TRUE(becomes(*children[i], 'T')) << names[i] << " at instant " << which;

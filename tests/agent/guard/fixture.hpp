@@ -66,8 +66,8 @@ class Child {
 // A Keeper that goes round until it is destroyed.
 class Running {
  public:
-  explicit Running(guard::KeeperConfig config)
-      : keeper_(std::make_unique<guard::Keeper>(std::move(config))), thread_([this] {
+  explicit Running(guard::EnforcerConfig config)
+      : keeper_(std::make_unique<guard::Enforcer>(std::move(config))), thread_([this] {
           while (!stop_) keeper_->go_round();
         }) {}
   Running(const Running&) = delete;
@@ -80,10 +80,10 @@ class Running {
     stop_ = true;
     thread_.join();
   }
-  guard::Keeper& keeper() { return *keeper_; }
+  guard::Enforcer& keeper() { return *keeper_; }
 
  private:
-  std::unique_ptr<guard::Keeper> keeper_;
+  std::unique_ptr<guard::Enforcer> keeper_;
   std::atomic<bool> stop_ = false;
   std::thread thread_;
 };
@@ -100,14 +100,14 @@ class GuardProcess : public ::testing::Test {
   }
   ~GuardProcess() override { std::filesystem::remove_all(folder_); }
 
-  [[nodiscard]] guard::KeeperConfig keeper_config(std::vector<std::string> agent = {}) const {
-    guard::KeeperConfig config;
+  [[nodiscard]] guard::EnforcerConfig keeper_config(std::vector<std::string> agent = {}) const {
+    guard::EnforcerConfig config;
     config.page = page_;
     config.agent = std::move(agent);
     return config;
   }
-  [[nodiscard]] GuardLinkConfig link_config() const {
-    GuardLinkConfig config;
+  [[nodiscard]] GuardClientConfig link_config() const {
+    GuardClientConfig config;
     config.page = page_;
     config.boot = boot_id();
     return config;
@@ -117,7 +117,7 @@ class GuardProcess : public ::testing::Test {
     if (!link_) connect();
   }
   void connect() {
-    link_ = std::make_unique<GuardLink>(link_config());
+    link_ = std::make_unique<GuardClient>(link_config());
     link_->set_lengths(10min, 10min);
   }
   void permit(Duration length) {
@@ -138,7 +138,7 @@ class GuardProcess : public ::testing::Test {
   static bool becomes(const Child& child, char state) {
     return within(10s, [&] { return child.state() == state; });
   }
-  std::string open_page(guard::MappedPage& mapped) {
+  std::string open_page(guard::MappedMemory& mapped) {
     guard::OlderGuard older;
     return mapped.open(page_, boot_id(), older);
   }
@@ -153,7 +153,7 @@ class GuardProcess : public ::testing::Test {
   }
   std::string refusal() {
     try {
-      const guard::Keeper keeper(keeper_config());
+      const guard::Enforcer keeper(keeper_config());
       return {};
     } catch (const std::runtime_error& error) {
       return error.what();
@@ -163,7 +163,7 @@ class GuardProcess : public ::testing::Test {
   std::string folder_, page_;
   Clock clock_;
   std::unique_ptr<Running> guard_;
-  std::unique_ptr<GuardLink> link_;
+  std::unique_ptr<GuardClient> link_;
 };
 
 }  // namespace cierzo::test

@@ -268,7 +268,7 @@ TEST_F(GuardProcess, replaces_an_agent_that_hangs) {
   start({"/bin/touch", proof});
   Child agent;
   ::kill(agent.pid(), SIGSTOP);
-  guard::MappedPage page;
+  guard::MappedMemory page;
   ASSERT_EQ(open_page(page), "");
   page.get()->permit = Duration(100ms).count();
   page.get()->agent_beat = 0;
@@ -288,7 +288,7 @@ TEST_F(GuardProcess, replaces_an_agent_that_hangs) {
 TEST_F(GuardProcess, that_hangs_is_killed_and_one_that_begins_is_not) {
   start();
   guard_->halt();
-  guard::MappedPage page;
+  guard::MappedMemory page;
   ASSERT_EQ(open_page(page), "");
   const auto put = [&page](const Child& guard) {
     page.get()->guard.started = guard.process().started;
@@ -298,7 +298,7 @@ TEST_F(GuardProcess, that_hangs_is_killed_and_one_that_begins_is_not) {
   put(hung);
   Time now = clock_.now();
   const auto beats = [&](int count) {
-    for (int i = 0; i < count; ++i) link_->beat(now += GuardLink::beat_every);
+    for (int i = 0; i < count; ++i) link_->beat(now += GuardClient::beat_every);
   };
   beats(100);
   hung.reap();
@@ -315,7 +315,7 @@ TEST_F(GuardProcess, there_is_one_guard_at_a_time) {
 }
 
 TEST_F(GuardProcess, refuses_pages_that_are_none_and_says_what_to_do) {
-  const std::size_t size = sizeof(guard::Page);
+  const std::size_t size = sizeof(guard::SharedMemory);
   write_page(0, 'x', size);
   EXPECT_NE(refusal().find("something else, or torn"), std::string::npos) << refusal();
   EXPECT_NE(refusal().find("remove it"), std::string::npos);
@@ -325,21 +325,21 @@ TEST_F(GuardProcess, refuses_pages_that_are_none_and_says_what_to_do) {
   std::filesystem::remove(page_);
   write_page(8, 1, size);
   EXPECT_NE(refusal().find("is of version 1"), std::string::npos) << refusal();
-  const GuardLink link(link_config());
+  const GuardClient link(link_config());
   EXPECT_NE(link.error(clock_.now()).find("is of version 1"), std::string::npos);
   EXPECT_FALSE(link.alive(clock_.now()));
 }
 
 TEST_F(GuardProcess, a_page_of_another_boot_is_made_anew) {
-  write_page(16, 'x', sizeof(guard::Page));  // The first character of the boot id.
-  const GuardLink link(link_config());
+  write_page(16, 'x', sizeof(guard::SharedMemory));  // The first character of the boot id.
+  const GuardClient link(link_config());
   EXPECT_NE(link.error(clock_.now()).find("another boot"), std::string::npos);
   EXPECT_EQ(refusal(), "");
 }
 
 TEST_F(GuardProcess, without_a_page_nothing_runs_and_the_cure_is_told) {
   const Child child;
-  GuardLink link(link_config());
+  GuardClient link(link_config());
   EXPECT_FALSE(link.alive(clock_.now()));
   EXPECT_NE(link.error(clock_.now()).find("systemctl start cierzo-guard"), std::string::npos);
   EXPECT_FALSE(link.manage({InstanceName{"a"}, child.process(), false, false}).ok());

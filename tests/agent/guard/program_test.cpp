@@ -147,15 +147,15 @@ TEST_F(GuardProgram, without_rights_says_what_to_allow_and_pauses_all_the_same) 
 
 // `guard.program`, for hosts without systemd.
 TEST_F(GuardProgram, is_started_by_the_agent_and_again_when_it_dies) {
-  GuardLinkConfig config = link_config();
+  GuardClientConfig config = link_config();
   config.program = CIERZO_GUARD;
-  link_ = std::make_unique<GuardLink>(config);
+  link_ = std::make_unique<GuardClient>(config);
   pid_t killed = 0;
   for (int round = 0; round < 2; ++round) {
     pid_t looks = 0;
     ASSERT_TRUE(within(10s, [&] {
       link_->beat(clock_.now());
-      guard::MappedPage page;
+      guard::MappedMemory page;
       if (!link_->alive(clock_.now()) || !open_page(page).empty()) return false;
       looks = static_cast<pid_t>(page.get()->guard.pid);
       return looks > 0 && looks != killed;

@@ -15,10 +15,10 @@
 namespace cierzo::test {
 namespace {
 
-using guard::Page;
+using guard::SharedMemory;
 using guard::Slot;
 
-static_assert(offsetof(Page, deadline) == 176,
+static_assert(offsetof(SharedMemory, deadline) == 176,
               "tests/system/harness/guard_memory.py reads it there");
 
 class GuardUpgrade : public GuardProcess {
@@ -26,22 +26,22 @@ class GuardUpgrade : public GuardProcess {
   // Makes of the page, whose guard is away, one as another version may have it: everything that
   // is common at its place, and more behind the page's fields and each slot's.
   void becomes_version(std::uint32_t version, std::size_t more = 24) {
-    std::string old(sizeof(Page), '\0');
-    std::ifstream(page_, std::ios::binary).read(old.data(), sizeof(Page));
+    std::string old(sizeof(SharedMemory), '\0');
+    std::ifstream(page_, std::ios::binary).read(old.data(), sizeof(SharedMemory));
     const Slot* const slots = reinterpret_cast<const Slot*>(old.data() + guard::common_page);
     std::string made = old.substr(0, guard::common_page) + std::string(more, 'n');
     const auto put = [&made](std::size_t at, std::uint32_t value) {
       std::memcpy(made.data() + at, &value, sizeof value);
     };
-    put(offsetof(Page, version), version);
-    put(offsetof(Page, slots_at), static_cast<std::uint32_t>(made.size()));
-    put(offsetof(Page, slot_size), static_cast<std::uint32_t>(sizeof(Slot) + more));
-    put(offsetof(Page, slot_count), slots_of_other);
+    put(offsetof(SharedMemory, version), version);
+    put(offsetof(SharedMemory, slots_at), static_cast<std::uint32_t>(made.size()));
+    put(offsetof(SharedMemory, slot_size), static_cast<std::uint32_t>(sizeof(Slot) + more));
+    put(offsetof(SharedMemory, slot_count), slots_of_other);
     for (std::size_t i = 0; i < slots_of_other; ++i) {
       made.append(reinterpret_cast<const char*>(&slots[i]), sizeof(Slot));
       made.append(more, 's');
     }
-    put(offsetof(Page, size), static_cast<std::uint32_t>(made.size()));
+    put(offsetof(SharedMemory, size), static_cast<std::uint32_t>(made.size()));
     std::ofstream(page_, std::ios::binary | std::ios::trunc) << made;
     forget_this_agent();
   }
@@ -49,11 +49,11 @@ class GuardUpgrade : public GuardProcess {
   void forget_this_agent() {
     std::int64_t pid = 0;
     std::fstream file(page_, std::ios::in | std::ios::out | std::ios::binary);
-    file.seekg(offsetof(Page, agent));
+    file.seekg(offsetof(SharedMemory, agent));
     file.read(reinterpret_cast<char*>(&pid), sizeof pid);
     if (pid != getpid()) return;
     pid = 0;
-    file.seekp(offsetof(Page, agent));
+    file.seekp(offsetof(SharedMemory, agent));
     file.write(reinterpret_cast<const char*>(&pid), sizeof pid);
   }
   static constexpr std::uint32_t slots_of_other = 3;
@@ -62,12 +62,12 @@ class GuardUpgrade : public GuardProcess {
     const std::int64_t pid = child.pid();
     const std::uint64_t started = child.process().started;
     std::fstream file(page_, std::ios::in | std::ios::out | std::ios::binary);
-    file.seekp(offsetof(Page, guard));
+    file.seekp(offsetof(SharedMemory, guard));
     file.write(reinterpret_cast<const char*>(&pid), sizeof pid);
     file.write(reinterpret_cast<const char*>(&started), sizeof started);
   }
   // As the agent's main loop, which alone is left to pause.
-  bool is_paused_by(GuardLink& agent, const Child& child) {
+  bool is_paused_by(GuardClient& agent, const Child& child) {
     return within(10s, [&] {
       agent.beat(clock_.now());
       return child.state() == 'T';
@@ -144,7 +144,7 @@ TEST_F(GuardUpgrade, the_new_guard_replaces_the_agent_of_the_other_version) {
   permit(5min);
   Child agent;
   {
-    guard::MappedPage mapped;
+    guard::MappedMemory mapped;
     ASSERT_EQ(open_page(mapped), "");
     mapped.get()->permit =
         Duration(10min).count();  // Were it waited for, that would be half of it.
@@ -171,7 +171,7 @@ TEST_F(GuardUpgrade, the_new_agent_ends_an_older_guard_and_only_once) {
   guard_.reset();
   auto old_guard = std::make_unique<Child>();
   name_guard(*old_guard);
-  GuardLink newer({page_, boot_id(), {}, guard::page_version + 1});
+  GuardClient newer({page_, boot_id(), {}, guard::page_version + 1});
   old_guard->reap();
   const std::string why = newer.error(clock_.now());
   EXPECT_NE(why.find("systemctl restart cierzo-guard"), std::string::npos) << why;
@@ -201,7 +201,7 @@ TEST_F(GuardUpgrade, an_agent_pauses_by_a_page_of_another_version_when_its_deadl
   link_.reset();
   guard_.reset();
   becomes_version(3);
-  GuardLink agent(link_config());
+  GuardClient agent(link_config());
   EXPECT_TRUE(is_paused_by(agent, running));
   EXPECT_GE(clock_.now(), deadline);
   EXPECT_NE(ignored.state(), 'T');
@@ -234,7 +234,7 @@ TEST_F(GuardUpgrade, the_new_agent_keeps_the_permit_that_the_older_page_holds) {
   forget_this_agent();
   const Child old_guard;
   name_guard(old_guard);
-  GuardLink newer({page_, boot_id(), {}, guard::page_version + 1});
+  GuardClient newer({page_, boot_id(), {}, guard::page_version + 1});
   EXPECT_EQ(newer.deadline(), deadline) << "its node begins with that one";
   EXPECT_FALSE(newer.alive(clock_.now()));
   const Running installed({page_, {}, guard::page_version + 1});
@@ -247,7 +247,7 @@ TEST_F(GuardUpgrade, the_new_agent_keeps_the_permit_that_the_older_page_holds) {
 }
 
 TEST_F(GuardUpgrade, an_older_agent_leaves_the_newer_guard_alone) {
-  guard_ = std::make_unique<Running>(guard::KeeperConfig{page_, {}, guard::page_version + 1});
+  guard_ = std::make_unique<Running>(guard::EnforcerConfig{page_, {}, guard::page_version + 1});
   guard_->halt();
   const Child newer;
   name_guard(newer);
@@ -264,13 +264,13 @@ TEST_F(GuardUpgrade, guards_that_start_at_once_leave_one_page) {
   for (const Before before : {Before::nothing, Before::another_boot, Before::another_version}) {
     for (int round = 0; round < 200; ++round) {
       std::filesystem::remove(page_);
-      if (before != Before::nothing) write_page(16, 'x', sizeof(Page));
+      if (before != Before::nothing) write_page(16, 'x', sizeof(SharedMemory));
       if (before == Before::another_version) {
         std::filesystem::remove(page_);
         { const Running once(keeper_config()); }
         becomes_version(3);
       }
-      std::array<guard::MappedPage, 2> pages;
+      std::array<guard::MappedMemory, 2> pages;
       std::array<bool, 2> made{};
       std::barrier together(2);
       const auto create = [&](std::size_t which) {

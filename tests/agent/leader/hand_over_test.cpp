@@ -15,11 +15,11 @@ using namespace std::chrono_literals;
 const Term term{3, HostId{1}};
 
 // Of some domains the process cannot be told, as where libvirt's NAME.pid cannot be read.
-class Unreadable : public SimulatedProvider {
+class Unreadable : public FakeProvider {
  public:
-  using SimulatedProvider::SimulatedProvider;
-  [[nodiscard]] Survey survey() override {
-    Survey survey = SimulatedProvider::survey();
+  using FakeProvider::FakeProvider;
+  [[nodiscard]] HostPoll survey() override {
+    HostPoll survey = FakeProvider::survey();
     survey.has_processes = has_processes;
     for (DomainSeen& domain : survey.domains) {
       if (unreadable.contains(domain.metadata.instance)) domain.process = {};

@@ -58,7 +58,7 @@ struct Host {
         received.emplace_back(from, got->error);
       if (const auto* got = std::get_if<Report>(&message)) reports.emplace_back(from, got->host);
       if (const auto* got = std::get_if<ImageBytes>(&message)) part_offsets.push_back(got->offset);
-      if (const auto* got = std::get_if<PassagePart>(&message)) passed.push_back(got->offset);
+      if (const auto* got = std::get_if<TunnelPart>(&message)) passed.push_back(got->offset);
     };
     events.log = [this](const std::string& line) { said.push_back(line); };
     transport = std::make_unique<Transport>(io, std::move(config), std::move(events));

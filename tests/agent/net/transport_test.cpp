@@ -99,7 +99,7 @@ TEST_F(TransportTest, a_domain_that_moves_has_room_while_it_does) {
   first.transport->set_peers({peer(two, keys_two_, second.transport->endpoint())});
   ASSERT_TRUE(eventually(
       io_, [&] { return first.up() && second.up(); }, 15s));
-  PassagePart part;
+  TunnelPart part;
   part.bytes = std::string(passage_bytes_max, 'x');
   EXPECT_FALSE(first.transport->send(two, part)) << "nothing moves";
   first.transport->set_passing(two, true);
@@ -364,17 +364,17 @@ TEST_F(TransportTest, a_link_that_was_dark_carries_messages_again_within_a_secon
 
 // Takes connections and drops each after a moment, on a thread of its own: while a link is unmade,
 // too.
-class Breaker {
+class CircuitBreaker {
  public:
   using Tcp = asio::ip::tcp;
 
-  Breaker()
+  CircuitBreaker()
       : acceptor_(io_, Tcp::endpoint(asio::ip::address_v4::loopback(), 0)),
         endpoint_("127.0.0.1:" + std::to_string(acceptor_.local_endpoint().port())) {
     accept();
     thread_ = std::thread([this] { io_.run(); });
   }
-  ~Breaker() {
+  ~CircuitBreaker() {
     io_.stop();
     thread_.join();
   }
@@ -403,7 +403,7 @@ class Breaker {
 
 // The context has one I/O thread, and every link hangs on it.
 TEST_F(TransportTest, links_that_break_while_they_are_unmade_harm_no_other) {
-  const Breaker breaker;
+  const CircuitBreaker breaker;
   Host first(io_, one, keys_one_, {});
   const Peer good = peer(one, keys_one_, first.transport->endpoint());
   const Peer broken = peer(HostId{3}, generate_keys(), breaker.endpoint());

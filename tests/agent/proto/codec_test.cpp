@@ -71,7 +71,7 @@ TEST(Codec, what_is_stored_is_read_again) {
   const HeldRecord held{{InstanceName{"a"}, InstanceName{"b"}}};
   EXPECT_EQ(decode_held(encode_held(held), error), held);
   EXPECT_EQ(decode_held(encode_held({}), error), HeldRecord{});
-  Breaker breaker;
+  CircuitBreaker breaker;
   fields::Filler().fill(breaker);
   EXPECT_EQ(decode_breaker(encode_breaker(breaker), error), breaker);
   EXPECT_FALSE(decode_breaker(encode_breaker({}), error));
@@ -312,7 +312,7 @@ TEST(Codec, the_fuzzers_seeds_of_records_are_accepted) {
        decode_revision);
   seed("record", encode_record(filled<election::Record>()), decode_record);
   seed("command", encode_command(filled<Command>()), decode_command);
-  seed("breaker", encode_breaker(filled<Breaker>()), decode_breaker);
+  seed("breaker", encode_breaker(filled<CircuitBreaker>()), decode_breaker);
   seed("move", encode_move(filled<Move>()), decode_move);
   seed("type", encode_type_files({{"type.yaml", "roles: []\n"}}), decode_type_files);
   seed("maintenance", encode_maintenance({{instance}, Duration{9}}), decode_maintenance);

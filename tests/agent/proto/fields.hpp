@@ -97,7 +97,7 @@ inline constexpr int count<RunScript> = 7;
 template <>
 inline constexpr int count<RoleCheck> = 7;
 template <>
-inline constexpr int count<Attend> = 4;
+inline constexpr int count<SetHealthChecks> = 4;
 template <>
 inline constexpr int count<ForgetFailures> = 2;
 template <>
@@ -121,9 +121,9 @@ inline constexpr int count<ImageRequest> = 3;
 template <>
 inline constexpr int count<ImageBytes> = 5;
 template <>
-inline constexpr int count<PassagePart> = 8;
+inline constexpr int count<TunnelPart> = 8;
 template <>
-inline constexpr int count<Breaker> = 6;
+inline constexpr int count<CircuitBreaker> = 6;
 template <>
 inline constexpr int count<Action> = 4;
 template <>
@@ -155,7 +155,7 @@ inline constexpr int count<Event> = 7;
 template <>
 inline constexpr int count<EventsKnown> = 2;
 template <>
-inline constexpr int count<Told> = 3;
+inline constexpr int count<ReplicatedEvents> = 3;
 template <>
 inline constexpr int count<Slot> = 3;
 template <>
@@ -297,11 +297,11 @@ class Filler {
   }
   template <class... T>
   void fill(std::variant<T...>& x) {
-    std::visit([this](auto& one) { fill(one); }, x);
+    std::visit([&](auto& one) { fill(one); }, x);
   }
   template <class T>
   requires(count<T> > 0) void fill(T& x) {
-    std::apply([this](auto&... field) { (fill(field), ...); }, all(x));
+    std::apply([&](auto&... field) { (fill(field), ...); }, all(x));
   }
 
  private:
@@ -351,12 +351,12 @@ class Dump {
   template <class... T>
   void add(const std::variant<T...>& x) {
     out_ << '#' << x.index() << ' ';
-    std::visit([this](const auto& one) { add(one); }, x);
+    std::visit([&](const auto& one) { add(one); }, x);
   }
   template <class T>
   requires(count<T> > 0) void add(const T& x) {
     out_ << "{ ";
-    std::apply([this](const auto&... field) { (add(field), ...); }, all(x));
+    std::apply([&](const auto&... field) { (add(field), ...); }, all(x));
     out_ << "} ";
   }
 

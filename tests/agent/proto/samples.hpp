@@ -28,7 +28,7 @@ inline std::vector<PeerMessage> one_of_each() {
   add(Forward{});
   add(ForwardAnswer{});
   std::get<ForwardAnswer>(all.back()).status = 404;
-  add(Told{});
+  add(ReplicatedEvents{});
   Report report;
   fields::Filler().fill(report);
   make_consistent(report);
@@ -71,17 +71,17 @@ inline std::vector<PeerMessage> one_of_each() {
   add_work(Resume{});
   add_work(Configure{});
   add_work(RunScript{});
-  add_work(Attend{});
+  add_work(SetHealthChecks{});
   add_work(ForgetFailures{});
   add_work(CopyImage{});
   add_work(MigrateVm{});
   add_work(RestoreDisk{});
-  static_assert(std::variant_size_v<Work> == 12, "a new kind of work: add it above");
+  static_assert(std::variant_size_v<ActionSpec> == 12, "a new kind of work: add it above");
   add(ImageRequest{});
   add(ImageBytes{});
   add(ExpectVm{});
   add(VmExpected{});
-  add(PassagePart{});
+  add(TunnelPart{});
   static_assert(std::variant_size_v<PeerMessage> == 14, "a new kind of message: add it above");
   return all;
 }

@@ -15,7 +15,7 @@ namespace {
 class EventFileTest : public testing::Test {
  protected:
   std::vector<Event> loaded(std::size_t rows_max = 100) {
-    return EventFile(folder_.path, rows_max, warn()).loaded();
+    return EventStore(folder_.path, rows_max, warn()).loaded();
   }
   std::function<void(const std::string&)> warn() {
     return [this](const std::string& line) { warnings_.push_back(line); };
@@ -36,7 +36,7 @@ class EventFileTest : public testing::Test {
 
 TEST_F(EventFileTest, KeepsTheNewestAcrossRestarts) {
   {
-    EventFile file(folder_.path, 3, warn());
+    EventStore file(folder_.path, 3, warn());
     for (std::uint64_t number = 1; number <= 5; ++number) file.keep({event(number)});
     file.keep({event(5)});
   }
@@ -55,7 +55,7 @@ TEST_F(EventFileTest, ATornFileCostsTheHistoryAlone) {
   std::ofstream(folder_.path + "/events.db")
       << "this is no database, and longer than a header is: " << std::string(200, 'x');
   {
-    EventFile file(folder_.path, 3, warn());
+    EventStore file(folder_.path, 3, warn());
     EXPECT_TRUE(file.loaded().empty());
     file.keep({event(1)});
   }
@@ -65,7 +65,7 @@ TEST_F(EventFileTest, ATornFileCostsTheHistoryAlone) {
 }
 
 TEST_F(EventFileTest, WithoutADiskItGoesOn) {
-  EventFile file(folder_.path + "/nowhere", 3, warn());
+  EventStore file(folder_.path + "/nowhere", 3, warn());
   file.keep({event(1)});
   EXPECT_EQ(warnings_.size(), 2U);
 }

@@ -33,7 +33,7 @@ class HooksTest : public testing::Test {
 
   VirtualExecutor executor_;
   std::vector<std::string> programs_ = {"/h/mail", "/h/page"}, ran_;
-  Hooks hooks_;
+  EventHooks hooks_;
 };
 
 TEST_F(HooksTest, EveryProgramIsToldEverything) {
@@ -143,7 +143,7 @@ TEST(HookPrograms, HoldUpNoAgentThatStops) {
   folder.put("slower", "touch " + folder.path + "/begun; sleep " + mark + " & wait");
   asio::io_context io;
   std::optional<AsioExecutor> executor(io);
-  std::optional<Hooks> hooks(std::in_place, *executor, hooks_in(folder.path));
+  std::optional<EventHooks> hooks(std::in_place, *executor, hooks_in(folder.path));
   hooks->happened({.event = "host-lost"});
   const auto there = [&](const char* name) {
     return std::filesystem::exists(folder.path + "/" + name);

@@ -61,7 +61,7 @@ TEST(Metrics, CountInstancesByRoleAndState) {
 }
 
 TEST(Metrics, TimeAResourceFromItsFirstStepAwayToBeingSettled) {
-  Meter meter;
+  MetricsRegistry meter;
   meter.seen(10s, {web("running")});
   meter.seen(20s, {web("converging")});
   meter.seen(25s, {web("degraded")});
@@ -75,7 +75,7 @@ TEST(Metrics, TimeAResourceFromItsFirstStepAwayToBeingSettled) {
 }
 
 TEST(Metrics, TellRepairsFromOtherActions) {
-  Meter meter;
+  MetricsRegistry meter;
   StartVm start;
   meter.issued({{}, {}, start, ""}, "start");
   start.replaces = true;

@@ -17,7 +17,7 @@ class WorkerTest : public ::testing::Test {
  protected:
   WorkerTest() : provider_({}, [this] { return executor_.now(); }) {
     permit_.heard = worker_term;
-    permit_.permit_valid = true;
+    permit_.host_lease_valid = true;
     permit_.permit_spell = 1;
     make_worker({});
   }
@@ -53,7 +53,7 @@ class WorkerTest : public ::testing::Test {
     executor_.run_for(100ms);
   }
 
-  Command command(std::uint64_t number, Work work) const {
+  Command command(std::uint64_t number, ActionSpec work) const {
     Command made;
     made.id = {worker_term, number};
     made.boot = "boot";
@@ -92,12 +92,12 @@ class WorkerTest : public ::testing::Test {
   }
 
   VirtualExecutor executor_;
-  SimulatedProvider provider_;
+  FakeProvider provider_;
   NoGuard guard_;
   election::CommandContext permit_;
   Duration disk_takes_ = 5ms;
   bool fresh_boot_ = false;
-  Passage* passage_ = nullptr;
+  MigrationTunnel* passage_ = nullptr;
   std::vector<Stamp> begun_, ended_;
   std::vector<CommandResult> answers_;
   std::vector<std::string> warnings_;

@@ -30,7 +30,7 @@ TEST_F(WorkerTest, ConfiguresAndChecksAGuest) {
   ASSERT_TRUE(executor_.run_until(
       [this] { return seen()->roles[RoleName{"app"}].configured_digest == "inputs"; }, 20s));
 
-  Attend attend;
+  SetHealthChecks attend;
   attend.incarnation = {term, 1};
   attend.digest = "checks";
   attend.checks.push_back({RoleName{"app"}, "", {}, 2s, 1s, 3});
@@ -50,7 +50,7 @@ TEST_F(WorkerTest, ReportsLoads) {
   const RoleName app{"app"};
   worker_->command(command(1, start_vm(1)));
   ASSERT_TRUE(executor_.run_until([this] { return seen() && seen()->guest_answers; }, 10s));
-  Attend attend{{term, 1}, {}, "checks", {{app, "", {}, 2s, 1s, 1}}};
+  SetHealthChecks attend{{term, 1}, {}, "checks", {{app, "", {}, 2s, 1s, 1}}};
   worker_->command(command(2, attend));
   provider_.set_script(app1, ScriptPurpose::Kind::metrics, app, {0, "jobs=2\nload=4", 10ms});
   executor_.run_for(10s);
@@ -207,7 +207,7 @@ TEST_F(WorkerTest, NoticesASilentRebootByTheCheckThatIsNotAnswered) {
   run.input.digest = "inputs";
   run.timeout = 10s;
   worker_->command(command(2, run));
-  Attend attend;
+  SetHealthChecks attend;
   attend.incarnation = {term, 1};
   attend.digest = "checks";
   attend.checks.push_back({RoleName{"app"}, "", {}, 2s, 1s, 3});

@@ -13,12 +13,12 @@ using test::app1;
 class GuestsTest : public test::WorkerTest {
  protected:
   GuestsTest() {
-    GuestsHooks hooks;
+    GuestSessionsHooks hooks;
     hooks.guest = [this](const InstanceName& name, std::string& why) {
       return worker_->guest(name, why);
     };
     hooks.fresh_id = [this] { return "id-" + std::to_string(++ids_); };
-    guests_ = std::make_unique<Guests>(executor_, provider_, "node2", std::move(hooks));
+    guests_ = std::make_unique<GuestSessions>(executor_, provider_, "node2", std::move(hooks));
   }
 
   void boot() {
@@ -48,7 +48,7 @@ class GuestsTest : public test::WorkerTest {
     return std::holds_alternative<View>(view) ? std::get<View>(view) : View{};
   }
 
-  std::unique_ptr<Guests> guests_;
+  std::unique_ptr<GuestSessions> guests_;
   int ids_ = 0;
 };
 

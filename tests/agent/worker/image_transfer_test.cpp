@@ -29,7 +29,7 @@ class ImageCopierTest : public ::testing::Test {
       copier = std::make_unique<ImageCopier>(test.executor_, folder, std::move(hooks));
     }
     HostId id;
-    SimulatedImages folder;
+    FakeImageStore folder;
     std::unique_ptr<ImageCopier> copier;
     int changes = 0, arrivals = 0;
   };

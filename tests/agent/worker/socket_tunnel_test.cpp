@@ -71,7 +71,7 @@ class SocketPassageTest : public testing::Test {
  protected:
   struct Host {
     std::string folder;
-    std::unique_ptr<SocketPassage> passage;
+    std::unique_ptr<SocketTunnel> passage;
     std::vector<std::string> said;
     int passing = 0;
   };
@@ -92,16 +92,16 @@ class SocketPassageTest : public testing::Test {
   void make(HostId id, Host& host) {
     host.folder = folder_ + "/" + std::to_string(id.value);
     fs::create_directories(host.folder);
-    SocketPassageHooks hooks;
-    hooks.send = [this, id](HostId to, const PassagePart& part) { return carry(id, to, part); };
+    SocketTunnelHooks hooks;
+    hooks.send = [this, id](HostId to, const TunnelPart& part) { return carry(id, to, part); };
     hooks.passing = [&host](HostId, bool is) { host.passing += is ? 1 : -1; };
     hooks.log = [&host](const std::string& line) { host.said.push_back(line); };
-    host.passage = std::make_unique<SocketPassage>(
-        io_, SocketPassageConfig{host.folder, [&host] { return host.folder + "/libvirt-sock"; }},
+    host.passage = std::make_unique<SocketTunnel>(
+        io_, SocketTunnelConfig{host.folder, [&host] { return host.folder + "/libvirt-sock"; }},
         std::move(hooks));
   }
 
-  bool carry(HostId from, HostId to, const PassagePart& part) {
+  bool carry(HostId from, HostId to, const TunnelPart& part) {
     if (cut_) return true;  // Taken, and never seen again.
     if (!part.bytes.empty() && lose_ == ++carried_) return true;
     if (under_way_ >= room_) return false;
@@ -203,8 +203,8 @@ TEST_F(SocketPassageTest, a_slow_reader_holds_the_writer_back) {
   (void)eventually(
       io_, [] { return false; }, 300ms);
   // Beside the window what the kernel has in its buffers.
-  EXPECT_LE(size - user->left.size(), SocketPassage::window + 1024 * 1024);
-  EXPECT_GT(size - user->left.size(), SocketPassage::window / 2);
+  EXPECT_LE(size - user->left.size(), SocketTunnel::window + 1024 * 1024);
+  EXPECT_GT(size - user->left.size(), SocketTunnel::window / 2);
   inside_.front()->read();
   EXPECT_TRUE(eventually(io_, [&] { return inside_.front()->got.size() == size; }));
 }
@@ -233,11 +233,11 @@ TEST_F(SocketPassageTest, silence_ends_it_also_where_nobody_waits_for_bytes) {
   user->read();
   inside_.front()->read();
   (void)eventually(
-      io_, [] { return false; }, SocketPassage::patience + 1500ms);
+      io_, [] { return false; }, SocketTunnel::patience + 1500ms);
   EXPECT_FALSE(user->over || inside_.front()->over) << "both ends speak, if only that they live";
   cut_ = true;
   EXPECT_TRUE(eventually(
-      io_, [&] { return user->over && inside_.front()->over; }, SocketPassage::patience + 3s));
+      io_, [&] { return user->over && inside_.front()->over; }, SocketTunnel::patience + 3s));
 }
 
 TEST_F(SocketPassageTest, nobody_comes_in_who_is_not_expected) {
@@ -263,7 +263,7 @@ TEST_F(SocketPassageTest, nobody_comes_in_who_is_not_expected) {
 TEST_F(SocketPassageTest, whoever_is_expected_gets_no_further_than_the_sockets_of_a_leaving_one) {
   // An open way out of this host is none into it.
   (void)open();
-  PassagePart part;
+  TunnelPart part;
   part.stream = 7;
   part.instance = web;
   source_.passage->received(there_host, part);

@@ -114,7 +114,7 @@ TEST_F(WorkerTest, DoesNotBeginWithoutAPermit) {
   disk_takes_ = 1s;
   worker_->command(command(1, start_vm(1)));
   executor_.run_for(500ms);
-  permit_.permit_valid = false;
+  permit_.host_lease_valid = false;
   permit_.permit_spell = 0;
   executor_.run_for(5s);
   EXPECT_FALSE(seen().has_value());
@@ -126,7 +126,7 @@ TEST_F(WorkerTest, LetsNoCpuRunWhenThePermitEndsWhileTheDomainIsCreated) {
   executor_.call_takes = 300ms;
   worker_->command(command(1, start_vm(1)));
   executor_.run_for(100ms);  // Written down; creating is under way.
-  permit_.permit_valid = false;
+  permit_.host_lease_valid = false;
   permit_.permit_spell = 0;
   executor_.run_for(5s);
   for (const std::string& call : provider_.calls()) EXPECT_NE(call, "run " + app1.value);
@@ -372,7 +372,7 @@ TEST_F(WorkerTest, LeavesAGuestItsTimeThoughItCannotBeAskedAgain) {
 
 // Whoever is let in reaches this host's hypervisor: no host is on its own word. (rule 24)
 TEST_F(WorkerTest, ExpectsAVmOnceAndAsTheLeaderHasAnnouncedIt) {
-  struct Doors : Passage {
+  struct Doors : MigrationTunnel {
     void open(HostId, const InstanceName&, std::function<void(Outcome, MigrationWay)>) override {}
     void admit(HostId, const InstanceName&) override { ++admitted; }
     void close(const InstanceName&) override {}

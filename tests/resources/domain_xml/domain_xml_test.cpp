@@ -103,7 +103,7 @@ TEST(DomainXml, DumpedTemplates) {
   for (const std::string name : {"dumped", "uefi", "ide"}) {
     DomainInput input = plain();
     input.instance.domain_template = file(name + ".template.xml");
-    EXPECT_TRUE(template_mistakes(input.instance.domain_template, "t", "x").empty());
+    EXPECT_TRUE(template_errors(input.instance.domain_template, "t", "x").empty());
     expect_golden(name + ".xml", domain_xml(input));
   }
 }
@@ -152,7 +152,7 @@ TEST(DomainXml, TheSeedIsADiskLikeTheMachinesOwn) {
 TEST(DomainXml, ThesisTemplate) {
   DomainInput input = plain();
   input.instance.domain_template = file("thesis.template.xml");
-  EXPECT_TRUE(template_mistakes(input.instance.domain_template, "t", "x").empty());
+  EXPECT_TRUE(template_errors(input.instance.domain_template, "t", "x").empty());
   expect_golden("thesis.xml", domain_xml(input));
 }
 
@@ -307,7 +307,7 @@ TEST(DomainXml, WhatIsNoTemplateIsRefused) {
   for (const char* wrong : {"", "text", "<domain>", "<network/>", "<domain><%= vm[:ip] %></domain>",
                             "<domain><% exit %></domain>", "<domain><%= vm[:name] </domain>",
                             "<domain a<%= vm[:disk] %>='b'/>"}) {
-    EXPECT_FALSE(template_mistakes(wrong, "t", "x").empty()) << wrong;
+    EXPECT_FALSE(template_errors(wrong, "t", "x").empty()) << wrong;
     DomainInput input = plain();
     input.instance.domain_template = wrong;
     if (*wrong == 0) continue;  // an empty template means the built-in one

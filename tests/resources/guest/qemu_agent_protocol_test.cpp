@@ -87,27 +87,27 @@ TEST(GuestAgent, the_last_lines_are_few_short_and_valid) {
 
 TEST(GuestAgent, what_cannot_be_sent_is_refused) {
   const GuestCommand good{"true", {}, "node-start", std::chrono::seconds(1)};
-  EXPECT_FALSE(command_mistake(good));
+  EXPECT_FALSE(command_error(good));
   for (const auto* log : {"a/b", "..", "a b", "a'b"}) {
     GuestCommand command = good;
     command.log = log;
-    EXPECT_TRUE(command_mistake(command)) << log;
+    EXPECT_TRUE(command_error(command)) << log;
   }
   GuestCommand command = good;
   command.script = "\xff";
-  EXPECT_TRUE(command_mistake(command));
+  EXPECT_TRUE(command_error(command));
   command.script = std::string(request_max, 'x');
-  EXPECT_TRUE(command_mistake(command));
+  EXPECT_TRUE(command_error(command));
   command = good;
   command.environment["A=B"] = "c";
-  EXPECT_TRUE(command_mistake(command));
+  EXPECT_TRUE(command_error(command));
 }
 
 // Every part of a long script is a string of the environment of its own; Linux takes 128 KiB.
 TEST(GuestAgent, a_long_script_is_sent_in_parts) {
   GuestCommand command{"", {}, "log", std::chrono::seconds(1)};
   while (command.script.size() < 180 * 1024) command.script += "é";
-  ASSERT_FALSE(command_mistake(command));
+  ASSERT_FALSE(command_error(command));
   const auto request = exec_request(command, "token");
   EXPECT_TRUE(is_utf8(request));
   EXPECT_NE(request.find("CIERZO_SCRIPT_1="), std::string::npos);

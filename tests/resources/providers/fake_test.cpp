@@ -30,7 +30,7 @@ class Simulated : public testing::Test {
   }
 
   Time now_{};
-  SimulatedProvider host_{{}, [this] { return now_; }};
+  FakeProvider host_{{}, [this] { return now_; }};
   const StartVm start_ = start_of(1, 1);
   const InstanceName name_ = start_.instance.name;
 };

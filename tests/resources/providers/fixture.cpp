@@ -40,7 +40,7 @@ class SimulatedBed : public Bed {
 
  private:
   Time now_{};
-  SimulatedProvider provider_;
+  FakeProvider provider_;
 };
 
 class LibvirtBed : public Bed {

@@ -10,7 +10,7 @@
 namespace cierzo {
 namespace {
 
-TEST(Renewed, says_the_newest_incarnation_of_that_very_domain) {
+TEST(PendingIncarnations, says_the_newest_incarnation_of_that_very_domain) {
   char made[] = "/tmp/cierzo-renewed-XXXXXX";  // mkdtemp() wants these.
   const std::string folder = mkdtemp(made);
   const ProcessName domain{"web-1", "one"};
@@ -18,10 +18,10 @@ TEST(Renewed, says_the_newest_incarnation_of_that_very_domain) {
   const auto told = [&](const ProcessName& of, const Incarnation& by_libvirt) {
     DomainMetadata metadata;
     metadata.incarnation = by_libvirt;
-    Renewed(folder + "/renewed").apply(of, metadata);  // As the next agent does.
+    PendingIncarnations(folder + "/renewed").apply(of, metadata);  // As the next agent does.
     return metadata.incarnation;
   };
-  const Renewed files(folder + "/renewed");
+  const PendingIncarnations files(folder + "/renewed");
   EXPECT_EQ(told(domain, was), was) << "nothing was written";
   files.write(domain, renewed);
   EXPECT_EQ(told(domain, was), renewed);
@@ -30,7 +30,7 @@ TEST(Renewed, says_the_newest_incarnation_of_that_very_domain) {
   files.forget("web-1");
   EXPECT_EQ(told(domain, was), was);
   std::filesystem::remove_all(folder);
-  EXPECT_THROW(Renewed("/proc/nowhere").write(domain, renewed), Refused);
+  EXPECT_THROW(PendingIncarnations("/proc/nowhere").write(domain, renewed), Refused);
 }
 
 }  // namespace

@@ -117,7 +117,7 @@ std::shared_ptr<const Type> plain_type() {
   return type;
 }
 
-HostView& ToySite::add_host(const std::string& name, std::uint64_t memory_mib, int cpus) {
+HostView& FakeCluster::add_host(const std::string& name, std::uint64_t memory_mib, int cpus) {
   HostView host;
   host.id = HostId{static_cast<std::uint32_t>(hosts_.size() + 1)};
   host.name = name;
@@ -131,7 +131,8 @@ HostView& ToySite::add_host(const std::string& name, std::uint64_t memory_mib, i
   return hosts_.back();
 }
 
-void ToySite::declare(std::shared_ptr<const Resource> resource, std::shared_ptr<const Type> type) {
+void FakeCluster::declare(std::shared_ptr<const Resource> resource,
+                          std::shared_ptr<const Type> type) {
   const std::string name = resource->name.value;
   if (const auto before = desired_.find(name); before != desired_.end()) {
     auto merged = std::make_shared<Resource>(*resource);
@@ -145,30 +146,31 @@ void ToySite::declare(std::shared_ptr<const Resource> resource, std::shared_ptr<
   desired_[name] = make_desired(std::move(resource), std::move(type), desired_[name].outputs);
 }
 
-void ToySite::forget(const std::string& resource) { desired_.erase(resource); }
+void FakeCluster::forget(const std::string& resource) { desired_.erase(resource); }
 
-void ToySite::retype(const std::string& resource, const std::map<std::string, std::string>& texts) {
+void FakeCluster::retype(const std::string& resource,
+                         const std::map<std::string, std::string>& texts) {
   DesiredResource& desired = desired_.at(resource);
   auto files = desired.type->files;
   for (const auto& [script, text] : texts) files.at(script == "start" ? "go" : "look") = text;
   desired = make_desired(desired.resource, read(files), desired.outputs);
 }
 
-std::string ToySite::scale(const std::string& name,
-                           const std::map<std::string, std::string>& roles) {
+std::string FakeCluster::scale(const std::string& name,
+                               const std::map<std::string, std::string>& roles) {
   DesiredResource& desired = desired_.at(name);
   std::map<std::string, int> wanted;
   for (const auto& [role, number] : roles) wanted[role] = std::stoi(number);
   auto resource = std::make_shared<Resource>(*desired.resource);
   std::string text;
-  const Loads loads = loads_of(world(), ResourceName{name});
+  const Loads loads = loads_of(cluster(), ResourceName{name});
   for (const auto& mistake : cierzo::scale(*resource, *desired.type, wanted, loads))
     text += mistake + "\n";
   desired = make_desired(std::move(resource), desired.type, desired.outputs);
   return text;
 }
 
-void ToySite::forget_counts(const std::string& instance, const std::string& host_name_) {
+void FakeCluster::forget_counts(const std::string& instance, const std::string& host_name_) {
   Observed& copy = this->copy(instance, host_name_);
   copy.resets = 0;
   for (auto& [role, seen] : copy.roles) {
@@ -178,7 +180,7 @@ void ToySite::forget_counts(const std::string& instance, const std::string& host
   }
 }
 
-std::uint64_t ToySite::memory_used(HostId id) const {
+std::uint64_t FakeCluster::memory_used(HostId id) const {
   std::uint64_t used = 0;
   for (const auto& [key, copy] : copies_) {
     const auto memory = memory_.find(key.first);
@@ -189,23 +191,23 @@ std::uint64_t ToySite::memory_used(HostId id) const {
   return used;
 }
 
-World ToySite::world() const {
-  World world;
-  for (const auto& [name, desired] : desired_) world.desired.push_back(desired);
-  world.hosts = hosts_;
+ClusterState FakeCluster::cluster() const {
+  ClusterState cluster;
+  for (const auto& [name, desired] : desired_) cluster.desired.push_back(desired);
+  cluster.hosts = hosts_;
   // All VMs name one image here. A shared disk stands for a file of the VM's own, which every host
   // sees.
   const auto give_own_disk = [&](Instance& instance) {
     if (instance.disk != Disk::shared) return;
     const std::string& source = instance.external_disks.front().source = instance.name.value;
-    for (HostView& host : world.hosts) host.storage.emplace(source, "shared:" + source);
+    for (HostView& host : cluster.hosts) host.storage.emplace(source, "shared:" + source);
   };
-  for (DesiredResource& desired : world.desired) {
+  for (DesiredResource& desired : cluster.desired) {
     for (Instance& instance : desired.instances) give_own_disk(instance);
     for (auto& [name, surplus] : desired.idle) give_own_disk(surplus);
   }
-  world.disk_records = disk_records;
-  for (HostView& host : world.hosts) {
+  cluster.disk_records = disk_records;
+  for (HostView& host : cluster.hosts) {
     const std::uint64_t used = memory_used(host.id);
     const std::uint64_t machine = host.memory_free_kib + host.memory_kept_kib;
     host.memory_returning_kib = machine - std::min(machine, used);
@@ -214,28 +216,28 @@ World ToySite::world() const {
   for (const auto& [key, copy] : copies_) {
     const HostView& host = hosts_.at(copy.host.value - 1);
     if (!host.inventory_known) continue;
-    world.observed.push_back(copy);
+    cluster.observed.push_back(copy);
     const bool sure = host.state == HostState::alive && host.hypervisor_answers;
     if (!sure && copy.presence == Presence::present) {
-      world.observed.back().presence = Presence::unknown;
+      cluster.observed.back().presence = Presence::unknown;
     }
   }
-  world.unreadable = unreadable;
-  world.breakers = breakers;
-  world.recovered = recovered;
-  world.in_flight = in_flight;
-  world.images_awaited = images_awaited;
-  world.brake_share = brake_share;
-  world.starts_max = starts_max;
-  world.reserve = reserve;
-  world.move = move;
-  world.blackout = blackout;
-  world.maintenance = maintenance;
-  world.now = now;
-  return world;
+  cluster.unreadable = unreadable;
+  cluster.breakers = breakers;
+  cluster.recovered = recovered;
+  cluster.in_flight = in_flight;
+  cluster.images_awaited = images_awaited;
+  cluster.brake_share = brake_share;
+  cluster.starts_max = starts_max;
+  cluster.reserve = reserve;
+  cluster.move = move;
+  cluster.blackout = blackout;
+  cluster.maintenance = maintenance;
+  cluster.now = now;
+  return cluster;
 }
 
-HostView& ToySite::host(const std::string& name) {
+HostView& FakeCluster::host(const std::string& name) {
   for (HostView& host : hosts_) {
     if (host.name == name) return host;
   }
@@ -243,9 +245,9 @@ HostView& ToySite::host(const std::string& name) {
   return hosts_.front();
 }
 
-std::string ToySite::host_name(HostId id) const { return hosts_.at(id.value - 1).name; }
+std::string FakeCluster::host_name(HostId id) const { return hosts_.at(id.value - 1).name; }
 
-Observed& ToySite::copy(const std::string& instance, const std::string& host_name_) {
+Observed& FakeCluster::copy(const std::string& instance, const std::string& host_name_) {
   const HostId id = host(host_name_).id;
   Observed& copy = copies_[{instance, id.value}];
   copy.name.value = instance;
@@ -254,22 +256,22 @@ Observed& ToySite::copy(const std::string& instance, const std::string& host_nam
   return copy;
 }
 
-const Observed* ToySite::find(const std::string& instance, HostId host) const {
+const Observed* FakeCluster::find(const std::string& instance, HostId host) const {
   const auto found = copies_.find({instance, host.value});
   return found == copies_.end() ? nullptr : &found->second;
 }
 
-void ToySite::erase(const std::string& instance, const std::string& host_name_) {
+void FakeCluster::erase(const std::string& instance, const std::string& host_name_) {
   copies_.erase({instance, host(host_name_).id.value});
 }
 
-Observed* ToySite::present(const InstanceName& name, HostId on) {
+Observed* FakeCluster::present(const InstanceName& name, HostId on) {
   const auto found = copies_.find({name.value, on.value});
   const bool is = found != copies_.end() && found->second.presence == Presence::present;
   return is ? &found->second : nullptr;
 }
 
-void ToySite::reboot_guest(Observed& copy) {
+void FakeCluster::reboot_guest(Observed& copy) {
   copy.network_digest.clear();
   copy.guest_answers = guests_boot_at_once;
   copy.since = now;
@@ -285,7 +287,7 @@ void ToySite::reboot_guest(Observed& copy) {
   for (Joined& joined : copy.joined) joined.digest.clear();
 }
 
-void ToySite::heal() {
+void FakeCluster::heal() {
   for (auto& [key, copy] : copies_) {
     for (auto& [role, seen] : copy.roles) {
       if (seen.health == Health::failing) seen.health = Health::passing;
@@ -293,7 +295,7 @@ void ToySite::heal() {
   }
 }
 
-void ToySite::start(const StartVm& work, HostId on) {
+void FakeCluster::start(const StartVm& work, HostId on) {
   Observed& copy = this->copy(work.instance.name.value, host_name(on));
   if (broken_starts.count({work.instance.name.value, host_name(on)}) != 0) {
     ++copy.start.count;
@@ -326,7 +328,7 @@ void ToySite::start(const StartVm& work, HostId on) {
   reboot_guest(copy);
 }
 
-void ToySite::stop(const InstanceName& name, const StopVm& work, HostId on) {
+void FakeCluster::stop(const InstanceName& name, const StopVm& work, HostId on) {
   Observed* copy = present(name, on);
   if (!copy || copy->incarnation != work.incarnation) return;
   copy->presence = Presence::absent;
@@ -335,7 +337,7 @@ void ToySite::stop(const InstanceName& name, const StopVm& work, HostId on) {
   if (work.remove_disk) copies_.erase({name.value, on.value});
 }
 
-void ToySite::run(const InstanceName& name, const RunScript& work, HostId on) {
+void FakeCluster::run(const InstanceName& name, const RunScript& work, HostId on) {
   Observed* copy = present(name, on);
   if (!copy || copy->incarnation != work.incarnation) return;
   RoleObserved& role = copy->roles[work.role];
@@ -387,7 +389,7 @@ void ToySite::run(const InstanceName& name, const RunScript& work, HostId on) {
   }
 }
 
-void ToySite::tell(Observed& copy, const RunScript& work) const {
+void FakeCluster::tell(Observed& copy, const RunScript& work) const {
   const auto same = [&](const Joined& one) {
     return one.on == work.role && one.member.same_as(work.member);
   };
@@ -405,18 +407,19 @@ void ToySite::tell(Observed& copy, const RunScript& work) const {
   }
 }
 
-void ToySite::store(const DiskRecord& record) {
+void FakeCluster::store(const DiskRecord& record) {
   disk_records[record.instance] = record;
   if (is_blank(record)) disk_records.erase(record.instance);
 }
 
-void ToySite::store(const Plan& plan) {
+void FakeCluster::store(const Plan& plan) {
   for (const DiskRecord& record : plan.disk_records) store(record);
   if (plan.move_over) move.reset();
-  for (const Breaker& breaker : plan.opened) breakers[{breaker.instance, breaker.role}] = breaker;
-  for (const BreakerKey& key : plan.closed) breakers.erase(key);
+  for (const CircuitBreaker& breaker : plan.opened)
+    breakers[{breaker.instance, breaker.role}] = breaker;
+  for (const CircuitBreakerKey& key : plan.closed) breakers.erase(key);
   std::map<std::string, std::map<RoleKey, Outputs>> kept;
-  for (const Said& said : plan.said) kept[said.resource.value][said.key] = said.outputs;
+  for (const RoleOutputs& said : plan.said) kept[said.resource.value][said.key] = said.outputs;
   for (auto& [resource, now_said] : kept) {
     DesiredResource& desired = desired_.at(resource);
     now_said.insert(desired.outputs.begin(), desired.outputs.end());
@@ -430,7 +433,7 @@ void ToySite::store(const Plan& plan) {
   }
 }
 
-void ToySite::migrate(Observed& copy, const MigrateVm& work) {
+void FakeCluster::migrate(Observed& copy, const MigrateVm& work) {
   copy.leave.to = work.to;
   if (broken_scripts.contains({copy.name.value, "migration"})) {
     copy.leave.failure = {copy.leave.failure.count + 1, now, "line one\nthe CPUs differ"};
@@ -448,7 +451,7 @@ void ToySite::migrate(Observed& copy, const MigrateVm& work) {
   copy.leave = {Leave::State::left, work.to, copy.incarnation, 0, 0, {}};
 }
 
-void ToySite::perform(const Action& action) {
+void FakeCluster::perform(const Action& action) {
   const InstanceName& name = action.instance;
   Observed* copy = present(name, action.on);
   if (const auto* start_vm = std::get_if<StartVm>(&action.work))
@@ -482,7 +485,7 @@ void ToySite::perform(const Action& action) {
     copy->incarnation = {{term, HostId{1}}, ++sequence};
   } else if (const auto* configure = std::get_if<Configure>(&action.work)) {
     copy->network_digest = configure->digest;
-  } else if (const auto* attend = std::get_if<Attend>(&action.work)) {
+  } else if (const auto* attend = std::get_if<SetHealthChecks>(&action.work)) {
     copy->checks_digest = attend->digest;
   } else if (const auto* forget = std::get_if<ForgetFailures>(&action.work)) {
     copy->roles[forget->role].start = {};

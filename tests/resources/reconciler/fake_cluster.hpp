@@ -27,7 +27,7 @@ std::shared_ptr<const Type> talk_type();
 // One role, `vm`, without any script.
 std::shared_ptr<const Type> plain_type();
 
-class ToySite {
+class FakeCluster {
  public:
   HostView& add_host(const std::string& name, std::uint64_t memory_mib, int cpus);
   // Replaces the resource of that name.
@@ -39,7 +39,8 @@ class ToySite {
   std::string scale(const std::string& resource, const std::map<std::string, std::string>& roles);
   void forget_counts(const std::string& instance, const std::string& host);
 
-  [[nodiscard]] World world() const;  // with what hosts that answer say, and what the others said
+  [[nodiscard]] ClusterState cluster()
+      const;  // with what hosts that answer say, and what the others said
   HostView& host(const std::string& name);
   Observed& copy(const std::string& instance,
                  const std::string& host);  // made where it is not there
@@ -56,7 +57,7 @@ class ToySite {
   Time now = std::chrono::hours(1);
   std::vector<InFlight> in_flight;
   std::set<ResourceName> unreadable;
-  std::map<BreakerKey, Breaker> breakers;
+  std::map<CircuitBreakerKey, CircuitBreaker> breakers;
   std::map<InstanceName, DiskRecord> disk_records;
   std::optional<Recovered> recovered;
   std::map<std::string, Time> images_awaited;
@@ -65,7 +66,7 @@ class ToySite {
   int starts_max = 0;
   std::optional<int> reserve;
   std::optional<Move> move;
-  std::optional<Blackout> blackout;
+  std::optional<FullOutage> blackout;
   std::map<RoleKey, Outputs> says;                               // what a start says, from now on
   std::set<std::pair<std::string, std::string>> broken_starts;   // (instance, host)
   std::set<std::pair<std::string, std::string>> broken_scripts;  // (instance, role), or (instance,

@@ -37,7 +37,7 @@ std::shared_ptr<const Resource> make(const Type& type, const std::string& name, 
   return std::make_shared<const Resource>(resource);
 }
 
-std::string printed(const World& world, const Plan& plan) {
+std::string printed(const ClusterState& cluster, const Plan& plan) {
   std::string text;
   for (const Action& action : plan.actions) {
     text += to_string(action, std::to_string(action.on.value)) + "\n";
@@ -45,7 +45,7 @@ std::string printed(const World& world, const Plan& plan) {
   for (const Blocked& blocked : plan.blocked) {
     text += blocked.instance.value + " " + blocked.reason + "\n";
   }
-  for (const ResourceStatus& resource : status(world, plan)) {
+  for (const ResourceStatus& resource : status(cluster, plan)) {
     text += resource.state;
     for (const InstanceStatus& i : resource.instances) text += " " + i.state + " " + i.reason;
   }
@@ -117,23 +117,23 @@ class Chaos {
 
   // Safe whatever was seen. (rules 14, 15, 18)
   void check_plan() const {
-    const World world = site.world();
-    const Plan made = plan(world);
+    const ClusterState cluster = site.cluster();
+    const Plan made = plan(cluster);
     std::set<InstanceName> once;
     std::map<std::uint32_t, int> commands;
-    for (const InFlight& command : world.in_flight) ++commands[command.action.on.value];
+    for (const InFlight& command : cluster.in_flight) ++commands[command.action.on.value];
     for (const Action& action : made.actions) {
       RC_ASSERT(once.insert(action.instance).second);
       RC_ASSERT(++commands[action.on.value] <= actions_per_host_max);
-      const HostView& host = world.hosts[action.on.value - 1];
+      const HostView& host = cluster.hosts[action.on.value - 1];
       RC_ASSERT(host.state == HostState::alive && host.inventory_known && host.hypervisor_answers);
-      for (const InFlight& command : world.in_flight) {
-        const HostView& on = world.hosts[command.action.on.value - 1];
+      for (const InFlight& command : cluster.in_flight) {
+        const HostView& on = cluster.hosts[command.action.on.value - 1];
         RC_ASSERT(on.state == HostState::lost || command.action.instance != action.instance);
       }
       if (std::holds_alternative<StartVm>(action.work) ||
           std::holds_alternative<Resume>(action.work)) {
-        check_alone(action, world);
+        check_alone(action, cluster);
       }
       // Nothing new is placed on a drained host: only what has its disk there.
       const auto* start = std::get_if<StartVm>(&action.work);
@@ -141,11 +141,11 @@ class Chaos {
       RC_ASSERT(!start || host.drain == HostDrain::no || (disk && disk->overlay));
     }
     // The same bytes, whatever the order in which hosts were heard.
-    World other = world;
+    ClusterState other = cluster;
     std::reverse(other.observed.begin(), other.observed.end());
     const Plan again = plan(other);
-    RC_ASSERT(printed(world, made) == printed(other, again));
-    RC_ASSERT(printed(world, plan(world)) == printed(world, made));
+    RC_ASSERT(printed(cluster, made) == printed(other, again));
+    RC_ASSERT(printed(cluster, plan(cluster)) == printed(cluster, made));
   }
 
   // Once everything is well, the plan comes to an end and what is declared is there, once.
@@ -162,40 +162,40 @@ class Chaos {
     Plan made;
     for (int round = 0; round < 100; ++round) {
       check_plan();
-      made = plan(site.world());
+      made = plan(site.cluster());
       if (made.actions.empty() && !made.look_again) break;
       for (const Action& action : made.actions) site.perform(action);
       site.store(made);
       site.now += std::chrono::minutes(6);  // longer than any back-off
     }
-    const World world = site.world();
-    RC_ASSERT(printed(world, made).find("failed") == std::string::npos);
+    const ClusterState cluster = site.cluster();
+    RC_ASSERT(printed(cluster, made).find("failed") == std::string::npos);
     RC_ASSERT(made.actions.empty());
-    for (const DesiredResource& desired : world.desired) {
+    for (const DesiredResource& desired : cluster.desired) {
       for (const Instance& instance : desired.instances) {
         const int wanted = desired.resource->ensure == Ensure::running ? 1 : 0;
-        RC_ASSERT(copies_of(world, instance.name) == wanted);
+        RC_ASSERT(copies_of(cluster, instance.name) == wanted);
       }
     }
-    for (const Observed& seen : world.observed) RC_ASSERT(declared(world, seen.name));
+    for (const Observed& seen : cluster.observed) RC_ASSERT(declared(cluster, seen.name));
     // There is room on other hosts for all that may leave a drained one.
     for (const Leaving& one : made.leaving) {
       RC_ASSERT(one.way == Leaving::Way::stays);
-      RC_ASSERT(world.hosts[one.host.value - 1].drain == HostDrain::keep_disks);
+      RC_ASSERT(cluster.hosts[one.host.value - 1].drain == HostDrain::keep_disks);
     }
   }
 
  private:
-  static int copies_of(const World& world, const InstanceName& name) {
+  static int copies_of(const ClusterState& cluster, const InstanceName& name) {
     int copies = 0;
-    for (const Observed& seen : world.observed) {
+    for (const Observed& seen : cluster.observed) {
       copies += seen.name == name && seen.presence == Presence::present ? 1 : 0;
     }
     return copies;
   }
 
-  static bool declared(const World& world, const InstanceName& name) {
-    for (const DesiredResource& desired : world.desired) {
+  static bool declared(const ClusterState& cluster, const InstanceName& name) {
+    for (const DesiredResource& desired : cluster.desired) {
       for (const Instance& instance : desired.instances) {
         if (instance.name == name) return true;
       }
@@ -204,15 +204,15 @@ class Chaos {
   }
 
   // No other copy may run: hidden ones count, those of a lost host only where they run on.
-  void check_alone(const Action& action, const World& world) const {
-    for (const HostView& host : world.hosts) {
+  void check_alone(const Action& action, const ClusterState& cluster) const {
+    for (const HostView& host : cluster.hosts) {
       const Observed* copy = site.find(action.instance.value, host.id);
       if (!copy) continue;
       RC_ASSERT(host.state != HostState::held || !copy->overlay);  // its disk will be back
       if (copy->presence != Presence::present) continue;
       if (host.id == action.on && std::holds_alternative<Resume>(action.work)) continue;
       const bool runs_on =
-          copy->on_isolation == OnIsolation::ignore && host.lost_proof != LostProof::proven;
+          copy->on_isolation == OnIsolation::ignore && host.lost_proof != FencingStatus::proven;
       RC_ASSERT(host.state == HostState::lost && !(runs_on && host.inventory_known));
     }
   }
@@ -224,7 +224,7 @@ class Chaos {
     if (host.state == HostState::held && state == HostState::lost) return;  // never by time
     if (state == HostState::lost || state == HostState::held) drop_commands(host);
     host.state = state;
-    host.lost_proof = proven ? LostProof::proven : LostProof::permit_ended;
+    host.lost_proof = proven ? FencingStatus::proven : FencingStatus::permit_ended;
     host.held_instances.clear();
     if (state != HostState::held) return;
     for (const char* name : instance_names) {
@@ -291,7 +291,7 @@ class Chaos {
   }
 
   void send() {
-    const Plan made = plan(site.world());
+    const Plan made = plan(site.cluster());
     site.store(made);
     for (const Action& action : made.actions) {
       site.in_flight.push_back({action, {{1, HostId{1}}, ++commands_}});
@@ -304,7 +304,7 @@ class Chaos {
     site.in_flight.clear();
   }
 
-  ToySite site;
+  FakeCluster site;
   std::uint64_t commands_ = 0;
 };
 
@@ -341,7 +341,7 @@ class FullSite {
 
   std::set<std::string> running() {
     std::set<std::string> all;
-    for (const Observed& seen : site_.world().observed) {
+    for (const Observed& seen : site_.cluster().observed) {
       if (seen.presence == Presence::present) all.insert(seen.name.value);
     }
     return all;
@@ -356,7 +356,7 @@ class FullSite {
         if (copy.presence == Presence::present) copy.presence = Presence::absent;
       }
     } else if (what % 4 == 1 && site_.in_flight.empty()) {
-      for (const Action& action : plan(site_.world()).actions) {
+      for (const Action& action : plan(site_.cluster()).actions) {
         site_.in_flight.push_back({action, {{1, HostId{1}}, ++commands_}});
       }
     } else if (what % 4 == 2) {
@@ -369,7 +369,7 @@ class FullSite {
   void converge() {
     arrive();
     for (int round = 0; round < 50; ++round) {
-      for (const Action& action : plan(site_.world()).actions) site_.perform(action);
+      for (const Action& action : plan(site_.cluster()).actions) site_.perform(action);
     }
   }
 
@@ -379,7 +379,7 @@ class FullSite {
     site_.in_flight.clear();
   }
 
-  ToySite site_;
+  FakeCluster site_;
   std::uint64_t commands_ = 0;
 };
 

@@ -47,7 +47,7 @@ class Story {
     else if (verb == "settle")
       site_.recovered.value().settled.insert(ResourceName{command.words.at(0)});
     else if (verb == "plan")
-      return print(plan(site_.world()), true);
+      return print(plan(site_.cluster()), true);
     else if (verb == "apply")
       return apply();
     else if (verb == "converge")
@@ -107,9 +107,9 @@ class Story {
 
   // Holds after every command. A minute later, no step is too recent to need an explanation.
   void expect_reasons(const Command& command) const {
-    World world = site_.world();
-    world.now += std::chrono::minutes(1);
-    for (const ResourceStatus& resource : status(world, plan(world))) {
+    ClusterState cluster = site_.cluster();
+    cluster.now += std::chrono::minutes(1);
+    for (const ResourceStatus& resource : status(cluster, plan(cluster))) {
       EXPECT_FALSE(converges_without_reason(resource))
           << resource.name.value << ", after: " << command.text;
     }
@@ -117,7 +117,7 @@ class Story {
 
  private:
   std::string abandon(const InstanceName& instance) {
-    const DiskDecision decision = abandon_disk(site_.world(), instance);
+    const DiskDecision decision = abandon_disk(site_.cluster(), instance);
     if (decision.outcome == DiskDecision::Outcome::changed) site_.store(decision.record);
     return decision.text + "\n";
   }
@@ -219,14 +219,14 @@ class Story {
     for (const Action& action : plan.actions) {
       text += to_string(action, site_.host_name(action.on)) + "\n";
     }
-    for (const Breaker& breaker : plan.opened) {
+    for (const CircuitBreaker& breaker : plan.opened) {
       text += (breaker.reset ? "reset" : "open") + std::string(" the breaker of ") +
               breaker.role.value + " in " + breaker.instance.value + "\n";
     }
-    for (const BreakerKey& key : plan.closed) {
+    for (const CircuitBreakerKey& key : plan.closed) {
       text += "close the breaker of " + key.second.value + " in " + key.first.value + "\n";
     }
-    for (const Said& said : plan.said) {
+    for (const RoleOutputs& said : plan.said) {
       text += "keep what " + said.key.second.value + " in " + said.key.first.value + " says:";
       for (const auto& [key, value] : said.outputs) text += " " + key + "=" + value;
       text += "\n";
@@ -259,14 +259,14 @@ class Story {
   }
 
   std::string reserve() {
-    const std::string lacking = lacking_reserve(site_.world());
+    const std::string lacking = missing_failover_capacity(site_.cluster());
     return (lacking.empty() ? "nothing to warn of" : lacking) + "\n";
   }
 
   std::string rebalance() {
     std::string text;
-    for (const std::string& broken : broken_rules(site_.world())) text += broken + "\n";
-    for (const Better& one : cierzo::rebalance(site_.world())) {
+    for (const std::string& broken : broken_rules(site_.cluster())) text += broken + "\n";
+    for (const Better& one : cierzo::rebalance(site_.cluster())) {
       text += one.move.instance.value + " from " + site_.host_name(one.move.from) + " to " +
               site_.host_name(one.move.to) + (one.loses_disk ? ", on a fresh disk: " : ": ") +
               one.reason + "\n";
@@ -276,14 +276,14 @@ class Story {
 
   // The next one of these begins to move.
   std::string move() {
-    const std::vector<Better> better = cierzo::rebalance(site_.world());
+    const std::vector<Better> better = cierzo::rebalance(site_.cluster());
     if (better.empty()) return "nothing to move\n";
     site_.move = better.front().move;
     return better.front().move.instance.value + "\n";
   }
 
   std::string apply() {
-    const Plan made = plan(site_.world());
+    const Plan made = plan(site_.cluster());
     for (const Action& action : made.actions) site_.perform(action);
     site_.store(made);
     return print(made, false);
@@ -300,7 +300,7 @@ class Story {
   }
 
   std::string send() {
-    const Plan made = plan(site_.world());
+    const Plan made = plan(site_.cluster());
     for (const DiskRecord& record : made.disk_records) site_.store(record);
     for (const Action& action : made.actions) {
       site_.in_flight.push_back({action, {{1, HostId{1}}, site_.in_flight.size() + 1}});
@@ -314,15 +314,15 @@ class Story {
   }
 
   std::string print_status() {
-    const World world = site_.world();
+    const ClusterState cluster = site_.cluster();
     std::string text;
-    for (const ResourceStatus& resource : status(world, plan(world))) {
+    for (const ResourceStatus& resource : status(cluster, plan(cluster))) {
       text += resource.type + " " + resource.name.value + " " + resource.state + "\n";
       for (const InstanceStatus& i : resource.instances) {
         text += "  " + i.name.value + " " + i.state + " " + i.health +
                 (i.host ? " on " + site_.host_name(*i.host) : "") +
                 (i.load.empty() ? "" : " " + i.load);
-        for (const Breaker& open : i.breakers) text += " breaker=" + open.role.value;
+        for (const CircuitBreaker& open : i.breakers) text += " breaker=" + open.role.value;
         text += (i.reason.empty() ? "" : " # " + i.reason) + "\n";
       }
     }
@@ -335,9 +335,9 @@ class Story {
                                                      {"suspect", HostState::suspect},
                                                      {"lost", HostState::lost},
                                                      {"held", HostState::held}};
-    const std::map<std::string, LostProof> proofs = {{"permit", LostProof::permit_ended},
-                                                     {"disks", LostProof::disks_released},
-                                                     {"proven", LostProof::proven}};
+    const std::map<std::string, FencingStatus> proofs = {{"permit", FencingStatus::permit_ended},
+                                                         {"disks", FencingStatus::disks_released},
+                                                         {"proven", FencingStatus::proven}};
     for (const auto& [name, value] : c.options) {
       if (name == "state")
         host.state = states.at(value);
@@ -404,13 +404,13 @@ class Story {
   }
 
   static bool set_proof(HostView& host, bool proven) {
-    host.lost_proof = proven ? LostProof::proven : LostProof::permit_ended;
+    host.lost_proof = proven ? FencingStatus::proven : FencingStatus::permit_ended;
     return proven;
   }
 
   // blackout missing=HOST declared=RESOURCE,...: just now
   void black_out(const Command& c) {
-    site_.blackout = Blackout{{site_.host(c.option("missing")).id}, {}, site_.now + boot_wait};
+    site_.blackout = FullOutage{{site_.host(c.option("missing")).id}, {}, site_.now + boot_wait};
     for (const std::string& name : split(c.option("declared"))) {
       site_.blackout->declared.insert(ResourceName{name});
     }
@@ -486,8 +486,8 @@ class Story {
   std::string reset(const Command& c) {
     const InstanceName only{c.words.size() > 1 ? c.words.at(1) : ""};
     std::string text;
-    for (const Breaker& breaker :
-         breakers_to_reset(site_.world(), ResourceName{c.words.at(0)}, only)) {
+    for (const CircuitBreaker& breaker :
+         breakers_to_reset(site_.cluster(), ResourceName{c.words.at(0)}, only)) {
       site_.breakers[{breaker.instance, breaker.role}] = breaker;
       text += breaker.instance.value + " " + breaker.role.value + "\n";
     }
@@ -521,7 +521,7 @@ class Story {
   }
 
   void set_health(const std::string& instance, const std::string& role, Health health) {
-    for (const Observed& seen : site_.world().observed) {
+    for (const Observed& seen : site_.cluster().observed) {
       if (seen.name.value != instance || seen.presence != Presence::present) continue;
       RoleObserved& state = site_.copy(instance, site_.host_name(seen.host)).roles[RoleName{role}];
       state.health = health;
@@ -530,7 +530,7 @@ class Story {
     }
   }
 
-  ToySite site_;
+  FakeCluster site_;
 };
 
 class PlanStory : public ::testing::TestWithParam<std::filesystem::path> {};

@@ -544,23 +544,23 @@ TEST(Resource, ConflictsNameBoth) {
             "is made of the address: give one of them a starting_mac_address");
 }
 
-TEST(SiteAddresses, AreForGuestsOnly) {
-  SiteAddresses site;
-  EXPECT_EQ(address_mistake(site, "10.0.0.0"), "") << "a site without networks";
+TEST(ClusterAddresses, AreForGuestsOnly) {
+  ClusterAddresses site;
+  EXPECT_EQ(address_error(site, "10.0.0.0"), "") << "a site without networks";
   site.networks = {{"lab", "10.0.0.0/16", "br0", "10.0.0.254", {}},
                    {"link", "10.1.0.0/31", "br1", "", {}}};
   site.hosts = {{"10.0.0.7", "node7"}};
-  EXPECT_EQ(address_mistake(site, "10.0.0.1"), "");
-  EXPECT_EQ(address_mistake(site, "10.0.0.7"), "is the address of host node7");
-  EXPECT_EQ(address_mistake(site, "10.0.0.254"), "is the gateway of the network lab");
-  EXPECT_EQ(address_mistake(site, "10.0.0.0"), "is the address of the network lab itself");
-  EXPECT_EQ(address_mistake(site, "10.0.255.255"), "is the broadcast address of the network lab");
-  EXPECT_EQ(address_mistake(site, "10.0.0.255"), "");
-  EXPECT_EQ(address_mistake(site, "10.1.0.1"), "") << "a /31 has no broadcast address";
-  EXPECT_EQ(address_mistake(site, "10.2.0.1"),
+  EXPECT_EQ(address_error(site, "10.0.0.1"), "");
+  EXPECT_EQ(address_error(site, "10.0.0.7"), "is the address of host node7");
+  EXPECT_EQ(address_error(site, "10.0.0.254"), "is the gateway of the network lab");
+  EXPECT_EQ(address_error(site, "10.0.0.0"), "is the address of the network lab itself");
+  EXPECT_EQ(address_error(site, "10.0.255.255"), "is the broadcast address of the network lab");
+  EXPECT_EQ(address_error(site, "10.0.0.255"), "");
+  EXPECT_EQ(address_error(site, "10.1.0.1"), "") << "a /31 has no broadcast address";
+  EXPECT_EQ(address_error(site, "10.2.0.1"),
             "is in no network of this site (lab 10.0.0.0/16, link 10.1.0.0/31)");
   site.cidrs = {"10.2.0.0/24"};  // which another host reports
-  EXPECT_EQ(address_mistake(site, "10.2.0.1"), "");
+  EXPECT_EQ(address_error(site, "10.2.0.1"), "");
 }
 
 }  // namespace

@@ -208,16 +208,16 @@ TEST(Stateful, a_change_that_renames_a_vm_with_data_is_found) {
         .resources.at(0);
   };
   const DesiredResource before = with("db: {ips: [10.0.0.1, 10.0.0.2]");
-  World world;
-  EXPECT_EQ(find_renamed_stateful(before, with("db: {ips: 10.0.0.2"), world), Lines{})
+  ClusterState cluster;
+  EXPECT_EQ(find_renamed_stateful(before, with("db: {ips: 10.0.0.2"), cluster), Lines{})
       << "it never ran";
-  world.disk_records[{"r-db-2"}] = {};
+  cluster.disk_records[{"r-db-2"}] = {};
   EXPECT_EQ(
-      find_renamed_stateful(before, with("db: {ips: 10.0.0.2"), world),
+      find_renamed_stateful(before, with("db: {ips: 10.0.0.2"), cluster),
       Lines{"10.0.0.2: the stateful VM r-db-2 would become r-db-1, which does not have its disk"});
-  EXPECT_EQ(find_renamed_stateful(before, with("store: {ips: 10.0.0.1-10.0.0.2"), world).size(),
+  EXPECT_EQ(find_renamed_stateful(before, with("store: {ips: 10.0.0.1-10.0.0.2"), cluster).size(),
             1U);
-  EXPECT_EQ(find_renamed_stateful(before, with("db: {ips: 10.0.0.1-10.0.0.3"), world), Lines{});
+  EXPECT_EQ(find_renamed_stateful(before, with("db: {ips: 10.0.0.1-10.0.0.3"), cluster), Lines{});
 }
 
 TEST(RetentionPolicy, stateless_disks_go_first_and_stateful_ones_never_early) {

@@ -9,40 +9,42 @@ constexpr std::size_t failures_kept_max = 10;  // The first ones say what was wr
 
 }  // namespace
 
-void SiteChecker::fail(Time now, const std::string& what) {
+void ClusterChecker::fail(Time now, const std::string& what) {
   if (failures_.size() >= failures_kept_max) return;
   const auto ms = std::chrono::duration_cast<std::chrono::milliseconds>(now).count();
   failures_.push_back(std::to_string(ms) + " ms: " + what);
 }
 
-void SiteChecker::after(Time now, const Sight& sight) {
+void ClusterChecker::after(Time now, const Sight& sight) {
   Host& host = hosts_[sight.host];
   if (sight.hypervisor->changes() != host.changes) take_copies(now, sight);
-  if (std::exchange(host.authority_until, sight.authority_until) != sight.authority_until) {
-    if (host.authority_until == Time{}) {
+  if (std::exchange(host.leader_lease_until, sight.leader_lease_until) !=
+      sight.leader_lease_until) {
+    if (host.leader_lease_until == Time{}) {
       claims_.erase(sight.host);
     } else {
       claims_.insert(sight.host);
     }
   }
-  if (host.authority_until == Time{} || !has_authority(sight.host)) return;
+  if (host.leader_lease_until == Time{} || !has_leader_lease(sight.host)) return;
   if (sight.site != nullptr && host.site != *sight.site) host.site = *sight.site;
   for (const HostIndex other : claims_) {
-    if (other == sight.host || !has_authority(other) || hosts_[other].site != host.site) continue;
+    if (other == sight.host || !has_leader_lease(other) || hosts_[other].site != host.site)
+      continue;
     fail(now, "S1: hosts " + std::to_string(sight.host + 1) + " and " + std::to_string(other + 1) +
                   " both have authority");
   }
 }
 
-void SiteChecker::fault_ends(HostIndex host, const InstanceName& name) {
+void ClusterChecker::fault_ends(HostIndex host, const InstanceName& name) {
   if (hosts_[host].running.contains(name)) ++reasons_[name];
 }
 
-void SiteChecker::fault_ends_all(HostIndex host) {
+void ClusterChecker::fault_ends_all(HostIndex host) {
   for (const auto& [name, incarnation] : hosts_[host].running) fault_ends(host, name);
 }
 
-std::string SiteChecker::started_too_often() const {
+std::string ClusterChecker::started_too_often() const {
   std::string text;
   for (const auto& [name, incarnations] : runs_) {
     const auto found = reasons_.find(name);
@@ -54,7 +56,7 @@ std::string SiteChecker::started_too_often() const {
   return text;
 }
 
-void SiteChecker::take_copies(Time now, const Sight& sight) {
+void ClusterChecker::take_copies(Time now, const Sight& sight) {
   Host& host = hosts_[sight.host];
   host.changes = sight.hypervisor->changes();
   std::map<InstanceName, Incarnation> running;
@@ -97,7 +99,7 @@ void SiteChecker::take_copies(Time now, const Sight& sight) {
 }
 
 // Of a host that stands still nobody can expect that it has let go.
-void SiteChecker::look_at_shared_disks(Time now, const Host& host) {
+void ClusterChecker::look_at_shared_disks(Time now, const Host& host) {
   for (const Host& other : hosts_) {
     if (&other == &host || !other.counts) continue;
     for (const InstanceName& name : host.shares) {
@@ -108,12 +110,12 @@ void SiteChecker::look_at_shared_disks(Time now, const Host& host) {
   }
 }
 
-void SiteChecker::frozen(HostIndex host) {
+void ClusterChecker::frozen(HostIndex host) {
   hosts_[host].counts = false;
   for (const auto& [name, incarnation] : hosts_[host].running) running_on_[name].erase(host);
 }
 
-void SiteChecker::counts_again(Time now, HostIndex host) {
+void ClusterChecker::counts_again(Time now, HostIndex host) {
   hosts_[host].counts = true;
   for (const auto& [name, incarnation] : hosts_[host].running) {
     running_on_[name].insert(host);
@@ -121,7 +123,7 @@ void SiteChecker::counts_again(Time now, HostIndex host) {
   }
 }
 
-void SiteChecker::count(Time now, const InstanceName& name) {
+void ClusterChecker::count(Time now, const InstanceName& name) {
   if (running_on_[name].size() < 2) return;
   std::string text = "S2: " + name.value + " runs on hosts";
   for (const HostIndex host : running_on_[name]) text += " " + std::to_string(host + 1);

@@ -20,17 +20,17 @@
 
 namespace cierzo::simulation {
 
-class SiteChecker {
+class ClusterChecker {
  public:
   // `clock`: of a host, now.
-  SiteChecker(std::size_t hosts, std::function<Time(HostIndex)> clock)
+  ClusterChecker(std::size_t hosts, std::function<Time(HostIndex)> clock)
       : clock_(std::move(clock)), hosts_(hosts) {}
 
   // What it is told of a host after everything that happens there.
   struct Sight {
     HostIndex host = 0;
-    const SimulatedProvider* hypervisor = nullptr;
-    Time authority_until{};             // On the host's clock; zero: none.
+    const FakeProvider* hypervisor = nullptr;
+    Time leader_lease_until{};          // On the host's clock; zero: none.
     const std::string* site = nullptr;  // In which; null: no agent.
   };
   void after(Time now, const Sight& sight);
@@ -53,7 +53,7 @@ class SiteChecker {
  private:
   struct Host {
     std::uint64_t changes = 0;  // Of its hypervisor, when it was looked at.
-    Time authority_until{};
+    Time leader_lease_until{};
     std::string site;
     bool counts = true;  // What runs on it does, for S2.
     std::map<InstanceName, Incarnation> running;
@@ -65,15 +65,15 @@ class SiteChecker {
     std::map<InstanceName, Incarnation> arrived;  // And not let run yet.
   };
   void take_copies(Time now, const Sight& sight);
-  [[nodiscard]] bool has_authority(HostIndex host) const {
-    return clock_(host) < hosts_[host].authority_until;
+  [[nodiscard]] bool has_leader_lease(HostIndex host) const {
+    return clock_(host) < hosts_[host].leader_lease_until;
   }
   void count(Time now, const InstanceName& name);
   void look_at_shared_disks(Time now, const Host& host);
 
   const std::function<Time(HostIndex)> clock_;
   std::vector<Host> hosts_;
-  std::set<HostIndex> claims_;  // Those with an authority_until; most hosts never have one.
+  std::set<HostIndex> claims_;  // Those with an leader_lease_until; most hosts never have one.
   std::map<InstanceName, std::set<HostIndex>> running_on_;
   std::map<InstanceName, std::set<Incarnation>> runs_;
   std::map<InstanceName, std::size_t> reasons_;  // For starts beside the first.

@@ -18,7 +18,7 @@ constexpr unsigned first_note = 100;    // Numbers of the resources that are wri
 
 class Day {
  public:
-  explicit Day(const Cluster& cluster)
+  explicit Day(const RandomRun& cluster)
       : cluster_(cluster), site_(counting(cluster.site)), operator_(site_) {}
 
   ClusterEnd live() {
@@ -32,7 +32,7 @@ class Day {
   }
 
  private:
-  SiteOptions counting(SiteOptions options) {
+  ClusterOptions counting(ClusterOptions options) {
     options.on_event = [this](Time, const api::EventRow& event) {
       if (event.kind == "brake" && event.message.find("released") == std::string::npos)
         ++end_.braked;
@@ -205,9 +205,9 @@ class Day {
     if (!repeated.empty()) fail(repeated);
   }
 
-  const Cluster& cluster_;
+  const RandomRun& cluster_;
   ClusterEnd end_;
-  Site site_;
+  Simulator site_;
   Operator operator_;
   std::map<unsigned, std::pair<Declared, bool>> wanted_;  // By number; whether it is to run.
   unsigned notes_ = 0;
@@ -223,8 +223,8 @@ Size size_of(std::uint64_t seed) {
   return seed % 20 == 0 ? Size::medium : Size::small;
 }
 
-void draw_site(Random& random, Cluster& cluster) {
-  SiteOptions& site = cluster.site;
+void draw_site(Random& random, RandomRun& cluster) {
+  ClusterOptions& site = cluster.site;
   site.guard_or_agent = true;
   const auto pick = [&](unsigned low, unsigned high) {
     return low + static_cast<unsigned>(random.below(high - low + 1));
@@ -275,7 +275,7 @@ void draw_site(Random& random, Cluster& cluster) {
   if (random.chance(0.3)) site.straggling = 0.02;
 }
 
-void draw_changes(Random& random, Cluster& cluster) {
+void draw_changes(Random& random, RandomRun& cluster) {
   using What = Change::What;
   const std::uint64_t count = 4 + random.below(8);
   for (std::uint64_t i = 0; i < count; ++i) {
@@ -298,7 +298,7 @@ void draw_changes(Random& random, Cluster& cluster) {
 
 // Voters are made and unmade, or one machine is gone for good: both at once could be more than is
 // promised.
-void draw_members(Random& random, Cluster& cluster) {
+void draw_members(Random& random, RandomRun& cluster) {
   using What = Change::What;
   const unsigned hosts = cluster.site.hosts;
   cluster.site.spare = 1;
@@ -332,7 +332,7 @@ void draw_members(Random& random, Cluster& cluster) {
 }
 
 // One host at a time, as an administrator would.
-void draw_drains(Random& random, Cluster& cluster) {
+void draw_drains(Random& random, RandomRun& cluster) {
   using What = Change::What;
   std::vector<Change> changes;
   const HostId host{static_cast<std::uint32_t>(1 + random.below(cluster.site.hosts))};
@@ -348,7 +348,7 @@ void draw_drains(Random& random, Cluster& cluster) {
 
 // Longer or shorter, while permits of the one before are out; and the word of somebody who does not
 // know that a host has VMs.
-void draw_settings(Random& random, Cluster& cluster) {
+void draw_settings(Random& random, RandomRun& cluster) {
   using What = Change::What;
   static const std::vector<api::SettingRow> settings = {{"profile", "fast"},
                                                         {"profile", "default"},
@@ -373,7 +373,7 @@ void draw_settings(Random& random, Cluster& cluster) {
 }
 
 // Some resources have their disks where every host sees them, and keep them there.
-void draw_disks(Random& random, Cluster& cluster) {
+void draw_disks(Random& random, RandomRun& cluster) {
   for (Declared& resource : cluster.resources) {
     resource.shared = random.chance(0.3);
     for (Change& change : cluster.changes) {
@@ -383,7 +383,7 @@ void draw_disks(Random& random, Cluster& cluster) {
 }
 
 // VMs leave drained hosts while they run, or mean to.
-void draw_migrations(Random& random, Cluster& cluster) {
+void draw_migrations(Random& random, RandomRun& cluster) {
   cluster.site.migrates = true;
   cluster.site.hypervisor.migration = random.between(200ms, 8s);
   for (std::uint64_t i = 1 + random.below(2); i > 0; --i) draw_drains(random, cluster);
@@ -397,9 +397,9 @@ void draw_migrations(Random& random, Cluster& cluster) {
 
 }  // namespace
 
-Cluster cluster_of(std::uint64_t seed) {
+RandomRun cluster_of(std::uint64_t seed) {
   Random random(seed * 2 + 1);
-  Cluster cluster;
+  RandomRun cluster;
   cluster.seed = seed;
   cluster.site.seed = seed;
   draw_site(random, cluster);
@@ -414,7 +414,7 @@ Cluster cluster_of(std::uint64_t seed) {
   return cluster;
 }
 
-std::string to_string(const Cluster& cluster) {
+std::string to_string(const RandomRun& cluster) {
   const auto ms = [](Duration time) {
     return std::to_string(std::chrono::duration_cast<std::chrono::milliseconds>(time).count()) +
            " ms";
@@ -452,6 +452,6 @@ std::string to_string(const Cluster& cluster) {
   return text;
 }
 
-ClusterEnd run(const Cluster& cluster) { return Day(cluster).live(); }
+ClusterEnd run(const RandomRun& cluster) { return Day(cluster).live(); }
 
 }  // namespace cierzo::simulation

@@ -45,17 +45,17 @@ struct Change {
   api::SettingRow setting{};  // Of timing.
 };
 
-struct Cluster {
+struct RandomRun {
   std::uint64_t seed = 1;
-  SiteOptions site;
+  ClusterOptions site;
   std::vector<Declared> resources;   // From the beginning.
   std::vector<PlannedFault> faults;  // From when all of them run.
   std::vector<Change> changes;       // Likewise.
 };
 
 // Everything in it follows from the seed.
-[[nodiscard]] Cluster cluster_of(std::uint64_t seed);
-[[nodiscard]] std::string to_string(const Cluster& cluster);
+[[nodiscard]] RandomRun cluster_of(std::uint64_t seed);
+[[nodiscard]] std::string to_string(const RandomRun& cluster);
 
 struct ClusterEnd {
   std::vector<std::string> failures;
@@ -65,6 +65,6 @@ struct ClusterEnd {
   std::uint64_t braked = 0, confirmed = 0, members_changed = 0, drained = 0;
   Duration healed_after{};  // From the healing to everything as declared and the plan empty.
 };
-[[nodiscard]] ClusterEnd run(const Cluster& cluster);
+[[nodiscard]] ClusterEnd run(const RandomRun& cluster);
 
 }  // namespace cierzo::simulation

@@ -10,7 +10,7 @@ using namespace std::chrono_literals;
 
 class Draw {
  public:
-  Draw(Random& random, const Cluster& cluster) : random_(random), cluster_(cluster) {
+  Draw(Random& random, const RandomRun& cluster) : random_(random), cluster_(cluster) {
     for (const Declared& resource : cluster.resources) names_.merge(instances_of(resource));
     disks_to_lose_ = (cluster.site.voters - 1) / 2;
     keeps_disks_ = cluster.site.spare > 0;
@@ -191,7 +191,7 @@ class Draw {
   }
 
   Random& random_;
-  const Cluster& cluster_;
+  const RandomRun& cluster_;
   std::set<InstanceName> names_;
   std::vector<PlannedFault> faults_;
   unsigned disks_to_lose_ = 0;
@@ -203,7 +203,7 @@ class Draw {
 
 }  // namespace
 
-std::vector<PlannedFault> draw_faults(Random& random, const Cluster& cluster) {
+std::vector<PlannedFault> draw_faults(Random& random, const RandomRun& cluster) {
   return Draw(random, cluster).all();
 }
 

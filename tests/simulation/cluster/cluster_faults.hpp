@@ -10,6 +10,6 @@ inline constexpr Duration bad_day = std::chrono::seconds(30);
 
 // Each with what ends it, but for those that only the healing ends. Of the voters fewer than half
 // lose their disks: more is beyond what is promised.
-[[nodiscard]] std::vector<PlannedFault> draw_faults(Random& random, const Cluster& cluster);
+[[nodiscard]] std::vector<PlannedFault> draw_faults(Random& random, const RandomRun& cluster);
 
 }  // namespace cierzo::simulation

@@ -15,8 +15,8 @@ using namespace std::chrono_literals;
 
 constexpr Duration crowd_converge_limit = 300s;
 
-SiteOptions crowd_options(const Crowd& crowd) {
-  SiteOptions options;
+ClusterOptions crowd_options(const Crowd& crowd) {
+  ClusterOptions options;
   options.seed = crowd.seed;
   options.hosts = crowd.hosts;
   options.voters = crowd.voters;
@@ -92,7 +92,7 @@ class CrowdRun {
   }
 
   const Crowd crowd_;
-  Site site_;
+  Simulator site_;
   std::set<InstanceName> names_;
   CrowdEnd end_;
 };

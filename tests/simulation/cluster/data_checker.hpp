@@ -28,7 +28,7 @@ class DataChecker {
   // An administrator has scaled it in. If its retained disk is destroyed, it begins as a new one.
   void scale_in(const InstanceName& name);
   // Call when the host's VMs have changed, and now and then in between.
-  void look(HostIndex host, SimulatedProvider& hypervisor);
+  void look(HostIndex host, FakeProvider& hypervisor);
 
   // Notes that the host's disks are destroyed. Returns the instances whose data was there.
   std::vector<InstanceName> destroy_disks(HostIndex host);

@@ -22,15 +22,16 @@ constexpr HostId node1{1}, node2{2}, node3{3}, node4{4}, node5{5};
 struct Calm {
   explicit Calm(const RulesOff& off) : Calm(options(off), manifest(shop)) {}
   // `full`: a host that has no room for VMs.
-  Calm(const SiteOptions& options, const std::string& declared, HostId full = {}) : site(options) {
+  Calm(const ClusterOptions& options, const std::string& declared, HostId full = {})
+      : site(options) {
     if (full != HostId{}) site.provider(full).add_foreign_domain(1ULL << 40, 1 << 20);
     await([this] { return site.leader().has_value(); }, "a leader");
     if (site.leader()) (void)site.apply(*site.leader(), declared);
     await([this] { return serves(); }, "everything declared");
   }
 
-  static SiteOptions options(const RulesOff& off) {
-    SiteOptions made;
+  static ClusterOptions options(const RulesOff& off) {
+    ClusterOptions made;
     made.skewed_clocks = false;
     made.guard_mutations = off.guard;
     made.mutations = off.agent;
@@ -49,14 +50,14 @@ struct Calm {
     if (!site.run_until(condition, 60s)) site.checker().fail(site.now(), "setup: not " + what);
   }
   // What node3's hypervisor has now; its incarnation tells whether it was resumed.
-  [[nodiscard]] std::map<InstanceName, SimulatedProvider::Copy> copies() const {
+  [[nodiscard]] std::map<InstanceName, FakeProvider::Copy> copies() const {
     return site.hypervisor(node3).domains();
   }
 
-  Site site;
+  Simulator site;
 };
 
-void part(Site& site, HostId one, HostId other) {
+void part(Simulator& site, HostId one, HostId other) {
   site.befall(fault::Cut{one, other});
   site.befall(fault::Cut{other, one});
 }
@@ -125,7 +126,7 @@ Failures deadline_far_ahead(const RulesOff& off) {
 // Node 3's agent goes wrong in the middle of a start: the guard does not believe the deadline that
 // it writes, is given the new process all the same, and then the agent hangs.
 Failures started_under_a_deadline_far_ahead(const RulesOff& off) {
-  SiteOptions options = Calm::options(off);
+  ClusterOptions options = Calm::options(off);
   options.guard = {10us, 20us};
   options.hypervisor_call = {20ms, 20ms};
   Calm calm(options, manifest(shop));
@@ -165,7 +166,7 @@ Failures shared_disks_are_cut_off(const RulesOff& off) {
 // The whole of node 3 stands still until others have its shared disks, and goes on; its agent has a
 // permit again before its guard looks at the clock.
 Failures host_with_shared_disks_thaws(const RulesOff& off) {
-  SiteOptions options = Calm::options(off);
+  ClusterOptions options = Calm::options(off);
   options.timing = election::fast_timing();
   options.guard = {45ms, 49ms};
   Calm calm(options, manifest(shared_shop));
@@ -180,9 +181,9 @@ Failures host_with_shared_disks_thaws(const RulesOff& off) {
 // Every command arrives twice, the second time up to three seconds later. Two starts fail on node 3
 // and are made elsewhere meanwhile.
 Failures commands_arrive_twice(const RulesOff& off) {
-  SiteOptions options = Calm::options(off);
+  ClusterOptions options = Calm::options(off);
   options.duplication = 1;
-  Site site(options);
+  Simulator site(options);
   (void)site.run_until([&] { return site.leader().has_value(); }, 60s);
   site.befall(fault::FailStarts{node3, 2});
   if (site.leader()) (void)site.apply(*site.leader(), manifest(shop));
@@ -192,7 +193,7 @@ Failures commands_arrive_twice(const RulesOff& off) {
 
 // Of five hosts three lose their power at once; the voters that are left have a majority.
 Failures most_hosts_lose_power(const RulesOff& off) {
-  SiteOptions options = Calm::options(off);
+  ClusterOptions options = Calm::options(off);
   options.hosts = 5;
   Calm calm(options, manifest(shop));
   for (const std::uint32_t id : {3U, 4U, 5U}) calm.site.befall(fault::PowerCut{HostId{id}});
@@ -203,7 +204,7 @@ Failures most_hosts_lose_power(const RulesOff& off) {
 // Node 3 is drained. The first of its VMs has arrived elsewhere, and the connection ends before
 // node 3 hears of it: so it runs on there.
 Failures arrival_is_not_heard(const RulesOff& off, const Declared& declared) {
-  SiteOptions options = Calm::options(off);
+  ClusterOptions options = Calm::options(off);
   options.migrates = true;
   Calm calm(options, manifest(declared));
   calm.site.befall(fault::FailMigrations{node3, 1, true});
@@ -219,13 +220,13 @@ Failures arrival_is_not_heard(const RulesOff& off, const Declared& declared) {
 // client is told that nobody knows what became of it, applies the same once more, and is told that
 // this is stored.
 Failures forwarded_request_is_late(const RulesOff& off) {
-  SiteOptions options = Calm::options(off);
+  ClusterOptions options = Calm::options(off);
   options.takes_longer = [](const PeerMessage& message) {
     return std::holds_alternative<Forward>(message) ? Duration(20s) : Duration::zero();
   };
   Calm calm(options, manifest(shop));
   const auto removed = calm.site.request(node2, "DELETE", "/v1/resources/" + name_of(shop));
-  const auto answered = [](const Site::Reply& reply, int status) {
+  const auto answered = [](const Simulator::Reply& reply, int status) {
     return reply->has_value() && (*reply)->status == status;
   };
   calm.await([&] { return answered(removed, 504); }, "told that nobody knows");
@@ -271,7 +272,7 @@ Failures recovered_beside_a_leader(const RulesOff& off) {
 // The same with five hosts. Node 5, which has no vote, does not hear node 2 for longer than a lease
 // and less than a permit; then it hears node 1 alone.
 Failures called_while_it_is_led(const RulesOff& off) {
-  SiteOptions options = Calm::options(off);
+  ClusterOptions options = Calm::options(off);
   options.hosts = 5;
   Calm calm(options, manifest(shop), node2);
   part_from_node1(calm);

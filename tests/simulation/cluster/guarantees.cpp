@@ -87,7 +87,7 @@ void Promises::permit(Time now, HostIndex host, Time until) {
   at.permit_until = until;
 }
 
-void Promises::look(Time now, HostIndex host, const SimulatedProvider& hypervisor) {
+void Promises::look(Time now, HostIndex host, const FakeProvider& hypervisor) {
   hosts_[host].coming.clear();
   for (const auto& [name, copy] : hypervisor.domains()) {
     if (copy.arrival != Arrival::no && copy.disk != 0) hosts_[host].coming[name] = copy.disk;
@@ -123,7 +123,7 @@ void Promises::ordered(const Command& command) {
     on_older_.insert(start->incarnation);
 }
 
-void Promises::has(Time now, const InstanceName& name, const SimulatedProvider::Copy& copy,
+void Promises::has(Time now, const InstanceName& name, const FakeProvider::Copy& copy,
                    HostIndex host) {
   const auto before = ordered_before_.find(name);
   if (before != ordered_before_.end() && copy.incarnation <= before->second) {

@@ -52,7 +52,7 @@ class Promises {
   void forgets(HostIndex host) { heard_[host] = Term{}; }  // It lost its disks.
 
   // ---- Disks
-  void look(Time now, HostIndex host, const SimulatedProvider& hypervisor);
+  void look(Time now, HostIndex host, const FakeProvider& hypervisor);
   // A leader sends it.
   void ordered(const Command& command);
   // Until when, in true time, the host's VMs may run, by what its agent says now.
@@ -83,7 +83,7 @@ class Promises {
     std::vector<Write> unanswered;
   };
   void compare(HostIndex host, const election::Catalog& committed, const Writes& writes) const;
-  void has(Time now, const InstanceName& name, const SimulatedProvider::Copy& copy, HostIndex host);
+  void has(Time now, const InstanceName& name, const FakeProvider::Copy& copy, HostIndex host);
 
   const Fail fail_;
   std::set<std::string> acknowledged_;

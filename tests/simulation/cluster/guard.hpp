@@ -16,9 +16,8 @@ namespace cierzo::simulation {
 class SimulatedGuard : public Guard {
  public:
   // `delay`: how late it looks. All outlive this object.
-  SimulatedGuard(Timeline& timeline, HostIndex host, Machine& machine,
-                 SimulatedProvider& hypervisor, Latency delay, Random& random,
-                 guard::Mutations mutations)
+  SimulatedGuard(Timeline& timeline, HostIndex host, Machine& machine, FakeProvider& hypervisor,
+                 Latency delay, Random& random, guard::Mutations mutations)
       : timeline_(timeline),
         host_(host),
         machine_(machine),
@@ -63,7 +62,7 @@ class SimulatedGuard : public Guard {
   Timeline& timeline_;
   const HostIndex host_;
   Machine& machine_;
-  SimulatedProvider& hypervisor_;
+  FakeProvider& hypervisor_;
   const Latency delay_;
   Random& random_;
   const guard::Mutations mutations_;

@@ -34,7 +34,7 @@ constexpr const char* usage =
 constexpr const char* brake_rule = "19";
 constexpr const char* arrival_rule = "24";
 
-void configure(SiteOptions& site, const Arguments& arguments) {
+void configure(ClusterOptions& site, const Arguments& arguments) {
   site.mutations = arguments.mutations;
   for (const std::string& rule : arguments.other_rules) {
     if (rule == brake_rule) {
@@ -65,7 +65,7 @@ Tally judge(const Schedule& schedule, const End& end, bool single) {
 }
 
 Tally live(std::uint64_t seed, const Arguments& arguments) {
-  Cluster cluster = cluster_of(seed);
+  RandomRun cluster = cluster_of(seed);
   configure(cluster.site, arguments);
   const ClusterEnd end = run(cluster);
   Tally tally = judge(cluster, end, arguments.single);

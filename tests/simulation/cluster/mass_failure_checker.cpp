@@ -4,7 +4,7 @@
 
 namespace cierzo::simulation {
 
-void BrakeWatch::loses_power(Time now, HostIndex host, const SimulatedProvider& hypervisor) {
+void BrakeWatch::loses_power(Time now, HostIndex host, const FakeProvider& hypervisor) {
   if (!hosts_[host].away_since) hosts_[host].away_since = now;
   // What ended with an earlier boot may be known to be gone. (seed 24817)
   std::erase_if(ran_on_, [&](const auto& ran) { return ran.second == host; });

@@ -22,7 +22,7 @@ class BrakeWatch {
   BrakeWatch(std::size_t hosts, Duration known_after, Fail fail)
       : known_after_(known_after), fail_(std::move(fail)), hosts_(hosts) {}
 
-  void loses_power(Time now, HostIndex host, const SimulatedProvider& hypervisor);
+  void loses_power(Time now, HostIndex host, const FakeProvider& hypervisor);
   void boots(HostIndex host) { hosts_[host] = {}; }
   // It may be held: then it counts neither way.
   void is_stopped(HostIndex host) { hosts_[host].excused = true; }

@@ -37,7 +37,7 @@ void Operator::confirm_lost() {
           const auto leads = site_.leader();
           const bool member = leads && site_.agent(*leads)->node().members().is_member(HostId{id});
           if (!member || site_.is_up(HostId{id})) continue;
-          request.hosts.push_back(name_of(HostId{id}));
+          request.hosts.push_back(node_name(HostId{id}));
         }
         return site_.request(at, "POST", "/v1/confirm-lost", api::to_json(request));
       },
@@ -73,7 +73,7 @@ bool Operator::change(const api::HostChange& change, Duration limit) {
 void Operator::set_vote(HostId host, bool votes) {
   api::HostChange wanted;
   wanted.action = "set";
-  wanted.name = name_of(host);
+  wanted.name = node_name(host);
   wanted.voter = votes ? "yes" : "no";
   (void)change(wanted, change_limit);
 }
@@ -82,7 +82,7 @@ void Operator::set_vote(HostId host, bool votes) {
 void Operator::make_witness(HostId host) {
   api::HostChange wanted;
   wanted.action = "set";
-  wanted.name = name_of(host);
+  wanted.name = node_name(host);
   wanted.witness = true;
   (void)ask(
       [&](HostId at) {
@@ -104,7 +104,7 @@ void Operator::add(HostId spare) {
   site_.befall(fault::Boot{spare});
   api::HostChange wanted;
   wanted.action = "add";
-  wanted.name = wanted.address = name_of(spare);
+  wanted.name = wanted.address = node_name(spare);
   wanted.id = spare.value;
   wanted.key = site_.key(spare);
   (void)change(wanted, change_limit);
@@ -112,7 +112,7 @@ void Operator::add(HostId spare) {
 
 void Operator::drain(HostId host, bool drained) {
   drained_[host] = drained;
-  const api::DrainRequest wanted{name_of(host), !drained, false, false};
+  const api::DrainRequest wanted{node_name(host), !drained, false, false};
   (void)ask(
       [&](HostId at) { return site_.request(at, "POST", "/v1/hosts/drain", api::to_json(wanted)); },
       change_limit);
@@ -140,7 +140,7 @@ std::string Operator::could_leave() const {
   const Leader* leader = leads ? site_.agent(*leads)->leader() : nullptr;
   if (leader == nullptr) return "nobody leads";
   std::string names;
-  for (const Leaving& one : plan(leader->world()).leaving) {
+  for (const Leaving& one : plan(leader->cluster()).leaving) {
     if (one.way != Leaving::Way::stays) names += one.instance.value + " (" + one.reason + ") ";
   }
   return names;
@@ -164,7 +164,7 @@ void Operator::abandon_destroyed_disks() {
   const auto leads = site_.leader();
   const Leader* leader = leads ? site_.agent(*leads)->leader() : nullptr;
   if (leader == nullptr) return;
-  for (const Blocked& blocked : plan(leader->world()).blocked) {
+  for (const Blocked& blocked : plan(leader->cluster()).blocked) {
     const auto says = [&](const char* text) {
       return blocked.reason.find(text) != std::string::npos;
     };
@@ -186,7 +186,7 @@ bool Operator::finish() {
 bool Operator::give_up(const Gone& gone, Duration limit) {
   api::HostChange wanted;
   wanted.action = gone.replaced ? "replace" : "remove";
-  wanted.name = name_of(gone.host);
+  wanted.name = node_name(gone.host);
   if (gone.replaced) wanted.key = site_.key(gone.host);
   wanted.force = true;
   (void)ask(

@@ -15,11 +15,11 @@ namespace cierzo::simulation {
 
 class Operator {
  public:
-  explicit Operator(Site& site) : site_(site) {}
+  explicit Operator(Simulator& site) : site_(site) {}
 
   // Asks any host, again and again for so long. The first answer that is no "try again": 200, 404
   // (removed by a try before), or a refusal. None: nobody would.
-  using Ask = std::function<Site::Reply(HostId)>;
+  using Ask = std::function<Simulator::Reply(HostId)>;
   std::optional<api::ApiResponse> ask(const Ask& how, Duration limit);
 
   // Of every host that is down. A refusal is an answer: one may not be known to be away yet.
@@ -56,7 +56,7 @@ class Operator {
   bool change(const api::HostChange& change, Duration limit);
   [[nodiscard]] bool is_so(const api::HostChange& change) const;
 
-  Site& site_;
+  Simulator& site_;
   std::string refusal_;
   std::map<HostId, bool> drained_;
   std::vector<Gone> open_;  // That the site does not know yet.

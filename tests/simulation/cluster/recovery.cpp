@@ -83,7 +83,7 @@ class RecoveryRun {
   // On that one only, until it says that it is done, or has another site.
   void recover() {
     api::RecoverRequest request;
-    for (const LostVoter& lost : recovery_.lost) request.lost.push_back(name_of(lost.host));
+    for (const LostVoter& lost : recovery_.lost) request.lost.push_back(node_name(lost.host));
     const std::string former = site_of(recovery_.keeper);
     const Time give_up = site_.now() + recover_limit;
     std::string said = "no answer";
@@ -128,13 +128,13 @@ class RecoveryRun {
     const std::string site = site_of(recovery_.keeper);
     for (std::uint32_t id = 1; id <= site_.hosts(); ++id) {
       if (site_.is_up(HostId{id}) && site_of(HostId{id}) != site)
-        fail(name_of(HostId{id}) + " is not of the recovered site");
+        fail(node_name(HostId{id}) + " is not of the recovered site");
     }
   }
 
   const Recovery& recovery_;
   RecoveryEnd end_;
-  Site site_;
+  Simulator site_;
   Operator operator_;
   Time healed_{};
 };
@@ -177,7 +177,7 @@ Recovery recovery_of(std::uint64_t seed) {
   };
   Recovery recovery;
   recovery.seed = recovery.site.seed = seed;
-  SiteOptions& site = recovery.site;
+  ClusterOptions& site = recovery.site;
   site.guard_or_agent = true;
   site.hosts = pick(2, 7);
   site.voters = pick(2, std::min(site.hosts, 5U));
@@ -195,8 +195,7 @@ Recovery recovery_of(std::uint64_t seed) {
   std::vector<HostId> voters;
   for (std::uint32_t id = 1; id <= site.voters; ++id) voters.push_back(HostId{id});
   for (std::size_t i = voters.size(); i > 1; --i) std::swap(voters[i - 1], voters[random.below(i)]);
-  const unsigned fewest =
-      site.voters - static_cast<unsigned>(election::majority_of(site.voters)) + 1;
+  const unsigned fewest = site.voters - static_cast<unsigned>(election::quorum_of(site.voters)) + 1;
   for (unsigned left = pick(fewest, site.voters - 1); left > 0; --left) {
     recovery.lost.push_back({voters.back(), static_cast<LostVoter::Back>(random.below(3))});
     voters.pop_back();
@@ -216,9 +215,9 @@ std::string to_string(const Recovery& recovery) {
   std::string text = "seed " + std::to_string(recovery.seed) + ": " +
                      std::to_string(recovery.site.hosts) + " hosts, " +
                      std::to_string(recovery.site.voters) + " voters, recovered on " +
-                     name_of(recovery.keeper);
+                     node_name(recovery.keeper);
   for (const LostVoter& lost : recovery.lost) {
-    text += "\n  lost: " + name_of(lost.host) + ", " + backs[static_cast<std::size_t>(lost.back)];
+    text += "\n  lost: " + node_name(lost.host) + ", " + backs[static_cast<std::size_t>(lost.back)];
   }
   for (const PlannedFault& planned : recovery.faults) {
     const auto ms = std::chrono::duration_cast<std::chrono::milliseconds>(planned.after).count();

@@ -23,7 +23,7 @@ struct LostVoter {
 
 struct Recovery {
   std::uint64_t seed = 1;
-  SiteOptions site;
+  ClusterOptions site;
   Declared old;   // Runs from the beginning.
   Declared late;  // Declared `late_by` before the loss: the voter that is left may not know it.
   Duration late_by{};

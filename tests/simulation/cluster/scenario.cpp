@@ -148,7 +148,7 @@ class ScenarioRun {
   }
 
   const Story& story_;
-  Site site_;
+  Simulator site_;
   std::set<InstanceName> running_, stopped_;
   StoryEnd end_;
 };

@@ -15,7 +15,7 @@ enum class Doing { starting, stopping, removing, growing, replacing, mending, co
 
 struct Story {
   std::uint64_t seed = 1;
-  SiteOptions site;
+  ClusterOptions site;
   Doing doing = Doing::starting;
   std::vector<PlannedFault> faults;  // From the moment at which it begins to do that.
 };

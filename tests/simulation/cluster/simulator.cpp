@@ -21,7 +21,7 @@ constexpr Duration write_every = 500ms;
 constexpr Duration check_reasons_every = 10s;
 // Before one of the hosts that lost power at once is lost, every leader knows that the others are
 // suspect: unless what they said is late.
-Duration surely_away_after(const SiteOptions& options) {
+Duration surely_away_after(const ClusterOptions& options) {
   const bool late = options.straggling > 0 || options.duplication > 0;
   return options.timing.permit / 2 + (late ? options.straggle_max : Duration::zero());
 }
@@ -30,7 +30,7 @@ Duration surely_away_after(const SiteOptions& options) {
 constexpr double commands_again = 10;
 
 // Rule 16 switched off: a permit lets run on what the end of the last one stopped.
-void let_run_on(SimulatedGuard& guard, const SimulatedProvider& hypervisor) {
+void let_run_on(SimulatedGuard& guard, const FakeProvider& hypervisor) {
   for (const auto& [name, copy] : hypervisor.domains()) {
     const guard::Generation stopped = guard.stopped_under(name);
     if (stopped != 0) (void)guard.go_on(name, stopped);
@@ -38,7 +38,7 @@ void let_run_on(SimulatedGuard& guard, const SimulatedProvider& hypervisor) {
 }
 
 // Rule 24 switched off: what has arrived is let run by itself, as other managers have it.
-void let_arrivals_run(SimulatedProvider& hypervisor) {
+void let_arrivals_run(FakeProvider& hypervisor) {
   for (const auto& [name, copy] : hypervisor.domains()) {
     if (copy.arrival == Arrival::whole && !copy.runs) (void)hypervisor.run(name, copy.incarnation);
   }
@@ -52,7 +52,7 @@ Duration cpu_now() {
 
 }  // namespace
 
-Site::Site(SiteOptions options)
+Simulator::Simulator(ClusterOptions options)
     : random(options.seed),
       options_(std::move(options)),
       ways_([this](HostId from, HostId to) {
@@ -80,7 +80,7 @@ Site::Site(SiteOptions options)
     host->name = "node" + std::to_string(id);
     host->machine.sync = options_.sync;
     if (options_.skewed_clocks) host->machine.clock.ppm = random.chance(0.5) ? 4950 : -4950;
-    host->hypervisor = std::make_unique<SimulatedProvider>(
+    host->hypervisor = std::make_unique<FakeProvider>(
         options_.hypervisor,
         [this, &machine = host->machine] { return machine.vm_time(timeline_.now()); });
     // Bounded on the host's own clock. (rule 14)
@@ -98,11 +98,11 @@ Site::Site(SiteOptions options)
 }
 
 // Agents go first: they stand on everything else.
-Site::~Site() {
+Simulator::~Simulator() {
   for (const auto& host : hosts_) kill_agent(*host);
 }
 
-Config Site::config(const Host& host) const {
+Config Simulator::config(const Host& host) const {
   Config made;
   made.self = host.id;
   made.name = host.name;
@@ -124,13 +124,13 @@ Config Site::config(const Host& host) const {
 }
 
 // Forty characters, as keys have.
-std::string Site::key(HostId host, unsigned machine) {
+std::string Simulator::key(HostId host, unsigned machine) {
   std::string text = "host-" + std::to_string(host.value) + "-machine-" + std::to_string(machine);
   text.resize(40, 'x');
   return text;
 }
 
-std::vector<unsigned> Site::machines_of(const election::Members& members) const {
+std::vector<unsigned> Simulator::vms_of(const election::Members& members) const {
   std::vector<unsigned> known;
   for (const auto& host : hosts_) {
     unsigned machine = members.is_member(host->id) ? host->machines : 0;
@@ -142,7 +142,7 @@ std::vector<unsigned> Site::machines_of(const election::Members& members) const 
 
 // ---- Time
 
-void Site::step() {
+void Simulator::step() {
   const HostIndex host = *timeline_.next(Time::max());
   const Duration began = options_.measure_cpu ? cpu_now() : Duration{};
   timeline_.step();
@@ -150,17 +150,17 @@ void Site::step() {
   look(*hosts_[host]);
 }
 
-void Site::look(Host& host) {
+void Simulator::look(Host& host) {
   tell(host);
   if (has(options_.mutations, election::Mutation::rule_16))
     let_run_on(*host.guard, *host.hypervisor);
   if (!options_.arrivals_wait) let_arrivals_run(*host.hypervisor);
-  SiteChecker::Sight sight;
+  ClusterChecker::Sight sight;
   sight.host = host.index;
   sight.hypervisor = host.hypervisor.get();
   if (host.agent) {
     const election::Node& node = host.agent->node();
-    sight.authority_until = node.authority_until();
+    sight.leader_lease_until = node.leader_lease_until();
     sight.site = &node.record().site;
     const Time clock = host.machine.clock.read(now());
     promises_.permit(now(), host.index, now() + (node.deadline() - clock));
@@ -177,7 +177,7 @@ void Site::look(Host& host) {
   }
 }
 
-void Site::check_reasons(const Leader& leader) {
+void Simulator::check_reasons(const Leader& leader) {
   if (now() - reasons_checked_ < check_reasons_every) return;
   reasons_checked_ = now();
   std::map<ResourceName, int> found;
@@ -191,7 +191,7 @@ void Site::check_reasons(const Leader& leader) {
 }
 
 // True when every catalog that may become the leader's has the instance's data on that host.
-bool Site::is_recorded(const InstanceName& name, HostId host) const {
+bool Simulator::is_recorded(const InstanceName& name, HostId host) const {
   const auto leads = leader();
   const Leader* leading = leads ? agent(*leads)->leader() : nullptr;
   if (leading == nullptr) return false;
@@ -200,7 +200,7 @@ bool Site::is_recorded(const InstanceName& name, HostId host) const {
   return record != records.end() && record->second.host == host && !record->second.abandoned;
 }
 
-void Site::tell(Host& host) {
+void Simulator::tell(Host& host) {
   const bool heard = options_.on_event || options_.trace;
   if (!heard || !host.agent || host.agent->events().last() == host.told) return;
   for (const api::EventRow& event : host.agent->events().own(host.told)) {
@@ -210,13 +210,13 @@ void Site::tell(Host& host) {
   host.told = host.agent->events().last();
 }
 
-void Site::run_for(Duration length) {
+void Simulator::run_for(Duration length) {
   const Time end = now() + length;
   while (timeline_.next(end)) step();
   timeline_.skip_to(end);
 }
 
-bool Site::run_until(const std::function<bool()>& condition, Duration limit) {
+bool Simulator::run_until(const std::function<bool()>& condition, Duration limit) {
   const Time end = now() + limit;
   while (!condition()) {
     if (now() >= end) return false;
@@ -227,12 +227,12 @@ bool Site::run_until(const std::function<bool()>& condition, Duration limit) {
 
 // ---- Network
 
-bool Site::send(Host& from, HostId to, const PeerMessage& message) {
+bool Simulator::send(Host& from, HostId to, const PeerMessage& message) {
   if (to.value == 0 || to.value > hosts_.size()) return false;
   ++from.traffic.sent;
   if (options_.on_message) options_.on_message(from.id, to, message);
   // History is for people: no luck is spent on it, or every story would change with a word in it.
-  if (std::holds_alternative<Told>(message)) {
+  if (std::holds_alternative<ReplicatedEvents>(message)) {
     if (!cut_.contains({from.id, to})) deliver(from.id, to, message, options_.network.max);
     return true;
   }
@@ -258,7 +258,7 @@ bool Site::send(Host& from, HostId to, const PeerMessage& message) {
   return true;
 }
 
-void Site::deliver(HostId from, HostId to, const PeerMessage& message, Duration delay) {
+void Simulator::deliver(HostId from, HostId to, const PeerMessage& message, Duration delay) {
   Host& receiver = host_of(to);
   timeline_.at(now() + delay, receiver.index,
                [this, &receiver, from, machine = host_of(from).machines,
@@ -288,8 +288,8 @@ void Site::deliver(HostId from, HostId to, const PeerMessage& message, Duration 
 
 // ---- Requests
 
-Site::Reply Site::request(HostId at, const std::string& method, const std::string& target,
-                          const std::string& body) {
+Simulator::Reply Simulator::request(HostId at, const std::string& method, const std::string& target,
+                                    const std::string& body) {
   auto reply = std::make_shared<std::optional<api::ApiResponse>>();
   Host& host = host_of(at);
   if (!host.agent) return reply;
@@ -328,7 +328,7 @@ Site::Reply Site::request(HostId at, const std::string& method, const std::strin
 }
 
 // Whether it is stored or not: it may be.
-void Site::note_confirmed(const std::vector<std::string>& names) {
+void Simulator::note_confirmed(const std::vector<std::string>& names) {
   for (const std::string& name : names) {
     for (const auto& host : hosts_) {
       if (host->name == name && !host->up) brake_watch_.confirmed(host->index);
@@ -337,7 +337,7 @@ void Site::note_confirmed(const std::vector<std::string>& names) {
 }
 
 // Disks of what is not declared any more may go; what is declared again starts anew.
-void Site::declare(const std::string& resource, const std::set<InstanceName>& instances) {
+void Simulator::declare(const std::string& resource, const std::set<InstanceName>& instances) {
   std::set<InstanceName> gone = std::exchange(declared_[resource], instances);
   for (const InstanceName& name : instances) gone.erase(name);
   ever_declared_[resource].insert(instances.begin(), instances.end());
@@ -347,7 +347,8 @@ void Site::declare(const std::string& resource, const std::set<InstanceName>& in
   brake_watch_.undeclared(gone);
 }
 
-Site::Reply Site::scale(HostId at, const std::string& resource, const api::ScaleRequest& wanted) {
+Simulator::Reply Simulator::scale(HostId at, const std::string& resource,
+                                  const api::ScaleRequest& wanted) {
   std::set<InstanceName> names = declared_[resource];
   for (const auto& [role, number] : wanted.roles) {
     const std::string prefix = resource + "-" + role + "-";
@@ -361,7 +362,7 @@ Site::Reply Site::scale(HostId at, const std::string& resource, const api::Scale
   return request(at, "POST", "/v1/resources/" + resource + "/scale", api::to_json(wanted));
 }
 
-Site::Reply Site::apply(HostId at, const std::string& manifest, const std::string& to) {
+Simulator::Reply Simulator::apply(HostId at, const std::string& manifest, const std::string& to) {
   const Applied& asked = applied(manifest);
   if (to == "/v1/apply") {
     for (const auto& [resource, names] : asked.declared) declare(resource, names);
@@ -373,18 +374,18 @@ Site::Reply Site::apply(HostId at, const std::string& manifest, const std::strin
 
 // ---- Looking
 
-std::optional<HostId> Site::leader() const {
+std::optional<HostId> Simulator::leader() const {
   for (const auto& host : hosts_) {
     if (host->agent && host->agent->node().ready(host->machine.clock.read(now()))) return host->id;
   }
   return std::nullopt;
 }
 
-std::string Site::open_plan() const {
+std::string Simulator::open_plan() const {
   const auto leads = leader();
   const Leader* leader = leads ? agent(*leads)->leader() : nullptr;
   if (leader == nullptr) return "nobody leads";
-  const Plan open = plan(leader->world());
+  const Plan open = plan(leader->cluster());
   std::string text;
   for (const Action& action : open.actions) {
     text += to_string(action, hosts_[action.on.value - 1]->name) + "; ";
@@ -395,8 +396,8 @@ std::string Site::open_plan() const {
   return text;
 }
 
-std::string Site::difference(const std::set<InstanceName>& running,
-                             const std::set<InstanceName>& stopped) const {
+std::string Simulator::difference(const std::set<InstanceName>& running,
+                                  const std::set<InstanceName>& stopped) const {
   std::map<InstanceName, std::vector<HostIndex>> copies, disks;
   std::set<InstanceName> shared;  // Those that have no disk on a host.
   std::string text;

@@ -32,9 +32,9 @@ namespace cierzo::simulation {
 inline constexpr Duration lead_limit = std::chrono::seconds(20);
 inline constexpr Duration converge_limit = std::chrono::minutes(11);  // Two backoffs of 5 minutes.
 
-inline std::string name_of(HostId host) { return "node" + std::to_string(host.value); }
+inline std::string node_name(HostId host) { return "node" + std::to_string(host.value); }
 
-struct SiteOptions {
+struct ClusterOptions {
   std::uint64_t seed = 1;
   unsigned hosts = 3;
   unsigned voters = 3;  // The first ones.
@@ -51,7 +51,7 @@ struct SiteOptions {
   double straggling = 0;   // Share that takes up to straggle_max.
   Duration straggle_max = std::chrono::seconds(3);
   bool skewed_clocks = true;  // Rates at both ends of what `drift` allows.
-  SimulatedConfig hypervisor{};
+  FakeConfig hypervisor{};
   // Hosts whose power can be cut by a fence program, and of those the ones where it fails.
   std::set<HostId> fences{}, fences_failing{};
   Latency guard{std::chrono::microseconds(10), {}};  // How late it looks; max 0: guard_delay.
@@ -70,12 +70,12 @@ struct SiteOptions {
   bool arrivals_wait = true;  // No: rule 24 is switched off, and what arrives runs at once.
 };
 
-class Site {
+class Simulator {
  public:
-  explicit Site(SiteOptions options);
-  ~Site();
-  Site(const Site&) = delete;
-  Site& operator=(const Site&) = delete;
+  explicit Simulator(ClusterOptions options);
+  ~Simulator();
+  Simulator(const Simulator&) = delete;
+  Simulator& operator=(const Simulator&) = delete;
 
   // ---- Time
   [[nodiscard]] Time now() const { return timeline_.now(); }
@@ -106,15 +106,15 @@ class Site {
   // What an administrator reads at the machine that has this id now.
   [[nodiscard]] std::string key(HostId host) const { return key(host, host_of(host).machines); }
   [[nodiscard]] bool is_up(HostId host) const { return host_of(host).up; }
-  [[nodiscard]] const SimulatedProvider& hypervisor(HostId host) const {
+  [[nodiscard]] const FakeProvider& hypervisor(HostId host) const {
     return *host_of(host).hypervisor;
   }
   // For what befalls its guests.
-  [[nodiscard]] SimulatedProvider& provider(HostId host) { return *host_of(host).hypervisor; }
+  [[nodiscard]] FakeProvider& provider(HostId host) { return *host_of(host).hypervisor; }
   // For what an agent that has gone wrong tells it.
   [[nodiscard]] SimulatedGuard& guard(HostId host) { return *host_of(host).guard; }
   [[nodiscard]] const Agent* agent(HostId host) const { return host_of(host).agent.get(); }
-  [[nodiscard]] SiteChecker& checker() { return checker_; }
+  [[nodiscard]] ClusterChecker& checker() { return checker_; }
   [[nodiscard]] Promises& promises() { return promises_; }
   [[nodiscard]] DataChecker& data() { return data_; }
   struct Traffic {
@@ -149,13 +149,13 @@ class Site {
     std::uint64_t told = 0;     // Of its agent's events.
     std::uint64_t changes = 0;  // Of its hypervisor, when it was looked at.
     Time written{};             // When its applications last wrote.
-    std::unique_ptr<SimulatedProvider> hypervisor;
+    std::unique_ptr<FakeProvider> hypervisor;
     std::unique_ptr<SimulatedGuard> guard;
     // One run of its agent:
     std::shared_ptr<Process> process;
     std::unique_ptr<HostExecutor> executor;
     std::unique_ptr<SimulatedStore> store;
-    std::unique_ptr<Passage> passage;
+    std::unique_ptr<MigrationTunnel> passage;
     std::unique_ptr<Agent> agent;
   };
 
@@ -183,15 +183,15 @@ class Site {
   void lose_disks(Host& host);
   void keep_one(Host& host);
   static std::string key(HostId host, unsigned machine);
-  [[nodiscard]] std::vector<unsigned> machines_of(const election::Members& members) const;
+  [[nodiscard]] std::vector<unsigned> vms_of(const election::Members& members) const;
   void tell(Host& host);
 
-  SiteOptions options_;
+  ClusterOptions options_;
   Timeline timeline_;
   std::vector<std::unique_ptr<Host>> hosts_;
   std::set<std::pair<HostId, HostId>> cut_;
   Ways ways_;
-  SiteChecker checker_;
+  ClusterChecker checker_;
   Promises promises_;
   BrakeWatch brake_watch_;
   DataChecker data_;

@@ -7,12 +7,12 @@
 
 namespace cierzo::simulation {
 
-void Site::trace(const std::string& line) const {
+void Simulator::trace(const std::string& line) const {
   if (!options_.trace) return;
   std::fprintf(stderr, "%9.3f s  %s\n", std::chrono::duration<double>(now()).count(), line.c_str());
 }
 
-void Site::boot(Host& host) {
+void Simulator::boot(Host& host) {
   if (host.scrapped || std::exchange(host.up, true)) return;
   host.boot = "boot-" + host.name + "-" + std::to_string(++host.boots);
   host.machine.clock.booted = now();
@@ -22,7 +22,7 @@ void Site::boot(Host& host) {
   start_agent(host);
 }
 
-void Site::power_cut(Host& host) {
+void Simulator::power_cut(Host& host) {
   checker_.fault_ends_all(host.index);
   if (host.up) brake_watch_.loses_power(now(), host.index, *host.hypervisor);
   kill_agent(host);
@@ -35,7 +35,7 @@ void Site::power_cut(Host& host) {
 }
 
 // As a management controller does it: whatever state the host is in.
-FenceEnd Site::fence(const FenceDevice& device) {
+FenceEnd Simulator::fence(const FenceDevice& device) {
   for (const auto& host : hosts_) {
     if (host->name != device.options.at("plug")) continue;
     if (options_.fences_failing.contains(host->id)) return {false, "no route to its controller"};
@@ -45,7 +45,7 @@ FenceEnd Site::fence(const FenceDevice& device) {
   return {false, "no such plug"};
 }
 
-void Site::lose_disks(Host& host) {
+void Simulator::lose_disks(Host& host) {
   // A host that is destroyed before a leader has seen a VM run there leaves no trace of its data.
   for (const InstanceName& name : data_.destroy_disks(host.index)) {
     if (!is_recorded(name, host.id)) data_.excuse(name);
@@ -58,7 +58,7 @@ void Site::lose_disks(Host& host) {
   host.hypervisor->lose_disks();
 }
 
-void Site::start_agent(Host& host) {
+void Simulator::start_agent(Host& host) {
   if (host.agent || !host.up || host.machine.frozen || host.machine.disk_full) return;
   host.told = 0;
   host.process = std::make_shared<Process>();
@@ -87,7 +87,7 @@ void Site::start_agent(Host& host) {
       end,
       options_.mutations};
   seams.members = [this, &host](const election::Members& members) {
-    host.let_in = machines_of(members);
+    host.let_in = vms_of(members);
   };
   if (options_.migrates) {
     host.passage = ways_.passage(host.id);
@@ -105,13 +105,13 @@ void Site::start_agent(Host& host) {
   look(host);
 }
 
-// Before the host's agent is gone. (SiteOptions::guard_or_agent)
-void Site::keep_one(Host& host) {
+// Before the host's agent is gone. (ClusterOptions::guard_or_agent)
+void Simulator::keep_one(Host& host) {
   const bool may = options_.guard_or_agent && host.up && !host.machine.frozen;
   if (may && !host.guard->alive(Time{})) host.guard->start();
 }
 
-void Site::kill_agent(Host& host) {
+void Simulator::kill_agent(Host& host) {
   if (!host.agent) return;
   host.process->alive = false;
   host.process->ended = now();
@@ -126,7 +126,7 @@ void Site::kill_agent(Host& host) {
 }
 
 // A killed process' connections are closed by its host; of a host without power nothing comes.
-void Site::break_connections(HostId with) {
+void Simulator::break_connections(HostId with) {
   for (const auto& host : hosts_) {
     if (host->id == with || !host->agent || cut_.contains({with, host->id})) continue;
     const Duration delay = random.between(options_.network.min, options_.network.max);
@@ -135,16 +135,16 @@ void Site::break_connections(HostId with) {
   }
 }
 
-void Site::freeze(Host& host) {
+void Simulator::freeze(Host& host) {
   if (host.agent) host.process->frozen = true;
 }
 
-void Site::thaw(Host& host) {
+void Simulator::thaw(Host& host) {
   if (!host.agent || host.machine.frozen || !std::exchange(host.process->frozen, false)) return;
   for (auto& then : std::exchange(host.process->waiting, {})) host.executor->post(std::move(then));
 }
 
-void Site::freeze_host(Host& host) {
+void Simulator::freeze_host(Host& host) {
   if (!host.up || std::exchange(host.machine.frozen, true)) return;
   checker_.fault_ends_all(host.index);  // Others may replace what stands still.
   host.machine.frozen_since = now();
@@ -152,7 +152,7 @@ void Site::freeze_host(Host& host) {
   freeze(host);
 }
 
-void Site::thaw_host(Host& host) {
+void Simulator::thaw_host(Host& host) {
   if (!std::exchange(host.machine.frozen, false)) return;
   host.machine.frozen_in_all += now() - host.machine.frozen_since;
   // Its VMs may run for an instant before its guard does. (S2)
@@ -166,7 +166,7 @@ void Site::thaw_host(Host& host) {
   }
 }
 
-void Site::plan_fault(const PlannedFault& fault) {
+void Simulator::plan_fault(const PlannedFault& fault) {
   timeline_.at(now() + fault.after, 0, [this, it = fault.fault] { befall(it); });
 }
 
@@ -187,7 +187,7 @@ HostId* host_in(Fault& fault) {
 
 }  // namespace
 
-void Site::befall(const Fault& ordered) {
+void Simulator::befall(const Fault& ordered) {
   Fault fault = ordered;
   if (HostId* const named = host_in(fault); named != nullptr && *named == whoever_leads) {
     const auto leads = leader();
@@ -196,7 +196,7 @@ void Site::befall(const Fault& ordered) {
   }
   trace("-- " + to_string(fault));
   struct Happen {
-    Site& site;
+    Simulator& site;
     void operator()(const fault::KillAgent& it) const {
       site.keep_one(site.host_of(it.host));
       site.kill_agent(site.host_of(it.host));
@@ -308,7 +308,7 @@ void Site::befall(const Fault& ordered) {
   if (const HostId* const named = host_in(fault)) look(host_of(*named));
 }
 
-void Site::heal() {
+void Simulator::heal() {
   trace("-- healed");
   cut_.clear();
   options_.loss = options_.duplication = options_.straggling = 0;

@@ -5,7 +5,7 @@
 
 namespace cierzo::simulation {
 
-class Ways::End : public Passage {
+class Ways::End : public MigrationTunnel {
  public:
   End(Ways& ways, HostId host) : ways_(ways), host_(host) {}
 
@@ -50,6 +50,8 @@ void Ways::lose(HostId host) {
   std::erase_if(admitted_, [&](const auto& one) { return std::get<0>(one) == host; });
 }
 
-std::unique_ptr<Passage> Ways::passage(HostId of) { return std::make_unique<End>(*this, of); }
+std::unique_ptr<MigrationTunnel> Ways::passage(HostId of) {
+  return std::make_unique<End>(*this, of);
+}
 
 }  // namespace cierzo::simulation

@@ -73,11 +73,11 @@ struct DescribeFact {
     if (!f.leader) return "knows no leader";
     return "follows " + name(f.leader->owner) + " in " + text(*f.leader);
   }
-  std::string operator()(const AuthorityBegan& f) const {
+  std::string operator()(const LeaderLeaseBegan& f) const {
     return "has authority in " + text(f.term);
   }
   std::string operator()(const LeadershipReady& f) const { return "leads in " + text(f.term); }
-  std::string operator()(const AuthorityEnded& f) const {
+  std::string operator()(const LeaderLeaseEnded& f) const {
     return "stepped down from " + text(f.term);
   }
   std::string operator()(const CatalogCommitted&) const { return ""; }
@@ -110,12 +110,12 @@ struct DescribeFact {
     for (const HostId id : f.members.before()) line += " " + std::to_string(id.value);
     return line;
   }
-  std::string operator()(const SiteFounded&) const { return "starts the site"; }
+  std::string operator()(const ClusterFounded&) const { return "starts the site"; }
   std::string operator()(const StateJoined&) const { return "got its state"; }
-  std::string operator()(const SiteRecovered& f) const {
+  std::string operator()(const ClusterRecovered& f) const {
     return f.here ? "recovers the site" : "joins the recovered site";
   }
-  std::string operator()(const RivalSite& f) const {
+  std::string operator()(const RivalCluster& f) const {
     return "hears that " + name(f.by) + " has made another site";
   }
 };

@@ -8,7 +8,7 @@ namespace {
 
 // After a restart of all, host 1 is accepted by host 3; then host 2's Coordinator reaches host 3.
 Failures two_candidates(const Mutations& mutations) {
-  Site site(mutations, 3);
+  DirectedCluster site(mutations, 3);
   for (const HostId id : {n1, n2, n3}) site.world.kill_agent(id);
   site.world.cut_both(n1, n2);
   site.world.run_for(1s);
@@ -19,7 +19,7 @@ Failures two_candidates(const Mutations& mutations) {
 
 // A heartbeat of the leader lands at host 2 after it has begun to ask, before it has its majority.
 Failures heartbeat_lands_in_the_round(const Mutations& mutations) {
-  Site site(mutations, 5);
+  DirectedCluster site(mutations, 5);
   site.heartbeat_time(n1);
   site.world.cut(n1, n2);
   site.world.cut(n1, n3);
@@ -33,7 +33,7 @@ Failures heartbeat_lands_in_the_round(const Mutations& mutations) {
 
 // Host 2 missed a write that hosts 1 and 3 have; then it leads with host 3.
 Failures next_leader_missed_a_write(const Mutations& mutations) {
-  Site site(mutations, 3);
+  DirectedCluster site(mutations, 3);
   site.world.isolate(n2);
   site.world.write(n1, "k");
   site.world.run_for(100ms);
@@ -45,7 +45,7 @@ Failures next_leader_missed_a_write(const Mutations& mutations) {
 
 // Host 2, on whose grant host 1's authority rests, restarts within 5 ms and is asked by host 3.
 Failures voter_restarts_within_a_lease(const Mutations& mutations) {
-  Site site(mutations, 3);
+  DirectedCluster site(mutations, 3);
   site.world.cut_both(n1, n3);
   site.world.run_for(1s);
   site.world.kill_agent(n2);
@@ -57,7 +57,7 @@ Failures voter_restarts_within_a_lease(const Mutations& mutations) {
 
 // A Release of host 1's first term arrives when it leads a later one.
 Failures old_release_arrives(const Mutations& mutations) {
-  Site site(mutations, 3);
+  DirectedCluster site(mutations, 3);
   const Term first = site.world.node(n1).term();
   const std::string name = site.world.node(n1).record().site;
   site.world.kill_agent(n1);
@@ -81,7 +81,7 @@ Failures old_release_arrives(const Mutations& mutations) {
 // The leader's agent restarts and releases; its host falls silent with its VM's deadline in the
 // guard's page.
 Failures released_and_silent(const Mutations& mutations) {
-  Site site(mutations, 3);
+  DirectedCluster site(mutations, 3);
   site.heartbeat_time(n1);
   site.world.run_for(1ms);
   site.world.kill_agent(n1);
@@ -96,7 +96,7 @@ Failures released_and_silent(const Mutations& mutations) {
 // Host 1 leads, meets a higher promise and stands again; that fails, and host 2, which had
 // accepted, is let go by its Release while host 1's older authority rests on host 2's grant.
 Failures candidacy_of_a_leader_fails(const Mutations& mutations) {
-  Site site(mutations, 5);
+  DirectedCluster site(mutations, 5);
   const std::string name = site.world.node(n1).record().site;
   const Term first = site.world.node(n1).term();
   site.world.cut_both(n1, n4);
@@ -122,7 +122,7 @@ Failures candidacy_of_a_leader_fails(const Mutations& mutations) {
 // Host 2 hears host 1's heartbeats but never its Coordinator: it acknowledges as a host, grants
 // nothing, and stands itself when host 3's grant has ended.
 Failures acknowledged_but_not_granted(const Mutations& mutations) {
-  Site site(mutations, 3);
+  DirectedCluster site(mutations, 3);
   site.world.kill_agent(n1);
   site.await([&] { return site.leads(n2); }, 2s, "host 2 leads");
   site.world.start_agent(n1);
@@ -146,8 +146,8 @@ Failures acknowledged_but_not_granted(const Mutations& mutations) {
 // reaches it at 605; host 2's Coordinator reaches host 4 only after that grant too has ended, at
 // 1090.
 Failures store_below_the_promise(const Mutations& mutations) {
-  Site site(mutations, 5);
-  World& world = site.world;
+  DirectedCluster site(mutations, 5);
+  SimulatedNetwork& world = site.world;
   const Time zero = site.heartbeat_time(n1) + 200ms;
   const auto heartbeat_fate = [&](HostId to, Duration at) -> Fate {
     if (to == n2) return at < -50ms ? Fate{false, 50ms} : Fate{true, {}};
@@ -179,7 +179,7 @@ Failures store_below_the_promise(const Mutations& mutations) {
 
 // Host 2 missed one write, gets the next, and leads.
 Failures store_does_not_follow(const Mutations& mutations) {
-  Site site(mutations, 3);
+  DirectedCluster site(mutations, 3);
   site.heartbeat_time(n1);
   site.world.isolate(n2);
   site.world.write(n1, "k");
@@ -194,7 +194,7 @@ Failures store_does_not_follow(const Mutations& mutations) {
 
 // Hosts 1 and 3 have a write; host 3 loses its disk, host 1 its power; host 2 never had it.
 Failures voter_loses_its_disk(const Mutations& mutations) {
-  Site site(mutations, 3);
+  DirectedCluster site(mutations, 3);
   site.world.isolate(n2);
   site.world.write(n1, "k");
   site.world.run_for(100ms);

@@ -20,9 +20,9 @@ inline Options calm(const Mutations& mutations, std::uint32_t voters, std::uint3
 }
 
 // Voters 1.. and then other hosts on a network that takes 0.2 ms; after 3 s host 1 leads.
-struct Site {
-  explicit Site(const Mutations& mutations, std::uint32_t voters, std::uint32_t others = 0,
-                double duplication = 0)
+struct DirectedCluster {
+  explicit DirectedCluster(const Mutations& mutations, std::uint32_t voters,
+                           std::uint32_t others = 0, double duplication = 0)
       : world([&] {
           Options options = calm(mutations, voters, others);
           options.duplication = duplication;
@@ -51,7 +51,7 @@ struct Site {
     return world.now();
   }
 
-  World world;
+  SimulatedNetwork world;
 };
 
 template <class Kind>

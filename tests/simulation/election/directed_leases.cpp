@@ -7,7 +7,7 @@ namespace cierzo::simulation {
 
 // A heartbeat with an old stamp is under way for 1.5 s, then host 4 hears nothing more.
 Failures heartbeat_is_late(const Mutations& mutations) {
-  Site site(mutations, 3, 1);
+  DirectedCluster site(mutations, 3, 1);
   site.heartbeat_time(n1);
   const Time first = site.world.now();
   site.world.meddle = [&site, first](HostId, HostId to, const Message& message) {
@@ -23,7 +23,7 @@ Failures heartbeat_is_late(const Mutations& mutations) {
 
 // A heartbeat that echoes the stamp of host 4's last boot arrives in the next one.
 Failures echo_of_another_boot(const Mutations& mutations) {
-  Site site(mutations, 3, 1);
+  DirectedCluster site(mutations, 3, 1);
   site.world.power_off(n4);
   site.world.boot(n4);
   site.world.run_for(2100ms);
@@ -43,7 +43,7 @@ Failures echo_of_another_boot(const Mutations& mutations) {
 
 // Host 4 is cut off: silent, with a valid permit.
 Failures host_falls_silent(const Mutations& mutations) {
-  Site site(mutations, 3, 1);
+  DirectedCluster site(mutations, 3, 1);
   site.world.isolate(n4);
   site.world.run_for(5s);
   return site.done();
@@ -51,7 +51,7 @@ Failures host_falls_silent(const Mutations& mutations) {
 
 // Host 4 is stopped cleanly: its VM runs on without a guard.
 Failures host_is_held(const Mutations& mutations) {
-  Site site(mutations, 3, 1);
+  DirectedCluster site(mutations, 3, 1);
   site.world.stop_cleanly(n4);
   site.await([&] { return !site.world.running(n4); }, 1s, "host 4 stopped");
   site.world.run_for(10s);
@@ -62,7 +62,7 @@ Failures host_is_held(const Mutations& mutations) {
 
 // The leader dies and host 4 falls silent at the same time, with a permit of the old leader.
 Failures permit_of_the_former_leader(const Mutations& mutations) {
-  Site site(mutations, 3, 1);
+  DirectedCluster site(mutations, 3, 1);
   site.heartbeat_time(n1);
   site.world.run_for(5ms);
   site.world.isolate(n4);
@@ -74,7 +74,7 @@ Failures permit_of_the_former_leader(const Mutations& mutations) {
 // Host 3 once promised to host 2, which was never heard to lead; host 1 leads on, gives host 2 a
 // full permit and releases; host 2 falls silent.
 Failures promised_but_not_heard(const Mutations& mutations) {
-  Site site(mutations, 5);
+  DirectedCluster site(mutations, 5);
   const std::string name = site.world.node(n1).record().site;
   const Term first = site.world.node(n1).term();
   const Term failed{first.counter + 1, n2};
@@ -111,22 +111,22 @@ Failures two_copies(const Mutations& mutations) {
 Failures heard_after_it_was_confirmed_lost(const Mutations& mutations) {
   const Timing timing = default_timing();
   const Term term{1, n1};
-  PermitLedger ledger;
+  HostLeaseLedger ledger;
   ledger.begin(n4, 1s);
   HostStatus status;
   status.id = n4;
   if (!ledger.hear(1s, 10, status)) return {"setup: not heard"};
-  const LostMark mark{false, term, 10, "boot", "state"};
+  const FencingRecord mark{false, term, 10, "boot", "state"};
   if (!ledger.hear(2s, 11, status)) return {"setup: not heard again"};
-  const Marks marks{term, false, encode(mark)};
-  if (ledger.status(n4, 60s, timing, marks, mutations).lost_mark)
+  const FencingRecords marks{term, false, encode(mark)};
+  if (ledger.status(n4, 60s, timing, marks, mutations).fencing_record)
     return {"S2: a host that lived on after it was confirmed lost counts as proven off"};
   return {};
 }
 
 // Every message arrives twice, commands too.
 Failures everything_twice(const Mutations& mutations) {
-  Site site(mutations, 3, 1, 1.0);
+  DirectedCluster site(mutations, 3, 1, 1.0);
   site.world.power_off(n4);
   site.world.boot(n4);
   site.world.run_for(3s);
@@ -135,7 +135,7 @@ Failures everything_twice(const Mutations& mutations) {
 
 // Host 4 loses its disk while a command for it is under way.
 Failures command_for_another_state(const Mutations& mutations) {
-  Site site(mutations, 3, 1);
+  DirectedCluster site(mutations, 3, 1);
   site.world.power_off(n4);
   bool first = true;
   site.world.meddle_command = [&first](HostId to, const VmCommand&) {
@@ -156,7 +156,7 @@ Failures command_for_another_state(const Mutations& mutations) {
 // Host 4 comes back in the same term after it was regarded as lost; a command from before arrives
 // then.
 Failures command_from_before_the_loss(const Mutations& mutations) {
-  Site site(mutations, 3, 1);
+  DirectedCluster site(mutations, 3, 1);
   site.world.power_off(n4);
   bool first = true;
   site.world.meddle_command = [&first](HostId to, const VmCommand&) {

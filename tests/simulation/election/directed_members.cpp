@@ -8,19 +8,19 @@ namespace cierzo::simulation {
 namespace {
 
 // Everybody whom host 1 knows, with these as voters.
-std::vector<Member> voting(Site& site, const std::set<HostId>& voters) {
+std::vector<Member> voting(DirectedCluster& site, const std::set<HostId>& voters) {
   std::vector<Member> members = site.world.node(n1).members().all();
   for (Member& member : members) member.voter = voters.count(member.id) > 0;
   return members;
 }
 
-void change(Site& site, const std::set<HostId>& voters) {
+void change(DirectedCluster& site, const std::set<HostId>& voters) {
   const std::uint64_t write = site.world.change_members(n1, voting(site, voters));
   site.await([&] { return site.world.is_acknowledged(write); }, 2s, "the members changed");
 }
 
 // They vote no more afterwards, but have the catalog and grant heartbeats.
-void let_in(Site& site, const std::set<HostId>& hosts) {
+void let_in(DirectedCluster& site, const std::set<HostId>& hosts) {
   for (const HostId host : hosts) {
     change(site, {n1, n2, n3, host});
     change(site, {n1, n2, n3});
@@ -28,7 +28,8 @@ void let_in(Site& site, const std::set<HostId>& hosts) {
   site.world.run_for(1s);
 }
 
-void cut_between(Site& site, const std::set<HostId>& these, const std::set<HostId>& those) {
+void cut_between(DirectedCluster& site, const std::set<HostId>& these,
+                 const std::set<HostId>& those) {
   for (const HostId a : these)
     for (const HostId b : those) site.world.cut_both(a, b);
 }
@@ -37,7 +38,7 @@ void cut_between(Site& site, const std::set<HostId>& these, const std::set<HostI
 
 // Host 1 is cut off with host 4, which it makes a voter in the place of host 3.
 Failures new_voter_on_the_leaders_side(const Mutations& mutations) {
-  Site site(mutations, 3, 1);
+  DirectedCluster site(mutations, 3, 1);
   let_in(site, {n4});
   site.heartbeat_time(n1);
   cut_between(site, {n1, n4}, {n2, n3});
@@ -50,7 +51,7 @@ Failures new_voter_on_the_leaders_side(const Mutations& mutations) {
 // The same with two such changes, one right after the other: the second no longer asks the voters
 // that the first has replaced.
 Failures next_change_before_the_first_is_committed(const Mutations& mutations) {
-  Site site(mutations, 3, 2);
+  DirectedCluster site(mutations, 3, 2);
   let_in(site, {n4, n5});
   site.heartbeat_time(n1);
   cut_between(site, {n1, n4, n5}, {n2, n3});
@@ -65,7 +66,7 @@ Failures next_change_before_the_first_is_committed(const Mutations& mutations) {
 // A change reached hosts 1 and 4 only, when host 1 lost its authority. It is elected again, with
 // host 2, which never gets what it stores; then host 2 is with host 3.
 Failures change_finished_by_a_new_leader(const Mutations& mutations) {
-  Site site(mutations, 3, 1);
+  DirectedCluster site(mutations, 3, 1);
   let_in(site, {n4});
   site.world.power_off(n3);
   site.heartbeat_time(n1);
@@ -77,7 +78,7 @@ Failures change_finished_by_a_new_leader(const Mutations& mutations) {
     return Fate{from == n1 && to == n2 && is<Store>(message), {}};
   };
   site.world.mend_all();
-  site.await([&] { return site.world.has_authority(n1); }, 3s, "host 1 is elected again");
+  site.await([&] { return site.world.has_leader_lease(n1); }, 3s, "host 1 is elected again");
   site.world.run_for(5ms);
   cut_between(site, {n1, n4}, {n2, n3});
   site.world.boot(n3);
@@ -88,7 +89,7 @@ Failures change_finished_by_a_new_leader(const Mutations& mutations) {
 // Host 2 missed the change by which host 4 votes in the place of host 3, and meets host 3, which
 // knows of it, away from the others.
 Failures candidate_missed_a_change(const Mutations& mutations) {
-  Site site(mutations, 3, 1);
+  DirectedCluster site(mutations, 3, 1);
   let_in(site, {n4});
   site.world.isolate(n2);
   site.world.meddle = [](HostId, HostId to, const Message& message) {

@@ -7,7 +7,7 @@ namespace cierzo::simulation {
 
 using namespace election;
 
-struct World::Host {
+struct SimulatedNetwork::Host {
   HostId id;
   bool up = false;
   Time booted{};

@@ -42,7 +42,7 @@ void measure_timing(const std::string& name, const Timing& timing, std::uint64_t
   std::vector<Duration> lost_after;
   std::vector<Duration> restart;
   for (std::uint64_t seed = 1; seed <= count; ++seed) {
-    World world(lan(seed, timing));
+    SimulatedNetwork world(lan(seed, timing));
     const auto ready = [&] {
       const auto leader = world.leader();
       return leader && world.ready(*leader);

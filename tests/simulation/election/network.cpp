@@ -9,7 +9,8 @@
 
 namespace cierzo::simulation {
 
-World::World(Options options) : random(options.seed), options_(std::move(options)) {
+SimulatedNetwork::SimulatedNetwork(Options options)
+    : random(options.seed), options_(std::move(options)) {
   for (const Member& member : options_.members) {
     index_[member.id] = hosts_.size();
     hosts_.push_back(std::make_unique<Host>());
@@ -18,9 +19,9 @@ World::World(Options options) : random(options.seed), options_(std::move(options
   }
 }
 
-World::~World() = default;
+SimulatedNetwork::~SimulatedNetwork() = default;
 
-Time World::true_time(const Host& host, Time local) const {
+Time SimulatedNetwork::true_time(const Host& host, Time local) const {
   if (local >= Time{std::int64_t{1} << 60}) return Time::max();
   // The first true instant at which the host's clock shows `local`, or a little later.
   const double length =
@@ -30,14 +31,14 @@ Time World::true_time(const Host& host, Time local) const {
   return at;
 }
 
-void World::run_for(Duration length) {
+void SimulatedNetwork::run_for(Duration length) {
   const Time end = now_ + length;
   while (step_once(end)) {
   }
   now_ = end;
 }
 
-bool World::run_until(const std::function<bool()>& condition, Duration limit) {
+bool SimulatedNetwork::run_until(const std::function<bool()>& condition, Duration limit) {
   const Time end = now_ + limit;
   while (!condition()) {
     if (!step_once(end)) {
@@ -49,7 +50,7 @@ bool World::run_until(const std::function<bool()>& condition, Duration limit) {
 }
 
 // The next thing that happens: a message, a timer of a Node, or the end of a disk's write.
-bool World::step_once(Time until) {
+bool SimulatedNetwork::step_once(Time until) {
   Time at = events_.empty() ? Time::max() : events_.top().at;
   Host* due = nullptr;
   bool flushing = false;
@@ -84,7 +85,7 @@ bool World::step_once(Time until) {
   return true;
 }
 
-void World::deliver(Parcel parcel) {
+void SimulatedNetwork::deliver(Parcel parcel) {
   Host& to = host(parcel.to);
   if (!to.node) return;
   if (to.paused) {
@@ -106,12 +107,12 @@ void World::deliver(Parcel parcel) {
 
 // What the transport does: under another key than that of the list nobody speaks for a host. Of
 // hosts that are on no list the simulation lets everything through.
-bool World::believes(const Host& to, const Parcel& parcel) const {
+bool SimulatedNetwork::believes(const Host& to, const Parcel& parcel) const {
   return !to.node->members().is_member(parcel.from) ||
          to.node->members().key(parcel.from) == parcel.key;
 }
 
-void World::post(HostId from, HostId to, Payload payload, Duration delay) {
+void SimulatedNetwork::post(HostId from, HostId to, Payload payload, Duration delay) {
   std::size_t slot = parcels_.size();
   if (free_slots_.empty()) {
     parcels_.push_back({from, to, std::move(payload), host(from).key});
@@ -123,11 +124,11 @@ void World::post(HostId from, HostId to, Payload payload, Duration delay) {
   events_.push({now_ + delay, order_++, slot});
 }
 
-void World::inject(HostId from, HostId to, Message message, Duration delay) {
+void SimulatedNetwork::inject(HostId from, HostId to, Message message, Duration delay) {
   post(from, to, std::move(message), delay);
 }
 
-void World::transmit(HostId from, HostId to, const Payload& payload) {
+void SimulatedNetwork::transmit(HostId from, HostId to, const Payload& payload) {
   Fate fate;
   if (const auto* message = std::get_if<Message>(&payload)) {
     if (meddle) fate = meddle(from, to, *message);
@@ -145,7 +146,7 @@ void World::transmit(HostId from, HostId to, const Payload& payload) {
   }
 }
 
-void World::start_agent(HostId id) {
+void SimulatedNetwork::start_agent(HostId id) {
   Host& h = host(id);
   if (h.node) return;
   if (!h.up) return boot(id);
@@ -170,7 +171,7 @@ void World::start_agent(HostId id) {
 
 // As its administrator has just written it: with the keys of today, and once there is a site with
 // all its machines as voters, so that none starts a site of its own.
-std::vector<Member> World::members_of_file(HostId id) const {
+std::vector<Member> SimulatedNetwork::members_of_file(HostId id) const {
   const bool site_exists =
       std::any_of(hosts_.begin(), hosts_.end(), [](const auto& h) { return h->disk.record.votes; });
   std::vector<Member> members;
@@ -184,7 +185,7 @@ std::vector<Member> World::members_of_file(HostId id) const {
   return members;
 }
 
-void World::kill_agent(HostId id) {
+void SimulatedNetwork::kill_agent(HostId id) {
   Host& h = host(id);
   if (options_.trace && h.node) trace(h, "agent is killed");
   checker.heard(h.id, h.disk.record.last_led);
@@ -198,12 +199,12 @@ void World::kill_agent(HostId id) {
   h.releasing = false;
 }
 
-void World::pause_agent(HostId id) {
+void SimulatedNetwork::pause_agent(HostId id) {
   if (options_.trace) trace(host(id), "is paused");
   if (host(id).node) host(id).paused = true;
 }
 
-void World::resume_agent(HostId id) {
+void SimulatedNetwork::resume_agent(HostId id) {
   Host& h = host(id);
   if (!h.paused) return;
   if (options_.trace) trace(h, "is resumed");
@@ -214,7 +215,7 @@ void World::resume_agent(HostId id) {
     post(parcel.from, parcel.to, std::move(parcel.payload), Duration{0});
 }
 
-void World::power_off(HostId id) {
+void SimulatedNetwork::power_off(HostId id) {
   kill_agent(id);
   Host& h = host(id);
   h.up = false;
@@ -222,7 +223,7 @@ void World::power_off(HostId id) {
   h.stood_down = false;
 }
 
-void World::boot(HostId id) {
+void SimulatedNetwork::boot(HostId id) {
   Host& h = host(id);
   if (h.up) return;
   h.up = true;
@@ -235,7 +236,7 @@ void World::boot(HostId id) {
   start_agent(id);
 }
 
-void World::lose_disk(HostId id) {
+void SimulatedNetwork::lose_disk(HostId id) {
   Host& h = host(id);
   if (h.node) std::abort();
   h.disk = Durable{};
@@ -243,23 +244,23 @@ void World::lose_disk(HostId id) {
   if (options_.trace) trace(h, "loses its disk");
 }
 
-void World::replace_machine(HostId id) {
+void SimulatedNetwork::replace_machine(HostId id) {
   power_off(id);
   lose_disk(id);
   host(id).key = "key" + std::to_string(++ids_);
 }
 
-void World::release(HostId id) {
+void SimulatedNetwork::release(HostId id) {
   Host& h = host(id);
   if (h.node && !h.paused) handle(h, h.node->release(h.clock(now_)));
 }
 
-void World::hand_over(HostId id, HostId successor) {
+void SimulatedNetwork::hand_over(HostId id, HostId successor) {
   Host& h = host(id);
   if (h.node && !h.paused) handle(h, h.node->hand_over(h.clock(now_), successor));
 }
 
-void World::stop_cleanly(HostId id) {
+void SimulatedNetwork::stop_cleanly(HostId id) {
   const auto asked = leader();
   Host& h = host(id);
   if (!h.node || h.paused || !asked || host(*asked).paused) return;
@@ -269,14 +270,14 @@ void World::stop_cleanly(HostId id) {
                                       {{held_key(id), h.run}, {lost_key(id), {}}}));
 }
 
-void World::set_rate(HostId id, std::int64_t ppm) { host(id).ppm = ppm; }
+void SimulatedNetwork::set_rate(HostId id, std::int64_t ppm) { host(id).ppm = ppm; }
 
-void World::isolate(HostId id) {
+void SimulatedNetwork::isolate(HostId id) {
   for (const Member& member : options_.members)
     if (member.id != id) cut_both(member.id, id);
 }
 
-std::uint64_t World::write(HostId at, const std::string& key) {
+std::uint64_t SimulatedNetwork::write(HostId at, const std::string& key) {
   Host& h = host(at);
   if (!h.node || h.paused) return 0;
   const std::uint64_t value = ++writes_;
@@ -285,13 +286,13 @@ std::uint64_t World::write(HostId at, const std::string& key) {
   return value;
 }
 
-void World::change_timing(HostId at, const Timing& timing) {
+void SimulatedNetwork::change_timing(HostId at, const Timing& timing) {
   Host& h = host(at);
   if (!h.node || h.paused) return;
   handle(h, h.node->propose(h.clock(now_), WriteId{++writes_}, {{timing_key, encode(timing)}}));
 }
 
-std::uint64_t World::change_members(HostId at, std::vector<Member> members) {
+std::uint64_t SimulatedNetwork::change_members(HostId at, std::vector<Member> members) {
   Host& h = host(at);
   if (!h.node || h.paused) return 0;
   member_writes_.insert(++writes_);
@@ -300,13 +301,13 @@ std::uint64_t World::change_members(HostId at, std::vector<Member> members) {
   return write;
 }
 
-bool World::running(HostId id) const { return host(id).node != nullptr; }
-bool World::is_up(HostId id) const { return host(id).up; }
-bool World::is_paused(HostId id) const { return host(id).paused; }
-bool World::has_disk(HostId id) const { return host(id).disk.record.votes; }
-std::string World::key(HostId id) const { return host(id).key; }
+bool SimulatedNetwork::running(HostId id) const { return host(id).node != nullptr; }
+bool SimulatedNetwork::is_up(HostId id) const { return host(id).up; }
+bool SimulatedNetwork::is_paused(HostId id) const { return host(id).paused; }
+bool SimulatedNetwork::has_disk(HostId id) const { return host(id).disk.record.votes; }
+std::string SimulatedNetwork::key(HostId id) const { return host(id).key; }
 
-std::vector<Members> World::known_members() const {
+std::vector<Members> SimulatedNetwork::known_members() const {
   std::map<Stamp, Members> known;
   for (const auto& h : hosts_) {
     const auto entry = h->disk.catalog.entries.find(members_key);
@@ -319,31 +320,31 @@ std::vector<Members> World::known_members() const {
   if (all.empty()) all.emplace_back(members_of_file(options_.members.front().id));
   return all;
 }
-const Node& World::node(HostId id) const { return *host(id).node; }
-Time World::clock(HostId id) const { return host(id).clock(now_); }
-bool World::has_authority(HostId id) const {
+const Node& SimulatedNetwork::node(HostId id) const { return *host(id).node; }
+Time SimulatedNetwork::clock(HostId id) const { return host(id).clock(now_); }
+bool SimulatedNetwork::has_leader_lease(HostId id) const {
   const Host& h = host(id);
-  return h.node && h.node->has_authority(h.clock(now_));
+  return h.node && h.node->has_leader_lease(h.clock(now_));
 }
-bool World::ready(HostId id) const {
+bool SimulatedNetwork::ready(HostId id) const {
   const Host& h = host(id);
   return h.node && h.node->ready(h.clock(now_));
 }
 
-std::optional<HostId> World::leader() const {
+std::optional<HostId> SimulatedNetwork::leader() const {
   for (const auto& h : hosts_)
-    if (has_authority(h->id)) return h->id;
+    if (has_leader_lease(h->id)) return h->id;
   return std::nullopt;
 }
 
 // Unpaused: the guard pauses within guard_delay of the deadline.
-bool World::vm_runs(HostId id) const {
+bool SimulatedNetwork::vm_runs(HostId id) const {
   const Host& h = host(id);
   if (!h.up || !h.vm || h.vm_paused) return false;
   return h.stood_down || h.clock(now_) < h.page + options_.timing.guard_delay;
 }
 
-void World::trace(const Host& h, const std::string& what) const {
+void SimulatedNetwork::trace(const Host& h, const std::string& what) const {
   std::fprintf(stderr, "%s host %u %s\n", text(now_).c_str(), h.id.value, what.c_str());
 }
 

@@ -55,10 +55,10 @@ struct Fate {
   std::optional<Duration> delay;
 };
 
-class World {
+class SimulatedNetwork {
  public:
-  explicit World(Options options);
-  ~World();
+  explicit SimulatedNetwork(Options options);
+  ~SimulatedNetwork();
 
   Time now() const { return now_; }
   void run_for(Duration length);
@@ -112,7 +112,7 @@ class World {
   bool has_disk(HostId host) const;  // State on its disk.
   const election::Node& node(HostId host) const;
   Time clock(HostId host) const;
-  bool has_authority(HostId host) const;
+  bool has_leader_lease(HostId host) const;
   bool ready(HostId host) const;
   std::optional<HostId> leader() const;  // Who has authority now.
   bool vm_runs(HostId host) const;

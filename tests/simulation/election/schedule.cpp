@@ -12,7 +12,7 @@ using namespace election;
 using namespace std::chrono_literals;
 
 constexpr Duration faults_end = 25s;
-constexpr Duration whole = 30s;
+constexpr Duration schedule_length = 30s;
 constexpr Duration heal_limit =
     3s;  // L1: a lease, rule 7's wait, a few round trips, and rule 15's wait.
 
@@ -88,7 +88,7 @@ class Schedule {
     world_.on_fact = [this](HostId, const Fact& fact) {
       if (std::holds_alternative<WriteCommitted>(fact)) ++outcome_.acknowledged;
       if (std::holds_alternative<HostLost>(fact)) ++outcome_.lost_hosts;
-      if (std::holds_alternative<AuthorityBegan>(fact)) ++outcome_.terms;
+      if (std::holds_alternative<LeaderLeaseBegan>(fact)) ++outcome_.terms;
       if (std::holds_alternative<MembersChanged>(fact)) ++outcome_.members_changed;
     };
   }
@@ -166,8 +166,8 @@ class Schedule {
       const auto with_state = std::count_if(voters->begin(), voters->end(), [&](HostId id) {
         return id != HostId{} && world_.has_disk(id) && world_.key(id) == members.key(id);
       });
-      spare = std::min(
-          spare, static_cast<int>(with_state) - static_cast<int>(majority_of(voters->size())));
+      spare = std::min(spare,
+                       static_cast<int>(with_state) - static_cast<int>(quorum_of(voters->size())));
     }
     return spare;
   }
@@ -409,7 +409,7 @@ class Schedule {
     const HostId leader = *world_.leader();
     world_.checker.reads(world_.now(), leader, world_.node(leader).committed());
     const std::vector<HostId> voters = world_.node(leader).members().voters();
-    if (world_.now() < whole) world_.run_for(whole - world_.now());
+    if (world_.now() < schedule_length) world_.run_for(schedule_length - world_.now());
     if (!world_.run_until(led, heal_limit))
       return world_.checker.fail(world_.now(), "L1: nobody leads in the end");
     // A change of voters that was asked for before the healing waits for those it needs, and may
@@ -427,7 +427,7 @@ class Schedule {
   }
 
   Options options_;
-  World world_;
+  SimulatedNetwork world_;
   Random random_;
   Random timings_;  // Of its own: what else happens does not depend on it.
   Outcome outcome_;

@@ -37,11 +37,11 @@ constexpr std::uint64_t progress_every = 1000;  // Schedules: a long run says ho
 // so outlives an abort.
 class Board {
  public:
-  explicit Board(std::uint64_t jobs) : size_(sizeof(Page) + jobs * sizeof(Tally)) {
+  explicit Board(std::uint64_t jobs) : size_(sizeof(SharedMemory) + jobs * sizeof(Tally)) {
     void* const memory =
         mmap(nullptr, size_, PROT_READ | PROT_WRITE, MAP_SHARED | MAP_ANONYMOUS, -1, 0);
     if (memory == MAP_FAILED) refuse("no memory that jobs could share", "");
-    page_ = new (memory) Page;
+    page_ = new (memory) SharedMemory;
     tallies_ = reinterpret_cast<Tally*>(page_ + 1);
     for (std::uint64_t job = 0; job < jobs; ++job) new (tallies_ + job) Tally;
   }
@@ -52,11 +52,11 @@ class Board {
   Tally& tally(std::uint64_t job) { return tallies_[job]; }
 
  private:
-  struct alignas(Tally) Page {
+  struct alignas(Tally) SharedMemory {
     std::atomic<std::uint64_t> next{0};
   };
   const std::size_t size_;
-  Page* page_ = nullptr;
+  SharedMemory* page_ = nullptr;
   Tally* tallies_ = nullptr;
 };
 

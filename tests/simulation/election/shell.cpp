@@ -7,7 +7,7 @@ namespace cierzo::simulation {
 
 // The shell's contract, as node.hpp states it: the page falls, then the disk, the page rises,
 // messages leave, facts are acted upon; one queue.
-void World::handle(Host& h, Output output) {
+void SimulatedNetwork::handle(Host& h, Output output) {
   write_page(h, true);
   Time synced = now_;
   if (!output.persist.empty()) synced += random.between(options_.sync_min, options_.sync_max);
@@ -26,7 +26,7 @@ void World::handle(Host& h, Output output) {
   if (h.node) after_step(h);
 }
 
-void World::flush(Host& h) {
+void SimulatedNetwork::flush(Host& h) {
   while (h.node && !h.unflushed.empty() && h.unflushed.front().synced <= now_) {
     const Output output = std::move(h.unflushed.front().output);
     h.unflushed.pop_front();
@@ -45,7 +45,7 @@ void World::flush(Host& h) {
   }
 }
 
-void World::write_page(Host& h, bool lowering_only) {
+void SimulatedNetwork::write_page(Host& h, bool lowering_only) {
   const Time deadline = h.node->deadline();
   if (lowering_only && deadline >= h.page) return;
   const Time clock = h.clock(now_);
@@ -58,34 +58,34 @@ void World::write_page(Host& h, bool lowering_only) {
   h.page = deadline;
 }
 
-void World::after_step(Host& h) {
+void SimulatedNetwork::after_step(Host& h) {
   const bool fine = h.vm && !h.vm_paused && h.clock(now_) < h.page;
   // With the spell, so that the leader looks again when commands can be obeyed again.
   const std::string spell = std::to_string(h.node->permit_spell(h.clock(now_)));
-  if (!fine && h.node->ready(h.clock(now_)) && h.node->permit_valid(h.clock(now_)))
+  if (!fine && h.node->ready(h.clock(now_)) && h.node->host_lease_valid(h.clock(now_)))
     return command_vm(h, h.id);
   h.node->set_inventory_digest((h.stood_down ? "held" : fine ? "running" : "paused") + spell);
 }
 
-void World::check_authority(Host& h) {
-  if (!has_authority(h.id)) return;
+void SimulatedNetwork::check_authority(Host& h) {
+  if (!has_leader_lease(h.id)) return;
   for (const auto& other : hosts_)
-    if (other->id != h.id && has_authority(other->id))
+    if (other->id != h.id && has_leader_lease(other->id))
       checker.fail(now_, "S1: hosts " + std::to_string(h.id.value) + " and " +
                              std::to_string(other->id.value) + " both have authority");
   if (ever_led_ && last_authority_ < now_) leaderless_ += now_ - last_authority_;
   ever_led_ = true;
-  const Time until = true_time(h, h.node->authority_until());
+  const Time until = true_time(h, h.node->leader_lease_until());
   last_authority_ = std::max(last_authority_, until);
 }
 
-void World::perform(Host& h, const Fact& fact) {
+void SimulatedNetwork::perform(Host& h, const Fact& fact) {
   const Time clock = h.clock(now_);
   if (options_.trace) {
     const std::string line = describe(fact, h.node->members());
     if (!line.empty()) trace(h, line);
   }
-  if (const auto* began = std::get_if<AuthorityBegan>(&fact)) {
+  if (const auto* began = std::get_if<LeaderLeaseBegan>(&fact)) {
     h.commands = std::make_unique<CommandLedger>(began->term);
   } else if (std::holds_alternative<LeadershipReady>(fact)) {
     if (h.node->ready(clock)) {
@@ -98,7 +98,7 @@ void World::perform(Host& h, const Fact& fact) {
     command_vm(h, digest->host);
   } else if (const auto* committed = std::get_if<WriteCommitted>(&fact)) {
     const std::uint64_t value = committed->write.value;
-    if (!h.node->has_authority(clock)) return;  // (rule 10)
+    if (!h.node->has_leader_lease(clock)) return;  // (rule 10)
     acknowledged_writes_.insert(value);
     if (member_writes_.count(value) > 0) checker.changed_members(committed->stamp);
     if (const auto held = holding_.find(value); held != holding_.end()) {
@@ -116,7 +116,7 @@ void World::perform(Host& h, const Fact& fact) {
 }
 
 // What a leader's shell does with a host whose VM does not run, or that was held.
-void World::command_vm(Host& leader, HostId to) {
+void SimulatedNetwork::command_vm(Host& leader, HostId to) {
   const Time clock = leader.clock(now_);
   if (!leader.node->ready(clock) || !leader.commands) return;
   if (to == leader.id) {
@@ -140,12 +140,12 @@ void World::command_vm(Host& leader, HostId to) {
                 now_});
 }
 
-void World::obey(Host& h, const VmCommand& command) {
+void SimulatedNetwork::obey(Host& h, const VmCommand& command) {
   const Time clock = h.clock(now_);
   const CommandContext context{h.boot,
                                h.disk.record.state_id,
                                h.node->permit_term(),
-                               h.node->permit_valid(clock),
+                               h.node->host_lease_valid(clock),
                                h.node->permit_spell(clock),
                                h.high_water};
   if (judge_at_receipt(command.header, context, options_.mutations) != CommandVerdict::accepted)

@@ -53,7 +53,7 @@ struct Shelf {
 
   fs::path images, state;
   std::optional<Disks> disks;
-  std::optional<ImageFiles> files;
+  std::optional<FileImageStore> files;
 };
 
 class ImageFilesTest : public testing::Test {
@@ -217,7 +217,7 @@ TEST_F(ImageFilesTest, what_is_wrong_or_too_large_leaves_nothing) {
 }
 
 TEST_F(ImageFilesTest, an_overlay_is_refused_at_both_ends) {
-  const auto create = [this](std::vector<std::string> more) {
+  const auto create = [](std::vector<std::string> more) {
     std::vector<std::string> command = {"qemu-img", "create", "-q", "-f", "qcow2"};
     command.insert(command.end(), more.begin(), more.end());
     const auto made = run_program(command, std::chrono::seconds(10));

@@ -37,7 +37,7 @@ TEST_F(Sites, a_leader_hit_in_the_middle_of_something_costs_nothing_but_time) {
 TEST_F(Sites, an_acknowledged_change_that_is_lost_is_noticed) {
   const Declared shop{1, 4};
   const auto judged = [&](const Promises::Write& lost, bool answered) {
-    Site site({});
+    Simulator site({});
     EXPECT_TRUE(site.run_until([&] { return site.leader().has_value(); }, 20s));
     const Promises::Write first{{"r1"}, Ensure::stopped, shop.instances};
     site.promises().asked(first);
@@ -60,7 +60,7 @@ TEST_F(Sites, an_acknowledged_change_that_is_lost_is_noticed) {
 // A switch reboots: nobody hears anybody for longer than a permit is long. Every guard pauses what
 // its host runs, nobody replaces anything, and when the switch is back everything is resumed.
 TEST_F(Sites, a_false_alarm_costs_a_pause_and_not_a_vm) {
-  Site site({});
+  Simulator site({});
   ASSERT_TRUE(site.run_until([&] { return site.leader().has_value(); }, 20s));
   const auto reply = site.apply(*site.leader(), R"(
 web:
@@ -104,7 +104,7 @@ web:
 
 // A host without a live guard sends no stamps: its permit ends, and nothing more is started there.
 TEST_F(Sites, a_host_without_a_guard_runs_nothing) {
-  Site site({});
+  Simulator site({});
   site.run_for(1s);
   for (std::uint32_t host = 1; host <= site.hosts(); ++host) {
     site.befall(fault::KillGuard{HostId{host}});
@@ -134,7 +134,7 @@ TEST_F(Sites, a_host_without_a_guard_runs_nothing) {
 // The guard of a host dies at the very moment at which the host is cut off: the leader cannot know,
 // and replaces what ran there. The agent pauses it in the guard's place.
 TEST_F(Sites, an_agent_pauses_where_its_guard_died_unnoticed) {
-  Site site({});
+  Simulator site({});
   const Declared shop{1, 6};
   ASSERT_TRUE(site.run_until([&] { return site.leader().has_value(); }, 20s));
   const auto reply = site.apply(*site.leader(), manifest(shop));
@@ -190,7 +190,7 @@ TEST_F(Sites, every_rule_with_a_schedule_is_missed_by_it) {
 
 TEST_F(Sites, a_bad_day_of_a_whole_cluster_ends_well) {
   for (std::uint64_t seed = 1; seed <= 25; ++seed) {
-    const Cluster cluster = cluster_of(seed);
+    const RandomRun cluster = cluster_of(seed);
     EXPECT_EQ(joined(run(cluster).failures), "")
         << to_string(cluster) << "\nreplay: bin/cluster_simulation --seed " << seed;
   }

@@ -47,7 +47,7 @@ class ApplicationData : public ::testing::Test {
     return text;
   }
 
-  Site site_{SiteOptions{}};
+  Simulator site_{ClusterOptions{}};
 };
 
 TEST_F(ApplicationData, survives_network_cuts_and_a_reboot_of_its_host) {

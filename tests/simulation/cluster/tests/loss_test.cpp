@@ -54,8 +54,8 @@ class Loss : public testing::Test {
  protected:
   static void SetUpTestSuite() { log::start(log::Level::error); }
 
-  static SiteOptions options() {
-    SiteOptions options;
+  static ClusterOptions options() {
+    ClusterOptions options;
     options.hosts = 5;
     return options;
   }
@@ -131,7 +131,7 @@ class Loss : public testing::Test {
     EXPECT_EQ(text, "");
   }
 
-  Site site{options()};
+  Simulator site{options()};
 };
 
 TEST_F(Loss, more_than_half_are_replaced_only_when_confirmed) {
@@ -188,7 +188,7 @@ class NewHost : public testing::Test {
 TEST_F(NewHost, gets_no_command_before_it_is_stored_that_nothing_is_there) {
   bool stored = false;
   std::size_t sent = 0, early = 0;
-  SiteOptions options;
+  ClusterOptions options;
   options.spare = 1;
   options.hypervisor.memory_total_kib = 1536 * 1024;  // Each has room for one VM.
   options.on_message = [&](HostId, HostId to, const PeerMessage& message) {
@@ -196,7 +196,7 @@ TEST_F(NewHost, gets_no_command_before_it_is_stored_that_nothing_is_there) {
     ++sent;
     if (!stored) ++early;
   };
-  Site site(options);
+  Simulator site(options);
   ASSERT_TRUE(site.run_until([&] { return site.leader().has_value(); }, 20s));
   (void)site.apply(*site.leader(), shop);
   site.befall(fault::Boot{n4});
@@ -270,7 +270,7 @@ TEST_F(Loss, a_confirmed_host_gets_no_command_before_its_mark_is_gone) {
     const auto leader = site.leader();
     const Leader* duties = leader ? site.agent(*leader)->leader() : nullptr;
     if (duties == nullptr) continue;
-    for (const InFlight& command : duties->world().in_flight) {
+    for (const InFlight& command : duties->cluster().in_flight) {
       if (command.action.on != n5) continue;
       commanded = true;
       EXPECT_FALSE(marked(n5)) << to_string(command.action, "node5");

@@ -1,0 +1,41 @@
+// The kinds of root disk, and what the rest of the code may know about each. Code outside the
+// storage drivers asks for a trait and never compares kinds, so a new kind needs one row here and
+// no search for the `else` branches that it would take. Pure.
+#pragma once
+#include <string_view>
+
+namespace cierzo {
+
+enum class Disk { local, shared };
+
+struct StorageTraits {
+  std::string_view name;  // As in manifests and in a domain's metadata.
+  // Cierzo creates the disk from the image, and retains or deletes it when it is superseded.
+  bool managed;
+  // Another host can start the VM on the same data when the VM's host is lost.
+  bool survives_host_loss;
+  // A paused VM still holds the disk, so it must be destroyed before another one starts. (rule 14)
+  bool needs_fencing;
+  // A live migration copies the disk to the destination.
+  bool copied_on_migration;
+};
+
+[[nodiscard]] constexpr StorageTraits storage_traits(Disk disk) {
+  switch (disk) {
+    case Disk::local:
+      return {.name = "local",
+              .managed = true,
+              .survives_host_loss = false,
+              .needs_fencing = false,
+              .copied_on_migration = true};
+    case Disk::shared:
+      break;
+  }
+  return {.name = "shared",
+          .managed = false,
+          .survives_host_loss = true,
+          .needs_fencing = true,
+          .copied_on_migration = false};
+}
+
+}  // namespace cierzo
