@@ -1,5 +1,5 @@
 find_package(OpenSSL REQUIRED)
-cierzo_test(proto_test config proto store DEPENDS api store wire)
+cierzo_test(proto_test config proto store DEPENDS agent wire)
 cierzo_test(net_test net DEPENDS cluster net LINKS PkgConfig::ZMQ)
 cierzo_test(api_test api runtime telemetry DEPENDS agent fake_provider LINKS OpenSSL::SSL)
 cierzo_test(ctl_test ctl DEPENDS agent ctl LINKS PkgConfig::ZMQ)
