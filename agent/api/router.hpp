@@ -15,6 +15,7 @@
 #include <vector>
 
 #include "agent/cluster/catalog_view.hpp"
+#include "agent/cluster/catalog_writer.hpp"
 #include "agent/cluster/event_log.hpp"
 #include "agent/leader/leader.hpp"
 #include "agent/proto/messages.hpp"
@@ -25,9 +26,6 @@
 #include "resources/model/network.hpp"
 
 namespace cierzo {
-
-enum class WriteOutcome { committed, unknown, refused, busy, rejected };  // The last: as it stands.
-using WriteDone = std::function<void(WriteOutcome, const std::string& why)>;
 
 // Why a host does not take part as it should, and what to do; empty: it does.
 struct HostProblem {

@@ -11,6 +11,7 @@
 
 #include "agent/proto/messages.hpp"
 #include "agent/proto/views.hpp"
+#include "agent/runtime/event_sink.hpp"
 
 namespace cierzo {
 
@@ -18,13 +19,14 @@ inline constexpr std::size_t events_kept_max = 10'000;
 // Of one message: longer ones are cut. A reason is some hundred bytes long.
 inline constexpr std::size_t event_bytes_max = 2048;
 
-class EventLog {
+class EventLog final : public EventSink {
  public:
   // `source` names this process; `host` is the name of this host.
   EventLog(std::string source, std::string host);
 
   // kind: leader host instance resource action start. `message` reads on its own.
-  void add(const std::string& kind, const std::string& subject, const std::string& message);
+  void add(const std::string& kind, const std::string& subject,
+           const std::string& message) override;
   // What only matters on this host, or what another one tells: it stays here, and is shown only
   // while there is no leader to ask.
   void note(const std::string& kind, const std::string& subject, const std::string& message);

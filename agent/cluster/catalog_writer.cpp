@@ -1,0 +1,186 @@
+#include "agent/cluster/catalog_writer.hpp"
+
+#include <algorithm>
+#include <utility>
+
+#include "agent/cluster/catalog_view.hpp"
+#include "agent/cluster/election_driver.hpp"
+#include "agent/runtime/event_sink.hpp"
+
+namespace cierzo {
+namespace {
+
+constexpr const char* lease_ended_during_write = "authority ended while it was stored";
+
+// Returns the outcome of a refused write, and the text that precedes the list of missing voters.
+// (rules 21, 23)
+std::pair<WriteOutcome, std::string> outcome_of_refusal(election::RefusalReason reason) {
+  switch (reason) {
+    case election::RefusalReason::too_many:
+      return {WriteOutcome::busy, ""};
+    case election::RefusalReason::changing:
+      return {WriteOutcome::rejected, "another change of the members is under way: "};
+    case election::RefusalReason::invalid:
+      return {WriteOutcome::rejected, "the members are others by now: "};
+    case election::RefusalReason::voter_silent:
+      return {WriteOutcome::rejected, "the host that is to vote does not answer: "};
+    case election::RefusalReason::no_majority:
+      return {WriteOutcome::rejected, "too few voters answer to change them: "};
+    case election::RefusalReason::not_leader:
+    case election::RefusalReason::recovering:
+      break;
+  }
+  return {WriteOutcome::refused, ""};
+}
+
+}  // namespace
+
+ReplicatedCatalogWriter::ReplicatedCatalogWriter(const Executor& executor, ElectionDriver& election,
+                                                 EventSink& events, std::string host_name)
+    : executor_(executor),
+      election_(election),
+      node_(election.node()),
+      events_(events),
+      host_name_(std::move(host_name)) {}
+
+void ReplicatedCatalogWriter::write(std::vector<election::CatalogChange> changes, WriteDone done) {
+  std::vector<std::string> keys;
+  for (const election::CatalogChange& change : changes) keys.push_back(change.key);
+  election_.propose(add_pending(std::move(keys), std::move(done)), std::move(changes));
+}
+
+void ReplicatedCatalogWriter::change_members(std::vector<election::Member> members, HostId leaving,
+                                             WriteDone done) {
+  if (leaving != HostId{}) leaving_ = leaving;
+  // The change stores a fencing record for each new host, since nothing can run there (rule 14).
+  // Such a host may answer before the record is stored, and must get no command until then.
+  std::vector<std::string> keys;
+  std::vector<HostId> added;
+  for (const election::Member& member : members) {
+    if (node_.members().is_member(member.id) && node_.members().key(member.id) == member.key)
+      continue;
+    added.push_back(member.id);
+    ++recording_loss_[member.id];
+    keys.push_back(election::lost_key(member.id));
+    keys.push_back(election::held_key(member.id));
+    keys.push_back(election::unjoined_key(member.id));
+  }
+  const auto finished = [this, added, leaving, done](WriteOutcome outcome, const std::string& why) {
+    for (const HostId host : added) end_recording_loss(host);
+    leaving_.reset();
+    if (outcome == WriteOutcome::committed) {
+      emit_members();
+      delete_maintenance(leaving);
+    }
+    if (done) done(outcome, why);
+  };
+  election_.change_members(add_pending(std::move(keys), finished), std::move(members));
+}
+
+void ReplicatedCatalogWriter::emit_members() {
+  std::string names;
+  for (const election::Member& member : node_.members().all()) {
+    names += (names.empty() ? "" : ", ") + member.name + (member.voter ? " (votes)" : "");
+  }
+  events_.add("members", host_name_, "the site's hosts from now on: " + names);
+}
+
+// The next host with this ID must not inherit the drain or the maintenance of the removed one.
+void ReplicatedCatalogWriter::delete_maintenance(HostId host) {
+  std::vector<election::CatalogChange> changes;
+  for (const std::string& key : {drain_key(host), maintenance_key(host)}) {
+    const bool known = host != HostId{} && node_.committed().entries.contains(key);
+    if (known) changes.push_back({key, std::nullopt});
+  }
+  if (!changes.empty()) write(std::move(changes), {});
+}
+
+void ReplicatedCatalogWriter::confirm_lost(const std::vector<HostId>& hosts,
+                                           bool during_mass_failure, WriteDone done) {
+  std::map<HostId, election::FencingRecord> records;
+  for (const HostId host : hosts) {
+    records[host] = fencing_record(host, false);
+    records[host].in_brake = during_mass_failure;
+  }
+  write_fencing_records(records, std::move(done));
+}
+
+election::FencingRecord ReplicatedCatalogWriter::fencing_record(HostId host, bool fenced) const {
+  const election::HostStatus status = node_.host(host, executor_.now());
+  election::FencingRecord record;
+  record.fenced = fenced;
+  record.term = node_.leader().value_or(Term{});
+  record.seq = status.heard ? status.seq : 0;
+  record.boot = status.stamp.boot;
+  record.state_id = status.state_id;
+  return record;
+}
+
+void ReplicatedCatalogWriter::write_fencing_records(
+    const std::map<HostId, election::FencingRecord>& records, WriteDone done) {
+  std::vector<election::CatalogChange> changes;
+  for (const auto& [host, record] : records) {
+    ++recording_loss_[host];
+    changes.push_back({election::lost_key(host), election::encode(record)});
+    // The state "stopped" never expires, but fencing ends it.
+    changes.push_back({election::held_key(host), std::nullopt});
+    changes.push_back({held_instances_key(host), std::nullopt});
+  }
+  write(std::move(changes), [this, records, done](WriteOutcome outcome, const std::string& why) {
+    for (const auto& [host, record] : records) {
+      end_recording_loss(host);
+      const election::Member* member = node_.members().find(host);
+      if (outcome != WriteOutcome::committed || member == nullptr) continue;
+      events_.add("host-lost", member->name,
+                  "host " + member->name +
+                      (record.fenced ? ": fenced: its power is off"
+                                     : ": an administrator confirmed that it is down"));
+    }
+    if (done) done(outcome, why);
+  });
+}
+
+void ReplicatedCatalogWriter::end_recording_loss(HostId host) {
+  if (--recording_loss_[host] == 0) recording_loss_.erase(host);
+}
+
+// A write is acknowledged only while the leader lease is still valid. (rule 10)
+void ReplicatedCatalogWriter::finish(const election::WriteCommitted& fact) {
+  const bool leads = node_.has_leader_lease(executor_.now());
+  complete(fact.write, leads ? WriteOutcome::committed : WriteOutcome::unknown,
+           lease_ended_during_write);
+}
+
+void ReplicatedCatalogWriter::finish(const election::WriteUnknown& fact) {
+  complete(fact.write, WriteOutcome::unknown, lease_ended_during_write);
+}
+
+void ReplicatedCatalogWriter::finish(const election::WriteRefused& fact) {
+  const auto [outcome, text] = outcome_of_refusal(fact.reason);
+  complete(fact.write, outcome, text + election::to_string(fact.shortage, node_.members()));
+}
+
+election::WriteId ReplicatedCatalogWriter::add_pending(std::vector<std::string> keys,
+                                                       WriteDone done) {
+  const election::WriteId id{next_write_++};
+  pending_[id] = {std::move(keys), std::move(done)};
+  return id;
+}
+
+void ReplicatedCatalogWriter::complete(election::WriteId id, WriteOutcome outcome,
+                                       const std::string& why) {
+  const auto found = pending_.find(id);
+  if (found == pending_.end()) return;
+  const WriteDone done = std::move(found->second.done);
+  pending_.erase(found);
+  if (done) done(outcome, why);
+}
+
+bool ReplicatedCatalogWriter::is_writing_key(const std::string& key) const {
+  return std::any_of(pending_.begin(), pending_.end(), [&](const auto& entry) {
+    const auto& keys = entry.second.keys;
+    return std::find(keys.begin(), keys.end(), key) != keys.end();
+  });
+}
+
+}  // namespace cierzo

@@ -1,0 +1,111 @@
+// Changes to the catalog and to the cluster's members, and their outcome. Main loop only.
+#pragma once
+#include <cstdint>
+#include <functional>
+#include <map>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "election/node.hpp"
+#include "resources/common/executor.hpp"
+
+namespace cierzo {
+
+class ElectionDriver;
+class EventSink;
+
+enum class WriteOutcome {
+  committed,  // A quorum has stored the change, and this host still leads.
+  unknown,    // The leader lease ended meanwhile. The change may have been stored. (rule 10)
+  refused,    // This host does not lead. Nothing was stored.
+  busy,       // Too many writes are pending. Nothing was stored.
+  rejected,   // The membership change is not possible now. Nothing was stored. (rule 23)
+};
+
+// Receives the outcome of a write, once, possibly before the call that began the write returns.
+// `why` explains a failure to the user. An empty function ignores the outcome.
+using WriteDone = std::function<void(WriteOutcome, const std::string& why)>;
+
+class CatalogWriter {
+ public:
+  virtual ~CatalogWriter() = default;
+
+  // Stores the changes atomically. Each key may occur once. Writes commit in the order of the
+  // calls.
+  virtual void write(std::vector<election::CatalogChange> changes, WriteDone done) = 0;
+
+  // Replaces the member list. `leaving` is the host that is being removed, or HostId{}; nothing is
+  // placed on it while the change is pending. (rule 23)
+  virtual void change_members(std::vector<election::Member> members, HostId leaving,
+                              WriteDone done) = 0;
+
+  // Stores an administrator's confirmation that the hosts are down. (rule 14)
+  // `during_mass_failure` says whether mass-failure protection is active. (rule 19)
+  virtual void confirm_lost(const std::vector<HostId>& hosts, bool during_mass_failure,
+                            WriteDone done) = 0;
+
+  // Returns whether a write is pending. A change that is computed from the committed catalog must
+  // wait until none is.
+  [[nodiscard]] virtual bool is_writing() const = 0;
+};
+
+// Writes through the election's replicated catalog, and tracks the pending writes.
+class ReplicatedCatalogWriter final : public CatalogWriter {
+ public:
+  // `host_name` is the name of this host.
+  ReplicatedCatalogWriter(const Executor& executor, ElectionDriver& election, EventSink& events,
+                          std::string host_name);
+
+  void write(std::vector<election::CatalogChange> changes, WriteDone done) override;
+  void change_members(std::vector<election::Member> members, HostId leaving,
+                      WriteDone done) override;
+  void confirm_lost(const std::vector<HostId>& hosts, bool during_mass_failure,
+                    WriteDone done) override;
+  [[nodiscard]] bool is_writing() const override { return !pending_.empty(); }
+
+  // Returns a fencing record for the host as the leader last saw it. `fenced` is true for a fence
+  // agent's result and false for an administrator's confirmation. (rule 14)
+  [[nodiscard]] election::FencingRecord fencing_record(HostId host, bool fenced) const;
+  // Stores the records. From this call on the hosts get no commands until their records are
+  // deleted, so that nothing can start there that a record does not cover.
+  void write_fencing_records(const std::map<HostId, election::FencingRecord>& records,
+                             WriteDone done);
+
+  // The election's answers to writes.
+  void finish(const election::WriteCommitted& fact);
+  void finish(const election::WriteUnknown& fact);
+  void finish(const election::WriteRefused& fact);
+
+  [[nodiscard]] std::size_t pending_writes() const { return pending_.size(); }
+  // Returns whether a pending write changes the key.
+  [[nodiscard]] bool is_writing_key(const std::string& key) const;
+  // Returns whether a fencing record for the host is being stored. It must get no command then.
+  [[nodiscard]] bool is_recording_loss(HostId host) const { return recording_loss_.contains(host); }
+  // Returns whether the host's removal is pending.
+  [[nodiscard]] bool is_removing(HostId host) const { return host == leaving_; }
+
+ private:
+  struct PendingWrite {
+    std::vector<std::string> keys;
+    WriteDone done;
+  };
+
+  [[nodiscard]] election::WriteId add_pending(std::vector<std::string> keys, WriteDone done);
+  void complete(election::WriteId id, WriteOutcome outcome, const std::string& why);
+  void end_recording_loss(HostId host);
+  void emit_members();
+  void delete_maintenance(HostId host);
+
+  const Executor& executor_;
+  ElectionDriver& election_;
+  const election::Node& node_;
+  EventSink& events_;
+  const std::string host_name_;
+  std::map<election::WriteId, PendingWrite> pending_;
+  std::uint64_t next_write_ = 1;
+  std::map<HostId, int> recording_loss_;  // The number of pending fencing records of each host.
+  std::optional<HostId> leaving_;
+};
+
+}  // namespace cierzo

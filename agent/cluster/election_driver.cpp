@@ -1,0 +1,121 @@
+#include "agent/cluster/election_driver.hpp"
+
+#include <algorithm>
+#include <utility>
+
+namespace cierzo {
+
+ElectionDriver::ElectionDriver(Executor& executor, Store& store, Guard& guard, PeerSender& peers,
+                               ElectionListener& listener, election::Config config)
+    : executor_(executor),
+      store_(store),
+      guard_(guard),
+      peers_(peers),
+      listener_(listener),
+      node_(std::move(config), store.loaded().durable, executor.now()) {}
+
+void ElectionDriver::tick() { perform(node_.tick(now())); }
+
+void ElectionDriver::receive(HostId from, const election::Message& message) {
+  listener_.before_election_step();
+  // Each message needs its own clock reading, taken after it arrived. (LEADERSHIP, "Words")
+  perform(node_.step(now(), from, message));
+}
+
+void ElectionDriver::connection_broken(HostId peer) {
+  perform(node_.connection_broken(now(), peer));
+}
+
+void ElectionDriver::propose(election::WriteId write,
+                             std::vector<election::CatalogChange> changes) {
+  perform(node_.propose(now(), write, std::move(changes)));
+}
+
+void ElectionDriver::change_members(election::WriteId write,
+                                    std::vector<election::Member> members) {
+  perform(node_.change_members(now(), write, std::move(members)));
+}
+
+void ElectionDriver::hand_over(HostId successor) { perform(node_.hand_over(now(), successor)); }
+
+void ElectionDriver::recover(const election::Recovery& recovery) {
+  perform(node_.recover(now(), recovery));
+}
+
+void ElectionDriver::release(bool keep_vms_running) {
+  perform(node_.release(now()));
+  if (keep_vms_running) guard_.stand_down();
+  guard_disarmed_ = keep_vms_running;
+}
+
+void ElectionDriver::perform(election::Output output) {
+  write_deadline(true);
+  enqueue(std::move(output));
+  drain();
+  arm_timer();
+  listener_.after_election_step();
+}
+
+void ElectionDriver::enqueue(election::Output output) {
+  if (output.persist.empty() && output.messages.empty() && output.facts.empty()) return;
+  auto entry = std::make_shared<QueuedOutput>();
+  entry->durable = output.persist.empty();
+  Batch batch;
+  batch.persist = std::exchange(output.persist, {});
+  entry->output = std::move(output);
+  outbox_.push_back(entry);
+  if (entry->durable) return;
+  store_.commit(std::move(batch), [this, entry] {
+    entry->durable = true;
+    drain();
+  });
+}
+
+// Outputs that the listener causes are queued behind the one that is being delivered.
+void ElectionDriver::drain() {
+  if (draining_) return;
+  draining_ = true;
+  while (!outbox_.empty() && outbox_.front()->durable) {
+    const auto entry = std::move(outbox_.front());
+    outbox_.pop_front();
+    write_deadline(false);
+    for (const election::Send& send : entry->output.messages) peers_.send(send.to, send.message);
+    for (const election::Fact& fact : entry->output.facts) listener_.on_fact(fact);
+  }
+  if (outbox_.empty()) write_deadline(false);
+  draining_ = false;
+}
+
+// The deadline falls before any other effect, and rises only when the state that it depends on is
+// on disk. (rule 13)
+void ElectionDriver::write_deadline(bool lower_only) {
+  const Time deadline = node_.deadline(), written = guard_.deadline();
+  if (guard_disarmed_ || deadline == written || (lower_only && deadline > written)) return;
+  // The guard derives its timeout for a hung agent from the current lease length. The rest of an
+  // earlier, longer lease must still fit, or the guard would take the deadline for invalid.
+  const Duration left = std::max(deadline, written) - now();
+  const Duration lease =
+      std::max(node_.timing().permit, std::min(left, node_.record().longest.permit));
+  guard_.set_lengths(lease, node_.timing().destroy_after);
+  guard_.set_deadline(deadline, now());
+}
+
+// Only the timer for `armed_` counts. One that fires too early arms the next, so that most messages
+// need no new timer.
+void ElectionDriver::arm_timer() {
+  const Time next = node_.next_tick();
+  if (next >= armed_) return;
+  armed_ = next;
+  executor_.after(std::max<Duration>(next - now(), Duration::zero()),
+                  [this, next] { on_timer(next); });
+}
+
+void ElectionDriver::on_timer(Time armed) {
+  if (armed != armed_) return;
+  armed_ = Time::max();
+  if (now() < node_.next_tick()) return arm_timer();
+  listener_.before_election_step();
+  tick();
+}
+
+}  // namespace cierzo
