@@ -71,6 +71,10 @@ class Daemon:
         """True when the process is gone and reaped."""
         return self._process.poll() is not None
 
+    def status(self):
+        """The exit status, or the negated number of the fatal signal; None while it runs."""
+        return self._process.poll()
+
     def signal(self, number):
         """Sends a signal; one to a process that has ended is lost, as always."""
         try:

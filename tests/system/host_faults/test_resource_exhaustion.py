@@ -150,8 +150,10 @@ def cpu_seconds(pid):
 def test_without_descriptors_it_leads_on_and_does_not_spin(running):
     leader, before = running.leader(), hypervisors()
     term = running.status()["leader"]["term"]
-    pid = leader.daemons["agentd"].pid
+    agent = leader.daemons["agentd"]
+    pid = agent.pid
     def limit(soft):
+        assert not agent.ended(), f"the agent has ended with {agent.status()}:\n{running.log_tail()}"
         subprocess.run(["prlimit", "--pid", str(pid), f"--nofile={soft}:"], check=True)
     soft = subprocess.run(["prlimit", "--pid", str(pid), "--nofile", "--raw", "--noheadings",
                            "--output", "SOFT"], check=True, capture_output=True,
