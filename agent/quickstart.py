@@ -70,7 +70,7 @@ class Narrator:
 
 def prepare(tell):
     """Builds the programs and the images; a second time this takes a moment."""
-    tell.chapter("Building agentd and agentctl, and the guest images (the first time: minutes)")
+    tell.chapter("Building agentd and agentctl, and the guest images (the first time: about 7 minutes)")
     out = sys.stderr if tell.stream is sys.stderr else sys.stdout
     for command in (["cmake", "--preset", "release", "--log-level=WARNING"],
                     ["ninja", "-C", "build", "agentd", "cierzo-guard", "agentctl"],
