@@ -1,7 +1,7 @@
 find_package(GTest REQUIRED)
 include(GoogleTest)
 
-# Seconds until a test counts as hung. Those under sanitizers may have to wait for a processor (`tests/run pure`).
+# Seconds until a test counts as hung. Sanitizers make a test several times slower.
 set(test_timeout 300)
 if(CIERZO_SANITIZE)
   set(test_timeout 1800)

@@ -64,8 +64,9 @@ def build(programs):
     """Images, and the programs of this repository where no others are given."""
     commands = [[str(REPOSITORY / "resources" / "images" / "build"), str(IMAGES)]]
     if not programs:
-        commands += [["cmake", "--preset", "release", "--log-level=WARNING"],
-                     ["ninja", "-C", "build", "agentd", "cierzo-guard", "agentctl", "simulation"]]
+        commands += [["cmake", "--preset", "dev", "--log-level=WARNING"],
+                     ["ninja", "-C", "build", "agentd", "cierzo-guard", "agentctl",
+                      "election_simulation"]]
     for command in commands:
         subprocess.run(command, cwd=REPOSITORY, stdout=sys.stderr, check=True)
 
