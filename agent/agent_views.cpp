@@ -116,7 +116,7 @@ std::vector<api::HostRow> Agent::host_rows() const {
     rows.push_back(host_row(facts, node_.members().is_voter(facts.id), report, error, silent));
     rows.back().witness = member != nullptr && member->witness;
     rows.back().well = facts.state == HostState::alive && rows.back().reason.empty();
-    if (report != nullptr) rows.back().version = report->level == 0 ? "older" : report->software;
+    if (report != nullptr) rows.back().version = report->software;
     add_upkeep(rows.back(), upkeep,
                leader_ ? leader_->maintenance_left(facts.id) : Duration::zero());
     const auto add = [&row = rows.back()](const std::string& text, bool wanted = false) {
@@ -126,9 +126,6 @@ std::vector<api::HostRow> Agent::host_rows() const {
     };
     const bool witness = rows.back().witness && facts.state == HostState::alive;
     if (witness) rows.back().reason.clear();  // Its hypervisor is nobody's concern.
-    if (report != nullptr && report->level < level_now && facts.state == HostState::alive) {
-      add(earlier_release(upkeep, rows.back().voter));
-    }
     if (witness) continue;
     if (leader_) add(kept_on(facts.id, leader_->kept()));
     if (report != nullptr && facts.state == HostState::alive) {

@@ -23,7 +23,6 @@ constexpr int forward_leases = 11;
 constexpr Duration forward_valid = 3s;
 static_assert(forward_valid < forward_deadline);  // Or it could be begun after "nobody knows".
 constexpr int no_leader_status = 503;             // api::no_leader()
-constexpr int not_found_status = 404;             // api::not_found()
 constexpr std::size_t forwards_max = 256;         // At once.
 constexpr std::size_t forwards_kept = 4096;       // That were taken: a repeated one is known again.
 
@@ -46,17 +45,6 @@ bool changes(api::Route route) {
          // Not of the catalog, but nothing that may be done twice either.
          route == api::Route::exec || route == api::Route::console ||
          route == api::Route::purge_disk;
-}
-
-// What an agent of the first release does not know, neither as a leader nor of its guests.
-bool since_first(api::Route route) {
-  return api::is_of_guest(route) || route == api::Route::drain ||
-         route == api::Route::maintenance || route == api::Route::hand_over ||
-         route == api::Route::images || route == api::Route::history ||
-         route == api::Route::backup || route == api::Route::invite || route == api::Route::join ||
-         route == api::Route::describe || route == api::Route::rebalance ||
-         route == api::Route::set_timing || route == api::Route::disks ||
-         route == api::Route::restore_disk || route == api::Route::abandon_disk;
 }
 
 // As a leader answers what it will never begin; whoever forwarded it asks anew while it may.
@@ -180,10 +168,7 @@ void Requests::forwarded(HostId from, const Forward& forward) {
     return answer(api::no_leader(hooks_.who_is_missing()));
   }
   if (forward.method == "HOLD") {
-    // An agent of an earlier version names no heartbeat; its host shall be held when it is
-    // upgraded.
-    const bool in_time = forward.term == Term{} || hooks_.in_time(forward);
-    return in_time ? hold(from, forward.body, answer) : answer(too_late());
+    return hooks_.in_time(forward) ? hold(from, forward.body, answer) : answer(too_late());
   }
   if (const auto* refused = std::get_if<api::ApiResponse>(&parsed)) return answer(*refused);
   begin(from, forward, std::get<api::Target>(parsed), answer);
@@ -205,16 +190,10 @@ void Requests::begin(HostId from, const Forward& forward, const api::Target& tar
 }
 
 void Requests::forward_answered(HostId from, const ForwardAnswer& message) {
-  const auto earlier = [this, from](const std::string& what) {
-    return api::refused("the agent of " + hooks_.members().name(from) + what +
-                            " is of an earlier release, which cannot do this",
-                        {}, "upgrade it first");
-  };
   if (const auto asked = asked_.find(message.id); asked != asked_.end()) {
     if (asked->second.host != from) return;
     const api::Answer answer = std::move(asked->second.answer);
     asked_.erase(asked);
-    if (message.level == 0) return answer(earlier(""));
     return answer({message.status, message.body});
   }
   const auto found = waiting_.find(message.id);
@@ -229,10 +208,6 @@ void Requests::forward_answered(HostId from, const ForwardAnswer& message) {
   // It did not lead any more, or not yet.
   const bool again = message.status == no_leader_status && executor_.now() < waiting.give_up;
   if (again) return route_again(waiting.request, waiting.target, waiting.answer, waiting.give_up);
-  if (message.level == 0 && message.status == not_found_status &&
-      since_first(waiting.target.route)) {
-    return waiting.answer(earlier(", which leads,"));
-  }
   waiting.answer({message.status, waiting.body});
 }
 

@@ -338,8 +338,7 @@ void Requests::members(Leader& leader, const std::string& body, const api::Answe
 void Requests::hold(HostId host, const std::string& asked_by, const api::Answer& answer) {
   const std::string run = hooks_.held_run(host);
   if (run.empty()) return answer(api::refused("this host has not reported to this leader", {}));
-  // An agent of an earlier version does not say which run it is.
-  if (!asked_by.empty() && asked_by != run) {
+  if (asked_by != run) {
     return answer(api::refused("the agent of this host was started again since", {}));
   }
   // A leader that has just begun does not know yet what runs there: left out, it would be replaced.

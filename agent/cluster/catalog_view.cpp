@@ -194,9 +194,6 @@ void Desired::update_resource(const std::string& key, const std::string& bytes) 
     return leave_out("its type " + resource->type +
                      " is not in the catalog, or not usable; apply it again");
   }
-  // Stored by a version that started nothing anew by itself: an upgrade of the site must not do it
-  // unasked. The next time its manifest is applied it is as that says.
-  if (resource->revision == 0) resource->update = Update::manual;
   seen_[key] = {bytes, name, outputs_[name]};
   resources_.insert_or_assign(
       name, make_desired(std::make_shared<const Resource>(std::move(*resource)), type->second,

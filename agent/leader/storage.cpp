@@ -27,7 +27,6 @@ void Leader::update_storage_wanted() {
 }
 
 bool Leader::has_reported_storage(const Report& report) const {
-  if (report.level == 0) return true;  // That release never will.
   const auto is_reported = [&](const std::string& source, const auto& entry) {
     return source == entry.first &&
            !(entry.second.starts_with(unmarked_identity) &&

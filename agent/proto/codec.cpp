@@ -60,7 +60,6 @@ void put(const ForwardAnswer& from, wire::Envelope& to) {
   to.mutable_forward_answer()->set_id(from.id);
   to.mutable_forward_answer()->set_status(from.status);
   to.mutable_forward_answer()->set_body(from.body);
-  to.mutable_forward_answer()->set_level(from.level);
   to.mutable_forward_answer()->set_part(from.part);
   to.mutable_forward_answer()->set_more(from.more);
 }
@@ -142,12 +141,8 @@ Forward get(const wire::Forward& from, Checker& check) {
 ForwardAnswer get(const wire::ForwardAnswer& from, Checker& check) {
   check.require(!from.id().empty(), "forward answer: no id");
   check.require(from.status() >= 100 && from.status() <= 599, "forward answer: impossible status");
-  return {check.name(from.id(), "forward answer: id too long"),
-          from.status(),
-          from.body(),
-          from.level(),
-          from.part(),
-          from.more()};
+  return {check.name(from.id(), "forward answer: id too long"), from.status(), from.body(),
+          from.part(), from.more()};
 }
 
 PeerMessage message_of(const wire::Envelope& from, Checker& check) {

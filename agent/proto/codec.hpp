@@ -19,8 +19,9 @@
 
 namespace cierzo {
 
-// Rises only when old agents must not even try to read: adding fields is no reason.
-inline constexpr std::uint32_t wire_version = 1;
+// The protocol version. Agents of different protocol versions refuse each other's messages. Raise
+// it only when an older agent would misread a message; adding a field is no reason.
+inline constexpr std::uint32_t wire_version = 2;
 
 // A message within message_bytes_max may be millions of empty parts, of two bytes each, that would
 // take hundreds of times the room in memory: it is refused before it is taken apart. A full catalog

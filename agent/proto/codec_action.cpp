@@ -52,8 +52,7 @@ wire::NetworkBy put(NetworkBy value) {
 NetworkBy get(wire::NetworkBy from, Checker& check) {
   if (from == wire::NETWORK_BY_CLOUD_INIT) return NetworkBy::cloud_init;
   if (from == wire::NETWORK_BY_IMAGE) return NetworkBy::image;
-  check.require(from == wire::NETWORK_BY_AGENT || from == wire::NETWORK_BY_UNSAID,
-                "network: unknown value");
+  check.require(from == wire::NETWORK_BY_AGENT, "network: unknown value");
   return NetworkBy::agent;
 }
 
@@ -260,12 +259,9 @@ void put(const RemoveDisk& from, wire::Action& to) {
   to.mutable_remove_disk()->set_disposal(put(from.disposal));
 }
 
-// A leader of an earlier release reads this as harmless work that is under way, like MigrateVm.
 void put(const RestoreDisk& from, wire::Action& to) {
   to.mutable_restore_disk()->set_id(from.id);
   *to.mutable_restore_disk()->mutable_incarnation() = codec::put(from.incarnation);
-  *to.mutable_forget_failures()->mutable_incarnation() = codec::put(from.incarnation);
-  to.mutable_forget_failures()->set_role("restore");
 }
 RestoreDisk get(const wire::RestoreDisk& from, Checker& check) {
   return {check.name(from.id(), "restore: id too long"), incarnation_of(from, check)};
@@ -383,16 +379,12 @@ ForgetFailures get(const wire::ForgetFailures& from, Checker& check) {
 
 void put(const CopyImage& from, wire::Action& to) { *to.mutable_copy_image() = codec::put(from); }
 
-// An agent of an earlier release that comes to lead reads of it in reports. It takes it for
-// something that is under way, and that would do no harm if it were ever told to do it.
 void put(const MigrateVm& from, wire::Action& to) {
   wire::MigrateVm& migrate = *to.mutable_migrate_vm();
   *migrate.mutable_instance() = put(from.instance);
   *migrate.mutable_incarnation() = codec::put(from.incarnation);
   migrate.set_to(from.to.value);
   migrate.set_to_name(from.to_name);
-  *to.mutable_forget_failures()->mutable_incarnation() = codec::put(from.incarnation);
-  to.mutable_forget_failures()->set_role("migration");
 }
 MigrateVm get(const wire::MigrateVm& from, Checker& check) {
   check.require(from.has_instance(), "migrate: no instance");
@@ -402,8 +394,6 @@ MigrateVm get(const wire::MigrateVm& from, Checker& check) {
 }
 
 ActionSpec work_of(const wire::Action& from, Checker& check) {
-  if (from.has_migrate_vm()) return get(from.migrate_vm(), check);
-  if (from.has_restore_disk()) return get(from.restore_disk(), check);
   using Case = wire::Action::WorkCase;
   switch (from.work_case()) {
     case Case::kStartVm:
@@ -426,6 +416,10 @@ ActionSpec work_of(const wire::Action& from, Checker& check) {
       return get(from.forget_failures(), check);
     case Case::kCopyImage:
       return codec::get(from.copy_image(), check);
+    case Case::kMigrateVm:
+      return get(from.migrate_vm(), check);
+    case Case::kRestoreDisk:
+      return get(from.restore_disk(), check);
     case Case::WORK_NOT_SET:
       break;
   }

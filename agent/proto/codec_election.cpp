@@ -144,11 +144,7 @@ void put(const election::HeartbeatAck& from, wire::ElectionMessage& to) {
   ack.set_has_state(from.has_state);
   ack.set_state_id(from.state_id);
   ack.set_run(from.run);
-  // In two fields: a leader of an earlier release compares the first with what it makes itself.
-  ack.set_inventory_digest(from.inventory_digest.substr(0, digest_half));
-  if (from.inventory_digest.size() > digest_half) {
-    ack.set_inventory_rest(from.inventory_digest.substr(digest_half));
-  }
+  ack.set_inventory_digest(from.inventory_digest);
   ack.set_permit_spell(from.permit_spell);
   *ack.mutable_members() = codec::put(from.members);
 }
@@ -167,8 +163,7 @@ election::HeartbeatAck get(const wire::HeartbeatAck& from, Checker& check) {
   to.has_state = from.has_state();
   to.state_id = check.name(from.state_id(), "heartbeat ack: state id too long");
   to.run = check.name(from.run(), "heartbeat ack: run too long");
-  to.inventory_digest = check.name(from.inventory_digest(), "heartbeat ack: digest too long") +
-                        check.name(from.inventory_rest(), "heartbeat ack: digest too long");
+  to.inventory_digest = check.name(from.inventory_digest(), "heartbeat ack: digest too long");
   to.permit_spell = from.permit_spell();
   to.members = codec::get(from.members(), check);
   return to;

@@ -182,9 +182,7 @@ RoleObserved get(const wire::RoleObserved& from, Checker& check) {
   to.start = get(from.start(), check);
   to.stop = get(from.stop(), check);
   to.stopped_digest = check.name(from.stopped_digest(), digest);
-  // An agent of an earlier version says nothing of this: with it nothing drains.
-  const bool says = from.draining() != wire::DRAINING_UNSAID || from.has_drain();
-  to.draining = says ? get(from.draining(), check) : Draining::no;
+  to.draining = get(from.draining(), check);
   to.drain_since = get_age(from.drain_since());
   to.drain = get(from.drain(), check);
   to.outputs = get_pairs(from.outputs(), check);
@@ -395,7 +393,6 @@ wire::Report put(const Report& report) {
   to.set_migration_problem(report.migration_problem);
   put_pairs(report.storage, *to.mutable_storage());
   for (const RetainedDisk& disk : report.retained) *to.add_retained() = put(disk);
-  to.set_level(report.level);
   to.set_software(report.software);
   return to;
 }
@@ -445,7 +442,6 @@ Report get(const wire::Report& from, Checker& check) {
   to.migration_problem = from.migration_problem();
   to.storage = get_pairs(from.storage(), check);
   for (const wire::RetainedDisk& disk : from.retained()) to.retained.push_back(get(disk, check));
-  to.level = from.level();
   to.software = check.name(from.software(), "report: version too long");
   return to;
 }

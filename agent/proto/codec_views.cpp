@@ -111,13 +111,11 @@ void fill(const DrainView& from, wire::DrainView& to) {
   to.set_host(utf8(from.host));
   to.set_drain(utf8(from.drain));
   fill_all(from.instances, to.mutable_instances());
-  fill_all(from.warnings, to.mutable_warnings());
 }
 void read(const wire::DrainView& from, DrainView& to) {
   to.host = from.host();
   to.drain = from.drain();
   read_all(from.instances(), to.instances);
-  read_all(from.warnings(), to.warnings);
 }
 
 void fill(const RebalanceRequest& from, wire::RebalanceRequest& to) {

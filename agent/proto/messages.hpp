@@ -62,7 +62,6 @@ struct ForwardAnswer {
   std::string id;
   int status = 200;
   std::string body;
-  std::uint32_t level = level_now;  // Of the agent that answers.
   // One that is too long for a message comes in several, from 0; `more`: this is not the last.
   std::uint32_t part = 0;
   bool more = false;

@@ -38,9 +38,9 @@ struct HostRow {
   // What its loss proves: "" (not lost), permit-ended, disks-released, confirmed, fenced;
   // added: it was not heard since it became a host of the site, so nothing was started there.
   std::string lost_proof;
-  std::string drain{};       // no all keep-disks
-  bool maintenance = false;  // Also where the whole site is.
-  std::string version{};     // Of its agent; "older": one that does not say it; empty: not known.
+  std::string drain{};                // no all keep-disks
+  bool maintenance = false;           // Also where the whole site is.
+  std::string version{};              // The version of its agent; empty if unknown.
   std::uint64_t memory_kept_kib = 0;  // For the host itself, beside the total.
   bool well = false;  // It is alive, and all that `reason` says is wanted: maintenance, a copy.
 };
@@ -133,7 +133,6 @@ struct DrainView {
   std::string host;
   std::string drain;                  // As HostRow::drain.
   std::vector<LeavingRow> instances;  // That are still there, or have their disk there.
-  std::vector<std::string> warnings{};
 };
 
 // ---- POST /v1/rebalance

@@ -269,14 +269,13 @@ function show_strip() {
 
 function take_events(events) {
   for (const event of events) {
-    // Another leader numbers them anew. An earlier version gives no id.
-    event.key = event.id || `${event.time} ${event.host} ${event.message}`;
-    if (seen.known.has(event.key)) continue;
-    seen.known.add(event.key);
+    // Sequence numbers change with the leader, so events are identified by their id.
+    if (seen.known.has(event.id)) continue;
+    seen.known.add(event.id);
     seen.events.push(event);
   }
   seen.events.sort((a, b) => (a.time < b.time ? 1 : a.time > b.time ? -1 : b.sequence - a.sequence));
-  for (const gone of seen.events.splice(events_max)) seen.known.delete(gone.key);
+  for (const gone of seen.events.splice(events_max)) seen.known.delete(gone.id);
   show_events();
 }
 

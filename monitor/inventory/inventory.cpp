@@ -128,7 +128,6 @@ std::vector<HostView> Inventory::views(const std::vector<HostFacts>& hosts) cons
       view.migration_problem = report->migration_problem;
       view.storage = report->storage;
       view.retained = report->retained;
-      view.outdated = report->level < level_now;
     }
     views.push_back(std::move(view));
   }

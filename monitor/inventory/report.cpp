@@ -96,6 +96,12 @@ void Text::add(const Observed& seen) {
   add(seen.resets);
   add(seen.on_isolation);
   add(seen.disk);
+  add(seen.disk_unused);
+  add(seen.external_disks);
+  add(std::string_view(seen.guest_error));
+  add(seen.arrival);
+  add(seen.leave);
+  add(seen.resume);
   add(seen.role_names.size());
   for (const RoleName& role : seen.role_names) add(std::string_view(role.value));
   add(seen.roles.size());
@@ -162,36 +168,23 @@ std::string report_digest(const Report& report) {
   for (const std::string& network : report.networks) text.add(std::string_view(network));
   text.add(report.instances.size());
   for (const Observed& seen : report.instances) text.add(seen);
-  if (report.level == 0) return text.digest();
-  Text rest;
-  rest.add(report.contents.size());
+  text.add(report.contents.size());
   for (const auto& [name, content] : report.contents) {
-    rest.add(std::string_view(name));
-    rest.add(content);
+    text.add(std::string_view(name));
+    text.add(content);
   }
-  rest.add(report.copies.size());
-  for (const ImageCopy& copy : report.copies) rest.add(copy);
-  for (const Observed& seen : report.instances) {
-    rest.add(std::string_view(seen.guest_error));
-    rest.add(seen.arrival);
-    rest.add(seen.leave);
-    rest.add(seen.disk_unused);
-    rest.add(seen.resume);
-  }
-  for (const Observed& seen : report.instances) {
-    if (seen.external_disks) rest.add(std::string_view(seen.name.value));
-  }
+  text.add(report.copies.size());
+  for (const ImageCopy& copy : report.copies) text.add(copy);
   for (const auto& [source, identity] : report.storage) {
-    rest.add(std::string_view(source));
-    rest.add(std::string_view(identity));
+    text.add(std::string_view(source));
+    text.add(std::string_view(identity));
   }
   // Nothing else about a retained disk changes while the agent runs.
-  for (const RetainedDisk& disk : report.retained) rest.add(std::string_view(disk.id));
-  rest.add(report.migrates);
-  rest.add(std::string_view(report.migration_problem));
-  rest.add(report.level);
-  rest.add(std::string_view(report.software));
-  return text.digest() + rest.digest();
+  for (const RetainedDisk& disk : report.retained) text.add(std::string_view(disk.id));
+  text.add(report.migrates);
+  text.add(std::string_view(report.migration_problem));
+  text.add(std::string_view(report.software));
+  return text.digest();
 }
 
 }  // namespace cierzo

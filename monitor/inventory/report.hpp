@@ -20,12 +20,6 @@ struct Unfinished {
   Action action;
 };
 
-// What an agent understands: it rises with each release that says or orders something which the one
-// before it would not read, or would read otherwise. 0: the release that did not say it yet. It
-// copies no images, knows no guests but those that are set up by their guest agent, and takes no
-// notice of drain and maintenance where it leads.
-inline constexpr std::uint32_t level_now = 1;
-
 struct Report {
   HostId host;
   std::string boot;  // /proc/sys/kernel/random/boot_id
@@ -48,8 +42,8 @@ struct Report {
   std::string hypervisor_error;  // Why it does not answer, for people.
   std::string guard_error;       // Why no live guard looks after its VMs; empty: one does.
   std::uint64_t memory_total_kib = 0, memory_free_kib = 0;
-  // What the host keeps for itself, beside the total. Not in the digest, which hosts of an earlier
-  // version would make otherwise: it changes only when the agent is started anew.
+  // Memory reserved for the host itself, in addition to the total. It is not in the digest, because
+  // it changes only when the agent restarts.
   std::uint64_t memory_kept_kib = 0;
   // Free for VMs that come back to their disks (HostView). Not in the digest either: it changes
   // with what runs there, which is.
@@ -67,15 +61,12 @@ struct Report {
       instances;  // By name. Their times are ages at sending: a clock does not leave its host.
   StorageIdentities storage;           // For the external disks that a leader has asked about.
   std::vector<RetainedDisk> retained;  // The oldest first.
-  std::uint32_t level = level_now;
-  std::string software;  // Its version, for people: "0.1.0"; empty: of level 0.
+  std::string software;                // The version of the agent, for display: "0.1.0".
 };
 
-// Of what the report says, its number and ages left out: two hosts' clocks never make two equal
-// reports differ. Carried by every acknowledgement of a heartbeat, so that the leader sees that it
-// missed one. Two halves: what a report of level 0 says, so that leaders of that release find what
-// they expect, and the rest; of a host of level 0 the first alone.
-inline constexpr std::size_t digest_half = 64;
+// SHA-256 of the report's content. The number and the ages are left out, so that the hosts' clocks
+// never make equal reports differ. Every heartbeat acknowledgement carries the digest, so that the
+// leader notices a missed report.
 [[nodiscard]] std::string report_digest(const Report& report);
 
 }  // namespace cierzo

@@ -56,8 +56,7 @@ std::map<std::pair<RoleName, RoleName>, std::string> join_digests(const Type& ty
   return digests;
 }
 
-// Of what Configure does there. With the guest agent it is what it was before there was a choice,
-// so that an upgrade of the site configures no guest again.
+// Digest of what the Configure action sets up in the guest.
 std::string network_digest(const Instance& instance, const std::string& hosts_digest) {
   switch (instance.network) {
     case NetworkBy::agent:
@@ -89,7 +88,6 @@ std::string checks_digest(const Type& type, const Instance& instance,
       append_part(bytes, std::to_string(metrics->every.count()));
       append_part(bytes, std::to_string(metrics->timeout.count()));
     }
-    // A host that got these checks from an earlier release must get them again.
     if (!role->start) append_part(bytes, "without start");
     append_part(bytes, start_digests[i]);
   }

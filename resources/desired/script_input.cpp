@@ -145,8 +145,6 @@ std::string input_digest(const std::string& role_digest, const Instance& instanc
 }
 
 std::string changed_inputs(const std::string& before, const std::string& now) {
-  // An earlier version's has one part: it cannot be said what of it differs.
-  if (before.find('.') == before.npos) return "its inputs have another form";
   constexpr const char* what[] = {"its start", "an attribute", "what it reads"};
   std::string changed;
   int parts = 0;

@@ -177,7 +177,7 @@ struct HostView {
   std::uint64_t memory_kept_kib = 0;  // Beside it: for the host itself.
   std::uint64_t memory_free_kib = 0;  // Capacity less what runs there.
   // Free for VMs that come back to their disks there: what the host keeps for itself is kept from
-  // newcomers, not from whom it had taken before it kept as much. 0 from agents that do not say.
+  // newcomers, not from whom it had taken before it kept as much.
   std::uint64_t memory_returning_kib = 0;
   int cpus_free = 0;                          // May be negative only where `capacity` was lowered.
   std::map<std::string, std::string> images;  // Name or path -> digest.
@@ -195,9 +195,6 @@ struct HostView {
   // VMs can leave it, and come to it, while they run; if not, why, where it says so.
   bool migrates = false;
   std::string migration_problem;
-  // Its agent is of an earlier release: it gets no images, and starts no guest that is set up
-  // otherwise than by its guest agent.
-  bool outdated = false;
   StorageIdentities storage;           // For the external disks that the leader has asked about.
   std::vector<RetainedDisk> retained;  // Its retention area.
 };

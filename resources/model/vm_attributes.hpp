@@ -1,7 +1,6 @@
 // What a role says of its own VMs, beside what its resource says of all: memory, hosts, cloud-init
 // and the like. It is kept as text among the resource's attributes, by role and field
-// ("database.vm_mem"), and where it may be secret among its secrets: so nothing of it is lost where
-// an earlier release stores the resource. Scripts are not given it.
+// ("database.vm_mem"), and where it may be secret among its secrets. Scripts are not given it.
 #pragma once
 
 #include <map>

@@ -48,15 +48,7 @@ bool has_answered(const HostView& host, const std::string& image) {
 std::string image_problem(const HostView& host, const std::string& image) {
   if (host.images.contains(image)) return {};
   if (!has_answered(host, image)) return "has not said yet whether it has " + image;
-  return "has no image " + image +
-         (host.outdated ? ", and its agent, of an earlier release, gets none from others" : "");
-}
-
-// What of it an agent of an earlier release would start otherwise, or not at all.
-std::string release_problem(const HostView& host, const Instance& instance) {
-  const bool known = instance.network == NetworkBy::agent && instance.ssh == Ssh{};
-  if (!host.outdated || known) return {};
-  return "has an agent of an earlier release, which cannot set up such a guest: upgrade it";
+  return "has no image " + image;
 }
 
 std::string network_problem(const HostView& host, const Instance& instance) {
@@ -270,9 +262,6 @@ std::string cannot_take_with_image(const FreeCapacity& room, const Instance& ins
                                    bool beside_kept) {
   const HostView& host = *room.host;
   if (const std::string problem = state_problem(host); !problem.empty()) return problem;
-  if (const std::string problem = release_problem(host, instance); !problem.empty()) {
-    return problem;
-  }
   if (const std::string problem = network_problem(host, instance); !problem.empty()) {
     return problem;
   }
@@ -280,9 +269,8 @@ std::string cannot_take_with_image(const FreeCapacity& room, const Instance& ins
 }
 
 bool could_ever_take(const HostView& host, const Instance& instance) {
-  return state_problem(host).empty() && release_problem(host, instance).empty() &&
-         network_problem(host, instance).empty() && instance.memory_kib <= host.memory_total_kib &&
-         instance.vcpus <= host.cpus_total;
+  return state_problem(host).empty() && network_problem(host, instance).empty() &&
+         instance.memory_kib <= host.memory_total_kib && instance.vcpus <= host.cpus_total;
 }
 
 std::vector<std::string> awaited(const Instance& instance, const CapacityLedger& rooms) {
@@ -363,8 +351,8 @@ const HostView* place_copy(const PlacementRequest& wish, const CapacityLedger& r
   for (const FreeCapacity& room : rooms.all()) {
     const HostView& host = *room.host;
     const auto rank = pool_rank(instance, host);
-    if (!rank || host.outdated || host.images.contains(instance.image) ||
-        !closed(host, &wish).empty() || !live_problem(wish, host).empty() ||
+    if (!rank || host.images.contains(instance.image) || !closed(host, &wish).empty() ||
+        !live_problem(wish, host).empty() ||
         !rooms.storage_problem(instance, host, wish.live_from != nullptr).empty() ||
         !cannot_take_with_image(room, instance, wish.beside_kept).empty() ||
         !rooms.neighbours().against(instance, host.id).empty()) {

@@ -55,11 +55,7 @@ std::string storage_problem(const Instance& instance, const DiskRecord& record,
     const bool is_bound = recorded != record.storage.end();
     const bool is_home = is_bound && recorded->second.starts_with(local_to(host));
     const std::string* there = identity_on(host, disk.source);
-    if (there == nullptr) {
-      if (!host.outdated) return "has not reported its storage at " + disk.source + " yet";
-      if (!live && (!is_bound || is_home || record.host == host.id)) continue;
-      return "cannot identify its storage at " + disk.source + "; upgrade its agent";
-    }
+    if (there == nullptr) return "has not reported its storage at " + disk.source + " yet";
     if (there->empty()) return "has no disk " + disk.source;
     // A declaration covers only the hosts that make it.
     const bool declared = is_bound && recorded->second.starts_with(declared_identity) &&
@@ -73,7 +69,7 @@ std::string storage_problem(const Instance& instance, const DiskRecord& record,
 
 const ExternalDisk* find_unreported(const Instance& instance, const HostView& host) {
   for (const ExternalDisk& disk : instance.external_disks) {
-    if (!host.outdated && identity_on(host, disk.source) == nullptr) return &disk;
+    if (identity_on(host, disk.source) == nullptr) return &disk;
   }
   return nullptr;
 }

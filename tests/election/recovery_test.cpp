@@ -206,7 +206,7 @@ TEST(BeatTest, TheNewestOfTheLeaderIsKnownAndItsAgeToTheLeaderAlone) {
   EXPECT_FALSE(leads->newest_beat());
   EXPECT_EQ(leads->age_of({own, now - 3s}, now), Duration(3s));
   EXPECT_FALSE(leads->age_of({own, now + 1ns}, now)) << "never sent";
-  EXPECT_FALSE(leads->age_of({own, Time{}}, now)) << "by a version that names none";
+  EXPECT_FALSE(leads->age_of({own, Time{}}, now)) << "no heartbeat is named";
   EXPECT_FALSE(leads->age_of({{own.counter - 1, n1}, now - 3s}, now)) << "of an earlier term";
 }
 

@@ -95,22 +95,6 @@ TEST(ReportDigest, ChangesWithEverythingElse) {
   }
 }
 
-// An agent of the release before compares the first half with what it makes of the same report, and
-// one of now with what that one says: if they differed it would ask for the report without end.
-TEST(ReportDigest, IsThatOfTheReleaseBeforeInItsFirstHalf) {
-  const std::string former = "4d72ad75819247b238490a01926ed0f3e051fd53cbed8d29a6d020cbcb8c40dc";
-  Report report = sample();
-  report.contents["web.qcow2"].mode = 1;
-  report.software = "0.1.0";
-  report.instances[0].guest_error = "refused";
-  EXPECT_EQ(report_digest(report).substr(0, digest_half), former);
-  EXPECT_GT(report_digest(report).size(), digest_half);
-  report.level = 0;
-  report.contents.clear();
-  report.instances[0].guest_error.clear();
-  EXPECT_EQ(report_digest(report), former);
-}
-
 // Two different reports must not make the same text by shifting characters between fields.
 TEST(ReportDigest, DoesNotConfuseNeighbours) {
   Report a = sample(), b = sample();

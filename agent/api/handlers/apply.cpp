@@ -1,7 +1,6 @@
 // The requests that change what is declared, or look at how it was changed: plan, apply, history,
 // backup.
 #include <algorithm>
-#include <iterator>
 #include <map>
 #include <utility>
 
@@ -16,7 +15,6 @@
 #include "monitor/status/failover_capacity.hpp"
 #include "resources/desired/desired.hpp"
 #include "resources/desired/expand.hpp"
-#include "resources/model/vm_attributes.hpp"
 #include "resources/reconciler/diff.hpp"
 #include "resources/reconciler/rebalance.hpp"
 
@@ -78,35 +76,9 @@ std::string what_of(const api::ApplyRequest& request, const api::ChangeRow& row)
   return "rolled back to " + std::to_string(back->second);
 }
 
-// Has what an agent of the release before this one does not know. As the leader it ignores that,
-// and stores the resource without it when it is scaled; with `stateful` or `dispensable` it
-// cannot read the type, and leaves the whole resource alone.
-bool is_new_to_older(const DesiredResource& desired) {
-  const Resource& resource = *desired.resource;
-  const auto& roles = desired.type->roles;
-  const auto is_own = [&](const auto& entry) { return is_of_vms(*desired.type, entry.first); };
-  const auto& own = resource.attributes;
-  return !resource.rules.empty() || resource.priority != 0 ||
-         resource.network != NetworkBy::agent || !resource.ssh.user.empty() ||
-         std::any_of(own.begin(), own.end(), is_own) ||
-         std::any_of(roles.begin(), roles.end(),
-                     [](const RoleType& role) { return role.dispensable || role.stateful; });
-}
-
-// Of the site as it will be, and of who may lead it.
-void warn_of_cluster(const Leader& leader, const election::Members& members, Declared& made) {
+// Warns of placement rules and failover capacity in the cluster as it will be after the change.
+void warn_of_cluster(const Leader& leader, Declared& made) {
   ClusterState cluster = leader.cluster(made.resources);
-  std::string younger;
-  for (const DesiredResource& one : made.resources) {
-    if (is_new_to_older(one)) {
-      younger += (younger.empty() ? "" : ", ") + one.resource->name.value;
-    }
-  }
-  if (!younger.empty()) {
-    auto blind = blind_leaders(cluster, members,
-                               "cannot read all of " + younger + " and may leave it alone");
-    std::move(blind.begin(), blind.end(), std::back_inserter(made.warnings));
-  }
   for (const std::string& broken : broken_rules(cluster)) {
     made.warnings.push_back(broken + "; to mend it: agentctl rebalance");
   }
@@ -134,7 +106,7 @@ void Requests::plan(Leader& leader, const std::string& body, const api::Answer& 
   }
   api::PlanView view =
       plan_view(cierzo::plan(leader.cluster(request.resources)), hooks_.host_facts());
-  warn_of_cluster(leader, hooks_.members(), request);
+  warn_of_cluster(leader, request);
   view.warnings = std::move(request.warnings);
   view.changes = std::move(request.changes);
   answer({200, api::to_json(view)});
@@ -179,7 +151,7 @@ void Requests::apply(Leader& leader, const api::ApiRequest& request, const api::
   }
   std::vector<election::CatalogChange> changes;
   for (auto& [key, value] : values) changes.push_back({key, std::move(value)});
-  warn_of_cluster(leader, hooks_.members(), made);
+  warn_of_cluster(leader, made);
   api::ApplyAnswer accepted;
   accepted.warnings = std::move(made.warnings);
   accepted.changes = std::move(made.changes);

@@ -67,9 +67,7 @@ void Requests::drain(Leader& leader, const std::string& body, const api::Answer&
   there->drain = request.undo         ? HostDrain::no
                  : request.keep_disks ? HostDrain::keep_disks
                                       : HostDrain::all;
-  api::DrainView view = drain_view(cluster, cierzo::plan(cluster), host->id);
-  if (!request.undo) view.warnings = blind_leaders(cluster, hooks_.members());
-  const std::string text = api::to_json(view);
+  const std::string text = api::to_json(drain_view(cluster, cierzo::plan(cluster), host->id));
   if (request.dry_run || there->drain == before) return answer({200, text});
   std::optional<std::string> mark;
   if (!request.undo) mark = encode_drain(there->drain);
@@ -141,7 +139,6 @@ void Requests::maintenance(Leader& leader, const std::string& body, const api::A
     if (known == under.end()) return answer({200, api::to_json(accepted)});
     return write({{maintenance_key(id), std::nullopt}}, std::move(accepted), answer);
   }
-  accepted.warnings = blind_leaders(leader.cluster(), hooks_.members());
   MaintenanceRecord record;
   record.left = std::chrono::seconds(request.seconds);
   // Whoever is lost by now had it when this began.

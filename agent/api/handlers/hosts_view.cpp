@@ -84,24 +84,6 @@ void add_upkeep(api::HostRow& row, const HostMaintenance& upkeep, Duration left)
   }
 }
 
-std::string earlier_release(const HostMaintenance& upkeep, bool votes) {
-  const bool marked = !upkeep.drained.empty() || !upkeep.maintenance.empty();
-  return std::string("its agent is of an earlier release: it gets no images from other hosts") +
-         (votes && marked ? ", and takes no notice of drain and maintenance if it leads" : "") +
-         "; upgrade it";
-}
-
-std::vector<std::string> blind_leaders(const ClusterState& cluster,
-                                       const election::Members& members, const std::string& does) {
-  std::vector<std::string> warnings;
-  for (const HostView& host : cluster.hosts) {
-    if (!host.outdated || !members.is_voter(host.id)) continue;
-    warnings.push_back("the agent of " + host.name + " is of an earlier release, which " + does +
-                       " if it leads: upgrade it first");
-  }
-  return warnings;
-}
-
 std::string cluster_in_maintenance(Duration left) {
   return "maintenance: nothing is started, stopped or repaired on any host" + until(left) +
          "; to end it: agentctl maintenance off";

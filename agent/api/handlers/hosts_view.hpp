@@ -5,7 +5,6 @@
 #include "agent/cluster/catalog_view.hpp"
 #include "agent/proto/routes.hpp"
 #include "agent/proto/views.hpp"
-#include "election/membership/members.hpp"
 #include "resources/reconciler/plan.hpp"
 #include "resources/reconciler/rebalance.hpp"
 
@@ -13,15 +12,6 @@ namespace cierzo {
 
 // What is said of the host, and until when. `left`: of its maintenance; zero: it has no end.
 void add_upkeep(api::HostRow& row, const HostMaintenance& upkeep, Duration left);
-
-// Of a host whose agent is of an earlier release: what that means, and to do. `votes`: it may lead.
-[[nodiscard]] std::string earlier_release(const HostMaintenance& upkeep, bool votes);
-
-// What an administrator is told who marks hosts, or declares something, that not every leader would
-// look at: what an older one does with it.
-[[nodiscard]] std::vector<std::string> blind_leaders(
-    const ClusterState& cluster, const election::Members& members,
-    const std::string& does = "takes no notice of this");
 
 // "maintenance: nothing is started, ... for another 2 h; to end it: agentctl maintenance off"
 [[nodiscard]] std::string cluster_in_maintenance(Duration left);

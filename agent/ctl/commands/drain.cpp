@@ -131,8 +131,6 @@ int drain(const Options& wanted, Terminal& terminal) {
   auto answer = ask(options, true);
   if (const auto* refusal = std::get_if<Refusal>(&answer)) return fail(options, terminal, *refusal);
   const auto& preview = std::get<api::DrainView>(answer);
-  for (const std::string& warning : preview.warnings)
-    terminal.err << "warning: " << warning << "\n";
   if (options.dry_run) {
     print(options, terminal, preview, show_drain(preview));
     return exit_done;

@@ -114,10 +114,6 @@ const HostView& Planner::sender(const Supply& supply) {
 // Copying it can begin where this says nothing.
 std::optional<Planner::Delay> Planner::why_not_copied(const std::string& image,
                                                       const HostView& to) {
-  if (to.outdated) {
-    return Delay{true, to.name + " cannot get " + image +
-                           ": its agent is of an earlier release; upgrade it"};
-  }
   const ImageCopy* copy = copy_to(to, image);
   const auto taken = traffic().taken.find(to.id);
   const bool busy = taken != traffic().taken.end();
@@ -231,7 +227,7 @@ bool Planner::spread_image(const Subject& s) {
   const HostView* best = nullptr;
   int best_failures = 0;
   for (const HostView& host : cluster_.hosts) {
-    const bool open = host.drain == HostDrain::no && !host.maintenance && !host.outdated;
+    const bool open = host.drain == HostDrain::no && !host.maintenance;
     const bool useful = open && pool_rank(s.instance, host) && could_ever_take(host, s.instance);
     if (traffic().taken.contains(host.id) && traffic().taken.at(host.id) == image) return false;
     if (!useful || host.images.contains(image) || traffic().taken.contains(host.id)) continue;

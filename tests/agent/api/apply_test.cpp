@@ -259,61 +259,6 @@ TEST(DisksPutAside, AlsoByAChangeThatWasLeftForLater) {
   EXPECT_TRUE(disks_put_aside(before, after, cluster).empty());
 }
 
-// An upgrade of the site is no reason to start anew what was left as it ran.
-TEST_F(ChangeTest, WhatAnOlderVersionStoredIsStartedAnewOnlyOnceItIsAppliedAgain) {
-  const api::ApplyRequest request = plain("site", "10.0.0.11");
-  apply(request);
-  const auto stored = [this] {
-    return *leader_->desired().resources().at(ResourceName{"site"}).resource;
-  };
-  Resource older = stored();
-  older.revision = 0;
-  catalog_.entries["resource/site"] = encode_resource(older);
-  leader_->catalog_changed(catalog_);
-  EXPECT_EQ(stored().update, Update::manual);
-  const api::ChangeRow row = plan(request).changes.at(0);
-  EXPECT_EQ(row.details, std::vector<std::string>{"update: manual -> rolling"});
-  EXPECT_EQ(row.effects, std::vector<std::string>{
-                             "what is outdated already is started anew, too, one at a time"});
-  apply(request);
-  EXPECT_EQ(stored().update, Update::rolling);
-}
-
-// An older agent that leads loses what it does not know, or cannot use the resource at all.
-TEST_F(ChangeTest, WhatAnOlderLeaderCannotReadIsWarnedOf) {
-  leader_hosts_ = hosts_;
-  Report older;
-  older.host = HostId{1};
-  older.term = test::term;
-  older.permit_spell = 1;
-  older.level = 0;
-  leader_->report(older);
-  const auto warned = [this](const api::ApplyRequest& request) {
-    const std::string expected =
-        "the agent of node1 is of an earlier release, which cannot read all of site and may leave "
-        "it alone if it leads: upgrade it first";
-    const auto in = [&](const std::vector<std::string>& warnings) {
-      return std::find(warnings.begin(), warnings.end(), expected) != warnings.end();
-    };
-    const bool planned = in(plan(request).warnings);
-    EXPECT_EQ(in(view<api::ApplyAnswer>(apply(request)).warnings), planned);
-    return planned;
-  };
-  const api::ApplyRequest known = plain("site", "10.0.0.11");
-  EXPECT_FALSE(warned(known));
-  api::ApplyRequest request = known;
-  request.resources[0].rules[RoleName{"app"}].apart = true;
-  EXPECT_TRUE(warned(request));
-  request = known;
-  request.resources[0].ssh.user = "root";
-  EXPECT_TRUE(warned(request));
-  request = known;
-  request.types["plain"]["type.yaml"] =
-      "type: plain\nroles:\n  app: {count: 1.., stateful: true}\n";
-  request.resources[0].type_digest = read_type(request.types["plain"], "plain").type->digest;
-  EXPECT_TRUE(warned(request));
-}
-
 // What a backup has can be applied as it is, here or elsewhere.
 TEST_F(ChangeTest, ABackupHasAllThatIsDeclared) {
   api::ApplyRequest request = plain("site", "10.0.0.11");

@@ -42,31 +42,14 @@ TEST_F(RequestsTest, CarryAnAnswerThatIsLongerThanAMessage) {
     return forwards().back().id;
   };
   std::string id = ask_again();
-  requests_.forward_answered(HostId{2}, {id, 200, whole.substr(0, answer_part_bytes), 1, 0, true});
+  requests_.forward_answered(HostId{2}, {id, 200, whole.substr(0, answer_part_bytes), 0, true});
   EXPECT_FALSE(answer);
-  requests_.forward_answered(HostId{2}, {id, 200, whole.substr(answer_part_bytes), 1, 1, false});
+  requests_.forward_answered(HostId{2}, {id, 200, whole.substr(answer_part_bytes), 1, false});
   ASSERT_TRUE(answer);
   EXPECT_TRUE(answer->body == whole);
   id = ask_again();
-  requests_.forward_answered(HostId{2}, {id, 200, "the end", 1, 1, false});
+  requests_.forward_answered(HostId{2}, {id, 200, "the end", 1, false});
   EXPECT_FALSE(answer) << "its beginning is lost";
-}
-
-// An agent of the first release calls a path that it does not know none at all.
-TEST_F(RequestsTest, SayThatTheLeaderIsOfAnEarlierRelease) {
-  leads_ = false;
-  elsewhere_ = HostId{2};
-  std::optional<api::ApiResponse> answer;
-  const auto told = [&](const std::string& method, const std::string& target) {
-    requests_.handle({method, target, "{}", 0, 0},
-                     [&answer](const api::ApiResponse& response) { answer = response; });
-    requests_.forward_answered(HostId{2}, {forwards().back().id, 404, "no such path", 0});
-    return answer->body;
-  };
-  for (const std::string target : {"/v1/hosts/drain", "/v1/rebalance"}) {
-    EXPECT_NE(told("POST", target).find("is of an earlier release"), std::string::npos) << target;
-  }
-  EXPECT_EQ(told("POST", "/v1/resources/x/stop"), "no such path") << "it knows of no x";
 }
 
 // A leader that still recovers its catalog says that it does not lead: that is no answer yet.

@@ -296,7 +296,7 @@ TEST_F(RequestsTest, HoldAHostWithAllThatItMayRun) {
   starting.action.work = StartVm{};
   report.unfinished.push_back(starting);
   leader_->report(report);
-  requests_.forwarded(HostId{2}, {"id", "HOLD", "/v1/hosts/self", ""});
+  requests_.forwarded(HostId{2}, {"id", "HOLD", "/v1/hosts/self", "run"});
   ASSERT_EQ(written_.size(), 1U);
   EXPECT_EQ(written_[0][0].key, election::held_key(HostId{2}));
   EXPECT_EQ(written_[0][0].value, "run");

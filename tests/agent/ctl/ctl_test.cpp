@@ -112,13 +112,13 @@ TEST_F(Ctl, HostsShowsVersionsWhileTheyDiffer) {
   script("GET /v1/hosts", view);
   EXPECT_EQ(run({"hosts"}), exit_done);
   EXPECT_EQ(out_.find("0.2.0"), std::string::npos);
-  view.hosts[1].version = "older";
+  view.hosts[1].version = "0.1.0";
   script("GET /v1/hosts", view);
   EXPECT_EQ(run({"hosts"}), exit_done);
   EXPECT_TRUE(out_.starts_with(
       "ID  HOST   STATE  PART    ADDRESS     MEMORY FREE         CPUS FREE  VERSION\n"
       "1   node1  alive  leader  10.77.0.11  3.0 GiB of 4.0 GiB  2 of 4     0.2.0\n"
-      "2   node2  lost   voter   10.77.0.12  -                   -          older\n"))
+      "2   node2  lost   voter   10.77.0.12  -                   -          0.1.0\n"))
       << out_;
 }
 

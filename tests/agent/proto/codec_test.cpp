@@ -175,62 +175,17 @@ TEST(Codec, fields_of_a_later_version_are_ignored) {
   EXPECT_TRUE(decode(bytes, error)) << error;
 }
 
-// What the release before says, and looks at, while a site is upgraded.
-TEST(Codec, a_host_of_the_release_before_is_known_and_finds_its_digest) {
+TEST(Codec, an_unknown_drain_state_is_refused) {
   Report report;
   Filler().fill(report);
   make_consistent(report);
-  wire::Envelope earlier = envelope(report);
-  earlier.mutable_report()->clear_level();
-  std::string error;
-  const auto got = decode(earlier.SerializeAsString(), error);
-  ASSERT_TRUE(got) << error;
-  EXPECT_EQ(std::get<Report>(*got).level, 0U);
-
-  election::HeartbeatAck ack;
-  Filler().fill(ack);
-  ack.inventory_digest = report_digest(report);
-  const wire::Envelope sent = envelope(election::Message{"site", ack});
-  EXPECT_EQ(sent.election().heartbeat_ack().inventory_digest(),
-            ack.inventory_digest.substr(0, digest_half));
+  wire::Envelope bad = envelope(report);
+  bad.mutable_report()->mutable_instances(0)->mutable_roles(0)->set_draining(
+      static_cast<wire::Draining>(99));
+  EXPECT_EQ(refusal(bad), "report: unknown state of draining");
 }
 
 // Neither crashes nor accepts what it could not encode again.
-// While a site is upgraded some hosts have an agent that says nothing of drains and members: what
-// it says of the rest is worth as much as before.
-TEST(Codec, a_report_of_a_version_without_drains_is_taken) {
-  Report report;
-  Filler().fill(report);
-  make_consistent(report);
-  for (Observed& seen : report.instances) {
-    seen.joined.clear();
-    for (auto& [name, role] : seen.roles) {
-      role.draining = Draining::no;
-      role.drain_since = {};
-      role.drain = {};
-      role.outputs.clear();
-    }
-  }
-  wire::Envelope earlier = envelope(report);
-  for (wire::Observed& seen : *earlier.mutable_report()->mutable_instances()) {
-    ASSERT_GT(seen.roles_size(), 0);
-    for (wire::RoleObserved& role : *seen.mutable_roles()) {
-      role.clear_draining();
-      role.clear_drain_since();
-      role.clear_drain();
-    }
-  }
-  std::string error;
-  const auto got = decode(earlier.SerializeAsString(), error);
-  ASSERT_TRUE(got) << error;
-  EXPECT_EQ(Dump::of(*got), Dump::of(PeerMessage(report)));
-
-  // One that does say something must say what is known here.
-  earlier.mutable_report()->mutable_instances(0)->mutable_roles(0)->set_draining(
-      static_cast<wire::Draining>(99));
-  EXPECT_EQ(refusal(earlier), "report: unknown state of draining");
-}
-
 TEST(Codec, any_bytes_are_refused_or_sound) {
   std::mt19937 random(7);
   const std::vector<PeerMessage> samples = one_of_each();

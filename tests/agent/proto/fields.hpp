@@ -137,7 +137,7 @@ inline constexpr int count<Observed> = 28;
 template <>
 inline constexpr int count<Unfinished> = 2;
 template <>
-inline constexpr int count<Report> = 31;
+inline constexpr int count<Report> = 30;
 template <>
 inline constexpr int count<Hello> = 4;
 template <>
@@ -149,7 +149,7 @@ inline constexpr int count<ReportRequest> = 3;
 template <>
 inline constexpr int count<Forward> = 8;
 template <>
-inline constexpr int count<ForwardAnswer> = 6;
+inline constexpr int count<ForwardAnswer> = 5;
 template <>
 inline constexpr int count<Event> = 7;
 template <>
@@ -235,11 +235,11 @@ auto all(T& x) {
     return std::tie(a, b, c, d, e, f, g, h, i, j, k, l, m, o, p, q, r, s, t, u, v, w, y, z, z2, z3,
                     z4, z5);
   } else {
-    static_assert(n == 31);
+    static_assert(n == 30);
     auto& [a, b, c, d, e, f, g, h, i, j, k, l, m, o, p, q, r, s, t, u, v, w, y, z, z2, z3, z4, z5,
-           z6, z7, z8] = x;
+           z6, z7] = x;
     return std::tie(a, b, c, d, e, f, g, h, i, j, k, l, m, o, p, q, r, s, t, u, v, w, y, z, z2, z3,
-                    z4, z5, z6, z7, z8);
+                    z4, z5, z6, z7);
   }
   // clang-format on
 }

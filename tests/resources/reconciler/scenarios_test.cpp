@@ -357,8 +357,6 @@ class Story {
         host.maintenance = value == "yes";
       else if (name == "migrates")  // yes, or why not
         host.migrates = (host.migration_problem = value == "yes" ? "" : value).empty();
-      else if (name == "outdated")  // its agent is of the release before
-        host.outdated = value == "yes";
       else if (name == "memory")  // MiB, for its VMs: what runs there may have more by now
         host.memory_total_kib = host.memory_free_kib = std::stoull(value) * 1024;
       else if (name == "kept")  // MiB, for the host itself
