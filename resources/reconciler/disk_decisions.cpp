@@ -62,7 +62,7 @@ std::string describe_fallback(const StateIndex& index, const DiskRecord& record,
   return "an empty disk";
 }
 
-// Of a disk from an earlier release only the file name of the image is known.
+// If the disk's owner file does not name the image, only the image's file name is known.
 bool is_based_on(const RetainedDisk& disk, const std::string& image) {
   return image == disk.image || image.ends_with("/" + disk.image);
 }

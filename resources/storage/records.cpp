@@ -300,7 +300,7 @@ std::optional<AwaitedDisk> find_awaited_disk(const ClusterState& cluster, const 
   const std::string on_host = "its disk is on " + describe_host(host);
   if (host != nullptr && !answers(host)) return AwaitedDisk{on_host, record.host};
   const auto is_current = [&](const Observed* disk) {
-    // An agent of an earlier release does not note which VM used a disk last.
+    // An incomplete owner file does not say which VM used the disk last.
     const bool undated = disk->incarnation == Incarnation{} && disk->host == record.host;
     return !disk->disk_unused && (undated || disk->incarnation >= record.incarnation);
   };

@@ -88,8 +88,8 @@ HostPoll LibvirtProvider::survey() {
         test_driver_ ? "libvirt's test driver cannot do it" : migration_problem(connection);
     survey.migrates = survey.migration_problem.empty();
     for (const auto& domain : survey.domains) {
-      // An agent of an earlier release may have let it run. Where the disk is full the next survey
-      // tries again.
+      // The VM may run although its use of the disk was not recorded, for example because someone
+      // resumed it with virsh. If the file system is full, the next poll tries again.
       if (domain.run != RunState::running) continue;
       (void)guarded(
           [&] { disks_.note_use(domain.metadata.instance, domain.metadata.incarnation); });

@@ -33,8 +33,8 @@ const Observed* newer_disk(const Copies& copies, const Observed& than) {
   return newest->incarnation > than.incarnation ? newest : nullptr;
 }
 
-// One that may be newer than the first: it does not say which copy had it last, since an agent of
-// an earlier release has made it. nullptr: there is none.
+// Returns a disk that may be newer than the first, or nullptr. The age of a disk is unknown when
+// its owner file does not name the last VM that used it, or names the same VM as the first disk's.
 const Observed* may_be_newer(const std::vector<const Observed*>& disks) {
   const auto rival = std::find_if(disks.begin(), disks.end(), [&](const Observed* one) {
     const bool tells =

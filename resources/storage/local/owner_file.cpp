@@ -16,7 +16,7 @@ namespace {
 // Lines that stand alone, and keys that a value follows. Unknown lines are ignored.
 constexpr std::string_view fresh_line = "in place of another one", stateful_line = "stateful",
                            image_changed_line = "superseded by another image";
-constexpr std::string_view id_key = "id ", previous_id_key = "previous id ",
+constexpr std::string_view id_key = "id ",
                            sample_key = "image ",  // The sample, a space, and the path.
     declared_key = "declared image ", used_key = "last used by ", made_key = "made for ",
                            retained_key = "retained at ", reason_key = "reason ";
@@ -41,7 +41,6 @@ void read_line(const std::string& line, DiskOwner& owner) {
     return line.starts_with(key);
   };
   if (has(id_key)) owner.id = value;
-  if (has(previous_id_key)) owner.previous_id = value;
   if (has(declared_key)) owner.image = value;
   if (has(sample_key)) {
     std::istringstream in(value);
@@ -72,7 +71,6 @@ DiskOwner read_owner(const std::string& path) {
 void write_owner(const std::string& path, const InstanceName& instance, const DiskOwner& owner) {
   std::ostringstream text;
   text << "the disk of " << instance.value << ", made by cierzo\n" << id_key << owner.id << "\n";
-  if (!owner.previous_id.empty()) text << previous_id_key << owner.previous_id << "\n";
   if (!owner.image.empty()) text << declared_key << owner.image << "\n";
   for (const auto& [image, sample] : owner.samples) {
     text << sample_key << sample << " " << image << "\n";

@@ -10,15 +10,14 @@
 namespace cierzo {
 
 struct DiskOwner {
-  std::string id;           // Random; part of the instance id that cloud-init sees.
-  std::string previous_id;  // The id of NAME.qcow2.previous, which earlier releases kept.
-  std::string image;        // The base image, as the manifest named it. Empty: not known.
+  std::string id;     // Random; part of the instance id that cloud-init sees.
+  std::string image;  // The base image, as the manifest named it. Empty: not known.
   // Maps the path of the base image to a sample of its content when the disk was created.
   std::map<std::string, std::string> samples;
   bool fresh = false;  // It was created in place of another disk.
   bool stateful = false;
-  // The last VM that ran on it or, if `unused`, the VM that it was created for. Zero: an agent of
-  // an earlier release created it.
+  // The last VM that ran on it or, if `unused`, the VM that it was created for. Zero: unknown,
+  // because the owner file is incomplete.
   Incarnation last;
   bool unused = false;
   // In the retention area only: when (seconds since 1970) and why it was superseded.

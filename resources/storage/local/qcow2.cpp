@@ -34,7 +34,6 @@ constexpr std::string_view owner_suffix = ".owner";
 constexpr std::string_view expected_suffix = ".expected";
 constexpr std::string_view mounted_note = "/disks.mounted";  // In the state folder.
 constexpr std::string_view unfinished_suffix = ".new";
-constexpr std::string_view previous_suffix = ".previous";
 constexpr std::string_view qcow2_magic{"QFI\xfb", 4};
 
 std::string first_bytes(const std::string& path, std::size_t count) {
@@ -115,7 +114,7 @@ std::string sample_of(const std::string& path) {
 // Refuses when the image is not the one that the disk was created on.
 void check_image(const InstanceName& name, const DiskOwner& owner, const std::string& image,
                  const std::string& sample) {
-  const auto created_on = owner.samples.find(image);  // None: by an agent of an earlier release.
+  const auto created_on = owner.samples.find(image);  // None: the owner file is incomplete.
   if (created_on == owner.samples.end() || created_on->second == sample) return;
   refuse(FailureKind::other, image + " was changed since the disk of " + name.value +
                                  " was begun on it, and they do not fit together any more: " +
@@ -196,8 +195,8 @@ void Disks::check_mounted() const {
                                  "if the disks lie in the folder itself now: rm " + note);
 }
 
-// An owner without its overlay: whoever made it was killed before the one was there, after it was
-// removed, or between the two renames of prepare(): then the disk is the previous one.
+// Cleans up after an agent that was killed. An owner file without an overlay remains when the agent
+// dies before it has created the overlay, or after it has removed or retained it.
 void Disks::clear_unfinished() const {
   const std::lock_guard lock(clearing_);
   if (cleared_) return;
@@ -205,15 +204,7 @@ void Disks::clear_unfinished() const {
     const std::string path = overlay_path(name);
     std::error_code error;
     fs::remove(path + std::string(unfinished_suffix), error);
-    const std::string previous = path + std::string(previous_suffix);
-    if (there(previous) && there(path)) {
-      retain_previous(name);
-    } else if (there(previous)) {
-      fs::rename(previous, path, error);
-      if (error) refuse(FailureKind::other, previous + ": " + error.message());
-    } else if (!there(path)) {
-      remove(name);
-    }
+    if (!there(path)) remove(name);
   }
   retention_.clear_unfinished();
   cleared_ = true;
@@ -484,18 +475,6 @@ void Disks::bring_back(const InstanceName& name, const std::string& id,
   owner.retained_at = 0;
   change_owner(name, [&](DiskOwner& stored) { stored = owner; });
   retention_.take(name, id, {overlay_path(name), nvram_path(name)});
-}
-
-// Earlier releases kept the disk of the previous image beside the overlay.
-void Disks::retain_previous(const InstanceName& name) const {
-  DiskOwner owner = owner_of(name);
-  owner.id = std::exchange(owner.previous_id, "");
-  owner.last = {};
-  owner.image.clear();
-  owner.stateful = owner.image_changed = true;  // Nothing says that it is stateless.
-  owner.reason = "the image was changed";
-  const std::string previous = overlay_path(name) + std::string(previous_suffix);
-  retention_.add(name, {previous, ""}, std::move(owner));
 }
 
 void Disks::retain(const InstanceName& name, bool stateful, const std::string& reason) const {

@@ -118,7 +118,6 @@ class Disks {
   void set_aside(const InstanceName& name, bool stateful, const std::string& reason,
                  bool image_changed) const;
   void bring_back(const InstanceName& name, const std::string& id, const Incarnation& last) const;
-  void retain_previous(const InstanceName& name) const;
   void follow_image(const InstanceName& name, const Image& image, const std::string& sample) const;
   void check_mounted() const;
   void clear_unfinished() const;

@@ -92,7 +92,7 @@ void move_durably(const fs::path& from, const fs::path& to) {
   sync_directory(from.parent_path());
 }
 
-// An agent of an earlier release has not noted the image in the owner file.
+// The file name of the disk's base image, for a disk whose owner file is missing or incomplete.
 std::string base_image_of(const fs::path& disk) { return fs::path(backing_file(disk)).filename(); }
 
 void remove_tree(const fs::path& path) {

@@ -151,20 +151,6 @@ TEST_F(DisksTest, what_was_being_made_when_the_agent_was_killed_is_cleared_away)
   EXPECT_EQ(names(next.overlays()), std::vector<InstanceName>{whole});
 }
 
-// An earlier release changed the image, and its agent was killed between the two renames.
-TEST_F(DisksTest, a_disk_that_was_being_exchanged_when_the_agent_was_killed_is_put_back) {
-  disks_->prepare(name_, disks_->find("a.qcow2"), false, copy_);
-  const auto overlay = disks_->overlay_path(name_);
-  for (const bool made : {true, false}) {
-    fs::rename(overlay, overlay + ".previous");
-    if (made) std::ofstream(overlay + ".new") << "x";
-    const TestDisks next(folder_ / "images", folder_ / "state");
-    EXPECT_EQ(names(next.overlays()), std::vector<InstanceName>{name_});
-    EXPECT_EQ(backing_file(overlay), path("a.qcow2"));
-    EXPECT_FALSE(fs::exists(overlay + ".previous"));
-  }
-}
-
 TEST_F(DisksTest, a_removal_that_was_cut_short_is_gone_on_with) {
   disks_->prepare(name_, disks_->find("a.qcow2"), false, copy_);
   disks_->prepare(name_, disks_->find("b.qcow2"), false, copy_);
@@ -215,7 +201,7 @@ TEST_F(DisksTest, a_disk_says_which_copy_ran_on_it_last) {
   EXPECT_EQ(disks_->overlays().size(), 1U);
 }
 
-// Made by an agent of an earlier release.
+// The owner file is incomplete.
 TEST_F(DisksTest, a_disk_that_does_not_say_who_had_it_is_of_unknown_age) {
   disks_->prepare(name_, disks_->find("a.qcow2"), false, copy_);
   std::ofstream(folder_ / "state/disks/web-server-1.owner") << "the disk of web-server-1\nid 12\n";

@@ -140,17 +140,6 @@ TEST_F(Retention, a_restore_onto_a_changed_image_changes_nothing) {
   EXPECT_EQ(retained().size(), 1U);
 }
 
-TEST_F(Retention, the_previous_disk_of_an_earlier_release_is_taken_over) {
-  boot("a.qcow2", 1);
-  fs::rename(overlay(), root_ / "kept");
-  boot("b.qcow2", 2);
-  fs::rename(root_ / "kept", overlay() + ".previous");
-  restart_agent();
-  EXPECT_TRUE(retained().at(0).stateful);
-  boot("a.qcow2", 0);
-  EXPECT_TRUE(holds(1));
-}
-
 TEST_F(Retention, purge_deletes_one_disk_and_nothing_outside_the_area) {
   boot("a.qcow2", 1);
   boot("a.qcow2", 2, true);
