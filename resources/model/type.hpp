@@ -91,8 +91,6 @@ struct RoleType {
   // Its disk holds data that exists nowhere else, so its VM is never restarted on an empty disk
   // unless an administrator asks for it. A manifest can override this (Instance::stateful).
   bool stateful = false;
-  // The type says so with one of the keys of the releases that kept no disk records.
-  bool deprecated_stateful = false;
   // Once one of its instances is ready, roles that come `after` it wait only for those that are on
   // their way: not for one that has no room, fails, or is on a host that is away.
   bool dispensable = false;

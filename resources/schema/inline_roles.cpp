@@ -13,6 +13,7 @@
 #include "resources/model/vm_attributes.hpp"
 #include "resources/schema/affinity_rules.hpp"
 #include "resources/schema/attributes.hpp"
+#include "resources/schema/type_fields.hpp"
 #include "resources/schema/type_parser.hpp"
 
 namespace cierzo {
@@ -29,7 +30,6 @@ using manifests::Value;
 constexpr std::array<std::string_view, 5> commands = {"start", "check", "stop", "drain", "metrics"};
 constexpr std::array<std::string_view, 2> list_keys = {"after", "reads"};
 constexpr std::array<std::string_view, 2> word_keys = {"tries", "dispensable"};
-constexpr std::array<std::string_view, 2> deprecated_keys = {"on_host_lost", "holds_data"};
 constexpr std::array<std::string_view, 2> other_keys = {"edges", "outputs"};
 constexpr std::array<std::string_view, 6> slot_keys = {"ip",     "ips",   "image",
                                                        "images", "count", stateful_field};
@@ -65,8 +65,8 @@ std::string pair(std::string_view key, const std::string& value) {
 
 bool is_known(std::string_view field) {
   return contains(slot_keys, field) || contains(commands, field) || contains(list_keys, field) ||
-         contains(word_keys, field) || contains(deprecated_keys, field) ||
-         contains(other_keys, field) || is_rule_field(field) || is_vm_field(field);
+         contains(word_keys, field) || contains(other_keys, field) || is_rule_field(field) ||
+         is_vm_field(field);
 }
 
 class Opener {
@@ -160,7 +160,7 @@ class Opener {
         fields += command(entry.key + "-" + field.key, prefix_ + entry.key, field);
       } else if (contains(list_keys, field.key)) {
         fields += ", " + pair(field.key, list(field.value));
-      } else if (contains(word_keys, field.key) || contains(deprecated_keys, field.key)) {
+      } else if (contains(word_keys, field.key)) {
         const std::string where = prefix_ + entry.key + "." + field.key;
         fields += ", " + pair(field.key, scalar(field.value, where));
       } else if (field.key == "edges") {
@@ -175,8 +175,8 @@ class Opener {
         known.insert(known.end(), other_keys.begin(), other_keys.end());
         known.insert(known.end(), rule_fields.begin(), rule_fields.end());
         known.insert(known.end(), std::begin(vm_fields), std::end(vm_fields));
-        diagnostics_.push_back(manifests::unknown_name(
-            field.at, prefix_ + entry.key + "." + field.key, field.key, known, "unknown field"));
+        diagnostics_.push_back(
+            unknown_field(field.at, prefix_ + entry.key + "." + field.key, field.key, known));
       }
     }
     names_.push_back(entry.key);

@@ -121,11 +121,6 @@ class ResourceReader {
       }
       if (values.count) resource_.count[role_name] = *values.count;
       if (values.rules != RoleRules{}) resource_.rules[role_name] = std::move(values.rules);
-      if (values.stateful == false && type_.roles_in_manifest && role->deprecated_stateful) {
-        error(entry.at, prefix_ + entry.key,
-              "has stateful: false, but holds_data or on_host_lost says the opposite; keep only "
-              "stateful");
-      }
       if (values.stateful) {
         resource_.attributes[entry.key + "." + stateful_field] =
             *values.stateful ? "true" : "false";

@@ -39,14 +39,21 @@ void TypeFields::unknown(const Position& at, const std::string& what, const std:
   diagnostics.push_back(manifests::unknown_name(at, what, name, known, expected));
 }
 
+manifests::Diagnostic unknown_field(const manifests::Position& at, const std::string& what,
+                                    const std::string& key, const std::vector<std::string>& known) {
+  const bool means_stateful = (key == "holds_data" || key == "on_host_lost") &&
+                              std::find(known.begin(), known.end(), "stateful") != known.end();
+  if (!means_stateful) return manifests::unknown_name(at, what, key, known, "unknown field");
+  return manifests::mistake(at, what,
+                            "unknown field; to protect the role's data, write stateful: true");
+}
+
 void TypeFields::known_keys(const YamlNode& node, const std::string& where,
-                            const std::vector<std::string>& keys,
-                            const std::set<std::string>& deprecated) {
+                            const std::vector<std::string>& keys) {
   for (const YamlEntry& entry : entries(node, where)) {
     if (std::find(keys.begin(), keys.end(), entry.key) != keys.end()) continue;
-    if (deprecated.contains(entry.key)) continue;
     const std::string what = where.empty() ? entry.key : where + "." + entry.key;
-    unknown(entry.at, what, entry.key, keys, "unknown field");
+    diagnostics.push_back(unknown_field(entry.at, what, entry.key, keys));
   }
 }
 

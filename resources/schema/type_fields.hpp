@@ -4,7 +4,6 @@
 
 #include <map>
 #include <optional>
-#include <set>
 #include <string>
 #include <vector>
 
@@ -13,6 +12,11 @@
 #include "resources/common/ids.hpp"
 
 namespace cierzo {
+
+// The error for a key that is not among `known`, with a suggestion where there is one.
+[[nodiscard]] manifests::Diagnostic unknown_field(const manifests::Position& at,
+                                                  const std::string& what, const std::string& key,
+                                                  const std::vector<std::string>& known);
 
 // 0 to 9999, as decimal digits; none otherwise.
 [[nodiscard]] std::optional<int> small_number(const std::string& text);
@@ -30,10 +34,9 @@ class TypeFields {
   void unknown(const manifests::Position& at, const std::string& what, const std::string& name,
                const std::vector<std::string>& known, const std::string& expected);
 
-  // A mapping with these keys and no others. Deprecated keys are accepted but never suggested.
+  // A mapping with these keys and no others.
   void known_keys(const manifests::YamlNode& node, const std::string& where,
-                  const std::vector<std::string>& keys,
-                  const std::set<std::string>& deprecated = {});
+                  const std::vector<std::string>& keys);
   // The entries of a mapping; none, with a complaint, where it is something else.
   const std::vector<manifests::YamlEntry>& entries(const manifests::YamlNode& node,
                                                    const std::string& where);

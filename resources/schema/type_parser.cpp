@@ -256,28 +256,6 @@ std::map<std::string, bool> read_outputs(const YamlNode& node, const std::string
   return outputs;
 }
 
-// Types in the catalog and manifests in use still have the two keys that `stateful` replaces.
-void read_stateful(const YamlNode& node, const std::string& where, RoleType& role,
-                   TypeFields& fields) {
-  role.deprecated_stateful = fields.boolean(node, where, "holds_data");
-  if (const YamlNode* lost = node.find("on_host_lost")) {
-    if (lost->text == "wait") {
-      role.deprecated_stateful = true;
-    } else if (lost->text != "replace") {
-      fields.unknown(lost->at, where + ".on_host_lost", lost->text, {"replace", "wait"},
-                     "unknown value '" + lost->text + "'");
-    }
-  }
-  role.stateful = fields.boolean(node, where, "stateful") || role.deprecated_stateful;
-  for (const char* key : {"holds_data", "on_host_lost"}) {
-    const YamlNode* old = node.find(key);
-    if (!old) continue;
-    fields.diagnostics.push_back(manifests::warning(
-        old->at, where + "." + key,
-        role.stateful ? "is deprecated; write stateful: true" : "is deprecated; remove it"));
-  }
-}
-
 RoleType read_role(const YamlEntry& entry, TypeFields& fields) {
   const std::string where = "roles." + entry.key;
   const YamlNode& node = entry.value;
@@ -289,8 +267,7 @@ RoleType read_role(const YamlEntry& entry, TypeFields& fields) {
   fields.known_keys(
       node, where,
       {"count", "never_below", "after", "reads", "attributes", "start", "stop", "drain", "metrics",
-       "check", "tries", "edges", "outputs", "stateful", "dispensable"},
-      {"on_host_lost", "holds_data"});
+       "check", "tries", "edges", "outputs", "stateful", "dispensable"});
   if (const YamlNode* count = node.find("count")) read_count(*count, where, role, fields);
   // What there is one of, always, is not scaled away.
   if (role.least == 1 && role.most == 1) role.never_below = 1;
@@ -324,7 +301,7 @@ RoleType read_role(const YamlEntry& entry, TypeFields& fields) {
   if (const YamlNode* attributes = node.find("attributes")) {
     role.attributes = read_attributes(*attributes, where + ".attributes", fields);
   }
-  read_stateful(node, where, role, fields);
+  role.stateful = fields.boolean(node, where, "stateful");
   role.dispensable = fields.boolean(node, where, "dispensable");
   return role;
 }

@@ -57,14 +57,11 @@ const RetainedDisk* find_recorded_disk(const HostView& host, const DiskRecord& r
   return newest;
 }
 
-// True when the instance may have run without a record: under a release that kept none, or before
-// the cluster was recovered from an older catalog.
+// True when the instance may have run without a record, because the cluster was recovered from an
+// older catalog.
 bool may_lack_record(const ClusterState& cluster, const DesiredResource& desired) {
   const auto& recovered = cluster.recovered;
-  if (recovered && !recovered->settled.contains(desired.resource->name)) return true;
-  const auto& roles = desired.type->roles;
-  return std::any_of(roles.begin(), roles.end(),
-                     [](const RoleType& role) { return role.deprecated_stateful; });
+  return recovered && !recovered->settled.contains(desired.resource->name);
 }
 
 std::string describe_host(const HostView* host) {

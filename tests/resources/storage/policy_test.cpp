@@ -104,12 +104,11 @@ TEST(Stateful, a_manifest_sets_it_on_any_role) {
                "m.yaml:1:53: generic.r.a.stateful: must be true or false"));
 }
 
-TEST(Stateful, either_deprecated_key_alone_protects_the_data) {
-  for (const std::string keys :
-       {"holds_data: true", "on_host_lost: wait", "holds_data: true, on_host_lost: replace"}) {
-    const std::string role = "a: {ip: 10.0.0.1, image: i, " + keys + "}";
-    EXPECT_EQ(stateful("generic", role), Lines{"r-a-1"}) << keys;
-    EXPECT_TRUE(contains(read("generic: {r: {" + role + "}}").diagnostics, "write stateful: true"));
+TEST(Stateful, the_error_for_a_removed_key_points_to_stateful) {
+  for (const std::string key : {"holds_data: true", "on_host_lost: wait"}) {
+    const std::string role = "a: {ip: 10.0.0.1, image: i, " + key + "}";
+    EXPECT_TRUE(contains(read("generic: {r: {" + role + "}}").diagnostics,
+                         "unknown field; to protect the role's data, write stateful: true"));
   }
 }
 
