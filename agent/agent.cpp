@@ -158,6 +158,15 @@ void Agent::received(HostId from, PeerMessage message) {
 }
 
 // A hint, not proof. (rule 11)
+void Agent::peer_refused(HostId peer, const std::string& reason) {
+  if (reason.empty()) {
+    refused_peers_.erase(peer);
+    return;
+  }
+  refused_peers_[peer] = reason;
+  events_.add("members", node_.members().name(peer), reason);
+}
+
 void Agent::connection_broken(HostId peer) { perform(node_.connection_broken(now(), peer)); }
 
 void Agent::request(const api::ApiRequest& request, const api::Answer& answer) {

@@ -84,6 +84,9 @@ class Agent {
   // `from` is what the sender's key proves.
   void received(HostId from, PeerMessage message);
   void connection_broken(HostId peer);
+  // The transport refuses the peer for its protocol version; an empty `reason` ends that. This is
+  // only reported: the peer counts as unreachable, because none of its messages arrives.
+  void peer_refused(HostId peer, const std::string& reason);
   // Of the control socket.
   void request(const api::ApiRequest& request, const api::Answer& answer);
 
@@ -207,7 +210,8 @@ class Agent {
   std::map<HostId, int> marking_;  // Lost marks that are being stored: no command goes there.
   std::optional<HostId> leaving_;  // Being removed: gets nothing to run.
   std::set<std::string> invited_;  // As told last.
-  Time next_vote_{};               // Not before.
+  std::map<HostId, std::string> refused_peers_;  // With the reason; see peer_refused().
+  Time next_vote_{};                             // Not before.
   std::string report_digest_;
   std::uint64_t reports_ = 0;  // Sent so far.
   Term reported_term_;

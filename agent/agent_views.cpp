@@ -127,6 +127,7 @@ std::vector<api::HostRow> Agent::host_rows() const {
     const bool witness = rows.back().witness && facts.state == HostState::alive;
     if (witness) rows.back().reason.clear();  // Its hypervisor is nobody's concern.
     if (witness) continue;
+    if (refused_peers_.contains(facts.id)) add(refused_peers_.at(facts.id));
     if (leader_) add(kept_on(facts.id, leader_->kept()));
     if (report != nullptr && facts.state == HostState::alive) {
       for (const ImageCopy& copy : report->copies) {

@@ -178,7 +178,8 @@ class Daemon::Impl {
                   {"POST", "/v1/site/join", api::to_json(request), 0, 0},
                   [answer](const api::ApiResponse& done) { answer(done.status, done.body); });
             },
-            [](const std::string& line) { log::info(line); }};
+            [](const std::string& line) { log::info(line); },
+            [this](HostId peer, const std::string& reason) { agent_.peer_refused(peer, reason); }};
   }
 
   SocketTunnelHooks tunnel_hooks() {

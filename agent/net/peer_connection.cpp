@@ -20,6 +20,8 @@ constexpr milliseconds pause_most{8000};
 constexpr milliseconds pause_when_heard{300};
 constexpr milliseconds hello_every{5000};    // While up.
 constexpr milliseconds answer_within{2000};  // Then the link is down.
+// A refused peer repeats its Hello. After this much silence, its agent is probably stopped.
+constexpr milliseconds version_refusal_lasts{30'000};
 constexpr int ticks_until_down = 2;
 constexpr std::uint64_t rubbish_told_every = 1000;
 constexpr std::uint64_t rubbish_in_a_row_max = 64;
@@ -190,6 +192,7 @@ void PeerConnection::tick(Instant now) {
     passed_.reset();
     passing_.reset();
   }
+  if (now - version_refused_at_ >= version_refusal_lasts) set_version_refusal({});
   broken_ = false;
   const bool open = connected();
   ticks_unconnected_ = open ? 0 : ticks_unconnected_ + 1;
@@ -209,7 +212,27 @@ void PeerConnection::tick(Instant now) {
   }
 }
 
+// The Hello is not answered, and decode() rejects all other messages of the peer. To the election,
+// the peer is therefore an unreachable host, and its lease expires.
+void PeerConnection::refuse_version(const Hello& hello, Instant now) {
+  set_up(false);
+  shared_.look();
+  version_refused_at_ = now;
+  set_version_refusal("the agent on " + peer_.name + " is refused: it uses protocol version " +
+                      std::to_string(hello.version) + " (Cierzo " + hello.software +
+                      "), not version " + std::to_string(wire_version) + " (Cierzo " +
+                      shared_.config.software + "); install the same release on all hosts");
+}
+
+void PeerConnection::set_version_refusal(std::string reason) {
+  if (reason == version_refusal_) return;
+  version_refusal_ = std::move(reason);
+  shared_.refused(peer_.id, version_refusal_);
+}
+
 void PeerConnection::heard(const Hello& hello, Instant now) {
+  if (hello.version != wire_version) return refuse_version(hello, now);
+  set_version_refusal({});
   const bool restarted = !link_.process.empty() && link_.process != hello.process;
   link_.software = hello.software;
   link_.process = hello.process;

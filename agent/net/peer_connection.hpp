@@ -31,6 +31,7 @@ class PeerConnection {
     std::string process;     // Random for each start.
     std::function<void(const std::string&)> log;
     std::function<void(HostId, bool up)> changed;
+    std::function<void(HostId, const std::string& reason)> refused;
     std::function<void()> look;   // A link is not calm any more: tick soon.
     std::uint64_t monitors = 0;   // Made so far.
     bool unwatched_told = false;  // That libzmq cannot watch a connection.
@@ -81,6 +82,8 @@ class PeerConnection {
   static bool push(std::optional<zmq::socket_t>& socket, const std::string& bytes);
   void refuse_oversized(std::size_t bytes);
   void set_up(bool up);
+  void refuse_version(const Hello& hello, Instant now);
+  void set_version_refusal(std::string reason);
 
   Shared& shared_;
   Peer peer_;
@@ -99,7 +102,9 @@ class PeerConnection {
   std::chrono::milliseconds pause_{};  // Before the next attempt; doubles.
   int ticks_unconnected_ = 0;
   bool owes_answer_ = false;
-  bool refusal_told_ = false;  // Since it was last up.
+  bool refusal_told_ = false;    // Since it was last up.
+  std::string version_refusal_;  // Why the peer's protocol version is refused; empty: it is not.
+  Instant version_refused_at_{};
   bool oversized_told_ = false;
   bool unmade_told_ = false;
   RateLimit budget_;

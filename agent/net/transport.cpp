@@ -115,7 +115,7 @@ class Transport::Impl : public std::enable_shared_from_this<Transport::Impl> {
 Transport::Impl::Impl(asio::io_context& io, TransportConfig config, Events events)
     : io_(io),
       events_(std::move(events)),
-      shared_{io, new_context(), std::move(config), {}, random_id(), {}, {}, {}, 0, false},
+      shared_{io, new_context(), std::move(config), {}, random_id(), {}, {}, {}, {}, 0, false},
       zap_(io, shared_.context,
            [this](const std::string& key, const std::string& address) {
              log("refused " + address + ": its key " + key + "... is no host's");
@@ -133,6 +133,11 @@ Transport::Impl::Impl(asio::io_context& io, TransportConfig config, Events event
   shared_.changed = [this](HostId id, bool up) {
     asio::post(io_, [self = shared_from_this(), id, up] {
       if (!self->stopped_ && self->events_.link) self->events_.link(id, up);
+    });
+  };
+  shared_.refused = [this](HostId id, const std::string& reason) {
+    asio::post(io_, [self = shared_from_this(), id, reason] {
+      if (!self->stopped_ && self->events_.refused) self->events_.refused(id, reason);
     });
   };
 }

@@ -89,6 +89,9 @@ class Transport {
     // time on the loop, also when the transport has gone. May be empty: nobody is answered.
     std::function<void(const api::JoinRequest&, GuestAnswer answer)> guest{};
     std::function<void(const std::string&)> log;  // One line for people; seldom. May be empty.
+    // A peer is refused for its protocol version: none of its messages is delivered. An empty
+    // `reason` ends the refusal. May be empty.
+    std::function<void(HostId, const std::string& reason)> refused{};
   };
 
   // Binds at once. Throws std::runtime_error with one sentence where that is impossible (address in

@@ -243,7 +243,9 @@ std::optional<PeerMessage> decode(std::string_view bytes, std::string& error) {
   const bool parsed = envelope.ParseFromArray(bytes.data(), static_cast<int>(bytes.size()));
   check.require(parsed, "the bytes are torn, or not ours");
   if (!parsed) return std::nullopt;
-  check.require(envelope.version() == wire_version, "it is of another version of the protocol");
+  // A Hello is read in any version, so that the transport can say why it refuses the peer.
+  check.require(envelope.version() == wire_version || envelope.has_hello(),
+                "it is of another version of the protocol");
   if (!check.ok()) return std::nullopt;
   PeerMessage message = message_of(envelope, check);
   if (!check.ok()) return std::nullopt;

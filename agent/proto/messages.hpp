@@ -11,12 +11,14 @@
 
 namespace cierzo {
 
-// First on every connection, both ways: says who speaks which version, and that keys are accepted.
+// The version handshake: the first message on every connection, in both directions. An answer shows
+// that the keys are accepted. Its encoding must never change, because it is the only message that
+// agents of different protocol versions read from each other.
 struct Hello {
-  std::uint32_t version = 1;
-  std::string software;  // "0.1.0"
-  std::string process;   // Random for each start of the process.
-  bool answer = false;   // This is the answer to a Hello.
+  std::uint32_t version = 0;  // The sender's wire_version.
+  std::string software;       // "0.1.0"
+  std::string process;        // Random for each start of the process.
+  bool answer = false;        // This is the answer to a Hello.
 };
 
 // Leader -> host. Refused where the term is old, the permit has ended (also if another was given

@@ -61,6 +61,7 @@ struct Host {
       if (const auto* got = std::get_if<TunnelPart>(&message)) passed.push_back(got->offset);
     };
     events.log = [this](const std::string& line) { said.push_back(line); };
+    events.refused = [this](HostId, const std::string& reason) { refusals.push_back(reason); };
     transport = std::make_unique<Transport>(io, std::move(config), std::move(events));
   }
 
@@ -81,6 +82,7 @@ struct Host {
   std::vector<std::uint64_t> part_offsets;  // Of images.
   std::vector<std::uint64_t> passed;        // Of a domain that moves.
   std::vector<std::string> said;
+  std::vector<std::string> refusals;
   std::unique_ptr<Transport> transport;
 };
 

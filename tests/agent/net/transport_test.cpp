@@ -145,6 +145,38 @@ TEST_F(TransportTest, a_refused_peer_comes_back_by_itself_when_its_key_is_listed
       io_, [&] { return first.up() && second.up(); }, 15s));
 }
 
+// The message as an agent of another protocol version sends it. The version is the first field of
+// the envelope: a tag and a one-byte number.
+std::string encode_as(std::uint32_t version, const PeerMessage& message) {
+  std::string bytes = encode(message);
+  bytes.at(1) = static_cast<char>(version);
+  return bytes;
+}
+
+TEST_F(TransportTest, a_peer_of_another_protocol_version_is_refused_with_a_reason) {
+  Host host(io_, one, keys_one_, {peer(two, keys_two_)});
+  zmq::socket_t other = stranger(host, &keys_two_);
+  const std::uint32_t newer = wire_version + 1;
+  const auto send_until_dropped = [&] {
+    say(other, encode_as(newer, Hello{newer, "9.9.9", "process", true}));
+    say(other, encode_as(newer, result("newer")));
+    return host.link().rubbish >= 3;
+  };
+  ASSERT_TRUE(eventually(io_, send_until_dropped));
+  const std::string reason = "the agent on node2 is refused: it uses protocol version " +
+                             std::to_string(newer) + " (Cierzo 9.9.9), not version " +
+                             std::to_string(wire_version) +
+                             " (Cierzo test); install the same release on all hosts";
+  EXPECT_EQ(host.refusals, std::vector<std::string>{reason}) << "it is reported once";
+  EXPECT_FALSE(host.up());
+  EXPECT_TRUE(host.received.empty());
+
+  say(other, encode(Hello{wire_version, "test", "another process", false}));
+  say(other, encode(result("compatible")));
+  ASSERT_TRUE(eventually(io_, [&] { return host.has("compatible") && host.refusals.size() == 2; }));
+  EXPECT_EQ(host.refusals.back(), "");
+}
+
 TEST_F(TransportTest, rubbish_is_dropped_and_counted_and_harms_nobody) {
   Host host(io_, one, keys_one_, {peer(two, keys_two_)});
   zmq::socket_t socket = stranger(host, &keys_two_);

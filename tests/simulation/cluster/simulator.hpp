@@ -114,6 +114,7 @@ class Simulator {
   // For what an agent that has gone wrong tells it.
   [[nodiscard]] SimulatedGuard& guard(HostId host) { return *host_of(host).guard; }
   [[nodiscard]] const Agent* agent(HostId host) const { return host_of(host).agent.get(); }
+  [[nodiscard]] Agent* agent(HostId host) { return host_of(host).agent.get(); }
   [[nodiscard]] ClusterChecker& checker() { return checker_; }
   [[nodiscard]] Promises& promises() { return promises_; }
   [[nodiscard]] DataChecker& data() { return data_; }

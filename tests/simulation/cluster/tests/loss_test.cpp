@@ -279,6 +279,23 @@ TEST_F(Loss, a_confirmed_host_gets_no_command_before_its_mark_is_gone) {
   EXPECT_TRUE(commanded) << "its stale disks are removed";
 }
 
+// The transport delivers nothing between agents of different protocol versions, as in a partition.
+TEST_F(Loss, a_host_that_is_refused_for_its_version_is_lost_and_the_reason_is_shown) {
+  begin(shop);
+  ASSERT_GT(domains(n4), 0U);
+  const std::string reason = "the agent on node4 is refused";
+  site.befall(fault::Isolate{n4});
+  site.agent(*site.leader())->peer_refused(n4, reason);
+  ASSERT_TRUE(site.run_until([this] { return marked(n4); }, 60s));
+  EXPECT_EQ(row(n4).state, "lost");
+  EXPECT_NE(row(n4).reason.find(reason), std::string::npos) << row(n4).reason;
+  EXPECT_NE(ask("GET", "/v1/events").body.find(reason), std::string::npos);
+  site.agent(*site.leader())->peer_refused(n4, "");
+  EXPECT_EQ(row(n4).reason.find(reason), std::string::npos);
+  site.heal();
+  EXPECT_TRUE(settles()) << site.difference(names(), {}) << site.open_plan();
+}
+
 // An upgrade after which its guard does not start: nothing would pause its VMs.
 TEST_F(Loss, a_held_host_without_a_guard_stays_held_when_it_leads) {
   begin(shop);
