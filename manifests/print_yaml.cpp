@@ -4,7 +4,7 @@
 #include "manifests/number.hpp"
 #include "manifests/print.hpp"
 #include "manifests/scalar.hpp"
-#include "manifests/source.hpp"
+#include "manifests/utf8.hpp"
 
 namespace cierzo::manifests {
 

@@ -15,6 +15,7 @@
 #include "manifests/puppet_grammar.hpp"
 #include "manifests/puppet_model.hpp"
 #include "manifests/scalar.hpp"
+#include "manifests/utf8.hpp"
 
 namespace cierzo::manifests {
 

@@ -2,6 +2,8 @@
 
 #include <algorithm>
 
+#include "manifests/utf8.hpp"
+
 namespace cierzo::manifests {
 
 namespace {
@@ -54,60 +56,10 @@ std::optional<Diagnostic> Source::defect() const {
         whole_file(), "too long",
         "at most " + std::to_string(text_max) + " bytes, got " + std::to_string(text_.size()));
   }
-  for (std::size_t i = 0; i < text_.size();) {
-    const std::size_t length = utf8_length(text_.substr(i));
-    if (length == 0) return mistake(at(i), "not UTF-8", "save the file in that encoding");
-    if (text_[i] == '\0') return mistake(at(i), "a NUL byte", "only text can be read");
-    i += length;
-  }
-  return std::nullopt;
-}
-
-std::size_t utf8_length(std::string_view text) {
-  if (text.empty()) return 0;
-  const auto byte = [text](std::size_t i) {
-    return i < text.size() ? static_cast<unsigned char>(text[i]) : 0u;
-  };
-  const auto continues = [&byte](std::size_t i) { return (byte(i) & 0xc0u) == 0x80u; };
-  const unsigned first = byte(0);
-  if (first < 0x80) return 1;
-  if (first >= 0xc2 && first <= 0xdf) return continues(1) ? 2 : 0;
-  if (first >= 0xe0 && first <= 0xef) {
-    if (!continues(1) || !continues(2)) return 0;
-    if (first == 0xe0 && byte(1) < 0xa0) return 0;  // overlong
-    if (first == 0xed && byte(1) > 0x9f) return 0;  // surrogate
-    return 3;
-  }
-  if (first >= 0xf0 && first <= 0xf4) {
-    if (!continues(1) || !continues(2) || !continues(3)) return 0;
-    if (first == 0xf0 && byte(1) < 0x90) return 0;  // overlong
-    if (first == 0xf4 && byte(1) > 0x8f) return 0;  // beyond U+10FFFF
-    return 4;
-  }
-  return 0;
-}
-
-bool append_utf8(std::string& text, unsigned long code_point) {
-  const auto add = [&text](unsigned long byte) { text += static_cast<char>(byte); };
-  const auto rest = [&add, code_point](int shift) { add(0x80 | ((code_point >> shift) & 0x3f)); };
-  if (code_point == 0 || code_point > 0x10ffff) return false;
-  if (code_point >= 0xd800 && code_point <= 0xdfff) return false;
-  if (code_point < 0x80) {
-    add(code_point);
-  } else if (code_point < 0x800) {
-    add(0xc0 | (code_point >> 6));
-    rest(0);
-  } else if (code_point < 0x10000) {
-    add(0xe0 | (code_point >> 12));
-    rest(6);
-    rest(0);
-  } else {
-    add(0xf0 | (code_point >> 18));
-    rest(12);
-    rest(6);
-    rest(0);
-  }
-  return true;
+  const std::size_t invalid = find_invalid_utf8(text_), nul = text_.find('\0');
+  if (nul < invalid) return mistake(at(nul), "a NUL byte", "only text can be read");
+  if (invalid == text_.npos) return std::nullopt;
+  return mistake(at(invalid), "not UTF-8", "save the file in that encoding");
 }
 
 std::string token_shown(std::string_view rest) {

@@ -36,13 +36,6 @@ class Source {
   std::vector<std::size_t> characters_{};  // characters before each block of block_size bytes
 };
 
-// Bytes of the UTF-8 character that `text` begins with, 0 when it begins with none. Strict: no
-// overlong forms, no surrogates, nothing beyond U+10FFFF.
-[[nodiscard]] std::size_t utf8_length(std::string_view text);
-
-// Appends one code point; false when it is none that a text may hold (NUL, a surrogate, too large).
-[[nodiscard]] bool append_utf8(std::string& text, unsigned long code_point);
-
 // What a message says stands at the beginning of `rest`: "'head'", "'}'", "end of the file".
 [[nodiscard]] std::string token_shown(std::string_view rest);
 

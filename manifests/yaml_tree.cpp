@@ -12,6 +12,7 @@
 #include <utility>
 
 #include "manifests/source.hpp"
+#include "manifests/utf8.hpp"
 
 namespace cierzo::manifests {
 

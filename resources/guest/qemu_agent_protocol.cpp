@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <charconv>
 
+#include "manifests/utf8.hpp"
 #include "manifests/yaml_tree.hpp"
 #include "resources/common/json.hpp"
 #include "resources/common/shell.hpp"
@@ -18,23 +19,6 @@ constexpr std::size_t lines_kept = 20, bytes_kept = 4096, bytes_kept_whole = 655
 // Linux takes at most 128 KiB in one string of the environment; a script may be longer.
 constexpr std::size_t part_size = 112 * 1024;
 static_assert(request_max < 2 * (part_size - 4), "the wrapper knows of two parts");
-
-// Length of the UTF-8 sequence at the front, 0 if there is none. Overlong forms, surrogates and
-// code points beyond U+10FFFF are none.
-std::size_t sequence_length(std::string_view text) {
-  const auto byte = [&](std::size_t i) { return static_cast<unsigned char>(text[i]); };
-  const unsigned char first = byte(0);
-  if (first < 0x80) return 1;
-  const std::size_t length = first >= 0xf0 ? 4 : first >= 0xe0 ? 3 : 2;
-  if (first < 0xc2 || first > 0xf4 || text.size() < length) return 0;
-  for (std::size_t i = 1; i < length; ++i) {
-    if ((byte(i) & 0xc0) != 0x80) return 0;
-  }
-  const unsigned char second = byte(1);
-  const bool wrong = (first == 0xe0 && second < 0xa0) || (first == 0xed && second > 0x9f) ||
-                     (first == 0xf0 && second < 0x90) || (first == 0xf4 && second > 0x8f);
-  return wrong ? 0 : length;
-}
 
 // What the guest's shell does around the script.
 //
@@ -115,30 +99,13 @@ std::string variable(std::string_view name, std::string_view value) {
 
 }  // namespace
 
-bool is_utf8(std::string_view bytes) {
-  while (!bytes.empty()) {
-    const auto length = sequence_length(bytes);
-    if (length == 0) return false;
-    bytes.remove_prefix(length);
-  }
-  return true;
-}
-
 std::string readable(std::string_view bytes) {
-  std::string out;
-  while (!bytes.empty()) {
-    const auto length = sequence_length(bytes);
-    const auto first = static_cast<unsigned char>(bytes.front());
-    const bool control = (first < 0x20 && first != '\n' && first != '\t') || first == 0x7f;
-    if (length == 0 || control) {
-      out += '?';
-      bytes.remove_prefix(1);
-    } else {
-      out += bytes.substr(0, length);
-      bytes.remove_prefix(length);
-    }
-  }
-  return out;
+  const auto is_control = [](unsigned char c) {
+    return (c < 0x20 && c != '\n' && c != '\t') || c == 0x7f;
+  };
+  std::string text = manifests::replace_invalid_utf8(bytes);
+  std::replace_if(text.begin(), text.end(), is_control, '?');
+  return text;
 }
 
 std::string last_lines(std::string_view output, bool whole) {
@@ -205,7 +172,7 @@ std::optional<std::string> command_error(const GuestCommand& command) {
     return "'" + readable(command.log) + "' cannot name a log file in the guest";
   }
   const auto good = [](const std::string& text) {
-    return is_utf8(text) && text.find('\0') == std::string::npos;
+    return manifests::is_utf8(text) && text.find('\0') == std::string::npos;
   };
   bool text = good(command.script);
   for (const auto& [name, value] : command.environment) {

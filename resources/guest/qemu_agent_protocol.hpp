@@ -12,7 +12,6 @@ namespace cierzo {
 
 // Bytes that are not UTF-8, and control characters but newline and tab, become '?'.
 [[nodiscard]] std::string readable(std::string_view bytes);
-[[nodiscard]] bool is_utf8(std::string_view bytes);
 
 // The last lines of an output as GuestProgress promises them: at most 20 and 4 KiB, valid UTF-8,
 // without the newline at the end.

@@ -7,6 +7,7 @@
 #include <string>
 #include <string_view>
 
+#include "manifests/utf8.hpp"
 #include "resources/guest/qemu_agent_protocol.hpp"
 #include "resources/guest/scripts.hpp"
 
@@ -29,7 +30,7 @@ extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size
     check(status->exit_code >= 0 && status->exit_code <= 255, "an exit status");
     (void)output_of(*status, "token");
     (void)read_probe(status->output);
-    check(is_utf8(last_lines(status->output)), "the last lines");
+    check(manifests::is_utf8(last_lines(status->output)), "the last lines");
   }
   (void)decode_base64(said);
   const GuestKnowledge known = read_probe(said);
@@ -49,7 +50,7 @@ extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size
   }
   (void)script_purpose(said);
   const std::string lines = last_lines(said);
-  check(is_utf8(lines) && lines.size() <= 4096, "the last lines");
-  check(is_utf8(readable(said)), "readable text");
+  check(manifests::is_utf8(lines) && lines.size() <= 4096, "the last lines");
+  check(manifests::is_utf8(readable(said)), "readable text");
   return 0;
 }

@@ -92,6 +92,7 @@ constexpr Gate gate_table[] = {
     {"(SQLiteCpp/.*|sqlite3\\.h)", "agent/store/(database|event_store)\\.(hpp|cpp)"},
     {"(google/protobuf/.*|.*\\.pb\\.h)", "(tests/)?agent/proto/.*"},
     {"yaml-cpp/.*", "manifests/yaml_tree\\.cpp"},
+    {"utf8(\\.h|/.*)", "manifests/utf8\\.cpp"},
     {"tao/.*", "manifests/puppet[a-z_]*\\.(hpp|cpp)"},
     {"pugixml\\.hpp", "resources/domain_xml/.*\\.cpp"},
     {"openssl/.*", "resources/common/digest\\.cpp"},

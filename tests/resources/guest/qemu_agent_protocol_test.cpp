@@ -1,6 +1,7 @@
 // The guest agent's texts; and that the shell around a script does what it promises, under every
 // POSIX shell of this machine.
 #include "resources/guest/qemu_agent_protocol.hpp"
+#include "manifests/utf8.hpp"
 
 #include <gtest/gtest.h>
 
@@ -76,13 +77,13 @@ TEST(GuestAgent, the_last_lines_are_few_short_and_valid) {
   for (int i = 0; i < 3000; ++i) long_line += "é";
   const auto cut = last_lines(long_line + "x");
   EXPECT_LE(cut.size(), 4096U);
-  EXPECT_TRUE(is_utf8(cut));
+  EXPECT_TRUE(manifests::is_utf8(cut));
   EXPECT_EQ(cut.substr(0, 2), "é");
   EXPECT_EQ(last_lines("a\xff"
                        "b\x1b[31m\0c"),
             "a?b?[31m");
-  EXPECT_FALSE(is_utf8("\xed\xa0\x80")) << "a surrogate";
-  EXPECT_FALSE(is_utf8("\xc0\xaf")) << "overlong";
+  EXPECT_FALSE(manifests::is_utf8("\xed\xa0\x80")) << "a surrogate";
+  EXPECT_FALSE(manifests::is_utf8("\xc0\xaf")) << "overlong";
 }
 
 TEST(GuestAgent, what_cannot_be_sent_is_refused) {
@@ -109,7 +110,7 @@ TEST(GuestAgent, a_long_script_is_sent_in_parts) {
   while (command.script.size() < 180 * 1024) command.script += "é";
   ASSERT_FALSE(command_error(command));
   const auto request = exec_request(command, "token");
-  EXPECT_TRUE(is_utf8(request));
+  EXPECT_TRUE(manifests::is_utf8(request));
   EXPECT_NE(request.find("CIERZO_SCRIPT_1="), std::string::npos);
   EXPECT_EQ(request.find("CIERZO_SCRIPT_2="), std::string::npos) << "the guest knows of two";
 }
