@@ -72,7 +72,7 @@ std::unique_ptr<Guard> make_guard(const Config& config, const std::string& boot)
 
 }  // namespace
 
-class Daemon::Impl {
+class Daemon::Impl final : private PeerNetwork, private AgentProcess {
  public:
   Impl(asio::io_context& io, const Config& config)
       : io_(io),
@@ -83,7 +83,7 @@ class Daemon::Impl {
         guard_(make_guard(config, boot_)),
         executor_(io),
         hooks_(executor_, hooks_in(config.hooks)),
-        agent_(config, boot_, seams()),
+        agent_(config, boot_, dependencies()),
         transport_(io, transport_config(config), transport_events()),
         passage_(io, tunnel_config(config), tunnel_hooks()),
         server_(std::make_unique<api::Server>(
@@ -129,29 +129,24 @@ class Daemon::Impl {
     io_.stop();
   }
 
-  void left() {
+  std::string random_id() override { return cierzo::random_id(); }
+
+  void agent_stopped() override {
     server_->close();
     web_.reset();
     executor_.after(goodbye, [this] { io_.stop(); });
   }
 
-  AgentSeams seams() {
-    const auto send = [this](HostId to, const PeerMessage& message) {
-      return transport_.send(to, message);
-    };
-    AgentSeams seams{executor_, store_, *provider_, *guard_, send, random_id, [this] { left(); }};
-    seams.fence = run_fence;
-    seams.passage = &passage_;
-    seams.kept_events = [this] { return events_.loaded(); };
-    seams.keep_events = [this](std::vector<Event> events) { events_.keep(std::move(events)); };
-    seams.happened = [this](const api::HookView& what) { hooks_.happened(what); };
-    seams.members = [this](const election::Members& members) { listen_to(members); };
-    seams.invited = [this](const std::set<std::string>& keys) { transport_.set_invited(keys); };
-    return seams;
+  AgentDependencies dependencies() {
+    return {executor_, store_,    *provider_, *guard_, *this,
+            *this,     &passage_, &events_,   &hooks_, run_fence};
   }
 
+  bool send(HostId to, const PeerMessage& message) override { return transport_.send(to, message); }
+  void set_invited(const std::set<std::string>& keys) override { transport_.set_invited(keys); }
+
   // A host that was removed is spoken to for a moment longer; one under another key is not.
-  void listen_to(const election::Members& members) {
+  void set_members(const election::Members& members) override {
     std::vector<Peer> peers;
     for (const election::Member& member : members.all())
       peers.push_back({member.id, member.name, member.address, member.key});

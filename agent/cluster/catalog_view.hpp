@@ -7,7 +7,7 @@
 //   drained/ID          a HostDrain         maintenance/ID, 0: the site   a MaintenanceRecord
 //   disk/INSTANCE       a DiskRecord
 //   move                a Move, of agentctl rebalance
-//   boots               a BootRecord: agent_outage.cpp
+//   boots               a BootRecord: agent/leader/controllers/outage.cpp
 //   settled/NAME        rule 22: declared, or deleted, since the site was recovered
 #pragma once
 #include <map>

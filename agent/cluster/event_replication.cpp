@@ -1,6 +1,5 @@
 #include "agent/cluster/event_replication.hpp"
 
-#include <algorithm>
 #include <map>
 #include <utility>
 
@@ -9,82 +8,91 @@ namespace {
 
 using namespace std::chrono_literals;
 
-constexpr Duration collected_for = 200ms;       // One message and one write for all of them.
-constexpr std::size_t events_told_max = 2'000;  // At once: of more the newest.
+constexpr Duration batch_window = 200ms;  // Its events share one message and one disk write.
+constexpr std::size_t events_per_message_max = 2'000;
 
 void keep_newest(std::vector<Event>& events) {
-  if (events.size() <= events_told_max) return;
-  events.erase(events.begin(), events.end() - events_told_max);
+  if (events.size() <= events_per_message_max) return;
+  events.erase(events.begin(), events.end() - events_per_message_max);
 }
 
 }  // namespace
 
-EventReplication::EventReplication(Executor& executor, EventLog& events,
-                                   EventReplicationHooks hooks, std::vector<Event> kept)
-    : executor_(executor), events_(events), hooks_(std::move(hooks)) {
-  for (Event& event : kept) events_.take(std::move(event));
-  handed_on_ = events_.last();
-  watch();
+EventReplication::EventReplication(Executor& executor, EventLog& events, HostId self,
+                                   const MemberSource& cluster, PeerSender& peers,
+                                   EventArchive* archive)
+    : executor_(executor),
+      events_(events),
+      self_(self),
+      cluster_(cluster),
+      peers_(peers),
+      archive_(archive) {
+  if (archive_ != nullptr) {
+    for (Event& event : archive_->loaded()) events_.take(std::move(event));
+  }
+  flushed_ = events_.last();
+  await_next_event();
 }
 
-void EventReplication::watch() {
-  events_.on_next([this] { executor_.after(collected_for, [this] { hand_on(); }); });
+void EventReplication::await_next_event() {
+  events_.on_next([this] { executor_.after(batch_window, [this] { flush(); }); });
 }
 
-bool EventReplication::is_voter(HostId host) const {
-  const std::vector<HostId> voters = hooks_.voters();
-  return std::find(voters.begin(), voters.end(), host) != voters.end();
+bool EventReplication::is_other_voter(HostId host) const {
+  return host != self_ && cluster_.members().is_voter(host);
 }
 
-void EventReplication::hand_on() {
-  const std::uint64_t from = std::exchange(handed_on_, events_.last());
+void EventReplication::flush() {
+  const std::uint64_t from = std::exchange(flushed_, events_.last());
   std::vector<Event> own = events_.heard(from, true);
   keep_newest(own);
   if (!own.empty()) {
-    const ReplicatedEvents message{std::move(own), {}, false};
-    for (const HostId host : hooks_.voters()) hooks_.send(host, message);
-  }
-  if (hooks_.keep) {
-    if (std::vector<Event> all = events_.heard(from, false); !all.empty()) {
-      hooks_.keep(std::move(all));
+    const PeerMessage message = ReplicatedEvents{std::move(own), {}, false};
+    for (const HostId host : cluster_.members().voters()) {
+      if (host != self_) peers_.send(host, message);
     }
   }
-  watch();
+  if (archive_ != nullptr) {
+    if (std::vector<Event> all = events_.heard(from, false); !all.empty()) {
+      archive_->keep(std::move(all));
+    }
+  }
+  await_next_event();
 }
 
-// A voter is believed what others have told it, since one of them leads and could do worse; any
-// other host only what it says itself.
-void EventReplication::told(HostId from, const ReplicatedEvents& message) {
-  const bool voter = is_voter(from);
+// A voter may relay the events of other hosts, since it could lead and do worse. Any other host is
+// trusted only with its own events.
+void EventReplication::receive(HostId from, const ReplicatedEvents& message) {
+  const bool voter = is_other_voter(from);
   std::size_t taken = 0;
   for (const Event& event : message.events) {
-    if (++taken > events_told_max) break;
-    if (voter || event.host == hooks_.name(from)) events_.take(event);
+    if (++taken > events_per_message_max) break;
+    if (voter || event.host == cluster_.members().name(from)) events_.take(event);
   }
   if (!voter || message.known.empty()) return;
-  answer(from, message.known);
-  if (message.asks) ask(from, false);
+  send_missing(from, message.known);
+  if (message.asks) request_missing(from, false);
 }
 
 void EventReplication::leader_changed(HostId leader) {
-  if (hooks_.votes() && is_voter(leader)) ask(leader, true);
+  if (cluster_.members().is_voter(self_) && is_other_voter(leader)) request_missing(leader, true);
 }
 
-// `asks`: it shall ask back, once, since it may have missed something itself.
-void EventReplication::ask(HostId whom, bool asks) {
-  hooks_.send(whom, ReplicatedEvents{{}, events_.known(), asks});
+// With `ask_back` the other host makes the same request once, since it may have missed events too.
+void EventReplication::request_missing(HostId from, bool ask_back) {
+  peers_.send(from, ReplicatedEvents{{}, events_.known(), ask_back});
 }
 
-void EventReplication::answer(HostId whom, const std::vector<EventsKnown>& known) {
+void EventReplication::send_missing(HostId to, const std::vector<EventsKnown>& known) {
   std::map<std::string, std::uint64_t> up_to;
   for (const EventsKnown& one : known) up_to[one.process] = one.up_to;
-  std::vector<Event> lacking = events_.heard(0, false);
-  std::erase_if(lacking, [&](const Event& event) {
+  std::vector<Event> missing = events_.heard(0, false);
+  std::erase_if(missing, [&](const Event& event) {
     const auto found = up_to.find(event.process);
     return found != up_to.end() && event.number <= found->second;
   });
-  keep_newest(lacking);
-  if (!lacking.empty()) hooks_.send(whom, ReplicatedEvents{std::move(lacking), {}, false});
+  keep_newest(missing);
+  if (!missing.empty()) peers_.send(to, ReplicatedEvents{std::move(missing), {}, false});
 }
 
 }  // namespace cierzo

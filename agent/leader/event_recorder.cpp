@@ -1,96 +1,17 @@
-// What a leader tells of what it sees: one line for each change, in its events.
+#include "agent/leader/event_recorder.hpp"
+
 #include <set>
 #include <utility>
 
-#include "agent/leader/leader.hpp"
+#include "resources/common/text.hpp"
 #include "resources/scheduler/placement.hpp"
 
 namespace cierzo {
 namespace {
 
-std::string seconds(Duration duration) {
+std::string in_tenths_of_seconds(Duration duration) {
   const auto tenths = std::chrono::duration_cast<std::chrono::milliseconds>(duration).count() / 100;
   return std::to_string(tenths / 10) + "." + std::to_string(tenths % 10) + " s";
-}
-
-}  // namespace
-
-std::string telling(const InstanceStatus& instance, const std::string& before) {
-  const std::string state = instance.state;
-  if (instance.health == "failing" || instance.health == "flapping") {
-    return state + ", " + instance.health;
-  }
-  const bool may_be_bad = instance.health == "unknown" && before.starts_with(state + ", ");
-  return may_be_bad ? before : state;
-}
-
-void Leader::report_mass_failure(const Plan& plan) {
-  if (plan.brake == brake_told_) return;
-  if (plan.brake.empty()) {
-    hooks_.event("brake", "", "brake: released; what lost hosts ran is replaced again");
-  } else {
-    hooks_.event("brake", "", plan.brake + "; until then nothing of them is replaced");
-  }
-  brake_told_ = plan.brake;
-}
-
-// What one host of the former site had and this catalog does not know. (rule 22)
-void Leader::report_kept(const Plan& plan) {
-  std::set<Kept> now(plan.kept.begin(), plan.kept.end());
-  for (const Kept& kept : now) {
-    if (kept_.contains(kept)) continue;
-    hooks_.event("instance", kept.instance.value,
-                 kept.instance.value + " on " + host_name(kept.host) + " " + why_kept(kept));
-  }
-  kept_ = std::move(now);
-}
-
-// Under one name different machines would start, by where there is room.
-void Leader::report_images(const ClusterState& cluster) {
-  std::set<std::string> now;
-  for (const DesiredResource& resource : cluster.desired) {
-    for (const Instance& instance : resource.instances) now.insert(instance.image);
-  }
-  std::set<std::string> told;
-  for (const std::string& image : now) {
-    const std::string difference = image_difference(cluster.hosts, image);
-    if (difference.empty()) continue;
-    told.insert(difference);
-    if (images_told_.contains(difference)) continue;
-    hooks_.event("image", image, "warning: " + difference + ": see agentctl images");
-  }
-  images_told_ = std::move(told);
-}
-
-// What has opened, was reset or has closed. One that was renewed for a copy that is resumed is what
-// it was.
-void Leader::report_circuit_breakers(const std::map<CircuitBreakerKey, CircuitBreaker>& before) {
-  const auto& now = desired_.breakers();
-  const auto tell = [&](const CircuitBreakerKey& key, const std::string& what) {
-    hooks_.event("breaker", key.first.value,
-                 "breaker of " + key.second.value + " in " + key.first.value + " " + what);
-  };
-  for (const auto& [key, breaker] : now) {
-    const auto known = before.find(key);
-    const bool was_open = known != before.end() && !known->second.reset;
-    const auto renewed = renewed_.find(key.first);
-    const bool is_renewed = renewed != renewed_.end() && renewed->second == breaker.incarnation;
-    if (breaker.reset && was_open) tell(key, "is reset");
-    const bool opens = !was_open || known->second != breaker;
-    if (breaker.reset || !opens || is_renewed) continue;
-    tell(key, "opens: " + breaker.reason);
-    if (hooks_.breaker_opened) hooks_.breaker_opened(breaker);
-  }
-  for (const auto& [key, breaker] : before) {
-    if (now.contains(key)) continue;
-    if (!breaker.reason.empty()) {
-      tell(key, "is closed");
-    } else {  // None was open: it only made hosts forget what they counted.
-      hooks_.event("breaker", key.first.value,
-                   key.second.value + " in " + key.first.value +
-                       " is reset: it begins at the foot of the ladder");
-    }
-  }
 }
 
 std::map<RoleKey, Outputs> outputs_of(const Desired& desired) {
@@ -101,51 +22,189 @@ std::map<RoleKey, Outputs> outputs_of(const Desired& desired) {
   return all;
 }
 
-// The values are nobody's business: they may be secrets.
-void Leader::tell_outputs(const std::map<RoleKey, Outputs>& before) {
-  for (const auto& [key, outputs] : outputs_of(desired_)) {
-    const auto known = before.find(key);
-    if (known != before.end() && known->second == outputs) continue;
-    std::string keys;
-    for (const auto& [name, value] : outputs) keys += (keys.empty() ? "" : ", ") + name;
-    hooks_.event("outputs", key.first.value,
-                 key.second.value + " of " + key.first.value + " has said: " + keys);
+}  // namespace
+
+std::string event_state(const InstanceStatus& instance, const std::string& before) {
+  const std::string state = instance.state;
+  if (instance.health == "failing" || instance.health == "flapping") {
+    return state + ", " + instance.health;
+  }
+  const bool may_be_bad = instance.health == "unknown" && before.starts_with(state + ", ");
+  return may_be_bad ? before : state;
+}
+
+void EventRecorder::catalog_changed(const election::Catalog& /*catalog*/) {
+  record_maintenance();
+  record_circuit_breakers();
+  record_outputs();
+  for (const std::string& error : leader_.desired().mistakes()) {
+    if (catalog_errors_.insert(error).second) deps_.events.add("resource", "", error);
+  }
+  remember_catalog();
+  images_changed();
+}
+
+void EventRecorder::remember_catalog() {
+  const Desired& desired = leader_.desired();
+  maintenance_ = desired.upkeep();
+  breakers_ = desired.breakers();
+  outputs_ = outputs_of(desired);
+}
+
+void EventRecorder::after_plan(const ClusterState& cluster, const Plan& plan) {
+  record_mass_failure(plan);
+  record_kept(plan);
+  if (std::exchange(images_changed_, false)) record_images(cluster);
+}
+
+// A change of only the remaining time gets no event.
+void EventRecorder::record_maintenance() {
+  const HostMaintenance& before = maintenance_;
+  const HostMaintenance& now = leader_.desired().upkeep();
+  const auto emit = [&](HostId host, const std::string& what) {
+    const std::string name = host == HostId{} ? "" : leader_.host_name(host);
+    deps_.events.add("host", name, (name.empty() ? "the site" : "host " + name) + ": " + what);
+  };
+  for (const auto& [host, drain] : now.drained) {
+    const auto known = before.drained.find(host);
+    if (known != before.drained.end() && known->second == drain) continue;
+    emit(host, drain == HostDrain::all ? "is drained"
+                                       : "is drained, but for VMs that would lose their disks");
+  }
+  for (const auto& [host, drain] : before.drained) {
+    if (!now.drained.contains(host)) emit(host, "is not drained any more");
+  }
+  if (now.move && now.move != before.move) {
+    deps_.events.add("instance", now.move->instance.value,
+                     now.move->instance.value + ": is to move from " +
+                         leader_.host_name(now.move->from) + " to " +
+                         leader_.host_name(now.move->to) + ": the site is balanced");
+  }
+  for (const auto& [host, record] : now.maintenance) {
+    if (before.maintenance.contains(host)) continue;
+    emit(host,
+         "in maintenance" +
+             (record.left == Duration::zero() ? std::string() : " for " + in_words(record.left)));
+  }
+  for (const auto& [host, record] : before.maintenance) {
+    if (!now.maintenance.contains(host)) emit(host, "maintenance has ended");
   }
 }
 
-// One transition, one line: `myweb-server-1: booting => configuring (node2, 3.4 s)`.
-void Leader::report_changes(const std::vector<ResourceStatus>& status) {
-  const Time now = executor_.now();
+void EventRecorder::record_mass_failure(const Plan& plan) {
+  if (plan.brake == mass_failure_) return;
+  if (plan.brake.empty()) {
+    deps_.events.add("brake", "", "brake: released; what lost hosts ran is replaced again");
+  } else {
+    deps_.events.add("brake", "", plan.brake + "; until then nothing of them is replaced");
+  }
+  mass_failure_ = plan.brake;
+}
+
+// Reports what hosts still have from before a cluster recovery, if it is undeclared. (rule 22)
+void EventRecorder::record_kept(const Plan& plan) {
+  std::set<Kept> now(plan.kept.begin(), plan.kept.end());
+  for (const Kept& kept : now) {
+    if (kept_.contains(kept)) continue;
+    deps_.events.add(
+        "instance", kept.instance.value,
+        kept.instance.value + " on " + leader_.host_name(kept.host) + " " + why_kept(kept));
+  }
+  kept_ = std::move(now);
+}
+
+// Warns of images whose content differs between hosts, since placement would then choose it.
+void EventRecorder::record_images(const ClusterState& cluster) {
+  std::set<std::string> now;
+  for (const DesiredResource& resource : cluster.desired) {
+    for (const Instance& instance : resource.instances) now.insert(instance.image);
+  }
+  std::set<std::string> differences;
+  for (const std::string& image : now) {
+    const std::string difference = image_difference(cluster.hosts, image);
+    if (difference.empty()) continue;
+    differences.insert(difference);
+    if (image_differences_.contains(difference)) continue;
+    deps_.events.add("image", image, "warning: " + difference + ": see agentctl images");
+  }
+  image_differences_ = std::move(differences);
+}
+
+// Reports each circuit breaker that has opened, was reset or has closed.
+void EventRecorder::record_circuit_breakers() {
+  const auto& before = breakers_;
+  const auto& now = leader_.desired().breakers();
+  const auto emit = [&](const CircuitBreakerKey& key, const std::string& what) {
+    deps_.events.add("breaker", key.first.value,
+                     "breaker of " + key.second.value + " in " + key.first.value + " " + what);
+  };
+  for (const auto& [key, breaker] : now) {
+    const auto known = before.find(key);
+    const bool was_open = known != before.end() && !known->second.reset;
+    if (breaker.reset && was_open) emit(key, "is reset");
+    const bool opens = !was_open || known->second != breaker;
+    if (breaker.reset || !opens || dispatcher_.is_renewal(breaker)) continue;
+    emit(key, "opens: " + breaker.reason);
+    deps_.observer.circuit_breaker_opened(breaker);
+  }
+  for (const auto& [key, breaker] : before) {
+    if (now.contains(key)) continue;
+    if (!breaker.reason.empty()) {
+      emit(key, "is closed");
+    } else {  // It was never open. It only made the hosts reset their restart counts.
+      deps_.events.add("breaker", key.first.value,
+                       key.second.value + " in " + key.first.value +
+                           " is reset: it begins at the foot of the ladder");
+    }
+  }
+}
+
+// Reports only the keys, since the values may be secrets.
+void EventRecorder::record_outputs() {
+  for (const auto& [key, outputs] : outputs_of(leader_.desired())) {
+    const auto known = outputs_.find(key);
+    if (known != outputs_.end() && known->second == outputs) continue;
+    std::string keys;
+    for (const auto& [name, value] : outputs) keys += (keys.empty() ? "" : ", ") + name;
+    deps_.events.add("outputs", key.first.value,
+                     key.second.value + " of " + key.first.value + " has said: " + keys);
+  }
+}
+
+void EventRecorder::record_transitions(const std::vector<ResourceStatus>& status) {
+  const Time now = deps_.executor.now();
   std::size_t instances = 0;
   for (const ResourceStatus& resource : status) {
     instances += resource.instances.size();
     for (const InstanceStatus& instance : resource.instances) {
-      const auto before = told_.find(instance.name);
-      const std::string now_told =
-          telling(instance, before == told_.end() ? std::string() : before->second);
-      if (before != told_.end() && before->second == now_told) continue;
+      const auto before = instance_states_.find(instance.name);
+      const std::string state =
+          event_state(instance, before == instance_states_.end() ? std::string() : before->second);
+      if (before != instance_states_.end() && before->second == state) continue;
       std::string text = instance.name.value + ": ";
-      if (before != told_.end()) text += before->second + " => ";
-      text += now_told + " (" + (instance.host ? host_name(*instance.host) : "no host");
-      if (before != told_.end()) text += ", after " + seconds(now - told_at_[instance.name]);
+      if (before != instance_states_.end()) text += before->second + " => ";
+      text += state + " (" + (instance.host ? leader_.host_name(*instance.host) : "no host");
+      if (before != instance_states_.end())
+        text += ", after " + in_tenths_of_seconds(now - changed_at_[instance.name]);
       text += ")";
       if (!instance.reason.empty()) text += ": " + instance.reason;
-      told_[instance.name] = now_told;
-      told_at_[instance.name] = now;
-      hooks_.event("instance", instance.name.value, text);
+      instance_states_[instance.name] = state;
+      changed_at_[instance.name] = now;
+      deps_.events.add("instance", instance.name.value, text);
     }
-    std::string& before = told_resources_[resource.name];
+    std::string& before = resource_states_[resource.name];
     if (before == resource.state) continue;
-    hooks_.event("resource", resource.name.value,
-                 resource.type + " " + resource.name.value + ": " +
-                     (before.empty() ? "" : before + " => ") + resource.state);
+    deps_.events.add("resource", resource.name.value,
+                     resource.type + " " + resource.name.value + ": " +
+                         (before.empty() ? "" : before + " => ") + resource.state);
     before = resource.state;
   }
-  // All of `status` has been told by now: what there is beside it is gone.
-  if (told_.size() != instances || told_resources_.size() != status.size()) forget_told(status);
+  // Everything in `status` has an entry now, so any further entry belongs to something deleted.
+  if (instance_states_.size() != instances || resource_states_.size() != status.size())
+    forget_deleted(status);
 }
 
-void Leader::forget_told(const std::vector<ResourceStatus>& status) {
+void EventRecorder::forget_deleted(const std::vector<ResourceStatus>& status) {
   std::set<InstanceName> seen;
   std::set<ResourceName> resources;
   for (const ResourceStatus& resource : status) {
@@ -153,9 +212,9 @@ void Leader::forget_told(const std::vector<ResourceStatus>& status) {
     for (const InstanceStatus& instance : resource.instances) seen.insert(instance.name);
   }
   const auto is_gone = [&](const auto& entry) { return !seen.contains(entry.first); };
-  std::erase_if(told_, is_gone);
-  std::erase_if(told_at_, is_gone);
-  std::erase_if(told_resources_,
+  std::erase_if(instance_states_, is_gone);
+  std::erase_if(changed_at_, is_gone);
+  std::erase_if(resource_states_,
                 [&](const auto& entry) { return !resources.contains(entry.first); });
 }
 

@@ -4,183 +4,149 @@
 #include <set>
 #include <utility>
 
-#include "resources/model/backoff.hpp"
-#include "resources/storage/conflicts.hpp"
+#include "agent/leader/controllers/controllers.hpp"
+#include "agent/leader/controllers/maintenance.hpp"
+#include "agent/leader/controllers/storage.hpp"
+#include "agent/leader/event_recorder.hpp"
 
 namespace cierzo {
 namespace {
 
 using namespace std::chrono_literals;
 
-constexpr Duration coalesce = 5ms;  // Between two plans: several reports make one.
-// The same for each instance: however large the site, planning takes a small part of a core.
+constexpr Duration coalesce = 5ms;  // The shortest time between two plans.
+// Added for each instance, so that planning takes a small part of a core in any cluster.
 constexpr Duration coalesce_per_instance = 20us;
-constexpr std::size_t said_max = 256;      // Of each host.
-constexpr Duration send_again_after = 1s;  // A command that no report knows of was lost on the way.
-constexpr Duration image_patience = 3s;    // Until every host has said whether it has an image.
+constexpr Duration image_report_timeout =
+    3s;  // For all hosts to report whether they have an image.
 
 }  // namespace
 
-Leader::Leader(Executor& executor, Term term, Duration converge, LeaderHooks hooks)
-    : executor_(executor),
-      hooks_(std::move(hooks)),
-      converge_every_(converge),
-      ledger_(term),
-      term_(term) {}
-
-Leader::~Leader() = default;
+Leader::Leader(Term term, const LeaderConfig& config, const LeaderDependencies& dependencies)
+    : term_(term), config_(config), deps_(dependencies), dispatcher_(term, *this, deps_) {
+  maintenance_ = add(std::make_unique<MaintenanceController>(desired_, deps_));
+  storage_ = add(std::make_unique<StorageController>(desired_, deps_.executor));
+  add(make_plan_results_controller(desired_, deps_.catalog));
+  recorder_ = add(std::make_unique<EventRecorder>(*this, dispatcher_, deps_));
+}
 
 void Leader::start(const election::Catalog& catalog) {
   desired_.update(catalog);
+  recorder_->remember_catalog();
   catalog_changed(catalog);
 }
 
+void Leader::tick() {
+  for (const auto& controller : controllers_) {
+    if (!ended_) controller->tick();
+  }
+}
+
 void Leader::catalog_changed(const election::Catalog& catalog) {
-  const auto breakers = desired_.breakers();
-  const auto outputs = outputs_of(desired_);
-  const HostMaintenance upkeep = desired_.upkeep();
   desired_.update(catalog);
-  report_maintenance(upkeep);
-  note_maintenance();
-  report_circuit_breakers(breakers);
-  tell_outputs(outputs);
-  desired_changed_ = images_changed_ = true;
-  for (const std::string& mistake : desired_.mistakes()) {
-    if (mistakes_.insert(mistake).second) hooks_.event("resource", "", mistake);
-  }
-  types_stored_.clear();
-  const std::string types = type_key("");
-  for (auto entry = catalog.entries.lower_bound(types);
-       entry != catalog.entries.end() && entry->first.starts_with(types); ++entry) {
-    types_stored_.insert(entry->first.substr(types.size()));
-  }
-  std::set<std::string> images;
-  std::vector<const DesiredResource*> resources;
-  for (const auto& [name, resource] : desired_.resources()) {
-    resources.push_back(&resource);
-    for (const Instance& instance : resource.instances) {
-      if (instance.image.starts_with('/')) images.insert(instance.image);
-    }
-  }
-  storage_declared_ = sources_to_identify(resources, true);
-  storage_marked_ = sources_to_identify(resources, false);
-  update_storage_wanted();
-  images_wanted_.assign(images.begin(), images.end());
-  for (const std::string& image : images) {
-    images_awaited_.emplace(image, executor_.now() + image_patience);
-  }
-  std::erase_if(images_awaited_, [&](const auto& entry) { return !images.contains(entry.first); });
-  for (const HostFacts& host : hooks_.hosts()) {
+  desired_changed_ = true;
+  for (const auto& controller : controllers_) controller->catalog_changed(catalog);
+  update_images_wanted();
+  for (const HostFacts& host : deps_.election.usable_hosts()) {
     names_[host.id] = host.name;
     want_report(host.id, inventory_.digest(host.id));
   }
   converge_soon();
 }
 
+void Leader::update_images_wanted() {
+  std::set<std::string> images;
+  for (const auto& [name, resource] : desired_.resources()) {
+    for (const Instance& instance : resource.instances) {
+      if (instance.image.starts_with('/')) images.insert(instance.image);
+    }
+  }
+  images_wanted_.assign(images.begin(), images.end());
+  for (const std::string& image : images) {
+    images_awaited_.emplace(image, now() + image_report_timeout);
+  }
+  std::erase_if(images_awaited_, [&](const auto& entry) { return !images.contains(entry.first); });
+}
+
 void Leader::report(const Report& report) {
-  // One that was said before the host's permit was interrupted may miss what was sent before that,
-  // too.
-  if (report.term != term_ || report.permit_spell < hooks_.permit_spell(report.host)) return;
-  Newest& newest = newest_[report.host];
+  // A report from an earlier lease epoch may miss commands that were sent in that epoch.
+  if (report.term != term_ || report.permit_spell < deps_.election.lease_epoch(report.host)) return;
+  NewestReport& newest = newest_[report.host];
   if (newest.process == report.process && report.number < newest.number) return;
   newest = {report.process, report.number};
   const Report* before = inventory_.of(report.host);
-  if (before == nullptr || before->contents != report.contents) images_changed_ = true;
-  inventory_.take(report, executor_.now());
-  // What it obeyed may have an effect that it cannot see yet.
-  if (!report.surveyed) return converge_soon();
-  refused_.erase(report.host);
-  ledger_.inventory(report.host, report.executed.term, report.executed.sequence);
-  const auto& open = ledger_.outstanding(report.host);
-  std::erase_if(sent_[report.host],
-                [&open](const auto& sent) { return !open.contains(sent.first); });
+  if (before == nullptr || before->contents != report.contents) recorder_->images_changed();
+  inventory_.take(report, now());
+  // A host that has not polled its hypervisor may not see the effects of its commands yet.
+  if (report.surveyed) dispatcher_.acknowledge(report);
   converge_soon();
 }
 
 void Leader::want_report(HostId host, const std::string& digest) {
   const Report* report = inventory_.of(host);
-  // After a refusal it gets no command before it has reported, and the first request for that may
-  // have been lost.
-  const bool told = report != nullptr && inventory_.digest(host) == digest &&
-                    report->images_asked == images_wanted_ && has_reported_storage(*report) &&
-                    !refused_.contains(host);
-  if (!told) request_report(host);
+  // The request that follows a refused command may have been lost, so it is repeated here.
+  const bool current = report != nullptr && inventory_.digest(host) == digest &&
+                       report->images_asked == images_wanted_ && storage_->is_covered_by(*report) &&
+                       !dispatcher_.awaits_report(host);
+  if (!current) request_report(host);
 }
 
 void Leader::request_report(HostId host) {
-  hooks_.send(host, ReportRequest{images_wanted_, storage_wanted_, storage_marked_});
+  deps_.peers.send(host, ReportRequest{images_wanted_, storage_->wanted(), storage_->marked()});
+}
+
+bool Leader::probe_storage(const std::vector<std::string>& sources) {
+  const std::vector<std::string> before = storage_->wanted();
+  const bool in_time = storage_->probe(sources);
+  bool awaited = false;
+  for (const HostFacts& host : deps_.election.usable_hosts()) {
+    if (host.state != HostState::alive) continue;
+    if (storage_->wanted() != before) request_report(host.id);
+    const Report* report = inventory_.of(host.id);
+    awaited = awaited || report == nullptr || !storage_->is_covered_by(*report);
+  }
+  return in_time && awaited;
 }
 
 void Leader::result(HostId host, const CommandResult& result) {
   if (result.id.term != term_) return;
-  auto& said = said_[host];
-  const auto found = said.find(result.id.sequence);
-  if (result.ok) {
-    if (found != said.end()) failures_.erase(found->second.key);
-    return;
-  }
-  if (found != said.end()) {
-    std::string text = (result.refused ? "refused: " : "failed: ") + found->second.what;
-    // Where the reason is the failure of the last time, the same one needs no second mention.
-    if (!text.ends_with(result.error)) text += ": " + result.error;
-    hooks_.event("action", found->second.subject, text);
-    if (hooks_.failed) hooks_.failed(found->second.verb, result.refused);
-    Failure& failure = failures_[found->second.key];
-    failure = {failure.count + 1, executor_.now(), result.error};
-    said.erase(found);
-  }
-  if (!result.refused) return;
-  // It was not begun, and never will be: a stretch of permits does not come back (rule 17). What it
-  // was planned from is out of date: nothing more for that host before it has reported again.
-  ledger_.answered(host, result.id.sequence);
-  sent_[host].erase(result.id.sequence);
-  refused_.insert(host);
+  dispatcher_.take_result(host, result);
+  if (result.ok || !result.refused) return;
   request_report(host);
   converge_soon();
 }
 
 void Leader::host_changed(HostId host, HostState state) {
   if (state == HostState::lost) {
-    // What was sent stays listed: of a lost host, too, the plan asks what it may still run. (rule
-    // 14)
-    lost_.insert(host);
-    ledger_.lost(host);
-  } else if (lost_.erase(host) > 0) {
+    dispatcher_.host_lost(host);
+  } else if (dispatcher_.is_lost(host)) {
+    dispatcher_.host_returned(host);
     inventory_.forget(host);
   }
   converge_soon();
 }
 
-void Leader::host_heard(HostId host, const std::string& boot, const std::string& state_id,
-                        const std::string& run) {
-  if (withheld_.contains(host) && hooks_.permit_spell(host) != 0) converge_soon();
+void Leader::host_acknowledged(HostId host, const std::string& boot, const std::string& state_id,
+                               const std::string& run) {
+  if (dispatcher_.awaits_lease(host) && deps_.election.lease_epoch(host) != 0) converge_soon();
   const Report* report = inventory_.of(host);
   if (report == nullptr) return;
   const bool same_boot = report->boot == boot && report->state_id == state_id;
   if (same_boot && report->process == run) return;
-  if (!same_boot) {
-    // Commands for the earlier boot will never be obeyed.
-    ledger_.lost(host);
-    sent_.erase(host);
-  }
+  if (!same_boot) dispatcher_.host_rebooted(host);
   inventory_.forget(host);
   request_report(host);
   converge_soon();
 }
 
 std::vector<InstanceName> Leader::may_hold(HostId host) const {
-  std::set<InstanceName> names;
+  std::set<InstanceName> names = dispatcher_.pending_instances(host);
   if (const Report* report = inventory_.of(host)) {
     for (const Observed& seen : report->instances) {
       if (seen.presence != Presence::absent || seen.overlay) names.insert(seen.name);
     }
     for (const Unfinished& unfinished : report->unfinished)
       names.insert(unfinished.action.instance);
-  }
-  if (const auto sent = sent_.find(host); sent != sent_.end()) {
-    for (const auto& [number, command] : sent->second) {
-      names.insert(command.command.action.instance);
-    }
   }
   return {names.begin(), names.end()};
 }
@@ -190,9 +156,13 @@ std::string Leader::host_name(HostId host) const {
   return found == names_.end() ? "host " + std::to_string(host.value) : found->second;
 }
 
+Duration Leader::maintenance_left(HostId host) const { return maintenance_->time_left(host); }
+
+const std::set<Kept>& Leader::kept() const { return recorder_->kept(); }
+
 ClusterState Leader::cluster(const std::vector<DesiredResource>& changed) const {
   ClusterState cluster;
-  cluster.desired = desired_.list();  // By name, and so it stays.
+  cluster.desired = desired_.list();  // Sorted by name.
   cluster.disk_records = desired_.disk_records();
   for (const DesiredResource& resource : changed) {
     const auto at = std::lower_bound(cluster.desired.begin(), cluster.desired.end(), resource,
@@ -211,210 +181,90 @@ ClusterState Leader::cluster(const std::vector<DesiredResource>& changed) const 
 
 // Fills in everything but the desired resources and the disk records.
 void Leader::observe(ClusterState& cluster) const {
-  cluster.now = executor_.now();
+  cluster.now = now();
   cluster.unreadable = desired_.unreadable();
   cluster.breakers = desired_.breakers();
-  cluster.action_failures = failures_;
-  cluster.storage_awaited = storage_awaited_;
   cluster.recovered = desired_.recovered();
   cluster.images_awaited = images_awaited_;
-  cluster.brake_share = hooks_.brake_share;
-  cluster.starts_max = hooks_.starts_max;
-  cluster.reserve = hooks_.reserve;
-  const std::vector<HostFacts> hosts = hooks_.hosts();
-  const bool one_is_lost = std::any_of(hosts.begin(), hosts.end(), [](const HostFacts& host) {
-    return host.state == HostState::lost;
-  });
-  cluster.blackout = one_is_lost && hooks_.blackout ? hooks_.blackout() : std::nullopt;
+  cluster.brake_share = config_.mass_failure_share;
+  cluster.starts_max = config_.starts_max;
+  cluster.reserve = config_.failover_hosts;
+  const std::vector<HostFacts> hosts = deps_.election.usable_hosts();
   cluster.hosts = inventory_.views(hosts);
-  observe_maintenance(cluster);
   cluster.observed = inventory_.observed(hosts, std::move(cluster.observed));
-  cluster.in_flight.clear();
-  for (const HostFacts& host : hosts) {  // One that was removed will never answer.
-    const auto commands = sent_.find(host.id);
-    if (commands == sent_.end()) continue;
-    for (const auto& [number, sent] : commands->second) {
-      cluster.in_flight.push_back({sent.command.action, sent.command.id});
-    }
-  }
-  // What an earlier leader had begun is under way as well, until its host says otherwise. (rule 17)
-  for (const HostFacts& host : hosts) {
-    const Report* report = inventory_.of(host.id);
-    if (report == nullptr) continue;
-    for (const Unfinished& unfinished : report->unfinished) {
-      const auto mine = sent_.find(host.id);
-      const bool listed = unfinished.id.term == term_ && mine != sent_.end() &&
-                          mine->second.contains(unfinished.id.sequence);
-      if (!listed) cluster.in_flight.push_back({unfinished.action, unfinished.id});
-    }
-  }
+  dispatcher_.observe(cluster);
+  for (const auto& controller : controllers_) controller->observe(cluster);
 }
 
 std::vector<ResourceStatus> Leader::status() const {
-  const ClusterState now = cluster();
-  return cierzo::status(now, plan(now));
+  const ClusterState current = cluster();
+  return cierzo::status(current, plan(current));
 }
 
 Plan Leader::plan_without(const std::vector<HostId>& hosts) const {
   ClusterState assumed = cluster();
-  const bool braked = cierzo::brake(assumed.hosts, assumed.brake_share).on;
+  const bool mass_failure = cierzo::brake(assumed.hosts, assumed.brake_share).on;
   for (HostView& host : assumed.hosts) {
     if (std::find(hosts.begin(), hosts.end(), host.id) == hosts.end()) continue;
     host.state = HostState::lost;
     host.lost_proof = FencingStatus::proven;
     host.confirmed_lost = true;
-    host.in_brake = braked;
+    host.in_brake = mass_failure;
   }
   return plan(assumed);
 }
 
 MassFailure Leader::brake() const {
   ClusterState seen;
-  seen.hosts = inventory_.views(hooks_.hosts());
-  observe_maintenance(seen);
-  return cierzo::brake(seen.hosts, hooks_.brake_share);
+  seen.hosts = inventory_.views(deps_.election.usable_hosts());
+  maintenance_->observe(seen);
+  return cierzo::brake(seen.hosts, config_.mass_failure_share);
 }
 
+// Plans at once if there was no plan lately, so that a single report does not wait.
 void Leader::converge_soon() {
   if (converge_pending_) return;
   converge_pending_ = true;
-  // At once where there was no plan lately: a single report must not wait for company.
-  const Duration rest =
+  const Duration interval =
       coalesce + coalesce_per_instance * static_cast<std::int64_t>(cluster_.observed.size());
-  const Duration pause = converged_at_ + rest - executor_.now();
-  executor_.after(std::max(pause, Duration::zero()), [this, weak = std::weak_ptr<bool>(alive_)] {
+  const Duration delay = std::max<Duration>(converged_at_ + interval - now(), Duration::zero());
+  deps_.executor.after(delay, [this, weak = std::weak_ptr<bool>(alive_)] {
     if (!weak.lock()) return;
     converge_pending_ = false;
-    converged_at_ = executor_.now();
+    converged_at_ = now();
     converge();
   });
 }
 
 void Leader::converge() {
-  if (!hooks_.may_act()) return;
-  tend_maintenance();
-  // Of a large site most is desired, and that seldom changes.
+  if (!deps_.election.may_act()) return;
+  for (const auto& controller : controllers_) controller->before_plan();
+  // The desired state is most of a large cluster's input, and it seldom changes.
   if (std::exchange(desired_changed_, false)) {
     cluster_.desired = desired_.list();
     cluster_.disk_records = desired_.disk_records();
   }
-  expire_failures(failures_, executor_.now());
-  if (!storage_probed_.empty()) update_storage_wanted();
+  dispatcher_.expire_old_failures();
   observe(cluster_);
-  const ClusterState& now = cluster_;
-  const Plan planned = plan(now);
-  withheld_.clear();
-  // The next leader must know where data may have been written. The stored record makes the plan
-  // that sends the action.
-  std::set<InstanceName> unrecorded;
-  for (const DiskRecord& record : planned.disk_records) unrecorded.insert(record.instance);
-  for (const Action& action : planned.actions) {
-    if (!loads_host(action.work) || !unrecorded.contains(action.instance)) issue(action);
-  }
-  write_disk_records(planned);
-  send_again();
-  forget_stopped(now);
-  write_breakers(planned);
-  write_outputs(planned);
-  end_move(planned);
-  report_mass_failure(planned);
-  report_kept(planned);
-  if (std::exchange(images_changed_, false)) report_images(now);
-  if (hooks_.prove_lost) hooks_.prove_lost(planned.proof_wanted);
-  auto status = cierzo::status(now, planned);
-  report_changes(status);
-  if (hooks_.seen) hooks_.seen(std::move(status));
-  look_again(planned);
+  const Plan planned = plan(cluster_);
+  dispatcher_.dispatch(planned);
+  for (const auto& controller : controllers_) controller->after_plan(cluster_, planned);
+  auto status = cierzo::status(cluster_, planned);
+  recorder_->record_transitions(status);
+  deps_.observer.status_computed(std::move(status));
+  requeue(planned);
 }
 
-void Leader::issue(const Action& action) {
-  const Report* report = inventory_.of(action.on);
-  const std::uint64_t spell = hooks_.permit_spell(action.on);
-  if (report == nullptr || refused_.contains(action.on) || !hooks_.may_act()) return;
-  // It would be refused. Its report may well be here before the acknowledgement that tells of its
-  // permit, and may be the last for long: that acknowledgement makes the next plan.
-  if (spell == 0) {
-    withheld_.insert(action.on);
-    return;
-  }
-  // The next leader would take the list that came with the mark for all that is there. (rule 14)
-  const bool starts = std::holds_alternative<StartVm>(action.work);
-  const auto* migrate = std::get_if<MigrateVm>(&action.work);
-  const HostId takes = migrate != nullptr ? migrate->to : action.on;
-  if ((starts || migrate != nullptr) && hooks_.held && hooks_.held(takes)) return;
-  // An administrator wants everything about the instance tried again now.
-  if (std::holds_alternative<ForgetFailures>(action.work)) {
-    std::erase_if(failures_, [&](const auto& entry) {
-      return entry.first.instance == action.instance && entry.first.kind != action.work.index();
-    });
-  }
-  Command command;
-  command.action = action;
-  if (auto* start = std::get_if<StartVm>(&command.action.work)) {
-    start->incarnation = ledger_.next_incarnation();
-  } else if (auto* restore = std::get_if<RestoreDisk>(&command.action.work)) {
-    restore->incarnation = ledger_.next_incarnation();
-  } else if (auto* resume = std::get_if<Resume>(&command.action.work)) {
-    if (!renew(action.instance, *resume)) return;
-  }
-  const auto header = ledger_.issue(action.on, report->boot, report->state_id, spell);
-  command.id = header.stamp();
-  command.boot = header.boot;
-  command.state_id = header.state_id;
-  command.permit_spell = header.permit_spell;
-  sent_[action.on][header.number] = {command, executor_.now()};
-  const bool attends = std::holds_alternative<SetHealthChecks>(action.work);
-  const auto* script = std::get_if<RunScript>(&action.work);
-  // Asked every few seconds; that the instance drains is told once, and that it has not drained yet
-  // is no failure.
-  const bool asks = script != nullptr && script->kind == ScriptKind::drain;
-  if (!asks) remember(action.on, header.number, command.action);
-  if (!asks && !attends) {
-    hooks_.event(starts ? "start" : "action", action.instance.value,
-                 to_string(action, host_name(action.on)));
-  }
-  if (hooks_.issued) hooks_.issued(command.action);
-  // First, so that the other host knows of it when it is asked. (rule 24)
-  if (migrate != nullptr) hooks_.send(migrate->to, command);
-  hooks_.send(action.on, command);
-}
-
-// Results come after reports, when the command is not listed any more.
-void Leader::remember(HostId host, std::uint64_t number, const Action& action) {
-  auto& said = said_[host];
-  said[number] = {action.instance.value, to_string(action, host_name(host)), verb_of(action.work),
-                  action_key(action.instance, action.on, action.work)};
-  if (said.size() > said_max) said.erase(said.begin());
-}
-
-// A command is sent again under its own number: whoever has seen it knows that. (rule 17)
-void Leader::send_again() {
-  const Time now = executor_.now();
-  for (auto& [host, commands] : sent_) {
-    const Report* report = inventory_.of(host);
-    if (lost_.contains(host)) continue;
-    for (auto& [number, sent] : commands) {
-      const bool known = report != nullptr && report->executed >= sent.command.id;
-      if (known || now - sent.at < send_again_after) continue;
-      sent.at = now;
-      hooks_.send(host, sent.command);
-    }
-  }
-}
-
-void Leader::look_again(const Plan& plan) {
-  const Time now = executor_.now();
-  Time next = now + converge_every_;
+void Leader::requeue(const Plan& plan) {
+  const Time from = now();
+  Time next = std::min(from + config_.converge_every, maintenance_->next_end());
   if (plan.look_again) next = std::min(next, *plan.look_again);
-  for (const auto& [host, ending] : endings_) next = std::min(next, ending.end);
-  for (const auto& [host, commands] : sent_) {
-    if (!commands.empty()) next = std::min(next, now + send_again_after);
-  }
-  const unsigned number = ++looks_;
-  executor_.after(std::max<Duration>(next - now, coalesce),
-                  [this, weak = std::weak_ptr<bool>(alive_), number] {
-                    if (weak.lock() && number == looks_) converge();
-                  });
+  if (dispatcher_.has_pending()) next = std::min(next, from + CommandDispatcher::resend_after);
+  const unsigned number = ++requeues_;
+  deps_.executor.after(std::max<Duration>(next - from, coalesce),
+                       [this, weak = std::weak_ptr<bool>(alive_), number] {
+                         if (weak.lock() && number == requeues_) converge();
+                       });
 }
 
 }  // namespace cierzo

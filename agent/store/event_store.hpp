@@ -11,24 +11,22 @@
 #include <vector>
 
 #include "agent/proto/messages.hpp"
+#include "agent/store/store.hpp"
 
 namespace cierzo {
 
-class EventStore {
+class EventStore final : public EventArchive {
  public:
   // Makes the file where there is none, and anew where it cannot be read. `warn` says what went
   // wrong, once, from any thread; then nothing is kept any more. Keeps the newest `rows_max`.
   EventStore(const std::string& folder, std::size_t rows_max,
              std::function<void(const std::string&)> warn);
-  ~EventStore();  // Writes what it was given.
+  ~EventStore() override;  // Writes what it was given.
   EventStore(const EventStore&) = delete;
   EventStore& operator=(const EventStore&) = delete;
 
-  // What earlier processes kept, oldest first.
-  [[nodiscard]] std::vector<Event> loaded();
-
-  // Returns at once; a thread writes. Where the disk is too slow for too long some are dropped.
-  void keep(std::vector<Event> events);
+  [[nodiscard]] std::vector<Event> loaded() override;
+  void keep(std::vector<Event> events) override;
 
  private:
   class Impl;

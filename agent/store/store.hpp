@@ -54,4 +54,15 @@ class Store {
   virtual void commit(Batch batch, std::function<void()> done) = 0;
 };
 
+// Keeps the event log across restarts, as a best effort. Main loop only.
+class EventArchive {
+ public:
+  virtual ~EventArchive() = default;
+
+  // Returns the events that earlier runs of the agent kept, oldest first.
+  [[nodiscard]] virtual std::vector<Event> loaded() = 0;
+  // Appends the events and returns at once. Some are dropped if the disk is too slow for too long.
+  virtual void keep(std::vector<Event> events) = 0;
+};
+
 }  // namespace cierzo

@@ -43,22 +43,27 @@ void tell(const std::string& program, const api::HookView& what, const HookEnd& 
   if (!end.ok) log::warning("hook " + name + " failed at " + what.event, fields);
 }
 
-// Runs once the agent stops; can be read from then on.
-class Farewell {
+class HookDirectory final : public HookPrograms {
  public:
-  Farewell() : timer_(::timerfd_create(CLOCK_MONOTONIC, TFD_CLOEXEC)) {}
-  ~Farewell() { ::close(timer_); }
-  Farewell(const Farewell&) = delete;
-  Farewell& operator=(const Farewell&) = delete;
-  void begin() const {
+  explicit HookDirectory(std::string path)
+      : path_(std::move(path)), stop_timer_(::timerfd_create(CLOCK_MONOTONIC, TFD_CLOEXEC)) {}
+  ~HookDirectory() override { ::close(stop_timer_); }
+  HookDirectory(const HookDirectory&) = delete;
+  HookDirectory& operator=(const HookDirectory&) = delete;
+
+  std::vector<std::string> list() override { return hook_programs(path_); }
+  HookEnd run(const std::string& program, const api::HookView& event) override {
+    return run_hook(program, event, stop_timer_);
+  }
+  void stop() override {
     itimerspec once{};
     once.it_value.tv_sec = std::chrono::duration_cast<std::chrono::seconds>(hook_farewell).count();
-    ::timerfd_settime(timer_, 0, &once, nullptr);
+    ::timerfd_settime(stop_timer_, 0, &once, nullptr);
   }
-  [[nodiscard]] int over() const { return timer_; }
 
  private:
-  const int timer_;
+  const std::string path_;
+  const int stop_timer_;  // Becomes readable when the running programs must be killed.
 };
 
 }  // namespace
@@ -104,27 +109,20 @@ HookEnd run_hook(const std::string& program, const api::HookView& what, int over
   return {false, "exit status " + std::to_string(end.status)};
 }
 
-HookSeams hooks_in(const std::string& folder) {
-  const auto farewell = std::make_shared<const Farewell>();
-  return {[folder] { return hook_programs(folder); },
-          [farewell](const std::string& program, const api::HookView& what) {
-            return run_hook(program, what, farewell->over());
-          },
-          [farewell] { farewell->begin(); }};
+std::shared_ptr<HookPrograms> hooks_in(const std::string& folder) {
+  return std::make_shared<HookDirectory>(folder);
 }
 
-EventHooks::EventHooks(Executor& executor, HookSeams seams)
-    : executor_(executor), seams_(std::make_shared<const HookSeams>(std::move(seams))) {}
+EventHooks::EventHooks(Executor& executor, std::shared_ptr<HookPrograms> programs)
+    : executor_(executor), programs_(std::move(programs)) {}
 
-EventHooks::~EventHooks() {
-  if (seams_->stop) seams_->stop();
-}
+EventHooks::~EventHooks() { programs_->stop(); }
 
 void EventHooks::happened(const api::HookView& what) {
   if (!admit()) return;
   // The folder may be on a disk that hangs: it is not read here.
   offload<std::vector<std::string>>(
-      executor_, "hook ", hook_patience, [seams = seams_] { return seams->programs(); },
+      executor_, "hook ", hook_patience, [hooks = programs_] { return hooks->list(); },
       [this, what, weak = std::weak_ptr<bool>(alive_)](const auto& programs) {
         if (!weak.lock()) return;
         ended();
@@ -137,7 +135,7 @@ void EventHooks::begin(const std::string& program, const api::HookView& what) {
   if (!admit()) return;
   offload<HookEnd>(
       executor_, "hook " + program, hook_patience,
-      [seams = seams_, program, what] { return seams->run(program, what); },
+      [hooks = programs_, program, what] { return hooks->run(program, what); },
       [this, program, what, weak = std::weak_ptr<bool>(alive_)](const std::optional<HookEnd>& end) {
         if (!weak.lock()) return;
         ended();

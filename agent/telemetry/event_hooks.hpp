@@ -6,7 +6,6 @@
 // process group of its own that is killed when its time is over. Main loop only.
 #pragma once
 #include <cstddef>
-#include <functional>
 #include <memory>
 #include <string>
 #include <vector>
@@ -26,11 +25,16 @@ struct HookEnd {
   std::string output;  // What it printed, or why it failed.
 };
 
-// What runs them, on threads of the executor: the real ones below, or a test's.
-struct HookSeams {
-  std::function<std::vector<std::string>()> programs;  // Absolute paths, in order.
-  std::function<HookEnd(const std::string& program, const api::HookView&)> run;
-  std::function<void()> stop{};  // Whatever runs ends within hook_farewell. May be empty.
+// The administrator's programs, or a fake. list() and run() are called on threads of the executor.
+class HookPrograms {
+ public:
+  virtual ~HookPrograms() = default;
+
+  // Returns the programs' absolute paths, in the order in which they are started.
+  [[nodiscard]] virtual std::vector<std::string> list() = 0;
+  [[nodiscard]] virtual HookEnd run(const std::string& program, const api::HookView& event) = 0;
+  // Makes the running programs end within hook_farewell.
+  virtual void stop() {}
 };
 
 // The executables of `folder`, by name, but for hidden files and copies that editors and dpkg
@@ -41,11 +45,11 @@ struct HookSeams {
 // `over`: as ProgramOptions.
 [[nodiscard]] HookEnd run_hook(const std::string& program, const api::HookView& what,
                                int over = -1);
-[[nodiscard]] HookSeams hooks_in(const std::string& folder);
+[[nodiscard]] std::shared_ptr<HookPrograms> hooks_in(const std::string& folder);
 
 class EventHooks {
  public:
-  EventHooks(Executor& executor, HookSeams seams);
+  EventHooks(Executor& executor, std::shared_ptr<HookPrograms> programs);
   ~EventHooks();  // What runs then has a moment to end: the agent does not wait for longer.
   EventHooks(const EventHooks&) = delete;
   EventHooks& operator=(const EventHooks&) = delete;
@@ -59,8 +63,8 @@ class EventHooks {
   void begin(const std::string& program, const api::HookView& what);
 
   Executor& executor_;
-  const std::shared_ptr<const HookSeams> seams_;
-  std::size_t waiting_ = 0;  // Or running.
+  const std::shared_ptr<HookPrograms> programs_;  // Shared with the calls that are running.
+  std::size_t waiting_ = 0;                       // Or running.
   std::size_t left_out_ = 0;
   std::shared_ptr<bool> alive_ = std::make_shared<bool>(true);
 };

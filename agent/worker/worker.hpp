@@ -39,7 +39,7 @@ struct WorkerConfig {
   std::vector<Command>
       unfinished;  // The same: accepted by an earlier process, and cut short with it.
   election::Mutations mutations{};     // For tests only.
-  MigrationTunnel* passage = nullptr;  // AgentSeams::passage
+  MigrationTunnel* passage = nullptr;  // AgentDependencies::tunnel
   std::string name{};                  // Of this host.
   RetentionPolicy retention{};
 };

@@ -35,6 +35,14 @@ class WatchedProvider : public FakeProvider {
   bool listened = false;
 };
 
+// Drops all messages.
+class LoneProcess : public PeerNetwork, public AgentProcess {
+ public:
+  bool send(HostId, const PeerMessage&) override { return true; }
+  std::string random_id() override { return "id"; }
+  void agent_stopped() override {}
+};
+
 // The provider's threads go on when the agent ends: what they tell then must not reach it.
 TEST(AgentTest, EndsItsListeningWhenItEnds) {
   VirtualExecutor executor;
@@ -50,15 +58,9 @@ TEST(AgentTest, EndsItsListeningWhenItEnds) {
   config.timing.permit = 20s;
   config.timing.answer = 200ms;
   config.converge = 1s;
-  AgentSeams seams{executor,
-                   store,
-                   provider,
-                   guard,
-                   [](HostId, const PeerMessage&) { return true; },
-                   [] { return "id"; },
-                   [] {},
-                   {}};
-  auto agent = std::make_unique<Agent>(config, "boot", std::move(seams));
+  LoneProcess process;
+  auto agent = std::make_unique<Agent>(
+      config, "boot", AgentDependencies{executor, store, provider, guard, process, process});
   agent->start();
   executor.run_for(1s);
   EXPECT_TRUE(provider.listened);

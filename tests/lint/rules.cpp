@@ -49,7 +49,7 @@ const std::vector<Library>& libraries() {
       {"agent/cluster"},
       {"agent/net"},
       {"agent/worker"},
-      {"agent/leader"},
+      {"agent/leader", false, {"controllers"}},
       {"agent/telemetry"},
       {"agent/ui"},
       {"agent/api", false, {"handlers"}},

@@ -7,6 +7,7 @@
 #include "agent/proto/codec.hpp"
 #include "agent/proto/json.hpp"
 #include "resources/schema/type_parser.hpp"
+#include "tests/agent/leader/fake_cluster.hpp"
 #include "tests/support/virtual_executor.hpp"
 
 namespace cierzo::test {
@@ -22,15 +23,8 @@ class RequestsTest : public ::testing::Test {
  protected:
   RequestsTest()
       : events_("source", "node1"), requests_(executor_, events_, "1", "node1", hooks()) {
-    LeaderHooks leader;
-    leader.may_act = [] { return true; };
-    leader.hosts = [this] { return leader_hosts_; };
-    leader.permit_spell = [](HostId) { return std::uint64_t{1}; };
-    leader.send = [](HostId, const PeerMessage&) {};
-    leader.write = [](const std::vector<election::CatalogChange>&) {};
-    leader.writing = [] { return false; };
-    leader.event = [](const std::string&, const std::string&, const std::string&) {};
-    leader_ = std::make_unique<Leader>(executor_, term, 30s, std::move(leader));
+    leader_ =
+        std::make_unique<Leader>(term, LeaderConfig{30s}, leader_cluster_.dependencies(executor_));
     leader_->start(catalog_);
   }
 
@@ -150,7 +144,8 @@ class RequestsTest : public ::testing::Test {
   std::vector<std::pair<HostId, PeerMessage>> sent_;
   std::vector<std::vector<election::CatalogChange>> written_;
   std::vector<HostFacts> hosts_ = {{HostId{1}, "node1", "10.0.0.251", HostState::alive, {}}};
-  std::vector<HostFacts> leader_hosts_;
+  FakeCluster leader_cluster_;
+  std::vector<HostFacts>& leader_hosts_ = leader_cluster_.hosts_;
   std::vector<std::vector<HostId>> confirmed_;
   std::vector<std::string> asked_guests_;  // Of this host.
   std::unique_ptr<Leader> leader_;

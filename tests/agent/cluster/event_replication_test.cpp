@@ -12,9 +12,20 @@ namespace {
 using namespace std::chrono_literals;
 
 // Voters 1 to 3, and 4 without a vote; each with a disk that outlives its agent.
-class ReplicatedLogs : public ::testing::Test {
+class ReplicatedLogs : public ::testing::Test, public MemberSource {
  protected:
-  struct Host {
+  struct Host : PeerSender, EventArchive {
+    bool send(HostId to, const PeerMessage& message) override {
+      network->deliver(id, to, std::get<ReplicatedEvents>(message));
+      return true;
+    }
+    std::vector<Event> loaded() override { return disk; }
+    void keep(std::vector<Event> kept) override {
+      disk.insert(disk.end(), kept.begin(), kept.end());
+    }
+
+    ReplicatedLogs* network = nullptr;
+    HostId id;
     std::unique_ptr<EventLog> events;
     std::unique_ptr<EventReplication> history;
     std::vector<Event> disk;
@@ -30,24 +41,19 @@ class ReplicatedLogs : public ::testing::Test {
     Host& host = hosts_[id];
     const std::string name = "node" + std::to_string(id);
     host.events = std::make_unique<EventLog>(name + "-run" + std::to_string(++host.runs), name);
-    EventReplicationHooks hooks;
-    hooks.voters = [id] {
-      std::vector<HostId> voters = {HostId{1}, HostId{2}, HostId{3}};
-      std::erase(voters, HostId{id});
-      return voters;
-    };
-    hooks.votes = [id] { return id != 4; };
-    hooks.name = [](HostId of) { return "node" + std::to_string(of.value); };
-    hooks.send = [this, id](HostId to, const ReplicatedEvents& message) {
-      ++sent_;
-      if (hosts_[id].away || hosts_[to.value].away) return;
-      executor_.after(
-          1ms, [this, id, to, message] { hosts_[to.value].history->told(HostId{id}, message); });
-    };
-    hooks.keep = [&host](std::vector<Event> events) {
-      host.disk.insert(host.disk.end(), events.begin(), events.end());
-    };
-    host.history = std::make_unique<EventReplication>(executor_, *host.events, hooks, host.disk);
+    host.network = this;
+    host.id = HostId{id};
+    host.history =
+        std::make_unique<EventReplication>(executor_, *host.events, host.id, *this, host, &host);
+  }
+
+  const election::Members& members() const override { return members_; }
+
+  void deliver(HostId from, HostId to, const ReplicatedEvents& message) {
+    ++sent_;
+    if (hosts_[from.value].away || hosts_[to.value].away) return;
+    executor_.after(
+        1ms, [this, from, to, message] { hosts_[to.value].history->receive(from, message); });
   }
 
   std::string history(std::uint32_t id) const {
@@ -58,6 +64,10 @@ class ReplicatedLogs : public ::testing::Test {
     return all;
   }
 
+  const election::Members members_{{{HostId{1}, "node1", true, false, "10.0.0.1", "key-1"},
+                                    {HostId{2}, "node2", true, false, "10.0.0.2", "key-2"},
+                                    {HostId{3}, "node3", true, false, "10.0.0.3", "key-3"},
+                                    {HostId{4}, "node4", false, false, "10.0.0.4", "key-4"}}};
   VirtualExecutor executor_;
   std::map<std::uint32_t, Host> hosts_;
   int sent_ = 0;
@@ -125,8 +135,8 @@ TEST_F(ReplicatedLogs, WhatWasMissedIsAskedForWhenTheLeaderChanges) {
 TEST_F(ReplicatedLogs, AHostWithoutAVoteSpeaksForItselfAlone) {
   const Event forged{"node1-run1", 7, "node1", 1s, "host", "node2", "host node2: lost"};
   const Event own{"node4-run1", 7, "node4", 1s, "start", "node4", "hello"};
-  hosts_[1].history->told(HostId{4}, {{forged, own}, {}, false});
-  hosts_[2].history->told(HostId{4}, {{forged, own}, {}, false});
+  hosts_[1].history->receive(HostId{4}, {{forged, own}, {}, false});
+  hosts_[2].history->receive(HostId{4}, {{forged, own}, {}, false});
   EXPECT_EQ(history(1), "node4: hello\n");
   EXPECT_EQ(history(2), "node4: hello\n");
 }

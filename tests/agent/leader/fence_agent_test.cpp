@@ -1,5 +1,5 @@
 // When which fence program is run, in virtual time; and what one reads and answers, with real ones.
-#include "agent/leader/fence_agent.hpp"
+#include "agent/leader/controllers/fence_agent.hpp"
 
 #include <gtest/gtest.h>
 
@@ -17,24 +17,23 @@ using namespace std::chrono_literals;
 
 const HostId n2{2}, n3{3}, n4{4};
 
-class FencerTest : public testing::Test {
+class FencerTest : public testing::Test, public FenceTargets {
  protected:
   FencerTest() {
-    FencerHooks hooks;
-    hooks.run = [this](const FenceDevice& device) {
+    fencer_ = std::make_unique<Fencer>(executor_, *this, [this](const FenceDevice& device) {
       ran_.push_back(device.agent);
       return end_;
-    };
-    hooks.device = [this](HostId host) {
-      const auto found = devices_.find(host);
-      return found == devices_.end() ? nullptr : &found->second;
-    };
-    hooks.may = [this](HostId host) { return !forbidden_.contains(host); };
-    hooks.began = [](HostId) {};
-    hooks.off = [this](HostId host) { off_.push_back(host); };
-    hooks.failed = [this](HostId, const std::string& told) { told_.push_back(told); };
-    fencer_ = std::make_unique<Fencer>(executor_, std::move(hooks));
+    });
   }
+
+  const FenceDevice* device_of(HostId host) const override {
+    const auto found = devices_.find(host);
+    return found == devices_.end() ? nullptr : &found->second;
+  }
+  bool may_fence(HostId host) const override { return !forbidden_.contains(host); }
+  void fencing_began(HostId) override {}
+  void fencing_succeeded(HostId host) override { off_.push_back(host); }
+  void fencing_failed(HostId, const std::string& message) override { told_.push_back(message); }
 
   VirtualExecutor executor_;
   std::map<HostId, FenceDevice> devices_ = {
@@ -49,7 +48,7 @@ class FencerTest : public testing::Test {
 TEST_F(FencerTest, RunsAHostsProgramOnceForAProof) {
   fencer_->want({n2});
   fencer_->want({n2});
-  EXPECT_EQ(fencer_->telling(n2), "fence_2 is cutting its power");
+  EXPECT_EQ(fencer_->progress(n2), "fence_2 is cutting its power");
   executor_.run_for(1s);
   fencer_->want({n2});  // Its mark is being stored.
   executor_.run_for(1s);
@@ -75,13 +74,13 @@ TEST_F(FencerTest, TriesAgainEverMoreRarelyAndGivesUpAloud) {
   fencer_->want({n2});
   executor_.run_for(4s);
   EXPECT_EQ(ran_.size(), 1U);
-  EXPECT_EQ(fencer_->telling(n2), "fence_2 failed 1 time, next try in 2 s: no route to host");
+  EXPECT_EQ(fencer_->progress(n2), "fence_2 failed 1 time, next try in 2 s: no route to host");
   executor_.run_for(2s);
   EXPECT_EQ(ran_.size(), 2U);
   executor_.run_for(1h);
   EXPECT_EQ(ran_.size(), static_cast<std::size_t>(fence_tries_max));
-  EXPECT_EQ(fencer_->telling(n2), "fence_2 failed 6 times, given up: no route to host");
-  EXPECT_EQ(told_.back(), fencer_->telling(n2));
+  EXPECT_EQ(fencer_->progress(n2), "fence_2 failed 6 times, given up: no route to host");
+  EXPECT_EQ(told_.back(), fencer_->progress(n2));
   EXPECT_TRUE(off_.empty());
   EXPECT_GT(executor_.now() - began, fence_pause(1) + fence_pause(2));
   EXPECT_EQ(fence_pause(1), 5s);
@@ -106,7 +105,7 @@ TEST_F(FencerTest, DoesNotFenceMoreThanAFewAtOnce) {
   executor_.call_takes = 10s;
   fencer_->want({n2, n3, n4});
   executor_.run_for(9s);
-  EXPECT_TRUE(fencer_->telling(n4).empty()) << "its turn comes";
+  EXPECT_TRUE(fencer_->progress(n4).empty()) << "its turn comes";
   executor_.run_for(15s);
   EXPECT_EQ(ran_.size(), 3U);
 }

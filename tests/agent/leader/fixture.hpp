@@ -7,6 +7,7 @@
 #include "agent/proto/codec.hpp"
 #include "resources/desired/desired.hpp"
 #include "resources/schema/type_parser.hpp"
+#include "tests/agent/leader/fake_cluster.hpp"
 #include "tests/support/virtual_executor.hpp"
 
 namespace cierzo::leader_test {
@@ -20,7 +21,7 @@ inline const std::map<std::string, std::string> type_files = {
     {"type.yaml",
      "type: plain\nsummary: One role without services\nroles:\n  app: {count: 1..}\n"}};
 
-class LeaderTest : public ::testing::Test {
+class LeaderTest : public ::testing::Test, public test::FakeCluster {
  protected:
   LeaderTest() {
     auto read = read_type(type_files, "plain");
@@ -36,23 +37,7 @@ class LeaderTest : public ::testing::Test {
     for (std::uint32_t id : {1U, 2U, 3U}) {
       hosts_.push_back({HostId{id}, "node" + std::to_string(id), "", HostState::alive, {}});
     }
-    LeaderHooks hooks;
-    hooks.may_act = [this] { return authority_; };
-    hooks.hosts = [this] { return hosts_; };
-    hooks.permit_spell = [this](HostId host) {
-      return without_permit_.contains(host) ? std::uint64_t{0} : std::uint64_t{1};
-    };
-    hooks.send = [this](HostId host, const PeerMessage& message) {
-      if (const auto* command = std::get_if<Command>(&message)) sent_.push_back({host, *command});
-    };
-    hooks.write = [this](const std::vector<election::CatalogChange>& changes) {
-      written_.insert(written_.end(), changes.begin(), changes.end());
-    };
-    hooks.writing = [this] { return writing_; };
-    hooks.event = [this](const std::string&, const std::string&, const std::string& text) {
-      events_.push_back(text);
-    };
-    leader_ = std::make_unique<Leader>(executor_, term, 30s, std::move(hooks));
+    leader_ = std::make_unique<Leader>(term, LeaderConfig{30s}, dependencies(executor_));
     leader_->start(catalog_);
   }
 
@@ -104,12 +89,6 @@ class LeaderTest : public ::testing::Test {
 
   VirtualExecutor executor_;
   election::Catalog catalog_;
-  std::vector<HostFacts> hosts_;
-  std::set<HostId> without_permit_;
-  bool authority_ = true, writing_ = false;
-  std::vector<std::pair<HostId, Command>> sent_;
-  std::vector<election::CatalogChange> written_;
-  std::vector<std::string> events_;
   std::unique_ptr<Leader> leader_;
 };
 

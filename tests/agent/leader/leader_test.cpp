@@ -3,6 +3,7 @@
 
 #include <gtest/gtest.h>
 
+#include "agent/leader/event_recorder.hpp"
 #include "agent/proto/codec.hpp"
 #include "resources/desired/desired.hpp"
 #include "tests/agent/leader/fixture.hpp"
@@ -39,14 +40,14 @@ TEST_F(LeaderTest, WaitsAMomentForEveryHostToSayWhetherItHasAnImage) {
 // A report may overtake the acknowledgement that tells of the permit it was made under, and may be
 // the last for long. What was withheld meanwhile must not wait for the next look in half a minute.
 TEST_F(LeaderTest, SendsWhatItWithheldAsSoonAsTheHostAcknowledgesAPermit) {
-  for (std::uint32_t id : {1U, 2U, 3U}) without_permit_.insert(HostId{id});
+  for (std::uint32_t id : {1U, 2U, 3U}) without_lease_.insert(HostId{id});
   all_report_nothing();
   executor_.run_for(1s);
   EXPECT_TRUE(starts().empty()) << "a command without a permit would be refused";
-  without_permit_.clear();
+  without_lease_.clear();
   for (std::uint32_t id : {1U, 2U, 3U}) {
     const Report report = empty_report(id);
-    leader_->host_heard(report.host, report.boot, report.state_id, report.process);
+    leader_->host_acknowledged(report.host, report.boot, report.state_id, report.process);
   }
   executor_.run_for(100ms);
   EXPECT_EQ(starts().size(), 1U);
@@ -98,7 +99,7 @@ TEST_F(LeaderTest, DoesNotBelieveAReportThatWasOvertaken) {
 
 // Rule 10.
 TEST_F(LeaderTest, DoesNothingWithoutAuthority) {
-  authority_ = false;
+  leader_lease_ = false;
   all_report_nothing();
   executor_.run_for(60s);
   EXPECT_TRUE(sent_.empty());
@@ -261,7 +262,7 @@ TEST_F(LeaderTest, BelievesNothingOfAnEarlierBoot) {
   leader_->report(empty_report(3));
   executor_.run_for(1s);
   EXPECT_TRUE(starts().empty());
-  leader_->host_heard(HostId{1}, "another boot", "state1", "");
+  leader_->host_acknowledged(HostId{1}, "another boot", "state1", "");
   EXPECT_EQ(leader_->report_of(HostId{1}), nullptr);
   Report rebooted = empty_report(1);
   rebooted.boot = "another boot";
@@ -398,7 +399,7 @@ TEST_F(LeaderTest, TakesAnotherBootForProofAtOnce) {
   executor_.run_for(1s);
   EXPECT_TRUE(starts().empty());
   hosts_[2].state = HostState::alive;
-  leader_->host_heard(HostId{3}, "boot of later", "state3", "run");
+  leader_->host_acknowledged(HostId{3}, "boot of later", "state3", "run");
   leader_->host_changed(HostId{3}, HostState::alive);
   executor_.run_for(1s);
   EXPECT_TRUE(starts().empty()) << "it has not said yet what it has";
@@ -499,18 +500,18 @@ TEST(Telling, NamesBadHealthUntilACheckPassesAgain) {
   InstanceStatus status;
   status.state = "running";
   status.health = "unknown";
-  EXPECT_EQ(telling(status, "configuring"), "running");
+  EXPECT_EQ(event_state(status, "configuring"), "running");
   status.health = "failing";
-  EXPECT_EQ(telling(status, "running"), "running, failing");
+  EXPECT_EQ(event_state(status, "running"), "running, failing");
   status.health = "unknown";  // `start` was run again; nothing was checked since.
-  EXPECT_EQ(telling(status, "running, failing"), "running, failing");
+  EXPECT_EQ(event_state(status, "running, failing"), "running, failing");
   status.health = "flapping";
-  EXPECT_EQ(telling(status, "running, failing"), "running, flapping");
+  EXPECT_EQ(event_state(status, "running, failing"), "running, flapping");
   status.health = "passing";
-  EXPECT_EQ(telling(status, "running, flapping"), "running");
+  EXPECT_EQ(event_state(status, "running, flapping"), "running");
   status.state = "unknown";
   status.health = "unknown";
-  EXPECT_EQ(telling(status, "running, failing"), "unknown");
+  EXPECT_EQ(event_state(status, "running, failing"), "unknown");
 }
 
 TEST_F(LeaderTest, TellsEveryTransitionOnce) {

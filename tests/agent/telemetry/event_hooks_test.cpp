@@ -24,12 +24,17 @@ using namespace std::chrono_literals;
 
 class HooksTest : public testing::Test {
  protected:
-  HooksTest()
-      : hooks_(executor_, {[this] { return programs_; },
-                           [this](const std::string& program, const api::HookView& what) {
-                             ran_.push_back(program + " " + what.event);
-                             return HookEnd{true, ""};
-                           }}) {}
+  struct FakePrograms : HookPrograms {
+    explicit FakePrograms(HooksTest& owner) : fixture(owner) {}
+    std::vector<std::string> list() override { return fixture.programs_; }
+    HookEnd run(const std::string& program, const api::HookView& what) override {
+      fixture.ran_.push_back(program + " " + what.event);
+      return {true, ""};
+    }
+    HooksTest& fixture;
+  };
+
+  HooksTest() : hooks_(executor_, std::make_shared<FakePrograms>(*this)) {}
 
   VirtualExecutor executor_;
   std::vector<std::string> programs_ = {"/h/mail", "/h/page"}, ran_;

@@ -134,6 +134,26 @@ class Simulator {
   Random random;
 
  private:
+  struct Host;
+
+  // Connects one host's agent to the simulated network, process table and disk.
+  class AgentEnvironment final : public PeerNetwork, public AgentProcess, public EventArchive {
+   public:
+    AgentEnvironment(Simulator& simulator, Host& host) : simulator_(simulator), host_(host) {}
+    bool send(HostId to, const PeerMessage& message) override {
+      return simulator_.send(host_, to, message);
+    }
+    void set_members(const election::Members& members) override;
+    std::string random_id() override { return "id-" + std::to_string(++simulator_.ids_); }
+    void agent_stopped() override { simulator_.end_agent_soon(host_); }
+    std::vector<Event> loaded() override { return host_.history; }
+    void keep(std::vector<Event> events) override;
+
+   private:
+    Simulator& simulator_;
+    Host& host_;
+  };
+
   struct Host {
     HostId id;
     HostIndex index = 0;
@@ -157,6 +177,7 @@ class Simulator {
     std::unique_ptr<HostExecutor> executor;
     std::unique_ptr<SimulatedStore> store;
     std::unique_ptr<MigrationTunnel> passage;
+    std::unique_ptr<AgentEnvironment> environment;
     std::unique_ptr<Agent> agent;
   };
 
@@ -182,6 +203,7 @@ class Simulator {
   void freeze_host(Host& host);
   void thaw_host(Host& host);
   void lose_disks(Host& host);
+  void end_agent_soon(Host& host);
   void keep_one(Host& host);
   static std::string key(HostId host, unsigned machine);
   [[nodiscard]] std::vector<unsigned> vms_of(const election::Members& members) const;

@@ -58,6 +58,24 @@ void Simulator::lose_disks(Host& host) {
   host.hypervisor->lose_disks();
 }
 
+void Simulator::AgentEnvironment::set_members(const election::Members& members) {
+  host_.let_in = simulator_.vms_of(members);
+}
+
+void Simulator::AgentEnvironment::keep(std::vector<Event> events) {
+  std::vector<Event>& history = host_.history;
+  history.insert(history.end(), events.begin(), events.end());
+  if (history.size() <= 2 * events_kept_max) return;
+  history.erase(history.begin(), history.end() - events_kept_max);
+}
+
+void Simulator::end_agent_soon(Host& host) {
+  timeline_.at(now(), host.index, [this, &host] {
+    keep_one(host);
+    kill_agent(host);
+  });
+}
+
 void Simulator::start_agent(Host& host) {
   if (host.agent || !host.up || host.machine.frozen || host.machine.disk_full) return;
   host.told = 0;
@@ -68,39 +86,18 @@ void Simulator::start_agent(Host& host) {
   hooks.look = [this, &host](const Batch& batch) {
     for (const Command& command : batch.received) promises_.takes(host.index, command.id);
   };
-  const auto end = [this, &host] {
-    timeline_.at(now(), host.index, [this, &host] {
-      keep_one(host);
-      kill_agent(host);
-    });
-  };
-  hooks.failed = end;
+  hooks.failed = [this, &host] { end_agent_soon(host); };
   host.store = std::make_unique<SimulatedStore>(host.disk, host.boot, *host.executor, timeline_,
                                                 host.machine, random, std::move(hooks));
-  AgentSeams seams{
-      *host.executor,
-      *host.store,
-      *host.hypervisor,
-      *host.guard,
-      [this, &host](HostId to, const PeerMessage& message) { return send(host, to, message); },
-      [this] { return "id-" + std::to_string(++ids_); },
-      end,
-      options_.mutations};
-  seams.members = [this, &host](const election::Members& members) {
-    host.let_in = vms_of(members);
-  };
-  if (options_.migrates) {
-    host.passage = ways_.passage(host.id);
-    seams.passage = host.passage.get();
-  }
-  seams.fence = [this](const FenceDevice& device) { return fence(device); };
-  seams.kept_events = [&host] { return host.history; };
-  seams.keep_events = [&host](const std::vector<Event>& events) {
-    host.history.insert(host.history.end(), events.begin(), events.end());
-    if (host.history.size() <= 2 * events_kept_max) return;
-    host.history.erase(host.history.begin(), host.history.end() - events_kept_max);
-  };
-  host.agent = std::make_unique<Agent>(config(host), host.boot, std::move(seams));
+  if (options_.migrates) host.passage = ways_.passage(host.id);
+  host.environment = std::make_unique<AgentEnvironment>(*this, host);
+  AgentDependencies dependencies{*host.executor, *host.store,       *host.hypervisor,
+                                 *host.guard,    *host.environment, *host.environment};
+  dependencies.tunnel = host.passage.get();
+  dependencies.event_archive = host.environment.get();
+  dependencies.run_fence_agent = [this](const FenceDevice& device) { return fence(device); };
+  host.agent =
+      std::make_unique<Agent>(config(host), host.boot, std::move(dependencies), options_.mutations);
   host.agent->start();
   look(host);
 }

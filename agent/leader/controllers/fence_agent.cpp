@@ -1,4 +1,4 @@
-#include "agent/leader/fence_agent.hpp"
+#include "agent/leader/controllers/fence_agent.hpp"
 
 #include <algorithm>
 #include <cerrno>
@@ -21,11 +21,11 @@ constexpr Duration off_limit = 60s, status_limit = 20s;
 constexpr int status_off = 2;  // fence-agents: 0 it is on, 2 it is off, anything else: not known.
 constexpr Duration first_pause = 5s, longest_pause = 5min;
 
-// Devices like to repeat what they were told.
-std::string without(std::string text, const std::string& secret) {
+// Hides the secret, since devices often echo their input.
+std::string redact(std::string text, const std::string& secret) {
   constexpr std::string_view hidden = "***";
   if (secret.empty()) return text;
-  // From behind what was put in: a secret may be made of asterisks.
+  // The search continues after the replacement, since a secret may consist of asterisks.
   for (std::size_t at = text.find(secret); at != text.npos;
        at = text.find(secret, at + hidden.size())) {
     text.replace(at, secret.size(), hidden);
@@ -33,9 +33,9 @@ std::string without(std::string text, const std::string& secret) {
   return text;
 }
 
-std::string said(const FenceDevice& device, const std::string& action, const ProgramEnd& end,
-                 const std::string& password) {
-  const std::string output = brief(without(end.output, password));
+std::string failure_message(const FenceDevice& device, const std::string& action,
+                            const ProgramEnd& end, const std::string& password) {
+  const std::string output = brief(redact(end.output, password));
   return device.agent + " action=" + action + ": " +
          (output.empty() ? "exit status " + std::to_string(end.status) : output);
 }
@@ -66,11 +66,11 @@ FenceEnd run_fence(const FenceDevice& device) {
     return run_program({device.agent}, limit, fence_input(device, action, password));
   };
   const ProgramEnd off = run("off", off_limit);
-  if (!off.ok) return {false, said(device, "off", off, password)};
+  if (!off.ok) return {false, failure_message(device, "off", off, password)};
   const ProgramEnd status = run("status", status_limit);
   if (status.status == status_off) return {true, {}};
   if (status.ok) return {false, device.agent + " says that it is still on"};
-  return {false, said(device, "status", status, password)};
+  return {false, failure_message(device, "status", status, password)};
 }
 
 Duration fence_pause(int tries) {
@@ -79,34 +79,34 @@ Duration fence_pause(int tries) {
   return std::min<Duration>(pause, longest_pause);
 }
 
-Fencer::Fencer(Executor& executor, FencerHooks hooks)
-    : executor_(executor), hooks_(std::move(hooks)) {}
+Fencer::Fencer(Executor& executor, FenceTargets& targets, FenceRun run)
+    : executor_(executor), targets_(targets), run_(std::move(run)) {}
 
 void Fencer::want(const std::set<HostId>& hosts) {
   std::erase_if(tries_, [&](const auto& entry) { return !hosts.contains(entry.first); });
-  if (!hooks_.run) return;
+  if (!run_) return;
   for (const HostId host : hosts) {
-    if (hooks_.device(host) != nullptr) tries_.try_emplace(host);
+    if (targets_.device_of(host) != nullptr) tries_.try_emplace(host);
   }
-  look();
+  begin_due();
 }
 
-void Fencer::look() {
+void Fencer::begin_due() {
   for (auto& [host, tried] : tries_) {
     const bool due = !tried.running && tried.failed < fence_tries_max &&
                      executor_.now() >= tried.next && !running_.contains(host);
-    if (!due || running_.size() >= fences_max || !hooks_.may(host)) continue;
-    if (const FenceDevice* device = hooks_.device(host)) begin(host, *device);
+    if (!due || running_.size() >= fences_max || !targets_.may_fence(host)) continue;
+    if (const FenceDevice* device = targets_.device_of(host)) begin(host, *device);
   }
 }
 
 void Fencer::begin(HostId host, const FenceDevice& device) {
   tries_[host].running = true;
   running_.insert(host);
-  hooks_.began(host);
+  targets_.fencing_began(host);
   offload<FenceEnd>(
       executor_, "fence " + std::to_string(host.value), fence_deadline,
-      [run = hooks_.run, device] { return run(device); },
+      [run = run_, device] { return run(device); },
       [this, host, weak = std::weak_ptr<bool>(alive_)](const std::optional<FenceEnd>& how) {
         if (!weak.lock()) return;
         end(host, how ? *how : FenceEnd{false, "it did not end in time"});
@@ -116,30 +116,30 @@ void Fencer::begin(HostId host, const FenceDevice& device) {
 void Fencer::end(HostId host, const FenceEnd& how) {
   running_.erase(host);
   const auto found = tries_.find(host);
-  if (found == tries_.end()) return look();  // It is not wanted any more: nobody needs the proof.
+  if (found == tries_.end()) return begin_due();  // The host is no longer wanted.
   Try& tried = found->second;
   tried.running = false;
   if (how.off) {
     tried = {};
-    // Until its mark is stored it is not fenced again; if it cannot be, it is.
+    // The host is fenced again only if its fencing record cannot be stored in that time.
     tried.next = executor_.now() + first_pause;
-    hooks_.off(host);
+    targets_.fencing_succeeded(host);
   } else {
     ++tried.failed;
     tried.error = how.error;
     tried.next = executor_.now() + fence_pause(tried.failed);
-    hooks_.failed(host, telling(host));
+    targets_.fencing_failed(host, progress(host));
   }
   executor_.after(tried.next - executor_.now(), [this, weak = std::weak_ptr<bool>(alive_)] {
-    if (weak.lock()) look();
+    if (weak.lock()) begin_due();
   });
-  look();
+  begin_due();
 }
 
-std::string Fencer::telling(HostId host) const {
+std::string Fencer::progress(HostId host) const {
   const auto found = tries_.find(host);
   if (found == tries_.end()) return {};
-  const FenceDevice* device = hooks_.device(host);
+  const FenceDevice* device = targets_.device_of(host);
   const std::string name = device != nullptr ? device->agent : "its fence program";
   const Try& tried = found->second;
   if (tried.running) return name + " is cutting its power";

@@ -1,0 +1,100 @@
+#include "agent/cluster/host_table.hpp"
+
+#include <utility>
+
+#include "agent/cluster/catalog_view.hpp"
+#include "agent/config/address.hpp"
+
+namespace cierzo {
+namespace {
+
+HostState host_state_of(election::Liveness liveness) {
+  switch (liveness) {
+    case election::Liveness::alive:
+      return HostState::alive;
+    case election::Liveness::suspect:
+      return HostState::suspect;
+    case election::Liveness::lost:
+      return HostState::lost;
+    case election::Liveness::held:
+      return HostState::held;
+  }
+  return HostState::suspect;
+}
+
+// Copies the host's state and fencing status from the election. (rule 14)
+void copy_host_status(HostFacts& facts, const election::HostStatus& host, Time now) {
+  facts.state = host_state_of(host.liveness);
+  // The host answers, but its fencing record is not deleted yet. Until then it gets no command and
+  // does not count toward mass-failure protection.
+  if (host.marked && facts.state == HostState::alive) {
+    facts.state = HostState::suspect;
+    facts.confirmed_lost = true;
+    facts.returning = true;
+  }
+  facts.disks_released_at = host.disks_released_at;
+  facts.proof_due = host.proof_due;
+  facts.unjoined = host.unjoined;
+  if (host.fencing_record) {
+    facts.lost_proof = FencingStatus::proven;
+    facts.confirmed_lost = !host.fencing_record->fenced;
+    facts.in_brake = host.fencing_record->in_brake;
+    facts.added = host.fencing_record->added;
+  } else if (now >= host.disks_released_at) {
+    facts.lost_proof = FencingStatus::disks_released;
+  }
+}
+
+}  // namespace
+
+std::vector<HostFacts> HostTable::all_hosts() const {
+  // These are in the order of the members, without this host.
+  const std::vector<election::HostStatus> others = node_.hosts(executor_.now());
+  auto next = others.begin();
+  const bool leads = may_act();
+  const election::Catalog& catalog = leads ? node_.committed() : node_.local_view();
+  std::vector<HostFacts> hosts;
+  for (const election::Member& member : node_.members().all()) {
+    HostFacts host;
+    host.id = member.id;
+    host.name = member.name;
+    // A resource's pool names hosts without the port.
+    host.address = host_of(endpoint_of(member.address).value_or(member.address));
+    if (member.id != self_ && next != others.end()) {
+      if (next->id == member.id) copy_host_status(host, *next, executor_.now());
+      ++next;
+    }
+    if (catalog_.is_recording_loss(member.id) && host.state == HostState::alive) {
+      host.state = HostState::suspect;
+    }
+    if (member.id == self_) {
+      const bool recorded_lost = catalog.entries.contains(election::lost_key(member.id));
+      host.state = leads && recorded_lost ? HostState::suspect : HostState::alive;
+    }
+    if (host.state == HostState::held) host.held_instances = held_instances(catalog, member.id);
+    hosts.push_back(std::move(host));
+  }
+  return hosts;
+}
+
+std::vector<HostFacts> HostTable::usable_hosts() const {
+  std::vector<HostFacts> hosts = all_hosts();
+  std::erase_if(hosts, [this](const HostFacts& host) {
+    const election::Member* member = node_.members().find(host.id);
+    return catalog_.is_removing(host.id) || (member != nullptr && member->witness);
+  });
+  return hosts;
+}
+
+std::uint64_t HostTable::lease_epoch(HostId host) const {
+  if (host == self_) return node_.permit_spell(executor_.now());
+  const election::HostStatus status = node_.host(host, executor_.now());
+  return status.permit_term == node_.term() ? status.permit_spell : 0;
+}
+
+bool HostTable::is_recorded_stopped(HostId host) const {
+  const std::string key = election::held_key(host);
+  return node_.committed().entries.contains(key) || catalog_.is_writing_key(key);
+}
+
+}  // namespace cierzo

@@ -1,0 +1,54 @@
+// Everything through which an Agent reaches the outside world. agentd supplies ZeroMQ, SQLite and
+// libvirt (daemon.hpp). The simulation supplies a network, disks and hosts in virtual time.
+#pragma once
+#include <set>
+#include <string>
+
+#include "agent/guard/client/guard.hpp"
+#include "agent/leader/controllers/fence_agent.hpp"
+#include "agent/proto/peer_sender.hpp"
+#include "agent/store/store.hpp"
+#include "agent/worker/migration_tunnel.hpp"
+#include "election/membership/members.hpp"
+#include "resources/common/executor.hpp"
+#include "resources/providers/provider.hpp"
+
+namespace cierzo {
+
+class EventHooks;
+
+// The network between agents. Main loop only.
+class PeerNetwork : public PeerSender {
+ public:
+  // Sets the hosts to connect to and to accept messages from.
+  virtual void set_members(const election::Members& /*members*/) {}
+  // Sets the public keys of the open invitations. Their holders may ask to join, and nothing else.
+  virtual void set_invited(const std::set<std::string>& /*keys*/) {}
+};
+
+// The process that the agent runs in. Main loop only.
+class AgentProcess {
+ public:
+  virtual ~AgentProcess() = default;
+
+  // Returns an ID that never repeats and cannot be guessed.
+  [[nodiscard]] virtual std::string random_id() = 0;
+  // Called when a graceful stop is complete. The last messages may still be in transit.
+  virtual void agent_stopped() = 0;
+};
+
+// All of these outlive the agent. The executor must not run the agent's tasks after it is gone.
+struct AgentDependencies {
+  Executor& executor;
+  Store& store;
+  Provider& provider;
+  Guard& guard;
+  PeerNetwork& network;
+  AgentProcess& process;
+  MigrationTunnel* tunnel = nullptr;      // Without it there is no live migration.
+  EventArchive* event_archive = nullptr;  // Without it events do not survive a restart.
+  EventHooks* hooks = nullptr;            // Without it no hooks run.
+  FenceRun run_fence_agent{};             // Without it no host is fenced.
+};
+
+}  // namespace cierzo

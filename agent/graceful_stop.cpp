@@ -1,0 +1,52 @@
+#include "agent/graceful_stop.hpp"
+
+#include <string>
+#include <utility>
+
+#include "agent/runtime/log.hpp"
+
+namespace cierzo {
+namespace {
+
+constexpr Duration stop_record_timeout = std::chrono::seconds(3);
+constexpr Duration stop_record_retry = std::chrono::milliseconds(100);
+
+}  // namespace
+
+void GracefulStop::begin() {
+  if (std::exchange(begun_, true)) return;
+  log::info("stopping: asking that this host be held, so that its VMs run on");
+  worker_.retire();
+  request_record(executor_.now() + stop_record_timeout);
+}
+
+// Retries until the timeout, because the leader may be changing. A request without a clear answer
+// may have been stored. The VMs are not failed over then, but the guard still pauses them.
+void GracefulStop::request_record(Time give_up) {
+  outcome_unknown_ = true;
+  requests_.hold_self([this, give_up](Requests::Hold outcome) {
+    if (finished_) return;
+    if (outcome == Requests::Hold::held) return finish(true);
+    outcome_unknown_ = outcome == Requests::Hold::unknown;
+    if (executor_.now() >= give_up) return finish(false);
+    executor_.after(stop_record_retry, [this, give_up] { request_record(give_up); });
+  });
+  executor_.after(give_up + stop_record_retry - executor_.now(), [this] { finish(false); });
+}
+
+// Without the record other hosts take over the VMs, so the guard must stay armed. (rule 14)
+void GracefulStop::finish(bool recorded) {
+  if (std::exchange(finished_, true)) return;
+  if (!recorded) {
+    log::warning(std::string(outcome_unknown_ ? "whether this host is held is not known"
+                                              : "nobody could note that this host is held") +
+                 ": when its permit ends, the guard pauses its VMs" +
+                 (outcome_unknown_
+                      ? "; others replace them unless it is held: see agentctl hosts, elsewhere"
+                      : " and others replace them"));
+  }
+  election_.release(recorded);
+  process_.agent_stopped();
+}
+
+}  // namespace cierzo

@@ -1,0 +1,226 @@
+#include "agent/leader/command_dispatcher.hpp"
+
+#include <algorithm>
+#include <utility>
+#include <vector>
+
+#include "agent/leader/leader.hpp"
+#include "agent/proto/codec.hpp"
+#include "resources/model/backoff.hpp"
+
+namespace cierzo {
+namespace {
+
+constexpr std::size_t issued_per_host_max = 256;
+
+}  // namespace
+
+void CommandDispatcher::dispatch(const Plan& plan) {
+  awaiting_lease_.clear();
+  // The next leader must know where data may have been written, so the disk record comes first.
+  std::set<InstanceName> unrecorded;
+  for (const DiskRecord& record : plan.disk_records) unrecorded.insert(record.instance);
+  for (const Action& action : plan.actions) {
+    if (!loads_host(action.work) || !unrecorded.contains(action.instance)) issue(action);
+  }
+  write_disk_records(plan);
+  resend();
+}
+
+void CommandDispatcher::issue(const Action& action) {
+  const Report* report = leader_.report_of(action.on);
+  const std::uint64_t epoch = deps_.election.lease_epoch(action.on);
+  if (report == nullptr || awaits_report(action.on) || !deps_.election.may_act()) return;
+  // The host would refuse. Its report may arrive before the acknowledgment that shows its lease,
+  // and may be the last for a long time, so that acknowledgment must trigger the next plan.
+  if (epoch == 0) {
+    awaiting_lease_.insert(action.on);
+    return;
+  }
+  // The next leader would take the stored instance list of a stopped host for complete. (rule 14)
+  const bool starts = std::holds_alternative<StartVm>(action.work);
+  const auto* migrate = std::get_if<MigrateVm>(&action.work);
+  const HostId target = migrate != nullptr ? migrate->to : action.on;
+  if ((starts || migrate != nullptr) && deps_.election.is_recorded_stopped(target)) return;
+  // An administrator wants everything about the instance tried again now.
+  if (std::holds_alternative<ForgetFailures>(action.work)) {
+    std::erase_if(failures_, [&](const auto& entry) {
+      return entry.first.instance == action.instance && entry.first.kind != action.work.index();
+    });
+  }
+  Command command;
+  command.action = action;
+  if (auto* start = std::get_if<StartVm>(&command.action.work)) {
+    start->incarnation = ledger_.next_incarnation();
+  } else if (auto* restore = std::get_if<RestoreDisk>(&command.action.work)) {
+    restore->incarnation = ledger_.next_incarnation();
+  } else if (auto* resume = std::get_if<Resume>(&command.action.work)) {
+    if (!assign_incarnation(action.instance, *resume)) return;
+  }
+  const auto header = ledger_.issue(action.on, report->boot, report->state_id, epoch);
+  command.id = header.stamp();
+  command.boot = header.boot;
+  command.state_id = header.state_id;
+  command.permit_spell = header.permit_spell;
+  pending_[action.on][header.number] = {command, deps_.executor.now()};
+  const bool sets_checks = std::holds_alternative<SetHealthChecks>(action.work);
+  const auto* script = std::get_if<RunScript>(&action.work);
+  // A drain script is polled every few seconds, and "not drained yet" is no failure.
+  const bool polls = script != nullptr && script->kind == ScriptKind::drain;
+  if (!polls) remember(action.on, header.number, command.action);
+  if (!polls && !sets_checks) {
+    deps_.events.add(starts ? "start" : "action", action.instance.value,
+                     to_string(action, leader_.host_name(action.on)));
+  }
+  deps_.observer.action_issued(command.action);
+  // The destination must know of the migration before the source contacts it. (rule 24)
+  if (migrate != nullptr) deps_.peers.send(migrate->to, command);
+  deps_.peers.send(action.on, command);
+}
+
+// A resumed VM gets a new incarnation (rule 16) but keeps its open circuit breakers, which are
+// stored under the new incarnation first. Returns false until they are.
+bool CommandDispatcher::assign_incarnation(const InstanceName& instance, Resume& resume) {
+  const auto waiting = renewed_.find(instance);
+  std::vector<CircuitBreaker> open;
+  bool stored = waiting != renewed_.end();
+  for (const auto& [key, breaker] : leader_.desired().breakers()) {
+    if (key.first != instance || breaker.reset || breaker.incarnation < resume.paused) continue;
+    stored = stored && breaker.incarnation == waiting->second;
+    open.push_back(breaker);
+  }
+  if (open.empty() || stored) {
+    resume.incarnation = open.empty() ? ledger_.next_incarnation() : waiting->second;
+    renewed_.erase(instance);  // No incarnation is used twice.
+    return true;
+  }
+  if (deps_.catalog.is_writing()) return false;
+  const Incarnation next = ledger_.next_incarnation();
+  std::vector<election::CatalogChange> changes;
+  for (CircuitBreaker& breaker : open) {
+    breaker.incarnation = next;
+    changes.push_back({breaker_key({breaker.instance, breaker.role}), encode_breaker(breaker)});
+  }
+  renewed_[instance] = next;
+  deps_.catalog.write(std::move(changes), {});
+  return false;
+}
+
+bool CommandDispatcher::is_renewal(const CircuitBreaker& breaker) const {
+  const auto renewed = renewed_.find(breaker.instance);
+  return renewed != renewed_.end() && renewed->second == breaker.incarnation;
+}
+
+void CommandDispatcher::remember(HostId host, std::uint64_t number, const Action& action) {
+  auto& issued = issued_[host];
+  issued[number] = {action.instance.value, to_string(action, leader_.host_name(host)),
+                    verb_of(action.work), action_key(action.instance, action.on, action.work)};
+  if (issued.size() > issued_per_host_max) issued.erase(issued.begin());
+}
+
+void CommandDispatcher::write_disk_records(const Plan& plan) {
+  if (deps_.catalog.is_writing() || plan.disk_records.empty()) return;
+  std::vector<election::CatalogChange> changes;
+  for (const DiskRecord& record : plan.disk_records) changes.push_back(store_disk_record(record));
+  deps_.catalog.write(std::move(changes), {});
+}
+
+// A command keeps its number, so a host that has seen it recognizes the duplicate. (rule 17)
+void CommandDispatcher::resend() {
+  const Time now = deps_.executor.now();
+  for (auto& [host, commands] : pending_) {
+    if (is_lost(host)) continue;
+    const Report* report = leader_.report_of(host);
+    for (auto& [number, pending] : commands) {
+      const bool received = report != nullptr && report->executed >= pending.command.id;
+      if (received || now - pending.sent_at < resend_after) continue;
+      pending.sent_at = now;
+      deps_.peers.send(host, pending.command);
+    }
+  }
+}
+
+void CommandDispatcher::observe(ClusterState& cluster) const {
+  cluster.action_failures = failures_;
+  cluster.in_flight.clear();
+  for (const HostView& host : cluster.hosts) {  // A removed host will never answer.
+    const auto commands = pending_.find(host.id);
+    if (commands == pending_.end()) continue;
+    for (const auto& [number, pending] : commands->second) {
+      cluster.in_flight.push_back({pending.command.action, pending.command.id});
+    }
+  }
+  // An earlier leader's commands are in flight too, until their host reports otherwise. (rule 17)
+  for (const HostView& host : cluster.hosts) {
+    const Report* report = leader_.report_of(host.id);
+    if (report == nullptr) continue;
+    const auto own = pending_.find(host.id);
+    for (const Unfinished& unfinished : report->unfinished) {
+      const bool listed = unfinished.id.term == term_ && own != pending_.end() &&
+                          own->second.contains(unfinished.id.sequence);
+      if (!listed) cluster.in_flight.push_back({unfinished.action, unfinished.id});
+    }
+  }
+}
+
+void CommandDispatcher::expire_old_failures() { expire_failures(failures_, deps_.executor.now()); }
+
+void CommandDispatcher::acknowledge(const Report& report) {
+  awaiting_report_.erase(report.host);
+  ledger_.inventory(report.host, report.executed.term, report.executed.sequence);
+  const auto& open = ledger_.outstanding(report.host);
+  std::erase_if(pending_[report.host],
+                [&open](const auto& entry) { return !open.contains(entry.first); });
+}
+
+void CommandDispatcher::take_result(HostId host, const CommandResult& result) {
+  auto& issued = issued_[host];
+  const auto found = issued.find(result.id.sequence);
+  if (result.ok) {
+    if (found != issued.end()) failures_.erase(found->second.key);
+    return;
+  }
+  if (found != issued.end()) {
+    std::string text = (result.refused ? "refused: " : "failed: ") + found->second.description;
+    // The description of a retry already ends with the previous error.
+    if (!text.ends_with(result.error)) text += ": " + result.error;
+    deps_.events.add("action", found->second.subject, text);
+    deps_.observer.action_failed(found->second.verb, result.refused);
+    Failure& failure = failures_[found->second.key];
+    failure = {failure.count + 1, deps_.executor.now(), result.error};
+    issued.erase(found);
+  }
+  if (!result.refused) return;
+  // The command never begins, since a lease epoch does not come back (rule 17). It was planned from
+  // an outdated report.
+  ledger_.answered(host, result.id.sequence);
+  pending_[host].erase(result.id.sequence);
+  awaiting_report_.insert(host);
+}
+
+void CommandDispatcher::host_lost(HostId host) {
+  lost_.insert(host);
+  ledger_.lost(host);
+}
+
+void CommandDispatcher::host_rebooted(HostId host) {
+  ledger_.lost(host);
+  pending_.erase(host);
+}
+
+bool CommandDispatcher::has_pending() const {
+  return std::any_of(pending_.begin(), pending_.end(),
+                     [](const auto& entry) { return !entry.second.empty(); });
+}
+
+std::set<InstanceName> CommandDispatcher::pending_instances(HostId host) const {
+  std::set<InstanceName> names;
+  const auto commands = pending_.find(host);
+  if (commands == pending_.end()) return names;
+  for (const auto& [number, pending] : commands->second) {
+    names.insert(pending.command.action.instance);
+  }
+  return names;
+}
+
+}  // namespace cierzo

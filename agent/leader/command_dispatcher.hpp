@@ -1,0 +1,82 @@
+// Turns the actions of a plan into numbered commands, sends them, and tracks each one until its
+// host reports that it is finished. It lives for one term. Main loop only. (rules 16, 17)
+#pragma once
+#include <cstdint>
+#include <map>
+#include <set>
+#include <string>
+
+#include "agent/leader/dependencies.hpp"
+#include "agent/proto/messages.hpp"
+#include "election/leases/command_fencing.hpp"
+#include "resources/reconciler/plan.hpp"
+
+namespace cierzo {
+
+class Leader;
+
+class CommandDispatcher {
+ public:
+  // A command that no report mentions after this time was lost in transit.
+  static constexpr Duration resend_after = std::chrono::seconds(1);
+
+  CommandDispatcher(Term term, const Leader& leader, const LeaderDependencies& dependencies)
+      : term_(term), leader_(leader), deps_(dependencies), ledger_(term) {}
+
+  // Sends the plan's actions, and resends lost commands. An action that needs a catalog write first
+  // is skipped; the commit leads to the plan that sends it.
+  void dispatch(const Plan& plan);
+  // Fills in the commands in flight and the recent failures. `cluster.hosts` must be set.
+  void observe(ClusterState& cluster) const;
+  void expire_old_failures();
+
+  // Drops the commands that the report shows as finished.
+  void acknowledge(const Report& report);
+  // Records the result of a command of this term.
+  void take_result(HostId host, const CommandResult& result);
+  // Stops resending. The commands stay listed, since the host may still run them. (rule 14)
+  void host_lost(HostId host);
+  void host_returned(HostId host) { lost_.erase(host); }
+  // Drops the commands for the host's earlier boot, which it will never carry out.
+  void host_rebooted(HostId host);
+
+  [[nodiscard]] bool is_lost(HostId host) const { return lost_.contains(host); }
+  // Returns whether the last plan had actions for a host that has no lease of this term yet.
+  [[nodiscard]] bool awaits_lease(HostId host) const { return awaiting_lease_.contains(host); }
+  // Returns whether the host has refused a command. It gets no other until it reports again.
+  [[nodiscard]] bool awaits_report(HostId host) const { return awaiting_report_.contains(host); }
+  [[nodiscard]] bool has_pending() const;
+  [[nodiscard]] std::set<InstanceName> pending_instances(HostId host) const;
+  // Returns whether the circuit breaker was only stored again for a VM that is to be resumed.
+  [[nodiscard]] bool is_renewal(const CircuitBreaker& breaker) const;
+
+ private:
+  struct PendingCommand {
+    Command command;
+    Time sent_at{};
+  };
+  // What is needed to report a command's result, which may arrive after the command is dropped.
+  struct IssuedCommand {
+    std::string subject, description, verb;
+    ActionKey key;
+  };
+
+  void issue(const Action& action);
+  bool assign_incarnation(const InstanceName& instance, Resume& resume);
+  void remember(HostId host, std::uint64_t number, const Action& action);
+  void write_disk_records(const Plan& plan);
+  void resend();
+
+  const Term term_;
+  const Leader& leader_;
+  const LeaderDependencies deps_;
+  election::CommandLedger ledger_;
+  std::map<HostId, std::map<std::uint64_t, PendingCommand>> pending_;  // By command number.
+  std::map<HostId, std::map<std::uint64_t, IssuedCommand>> issued_;
+  std::map<ActionKey, Failure> failures_;  // resources/model/backoff.hpp
+  // The next incarnation of each paused VM whose circuit breakers are being stored under it.
+  std::map<InstanceName, Incarnation> renewed_;
+  std::set<HostId> lost_, awaiting_lease_, awaiting_report_;
+};
+
+}  // namespace cierzo

@@ -1,0 +1,31 @@
+// A controller is one duty of the leader: it reads the cluster's state and writes the catalog or
+// emits events. It lives for one term, so whatever the next leader needs belongs in the catalog.
+//
+// To add one, write a file in controllers/, declare its factory in controllers/controllers.hpp and
+// add it to the list in Leadership::begin().
+#pragma once
+#include "election/catalog/catalog.hpp"
+#include "resources/reconciler/plan.hpp"
+
+namespace cierzo {
+
+// The leader calls each method on all controllers in the order in which they were added. Any write
+// can end the leader lease; later writes are then refused. Main loop only.
+class Controller {
+ public:
+  virtual ~Controller() = default;
+
+  // Called at the start of the term and after each commit. Leader::desired() is up to date.
+  virtual void catalog_changed(const election::Catalog& /*catalog*/) {}
+  // Called before each plan that the leader carries out.
+  virtual void before_plan() {}
+  // Adds the controller's knowledge to the planner's input, also for dry runs. The hosts and the
+  // desired resources are filled in already.
+  virtual void observe(ClusterState& /*cluster*/) const {}
+  // Called after the plan's commands were sent.
+  virtual void after_plan(const ClusterState& /*cluster*/, const Plan& /*plan*/) {}
+  // Called twice a second.
+  virtual void tick() {}
+};
+
+}  // namespace cierzo

@@ -1,0 +1,45 @@
+// The factories of the controllers that need no header of their own. See controller.hpp.
+#pragma once
+#include <memory>
+#include <string>
+
+#include "agent/cluster/catalog_view.hpp"
+#include "agent/cluster/catalog_writer.hpp"
+#include "agent/config/config.hpp"
+#include "agent/leader/controller.hpp"
+#include "agent/runtime/event_sink.hpp"
+#include "election/node.hpp"
+#include "resources/common/executor.hpp"
+
+namespace cierzo {
+
+class Leader;
+
+// The parts of the agent that a controller can use. The context lives as long as the agent.
+struct ControllerContext {
+  Executor& executor;
+  const Config& config;
+  const election::Node& node;
+  ReplicatedCatalogWriter& catalog;
+  EventSink& events;
+  std::string boot;     // The ID of this boot of the host.
+  std::string process;  // The ID of this run of the agent.
+
+  [[nodiscard]] Time now() const { return executor.now(); }
+};
+
+// Stores what a plan has decided, and removes deleted resources from the catalog.
+[[nodiscard]] std::unique_ptr<Controller> make_plan_results_controller(const Desired& desired,
+                                                                       CatalogWriter& catalog);
+// Ends the state "stopped" of hosts whose agents are running again. (rule 14)
+[[nodiscard]] std::unique_ptr<Controller> make_stopped_hosts_controller(
+    const ControllerContext& context);
+// Detects a full-cluster outage, and grants the missing hosts a boot grace period.
+[[nodiscard]] std::unique_ptr<Controller> make_outage_controller(const ControllerContext& context,
+                                                                 const Leader& leader);
+// Makes voters of the hosts that joined with a token and asked for a vote. (rule 23)
+// `not_before` holds the backoff after a failed attempt, which lasts beyond the term.
+[[nodiscard]] std::unique_ptr<Controller> make_voter_promotion_controller(
+    const ControllerContext& context, Time& not_before);
+
+}  // namespace cierzo

@@ -1,0 +1,82 @@
+// Runs fence agents, the programs that power a host off and so prove that nothing runs there
+// (rule 14). They have the interface of the package fence-agents: `key=value` lines on standard
+// input and no arguments, so that no secret appears in the process list.
+#pragma once
+#include <functional>
+#include <map>
+#include <memory>
+#include <set>
+#include <string>
+
+#include "agent/config/fence_device.hpp"
+#include "resources/common/executor.hpp"
+
+namespace cierzo {
+
+// Returns the fence agent's input: the action, the options and, if not empty, the password.
+[[nodiscard]] std::string fence_input(const FenceDevice& device, const std::string& action,
+                                      const std::string& password);
+
+struct FenceEnd {
+  bool off = false;   // The fence agent succeeded, and a status query confirmed it.
+  std::string error;  // Otherwise the reason, without secrets.
+};
+
+// Powers the host off, then asks the device whether it is off. Blocks for at most fence_deadline.
+[[nodiscard]] FenceEnd run_fence(const FenceDevice& device);
+inline constexpr Duration fence_deadline = std::chrono::seconds(90);
+
+// run_fence() or a fake. It is called on a thread of the executor.
+using FenceRun = std::function<FenceEnd(const FenceDevice&)>;
+
+// The hosts that a Fencer works on. Main loop only.
+class FenceTargets {
+ public:
+  virtual ~FenceTargets() = default;
+
+  // Returns null if the host has no fence device.
+  [[nodiscard]] virtual const FenceDevice* device_of(HostId host) const = 0;
+  // Is asked immediately before each attempt.
+  [[nodiscard]] virtual bool may_fence(HostId host) const = 0;
+  virtual void fencing_began(HostId host) = 0;
+  virtual void fencing_succeeded(HostId host) = 0;
+  // `message` is Fencer::progress().
+  virtual void fencing_failed(HostId host, const std::string& message) = 0;
+};
+
+inline constexpr int fence_tries_max = 6;     // After that an administrator must act.
+inline constexpr std::size_t fences_max = 2;  // The number of fence agents that run at once.
+// Returns the backoff after that many failed attempts.
+[[nodiscard]] Duration fence_pause(int tries);
+
+// Decides when to run which fence agent, with retries and backoff. Main loop only.
+class Fencer {
+ public:
+  // Nothing is fenced if `run` is empty.
+  Fencer(Executor& executor, FenceTargets& targets, FenceRun run);
+
+  // Sets the hosts to fence, as of the last plan. The attempts for any other host are forgotten.
+  void want(const std::set<HostId>& hosts);
+  // Returns a text such as "fence_ipmilan is cutting its power", or nothing.
+  [[nodiscard]] std::string progress(HostId host) const;
+
+ private:
+  struct Try {
+    int failed = 0;
+    bool running = false;
+    Time next{};
+    std::string error;
+  };
+  void begin_due();
+  void begin(HostId host, const FenceDevice& device);
+  void end(HostId host, const FenceEnd& how);
+
+  Executor& executor_;
+  FenceTargets& targets_;
+  const FenceRun run_;
+  std::map<HostId, Try> tries_;
+  std::set<HostId> running_;  // Includes hosts that are no longer wanted.
+  std::shared_ptr<bool> alive_ = std::make_shared<bool>(true);
+};
+
+}  // namespace cierzo

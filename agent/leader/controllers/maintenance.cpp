@@ -1,0 +1,71 @@
+#include "agent/leader/controllers/maintenance.hpp"
+
+#include <algorithm>
+#include <utility>
+#include <vector>
+
+namespace cierzo {
+namespace {
+
+constexpr Duration store_time_left_every = std::chrono::minutes(1);
+
+}  // namespace
+
+void MaintenanceController::observe(ClusterState& cluster) const {
+  const HostMaintenance& declared = desired_.upkeep();
+  cluster.maintenance = declared.maintenance.contains(HostId{});
+  cluster.move = declared.move;
+  for (HostView& host : cluster.hosts) {
+    if (const auto drained = declared.drained.find(host.id); drained != declared.drained.end()) {
+      host.drain = drained->second;
+    }
+    const auto record = declared.maintenance.find(host.id);
+    if (record == declared.maintenance.end()) continue;
+    host.maintenance = true;
+    const auto& had = record->second.instances;
+    if (host.state == HostState::lost) host.held_instances.insert(had.begin(), had.end());
+  }
+}
+
+void MaintenanceController::catalog_changed(const election::Catalog& /*catalog*/) {
+  const auto& records = desired_.upkeep().maintenance;
+  std::erase_if(limits_, [&](const auto& entry) { return !records.contains(entry.first); });
+  for (const auto& [host, record] : records) {
+    if (record.left == Duration::zero()) {
+      limits_.erase(host);
+    } else if (TimeLimit& limit = limits_[host]; limit.left != record.left) {
+      const Time now = deps_.executor.now();
+      limit = {record.left, now, now + record.left};
+    }
+  }
+}
+
+void MaintenanceController::before_plan() {
+  if (limits_.empty() || deps_.catalog.is_writing()) return;
+  const Time now = deps_.executor.now();
+  std::vector<election::CatalogChange> changes;
+  for (const auto& [host, limit] : limits_) {
+    if (now >= limit.end) {
+      changes.push_back({maintenance_key(host), std::nullopt});
+    } else if (now - limit.stored >= store_time_left_every) {
+      MaintenanceRecord record = desired_.upkeep().maintenance.at(host);
+      record.left = limit.end - now;
+      changes.push_back({maintenance_key(host), encode_maintenance(record)});
+    }
+  }
+  if (!changes.empty()) deps_.catalog.write(std::move(changes), {});
+}
+
+Duration MaintenanceController::time_left(HostId host) const {
+  const auto limit = limits_.find(host);
+  if (limit == limits_.end()) return {};
+  return std::max<Duration>(limit->second.end - deps_.executor.now(), std::chrono::seconds(1));
+}
+
+Time MaintenanceController::next_end() const {
+  Time next = Time::max();
+  for (const auto& [host, limit] : limits_) next = std::min(next, limit.end);
+  return next;
+}
+
+}  // namespace cierzo

@@ -1,0 +1,41 @@
+// Passes drains and maintenance to the planner, and ends maintenance that has a time limit.
+//
+// Hosts may disagree about the time of day, so the catalog holds the remaining time, which is
+// stored again every minute. The next leader counts from the start of its term. It therefore ends
+// the maintenance late rather than early. Main loop only.
+#pragma once
+#include <map>
+
+#include "agent/cluster/catalog_view.hpp"
+#include "agent/leader/controller.hpp"
+#include "agent/leader/dependencies.hpp"
+
+namespace cierzo {
+
+class MaintenanceController final : public Controller {
+ public:
+  MaintenanceController(const Desired& desired, const LeaderDependencies& dependencies)
+      : desired_(desired), deps_(dependencies) {}
+
+  void catalog_changed(const election::Catalog& catalog) override;
+  void before_plan() override;
+  void observe(ClusterState& cluster) const override;
+
+  // See Leader::maintenance_left().
+  [[nodiscard]] Duration time_left(HostId host) const;
+  // Returns when the next time limit expires, or Time::max().
+  [[nodiscard]] Time next_end() const;
+
+ private:
+  struct TimeLimit {
+    Duration left{};  // The remaining time in the catalog.
+    Time stored{};    // When this leader first saw that value.
+    Time end{};
+  };
+
+  const Desired& desired_;
+  const LeaderDependencies deps_;
+  std::map<HostId, TimeLimit> limits_;
+};
+
+}  // namespace cierzo

@@ -1,0 +1,125 @@
+// Stores what a plan has decided: circuit breakers, outputs, the end of a move, and the removal of
+// deleted resources and unused types. Each decision rests on the committed catalog, so nothing is
+// written while another write is pending. The next plan makes the same decision again.
+#include <algorithm>
+#include <set>
+#include <utility>
+
+#include "agent/leader/controllers/controllers.hpp"
+#include "agent/proto/codec.hpp"
+#include "resources/desired/scaling.hpp"
+#include "resources/model/unreachable_hosts.hpp"
+
+namespace cierzo {
+namespace {
+
+// Returns the changes that remove a deleted resource, or the surplus instances of a scale-in, once
+// no host can have anything left of them. The common case, that there is none, must be cheap.
+std::vector<election::CatalogChange> deletions_done(const ClusterState& cluster) {
+  const auto is_going = [](const DesiredResource& desired) {
+    return desired.resource->ensure == Ensure::absent || !desired.resource->leaving.empty();
+  };
+  if (std::none_of(cluster.desired.begin(), cluster.desired.end(), is_going)) return {};
+  if (unheard(cluster) != nullptr) return {};
+  std::set<InstanceName> instances_left = data_out_of_sight(cluster);
+  for (const Observed& seen : cluster.observed) {
+    if (seen.presence != Presence::absent || seen.overlay) instances_left.insert(seen.name);
+  }
+  for (const InFlight& flight : cluster.in_flight) instances_left.insert(flight.action.instance);
+  std::vector<election::CatalogChange> changes;
+  for (const DesiredResource& desired : cluster.desired) {
+    if (!is_going(desired)) continue;
+    const ResourceName& name = desired.resource->name;
+    const auto is_left = [&](const Instance& one) { return instances_left.contains(one.name); };
+    const bool none_left =
+        std::none_of(desired.instances.begin(), desired.instances.end(), is_left);
+    if (desired.resource->ensure == Ensure::absent && none_left) {
+      changes.push_back({resource_key(name), std::nullopt});
+      for (const auto& [key, outputs] : desired.outputs) {
+        changes.push_back({outputs_key(key), std::nullopt});
+      }
+    } else if (!desired.resource->leaving.empty()) {
+      Resource less = *desired.resource;
+      if (forget_left(less, desired.idle, instances_left)) {
+        changes.push_back({resource_key(name), encode_resource(less)});
+      }
+    }
+  }
+  return changes;
+}
+
+class PlanResultsController final : public Controller {
+ public:
+  PlanResultsController(const Desired& desired, CatalogWriter& catalog)
+      : desired_(desired), catalog_(catalog) {}
+
+  void catalog_changed(const election::Catalog& catalog) override {
+    stored_types_.clear();
+    const std::string types = type_key("");
+    for (auto entry = catalog.entries.lower_bound(types);
+         entry != catalog.entries.end() && entry->first.starts_with(types); ++entry) {
+      stored_types_.insert(entry->first.substr(types.size()));
+    }
+  }
+
+  void after_plan(const ClusterState& cluster, const Plan& plan) override {
+    if (!catalog_.is_writing()) write(garbage(cluster));
+    if (!catalog_.is_writing()) write(breaker_changes(plan));
+    if (!catalog_.is_writing()) write(output_changes(plan));
+    if (!catalog_.is_writing() && plan.move_over) write({{move_key, std::nullopt}});
+  }
+
+ private:
+  using Changes = std::vector<election::CatalogChange>;
+
+  void write(Changes changes) {
+    if (!changes.empty()) catalog_.write(std::move(changes), {});
+  }
+
+  [[nodiscard]] Changes garbage(const ClusterState& cluster) const {
+    Changes changes = deletions_done(cluster);
+    // An entry that cannot be decoded may need a type that nothing else names.
+    if (!desired_.mistakes().empty()) return changes;
+    std::set<std::string> used = desired_.types_of_history();
+    for (const DesiredResource& desired : cluster.desired) {
+      used.insert(desired.resource->type_digest);
+    }
+    for (const std::string& digest : stored_types_) {
+      if (!used.contains(digest)) changes.push_back({type_key(digest), std::nullopt});
+    }
+    return changes;
+  }
+
+  [[nodiscard]] static Changes breaker_changes(const Plan& plan) {
+    Changes changes;
+    for (const CircuitBreaker& breaker : plan.opened) {
+      changes.push_back({breaker_key({breaker.instance, breaker.role}), encode_breaker(breaker)});
+    }
+    for (const CircuitBreakerKey& key : plan.closed) {
+      changes.push_back({breaker_key(key), std::nullopt});
+    }
+    return changes;
+  }
+
+  [[nodiscard]] static Changes output_changes(const Plan& plan) {
+    Changes changes;
+    for (const RoleOutputs& outputs : plan.said) {
+      changes.push_back({outputs_key(outputs.key), encode_outputs(outputs)});
+    }
+    for (const RoleKey& key : plan.unsaid) changes.push_back({outputs_key(key), std::nullopt});
+    return changes;
+  }
+
+  const Desired& desired_;
+  CatalogWriter& catalog_;
+  std::set<std::string> stored_types_;  // Digests.
+};
+
+}  // namespace
+
+std::unique_ptr<Controller> make_plan_results_controller(const Desired& desired,
+                                                         CatalogWriter& catalog) {
+  return std::make_unique<PlanResultsController>(desired, catalog);
+}
+
+}  // namespace cierzo

@@ -1,0 +1,64 @@
+// Emits one event for each change that the leader sees in the catalog, in its plans and in the
+// status of instances and resources. Main loop only.
+#pragma once
+#include <map>
+#include <set>
+#include <string>
+#include <vector>
+
+#include "agent/leader/controller.hpp"
+#include "agent/leader/leader.hpp"
+
+namespace cierzo {
+
+// Returns an instance's state as events show it, with its health if that is bad. `before` is the
+// previous result, or empty. Bad health is kept across a restart until a health check passes.
+[[nodiscard]] std::string event_state(const InstanceStatus& instance, const std::string& before);
+
+class EventRecorder final : public Controller {
+ public:
+  EventRecorder(const Leader& leader, const CommandDispatcher& dispatcher,
+                const LeaderDependencies& dependencies)
+      : leader_(leader), dispatcher_(dispatcher), deps_(dependencies) {}
+
+  void catalog_changed(const election::Catalog& catalog) override;
+  void after_plan(const ClusterState& cluster, const Plan& plan) override;
+
+  // Takes Leader::desired() as the state that the next catalog change is compared with.
+  void remember_catalog();
+  // Makes the next plan compare the hosts' images.
+  void images_changed() { images_changed_ = true; }
+  // Emits events such as `myweb-server-1: booting => configuring (node2, after 3.4 s)`.
+  void record_transitions(const std::vector<ResourceStatus>& status);
+
+  // Returns Plan::kept of the last plan.
+  [[nodiscard]] const std::set<Kept>& kept() const { return kept_; }
+
+ private:
+  void record_maintenance();
+  void record_circuit_breakers();
+  void record_outputs();
+  void record_mass_failure(const Plan& plan);
+  void record_kept(const Plan& plan);
+  void record_images(const ClusterState& cluster);
+  void forget_deleted(const std::vector<ResourceStatus>& status);
+
+  const Leader& leader_;
+  const CommandDispatcher& dispatcher_;
+  const LeaderDependencies deps_;
+  bool images_changed_ = true;
+
+  // The state as of the last events.
+  HostMaintenance maintenance_;
+  std::map<CircuitBreakerKey, CircuitBreaker> breakers_;
+  std::map<RoleKey, Outputs> outputs_;
+  std::set<std::string> catalog_errors_;
+  std::string mass_failure_;
+  std::set<Kept> kept_;
+  std::set<std::string> image_differences_;
+  std::map<InstanceName, std::string> instance_states_;
+  std::map<InstanceName, Time> changed_at_;
+  std::map<ResourceName, std::string> resource_states_;
+};
+
+}  // namespace cierzo

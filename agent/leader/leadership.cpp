@@ -1,0 +1,48 @@
+#include "agent/leader/leadership.hpp"
+
+#include <utility>
+
+#include "agent/leader/controllers/fencing.hpp"
+
+namespace cierzo {
+
+Leadership::Leadership(const LeaderDependencies& dependencies, ControllerContext context,
+                       FenceRun run_fence_agent)
+    : deps_(dependencies),
+      context_(std::move(context)),
+      run_fence_agent_(std::move(run_fence_agent)) {}
+
+void Leadership::begin(Term term) {
+  const Config& config = context_.config;
+  leader_ = std::make_unique<Leader>(
+      term, LeaderConfig{config.converge, config.brake_share, config.starts_max, config.reserve},
+      deps_);
+  // The controllers run in this order, after those that the Leader adds itself.
+  leader_->add(make_stopped_hosts_controller(context_));
+  fencing_ =
+      leader_->add(std::make_unique<FencingController>(context_, *leader_, run_fence_agent_));
+  leader_->add(make_outage_controller(context_, *leader_));
+  leader_->add(make_voter_promotion_controller(context_, next_promotion_));
+  leader_->start(context_.node.committed());
+}
+
+void Leadership::end() {
+  if (leader_) leader_->end();
+  fencing_ = nullptr;
+  // The leader is destroyed only after its current call has returned.
+  deps_.executor.post([ended = std::shared_ptr<Leader>(std::move(leader_))] {});
+}
+
+Leader* Leadership::active_leader() const {
+  return leader_ && leader_->is_active() ? leader_.get() : nullptr;
+}
+
+void Leadership::clear_fencing_records() {
+  if (fencing_ != nullptr) fencing_->clear_records();
+}
+
+std::string Leadership::fencing_progress(HostId host) const {
+  return fencing_ != nullptr ? fencing_->progress(host) : std::string();
+}
+
+}  // namespace cierzo

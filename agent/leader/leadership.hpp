@@ -1,0 +1,45 @@
+// This host's terms as the leader: creates the Leader and its controllers when a term begins, and
+// destroys them when it ends. Main loop only.
+#pragma once
+#include <memory>
+#include <string>
+
+#include "agent/leader/controllers/controllers.hpp"
+#include "agent/leader/controllers/fence_agent.hpp"
+#include "agent/leader/leader.hpp"
+
+namespace cierzo {
+
+class FencingController;
+
+class Leadership {
+ public:
+  // `run_fence_agent` may be empty; no host is fenced then.
+  Leadership(const LeaderDependencies& dependencies, ControllerContext context,
+             FenceRun run_fence_agent);
+
+  // Begins to lead, once the election has recovered the catalog. (rule 5)
+  void begin(Term term);
+  // Stops leading. It may be called from within the leader, by one of its own writes.
+  void end();
+
+  // Returns the leader, or null if this host does not lead.
+  [[nodiscard]] Leader* leader() const { return leader_.get(); }
+  // Returns the leader only if it may act at this instant. (rule 10)
+  [[nodiscard]] Leader* active_leader() const;
+
+  // Deletes the fencing records of hosts that answer again, without waiting for the next tick.
+  void clear_fencing_records();
+  // Returns Fencer::progress(), or nothing if this host does not lead.
+  [[nodiscard]] std::string fencing_progress(HostId host) const;
+
+ private:
+  const LeaderDependencies deps_;
+  const ControllerContext context_;
+  const FenceRun run_fence_agent_;
+  std::unique_ptr<Leader> leader_;
+  FencingController* fencing_ = nullptr;  // Owned by `leader_`.
+  Time next_promotion_{};
+};
+
+}  // namespace cierzo

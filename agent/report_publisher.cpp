@@ -1,0 +1,29 @@
+#include "agent/report_publisher.hpp"
+
+namespace cierzo {
+
+void ReportPublisher::publish_if_lease_changed() {
+  const election::Node& node = election_.node();
+  if (lease_term_ != node.permit_term() || lease_epoch_ != node.permit_spell(executor_.now())) {
+    publish_if_changed();
+  }
+}
+
+void ReportPublisher::update(bool even_if_unchanged) {
+  const election::Node& node = election_.node();
+  lease_term_ = node.permit_term();
+  lease_epoch_ = node.permit_spell(executor_.now());
+  const std::string current = report_digest(worker_.report());
+  if (current == digest_ && !even_if_unchanged) return;
+  digest_ = current;
+  election_.set_inventory_digest(current);
+  if (const auto leader = node.leader()) send_to(leader->owner);
+}
+
+void ReportPublisher::send_to(HostId leader) {
+  Report report = worker_.report();
+  report.number = ++sent_;
+  peers_.send(leader, report);
+}
+
+}  // namespace cierzo

@@ -1,0 +1,43 @@
+// Sends this host's report to the leader when it has changed. The report's digest also goes out
+// with each heartbeat acknowledgment, so that the leader notices a lost report. Main loop only.
+#pragma once
+#include <cstdint>
+#include <string>
+
+#include "agent/cluster/election_driver.hpp"
+#include "agent/proto/peer_sender.hpp"
+#include "agent/worker/worker.hpp"
+#include "resources/common/executor.hpp"
+
+namespace cierzo {
+
+class ReportPublisher {
+ public:
+  ReportPublisher(const Executor& executor, ElectionDriver& election, const Worker& worker,
+                  PeerSender& peers)
+      : executor_(executor), election_(election), worker_(worker), peers_(peers) {}
+
+  // These update the digest and send the report to the current leader, if there is one.
+  void publish() { update(true); }
+  void publish_if_changed() { update(false); }
+  // Builds the report only if the term or the epoch of the host lease has changed, so it is cheap.
+  void publish_if_lease_changed();
+
+  void send_to(HostId leader);
+  [[nodiscard]] const std::string& digest() const { return digest_; }
+
+ private:
+  void update(bool even_if_unchanged);
+
+  const Executor& executor_;
+  ElectionDriver& election_;
+  const Worker& worker_;
+  PeerSender& peers_;
+  std::uint64_t sent_ = 0;  // The number of the last report.
+  // These are as of the last update.
+  std::string digest_;
+  Term lease_term_;
+  std::uint64_t lease_epoch_ = 0;
+};
+
+}  // namespace cierzo

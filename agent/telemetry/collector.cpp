@@ -1,0 +1,140 @@
+#include "agent/telemetry/collector.hpp"
+
+#include <algorithm>
+#include <map>
+#include <utility>
+
+#include "agent/runtime/clock.hpp"
+#include "monitor/metrics/prometheus.hpp"
+
+namespace cierzo {
+namespace {
+
+double seconds(Duration duration) { return std::chrono::duration<double>(duration).count(); }
+
+constexpr std::pair<HostState, const char*> host_state_labels[] = {{HostState::alive, "alive"},
+                                                                   {HostState::suspect, "suspect"},
+                                                                   {HostState::lost, "lost"},
+                                                                   {HostState::held, "held"}};
+
+}  // namespace
+
+TelemetryCollector::TelemetryCollector(const Executor& executor, const election::Node& node,
+                                       const HostTable& hosts,
+                                       const ReplicatedCatalogWriter& catalog,
+                                       std::string host_name, EventHooks* hooks)
+    : executor_(executor),
+      node_(node),
+      hosts_(hosts),
+      catalog_(catalog),
+      host_name_(std::move(host_name)),
+      hooks_(hooks) {}
+
+double TelemetryCollector::lease_seconds_left() const {
+  return std::max(0.0, seconds(node_.deadline() - executor_.now()));
+}
+
+void TelemetryCollector::sample_timer(Time due) {
+  registry_.loop_delay.add(std::max(0.0, seconds(executor_.now() - due)));
+  if (node_.deadline() == Time{}) return;  // This host never had a lease.
+  registry_.permit_slack.add(executor_.now(), lease_seconds_left());
+}
+
+std::string TelemetryCollector::render_metrics(const Leader* leader, std::size_t forwarded_requests,
+                                               bool guard_alive) const {
+  Exposition out;
+  const double slack = lease_seconds_left();
+  const bool leads = leader != nullptr;
+  const auto term = node_.leader();
+  out.family("build_info", "gauge", "1, with the version of the agent.");
+  out.sample(1, {{"version", CIERZO_VERSION}});
+  out.gauge("leader", "1 where this host leads the site, else 0.", leads ? 1 : 0);
+  out.gauge("leader_known", "1 where this host knows a leader, itself included; 0: it is cut off.",
+            term ? 1 : 0);
+  out.gauge("term", "Term of that leader; 0 where there is none.",
+            term ? static_cast<double>(term->counter) : 0);
+  out.counter("leader_changes_total", "How often this host saw the leader change, or go.",
+              registry_.leader_changes);
+  out.counter("elections_won_total", "How often this host began to lead.", registry_.elections_won);
+  out.gauge("permit_slack_seconds", "How long this host's VMs may run on without a new permit.",
+            slack);
+  out.gauge("permit_slack_lowest_seconds", "The least of it within the last one to two minutes.",
+            std::min(registry_.permit_slack.value(), slack));
+  out.gauge("guard_alive", "1 where a guard looks after this host's VMs.", guard_alive ? 1 : 0);
+  out.histogram("loop_delay_seconds", "How late the agent's main loop did what was due.",
+                registry_.loop_delay);
+  out.family("queue_length", "gauge",
+             "What waits: changes being stored, requests sent to the leader, commands under way.");
+  out.sample(static_cast<double>(catalog_.pending_writes()), {{"queue", "writes"}});
+  out.sample(static_cast<double>(forwarded_requests), {{"queue", "requests"}});
+  out.sample(static_cast<double>(leads ? leader->commands_in_flight() : 0),
+             {{"queue", "commands"}});
+  out.process();
+  if (!leads) return out.text();
+
+  std::map<HostState, int> hosts;
+  for (const HostFacts& host : hosts_.all_hosts()) ++hosts[host.state];
+  out.family("hosts", "gauge", "Hosts of the site by state.");
+  for (const auto& [state, label] : host_state_labels) out.sample(hosts[state], {{"state", label}});
+  out.gauge("brake", "1 where too many hosts are away for anything to be replaced.",
+            leader->brake().on ? 1 : 0);
+  const auto& breakers = leader->desired().breakers();
+  out.gauge("breakers_open", "Roles of instances that are left alone until somebody resets them.",
+            static_cast<double>(std::count_if(breakers.begin(), breakers.end(),
+                                              [](const auto& it) { return !it.second.reset; })));
+  add_resources(out, registry_.status());
+  add_leader(out, registry_);
+  return out.text();
+}
+
+void TelemetryCollector::run_hooks(api::HookView event) const {
+  if (hooks_ == nullptr) return;
+  event.time = wall_clock();
+  event.agent = host_name_;
+  event.term = node_.term().counter;
+  hooks_->happened(event);
+}
+
+void TelemetryCollector::elected() {
+  registry_.begin_term();
+  ++registry_.elections_won;
+  run_hooks({.event = "elected", .host = host_name_, .message = host_name_ + " leads"});
+}
+
+void TelemetryCollector::demoted() {
+  run_hooks({.event = "demoted", .host = host_name_, .message = host_name_ + " leads no more"});
+}
+
+void TelemetryCollector::host_lost(const std::string& name) {
+  ++registry_.hosts_lost;
+  run_hooks({.event = "host-lost", .host = name, .message = name + " is lost"});
+}
+
+void TelemetryCollector::action_issued(const Action& action) {
+  registry_.issued(action, verb_of(action.work));
+  const auto* start = std::get_if<StartVm>(&action.work);
+  if (start == nullptr || !start->replaces) return;
+  const std::string host = node_.members().name(action.on);
+  run_hooks({.event = "instance-replaced",
+             .host = host,
+             .instance = action.instance.value,
+             .message = to_string(action, host)});
+}
+
+void TelemetryCollector::action_failed(const std::string& verb, bool refused) {
+  ++(refused ? registry_.refusals : registry_.failures)[verb];
+}
+
+void TelemetryCollector::circuit_breaker_opened(const CircuitBreaker& breaker) {
+  ++registry_.breakers_opened;
+  run_hooks({.event = "breaker-open",
+             .instance = breaker.instance.value,
+             .role = breaker.role.value,
+             .message = breaker.reason});
+}
+
+void TelemetryCollector::status_computed(std::vector<ResourceStatus> status) {
+  registry_.seen(executor_.now(), std::move(status));
+}
+
+}  // namespace cierzo
