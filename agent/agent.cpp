@@ -31,8 +31,8 @@ Agent::Agent(Config config, std::string boot, AgentDependencies dependencies,
       telemetry_(deps_.executor, node_, hosts_, catalog_, config_.name, deps_.hooks),
       event_replication_(deps_.executor, events_, config_.self, election_, deps_.network,
                          deps_.event_archive),
-      guests_(deps_.executor, deps_.provider, config_.name, guests_hooks()),
-      worker_(deps_.executor, deps_.provider, deps_.guard, worker_config(), worker_hooks()),
+      guests_(deps_.executor, deps_.drivers.console, config_.name, guests_hooks()),
+      worker_(deps_.executor, deps_.drivers, deps_.guard, worker_config(), worker_hooks()),
       guard_(deps_.executor, deps_.guard, election_, worker_, telemetry_),
       reports_(deps_.executor, election_, worker_, deps_.network),
       leadership_({deps_.executor, hosts_, deps_.network, catalog_, events_, telemetry_},
@@ -41,8 +41,8 @@ Agent::Agent(Config config, std::string boot, AgentDependencies dependencies,
       requests_(deps_.executor, events_, software_version, config_.name, request_hooks()),
       stop_(deps_.executor, election_, worker_, requests_, deps_.process) {}
 
-// The provider outlives the agent, and its threads keep reporting events.
-Agent::~Agent() { deps_.provider.listen({}); }
+// The compute driver outlives the agent, and its threads keep reporting events.
+Agent::~Agent() { deps_.drivers.compute.listen({}); }
 
 election::Config Agent::election_config() const {
   election::Config made;
@@ -126,7 +126,7 @@ GuestSessionsHooks Agent::guests_hooks() {
 }
 
 void Agent::start() {
-  deps_.provider.listen([this](const DomainEvent& event) {
+  deps_.drivers.compute.listen([this](const VmEvent& event) {
     deps_.executor.post([this, event] { worker_.event(event); });
   });
   deps_.network.set_members(node_.members());

@@ -3,7 +3,7 @@
 // agentd and the simulation run the same code. Main loop only.
 //
 //   election messages -> ElectionDriver -> Store, Guard, network; facts come back to the Agent
-//   commands          -> Worker -> Provider;  Worker -> ReportPublisher -> leader
+//   commands          -> Worker -> drivers;   Worker -> ReportPublisher -> leader
 //   reports, results  -> Leader (while this host leads) -> commands, CatalogWriter
 //   API requests      -> Requests -> Leader, CatalogWriter, or the leader's host
 //   events            -> EventLog <-> EventReplication

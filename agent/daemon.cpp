@@ -79,7 +79,7 @@ class Daemon::Impl final : private PeerNetwork, private AgentProcess {
         boot_(boot_id()),
         store_(io, config.state, boot_, [this](const std::string& reason) { give_up(reason); }),
         events_(config.state, events_kept_max, [](const std::string& line) { log::warning(line); }),
-        provider_(make_libvirt_provider(provider_config(config))),
+        drivers_(make_libvirt_drivers(provider_config(config))),
         guard_(make_guard(config, boot_)),
         executor_(io),
         hooks_(executor_, hooks_in(config.hooks)),
@@ -138,8 +138,8 @@ class Daemon::Impl final : private PeerNetwork, private AgentProcess {
   }
 
   AgentDependencies dependencies() {
-    return {executor_, store_,    *provider_, *guard_, *this,
-            *this,     &passage_, &events_,   &hooks_, run_fence};
+    return {executor_, store_,    *drivers_, *guard_, *this,
+            *this,     &passage_, &events_,  &hooks_, run_fence};
   }
 
   bool send(HostId to, const PeerMessage& message) override { return transport_.send(to, message); }
@@ -187,9 +187,9 @@ class Daemon::Impl final : private PeerNetwork, private AgentProcess {
   const std::string boot_;
   SqliteStore store_;
   EventStore events_;
-  const std::unique_ptr<Provider> provider_;
+  const std::shared_ptr<const HostDrivers> drivers_;
   const std::unique_ptr<Guard> guard_;
-  AsioExecutor executor_;  // Behind the provider: its pool is idle before that goes.
+  AsioExecutor executor_;  // Its pool is idle before the drivers are destroyed.
   EventHooks hooks_;
   Agent agent_;  // Sends nothing before start(), so the transport may come after it.
   Transport transport_;

@@ -11,7 +11,7 @@
 #include "agent/worker/migration_tunnel.hpp"
 #include "election/membership/members.hpp"
 #include "resources/common/executor.hpp"
-#include "resources/providers/provider.hpp"
+#include "resources/providers/drivers.hpp"
 
 namespace cierzo {
 
@@ -41,7 +41,7 @@ class AgentProcess {
 struct AgentDependencies {
   Executor& executor;
   Store& store;
-  Provider& provider;
+  HostDrivers drivers;
   Guard& guard;
   PeerNetwork& network;
   AgentProcess& process;

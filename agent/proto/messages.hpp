@@ -97,7 +97,7 @@ struct ExpectVm {
   StartVm like;
   std::uint64_t disk_bytes = 0;
 };
-// The answer. `there`: as Provider::expect() gave it, for Provider::migrate().
+// The answer. `there`: as Migration::expect() gave it, for Migration::migrate().
 struct VmExpected {
   Stamp id;
   InstanceName instance;
@@ -132,7 +132,7 @@ struct ReplicatedEvents {
 // Between the hypervisors of two hosts while a domain moves (socket_tunnel.hpp): what one end of a
 // connection has said, and how much of the other end's words it has taken. It travels over a
 // connection of its own.
-enum class TunnelEndpoint { hypervisor, memory, disks };  // Of MigrationWay.
+enum class TunnelEndpoint { hypervisor, memory, disks };  // Of MigrationSockets.
 struct TunnelPart {
   std::uint64_t stream = 0;  // Random: which connection.
   // Of the first part, from the host that the domain leaves. Then the others lack it.

@@ -49,7 +49,7 @@ struct AsioExecutor::State {
         pool(pool_threads) {}
 
   asio::thread_pool& pool_of(const std::string& strand) {
-    if (strand == survey_strand) return surveys;
+    if (strand == poll_strand) return surveys;
     if (strand.starts_with("storage ")) return storage;
     if (strand.starts_with("silent ")) return silent;
     if (strand.starts_with("fence ")) return fences;

@@ -82,7 +82,7 @@ class ActionRunner : public std::enable_shared_from_this<ActionRunner> {
     done_(std::move(made));
   }
 
-  // Calls the provider on the pool; a call that overruns is a failure with an unknown outcome.
+  // Calls a driver on the pool; a call that overruns is a failure with an unknown outcome.
   template <class Call>
   void call(const std::string& what, Duration deadline, Call function,
             std::function<void(Outcome)> then) {
@@ -129,26 +129,26 @@ class ActionRunner : public std::enable_shared_from_this<ActionRunner> {
 void ActionRunner::begin(const StartVm& start) {
   call(
       "creating the domain", create_deadline,
-      [provider = context_.provider, start] { return provider->create(start); },
+      [compute = context_.compute, start] { return compute->create(start); },
       [self = shared_from_this(), start](Outcome outcome) {
         if (!outcome.ok()) return self->finish(std::move(outcome));
         self->hand_over(start);
       });
 }
 
-// Rule 17: the domain exists and is paused. The guard gets its process before its CPUs run; so it
+// Rule 17: the VM exists and is paused. The guard gets its process before its CPUs run; so it
 // is stopped with the others if the permit ends from here on.
 void ActionRunner::hand_over(const StartVm& start) {
   call(
       "handing the domain to the guard", call_deadline,
-      [provider = context_.provider, guard = context_.guard, start] {
-        ManagedDomain domain{start.instance.name, {}, false, false};
-        Outcome outcome = provider->find_process(domain.name, start.incarnation, domain.process);
-        if (!outcome.ok() || domain.process.pid == 0) return outcome;
-        domain.ignore = start.instance.on_isolation == OnIsolation::ignore;
-        domain.shared =
-            start.instance.disk == Disk::shared || fails_over_with_external_disks(start.instance);
-        return guard->manage(domain);
+      [compute = context_.compute, guard = context_.guard, start] {
+        ManagedVm vm{start.instance.name, {}, false, false};
+        Outcome outcome = compute->find_process(vm.name, start.incarnation, vm.process);
+        if (!outcome.ok() || vm.process.pid == 0) return outcome;
+        vm.ignore = start.instance.on_isolation == OnIsolation::ignore;
+        vm.shared = storage_traits(start.instance.disk).needs_fencing ||
+                    fails_over_with_external_disks(start.instance);
+        return guard->manage(vm);
       },
       [self = shared_from_this(), start](Outcome outcome) {
         if (outcome.ok()) return self->let_run(start);
@@ -156,12 +156,12 @@ void ActionRunner::hand_over(const StartVm& start) {
       });
 }
 
-// A domain that must not run after all.
+// A VM that must not run after all.
 void ActionRunner::undo(const StartVm& start, std::function<void()> then) {
   call(
       "ending the domain", destroy_deadline,
-      [provider = context_.provider, name = start.instance.name, incarnation = start.incarnation] {
-        return provider->destroy(name, incarnation);
+      [compute = context_.compute, name = start.instance.name, incarnation = start.incarnation] {
+        return compute->destroy(name, incarnation);
       },
       [then = std::move(then)](const Outcome&) { then(); });
 }
@@ -172,8 +172,8 @@ void ActionRunner::let_run(const StartVm& start) {
   if (!context_.may_begin()) return undo(start, [self = shared_from_this()] { self->refuse(); });
   call(
       "letting the domain run", call_deadline,
-      [provider = context_.provider, name, incarnation = start.incarnation] {
-        return provider->run(name, incarnation);
+      [compute = context_.compute, name, incarnation = start.incarnation] {
+        return compute->run(name, incarnation);
       },
       [self = shared_from_this()](Outcome outcome) { self->finish(std::move(outcome)); });
 }
@@ -189,8 +189,8 @@ void ActionRunner::press(const StopVm& stop, Time deadline, bool again) {
   const Time press_again = context_.executor->now() + press_every;
   call(
       "asking the guest to power off", call_deadline,
-      [provider = context_.provider, name = action_.instance, stop] {
-        return provider->shutdown(name, stop.incarnation);
+      [compute = context_.compute, name = action_.instance, stop] {
+        return compute->shutdown(name, stop.incarnation);
       },
       [self = shared_from_this(), stop, deadline, press_again, again](const Outcome& outcome) {
         // A guest that cannot be asked is not waited for. One that was asked keeps its time: it may
@@ -204,14 +204,14 @@ void ActionRunner::await_gone(const StopVm& stop, Time deadline, Time press_agai
   context_.executor->after(gone_every, [self = shared_from_this(), stop, deadline, press_again] {
     offload<HostPoll>(
         *self->context_.executor, self->action_.instance.value, call_deadline,
-        [provider = self->context_.provider] { return provider->survey(); },
-        [self, stop, deadline, press_again](std::optional<HostPoll> survey) {
+        [compute = self->context_.compute] { return compute->poll(); },
+        [self, stop, deadline, press_again](std::optional<HostPoll> poll) {
           bool there = true;  // Unknown is not gone. (rule 18)
-          if (survey && survey->outcome.ok()) {
+          if (poll && poll->outcome.ok()) {
             there = false;
-            for (const DomainSeen& domain : survey->domains) {
-              if (domain.metadata.instance != self->action_.instance) continue;
-              there = domain.run != RunState::shut_off && domain.run != RunState::crashed;
+            for (const PolledVm& vm : poll->vms) {
+              if (vm.metadata.instance != self->action_.instance) continue;
+              there = vm.run != RunState::shut_off && vm.run != RunState::crashed;
             }
           }
           const Time now = self->context_.executor->now();
@@ -230,8 +230,8 @@ void ActionRunner::destroy(const StopVm& stop) {
   if (!context_.may_begin()) return refuse();
   call(
       "ending the domain", destroy_deadline,
-      [provider = context_.provider, name = action_.instance, stop] {
-        return provider->destroy(name, stop.incarnation);
+      [compute = context_.compute, name = action_.instance, stop] {
+        return compute->destroy(name, stop.incarnation);
       },
       [self = shared_from_this(), stop](Outcome outcome) {
         if (!outcome.ok() || !stop.remove_disk) return self->finish(std::move(outcome));
@@ -243,8 +243,8 @@ void ActionRunner::remove_disk(Disposal disposal) {
   if (!context_.may_begin()) return refuse();
   call(
       "removing the disk", call_deadline,
-      [provider = context_.provider, name = action_.instance, disposal, reason = action_.reason] {
-        return provider->remove_disk(name, disposal, reason);
+      [compute = context_.compute, name = action_.instance, disposal, reason = action_.reason] {
+        return compute->remove_disk(name, disposal, reason);
       },
       [self = shared_from_this()](Outcome outcome) { self->finish(std::move(outcome)); });
 }
@@ -252,8 +252,8 @@ void ActionRunner::remove_disk(Disposal disposal) {
 void ActionRunner::begin(const RestoreDisk& restore) {
   call(
       "restoring the disk", call_deadline,
-      [provider = context_.provider, name = action_.instance, restore] {
-        return provider->restore_disk(name, restore);
+      [compute = context_.compute, name = action_.instance, restore] {
+        return compute->restore_disk(name, restore);
       },
       [self = shared_from_this()](Outcome outcome) { self->finish(std::move(outcome)); });
 }
@@ -261,8 +261,8 @@ void ActionRunner::begin(const RestoreDisk& restore) {
 void ActionRunner::begin(const ResetVm& reset) {
   call(
       "resetting the domain", call_deadline,
-      [provider = context_.provider, name = action_.instance, reset] {
-        return provider->reset(name, reset.incarnation);
+      [compute = context_.compute, name = action_.instance, reset] {
+        return compute->reset(name, reset.incarnation);
       },
       [self = shared_from_this()](Outcome outcome) {
         if (const auto watch = self->context_.watch(); watch && outcome.ok()) watch->was_reset();
@@ -275,8 +275,8 @@ void ActionRunner::begin(const ResetVm& reset) {
 void ActionRunner::begin(const Resume& resume) {
   call(
       "writing the new incarnation", call_deadline,
-      [provider = context_.provider, name = action_.instance, resume] {
-        return provider->renew(name, resume);
+      [compute = context_.compute, name = action_.instance, resume] {
+        return compute->renew(name, resume);
       },
       [self = shared_from_this(), resume](Outcome outcome) {
         if (!outcome.ok()) return self->finish(std::move(outcome));
@@ -289,16 +289,16 @@ void ActionRunner::begin(const Resume& resume) {
 void ActionRunner::go_on(const Resume& resume) {
   call(
       "resuming the domain", call_deadline,
-      [provider = context_.provider, guard = context_.guard, name = action_.instance, resume] {
+      [compute = context_.compute, guard = context_.guard, name = action_.instance, resume] {
         Outcome outcome = guard->go_on(name, resume.generation);
         if (outcome.kind == FailureKind::not_found && resume.generation == 0) {
           // The guard has not paused it and does not hold it. That is right only for a VM without a
           // process, as under libvirt's test driver. Any other is handed over by the next poll.
           HypervisorProcess process;
-          const bool found = provider->find_process(name, resume.incarnation, process).ok();
+          const bool found = compute->find_process(name, resume.incarnation, process).ok();
           if (found && process.pid == 0) outcome = {};
         }
-        return outcome.ok() ? provider->run(name, resume.incarnation) : outcome;
+        return outcome.ok() ? compute->run(name, resume.incarnation) : outcome;
       },
       [self = shared_from_this(), resume](Outcome outcome) {
         if (!outcome.ok()) return self->finish(std::move(outcome));
@@ -311,9 +311,7 @@ void ActionRunner::go_on(const Resume& resume) {
 void ActionRunner::set_clock(const Resume& resume, Time give_up) {
   call(
       "setting the guest's clock", call_deadline,
-      [provider = context_.provider, name = action_.instance] {
-        return provider->set_guest_clock(name);
-      },
+      [guests = context_.guests, name = action_.instance] { return guests->set_clock(name); },
       [self = shared_from_this(), resume, give_up](const Outcome& outcome) {
         Executor& executor = *self->context_.executor;
         if (outcome.ok() || executor.now() >= give_up) return self->finish({});

@@ -1,4 +1,4 @@
-// Carries one action out on this host, step by step, through the provider. Nothing is decided here
+// Carries one action out on this host, step by step, through the drivers. Nothing is decided here
 // but what happens when a step fails; and before anything that lets a guest's CPUs run, term and
 // permit are asked for again (rule 17). Main loop only; blocking calls go through the executor.
 #pragma once
@@ -10,9 +10,10 @@
 #include "agent/guard/client/guard.hpp"
 #include "monitor/health/guest_monitor.hpp"
 #include "resources/common/executor.hpp"
+#include "resources/guest/channel.hpp"
 #include "resources/model/action.hpp"
 #include "resources/model/network.hpp"
-#include "resources/providers/provider.hpp"
+#include "resources/providers/compute.hpp"
 
 namespace cierzo {
 
@@ -24,7 +25,8 @@ struct ActionResult {
 // What a job needs of the worker.
 struct ActionContext {
   Executor* executor = nullptr;
-  Provider* provider = nullptr;
+  ComputeDriver* compute = nullptr;
+  GuestChannel* guests = nullptr;
   Guard* guard = nullptr;
   std::vector<NetworkConfig> networks;
   // May an effect of this command begin now? With a fresh clock.

@@ -54,11 +54,13 @@ void with(const std::string& body, const api::Answer& answer, Then then) {
   then(std::get<Request>(parsed));
 }
 
+const Outcome no_consoles{FailureKind::other, "this hypervisor has no consoles"};
+
 }  // namespace
 
-GuestSessions::GuestSessions(Executor& executor, Provider& provider, std::string host,
+GuestSessions::GuestSessions(Executor& executor, Console* consoles, std::string host,
                              GuestSessionsHooks hooks)
-    : executor_(executor), provider_(provider), host_(std::move(host)), hooks_(std::move(hooks)) {}
+    : executor_(executor), consoles_(consoles), host_(std::move(host)), hooks_(std::move(hooks)) {}
 
 void GuestSessions::handle(const api::Target& target, const std::string& body,
                            const api::Answer& answer) {
@@ -126,7 +128,10 @@ void GuestSessions::logs(const InstanceName& name, const api::LogsRequest& reque
   if (mark != request.marks.end()) from = mark->second;
   offload<ConsoleText>(
       executor_, console_strand(name), console_deadline,
-      [&provider = provider_, name, from] { return provider.console_text(name, from); },
+      [consoles = consoles_, name, from] {
+        if (consoles) return consoles->read_log(name, from);
+        return ConsoleText{no_consoles, {}, 0};
+      },
       [this, request, view = std::move(view), from,
        answer](std::optional<ConsoleText> console) mutable {
         if (!console)
@@ -194,14 +199,16 @@ void GuestSessions::console(const InstanceName& name, const api::ConsoleRequest&
   sessions_.erase(session);
   executor_.offload(
       console_strand(name), console_deadline,
-      [&provider = provider_, name] { provider.console_close(name); }, [](bool) {});
+      [consoles = consoles_, name] { consoles->close(name); }, [](bool) {});
   answer(ok(api::to_json(api::ConsoleView{request.session, host_, {}})));
 }
 
 void GuestSessions::open_console(const InstanceName& name, bool take, const api::Answer& answer) {
   offload<Outcome>(
       executor_, console_strand(name), console_deadline,
-      [&provider = provider_, name, take] { return provider.console_open(name, take); },
+      [consoles = consoles_, name, take] {
+        return consoles ? consoles->open(name, take) : no_consoles;
+      },
       [this, name, answer](std::optional<Outcome> outcome) {
         if (!outcome) return answer(api::refused("the hypervisor of " + host_ + " hangs", {}));
         if (!outcome->ok()) {
@@ -224,9 +231,9 @@ void GuestSessions::talk(const InstanceName& name, const std::string& session,
   };
   offload<Written>(
       executor_, console_strand(name), console_deadline,
-      [&provider = provider_, name, input] {
+      [consoles = consoles_, name, input] {
         Written said;
-        said.outcome = provider.console_talk(name, input, said.output);
+        said.outcome = consoles->exchange(name, input, said.output);
         return said;
       },
       [this, name, session, until, answer](std::optional<Written> said) {
@@ -252,7 +259,7 @@ void GuestSessions::close_idle(const InstanceName& name, const std::string& sess
     sessions_.erase(found);
     executor_.offload(
         console_strand(name), console_deadline,
-        [&provider = provider_, name] { provider.console_close(name); }, [](bool) {});
+        [consoles = consoles_, name] { consoles->close(name); }, [](bool) {});
   });
 }
 

@@ -10,7 +10,7 @@
 #include "agent/proto/views.hpp"
 #include "monitor/health/guest_monitor.hpp"
 #include "resources/common/executor.hpp"
-#include "resources/providers/provider.hpp"
+#include "resources/providers/console.hpp"
 
 namespace cierzo {
 
@@ -22,7 +22,8 @@ struct GuestSessionsHooks {
 
 class GuestSessions {
  public:
-  GuestSessions(Executor& executor, Provider& provider, std::string host, GuestSessionsHooks hooks);
+  // `consoles` is null when the compute driver has none.
+  GuestSessions(Executor& executor, Console* consoles, std::string host, GuestSessionsHooks hooks);
 
   // exec, logs or console. The answer comes within the request's limit and some seconds.
   void handle(const api::Target& target, const std::string& body, const api::Answer& answer);
@@ -45,7 +46,7 @@ class GuestSessions {
   void close_idle(const InstanceName& name, const std::string& session);
 
   Executor& executor_;
-  Provider& provider_;
+  Console* const consoles_;
   const std::string host_;
   GuestSessionsHooks hooks_;
   int commands_ = 0;  // Of people, under way.

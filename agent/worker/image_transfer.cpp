@@ -16,7 +16,7 @@ constexpr const char* reading = "images read";
 constexpr Duration disk_deadline = 30s;  // A disk that needs longer for so little is ill.
 constexpr Duration learn_pause = 50ms;   // Between two reads of some MiB: others need the disk too.
 constexpr Duration told_every = 1s;
-constexpr Duration seen_within = 5s;  // By a survey, of what has come.
+constexpr Duration seen_within = 5s;  // By a poll, of what has come.
 constexpr int reading_max = 16;  // Bits for others under way; who asks for more has to ask again.
 
 }  // namespace
@@ -139,7 +139,7 @@ void ImageCopier::arrived() {
   hooks_.log("got " + done.order.image + " from " + done.order.from_name + ": " +
              size_in_words(done.bytes) + " in " + std::to_string(took.count()) + " s, sha256 " +
              done.order.content.files.front().sha256);
-  // On its way for a moment longer, until a survey has seen it: or the leader would have it copied
+  // On its way for a moment longer, until a poll has seen it: or the leader would have it copied
   // again.
   past_[done.order.image] = {done.order.image,
                              done.order.from,

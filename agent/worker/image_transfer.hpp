@@ -83,7 +83,7 @@ class ImageCopier {
   bool learning_ = false, learned_ = false;
   std::optional<Copy> copy_;
   std::uint64_t turns_ = 0;                // Of asking: an older timer means nothing.
-  std::map<std::string, ImageCopy> past_;  // By image: failed, or come and not surveyed yet.
+  std::map<std::string, ImageCopy> past_;  // By image: failed, or come and not polled yet.
   int reading_ = 0;                        // For others, until it is sent.
   Time sent_until_{};                      // When what is sent by now has had its time.
   std::shared_ptr<bool> alive_ = std::make_shared<bool>(true);

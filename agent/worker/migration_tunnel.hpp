@@ -1,14 +1,14 @@
 // The way between the hypervisors of two hosts, for a domain that moves while it runs (rule 24):
 // the seam. Its bytes are carried by the two agents. Main loop only; nothing here waits.
 //
-//   source: Expect -> destination: Provider::expect(), admit() -> source: open(),
-//   Provider::migrate()
+//   source: Expect -> destination: Migration::expect(), admit() -> source: open(),
+//   Migration::migrate()
 //
 // The worker does all of this; both ends call close() when it is over, however it ended.
 #pragma once
 #include <functional>
 
-#include "resources/providers/provider.hpp"
+#include "resources/providers/migration.hpp"
 
 namespace cierzo {
 
@@ -22,7 +22,7 @@ class MigrationTunnel {
   // Source: sockets here whose bytes come out at the other host, which has admitted this one.
   // `opened` is called exactly once, later or at once, unless close() comes first.
   virtual void open(HostId to, const InstanceName& who,
-                    std::function<void(Outcome, MigrationWay)> opened) = 0;
+                    std::function<void(Outcome, MigrationSockets)> opened) = 0;
   // Destination: from now on lets in what that host sends for this instance, and nothing else.
   virtual void admit(HostId from, const InstanceName& who) = 0;
   // Either end. What still uses it breaks. Nothing where there is none.

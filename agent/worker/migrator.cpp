@@ -59,7 +59,7 @@ void Migrator::begin(Stamp id, const MigrateVm& migrate, std::function<bool()> m
   auto bytes = std::make_shared<std::uint64_t>(0);
   call<Outcome>(
       name, migration_call_deadline,
-      [&provider = provider_, name, bytes] { return provider.disk_size(name, *bytes); },
+      [driver = driver_, name, bytes] { return driver->disk_size(name, *bytes); },
       [this, name, bytes](std::optional<Outcome> outcome) {
         if (!outcome) return end(name, timed_out("looking at its disk"));
         if (!outcome->ok()) return end(name, *outcome);
@@ -98,7 +98,7 @@ void Migrator::received(HostId from, const VmExpected& answer) {
 void Migrator::open(const InstanceName& name, const std::string& there) {
   passage_->open(moves_.at(name).order.to, name,
                  [this, weak = std::weak_ptr<bool>(alive_), name, id = moves_.at(name).id, there](
-                     const Outcome& outcome, const MigrationWay& way) {
+                     const Outcome& outcome, const MigrationSockets& way) {
                    if (!weak.lock()) return;
                    const auto move = moves_.find(name);
                    if (move == moves_.end() || move->second.id != id) return;
@@ -107,7 +107,7 @@ void Migrator::open(const InstanceName& name, const std::string& there) {
                  });
 }
 
-void Migrator::migrate(const InstanceName& name, const MigrationWay& way,
+void Migrator::migrate(const InstanceName& name, const MigrationSockets& way,
                        const std::string& there) {
   const Move& move = moves_.at(name);
   if (!move.may_begin()) {
@@ -115,8 +115,8 @@ void Migrator::migrate(const InstanceName& name, const MigrationWay& way,
   }
   call<Outcome>(
       name, migration_call_deadline,
-      [&provider = provider_, name, copy = move.order.incarnation, way, there] {
-        return provider.migrate(name, copy, way, there);
+      [driver = driver_, name, copy = move.order.incarnation, way, there] {
+        return driver->migrate(name, copy, way, there);
       },
       [this, name](std::optional<Outcome> outcome) {
         // One that did not return in time may have begun: it is asked.
@@ -128,8 +128,7 @@ void Migrator::migrate(const InstanceName& name, const MigrationWay& way,
 void Migrator::watch(const InstanceName& name) {
   later(name, look_every, [this, name] {
     call<MigrationProgress>(
-        name, migration_call_deadline,
-        [&provider = provider_, name] { return provider.migration(name); },
+        name, migration_call_deadline, [driver = driver_, name] { return driver->progress(name); },
         [this, name](std::optional<MigrationProgress> progress) {
           // A hypervisor that hangs says nothing about what it does. (rule 18)
           if (!progress || progress->outcome.kind == FailureKind::timeout) return watch(name);
@@ -151,8 +150,8 @@ void Migrator::look(const InstanceName& name, const MigrationProgress& progress)
     move.moved = now;
     call<bool>(
         name, migration_call_deadline,
-        [&provider = provider_, name] {
-          provider.abort_migration(name);
+        [driver = driver_, name] {
+          driver->abort(name);
           return true;
         },
         [](std::optional<bool>) {});
@@ -187,10 +186,11 @@ void Migrator::abandon(const InstanceName& name) {
       end(name, {FailureKind::other, "it was paused: the permit of its host has ended"});
     });
   }
+  if (driver_ == nullptr) return;
   offload<bool>(
       executor_, leaving_strand(name), migration_call_deadline,
-      [&provider = provider_, name] {
-        provider.abort_migration(name);
+      [driver = driver_, name] {
+        driver->abort(name);
         return true;
       },
       [](std::optional<bool>) {});
@@ -238,8 +238,8 @@ void Migrator::received(HostId from, const ExpectVm& wanted) {
   auto there = std::make_shared<std::string>();
   offload<Outcome>(
       executor_, name.value, expect_deadline,
-      [&provider = provider_, wanted, there] {
-        return provider.expect(wanted.like, wanted.disk_bytes, *there);
+      [driver = driver_, wanted, there] {
+        return driver->expect(wanted.like, wanted.disk_bytes, *there);
       },
       [this, weak = std::weak_ptr<bool>(alive_), from, id = wanted.id, name,
        there](std::optional<Outcome> outcome) {
@@ -255,15 +255,15 @@ void Migrator::received(HostId from, const ExpectVm& wanted) {
       });
 }
 
-void Migrator::tidy(const HostPoll& survey) {
+void Migrator::tidy(const HostPoll& poll) {
   if (admitted_.empty()) return;
-  std::set<InstanceName> coming(survey.unarrived.begin(), survey.unarrived.end());
-  for (const DomainSeen& domain : survey.domains) {
-    if (domain.arrival != Arrival::no) coming.insert(domain.metadata.instance);
+  std::set<InstanceName> coming(poll.unarrived.begin(), poll.unarrived.end());
+  for (const PolledVm& vm : poll.vms) {
+    if (vm.arrival != Arrival::no) coming.insert(vm.metadata.instance);
   }
   for (auto at = admitted_.begin(); at != admitted_.end();) {
     const bool comes = coming.contains(at->first);
-    const bool is_over = at->second && !comes;  // A survey may have begun before it was expected.
+    const bool is_over = at->second && !comes;  // A poll may have begun before it was expected.
     at->second = at->second || comes;
     if (is_over) passage_->close(at->first);
     at = is_over ? admitted_.erase(at) : std::next(at);

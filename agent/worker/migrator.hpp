@@ -1,8 +1,8 @@
 // VMs on their way to another host while they run, both ends of it (rule 24). Main loop only.
 //
-//   MigrateVm -> begin() -> ExpectVm -> that host: Provider::expect(), MigrationTunnel::admit() ->
+//   MigrateVm -> begin() -> ExpectVm -> that host: Migration::expect(), MigrationTunnel::admit() ->
 //   VmExpected
-//             -> MigrationTunnel::open() -> Provider::migrate() -> asked how far it is, until it
+//             -> MigrationTunnel::open() -> Migration::migrate() -> asked how far it is, until it
 //             has ended
 //
 // Nothing is decided here: what arrives stays paused, and what becomes of both copies follows from
@@ -18,7 +18,8 @@
 #include "agent/proto/messages.hpp"
 #include "agent/worker/migration_tunnel.hpp"
 #include "resources/common/executor.hpp"
-#include "resources/providers/provider.hpp"
+#include "resources/providers/compute.hpp"
+#include "resources/providers/migration.hpp"
 
 namespace cierzo {
 
@@ -34,13 +35,13 @@ class Migrator {
  public:
   using Done = std::function<void(Outcome)>;
 
-  // No passage: nothing leaves this host, or comes to it.
-  Migrator(Executor& executor, Provider& provider, MigrationTunnel* passage, MigratorHooks hooks)
-      : executor_(executor), provider_(provider), passage_(passage), hooks_(std::move(hooks)) {}
+  // Without a driver or a tunnel, no VM is live-migrated to or from this host.
+  Migrator(Executor& executor, Migration* driver, MigrationTunnel* passage, MigratorHooks hooks)
+      : executor_(executor), driver_(driver), passage_(passage), hooks_(std::move(hooks)) {}
   Migrator(const Migrator&) = delete;
   Migrator& operator=(const Migrator&) = delete;
 
-  [[nodiscard]] bool able() const { return passage_ != nullptr; }
+  [[nodiscard]] bool able() const { return driver_ != nullptr && passage_ != nullptr; }
 
   // ---- The host that it leaves
 
@@ -60,8 +61,8 @@ class Migrator {
   // given the same answer however often it asks.
   void announced(const Command& order);
   void received(HostId from, const ExpectVm& wanted);
-  // After each survey: whoever has been let run here, or does not come any more, needs no passage.
-  void tidy(const HostPoll& survey);
+  // After each poll: whoever has been let run here, or does not come any more, needs no passage.
+  void tidy(const HostPoll& poll);
 
  private:
   struct Move {
@@ -80,7 +81,7 @@ class Migrator {
   };
   void ask(const InstanceName& name, std::uint64_t disk_bytes);
   void open(const InstanceName& name, const std::string& there);
-  void migrate(const InstanceName& name, const MigrationWay& way, const std::string& there);
+  void migrate(const InstanceName& name, const MigrationSockets& way, const std::string& there);
   void watch(const InstanceName& name);
   void look(const InstanceName& name, const MigrationProgress& progress);
   void end(const InstanceName& name, const Outcome& outcome);
@@ -92,14 +93,14 @@ class Migrator {
   void later(const InstanceName& name, Duration delay, std::function<void()> then);
 
   Executor& executor_;
-  Provider& provider_;
+  Migration* const driver_;
   MigrationTunnel* const passage_;
   MigratorHooks hooks_;
   std::map<InstanceName, Move> moves_;
   std::map<InstanceName, Leave> leaves_;
   // By the host that it leaves, which sends one at a time.
   std::map<HostId, Announced> announced_;
-  std::map<InstanceName, bool> admitted_;  // Seen by a survey?
+  std::map<InstanceName, bool> admitted_;  // Seen by a poll?
   std::shared_ptr<bool> alive_ = std::make_shared<bool>(true);
 };
 

@@ -26,7 +26,7 @@ constexpr std::size_t acknowledge_every = SocketTunnel::window / 8;
 constexpr std::array doors{TunnelEndpoint::hypervisor, TunnelEndpoint::memory,
                            TunnelEndpoint::disks};
 
-const std::string& socket_of(const MigrationWay& way, TunnelEndpoint door) {
+const std::string& socket_of(const MigrationSockets& way, TunnelEndpoint door) {
   switch (door) {
     case TunnelEndpoint::memory:
       return way.memory;
@@ -67,7 +67,7 @@ using StreamPtr = std::shared_ptr<Stream>;
 
 }  // namespace
 
-MigrationWay migration_way(const std::string& folder, const InstanceName& who) {
+MigrationSockets migration_sockets(const std::string& folder, const InstanceName& who) {
   const std::string name = ".tunnelmigrate.dest." + who.value;
   return {folder + "/h" + name, folder + "/m" + name, folder + "/d" + name};
 }
@@ -83,7 +83,7 @@ class SocketTunnel::Impl : public std::enable_shared_from_this<SocketTunnel::Imp
     tick_.cancel();
     retry_.cancel();
   }
-  MigrationWay open(HostId to, const InstanceName& who);
+  MigrationSockets open(HostId to, const InstanceName& who);
   void admit(HostId from, const InstanceName& who);
   void close(const InstanceName& who);
   void received(HostId from, TunnelPart part);
@@ -143,15 +143,15 @@ void SocketTunnel::Impl::make_directory() const {
 }
 
 void SocketTunnel::Impl::remove_sockets(const InstanceName& who) const {
-  const MigrationWay way = migration_way(config_.folder, who);
+  const MigrationSockets way = migration_sockets(config_.folder, who);
   for (const std::string& path : {way.hypervisor, way.memory, way.disks}) ::unlink(path.c_str());
 }
 
-MigrationWay SocketTunnel::Impl::open(HostId to, const InstanceName& who) {
+MigrationSockets SocketTunnel::Impl::open(HostId to, const InstanceName& who) {
   close(who);
   make_directory();
   remove_sockets(who);  // Of an agent that was killed.
-  const MigrationWay way = migration_way(config_.folder, who);
+  const MigrationSockets way = migration_sockets(config_.folder, who);
   Way made{to, true};
   for (const TunnelEndpoint door : doors) {
     const auto acceptor = std::make_shared<Local::acceptor>(io_);
@@ -247,7 +247,7 @@ void SocketTunnel::Impl::let_in(HostId from, const TunnelPart& part) {
   const bool admitted =
       way != ways_.end() && !way->second.leaves && way->second.other == from && part.offset == 0;
   if (!admitted) return refuse(from, part.stream);
-  MigrationWay here = migration_way(config_.folder, part.instance);
+  MigrationSockets here = migration_sockets(config_.folder, part.instance);
   here.hypervisor = config_.hypervisor();
   const std::string& path = socket_of(here, part.door);
   Local::socket socket(io_);
@@ -453,9 +453,9 @@ SocketTunnel::SocketTunnel(asio::io_context& io, SocketTunnelConfig config, Sock
 SocketTunnel::~SocketTunnel() { impl_->stop(); }
 
 void SocketTunnel::open(HostId to, const InstanceName& who,
-                        std::function<void(Outcome, MigrationWay)> opened) {
+                        std::function<void(Outcome, MigrationSockets)> opened) {
   Outcome outcome;
-  MigrationWay way;
+  MigrationSockets way;
   try {
     way = impl_->open(to, who);
   } catch (const std::exception& error) {  // A name that is too long for a socket, or no folder.

@@ -56,7 +56,7 @@ class SocketTunnel : public MigrationTunnel {
   ~SocketTunnel() override;
 
   void open(HostId to, const InstanceName& who,
-            std::function<void(Outcome, MigrationWay)> opened) override;
+            std::function<void(Outcome, MigrationSockets)> opened) override;
   void admit(HostId from, const InstanceName& who) override;
   void close(const InstanceName& who) override;
 
@@ -69,6 +69,7 @@ class SocketTunnel : public MigrationTunnel {
 
 // The sockets of an instance. The name is one that Debian's AppArmor profile lets QEMU make:
 // /run/libvirt/**/*.tunnelmigrate.dest.DOMAIN.
-[[nodiscard]] MigrationWay migration_way(const std::string& folder, const InstanceName& who);
+[[nodiscard]] MigrationSockets migration_sockets(const std::string& folder,
+                                                 const InstanceName& who);
 
 }  // namespace cierzo

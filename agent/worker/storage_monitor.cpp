@@ -89,12 +89,12 @@ void StorageMonitor::identify(const std::string& strand, const Sources& sources)
       });
 }
 
-void StorageMonitor::update(const HostPoll& survey) {
+void StorageMonitor::update(const DiskInventory& disks) {
   identify();
   std::set<std::string> known, still_listed;
   for (const RetainedDisk& disk : retained_) known.insert(disk.id);
   retained_.clear();
-  for (RetainedDisk disk : survey.retained) {
+  for (RetainedDisk disk : disks.retained) {
     if (deleted_.contains(disk.id)) {
       still_listed.insert(disk.id);
       continue;
@@ -112,17 +112,17 @@ void StorageMonitor::update(const HostPoll& survey) {
   listed_ = true;
   deleted_ = std::move(still_listed);
   // A poll that lists a deleted disk has also measured the free space before the deletion.
-  if (deleted_.empty() && !evicting_) evict(survey);
+  if (deleted_.empty() && !evicting_) evict(disks);
 }
 
-void StorageMonitor::evict(const HostPoll& survey) {
+void StorageMonitor::evict(const DiskInventory& disks) {
   std::erase_if(retry_at_, [&](const auto& entry) { return entry.second <= executor_.now(); });
   std::vector<RetainedDisk> candidates = retained_;
   std::erase_if(candidates, [&](const RetainedDisk& disk) { return retry_at_.contains(disk.id); });
-  const auto next = next_eviction(candidates, policy_, survey.disk_space, survey.wall_time);
-  const std::string free = "only " + size_in_words(survey.disk_space.free) + " are free";
+  const auto next = next_eviction(candidates, policy_, disks.space, disks.wall_time);
+  const std::string free = "only " + size_in_words(disks.space.free) + " are free";
   if (!next) {
-    const bool is_short = !retained_.empty() && is_short_of_space(policy_, survey.disk_space);
+    const bool is_short = !retained_.empty() && is_short_of_space(policy_, disks.space);
     if (!std::exchange(shortage_reported_, is_short) && is_short) {
       dependencies_.event({}, "warning: " + free + " for disks on " + host_name_ +
                                   ". Retained stateful disks are not deleted early; to free " +

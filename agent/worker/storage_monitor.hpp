@@ -10,7 +10,7 @@
 #include <vector>
 
 #include "resources/common/executor.hpp"
-#include "resources/providers/provider.hpp"
+#include "resources/storage/driver.hpp"
 #include "resources/storage/retention.hpp"
 
 namespace cierzo {
@@ -29,8 +29,8 @@ class StorageMonitor {
   // Sets the sources that identities() reports on from now on. The `marked` ones among them get a
   // marker file.
   void watch(const std::vector<std::string>& sources, const std::vector<std::string>& marked);
-  // Takes the result of a poll whose disks are known. Polls must be passed in their order.
-  void update(const HostPoll& survey);
+  // Takes the disks that a poll has listed. Polls must be passed in their order.
+  void update(const DiskInventory& disks);
   // Deletes a retained disk for an administrator, then calls `done`.
   void purge(const InstanceName& instance, const std::string& id,
              std::function<void(const Outcome&)> done);
@@ -43,7 +43,7 @@ class StorageMonitor {
 
   void identify();
   void identify(const std::string& strand, const Sources& sources);
-  void evict(const HostPoll& survey);
+  void evict(const DiskInventory& disks);
   void remove(const RetainedDisk& disk, const std::string& why,
               std::function<void(const Outcome&)> done);
   [[nodiscard]] std::string describe(const RetainedDisk& disk) const;

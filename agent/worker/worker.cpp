@@ -8,11 +8,11 @@ namespace {
 
 using namespace std::chrono_literals;
 
-constexpr Duration survey_every = 2s;     // A safety net: events tell at once.
-constexpr Duration survey_deadline = 5s;  // After which what runs here is unknown. (rule 18)
+constexpr Duration poll_every = 2s;     // A safety net: events tell at once.
+constexpr Duration poll_deadline = 5s;  // After which what runs here is unknown. (rule 18)
 constexpr const char* no_reply = "no reply within 5 s";
 constexpr Duration coalesce = 10ms;  // Between two reports: several changes make one.
-constexpr Duration early_end = 20s;  // After a start: less than a useful VM lives.
+constexpr std::uint64_t free_memory_step_kib = 64 * 1024;  // Reports do not follow every page.
 // That it ran here by a shared disk: its room is kept for it until it is started again.
 constexpr Duration end_kept = 24h;
 
@@ -35,19 +35,26 @@ Action without_texts(Action action) {
   return action;
 }
 
+// True when the success of this action makes the record of an earlier live migration obsolete.
+bool supersedes_migration(const Action& action) {
+  return std::holds_alternative<StartVm>(action.work) ||
+         std::holds_alternative<RemoveDisk>(action.work) ||
+         std::holds_alternative<RestoreDisk>(action.work);
+}
+
 // Gives the guard every process that it does not hold yet. False: there is one that it could not
 // take, or that is not known: whether that one runs nobody can say. (rule 18)
-bool hand_over(const HostPoll& survey, Guard& guard) {
+bool hand_over(const HostPoll& poll, Guard& guard) {
   bool all = true;
-  for (const DomainSeen& domain : survey.domains) {
-    if (domain.process.pid == 0) {
-      all = all && !survey.has_processes;
+  for (const PolledVm& vm : poll.vms) {
+    if (vm.process.pid == 0) {
+      all = all && !poll.has_processes;
       continue;
     }
-    const DomainMetadata& metadata = domain.metadata;
-    const Outcome outcome = guard.manage(
-        {metadata.instance, domain.process, metadata.on_isolation == OnIsolation::ignore,
-         metadata.disk == Disk::shared || metadata.external_disks});
+    const VmMetadata& metadata = vm.metadata;
+    const Outcome outcome =
+        guard.manage({metadata.instance, vm.process, metadata.on_isolation == OnIsolation::ignore,
+                      storage_traits(metadata.disk).needs_fencing || metadata.external_disks});
     all = all && (outcome.ok() || outcome.kind == FailureKind::not_found);
   }
   return all;
@@ -55,17 +62,17 @@ bool hand_over(const HostPoll& survey, Guard& guard) {
 
 }  // namespace
 
-Worker::Worker(Executor& executor, Provider& provider, Guard& guard, WorkerConfig config,
+Worker::Worker(Executor& executor, const HostDrivers& drivers, Guard& guard, WorkerConfig config,
                WorkerHooks hooks)
     : executor_(executor),
-      provider_(provider),
+      drivers_(drivers),
       guard_(guard),
       config_(std::move(config)),
       hooks_(std::move(hooks)),
       high_water_(config_.high_water),
-      copier_(executor, provider.image_store(), copier_hooks()),
-      migrator_(executor, provider, config_.passage, migrator_hooks()),
-      storage_(executor, provider.storage(), config_.self, config_.name, config_.retention,
+      copier_(executor, drivers.images, copier_hooks()),
+      migrator_(executor, drivers.migration, config_.passage, migrator_hooks()),
+      storage_(executor, drivers.storage, config_.self, config_.name, config_.retention,
                {[this] { changed_soon(); }, [this] { poll_soon(); },
                 [this](const InstanceName& name, const std::string& message) {
                   if (hooks_.disk_event) hooks_.disk_event(name, message);
@@ -113,7 +120,7 @@ void Worker::start() {
       migrator_.abandon(command.action.instance);
     }
   }
-  survey();
+  poll();
 }
 
 election::CommandContext Worker::context() const {
@@ -179,7 +186,8 @@ void Worker::run_next(const InstanceName& name) {
   }
   ActionContext job;
   job.executor = &executor_;
-  job.provider = &provider_;
+  job.compute = &drivers_.compute;
+  job.guests = &drivers_.guests;
   job.guard = &guard_;
   job.networks = config_.networks;
   job.may_begin = [this, command] {
@@ -204,7 +212,10 @@ void Worker::run_next(const InstanceName& name) {
 void Worker::action_ended(const InstanceName& name, const Command& command,
                           const ActionResult& result) {
   Local& local = locals_[name];
-  if (!result.refused) note_outcome(local, command.action, result.outcome);
+  if (!result.refused) {
+    local.note_outcome(command.action, result.outcome, executor_.now());
+    if (result.outcome.ok() && supersedes_migration(command.action)) migrator_.forget(name);
+  }
   CommandResult answer;
   answer.id = command.id;
   answer.refused = result.refused;
@@ -213,8 +224,8 @@ void Worker::action_ended(const InstanceName& name, const Command& command,
   if (!answer.ok)
     hooks_.log("failed: " + to_string(command.action, "this host") + ": " + answer.error);
   if (loads_host(command.action.work)) {
-    // Only a survey that begins from now on shows what it did; until then it is under way.
-    ended_.push_back({command.id, surveys_ + 1});
+    // Only a poll that begins from now on shows what it did; until then it is under way.
+    ended_.push_back({command.id, polls_ + 1});
     poll_soon();
   } else {
     end_command(command.id);
@@ -225,190 +236,115 @@ void Worker::action_ended(const InstanceName& name, const Command& command,
   changed_soon();
 }
 
-// What counts the failures of such a script.
-Failure& Worker::counted(Local& local, const RunScript& run) {
-  switch (run.kind) {
-    case ScriptKind::start:
-      return local.scripts[run.role];
-    case ScriptKind::stop:
-      return local.stops[run.role];
-    case ScriptKind::drain:
-      return local.drains[run.role];
-    case ScriptKind::join:
-    case ScriptKind::leave:
-      break;
-  }
-  return local.tells[{run.role, run.member}];
-}
-
-void Worker::note_outcome(Local& local, const Action& action, const Outcome& outcome) {
-  const auto note = [&](Failure& failure) {
-    if (outcome.ok()) {
-      failure = Failure{};
-    } else {
-      ++failure.count;
-      failure.last = executor_.now();
-      failure.error = outcome.text;
-    }
-  };
-  if (const auto* start = std::get_if<StartVm>(&action.work)) {
-    // A hypervisor that does not answer is no failure of this instance's, nor of its disk's.
-    if (outcome.kind == FailureKind::unreachable) return;
-    // Success clears the count only once the domain has lived for a while: see note_end().
-    if (!outcome.ok() || local.early_ends == 0) note(local.start);
-    if (outcome.ok()) local.started = executor_.now();
-    if (outcome.ok()) migrator_.forget(action.instance);
-    local.scripts.clear();
-    local.stops.clear();
-    local.drains.clear();
-    local.tells.clear();
-    local.configure = local.resume = Failure{};
-    if (start->fresh_disk) {
-      local.restarts.clear();
-      local.resets = 0;
-    }
-  } else if (const auto* resume = std::get_if<Resume>(&action.work)) {
-    const bool says_nothing =
-        outcome.kind == FailureKind::not_found || outcome.kind == FailureKind::unreachable;
-    if (outcome.ok() || says_nothing) return;
-    note(local.resume);
-    local.stalled = resume->incarnation;
-  } else if (const auto* run = std::get_if<RunScript>(&action.work)) {
-    note(counted(local, *run));
-    if (run->kind == ScriptKind::start) local.drains.erase(run->role);
-  } else if (std::holds_alternative<RemoveDisk>(action.work) && outcome.ok()) {
-    migrator_.forget(action.instance);  // It serves where it went.
-  } else if (std::holds_alternative<RestoreDisk>(action.work) && outcome.ok()) {
-    // What was counted against the replaced disk must not condemn the restored one.
-    migrator_.forget(action.instance);
-    local.restarts.clear();
-    local.resets = local.early_ends = 0;
-    local.start = Failure{};
-  } else if (std::holds_alternative<Configure>(action.work)) {
-    note(local.configure);
-  } else if (std::holds_alternative<ResetVm>(action.work) && outcome.ok()) {
-    ++local.resets;
-  } else if (const auto* forget = std::get_if<ForgetFailures>(&action.work)) {
-    local.scripts.erase(forget->role);
-    local.restarts.erase(forget->role);
-    local.restarted.erase(forget->role);
-    std::erase_if(local.tells, [&](const auto& tell) { return tell.first.first == forget->role; });
-    // What the VM was reset for may be another role, whose ladder goes on.
-    const auto counts = [](const auto& entry) { return entry.second > 0; };
-    if (std::none_of(local.restarts.begin(), local.restarts.end(), counts)) local.resets = 0;
-    if (local.watch) local.watch->forgive(forget->role);
-  }
-}
-
 void Worker::end_command(Stamp id) {
   unfinished_.erase(id);
   hooks_.end(id);
 }
 
-void Worker::end_commands_shown_by(unsigned survey) {
-  const auto is_shown = [survey](const Ended& ended) { return ended.after_survey <= survey; };
+void Worker::end_commands_shown_by(unsigned poll) {
+  const auto is_shown = [poll](const Ended& ended) { return ended.after_poll <= poll; };
   for (const Ended& ended : ended_) {
     if (is_shown(ended)) end_command(ended.id);
   }
   std::erase_if(ended_, is_shown);
 }
 
-void Worker::event(const DomainEvent& event) {
-  if (event.what == DomainEvent::What::died) process_died(event.instance, event.incarnation);
-  if (event.what == DomainEvent::What::guest_connected ||
-      event.what == DomainEvent::What::guest_gone) {
+void Worker::event(const VmEvent& event) {
+  if (event.what == VmEvent::What::died) process_died(event.instance, event.incarnation);
+  if (event.what == VmEvent::What::guest_connected || event.what == VmEvent::What::guest_gone) {
     const auto found = locals_.find(event.instance);
     if (found != locals_.end() && found->second.watch) found->second.watch->look_now();
   }
   poll_soon();
 }
 
-// Reported at once, not with the next survey: a survey waits for the daemon, which is busy with the
-// very domain that died, or hangs. That one frees the name and the rest.
+// Reported at once, not with the next poll: a poll waits for the daemon, which is busy with the
+// very VM that died, or hangs. That one frees the name and the rest.
 void Worker::process_died(const InstanceName& name, const Incarnation& incarnation) {
   const auto found = locals_.find(name);
   if (found == locals_.end()) return;
   Local& local = found->second;
   local.died = incarnation;
-  if (!local.domain || local.domain->metadata.incarnation != incarnation) return;
+  if (!local.vm || local.vm->metadata.incarnation != incarnation) return;
   hooks_.log("the hypervisor process of " + name.value + " has ended");
   // What it took is free: the plan that starts it again must not find the host full of it.
-  HostPoll& survey = last_survey_;
-  survey.memory_used_kib -= std::min(survey.memory_used_kib, local.domain->memory_kib);
-  survey.memory_returning_kib += local.domain->memory_kib;
-  survey.cpus_used -= std::min(survey.cpus_used, local.domain->vcpus);
-  note_end(local);
-  local.domain.reset();
+  HostPoll& poll = last_poll_;
+  poll.memory_used_kib -= std::min(poll.memory_used_kib, local.vm->memory_kib);
+  poll.memory_returning_kib += local.vm->memory_kib;
+  poll.cpus_used -= std::min(poll.cpus_used, local.vm->vcpus);
+  local.note_end(executor_.now());
+  local.vm.reset();
   local.since = executor_.now();
   keep_watch(name, local);
   changed_soon();
 }
 
 void Worker::poll_soon() {
-  survey_wanted_ = true;
-  if (!survey_running_) survey();
+  poll_wanted_ = true;
+  if (!poll_running_) poll();
 }
 
-void Worker::survey() {
-  survey_wanted_ = false;
-  survey_running_ = true;
-  const unsigned number = ++surveys_;
+void Worker::poll() {
+  poll_wanted_ = false;
+  poll_running_ = true;
+  const unsigned number = ++polls_;
   offload<HostPoll>(
-      executor_, survey_strand, survey_deadline,
-      [&provider = provider_, &guard = guard_, asked = images_asked_] {
+      executor_, poll_strand, poll_deadline,
+      [drivers = drivers_, &guard = guard_, asked = images_asked_] {
         const std::uint64_t era = guard.era();
-        HostPoll survey = provider.survey();
-        if (survey.outcome.ok() && hand_over(survey, guard)) guard.note_complete(era);
+        HostPoll poll = drivers.compute.poll();
+        if (poll.outcome.ok() && hand_over(poll, guard)) guard.note_complete(era);
         for (const std::string& path : asked) {
-          if (!survey.images.contains(path) && provider.has_image(path)) survey.images[path] = path;
+          auto& digests = poll.images.digests;
+          if (!digests.contains(path) && drivers.images.has_path(path)) digests[path] = path;
         }
-        return survey;
+        return poll;
       },
       [this, weak = std::weak_ptr<bool>(alive_), number,
-       asked = images_asked_](std::optional<HostPoll> survey) {
+       asked = images_asked_](std::optional<HostPoll> poll) {
         if (!weak.lock()) return;
-        if (survey && survey->outcome.ok()) images_looked_for_ = asked;
-        take_poll(std::move(survey), number);
+        if (poll && poll->outcome.ok()) images_looked_for_ = asked;
+        take_poll(std::move(poll), number);
       });
 }
 
-void Worker::take_poll(std::optional<HostPoll> survey, unsigned number) {
-  survey_running_ = false;
+void Worker::take_poll(std::optional<HostPoll> poll, unsigned number) {
+  poll_running_ = false;
   copier_.tidy();
-  note_answer(survey ? survey->outcome : Outcome{FailureKind::timeout, no_reply}, number);
+  note_answer(poll ? poll->outcome : Outcome{FailureKind::timeout, no_reply}, number);
   if (hypervisor_answers_) {
-    surveyed_ = true;
-    for (const std::string& text : survey->mended) hooks_.warn(text);
-    for (const std::string& bridge : survey->bridges_missing) {
-      if (last_survey_.bridges_missing.contains(bridge)) continue;
+    polled_ = true;
+    for (const std::string& text : poll->repairs) hooks_.warn(text);
+    for (const std::string& bridge : poll->bridges_missing) {
+      if (last_poll_.bridges_missing.contains(bridge)) continue;
       hooks_.warn("there is no bridge " + bridge +
                   ", as agentd.yaml has it (networks): until it is " +
                   "there, no VM starts here whose address is on it");
     }
-    last_survey_ = *survey;
-    take_domains(*survey);
-    migrator_.tidy(*survey);
-    if (survey->images_unread) copier_.learn();
+    last_poll_ = *poll;
+    take_vms(*poll);
+    migrator_.tidy(*poll);
+    if (poll->images.unread) copier_.learn();
     end_commands_shown_by(number);
-  } else if (config_.fresh_boot && !surveyed_ && survey && survey->disks_known) {
-    disks_surveyed_ = true;
-    take_domains(*survey);     // None, and the disks.
+  } else if (config_.fresh_boot && !polled_ && poll && poll->disks_known) {
+    disks_polled_ = true;
+    take_vms(*poll);           // None, and the disks.
     end_commands_shown_by(0);  // Those of the boot before have left nothing else.
   }
-  if (survey && survey->disks_known) storage_.update(*survey);
+  if (poll && poll->disks_known) storage_.update(poll->disks);
   changed_soon();
-  if (survey_wanted_) return this->survey();
-  const unsigned turn = ++survey_turns_;
-  executor_.after(survey_every, [this, weak = std::weak_ptr<bool>(alive_), turn] {
-    if (weak.lock() && turn == survey_turns_ && !survey_running_) this->survey();
+  if (poll_wanted_) return this->poll();
+  const unsigned turn = ++poll_turns_;
+  executor_.after(poll_every, [this, weak = std::weak_ptr<bool>(alive_), turn] {
+    if (weak.lock() && turn == poll_turns_ && !poll_running_) this->poll();
   });
 }
 
-void Worker::note_answer(const Outcome& outcome, unsigned survey) {
+void Worker::note_answer(const Outcome& outcome, unsigned poll) {
   hypervisor_answers_ = outcome.ok();
   hypervisor_error_ = outcome.text;
   // The first one finds a connection that is not open yet, also where all is well.
-  if (told_ == outcome.text || (survey == 1 && !outcome.ok())) return;
+  if (told_ == outcome.text || (poll == 1 && !outcome.ok())) return;
   told_ = outcome.text;
   if (outcome.ok()) return hooks_.log("the hypervisor answers");
   hooks_.warn("the hypervisor does not answer: " + outcome.text +
@@ -416,33 +352,34 @@ void Worker::note_answer(const Outcome& outcome, unsigned survey) {
               "Look with: systemctl status libvirtd");
 }
 
-void Worker::take_domains(const HostPoll& survey) {
+void Worker::take_vms(const HostPoll& poll) {
   const Time now = executor_.now();
-  std::map<InstanceName, const DomainSeen*> domains;
-  for (const DomainSeen& domain : survey.domains) {
-    const DomainMetadata& metadata = domain.metadata;
+  std::map<InstanceName, const PolledVm*> vms;
+  for (const PolledVm& vm : poll.vms) {
+    const VmMetadata& metadata = vm.metadata;
     const auto known = locals_.find(metadata.instance);
-    // A survey that began before its process died does not bring it back.
+    // A poll that began before its process died does not bring it back.
     if (known != locals_.end() && known->second.died == metadata.incarnation) continue;
-    domains[metadata.instance] = &domain;
+    vms[metadata.instance] = &vm;
   }
-  const std::set<InstanceName> unarrived(survey.unarrived.begin(), survey.unarrived.end());
-  for (const auto& [name, domain] : domains) locals_[name];
-  for (const auto& [name, use] : survey.overlays) locals_[name];
+  const std::set<InstanceName> unarrived(poll.unarrived.begin(), poll.unarrived.end());
+  for (const auto& [name, vm] : vms) locals_[name];
+  for (const auto& [name, use] : poll.disks.overlays) locals_[name];
   for (const InstanceName& name : unarrived) locals_[name];
 
   for (auto& [name, local] : locals_) {
-    const auto found = domains.find(name);
-    const bool here = found != domains.end();
-    if (local.domain && !here) note_end(local);
-    if (here != local.domain.has_value()) local.since = now;
-    local.domain = here ? std::optional<DomainSeen>(*found->second) : std::nullopt;
-    const auto overlay = survey.overlays.find(name);
+    const auto found = vms.find(name);
+    const bool here = found != vms.end();
+    if (local.vm && !here) local.note_end(executor_.now());
+    if (here != local.vm.has_value()) local.since = now;
+    local.vm = here ? std::optional<PolledVm>(*found->second) : std::nullopt;
+    const auto overlay = poll.disks.overlays.find(name);
     local.overlay =
-        overlay == survey.overlays.end() ? std::nullopt : std::optional(overlay->second);
+        overlay == poll.disks.overlays.end() ? std::nullopt : std::optional(overlay->second);
     if (here) {
-      const DomainMetadata& metadata = found->second->metadata;
-      local.shared = metadata.disk == Disk::shared ? metadata.incarnation : Incarnation{};
+      const VmMetadata& metadata = found->second->metadata;
+      local.shared = storage_traits(metadata.disk).managed ? Incarnation{} : metadata.incarnation;
+      local.shared_disk = metadata.disk;
     } else if (now - local.since > end_kept) {
       local.shared = {};
     }
@@ -452,17 +389,18 @@ void Worker::take_domains(const HostPoll& survey) {
     keep_watch(name, local);
   }
   std::erase_if(locals_, [&](const auto& entry) {
-    const bool over = entry.second.queue.empty() && is_over(entry.first, entry.second, now);
+    const bool over =
+        entry.second.queue.empty() && entry.second.is_obsolete(migrator_.leave(entry.first), now);
     if (over) migrator_.forget(entry.first);
     return over;
   });
 }
 
 // Whoever deletes the file of a disk in use ends nothing: it is gone with the process that has it
-// open. One survey alone may have seen a domain that was just being removed.
+// open. One poll alone may have seen a VM that was just being removed.
 void Worker::note_disk(const InstanceName& name, Local& local) {
-  const bool has_own = local.domain && local.domain->metadata.disk == Disk::local &&
-                       local.domain->arrival == Arrival::no;
+  const bool has_own = local.vm && storage_traits(local.vm->metadata.disk).managed &&
+                       local.vm->arrival == Arrival::no;
   local.diskless = has_own && !local.overlay && !local.unarrived ? local.diskless + 1 : 0;
   if (local.diskless != 2) return;
   hooks_.warn(
@@ -470,21 +408,21 @@ void Worker::note_disk(const InstanceName& name, Local& local) {
       "when it ends: save it from inside, as with agentctl exec " + name.value + " -- COMMAND");
 }
 
-// libvirt does not notice that a process is stopped: for it the domain runs. (rule 16)
+// libvirt does not notice that a process is stopped: for it the VM runs. (rule 16)
 void Worker::note_run(const InstanceName& name, Local& local) {
-  if (!local.domain) return;
+  if (!local.vm) return;
   const bool stopped = guard_.stopped_under(name) != 0;
   // A stopped process sends nothing, and is not resumed while a command for it is under way.
   const Leave* leave = stopped ? migrator_.leave(name) : nullptr;
   if (leave != nullptr && leave->state == Leave::State::under_way) migrator_.abandon(name);
-  const RunState run = stopped ? RunState::paused : local.domain->run;
+  const RunState run = stopped ? RunState::paused : local.vm->run;
   const Time now = executor_.now();
   if (local.run == RunState::running && now - local.since > early_end) local.resume = Failure{};
   if (std::exchange(local.run, run) != run) local.since = now;
   // Its hypervisor has paused it, and will at its next write again: it is let go on ever more
   // rarely, until it has run for a while.
-  const Incarnation& copy = local.domain->metadata.incarnation;
-  if (!local.domain->disk_fails || std::exchange(local.stalled, copy) == copy) return;
+  const Incarnation& copy = local.vm->metadata.incarnation;
+  if (!local.vm->disk_fails || std::exchange(local.stalled, copy) == copy) return;
   local.resume = {local.resume.count + 1, now,
                   "a write to its disk failed: is there room left on its host?"};
 }
@@ -497,33 +435,17 @@ void Worker::guard_changed() {
   changed_soon();
 }
 
-// A domain that ends by itself again and again, each time soon after its start, is a start that
-// fails: the plan backs off. The first time is free, so that what happens to a VM once is mended at
-// once.
-void Worker::note_end(Local& local) {
-  if (!local.started) return;
-  const Duration lived = executor_.now() - *local.started;
-  local.started.reset();
-  local.early_ends = lived < early_end ? local.early_ends + 1 : 0;
-  if (local.early_ends == 0) local.start = Failure{};  // It has lived: what was before is over.
-  if (local.early_ends < 2) return;
-  const auto seconds = std::chrono::duration_cast<std::chrono::seconds>(lived).count();
-  local.start = {local.early_ends - 1, executor_.now(),
-                 "its domain ended " + std::to_string(seconds) + " s after its start, " +
-                     std::to_string(local.early_ends) + " times in a row"};
-}
-
 void Worker::keep_watch(const InstanceName& name, Local& local) {
-  const bool runs = local.domain && local.run == RunState::running;
-  const bool other = local.watch && runs && local.watched != local.domain->metadata.incarnation;
+  const bool runs = local.vm && local.run == RunState::running;
+  const bool other = local.watch && runs && local.watched != local.vm->metadata.incarnation;
   if (local.watch && (!runs || other)) {
     local.watch->stop();
     local.watch.reset();
   }
   if (!runs || local.watch) return;
-  local.watched = local.domain->metadata.incarnation;
+  local.watched = local.vm->metadata.incarnation;
   local.watch =
-      std::make_shared<GuestMonitor>(executor_, provider_, name, [this] { changed_soon(); });
+      std::make_shared<GuestMonitor>(executor_, drivers_.guests, name, [this] { changed_soon(); });
   local.watch->start();
 }
 
@@ -536,25 +458,9 @@ void Worker::changed_soon() {
     if (!weak.lock()) return;
     changed_pending_ = false;
     changed_at_ = executor_.now();
-    for (auto& [name, local] : locals_) note_health(local);
+    for (auto& [name, local] : locals_) local.note_health();
     hooks_.changed();
   });
-}
-
-// The rungs of the ladder that were climbed count until every role has been well for a while.
-void Worker::note_health(Local& local) {
-  if (!local.watch) return;
-  if (local.watch->all_settled()) {
-    local.resets = 0;
-    local.restarts.clear();
-    return;
-  }
-  Observed seen;
-  local.watch->describe(seen);
-  for (const auto& [role, observed] : seen.roles) {
-    int& restarts = local.restarts[role];
-    restarts = std::max(restarts, observed.restarts);
-  }
 }
 
 void Worker::ask_images(std::vector<std::string> paths) {
@@ -566,7 +472,7 @@ void Worker::ask_images(std::vector<std::string> paths) {
 
 std::shared_ptr<GuestMonitor> Worker::guest(const InstanceName& name, std::string& why) const {
   const auto found = locals_.find(name);
-  if (found == locals_.end() || !found->second.domain) {
+  if (found == locals_.end() || !found->second.vm) {
     why = "has no machine on this host";
   } else if (found->second.run == RunState::paused) {
     why = "is paused, so nobody answers in it";
@@ -576,6 +482,59 @@ std::shared_ptr<GuestMonitor> Worker::guest(const InstanceName& name, std::strin
     return found->second.watch;
   }
   return nullptr;
+}
+
+Report Worker::report() const {
+  const Time now = executor_.now();
+  const election::CommandContext permit = hooks_.permit();
+  Report report;
+  report.host = config_.self;
+  report.boot = config_.boot;
+  report.state_id = config_.state_id;
+  report.process = config_.process;
+  report.term = permit.heard;
+  report.permit_spell = permit.permit_spell;
+  report.executed = high_water_;
+  for (const auto& [id, action] : unfinished_) report.unfinished.push_back({id, action});
+  // After a boot no VM of ours can be there, seen or not; but disks can.
+  report.surveyed = polled_ || disks_polled_;
+  report.hypervisor_answers = hypervisor_answers_;
+  if (!hypervisor_answers_) report.hypervisor_error = hypervisor_error_;
+  report.guard_error = guard_.error(now);
+  const HostPoll& poll = last_poll_;
+  report.memory_total_kib = poll.memory_total_kib;
+  report.memory_kept_kib = poll.memory_kept_kib;
+  const std::uint64_t used = std::min(poll.memory_used_kib, poll.memory_total_kib);
+  report.memory_free_kib =
+      (poll.memory_total_kib - used) / free_memory_step_kib * free_memory_step_kib;
+  report.memory_returning_kib =
+      poll.memory_returning_kib / free_memory_step_kib * free_memory_step_kib;
+  report.cpus_total = poll.cpus_total;
+  report.cpus_free = poll.cpus_total - poll.cpus_used;
+  report.images = poll.images.digests;
+  report.images_asked = images_looked_for_;
+  report.contents = poll.images.contents;
+  report.copies = copier_.copies();
+  for (const NetworkConfig& network : config_.networks) {
+    if (!poll.bridges_missing.contains(network.bridge)) report.networks.push_back(network.cidr);
+  }
+  if (report.networks.size() < config_.networks.size() && report.networks.empty()) {
+    report.networks.emplace_back("none");  // Without any it would take every address.
+  }
+  report.migrates = migrator_.able() && poll.migrates;
+  report.migration_problem = poll.migration_problem;
+  for (const auto& [name, local] : locals_) {
+    const Leave* leave = migrator_.leave(name);
+    if (local.is_obsolete(leave, now)) continue;
+    Observed& seen = report.instances.emplace_back(local.observe(leave, now));
+    seen.name = name;
+    seen.host = config_.self;
+    if (local.vm && local.run == RunState::paused) seen.paused_under = guard_.stopped_under(name);
+  }
+  report.storage = storage_.identities();
+  report.retained = storage_.retained();
+  report.software = CIERZO_VERSION;
+  return report;
 }
 
 }  // namespace cierzo

@@ -1,8 +1,8 @@
 // A host's duties: obey commands (rule 17), look after what runs here, and report it. Main loop
 // only.
 //
-//   command -> judged -> written down -> job on the provider -> survey -> report
-//   domain event, time -> survey -> report;   guest, checks -> report
+//   command -> judged -> written down -> action on the drivers -> poll -> report
+//   VM event, time -> poll -> report;   guest, checks -> report
 #pragma once
 #include <deque>
 #include <functional>
@@ -17,6 +17,7 @@
 #include "agent/proto/messages.hpp"
 #include "agent/worker/action_runner.hpp"
 #include "agent/worker/image_transfer.hpp"
+#include "agent/worker/instance_state.hpp"
 #include "agent/worker/migrator.hpp"
 #include "agent/worker/storage_monitor.hpp"
 #include "election/leases/command_fencing.hpp"
@@ -24,7 +25,7 @@
 #include "monitor/inventory/report.hpp"
 #include "resources/common/executor.hpp"
 #include "resources/model/network.hpp"
-#include "resources/providers/provider.hpp"
+#include "resources/providers/drivers.hpp"
 
 namespace cierzo {
 
@@ -32,8 +33,8 @@ struct WorkerConfig {
   HostId self;
   std::string boot, state_id, process;
   std::vector<NetworkConfig> networks;
-  // The host was booted since the state was last used: no domain of ours can run here, whatever the
-  // hypervisor says later, since domains are transient. (rule 14: a new boot id proves it)
+  // The host was booted since the state was last used: no VM of ours can run here, whatever the
+  // hypervisor says later, since VMs are transient. (rule 14: a new boot id proves it)
   bool fresh_boot = false;
   Stamp high_water;  // As it was on disk.
   std::vector<Command>
@@ -64,7 +65,7 @@ struct WorkerHooks {
 
 class Worker {
  public:
-  Worker(Executor& executor, Provider& provider, Guard& guard, WorkerConfig config,
+  Worker(Executor& executor, const HostDrivers& drivers, Guard& guard, WorkerConfig config,
          WorkerHooks hooks);
   ~Worker();
   Worker(const Worker&) = delete;
@@ -72,7 +73,7 @@ class Worker {
 
   void start();
   void command(const Command& command);
-  void event(const DomainEvent& event);
+  void event(const VmEvent& event);
   // The guard has stopped or continued some of them, or lives or does not live now.
   void guard_changed();
   // From now on every command is refused: the agent is about to stop.
@@ -98,62 +99,35 @@ class Worker {
     bool durable = false;  // Written down: it may begin. (rule 17)
     bool begun = false;
   };
-  // What is remembered of one instance beside what the hypervisor says.
-  struct Local {
-    std::optional<DomainSeen> domain;
-    RunState run = RunState::running;  // Of it, the guard's pauses included.
-    std::optional<Incarnation> died;   // The last one whose process was seen to end.
-    std::optional<DiskUse> overlay;    // None: it has none here.
-    int diskless = 0;  // Surveys in a row that found it running, and the disk of its own gone.
-    bool unarrived = false;  // HostPoll::unarrived
-    // The last one that ran here by a disk that is on no host: only this one remembers it.
-    Incarnation shared;
-    std::shared_ptr<GuestMonitor> watch;
-    Incarnation watched;
-    Failure start, configure, resume;
-    Incarnation stalled;  // The last one whose disk's failure was counted: each is let run once.
-    std::map<RoleName, Failure> scripts, stops, drains;
-    std::map<std::pair<RoleName, Member>, Failure> tells;  // join and leave
-    std::map<RoleName, Time> restarted;
-    std::map<RoleName, int> restarts;  // The ladder's rungs, kept when the domain ends.
-    int resets = 0;
-    int early_ends = 0;  // In a row: a domain that ended soon after its start.
-    std::optional<Time> started;
-    Time since{};
+  struct Local : LocalInstance {
     std::deque<Queued> queue;  // One job at a time: the first.
   };
-  struct Ended {  // A command whose effect the next survey will show.
+  struct Ended {  // A command whose effect the next poll will show.
     Stamp id;
-    unsigned after_survey = 0;  // 0: it is of an earlier process.
+    unsigned after_poll = 0;  // 0: it is of an earlier process.
   };
 
   void process_died(const InstanceName& name, const Incarnation& incarnation);
   void poll_soon();
-  void survey();
-  void take_poll(std::optional<HostPoll> survey, unsigned number);
-  void note_answer(const Outcome& outcome, unsigned survey);
-  void take_domains(const HostPoll& survey);
+  void poll();
+  void take_poll(std::optional<HostPoll> poll, unsigned number);
+  void note_answer(const Outcome& outcome, unsigned poll);
+  void take_vms(const HostPoll& poll);
   void note_run(const InstanceName& name, Local& local);
   void note_disk(const InstanceName& name, Local& local);
-  void note_end(Local& local);
-  void note_health(Local& local);
   void keep_watch(const InstanceName& name, Local& local);
   void run_next(const InstanceName& name);
   void action_ended(const InstanceName& name, const Command& command, const ActionResult& result);
-  static Failure& counted(Local& local, const RunScript& run);
-  void note_outcome(Local& local, const Action& action, const Outcome& outcome);
   void end_command(Stamp id);
-  void end_commands_shown_by(unsigned survey);
+  void end_commands_shown_by(unsigned poll);
   void changed_soon();
   [[nodiscard]] CopierHooks copier_hooks();
   [[nodiscard]] MigratorHooks migrator_hooks();
   [[nodiscard]] election::CommandContext context() const;
   [[nodiscard]] election::CommandHeader header(const Command& command) const;
-  [[nodiscard]] bool is_over(const InstanceName& name, const Local& local, Time now) const;
-  [[nodiscard]] Observed observe(const InstanceName& name, const Local& local, Time now) const;
 
   Executor& executor_;
-  Provider& provider_;
+  const HostDrivers drivers_;
   Guard& guard_;
   WorkerConfig config_;
   WorkerHooks hooks_;
@@ -164,17 +138,17 @@ class Worker {
   std::map<InstanceName, Local> locals_;
   std::map<Stamp, Action> unfinished_;
   std::vector<Ended> ended_;
-  HostPoll last_survey_;
-  // Sorted. What the leader wants to know, and what the last survey has looked for: until it has,
+  HostPoll last_poll_;
+  // Sorted. What the leader wants to know, and what the last poll has looked for: until it has,
   // an image is unknown, not absent.
   std::vector<std::string> images_asked_, images_looked_for_;
   bool retired_ = false;
-  bool surveyed_ = false, hypervisor_answers_ = false;
-  bool disks_surveyed_ = false;  // Of a host that was booted: all there can be. (WorkerConfig)
+  bool polled_ = false, hypervisor_answers_ = false;
+  bool disks_polled_ = false;  // Of a host that was booted: all there can be. (WorkerConfig)
   std::string hypervisor_error_ = "it was not asked yet";
   std::optional<std::string> told_;  // The error that a person was told last; empty: none any more.
-  bool survey_wanted_ = false, survey_running_ = false, changed_pending_ = false;
-  unsigned surveys_ = 0, survey_turns_ = 0;
+  bool poll_wanted_ = false, poll_running_ = false, changed_pending_ = false;
+  unsigned polls_ = 0, poll_turns_ = 0;
   Time changed_at_{};  // When `changed` was called last.
   std::shared_ptr<bool> alive_ = std::make_shared<bool>(true);
 };

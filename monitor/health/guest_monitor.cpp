@@ -43,10 +43,10 @@ bool same_facts(const GuestKnowledge& one, const GuestKnowledge& other) {
 
 }  // namespace
 
-GuestMonitor::GuestMonitor(Executor& executor, Provider& provider, InstanceName name,
+GuestMonitor::GuestMonitor(Executor& executor, GuestChannel& channel, InstanceName name,
                            std::function<void()> changed)
     : executor_(executor),
-      provider_(provider),
+      channel_(channel),
       name_(std::move(name)),
       changed_(std::move(changed)),
       answers_since_(executor.now()) {}
@@ -91,7 +91,7 @@ void GuestMonitor::ping() {
   const Time asked = executor_.now();
   offload<Outcome>(
       executor_, slow_ ? silent_strand(name_) : guest_strand(name_), call_deadline,
-      [&provider = provider_, name = name_] { return provider.guest_answers(name); },
+      [&channel = channel_, name = name_] { return channel.ping(name); },
       [weak = weak_from_this(), asked](std::optional<Outcome> outcome) {
         const auto self = weak.lock();
         if (!self || self->stopped_) return;
@@ -260,9 +260,9 @@ void GuestMonitor::start_command(GuestCommand command, std::function<void(GuestP
   asking.pause = usual == usual_.end() ? poll_first : usual->second;
   offload<Started>(
       executor_, guest_strand(name_), call_deadline,
-      [&provider = provider_, name = name_, command = std::move(command)] {
+      [&channel = channel_, name = name_, command = std::move(command)] {
         Started started;
-        started.outcome = provider.guest_start(name, command, started.handle);
+        started.outcome = channel.start_command(name, command, started.handle);
         return started;
       },
       [self = shared_from_this(), asking = std::move(asking),
@@ -286,8 +286,8 @@ void GuestMonitor::poll(Asking asking, std::function<void(GuestProgress)> done) 
     const GuestHandle handle = asking.handle;
     offload<GuestProgress>(
         self->executor_, guest_strand(self->name_), call_deadline,
-        [&provider = self->provider_, name = self->name_, handle] {
-          return provider.guest_progress(name, handle);
+        [&channel = self->channel_, name = self->name_, handle] {
+          return channel.command_progress(name, handle);
         },
         [self, asking, done](std::optional<GuestProgress> progress) mutable {
           if (!progress) return done(no_answer("the guest stopped answering"));

@@ -8,15 +8,17 @@
 
 #include "monitor/health/checks.hpp"
 #include "resources/common/executor.hpp"
+#include "resources/guest/channel.hpp"
 #include "resources/guest/scripts.hpp"
-#include "resources/providers/provider.hpp"
+#include "resources/model/action.hpp"
+#include "resources/model/cluster_state.hpp"
 
 namespace cierzo {
 
 class GuestMonitor : public std::enable_shared_from_this<GuestMonitor> {
  public:
   // `changed` is called when anything that a report would say has changed.
-  GuestMonitor(Executor& executor, Provider& provider, InstanceName name,
+  GuestMonitor(Executor& executor, GuestChannel& channel, InstanceName name,
                std::function<void()> changed);
 
   void start();
@@ -81,7 +83,7 @@ class GuestMonitor : public std::enable_shared_from_this<GuestMonitor> {
   [[nodiscard]] std::set<RoleName> configured_roles() const;
 
   Executor& executor_;
-  Provider& provider_;
+  GuestChannel& channel_;
   InstanceName name_;
   std::function<void()> changed_;
   Checks checks_;

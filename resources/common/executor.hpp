@@ -15,7 +15,7 @@ namespace cierzo {
 // the survey, by which the whole host is judged, guests that do not answer, guests that do, fence
 // programs, hooks ("hook ..."), files of images ("images ..."), external disks ("storage ..."), and
 // (every other name) the hypervisor.
-inline constexpr const char* survey_strand = "survey";
+inline constexpr const char* poll_strand = "survey";
 [[nodiscard]] inline std::string guest_strand(const InstanceName& name) {
   return "guest " + name.value;
 }

@@ -208,8 +208,8 @@ const char* name_of(OnIsolation on_isolation) {
 }
 const char* name_of(Disk disk) { return disk == Disk::local ? "local" : "shared"; }
 
-// Fills an element with what DomainMetadata says; its name and namespace are the caller's.
-void fill_metadata(xml_node node, const DomainMetadata& metadata, const std::string& prefix) {
+// Fills an element with what VmMetadata says; its name and namespace are the caller's.
+void fill_metadata(xml_node node, const VmMetadata& metadata, const std::string& prefix) {
   set_attribute(node, "name", metadata.instance.value);
   set_attribute(node, "resource", metadata.resource.value);
   set_attribute(node, "term", std::to_string(metadata.incarnation.term.counter));
@@ -280,18 +280,18 @@ std::string domain_xml(const DomainInput& input) {
   return printed(domain);
 }
 
-std::string metadata_xml(const DomainMetadata& metadata) {
+std::string metadata_xml(const VmMetadata& metadata) {
   pugi::xml_document document;
   fill_metadata(document.append_child("instance"), metadata, "");
   return printed(document.document_element());
 }
 
-std::optional<DomainMetadata> read_metadata(const std::string& xml) {
+std::optional<VmMetadata> read_metadata(const std::string& xml) {
   pugi::xml_document document;
   if (!document.load_buffer(xml.data(), xml.size())) return std::nullopt;
   const xml_node node = document.document_element();
   if (local_name(node) != "instance") return std::nullopt;
-  DomainMetadata metadata;
+  VmMetadata metadata;
   metadata.instance.value = node.attribute("name").value();
   metadata.resource.value = node.attribute("resource").value();
   metadata.incarnation.term.counter = node.attribute("term").as_ullong();

@@ -5,12 +5,10 @@
 #include <string>
 
 #include "resources/model/action.hpp"
+#include "resources/model/image.hpp"
+#include "resources/model/vm_metadata.hpp"
 
 namespace cierzo {
-
-struct DirectKernel {  // Of an image's sidecar `NAME.yaml`.
-  std::string kernel, initrd, cmdline;
-};
 
 struct DomainInput {
   Instance instance;
@@ -28,18 +26,7 @@ struct DomainInput {
   std::optional<DirectKernel> kernel;
 };
 
-// Our element in the domain's metadata; only domains that carry it are ever touched.
-struct DomainMetadata {
-  InstanceName instance;
-  ResourceName resource;
-  std::vector<RoleName> roles;
-  Incarnation incarnation;
-  std::string spec_digest;
-  OnIsolation on_isolation = OnIsolation::pause;
-  Disk disk = Disk::local;
-  bool fresh_disk = false;
-  bool external_disks = false;  // fails_over_with_external_disks()
-};
+// Our element in the domain's metadata. Only domains that carry it are ever touched.
 inline constexpr const char* metadata_uri = "https://cierzo.org/xmlns/instance/1";
 inline constexpr const char* metadata_prefix = "cierzo";
 
@@ -49,8 +36,8 @@ inline constexpr const char* metadata_prefix = "cierzo";
 
 // The metadata element as text (no namespace prefix of its own, as virDomainSetMetadata wants it)
 // and back; reading accepts it with or without a prefix.
-[[nodiscard]] std::string metadata_xml(const DomainMetadata& metadata);
-[[nodiscard]] std::optional<DomainMetadata> read_metadata(const std::string& xml);
+[[nodiscard]] std::string metadata_xml(const VmMetadata& metadata);
+[[nodiscard]] std::optional<VmMetadata> read_metadata(const std::string& xml);
 
 // The terminal device of the serial console, from the text of a running domain: "/dev/pts/3".
 // Empty: it has none.

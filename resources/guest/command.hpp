@@ -40,4 +40,9 @@ struct GuestProgress {
   std::string output{}, errors{};  // Of a command that wants them apart: any bytes.
 };
 
+// True when the guest killed the command, after its time limit or for lack of memory.
+[[nodiscard]] inline bool was_killed(const GuestProgress& progress) {
+  return progress.exit_code == 124 || progress.exit_code == 137;
+}
+
 }  // namespace cierzo

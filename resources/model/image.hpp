@@ -1,10 +1,22 @@
 // What an image consists of, as hosts tell one another: its content, not where it lies. Pure.
 #pragma once
 #include <cstdint>
+#include <optional>
 #include <string>
 #include <vector>
 
 namespace cierzo {
+
+// The kernel that boots an image directly, from the image's sidecar file `NAME.yaml`.
+struct DirectKernel {
+  std::string kernel, initrd, cmdline;
+};
+
+// An image as one host has it.
+struct Image {
+  std::string path, format;  // The format is "qcow2", or "raw" for anything else.
+  std::optional<DirectKernel> kernel;
+};
 
 enum class ImagePart { disk, kernel, initrd };
 

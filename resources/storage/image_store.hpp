@@ -1,6 +1,5 @@
-// The images of one host as files: what other hosts may have of them, and what is written for this
-// one. The seam beside provider.hpp; implemented for real by providers/image_files, and by
-// providers/simulated.
+// The interface to the images of one host: it lists them, reads them for other hosts and writes
+// those that arrive. FileImageStore and FakeImageStore implement it.
 //
 // Only images of the images' folder travel, by their name there. What an image consists of is one
 // run of bytes: its files, one after the other.
@@ -9,6 +8,7 @@
 // thrown.
 #pragma once
 #include <cstdint>
+#include <map>
 #include <string>
 
 #include "resources/common/outcome.hpp"
@@ -16,12 +16,24 @@
 
 namespace cierzo {
 
+struct ImageInventory {
+  // Maps the name and the path of each image to a text that changes when the image does.
+  std::map<std::string, std::string> digests;
+  std::map<std::string, ImageContent> contents;  // By name, for the images that have been read.
+  bool unread = false;                           // ImageStore::learn() has work to do.
+};
+
 class ImageStore {
  public:
   ImageStore() = default;
   ImageStore(const ImageStore&) = delete;
   ImageStore& operator=(const ImageStore&) = delete;
   virtual ~ImageStore() = default;
+
+  // Lists the images of the image directory.
+  [[nodiscard]] virtual ImageInventory list() const = 0;
+  // True when there is an image at this absolute path, which may be outside that directory.
+  [[nodiscard]] virtual bool has_path(const std::string& path) const = 0;
 
   // Reads on in those whose content is not known yet, for a few MiB. False: there are none.
   [[nodiscard]] virtual bool learn() = 0;

@@ -1,6 +1,6 @@
 #include "resources/storage/same_storage.hpp"
 
-#include "resources/storage/host_storage.hpp"
+#include "resources/storage/driver.hpp"
 
 namespace cierzo {
 namespace {

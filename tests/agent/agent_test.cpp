@@ -28,7 +28,7 @@ class MemoryStore : public Store {
 class WatchedProvider : public FakeProvider {
  public:
   using FakeProvider::FakeProvider;
-  void listen(std::function<void(DomainEvent)> listener) override {
+  void listen(std::function<void(VmEvent)> listener) override {
     listened = listener != nullptr;
     FakeProvider::listen(std::move(listener));
   }
@@ -60,7 +60,8 @@ TEST(AgentTest, EndsItsListeningWhenItEnds) {
   config.converge = 1s;
   LoneProcess process;
   auto agent = std::make_unique<Agent>(
-      config, "boot", AgentDependencies{executor, store, provider, guard, process, process});
+      config, "boot",
+      AgentDependencies{executor, store, provider.drivers(), guard, process, process});
   agent->start();
   executor.run_for(1s);
   EXPECT_TRUE(provider.listened);

@@ -264,7 +264,7 @@ guard::Slot* GuardClient::free_slot() const {
   return nullptr;
 }
 
-void GuardClient::put(const ManagedDomain& domain, guard::Slot& slot) {
+void GuardClient::put(const ManagedVm& domain, guard::Slot& slot) {
   const auto index = static_cast<std::size_t>(&slot - page()->slots.data());
   // Of whoever had it before: otherwise that name would stand for this process, too.
   std::erase_if(slots_, [index](const auto& entry) { return entry.second == index; });
@@ -281,7 +281,7 @@ void GuardClient::put(const ManagedDomain& domain, guard::Slot& slot) {
   slot.state = SlotState::offered;
 }
 
-Outcome GuardClient::manage(const ManagedDomain& domain) {
+Outcome GuardClient::manage(const ManagedVm& domain) {
   std::unique_lock lock(mutex_);
   if (page() == nullptr) return {FailureKind::unreachable, why_not_open_};
   guard::Slot* slot = find(domain.name);

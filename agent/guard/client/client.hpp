@@ -39,7 +39,7 @@ class GuardClient : public Guard {
   [[nodiscard]] std::uint64_t era() const override;
   [[nodiscard]] std::uint64_t changes() const override;
   [[nodiscard]] guard::Generation stopped_under(const InstanceName& name) const override;
-  [[nodiscard]] Outcome manage(const ManagedDomain& domain) override;
+  [[nodiscard]] Outcome manage(const ManagedVm& domain) override;
   [[nodiscard]] Outcome go_on(const InstanceName& name, guard::Generation generation) override;
 
  private:
@@ -48,7 +48,7 @@ class GuardClient : public Guard {
   [[nodiscard]] guard::SharedMemory* page() const { return mapped_ ? mapped_->get() : nullptr; }
   // What is known of the page where it cannot be worked with: another version's, or the last one.
   [[nodiscard]] const guard::SharedMemory* seen() const { return seen_ ? seen_->seen() : nullptr; }
-  void put(const ManagedDomain& domain, guard::Slot& slot);
+  void put(const ManagedVm& domain, guard::Slot& slot);
   [[nodiscard]] guard::Slot* find(const InstanceName& name) const;
   [[nodiscard]] guard::Slot* free_slot() const;
   void replace_guard(Time now);

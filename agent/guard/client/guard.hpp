@@ -5,12 +5,12 @@
 #include <string>
 
 #include "agent/guard/policy.hpp"
-#include "resources/providers/provider.hpp"
+#include "resources/providers/compute.hpp"
 
 namespace cierzo {
 
 // A process to be looked after.
-struct ManagedDomain {
+struct ManagedVm {
   InstanceName name;
   HypervisorProcess process;
   bool ignore = false;  // `on_isolation: ignore`
@@ -61,7 +61,7 @@ class Guard {
 
   // Returns once the guard holds the process (or has held it before), by a pidfd of its own. A
   // process that has ended meanwhile is `not_found`. Waits for the guard, at most about a second.
-  [[nodiscard]] virtual Outcome manage(const ManagedDomain& domain) = 0;
+  [[nodiscard]] virtual Outcome manage(const ManagedVm& domain) = 0;
   // Asks the guard to continue what it stopped under `generation`; returns once it has, or has
   // refused. Success where it runs already. What the guard does not hold must not run (rule 17): it
   // is refused as `not_found`, and manage() comes first.
@@ -86,7 +86,7 @@ class NoGuard : public Guard {
   [[nodiscard]] std::uint64_t era() const override { return 0; }
   [[nodiscard]] std::uint64_t changes() const override { return 0; }
   [[nodiscard]] guard::Generation stopped_under(const InstanceName&) const override { return 0; }
-  [[nodiscard]] Outcome manage(const ManagedDomain&) override { return {}; }
+  [[nodiscard]] Outcome manage(const ManagedVm&) override { return {}; }
   [[nodiscard]] Outcome go_on(const InstanceName&, guard::Generation) override { return {}; }
 
  private:

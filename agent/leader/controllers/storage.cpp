@@ -4,7 +4,7 @@
 #include <set>
 
 #include "resources/storage/conflicts.hpp"
-#include "resources/storage/host_storage.hpp"
+#include "resources/storage/driver.hpp"
 
 namespace cierzo {
 namespace {

@@ -1,70 +1,36 @@
-// Commands in guests that have an sshd and no guest agent: `channel: ssh`.
-//
-// How to get into a guest is known to the host that runs it, in files that root alone may read, so
-// an agent that is restarted goes on, and no leader needs to know it:
-//
-//   NAME            address, user and disk; then the private key, where the manifest gives one
-//   NAME.hostkeys   the host key that each of its last disks has shown at its first boot
-//   host.key        this host's own private key, made when it is first needed
-//
-// A guest is believed when it has the host key of its disk, and says that it is the machine that
-// its domain is (the UUID that the hypervisor gives it, made with secret()): addresses are taken
-// over by replacements, or by whoever answers first, and images may be copied with their host keys.
-// Any thread; all waiting is bounded.
+// The guest channel for `channel: ssh`. It needs nothing of a compute driver but the UUIDs of VMs.
 #pragma once
-#include <map>
-#include <memory>
-#include <mutex>
+#include <functional>
+#include <optional>
 #include <string>
+#include <utility>
 
-#include "resources/guest/ssh/session.hpp"
-#include "resources/providers/provider.hpp"
+#include "resources/guest/channel.hpp"
+#include "resources/guest/ssh/guests.hpp"
 
 namespace cierzo {
 
-class SshChannel {
+class SshChannel : public GuestChannel {
  public:
-  explicit SshChannel(std::string folder);
-  SshChannel(const SshChannel&) = delete;
-  SshChannel& operator=(const SshChannel&) = delete;
-  ~SshChannel();
+  // Returns the UUID of the instance's VM, or none when there is no live VM. May throw Refused.
+  using FindUuid = std::function<std::optional<std::string>(const InstanceName&)>;
 
-  // The public key that the guest has to let in. Throws Refused.
-  [[nodiscard]] std::string public_key(const Ssh& ssh);
-  // For the UUID of their domains, which a guest proves with who it is. The same for ever, and
-  // nobody else's. Throws Refused.
-  [[nodiscard]] std::string secret();
-  // To be called before its domain is started, on the disk of that id: notes how to get into it, or
-  // that it is not by ssh. Throws Refused.
-  void prepare(const Instance& instance, const std::string& disk_id);
-  // Its disk is removed.
-  void forget(const InstanceName& name);
+  // Calls for guests that do not use SSH go to `others`. Both references must outlive this object.
+  SshChannel(SshGuests& guests, FindUuid find_uuid, GuestChannel& others)
+      : guests_(guests), find_uuid_(std::move(find_uuid)), others_(others) {}
 
-  [[nodiscard]] bool has(const InstanceName& name);
-
-  // As Provider has them, but for a guest that is in here, and throwing Refused. `machine`: the
-  // UUID of its domain.
-  void answer(const InstanceName& name, const std::string& machine);
-  [[nodiscard]] GuestHandle start(const InstanceName& name, const std::string& machine,
-                                  const GuestCommand& command);
-  [[nodiscard]] GuestProgress progress(const InstanceName& name, const GuestHandle& handle);
-  void set_clock(const InstanceName& name, const std::string& machine);
-  // Does not say whether it heard.
-  void ask_to_power_off(const InstanceName& name, const std::string& machine);
+  Outcome ping(const InstanceName& name) override;
+  Outcome start_command(const InstanceName& name, const GuestCommand& command,
+                        GuestHandle& handle) override;
+  GuestProgress command_progress(const InstanceName& name, const GuestHandle& handle) override;
+  Outcome set_clock(const InstanceName& name) override;
 
  private:
-  struct Guest;
-  [[nodiscard]] std::shared_ptr<Guest> find(const InstanceName& name);
-  [[nodiscard]] SshKey own_key();
-  void connect(const InstanceName& name, Guest& guest, const std::string& machine, Until until);
-  void prove(const InstanceName& name, Guest& guest, Until until);
-  template <class Call>
-  void with(const InstanceName& name, const std::string& machine, Until until, Call work);
+  std::string require_uuid(const InstanceName& name) const;
 
-  const std::string folder_;
-  std::mutex mutex_;
-  // As far as they were asked for; null: it is got into otherwise.
-  std::map<InstanceName, std::shared_ptr<Guest>> guests_;
+  SshGuests& guests_;
+  const FindUuid find_uuid_;
+  GuestChannel& others_;
 };
 
 }  // namespace cierzo

@@ -1,4 +1,4 @@
-// Not for use outside of simulated*.cpp.
+// The scope of one call to a fake host. Only this directory uses it.
 #pragma once
 #include <mutex>
 #include <string>

@@ -23,6 +23,11 @@ class FakeImageStore : public ImageStore {
   void set_corrupt(bool is);  // What is read of them is not what they should have.
   void set_full(bool is);     // There is no room for another one.
 
+  [[nodiscard]] ImageInventory list() const override { return {all(), contents(), false}; }
+  // All hosts have mounted /shared/, and every file below it exists.
+  [[nodiscard]] bool has_path(const std::string& path) const override {
+    return path.starts_with("/shared/") || (path.starts_with('/') && has(path));
+  }
   [[nodiscard]] bool learn() override { return false; }
   [[nodiscard]] Outcome read(const std::string& image, const std::string& digest,
                              std::uint64_t offset, std::size_t count, std::string& bytes) override;

@@ -1,67 +1,72 @@
-// Domains that move from one simulated host to another while they run.
+#include "resources/providers/fake/migration.hpp"
+
 #include <algorithm>
 #include <utility>
 
 #include "resources/providers/fake/call.hpp"
-#include "resources/providers/fake/provider.hpp"
 
 namespace cierzo {
 
-using What = DomainEvent::What;
+using What = VmEvent::What;
 
-Outcome FakeProvider::expect(const StartVm& like, std::uint64_t disk_bytes, std::string& there) {
+Outcome FakeMigration::expect(const StartVm& like, std::uint64_t disk_bytes, std::string& there) {
   const Instance& instance = like.instance;
-  const Call call(*this, "expect", instance.name.value);
+  const Call call(host_, "expect", instance.name.value);
   if (call.failed()) return call.failure();
-  const bool marked = expected_.contains(instance.name);
-  if (find(instance.name) != nullptr || names_taken_.contains(instance.name)) {
+  const bool marked = host_.disks_.expected.contains(instance.name);
+  if (host_.find(instance.name) != nullptr || host_.names_taken_.contains(instance.name)) {
     return {FailureKind::already_exists, "there is a domain " + instance.name.value + " already"};
   }
-  if (!marked && overlays_.contains(instance.name)) {
+  if (!marked && host_.disks_.overlays.contains(instance.name)) {
     return {FailureKind::already_exists, "there is a disk of " + instance.name.value + " already"};
   }
-  if (!has(instance.image)) {
+  if (!host_.has(instance.image)) {
     return {FailureKind::not_found, "there is no image " + instance.image};
   }
   if (disk_bytes > 0) {
-    if (disk_full_) return {FailureKind::other, "no space is left for the disk"};
-    overlays_[instance.name] = {instance.image, ++disks_made_, false, {}, instance.stateful};
+    if (host_.disks_.full) return {FailureKind::other, "no space is left for the disk"};
+    host_.disks_.overlays[instance.name] = {
+        instance.image, ++host_.disks_.made, false, {}, instance.stateful};
   }
-  expected_.insert(instance.name);
+  host_.disks_.expected.insert(instance.name);
   there = "simulated";
-  ++changes_;
+  ++host_.changes_;
   return {};
 }
 
-Outcome FakeProvider::disk_size(const InstanceName& name, std::uint64_t& bytes) {
-  const Call call(*this, "disk_size", name.value);
+Outcome FakeMigration::disk_size(const InstanceName& name, std::uint64_t& bytes) {
+  const Call call(host_, "disk_size", name.value);
   if (call.failed()) return call.failure();
-  bytes = overlays_.contains(name) ? config_.image_bytes : 0;
+  bytes = host_.disks_.overlays.contains(name) ? host_.config_.image_bytes : 0;
   return {};
 }
 
-Outcome FakeProvider::migrate(const InstanceName& name, const Incarnation& copy,
-                              const MigrationWay& way, const std::string& /*there*/) {
-  const Call call(*this, "migrate", name.value);
+Outcome FakeMigration::migrate(const InstanceName& name, const Incarnation& copy,
+                               const MigrationSockets& way, const std::string& /*there*/) {
+  const Call call(host_, "migrate", name.value);
   if (call.failed()) return call.failure();
   Outcome outcome;
-  const Domain* const domain = find(name, copy, outcome);
-  if (domain == nullptr) return outcome;
+  const Vm* const vm = host_.find(name, copy, outcome);
+  if (vm == nullptr) return outcome;
   if (const auto last = migrations_.find(name); last != migrations_.end() && *last->second.flows) {
     return {FailureKind::already_exists, name.value + " is being migrated already"};
   }
-  FakeProvider* const there = config_.reach ? config_.reach(way.hypervisor) : nullptr;
+  FakeProvider* const there = host_.config_.reach ? host_.config_.reach(way.hypervisor) : nullptr;
   if (there == nullptr) return {FailureKind::unreachable, "the other hypervisor does not answer"};
-  Migration migration{
-      copy, way.hypervisor, now_(), now_() + config_.migration, std::make_shared<bool>(true), {}};
-  migration.progress.bytes = domain->memory_kib * 1024;
-  outcome = there->begin_arrival(name, *domain, migration.flows);
+  Transfer migration{copy,
+                     way.hypervisor,
+                     host_.now_(),
+                     host_.now_() + host_.config_.migration,
+                     std::make_shared<bool>(true),
+                     {}};
+  migration.progress.bytes = vm->memory_kib * 1024;
+  outcome = there->migration_->begin_arrival(name, *vm, migration.flows);
   if (outcome.ok()) migrations_[name] = std::move(migration);
   return outcome;
 }
 
-MigrationProgress FakeProvider::migration(const InstanceName& name) {
-  const Call call(*this, "migration", name.value);
+MigrationProgress FakeMigration::progress(const InstanceName& name) {
+  const Call call(host_, "migration", name.value);
   const auto found = migrations_.find(name);
   if (found == migrations_.end()) {
     return {{FailureKind::not_found, "no migration of it was begun"}, false, 0, 0};
@@ -69,55 +74,55 @@ MigrationProgress FakeProvider::migration(const InstanceName& name) {
   return found->second.progress;
 }
 
-void FakeProvider::abort_migration(const InstanceName& name) {
-  const Call call(*this, "abort_migration", name.value);
+void FakeMigration::abort(const InstanceName& name) {
+  const Call call(host_, "abort_migration", name.value);
   const auto found = migrations_.find(name);
   if (call.failed() || found == migrations_.end() || !*found->second.flows) return;
   fail(found->second, {FailureKind::other, "the migration was aborted"});
 }
 
-void FakeProvider::fail(Migration& migration, Outcome outcome) {
+void FakeMigration::fail(Transfer& migration, Outcome outcome) {
   *migration.flows = false;
   migration.progress.outcome = std::move(outcome);
-  ++changes_;
+  ++host_.changes_;
 }
 
-void FakeProvider::settle_migrations() {
-  std::erase_if(domains_, [&](const auto& entry) {  // The other end of what is broken.
+void FakeMigration::settle() {
+  std::erase_if(host_.vms_, [&](const auto& entry) {  // The other end of what is broken.
     const bool stale = entry.second.arrival == Arrival::coming && !*entry.second.flows;
-    if (stale) remember(What::stopped, entry.first);
+    if (stale) host_.remember(What::stopped, entry.first);
     return stale;
   });
-  const Time now = now_();
+  const Time now = host_.now_();
   for (auto& [name, migration] : migrations_) {
     if (!*migration.flows) continue;
-    Domain* const domain = find(name);
-    if (domain == nullptr || domain->metadata.incarnation != migration.copy) {
+    Vm* const vm = host_.find(name);
+    if (vm == nullptr || vm->metadata.incarnation != migration.copy) {
       fail(migration, {FailureKind::not_found, "its domain has ended"});
       continue;
     }
-    FakeProvider* const there = config_.reach(migration.way);
+    FakeProvider* const there = host_.config_.reach(migration.way);
     if (there == nullptr) {
       fail(migration, {FailureKind::unreachable, "the way to the other host broke"});
       continue;
     }
-    if (domain->stopped) continue;  // It sends nothing.
+    if (vm->stopped) continue;  // It sends nothing.
     const auto part = static_cast<double>((now - migration.begun).count()) /
                       static_cast<double>((migration.ends - migration.begun).count());
     migration.progress.done = static_cast<std::uint64_t>(
         std::min(part, 1.0) * static_cast<double>(migration.progress.bytes));
-    if (now >= migration.ends) hand_over(name, migration, *there);
+    if (now >= migration.ends) hand_over(name, migration, *there->migration_);
   }
 }
 
-void FakeProvider::hand_over(const InstanceName& name, Migration& migration, FakeProvider& there) {
-  const auto disk = overlays_.find(name);
-  const Outcome arrived =
-      there.end_arrival(name, domains_.at(name), now_(),
-                        disk == overlays_.end() ? std::vector<std::uint64_t>{} : disk->second.data);
+void FakeMigration::hand_over(const InstanceName& name, Transfer& migration, FakeMigration& there) {
+  const auto disk = host_.disks_.overlays.find(name);
+  const Outcome arrived = there.end_arrival(
+      name, host_.vms_.at(name), host_.now_(),
+      disk == host_.disks_.overlays.end() ? std::vector<std::uint64_t>{} : disk->second.data);
   if (arrived.kind == FailureKind::timeout) return;  // It is waited for.
   if (!arrived.ok()) return fail(migration, arrived);
-  if (auto& ordered = failures_["hand_over"]; !ordered.empty()) {
+  if (auto& ordered = host_.failures_["hand_over"]; !ordered.empty()) {
     there.note_outrun(name);
     fail(migration, ordered.front());
     ordered.erase(ordered.begin());
@@ -125,54 +130,59 @@ void FakeProvider::hand_over(const InstanceName& name, Migration& migration, Fak
   }
   *migration.flows = false;
   migration.progress.finished = true;
-  domains_.erase(name);
-  remember(What::stopped, name);
+  host_.vms_.erase(name);
+  host_.remember(What::stopped, name);
+}
+
+void FakeMigration::lose_power() {
+  for (const auto& [name, migration] : migrations_) *migration.flows = false;
+  migrations_.clear();
 }
 
 // ---- At the other host, while this one holds its own mutex.
 
-Outcome FakeProvider::begin_arrival(const InstanceName& name, const Domain& domain,
-                                    const std::shared_ptr<bool>& flows) {
-  const Call call(*this, "begin_arrival", name.value);
+Outcome FakeMigration::begin_arrival(const InstanceName& name, const Vm& vm,
+                                     const std::shared_ptr<bool>& flows) {
+  const Call call(host_, "begin_arrival", name.value);
   if (call.failed()) return call.failure();
-  if (find(name) != nullptr || !expected_.contains(name)) {
+  if (host_.find(name) != nullptr || !host_.disks_.expected.contains(name)) {
     return {FailureKind::already_exists, name.value + " is not expected there"};
   }
-  Domain coming;
-  coming.metadata = domain.metadata;
-  coming.memory_kib = domain.memory_kib;
-  coming.vcpus = domain.vcpus;
-  coming.process.pid = next_process_++;
+  Vm coming;
+  coming.metadata = vm.metadata;
+  coming.memory_kib = vm.memory_kib;
+  coming.vcpus = vm.vcpus;
+  coming.process.pid = host_.next_process_++;
   coming.arrival = Arrival::coming;
   coming.flows = flows;
-  domains_[name] = std::move(coming);
-  remember(What::started, name);
+  host_.vms_[name] = std::move(coming);
+  host_.remember(What::started, name);
   return {};
 }
 
-Outcome FakeProvider::end_arrival(const InstanceName& name, const Domain& domain, Time now_there,
-                                  std::vector<std::uint64_t> data) {
-  const Call call(*this, "", {});
-  Domain* const here = find(name);
+Outcome FakeMigration::end_arrival(const InstanceName& name, const Vm& vm, Time now_there,
+                                   std::vector<std::uint64_t> data) {
+  const Call call(host_, "", {});
+  Vm* const here = host_.find(name);
   if (here == nullptr || here->arrival != Arrival::coming) {
     return {FailureKind::not_found, "the other host has ended it"};
   }
-  if (!hypervisor_answers_ || here->stopped) return {FailureKind::timeout, {}};
-  const Duration shift = now_() - now_there;  // Each host has a clock of its own.
-  here->connected = domain.connected;
-  if (domain.answers_from) here->answers_from = *domain.answers_from + shift;
-  here->guest = domain.guest;
+  if (!host_.hypervisor_answers_ || here->stopped) return {FailureKind::timeout, {}};
+  const Duration shift = host_.now_() - now_there;  // Each host has a clock of its own.
+  here->connected = vm.connected;
+  if (vm.answers_from) here->answers_from = *vm.answers_from + shift;
+  here->guest = vm.guest;
   here->guest.booted += shift;
   for (auto& [pid, command] : here->guest.commands) command.ends += shift;
   here->arrival = Arrival::whole;
-  if (overlays_.contains(name)) overlays_.at(name).data = std::move(data);
-  remember(What::paused, name);
+  if (host_.disks_.overlays.contains(name)) host_.disks_.overlays.at(name).data = std::move(data);
+  host_.remember(What::paused, name);
   return {};
 }
 
-void FakeProvider::note_outrun(const InstanceName& name) {
-  const Call call(*this, "", {});
-  if (Domain* const here = find(name)) here->outrun = true;
+void FakeMigration::note_outrun(const InstanceName& name) {
+  const Call call(host_, "", {});
+  if (Vm* const here = host_.find(name)) here->outrun = true;
 }
 
 }  // namespace cierzo

@@ -6,49 +6,57 @@
 
 #include "resources/guest/qemu_agent_protocol.hpp"
 #include "resources/providers/fake/call.hpp"
+#include "resources/providers/fake/migration.hpp"
 
 namespace cierzo {
 
-using What = DomainEvent::What;
+using What = VmEvent::What;
 
 FakeProvider::FakeProvider(FakeConfig config, std::function<Time()> now)
     : config_(std::move(config)),
       now_(std::move(now)),
-      images_(config_.images, config_.image_bytes) {}
+      images_(config_.images, config_.image_bytes),
+      migration_(std::make_unique<FakeMigration>(*this)) {}
+
+FakeProvider::~FakeProvider() = default;
+
+HostDrivers FakeProvider::drivers() {
+  return {*this, *this, images_, *this, migration_.get(), this};
+}
 
 // ---- Time
 
 void FakeProvider::settle() {
-  settle_migrations();
+  migration_->settle();
   const Time now = now_();
-  for (auto at = domains_.begin(); at != domains_.end();) {
-    auto& [name, domain] = *at;
-    if (domain.stopped) {
+  for (auto at = vms_.begin(); at != vms_.end();) {
+    auto& [name, vm] = *at;
+    if (vm.stopped) {
       ++at;
       continue;
     }
-    for (auto& [pid, command] : domain.guest.commands) {
-      if (!command.ended && command.ends <= now) end_command(domain.guest, command);
+    for (auto& [pid, command] : vm.guest.commands) {
+      if (!command.ended && command.ends <= now) end_command(vm.guest, command);
     }
-    if (!domain.connected && domain.answers_from && *domain.answers_from <= now) {
-      domain.connected = true;
+    if (!vm.connected && vm.answers_from && *vm.answers_from <= now) {
+      vm.connected = true;
       remember(What::guest_connected, name);
     }
-    if (domain.gone_at && *domain.gone_at <= now) {
+    if (vm.gone_at && *vm.gone_at <= now) {
       remember(What::stopped, name);
-      at = domains_.erase(at);
+      at = vms_.erase(at);
     } else {
       ++at;
     }
   }
 }
 
-void FakeProvider::boot(Domain& domain) {
-  domain.guest = {};
-  domain.guest.boot = "boot-" + std::to_string(++boots_);
-  domain.guest.booted = now_();
-  domain.connected = false;
-  domain.answers_from = now_() + config_.boot;
+void FakeProvider::boot(Vm& vm) {
+  vm.guest = {};
+  vm.guest.boot = "boot-" + std::to_string(++boots_);
+  vm.guest.booted = now_();
+  vm.connected = false;
+  vm.answers_from = now_() + config_.boot;
 }
 
 void FakeProvider::end_command(Guest& guest, Command& command) {
@@ -119,67 +127,62 @@ void FakeProvider::remember(What what, const InstanceName& name, const Incarnati
 
 // ---- Looking
 
-FakeProvider::Domain* FakeProvider::find(const InstanceName& name) {
-  const auto found = domains_.find(name);
-  return found == domains_.end() ? nullptr : &found->second;
+FakeProvider::Vm* FakeProvider::find(const InstanceName& name) {
+  const auto found = vms_.find(name);
+  return found == vms_.end() ? nullptr : &found->second;
 }
 
-FakeProvider::Domain* FakeProvider::find(const InstanceName& name, const Incarnation& incarnation,
-                                         Outcome& outcome) {
-  Domain* const domain = find(name);
-  if (domain != nullptr && domain->metadata.incarnation == incarnation) return domain;
+FakeProvider::Vm* FakeProvider::find(const InstanceName& name, const Incarnation& incarnation,
+                                     Outcome& outcome) {
+  Vm* const vm = find(name);
+  if (vm != nullptr && vm->metadata.incarnation == incarnation) return vm;
   outcome = {FailureKind::not_found, "there is no domain " + name.value + " of that incarnation"};
   return nullptr;
 }
 
-bool FakeProvider::answers(const InstanceName& name, const Domain& domain) const {
+bool FakeProvider::answers(const InstanceName& name, const Vm& vm) const {
   const auto faults = faults_.find(name);
   const bool silent = faults != faults_.end() && faults->second.silent;
-  return domain.connected && !domain.paused && !domain.stopped && !silent;
+  return vm.connected && !vm.paused && !vm.stopped && !silent;
 }
 
-HostPoll FakeProvider::survey() {
-  const Call call(*this, "survey", {});
-  HostPoll survey;
-  survey.outcome = call.failure();
-  list_disks(survey);
-  if (call.failed()) return survey;
-  for (const InstanceName& name : expected_) {
-    if (!domains_.contains(name)) survey.unarrived.push_back(name);
+HostPoll FakeProvider::poll() {
+  const Call call(*this, "poll", {});
+  HostPoll poll;
+  poll.outcome = call.failure();
+  poll.disks = disks_.list();
+  poll.disks_known = true;
+  if (call.failed()) return poll;
+  for (const InstanceName& name : disks_.expected) {
+    if (!vms_.contains(name)) poll.unarrived.push_back(name);
   }
-  survey.migrates = static_cast<bool>(config_.reach);
-  survey.images = images_.all();
-  survey.contents = images_.contents();
-  survey.memory_total_kib = config_.memory_total_kib;
-  survey.cpus_total = config_.cpus_total;
-  survey.memory_used_kib = foreign_memory_kib_;
-  survey.cpus_used = foreign_vcpus_;
-  for (const auto& [name, domain] : domains_) {
-    const auto run = domain.gone_at  ? RunState::stopping
-                     : domain.paused ? RunState::paused
-                                     : RunState::running;
+  poll.migrates = static_cast<bool>(config_.reach);
+  poll.images = images_.list();
+  poll.memory_total_kib = config_.memory_total_kib;
+  poll.cpus_total = config_.cpus_total;
+  poll.memory_used_kib = foreign_memory_kib_;
+  poll.cpus_used = foreign_vcpus_;
+  for (const auto& [name, vm] : vms_) {
+    const auto run = vm.gone_at  ? RunState::stopping
+                     : vm.paused ? RunState::paused
+                                 : RunState::running;
     const auto faults = faults_.find(name);
     const bool disk_fails = faults != faults_.end() && faults->second.disk_fails;
-    survey.domains.push_back({domain.metadata, run, domain.memory_kib, domain.vcpus, domain.process,
-                              domain.arrival, domain.paused && disk_fails});
-    survey.memory_used_kib += domain.memory_kib;
-    survey.cpus_used += domain.vcpus;
+    poll.vms.push_back({vm.metadata, run, vm.memory_kib, vm.vcpus, vm.process, vm.arrival,
+                        vm.paused && disk_fails});
+    poll.memory_used_kib += vm.memory_kib;
+    poll.cpus_used += vm.vcpus;
   }
-  survey.memory_returning_kib =
-      survey.memory_total_kib - std::min(survey.memory_total_kib, survey.memory_used_kib);
-  return survey;
+  poll.memory_returning_kib =
+      poll.memory_total_kib - std::min(poll.memory_total_kib, poll.memory_used_kib);
+  return poll;
 }
 
 bool FakeProvider::has(const std::string& image) const {
-  return images_.has(image) || image.starts_with("/shared/");
+  return images_.has(image) || images_.has_path(image);
 }
 
-bool FakeProvider::has_image(const std::string& path) {
-  const Call call(*this, "", {});
-  return !path.empty() && path.front() == '/' && has(path);
-}
-
-// ---- Domains
+// ---- VMs
 
 Outcome FakeProvider::create(const StartVm& start) {
   const auto& instance = start.instance;
@@ -192,25 +195,25 @@ Outcome FakeProvider::create(const StartVm& start) {
     return {FailureKind::not_found, "there is no image " + instance.image};
   }
   bool fresh = start.fresh_disk;
-  if (expected_.erase(instance.name) > 0) overlays_.erase(instance.name);
-  if (instance.disk == Disk::local) {
-    if (Outcome prepared = prepare_disk(start); !prepared.ok()) return prepared;
-    fresh = overlays_.at(instance.name).fresh;
+  if (disks_.expected.erase(instance.name) > 0) disks_.overlays.erase(instance.name);
+  if (storage_traits(instance.disk).managed) {
+    if (Outcome prepared = disks_.prepare(start); !prepared.ok()) return prepared;
+    fresh = disks_.overlays.at(instance.name).fresh;
   }
-  Domain domain;
-  domain.metadata = {instance.name,
-                     start.instance.resource,
-                     instance.roles,
-                     start.incarnation,
-                     instance.spec_digest,
-                     instance.on_isolation,
-                     instance.disk,
-                     fresh,
-                     fails_over_with_external_disks(instance)};
-  domain.memory_kib = instance.memory_kib;
-  domain.vcpus = instance.vcpus;
-  domain.process.pid = next_process_++;
-  domains_[instance.name] = std::move(domain);
+  Vm vm;
+  vm.metadata = {instance.name,
+                 start.instance.resource,
+                 instance.roles,
+                 start.incarnation,
+                 instance.spec_digest,
+                 instance.on_isolation,
+                 instance.disk,
+                 fresh,
+                 fails_over_with_external_disks(instance)};
+  vm.memory_kib = instance.memory_kib;
+  vm.vcpus = instance.vcpus;
+  vm.process.pid = next_process_++;
+  vms_[instance.name] = std::move(vm);
   remember(What::started, instance.name);
   return {};
 }
@@ -220,13 +223,8 @@ Outcome FakeProvider::find_process(const InstanceName& name, const Incarnation& 
   const Call call(*this, "find_process", name.value);
   if (call.failed()) return call.failure();
   Outcome outcome;
-  if (const Domain* const domain = find(name, incarnation, outcome)) found = domain->process;
+  if (const Vm* const vm = find(name, incarnation, outcome)) found = vm->process;
   return outcome;
-}
-
-void FakeProvider::note_use(const InstanceName& name, const Incarnation& copy) {
-  const auto overlay = overlays_.find(name);
-  if (overlay != overlays_.end()) overlay->second.use = {copy, false};
 }
 
 // What a stopped process is asked waits in its socket: it happens once the process goes on.
@@ -234,13 +232,13 @@ Outcome FakeProvider::run(const InstanceName& name, const Incarnation& incarnati
   const Call call(*this, "run", name.value);
   if (call.failed()) return call.failure();
   Outcome outcome;
-  if (Domain* const domain = find(name, incarnation, outcome); domain != nullptr) {
-    note_use(name, incarnation);
-    if (!domain->answers_from) boot(*domain);
-    if (std::exchange(domain->paused, false)) remember(What::resumed, name);
-    domain->paused = faults_[name].disk_fails;
-    if (domain->paused) remember(What::paused, name);
-    if (domain->stopped) outcome = {FailureKind::timeout, "its process does not answer"};
+  if (Vm* const vm = find(name, incarnation, outcome); vm != nullptr) {
+    disks_.note_use(name, incarnation);
+    if (!vm->answers_from) boot(*vm);
+    if (std::exchange(vm->paused, false)) remember(What::resumed, name);
+    vm->paused = faults_[name].disk_fails;
+    if (vm->paused) remember(What::paused, name);
+    if (vm->stopped) outcome = {FailureKind::timeout, "its process does not answer"};
   }
   return outcome;
 }
@@ -249,23 +247,23 @@ Outcome FakeProvider::renew(const InstanceName& name, const Resume& resume) {
   const Call call(*this, "renew", name.value);
   if (call.failed()) return call.failure();
   Outcome outcome;
-  Domain* domain = find(name);
-  const bool renewed = domain != nullptr && domain->metadata.incarnation == resume.incarnation;
-  if (!renewed) domain = find(name, resume.paused, outcome);
-  if (domain == nullptr) return outcome;
-  domain->metadata.incarnation = resume.incarnation;
-  domain->arrival = Arrival::no;
-  expected_.erase(name);
-  note_use(name, resume.incarnation);
+  Vm* vm = find(name);
+  const bool renewed = vm != nullptr && vm->metadata.incarnation == resume.incarnation;
+  if (!renewed) vm = find(name, resume.paused, outcome);
+  if (vm == nullptr) return outcome;
+  vm->metadata.incarnation = resume.incarnation;
+  vm->arrival = Arrival::no;
+  disks_.expected.erase(name);
+  disks_.note_use(name, resume.incarnation);
   ++changes_;
   return {};
 }
 
-Outcome FakeProvider::set_guest_clock(const InstanceName& name) {
-  const Call call(*this, "set_guest_clock", name.value);
+Outcome FakeProvider::set_clock(const InstanceName& name) {
+  const Call call(*this, "set_clock", name.value);
   if (call.failed()) return call.failure();
-  const Domain* const domain = find(name);
-  if (domain != nullptr && answers(name, *domain)) return {};
+  const Vm* const vm = find(name);
+  if (vm != nullptr && answers(name, *vm)) return {};
   return {FailureKind::unreachable, "the guest agent of " + name.value + " does not answer"};
 }
 
@@ -273,12 +271,12 @@ Outcome FakeProvider::shutdown(const InstanceName& name, const Incarnation& inca
   const Call call(*this, "shutdown", name.value);
   if (call.failed()) return call.failure();
   Outcome outcome;
-  Domain* const domain = find(name, incarnation, outcome);
-  if (domain != nullptr && domain->stopped) {
+  Vm* const vm = find(name, incarnation, outcome);
+  if (vm != nullptr && vm->stopped) {
     return {FailureKind::timeout, "its process does not answer"};
   }
-  if (domain != nullptr && !domain->paused && !domain->gone_at && !faults_[name].ignores_shutdown) {
-    domain->gone_at = now_() + config_.shutdown;
+  if (vm != nullptr && !vm->paused && !vm->gone_at && !faults_[name].ignores_shutdown) {
+    vm->gone_at = now_() + config_.shutdown;
   }
   return outcome;
 }
@@ -286,9 +284,9 @@ Outcome FakeProvider::shutdown(const InstanceName& name, const Incarnation& inca
 Outcome FakeProvider::destroy(const InstanceName& name, const Incarnation& incarnation) {
   const Call call(*this, "destroy", name.value);
   if (call.failed()) return call.failure();
-  Outcome nobody;  // A domain that is not there is success.
+  Outcome nobody;  // A VM that is not there is success.
   if (find(name, incarnation, nobody) == nullptr) return {};
-  domains_.erase(name);
+  vms_.erase(name);
   remember(What::stopped, name);
   return {};
 }
@@ -297,16 +295,75 @@ Outcome FakeProvider::reset(const InstanceName& name, const Incarnation& incarna
   const Call call(*this, "reset", name.value);
   if (call.failed()) return call.failure();
   Outcome outcome;
-  if (Domain* const domain = find(name, incarnation, outcome); domain != nullptr) boot(*domain);
+  if (Vm* const vm = find(name, incarnation, outcome); vm != nullptr) boot(*vm);
   return outcome;
+}
+
+// ---- Disks
+
+Outcome FakeProvider::remove_disk(const InstanceName& name, Disposal disposal,
+                                  const std::string& reason) {
+  const Call call(*this, "remove_disk", name.value);
+  if (call.failed()) return call.failure();
+  if (find(name) != nullptr) {
+    return {FailureKind::already_exists, "the domain " + name.value + " still exists"};
+  }
+  disks_.remove(name, disposal, reason);
+  return {};
+}
+
+Outcome FakeProvider::restore_disk(const InstanceName& name, const RestoreDisk& restore) {
+  const Call call(*this, "restore_disk", name.value);
+  if (call.failed()) return call.failure();
+  if (find(name) != nullptr) {
+    return {FailureKind::already_exists, "the domain " + name.value + " still exists"};
+  }
+  return disks_.restore(name, restore);
+}
+
+Outcome FakeProvider::purge(const InstanceName& instance, const std::string& id) {
+  const Call call(*this, "purge", instance.value);
+  if (call.failed()) return call.failure();
+  return disks_.purge(instance, id);
+}
+
+std::string FakeProvider::identify(const std::string& source, bool /*mark*/) {
+  const Call call(*this, "", {});
+  const auto found = disks_.identities.find(source);
+  return found == disks_.identities.end() ? "shared:" + source : found->second;
+}
+
+void FakeProvider::set_free_space(std::uint64_t bytes) {
+  const Call call(*this, "", {});
+  disks_.free_bytes = bytes;
+}
+
+void FakeProvider::set_storage(const std::string& source, const std::string& identity) {
+  const Call call(*this, "", {});
+  disks_.identities[source] = identity;
+}
+
+bool FakeProvider::write_data(const InstanceName& name, std::uint64_t write) {
+  const std::lock_guard lock(mutex_);
+  const Vm* const vm = find(name);
+  const auto disk = disks_.overlays.find(name);
+  if (vm == nullptr || vm->paused || vm->stopped || disk == disks_.overlays.end()) return false;
+  disk->second.data.push_back(write);
+  return true;
+}
+
+std::vector<std::uint64_t> FakeProvider::data(const InstanceName& name) const {
+  const std::lock_guard lock(mutex_);
+  const auto disk = disks_.overlays.find(name);
+  return disk == disks_.overlays.end() ? std::vector<std::uint64_t>{} : disk->second.data;
 }
 
 // ---- Guests
 
-Outcome FakeProvider::guest_answers(const InstanceName& name) {
-  const Call call(*this, "guest_answers", name.value);
-  const Domain* const domain = find(name);
-  if (!call.failed() && domain != nullptr && answers(name, *domain)) return {};
+Outcome FakeProvider::ping(const InstanceName& name) {
+  const Call call(*this, "ping", name.value);
+  const Vm* const vm = find(name);
+  if (!call.failed() && vm != nullptr && answers(name, *vm)) return {};
   return {FailureKind::unreachable, {}};
 }
 
@@ -318,14 +375,14 @@ ScriptResult FakeProvider::result_of(const InstanceName& name, const ScriptPurpo
   return {};
 }
 
-Outcome FakeProvider::guest_start(const InstanceName& name, const GuestCommand& command,
-                                  GuestHandle& handle) {
-  const Call call(*this, "guest_start", name.value + " " + command.log);
+Outcome FakeProvider::start_command(const InstanceName& name, const GuestCommand& command,
+                                    GuestHandle& handle) {
+  const Call call(*this, "start_command", name.value + " " + command.log);
   if (call.failed()) return call.failure();
-  Domain* const domain = find(name);
-  if (domain == nullptr) return {FailureKind::not_found, "there is no domain " + name.value};
+  Vm* const vm = find(name);
+  if (vm == nullptr) return {FailureKind::not_found, "there is no domain " + name.value};
   if (const auto mistake = command_error(command)) return {FailureKind::other, *mistake};
-  if (!answers(name, *domain)) {
+  if (!answers(name, *vm)) {
     return {FailureKind::unreachable, "the guest agent of " + name.value + " does not answer"};
   }
   Command started{command, script_purpose(command.script), {}, {}, false};
@@ -336,45 +393,44 @@ Outcome FakeProvider::guest_start(const InstanceName& name, const GuestCommand& 
   }
   started.ends = now_() + started.result.takes;
   handle = {next_pid_++, {}, command.log.empty(), command.apart};
-  domain->guest.commands.emplace(handle.pid, std::move(started));
+  vm->guest.commands.emplace(handle.pid, std::move(started));
   return {};
 }
 
-GuestProgress FakeProvider::guest_progress(const InstanceName& name, const GuestHandle& handle) {
-  const Call call(*this, "guest_progress", name.value);
+GuestProgress FakeProvider::command_progress(const InstanceName& name, const GuestHandle& handle) {
+  const Call call(*this, "command_progress", name.value);
   GuestProgress progress;
   progress.outcome = call.failure();
   if (call.failed()) return progress;
-  Domain* const domain = find(name);
-  if (domain != nullptr && !answers(name, *domain)) {
+  Vm* const vm = find(name);
+  if (vm != nullptr && !answers(name, *vm)) {
     progress.outcome = {FailureKind::unreachable, "the guest agent does not answer"};
     return progress;
   }
-  if (domain == nullptr || domain->guest.commands.count(handle.pid) == 0) {
+  if (vm == nullptr || vm->guest.commands.count(handle.pid) == 0) {
     progress.outcome = {FailureKind::not_found, "the guest knows nothing of this command"};
     return progress;
   }
-  const Command& command = domain->guest.commands.at(handle.pid);
+  const Command& command = vm->guest.commands.at(handle.pid);
   if (!command.ended) return progress;
   progress.finished = true;
   progress.exit_code = command.result.exit_code;
   progress.last_lines = last_lines(command.result.output, handle.whole);
   if (handle.apart) progress.output = command.result.output + command.command.input;
-  domain->guest.commands.erase(handle.pid);  // The guest agent, too, says it once.
+  vm->guest.commands.erase(handle.pid);  // The guest agent, too, says it once.
   return progress;
 }
 
-ConsoleText FakeProvider::console_text(const InstanceName& name,
-                                       std::optional<std::uint64_t> from) {
+ConsoleText FakeProvider::read_log(const InstanceName& name, std::optional<std::uint64_t> from) {
   const Call call(*this, "console_text", name.value);
   if (call.failed()) return {call.failure(), {}, 0};
-  const Domain* const domain = find(name);
-  if (domain == nullptr) return {{FailureKind::not_found, "it has no console here"}, {}, 0};
-  const std::string text = domain->guest.boot + " of " + name.value + "\n";
+  const Vm* const vm = find(name);
+  if (vm == nullptr) return {{FailureKind::not_found, "it has no console here"}, {}, 0};
+  const std::string text = vm->guest.boot + " of " + name.value + "\n";
   return {{}, text.substr(std::min<std::size_t>(from.value_or(0), text.size())), text.size()};
 }
 
-Outcome FakeProvider::console_open(const InstanceName& name, bool take) {
+Outcome FakeProvider::open(const InstanceName& name, bool take) {
   const Call call(*this, "console_open", name.value);
   if (call.failed()) return call.failure();
   if (find(name) == nullptr) return {FailureKind::not_found, "there is no domain " + name.value};
@@ -384,8 +440,8 @@ Outcome FakeProvider::console_open(const InstanceName& name, bool take) {
   return {};
 }
 
-Outcome FakeProvider::console_talk(const InstanceName& name, const std::string& input,
-                                   std::string& output) {
+Outcome FakeProvider::exchange(const InstanceName& name, const std::string& input,
+                               std::string& output) {
   const Call call(*this, "console_talk", name.value);
   if (call.failed()) return call.failure();
   if (find(name) == nullptr || !consoles_.contains(name)) {
@@ -395,12 +451,12 @@ Outcome FakeProvider::console_talk(const InstanceName& name, const std::string& 
   return {};
 }
 
-void FakeProvider::console_close(const InstanceName& name) {
+void FakeProvider::close(const InstanceName& name) {
   const Call call(*this, "console_close", name.value);
   consoles_.erase(name);
 }
 
-void FakeProvider::listen(std::function<void(DomainEvent)> listener) {
+void FakeProvider::listen(std::function<void(VmEvent)> listener) {
   const Call call(*this, "", {});
   listener_ = std::move(listener);
 }
@@ -427,23 +483,22 @@ void FakeProvider::set_hypervisor_answers(bool is) {
 
 void FakeProvider::set_disk_full(bool is) {
   const Call call(*this, "", {});
-  disk_full_ = is;
+  disks_.full = is;
 }
 
 void FakeProvider::lose_disks() {
   const Call call(*this, "", {});
-  overlays_.clear();
-  retained_.clear();
-  expected_.clear();
+  disks_.overlays.clear();
+  disks_.retained.clear();
+  disks_.expected.clear();
   ++changes_;
 }
 
 void FakeProvider::lose_power() {
   const Call call(*this, "", {});
   ++changes_;
-  domains_.clear();
-  for (const auto& [name, migration] : migrations_) *migration.flows = false;
-  migrations_.clear();
+  vms_.clear();
+  migration_->lose_power();
   faults_.clear();
   foreign_memory_kib_ = 0;
   foreign_vcpus_ = 0;
@@ -463,16 +518,16 @@ void FakeProvider::set_name_taken(const InstanceName& name, bool is) {
 
 void FakeProvider::crash(const InstanceName& name) {
   const Call call(*this, "", {});
-  const Domain* const domain = find(name);
-  if (domain == nullptr) return;
-  remember(What::died, name, domain->metadata.incarnation);
-  domains_.erase(name);
+  const Vm* const vm = find(name);
+  if (vm == nullptr) return;
+  remember(What::died, name, vm->metadata.incarnation);
+  vms_.erase(name);
 }
 
 void FakeProvider::pause(const InstanceName& name) {
   const Call call(*this, "", {});
-  Domain* const domain = find(name);
-  if (domain != nullptr && !std::exchange(domain->paused, true)) remember(What::paused, name);
+  Vm* const vm = find(name);
+  if (vm != nullptr && !std::exchange(vm->paused, true)) remember(What::paused, name);
 }
 
 void FakeProvider::set_disk_fails(const InstanceName& name, bool is) {
@@ -486,26 +541,26 @@ void FakeProvider::set_disk_fails(const InstanceName& name, bool is) {
 void FakeProvider::set_stopped(const InstanceName& name, const HypervisorProcess& process,
                                bool is) {
   const Call call(*this, "", {});
-  Domain* const domain = find(name);
-  if (domain == nullptr || domain->process != process) return;
+  Vm* const vm = find(name);
+  if (vm == nullptr || vm->process != process) return;
   // The hypervisor's daemon does not notice: no event.
-  if (std::exchange(domain->stopped, is) != is) ++changes_;
+  if (std::exchange(vm->stopped, is) != is) ++changes_;
 }
 
 void FakeProvider::kill(const InstanceName& name, const HypervisorProcess& process) {
   const Call call(*this, "", {});
-  const Domain* const domain = find(name);
-  if (domain == nullptr || domain->process != process) return;
-  remember(What::died, name, domain->metadata.incarnation);
-  domains_.erase(name);
+  const Vm* const vm = find(name);
+  if (vm == nullptr || vm->process != process) return;
+  remember(What::died, name, vm->metadata.incarnation);
+  vms_.erase(name);
 }
 
 void FakeProvider::reboot_guest(const InstanceName& name) {
   const Call call(*this, "", {});
-  Domain* const domain = find(name);
-  if (domain == nullptr) return;
-  if (domain->connected) remember(What::guest_gone, name);
-  boot(*domain);
+  Vm* const vm = find(name);
+  if (vm == nullptr) return;
+  if (vm->connected) remember(What::guest_gone, name);
+  boot(*vm);
 }
 
 void FakeProvider::set_guest_silent(const InstanceName& name, bool is) {
@@ -533,16 +588,16 @@ std::map<InstanceName, FakeProvider::Copy> FakeProvider::domains() const {
   const std::lock_guard lock(mutex_);
   const Time now = now_();
   std::map<InstanceName, Copy> copies;
-  for (const auto& [name, domain] : domains_) {
-    if (domain.gone_at && *domain.gone_at <= now && !domain.stopped) continue;
-    const auto overlay = overlays_.find(name);
-    copies[name] = {domain.metadata.incarnation,
-                    domain.process,
-                    !domain.paused && !domain.stopped,
-                    domain.metadata.fresh_disk,
-                    overlay == overlays_.end() ? 0 : overlay->second.number,
-                    domain.arrival,
-                    domain.outrun};
+  for (const auto& [name, vm] : vms_) {
+    if (vm.gone_at && *vm.gone_at <= now && !vm.stopped) continue;
+    const auto overlay = disks_.overlays.find(name);
+    copies[name] = {vm.metadata.incarnation,
+                    vm.process,
+                    !vm.paused && !vm.stopped,
+                    vm.metadata.fresh_disk,
+                    overlay == disks_.overlays.end() ? 0 : overlay->second.number,
+                    vm.arrival,
+                    vm.outrun};
   }
   return copies;
 }
@@ -550,8 +605,8 @@ std::map<InstanceName, FakeProvider::Copy> FakeProvider::domains() const {
 std::map<InstanceName, std::uint64_t> FakeProvider::overlays() const {
   const std::lock_guard lock(mutex_);
   std::map<InstanceName, std::uint64_t> numbers;
-  for (const auto& [name, overlay] : overlays_) {
-    if (!expected_.contains(name)) numbers[name] = overlay.number;
+  for (const auto& [name, overlay] : disks_.overlays) {
+    if (!disks_.expected.contains(name)) numbers[name] = overlay.number;
   }
   return numbers;
 }

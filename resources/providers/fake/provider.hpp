@@ -1,4 +1,4 @@
-// A host that exists in memory only: the other implementation of the seam, which ships with it.
+// A host that exists in memory only, with all of its drivers, for tests.
 // Deterministic: it does what it was told, at the time it is told. No thread, no clock.
 //
 // Guests are simulated as far as anybody outside can tell: they boot, answer, know what was
@@ -17,8 +17,9 @@
 #include <vector>
 
 #include "resources/guest/scripts.hpp"
+#include "resources/providers/drivers.hpp"
+#include "resources/providers/fake/disks.hpp"
 #include "resources/providers/fake/images.hpp"
-#include "resources/providers/provider.hpp"
 
 namespace cierzo {
 
@@ -28,6 +29,7 @@ struct ScriptResult {
   Duration takes = std::chrono::milliseconds(100);  // At the command's timeout it is killed: 137.
 };
 
+class FakeMigration;
 class FakeProvider;
 
 struct FakeConfig {
@@ -36,62 +38,59 @@ struct FakeConfig {
   std::uint64_t memory_total_kib = 16ULL * 1024 * 1024;
   int cpus_total = 16;
   Duration boot = std::chrono::seconds(3);      // From run() until the guest agent answers.
-  Duration shutdown = std::chrono::seconds(1);  // From shutdown() until the domain is gone.
+  Duration shutdown = std::chrono::seconds(1);  // From shutdown() until the VM is gone.
   Duration migration = std::chrono::seconds(4);
-  // Where MigrationWay::hypervisor leads to; null: it is broken. Empty: no domain ever leaves. One
+  // Where MigrationSockets::hypervisor leads to; null: it is broken. Empty: no VM ever leaves. One
   // thread only, then: a call here may do something there.
   std::function<FakeProvider*(const std::string& way)> reach{};
 };
 
-class FakeProvider : public Provider, private HostStorage {
+class FakeProvider : public ComputeDriver,
+                     public GuestChannel,
+                     private Console,
+                     private HostStorage {
  public:
   FakeProvider(FakeConfig config, std::function<Time()> now);
+  ~FakeProvider() override;
 
-  // ---- The seam. What is due by now has happened when a call looks.
-  [[nodiscard]] HostPoll survey() override;
-  [[nodiscard]] bool has_image(const std::string& path) override;
-  [[nodiscard]] FakeImageStore& image_store() override { return images_; }
-  [[nodiscard]] HostStorage& storage() override { return *this; }
+  [[nodiscard]] HostDrivers drivers();
+  [[nodiscard]] FakeImageStore& image_store() { return images_; }
+
+  // ---- The drivers. Each call first carries out what is due by now.
+  [[nodiscard]] HostPoll poll() override;
   [[nodiscard]] Outcome create(const StartVm& start) override;
   [[nodiscard]] Outcome find_process(const InstanceName& name, const Incarnation& incarnation,
                                      HypervisorProcess& found) override;
   [[nodiscard]] Outcome run(const InstanceName& name, const Incarnation& incarnation) override;
   [[nodiscard]] Outcome renew(const InstanceName& name, const Resume& resume) override;
-  [[nodiscard]] Outcome set_guest_clock(const InstanceName& name) override;
+  [[nodiscard]] Outcome set_clock(const InstanceName& name) override;
   [[nodiscard]] Outcome shutdown(const InstanceName& name, const Incarnation& incarnation) override;
   [[nodiscard]] Outcome destroy(const InstanceName& name, const Incarnation& incarnation) override;
   [[nodiscard]] Outcome reset(const InstanceName& name, const Incarnation& incarnation) override;
   [[nodiscard]] Outcome remove_disk(const InstanceName& name, Disposal disposal,
                                     const std::string& reason) override;
   [[nodiscard]] Outcome restore_disk(const InstanceName& name, const RestoreDisk& restore) override;
-  [[nodiscard]] Outcome expect(const StartVm& like, std::uint64_t disk_bytes,
-                               std::string& there) override;
-  [[nodiscard]] Outcome disk_size(const InstanceName& name, std::uint64_t& bytes) override;
-  [[nodiscard]] Outcome migrate(const InstanceName& name, const Incarnation& copy,
-                                const MigrationWay& way, const std::string& there) override;
-  [[nodiscard]] MigrationProgress migration(const InstanceName& name) override;
-  void abort_migration(const InstanceName& name) override;
-  [[nodiscard]] Outcome guest_answers(const InstanceName& name) override;
-  [[nodiscard]] Outcome guest_start(const InstanceName& name, const GuestCommand& command,
-                                    GuestHandle& handle) override;
-  [[nodiscard]] GuestProgress guest_progress(const InstanceName& name,
-                                             const GuestHandle& handle) override;
-  [[nodiscard]] ConsoleText console_text(const InstanceName& name,
-                                         std::optional<std::uint64_t> from) override;
-  [[nodiscard]] Outcome console_open(const InstanceName& name, bool take) override;
+  [[nodiscard]] Outcome ping(const InstanceName& name) override;
+  [[nodiscard]] Outcome start_command(const InstanceName& name, const GuestCommand& command,
+                                      GuestHandle& handle) override;
+  [[nodiscard]] GuestProgress command_progress(const InstanceName& name,
+                                               const GuestHandle& handle) override;
+  [[nodiscard]] ConsoleText read_log(const InstanceName& name,
+                                     std::optional<std::uint64_t> from) override;
+  [[nodiscard]] Outcome open(const InstanceName& name, bool take) override;
   // Echoes what is typed.
-  [[nodiscard]] Outcome console_talk(const InstanceName& name, const std::string& input,
-                                     std::string& output) override;
-  void console_close(const InstanceName& name) override;
-  void listen(std::function<void(DomainEvent)> listener) override;
+  [[nodiscard]] Outcome exchange(const InstanceName& name, const std::string& input,
+                                 std::string& output) override;
+  void close(const InstanceName& name) override;
+  void listen(std::function<void(VmEvent)> listener) override;
 
   // ---- What befalls the host. Any thread.
 
   // Lets what is due by now happen, events included.
   void tick();
 
-  // The next `times` calls of that name ("create", "guest_start", ...) end so and do nothing.
-  // guest_answers says no, survey and guest_progress carry the outcome. "hand_over": a domain has
+  // The next `times` calls of that name ("create", "start_command", ...) end so and do nothing.
+  // ping says no, poll and command_progress carry the outcome. "hand_over": a VM has
   // arrived whole at the other host, which this one does not hear: it runs on here.
   void fail_next(const std::string& call, Outcome outcome, int times);
   void forget_failures();  // That were ordered and have not come.
@@ -99,14 +98,13 @@ class FakeProvider : public Provider, private HostStorage {
   void set_hypervisor_answers(bool answers);  // No: every call is `unreachable`.
   void set_disk_full(bool is);                // No disk of an instance can be made.
   void lose_disks();                          // With what is on them. After lose_power().
-  void lose_power();                          // All domains are gone, without a word; disks stay.
-  // The space that is free without retained disks; each of them takes `retained_bytes` of it.
+  void lose_power();                          // All VMs are gone, without a word; disks stay.
+  // Sets the space that is free without retained disks.
   void set_free_space(std::uint64_t bytes);
-  static constexpr std::uint64_t disk_space_bytes = 100ULL << 30, retained_bytes = 1ULL << 30;
   // What this host has at the source of an external disk. By default all hosts share it.
   void set_storage(const std::string& source, const std::string& identity);
   void add_foreign_domain(std::uint64_t memory_kib, int vcpus);
-  void set_name_taken(const InstanceName& name, bool is);  // By a domain that is not ours.
+  void set_name_taken(const InstanceName& name, bool is);  // By a VM that is not ours.
 
   void crash(const InstanceName& name);                      // Its process dies.
   void pause(const InstanceName& name);                      // Its CPUs, as a person does it.
@@ -145,7 +143,7 @@ class FakeProvider : public Provider, private HostStorage {
   // a VM whose CPUs run, and returns false if there is none. Data moves with a live migration.
   bool write_data(const InstanceName& name, std::uint64_t write);
   [[nodiscard]] std::vector<std::uint64_t> data(const InstanceName& name) const;
-  // Rises with every domain or disk that comes or goes, is paused or let run, but for those that
+  // Rises with every VM or disk that comes or goes, is paused or let run, but for those that
   // end by themselves: these go when the next call looks.
   [[nodiscard]] std::uint64_t changes() const;
 
@@ -168,8 +166,8 @@ class FakeProvider : public Provider, private HostStorage {
     std::map<std::tuple<RoleName, InstanceName, RoleName>, std::string> joined;
     std::map<std::int64_t, Command> commands;
   };
-  struct Domain {
-    DomainMetadata metadata;
+  struct Vm {
+    VmMetadata metadata;
     std::uint64_t memory_kib = 0;
     int vcpus = 0;
     HypervisorProcess process;
@@ -183,47 +181,24 @@ class FakeProvider : public Provider, private HostStorage {
     bool outrun = false;
     std::shared_ptr<bool> flows;  // Of one that is coming: its source still sends.
   };
-  struct Migration {
-    Incarnation copy;
-    std::string way;
-    Time begun{}, ends{};
-    std::shared_ptr<bool> flows;  // False: it is over.
-    MigrationProgress progress;
-  };
   struct Faults {
     bool silent = false, ignores_shutdown = false, disk_fails = false;
   };
   class Call;
+  friend class FakeMigration;
 
   // True for its own images, and for any file below /shared/, which all hosts have mounted.
   [[nodiscard]] bool has(const std::string& image) const;
   void settle();
-  // resources/providers/fake/storage.cpp
   [[nodiscard]] Outcome purge(const InstanceName& instance, const std::string& id) override;
   [[nodiscard]] std::string identify(const std::string& source, bool mark) override;
-  [[nodiscard]] Outcome prepare_disk(const StartVm& start);
-  void set_aside(const InstanceName& name, bool stateful, const std::string& reason,
-                 bool image_changed);
-  void list_disks(HostPoll& survey) const;
-  [[nodiscard]] std::int64_t wall_time() const;
-  // resources/providers/fake/migration.cpp
-  void settle_migrations();
-  void hand_over(const InstanceName& name, Migration& migration, FakeProvider& there);
-  void fail(Migration& migration, Outcome outcome);
-  [[nodiscard]] Outcome begin_arrival(const InstanceName& name, const Domain& domain,
-                                      const std::shared_ptr<bool>& flows);
-  void note_outrun(const InstanceName& name);
-  [[nodiscard]] Outcome end_arrival(const InstanceName& name, const Domain& domain, Time now_there,
-                                    std::vector<std::uint64_t> data);
-  void boot(Domain& domain);
+  void boot(Vm& vm);
   void end_command(Guest& guest, Command& command);
-  void remember(DomainEvent::What what, const InstanceName& name,
-                const Incarnation& incarnation = {});
-  [[nodiscard]] Domain* find(const InstanceName& name);
-  [[nodiscard]] Domain* find(const InstanceName& name, const Incarnation& incarnation,
-                             Outcome& outcome);
-  void note_use(const InstanceName& name, const Incarnation& copy);
-  [[nodiscard]] bool answers(const InstanceName& name, const Domain& domain) const;
+  void remember(VmEvent::What what, const InstanceName& name, const Incarnation& incarnation = {});
+  [[nodiscard]] Vm* find(const InstanceName& name);
+  [[nodiscard]] Vm* find(const InstanceName& name, const Incarnation& incarnation,
+                         Outcome& outcome);
+  [[nodiscard]] bool answers(const InstanceName& name, const Vm& vm) const;
   [[nodiscard]] ScriptResult result_of(const InstanceName& name,
                                        const ScriptPurpose& purpose) const;
 
@@ -232,38 +207,21 @@ class FakeProvider : public Provider, private HostStorage {
   const FakeConfig config_;
   const std::function<Time()> now_;
   mutable std::mutex mutex_;
-  std::function<void(DomainEvent)> listener_;
-  std::vector<DomainEvent> events_;  // Sent when the call that found them lets go of the mutex.
+  std::function<void(VmEvent)> listener_;
+  std::vector<VmEvent> events_;  // Sent when the call that found them lets go of the mutex.
   std::vector<std::string> calls_;
   std::map<std::string, std::vector<Outcome>> failures_;
   FakeImageStore images_;
-  std::map<InstanceName, Domain> domains_;
-  struct Overlay {
-    std::string image;
-    std::uint64_t number = 0;  // No two that were ever made on this host have the same.
-    bool fresh = false;        // Made in place of another one.
-    DiskUse use{};
-    bool stateful = false;
-    std::vector<std::uint64_t> data{};
-  };
-  struct Retained {
-    RetainedDisk listed;
-    Overlay overlay;
-    bool image_changed = false;
-  };
-  std::vector<Retained> retained_;  // The oldest first.
-  StorageIdentities storage_;
-  std::uint64_t free_bytes_ = disk_space_bytes;
-  std::map<InstanceName, Overlay> overlays_;
-  std::set<InstanceName> expected_;  // And never let run here.
-  std::map<InstanceName, Migration> migrations_;
+  std::map<InstanceName, Vm> vms_;
+  const std::unique_ptr<FakeMigration> migration_;
   std::map<InstanceName, Faults> faults_;
   std::map<ScriptKey, ScriptResult> scripts_;
   std::set<InstanceName> names_taken_, consoles_;
   std::uint64_t foreign_memory_kib_ = 0;
   int foreign_vcpus_ = 0;
-  bool hypervisor_answers_ = true, disk_full_ = false;
-  std::uint64_t boots_ = 0, changes_ = 0, disks_made_ = 0;
+  bool hypervisor_answers_ = true;
+  std::uint64_t boots_ = 0, changes_ = 0;
+  FakeDisks disks_{now_, changes_};
   std::int64_t next_pid_ = 100;  // Of commands in guests.
   std::int64_t next_process_ = 1000;
 };

@@ -24,19 +24,10 @@ std::string new_token() {
   return "cierzo-" + std::to_string(random()) + "-" + std::to_string(random());
 }
 
-}  // namespace
-
 bool guest_answers(const DomainFound& domain) {
   const Text xml(virDomainGetXMLDesc(domain.handle.get(), 0));
   if (xml && !guest_agent_connected(xml.get())) return false;
   return ask(domain, R"({"execute":"guest-ping"})", ping_seconds) != nullptr;
-}
-
-// The agent answers only failures, and virDomainShutdownFlags would wait for the end of the guest:
-// a minute, where it does not end.
-void ask_to_power_off(const DomainFound& domain) {
-  (void)ask(domain, R"({"execute":"guest-shutdown","arguments":{"mode":"powerdown"}})",
-            power_off_seconds);
 }
 
 // Says the time in the request, not "read your hardware clock": that one stood still as well.
@@ -91,6 +82,61 @@ GuestProgress guest_progress(Link& link, const Connection& connection, const Dom
     return progress;
   }
   return progress_of(*status, handle);
+}
+
+}  // namespace
+
+// The agent answers only failures, and virDomainShutdownFlags would wait for the end of the guest:
+// a minute, where it does not end.
+void ask_to_power_off(const DomainFound& domain) {
+  (void)ask(domain, R"({"execute":"guest-shutdown","arguments":{"mode":"powerdown"}})",
+            power_off_seconds);
+}
+
+DomainFound AgentChannel::require_guest(const Connection& connection, const InstanceName& name) {
+  auto found = hypervisor_.find_guest(connection, name);
+  if (!found) {
+    throw Refused{{FailureKind::not_found, "there is no domain " + name.value + " of ours"}};
+  }
+  return std::move(*found);
+}
+
+Outcome AgentChannel::ping(const InstanceName& name) {
+  Outcome outcome{FailureKind::unreachable, {}};  // Also when libvirtd does not answer.
+  (void)guarded([&] {
+    const auto connection = hypervisor_.link.get();
+    if (guest_answers(require_guest(connection, name))) outcome = {};
+  });
+  return outcome;
+}
+
+Outcome AgentChannel::start_command(const InstanceName& name, const GuestCommand& command,
+                                    GuestHandle& handle) {
+  return guarded([&] {
+    const auto connection = hypervisor_.link.get();
+    handle = guest_start(hypervisor_.link, connection, require_guest(connection, name), command);
+  });
+}
+
+GuestProgress AgentChannel::command_progress(const InstanceName& name, const GuestHandle& handle) {
+  GuestProgress progress;
+  const auto outcome = guarded([&] {
+    const auto connection = hypervisor_.link.get();
+    progress =
+        guest_progress(hypervisor_.link, connection, require_guest(connection, name), handle);
+  });
+  if (!outcome.ok()) progress.outcome = outcome;
+  return progress;
+}
+
+Outcome AgentChannel::set_clock(const InstanceName& name) {
+  return guarded([&] {
+    const auto connection = hypervisor_.link.get();
+    const auto found = hypervisor_.find_guest(connection, name);
+    if (found && set_guest_clock(*found)) return;
+    throw Refused{
+        {FailureKind::unreachable, "the guest agent of " + name.value + " did not set it"}};
+  });
 }
 
 }  // namespace cierzo::libvirt

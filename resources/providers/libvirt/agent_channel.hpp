@@ -1,22 +1,27 @@
-// Commands in a guest, through its QEMU guest agent.
+// The guest channel through the QEMU guest agent.
 #pragma once
-#include "resources/providers/libvirt/domains.hpp"
+#include "resources/guest/channel.hpp"
+#include "resources/providers/libvirt/hypervisor.hpp"
 
 namespace cierzo::libvirt {
 
-// At most about a second.
-[[nodiscard]] bool guest_answers(const DomainFound& domain);
+class AgentChannel : public GuestChannel {
+ public:
+  explicit AgentChannel(Hypervisor& hypervisor) : hypervisor_(hypervisor) {}
 
-// Does not say whether it heard; at most about a second.
-// The guest's clock gets this host's time of day. False: its agent did not do it.
-[[nodiscard]] bool set_guest_clock(const DomainFound& domain);
+  Outcome ping(const InstanceName& name) override;
+  Outcome start_command(const InstanceName& name, const GuestCommand& command,
+                        GuestHandle& handle) override;
+  GuestProgress command_progress(const InstanceName& name, const GuestHandle& handle) override;
+  Outcome set_clock(const InstanceName& name) override;
+
+ private:
+  DomainFound require_guest(const Connection& connection, const InstanceName& name);
+
+  Hypervisor& hypervisor_;
+};
+
+// Asks the guest agent to power off. It takes at most about a second and reports no result.
 void ask_to_power_off(const DomainFound& domain);
-
-// Throws Refused where the agent does not take it.
-[[nodiscard]] GuestHandle guest_start(Link& link, const Connection& connection,
-                                      const DomainFound& domain, const GuestCommand& command);
-
-[[nodiscard]] GuestProgress guest_progress(Link& link, const Connection& connection,
-                                           const DomainFound& domain, const GuestHandle& handle);
 
 }  // namespace cierzo::libvirt

@@ -6,7 +6,7 @@
 
 namespace cierzo::libvirt {
 
-void HostMemory::fill(HostPoll& survey, const Link& link, const Connection& connection,
+void HostMemory::fill(HostPoll& poll, const Link& link, const Connection& connection,
                       const std::vector<DomainRow>& rows) {
   {
     // The machine does not grow while a daemon lives: asked once for each.
@@ -16,22 +16,22 @@ void HostMemory::fill(HostPoll& survey, const Link& link, const Connection& conn
       asked_ = opened;
     }
     const Share share = share_of_vms(capacity_, machine_.memory, static_cast<int>(machine_.cpus));
-    survey.memory_total_kib = share.memory_kib;
-    survey.memory_kept_kib = share.memory_kept_kib;
-    survey.cpus_total = share.cpus;
+    poll.memory_total_kib = share.memory_kib;
+    poll.memory_kept_kib = share.memory_kept_kib;
+    poll.cpus_total = share.cpus;
   }
   for (const auto& row : rows) {  // Of anybody: what is not ours takes room all the same.
-    survey.memory_used_kib += row.memory_kib;
-    survey.cpus_used += row.vcpus;
+    poll.memory_used_kib += row.memory_kib;
+    poll.cpus_used += row.vcpus;
   }
-  const std::uint64_t machine = survey.memory_total_kib + survey.memory_kept_kib;
-  survey.memory_returning_kib = machine - std::min(machine, survey.memory_used_kib);
+  const std::uint64_t machine = poll.memory_total_kib + poll.memory_kept_kib;
+  poll.memory_returning_kib = machine - std::min(machine, poll.memory_used_kib);
   if (invented_) return;
   // Never more left than what is really free: other programs need memory too.
   const auto available = memory_available_kib();
-  survey.memory_returning_kib = std::min(survey.memory_returning_kib, available);
-  if (survey.memory_total_kib > available) {
-    survey.memory_used_kib = std::max(survey.memory_used_kib, survey.memory_total_kib - available);
+  poll.memory_returning_kib = std::min(poll.memory_returning_kib, available);
+  if (poll.memory_total_kib > available) {
+    poll.memory_used_kib = std::max(poll.memory_used_kib, poll.memory_total_kib - available);
   }
 }
 

@@ -4,8 +4,8 @@
 #include <vector>
 
 #include "resources/model/capacity.hpp"
+#include "resources/providers/compute.hpp"
 #include "resources/providers/libvirt/domains.hpp"
-#include "resources/providers/provider.hpp"
 
 namespace cierzo::libvirt {
 
@@ -14,7 +14,7 @@ class HostMemory {
   // `invented`: the host of libvirt's test driver, not this machine.
   HostMemory(Capacity capacity, bool invented) : capacity_(capacity), invented_(invented) {}
   // `rows`: every domain of the host.
-  void fill(HostPoll& survey, const Link& link, const Connection& connection,
+  void fill(HostPoll& poll, const Link& link, const Connection& connection,
             const std::vector<DomainRow>& rows);
 
  private:

@@ -23,7 +23,7 @@ constexpr auto retry_first = 100ms, retry_most = 2000ms;
 
 struct LinkState {
   std::string uri;
-  std::shared_ptr<EventSink> sink;
+  std::shared_ptr<VmEventSink> sink;
 
   mutable std::mutex mutex;
   std::condition_variable changed;
@@ -38,14 +38,14 @@ struct LinkState {
 
 namespace {
 
-using What = DomainEvent::What;
+using What = VmEvent::What;
 
 // What a callback may hold: of the sink only, so that nothing of libvirt is freed on its thread.
-std::shared_ptr<EventSink>* share(const std::shared_ptr<EventSink>& sink) {
-  return new std::shared_ptr<EventSink>(sink);
+std::shared_ptr<VmEventSink>* share(const std::shared_ptr<VmEventSink>& sink) {
+  return new std::shared_ptr<VmEventSink>(sink);
 }
-void free_share(void* opaque) { delete static_cast<std::shared_ptr<EventSink>*>(opaque); }
-EventSink& sink_of(void* opaque) { return **static_cast<std::shared_ptr<EventSink>*>(opaque); }
+void free_share(void* opaque) { delete static_cast<std::shared_ptr<VmEventSink>*>(opaque); }
+VmEventSink& sink_of(void* opaque) { return **static_cast<std::shared_ptr<VmEventSink>*>(opaque); }
 
 // Runs on libvirt's event thread: copies the name, sends, returns (TRAPS L5).
 void on_lifecycle(virConnectPtr, virDomainPtr domain, int event, int, void* opaque) {
@@ -77,7 +77,7 @@ void on_agent(virConnectPtr, virDomainPtr domain, int state, int, void* opaque) 
 // What is registered on one connection, to be taken back before it is closed.
 class Registrations {
  public:
-  Registrations(virConnectPtr connection, const std::shared_ptr<EventSink>& sink)
+  Registrations(virConnectPtr connection, const std::shared_ptr<VmEventSink>& sink)
       : connection_(connection) {
     add(VIR_DOMAIN_EVENT_ID_LIFECYCLE, VIR_DOMAIN_EVENT_CALLBACK(on_lifecycle), sink);
     // The test driver has no guest agents: it refuses, and nothing is missed.
@@ -91,7 +91,7 @@ class Registrations {
 
  private:
   void add(int event, virConnectDomainEventGenericCallback callback,
-           const std::shared_ptr<EventSink>& sink) {
+           const std::shared_ptr<VmEventSink>& sink) {
     auto* opaque = share(sink);
     const int id =
         virConnectDomainEventRegisterAny(connection_, nullptr, event, callback, opaque, free_share);
@@ -226,7 +226,7 @@ void keep(const State& state) {
 
 }  // namespace
 
-Link::Link(std::string uri, std::shared_ptr<EventSink> sink)
+Link::Link(std::string uri, std::shared_ptr<VmEventSink> sink)
     : state_(std::make_shared<LinkState>()) {
   state_->uri = std::move(uri);
   state_->sink = std::move(sink);

@@ -23,7 +23,7 @@ struct LinkState;
 class Link {
  public:
   // Sends domain events, hypervisor_gone and hypervisor_back to the sink.
-  Link(std::string uri, std::shared_ptr<EventSink> sink);
+  Link(std::string uri, std::shared_ptr<VmEventSink> sink);
   Link(const Link&) = delete;
   Link& operator=(const Link&) = delete;
   // Waits about a second for the thread; one that hangs in libvirt is left to end by itself.

@@ -10,7 +10,7 @@
 #include <fstream>
 #include <utility>
 
-namespace cierzo {
+namespace cierzo::libvirt {
 namespace {
 
 Outcome failed(const std::string& what) {
@@ -19,9 +19,10 @@ Outcome failed(const std::string& what) {
 
 }  // namespace
 
-ConsoleText read_console(const std::string& path, std::optional<std::uint64_t> from) {
+ConsoleText LibvirtConsole::read_log(const InstanceName& name, std::optional<std::uint64_t> from) {
+  if (!is_file_name(name.value)) return {{FailureKind::not_found, "no such console"}, {}, 0};
   ConsoleText read;
-  std::ifstream file(path, std::ios::binary | std::ios::ate);
+  std::ifstream file(log_path(name), std::ios::binary | std::ios::ate);
   if (!file) {
     read.outcome = {FailureKind::not_found, "it has written nothing on its console here"};
     return read;
@@ -37,24 +38,25 @@ ConsoleText read_console(const std::string& path, std::optional<std::uint64_t> f
   return read;
 }
 
-class Consoles::Device {
- public:
-  explicit Device(int fd) : fd_(fd) {}
-  ~Device() { ::close(fd_); }
-  Device(const Device&) = delete;
-  Device& operator=(const Device&) = delete;
-  [[nodiscard]] int fd() const { return fd_; }
+Outcome LibvirtConsole::open(const InstanceName& name, bool take) {
+  std::string device;
+  const auto found = guarded([&] {
+    const auto connection = hypervisor_.link.get();
+    const auto domain = hypervisor_.find_guest(connection, name);
+    if (!domain) throw Refused{{FailureKind::not_found, name.value + " has no machine here"}};
+    const Text xml(virDomainGetXMLDesc(domain->handle.get(), 0));
+    if (!xml) hypervisor_.refuse_last(connection, "asking for its console");
+    device = console_device(xml.get());
+    if (device.empty()) {
+      throw Refused{{FailureKind::other, "the machine of " + name.value +
+                                             " was started without a console that takes keys"}};
+    }
+  });
+  return found.ok() ? open_device(name, device, take) : found;
+}
 
-  std::string unsent;  // What the guest has not taken yet.
-
- private:
-  int fd_;
-};
-
-Consoles::Consoles() = default;
-Consoles::~Consoles() = default;
-
-Outcome Consoles::open(const InstanceName& name, const std::string& device, bool take) {
+Outcome LibvirtConsole::open_device(const InstanceName& name, const std::string& device,
+                                    bool take) {
   const std::lock_guard guard(mutex_);
   if (open_.contains(name) && !take) {
     return {FailureKind::already_exists, "somebody else has the console of " + name.value};
@@ -62,7 +64,7 @@ Outcome Consoles::open(const InstanceName& name, const std::string& device, bool
   open_.erase(name);
   const int fd = ::open(device.c_str(), O_RDWR | O_NOCTTY | O_NONBLOCK | O_CLOEXEC);
   if (fd < 0) return failed("the console of " + name.value + " (" + device + ")");
-  auto made = std::make_unique<Device>(fd);
+  Device made{UniqueFd(fd)};
   // Every key as it is, and nothing echoed but by the guest.
   termios mode{};
   if (::tcgetattr(fd, &mode) != 0) return failed(device + " is no terminal");
@@ -72,21 +74,22 @@ Outcome Consoles::open(const InstanceName& name, const std::string& device, bool
   return {};
 }
 
-Outcome Consoles::talk(const InstanceName& name, const std::string& input, std::string& output) {
+Outcome LibvirtConsole::exchange(const InstanceName& name, const std::string& input,
+                                 std::string& output) {
   const std::lock_guard guard(mutex_);
   const auto found = open_.find(name);
   if (found == open_.end()) {
     return {FailureKind::not_found, "the console of " + name.value + " is closed"};
   }
-  Device& device = *found->second;
+  Device& device = found->second;
   device.unsent += input;
   if (!device.unsent.empty()) {
-    const ssize_t sent = ::write(device.fd(), device.unsent.data(), device.unsent.size());
+    const ssize_t sent = ::write(device.fd.get(), device.unsent.data(), device.unsent.size());
     if (sent > 0) device.unsent.erase(0, static_cast<std::size_t>(sent));
   }
   std::array<char, 16 * 1024> part;
   while (output.size() < console_part_max) {
-    const ssize_t got = ::read(device.fd(), part.data(), part.size());
+    const ssize_t got = ::read(device.fd.get(), part.data(), part.size());
     if (got > 0) {
       output.append(part.data(), static_cast<std::size_t>(got));
       continue;
@@ -99,9 +102,9 @@ Outcome Consoles::talk(const InstanceName& name, const std::string& input, std::
   return {};
 }
 
-void Consoles::close(const InstanceName& name) {
+void LibvirtConsole::close(const InstanceName& name) {
   const std::lock_guard guard(mutex_);
   open_.erase(name);
 }
 
-}  // namespace cierzo
+}  // namespace cierzo::libvirt

@@ -1,37 +1,45 @@
-// The serial consoles of this host's guests: the file that keeps what each has written, and the
-// terminal device that QEMU offers to whoever types.
+// The serial consoles of libvirt's domains: the log file of each, and QEMU's terminal device.
 #pragma once
+#include <functional>
 #include <map>
-#include <memory>
 #include <mutex>
 #include <optional>
 #include <string>
+#include <utility>
 
-#include "resources/providers/provider.hpp"
+#include "resources/os/unique_fd.hpp"
+#include "resources/providers/console.hpp"
+#include "resources/providers/libvirt/hypervisor.hpp"
 
-namespace cierzo {
+namespace cierzo::libvirt {
 
-// From that byte on, or from the beginning where the file is shorter; none: the end of it.
-[[nodiscard]] ConsoleText read_console(const std::string& path, std::optional<std::uint64_t> from);
-
-// Any thread. Whoever opens a console that is open already takes it, or is refused.
-class Consoles {
+class LibvirtConsole : public Console {
  public:
-  Consoles();
-  ~Consoles();
-  Consoles(const Consoles&) = delete;
-  Consoles& operator=(const Consoles&) = delete;
+  using LogPath = std::function<std::string(const InstanceName&)>;
 
-  // `device`: "/dev/pts/3", as the domain says.
-  [[nodiscard]] Outcome open(const InstanceName& name, const std::string& device, bool take);
-  [[nodiscard]] Outcome talk(const InstanceName& name, const std::string& input,
-                             std::string& output);
-  void close(const InstanceName& name);
+  LibvirtConsole(Hypervisor& hypervisor, LogPath path)
+      : hypervisor_(hypervisor), log_path_(std::move(path)) {}
+
+  [[nodiscard]] std::string log_path(const InstanceName& name) const { return log_path_(name); }
+
+  ConsoleText read_log(const InstanceName& name, std::optional<std::uint64_t> from) override;
+  Outcome open(const InstanceName& name, bool take) override;
+  Outcome exchange(const InstanceName& name, const std::string& input,
+                   std::string& output) override;
+  void close(const InstanceName& name) override;
 
  private:
-  class Device;
+  struct Device {
+    UniqueFd fd;
+    std::string unsent{};  // Input that the guest has not taken yet.
+  };
+  // `device` is a path such as "/dev/pts/3".
+  [[nodiscard]] Outcome open_device(const InstanceName& name, const std::string& device, bool take);
+
+  Hypervisor& hypervisor_;
+  const LogPath log_path_;
   std::mutex mutex_;
-  std::map<InstanceName, std::unique_ptr<Device>> open_;
+  std::map<InstanceName, Device> open_;
 };
 
-}  // namespace cierzo
+}  // namespace cierzo::libvirt

@@ -34,7 +34,7 @@ RunState run_state_of(int state) {
 }
 
 // Ours, or none. Sets `error` where it could not be asked.
-std::optional<DomainMetadata> metadata_of(virDomainPtr domain, Error& error) {
+std::optional<VmMetadata> metadata_of(virDomainPtr domain, Error& error) {
   const Text xml(virDomainGetMetadata(domain, VIR_DOMAIN_METADATA_ELEMENT, metadata_uri, 0));
   if (!xml) {
     error = last_error();

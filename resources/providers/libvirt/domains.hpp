@@ -17,13 +17,13 @@ namespace cierzo::libvirt {
 struct DomainFound {
   Domain handle;
   ProcessName name;
-  int id = -1;                             // Of this run of the domain; libvirt never repeats one.
-  std::optional<DomainMetadata> metadata;  // None: it is not ours and is never touched.
+  int id = -1;                         // Of this run of the domain; libvirt never repeats one.
+  std::optional<VmMetadata> metadata;  // None: it is not ours and is never touched.
 };
 
 struct DomainRow {
   ProcessName name;
-  std::optional<DomainMetadata> metadata;
+  std::optional<VmMetadata> metadata;
   RunState run = RunState::running;
   std::uint64_t memory_kib = 0;
   int vcpus = 0;
@@ -61,7 +61,7 @@ bool undefine(virDomainPtr domain);
 [[nodiscard]] std::optional<RunState> run_state(const Domain& domain);
 
 // Lists all running domains with one call. What cannot change while a domain runs (and the
-// metadata, which only resume() changes) is asked for once, so a survey costs O(changes).
+// metadata, which only resume() changes) is asked for once, so a poll costs O(changes).
 class DomainList {
  public:
   [[nodiscard]] std::vector<DomainRow> list(Link& link, const Connection& connection);
@@ -86,7 +86,7 @@ class DomainList {
     std::shared_ptr<virDomain> handle;
     std::shared_ptr<virDomain> other;  // The same on another connection.
     int id = -1;
-    std::optional<DomainMetadata> metadata;
+    std::optional<VmMetadata> metadata;
     std::uint64_t memory_kib = 0;
     int vcpus = 0;
     std::vector<Plug> plugs;

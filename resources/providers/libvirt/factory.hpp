@@ -1,9 +1,5 @@
-// The provider of a real host: libvirt with QEMU (and libvirt's test driver, for tests).
-//
-// Nothing of libvirt is in this header. Around it: libvirt_event_loop (the one thread that libvirt
-// wants), libvirt_link (a connection that comes back), libvirt_domains (what runs, cheaply),
-// libvirt_guest (the guest agent), disks (images and overlays), process_watch (hypervisor
-// processes, by pidfd).
+// Creates the drivers of a real host: libvirt with QEMU, or libvirt's test driver in tests. This
+// header includes nothing of libvirt.
 #pragma once
 #include <memory>
 #include <optional>
@@ -12,7 +8,7 @@
 
 #include "resources/model/capacity.hpp"
 #include "resources/model/network.hpp"
-#include "resources/providers/provider.hpp"
+#include "resources/providers/drivers.hpp"
 
 namespace cierzo {
 
@@ -32,9 +28,9 @@ struct LibvirtConfig {
   std::vector<std::string> shared_storage;  // `storage.shared` of agentd.yaml.
 };
 
-// Never fails and does not wait: while libvirtd cannot be reached, every call answers
-// `unreachable`, and a thread keeps trying. A daemon that hangs breaks the connection after 8 s
-// (keepalive), so a blocked call ends by then; it is never in the way of other instances' calls.
-[[nodiscard]] std::unique_ptr<Provider> make_libvirt_provider(LibvirtConfig config);
+// The drivers live as long as the pointer. This does not wait for libvirtd: while it is down, calls
+// fail with `unreachable` and a thread reconnects. A hung libvirtd breaks the connection after 8 s,
+// which ends the blocked calls. A blocked call never delays the calls for other instances.
+[[nodiscard]] std::shared_ptr<const HostDrivers> make_libvirt_drivers(LibvirtConfig config);
 
 }  // namespace cierzo

@@ -11,6 +11,7 @@
 
 #include "resources/domain_xml/migration.hpp"
 #include "resources/os/host_info.hpp"
+#include "resources/providers/libvirt/compute.hpp"
 
 namespace cierzo::libvirt {
 namespace {
@@ -111,7 +112,7 @@ Migrations::~Migrations() {
   }
 }
 
-void Migrations::begin(const Connection& connection, DomainFound copy, const MigrationWay& way,
+void Migrations::begin(const Connection& connection, DomainFound copy, const MigrationSockets& way,
                        const std::string& there, const LeavingDisk& disk) {
   const std::string name = copy.name.domain;
   const std::lock_guard lock(mutex_);
@@ -220,6 +221,62 @@ void make_migration_directory(const Connection& connection, const std::string& f
   if (!error) std::filesystem::permissions(folder, std::filesystem::perms(0711), error);
   if (error) refuse(folder + ": " + error.message());
   give(folder, qemu_user_of(connection));
+}
+
+Outcome LibvirtMigration::expect(const StartVm& like, std::uint64_t disk_bytes,
+                                 std::string& destination) {
+  return guarded([&] {
+    const Instance& instance = like.instance;
+    const auto connection = hypervisor_.link.get();
+    if (!is_file_name(instance.name.value) || hypervisor_.find(connection, instance.name)) {
+      throw Refused{
+          {FailureKind::already_exists, "there is a domain " + instance.name.value + " already"}};
+    }
+    if (!instance.ssh.user.empty()) {
+      throw Refused{{FailureKind::other, "its guest lets only the host in that it was started on"}};
+    }
+    StorageDriver& storage = storage_.of(instance.disk);
+    const auto image = storage.find_image(instance.image);
+    storage.expect(instance, image, disk_bytes);
+    make_migration_directory(connection, directory_);
+    destination = arrival_text(compute_.prepare_domain(like, image));
+  });
+}
+
+Outcome LibvirtMigration::disk_size(const InstanceName& name, std::uint64_t& bytes) {
+  return guarded([&] {
+    bytes = 0;
+    for (const StorageDriver* driver : storage_.all()) bytes += driver->copied_size(name);
+  });
+}
+
+Outcome LibvirtMigration::migrate(const InstanceName& name, const Incarnation& incarnation,
+                                  const MigrationSockets& sockets, const std::string& destination) {
+  return guarded([&] {
+    const auto connection = hypervisor_.link.get();
+    auto found = hypervisor_.must_find(connection, name, incarnation);
+    if (virDomainSnapshotNum(found.handle.get(), 0) > 0) {
+      throw Refused{
+          {FailureKind::other, "it has snapshots, which cannot move; forget each with: virsh " +
+                                   ("snapshot-delete --metadata " + name.value) + " NAME"}};
+    }
+    const StorageDriver& storage = storage_.of(found.metadata->disk);
+    const bool copied = storage_traits(found.metadata->disk).copied_on_migration;
+    hypervisor_.migrations.begin(connection, std::move(found), sockets, destination,
+                                 {copied ? storage.copied_path(name) : "", storage.disk_id(name)});
+  });
+}
+
+MigrationProgress LibvirtMigration::progress(const InstanceName& name) {
+  return hypervisor_.migrations.progress(hypervisor_.link, name);
+}
+
+void LibvirtMigration::abort(const InstanceName& name) {
+  (void)guarded([&] {
+    const auto connection = hypervisor_.link.get();
+    const auto found = hypervisor_.find(connection, name);
+    if (found && found->metadata) virDomainAbortJob(found->handle.get());
+  });
 }
 
 std::string migration_problem(const Connection& connection) {

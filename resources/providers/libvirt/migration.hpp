@@ -8,15 +8,17 @@
 #include <memory>
 #include <mutex>
 #include <string>
+#include <utility>
 
 #include "resources/providers/libvirt/domains.hpp"
-#include "resources/providers/provider.hpp"
+#include "resources/providers/migration.hpp"
+#include "resources/providers/storage_drivers.hpp"
 
 namespace cierzo::libvirt {
 
 struct LeavingDisk {
   std::string path;  // Of the file that has to be copied; empty: it is shared.
-  std::string id;    // Disks::disk_id()
+  std::string id;    // StorageDriver::disk_id()
 };
 
 class Migrations {
@@ -28,7 +30,7 @@ class Migrations {
 
   // Begins on a thread of its own. `copy`: the domain that leaves, found by this connection, which
   // is nobody else's; `there`: arrival_text() of the other host. Throws Refused.
-  void begin(const Connection& connection, DomainFound copy, const MigrationWay& way,
+  void begin(const Connection& connection, DomainFound copy, const MigrationSockets& way,
              const std::string& there, const LeavingDisk& disk);
   [[nodiscard]] MigrationProgress progress(Link& link, const InstanceName& name);
 
@@ -36,6 +38,33 @@ class Migrations {
   struct Run;
   std::mutex mutex_;
   std::map<std::string, std::shared_ptr<Run>> runs_;  // By domain.
+};
+
+class LibvirtCompute;
+struct Hypervisor;
+
+class LibvirtMigration : public Migration {
+ public:
+  // QEMU creates the sockets of arriving domains in `directory`.
+  LibvirtMigration(Hypervisor& hypervisor, LibvirtCompute& compute, StorageDrivers& storage,
+                   std::string directory)
+      : hypervisor_(hypervisor),
+        compute_(compute),
+        storage_(storage),
+        directory_(std::move(directory)) {}
+
+  Outcome expect(const StartVm& like, std::uint64_t disk_bytes, std::string& destination) override;
+  Outcome disk_size(const InstanceName& name, std::uint64_t& bytes) override;
+  Outcome migrate(const InstanceName& name, const Incarnation& incarnation,
+                  const MigrationSockets& sockets, const std::string& destination) override;
+  MigrationProgress progress(const InstanceName& name) override;
+  void abort(const InstanceName& name) override;
+
+ private:
+  Hypervisor& hypervisor_;
+  LibvirtCompute& compute_;
+  StorageDrivers& storage_;
+  const std::string directory_;
 };
 
 // What the other host must know of this one: the domain's text here, and its processor.

@@ -24,7 +24,7 @@ void PendingIncarnations::write(const ProcessName& domain, const Incarnation& in
   if (!file || error) throw Refused{{FailureKind::other, path + ": cannot be written"}};
 }
 
-void PendingIncarnations::apply(const ProcessName& domain, DomainMetadata& metadata) const {
+void PendingIncarnations::apply(const ProcessName& domain, VmMetadata& metadata) const {
   std::ifstream file(path_of(domain.domain));
   std::string uuid;
   Incarnation renewed;

@@ -18,7 +18,7 @@ class PendingIncarnations {
   // Throws Refused where it cannot be written. Of each name one is kept, the last.
   void write(const ProcessName& domain, const Incarnation& incarnation) const;
   // Puts it into what libvirt says of that domain, where it is newer.
-  void apply(const ProcessName& domain, DomainMetadata& metadata) const;
+  void apply(const ProcessName& domain, VmMetadata& metadata) const;
   void forget(const std::string& name) const;
 
  private:

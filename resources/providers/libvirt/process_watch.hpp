@@ -12,7 +12,7 @@
 #include <utility>
 
 #include "resources/common/ids.hpp"
-#include "resources/providers/provider.hpp"
+#include "resources/providers/compute.hpp"
 
 namespace cierzo {
 

@@ -138,19 +138,23 @@ const FileImageStore::Known* FileImageStore::current(const std::string& image) c
   return is ? &known->second : nullptr;
 }
 
-std::map<std::string, ImageContent> FileImageStore::contents(
-    const std::map<std::string, std::string>& images, bool& unread) const {
+ImageInventory FileImageStore::list() const {
+  ImageInventory images;
+  images.digests = disks_.images();
   const std::lock_guard lock(mutex_);
-  std::map<std::string, ImageContent> contents;
-  for (const auto& [name, identity] : images) {
+  for (const auto& [name, identity] : images.digests) {
     if (name.starts_with('/')) continue;
     if (const Known* known = current(name)) {
-      contents[name] = known->content;
+      images.contents[name] = known->content;
     } else if (is_quiet(folder_ + "/" + name)) {
-      unread = true;
+      images.unread = true;
     }
   }
-  return contents;
+  return images;
+}
+
+bool FileImageStore::has_path(const std::string& path) const {
+  return path.starts_with('/') && guarded([&] { (void)disks_.find(path); }).ok();
 }
 
 // The descriptor says where it really is, whatever links are made meanwhile.

@@ -43,11 +43,8 @@ class FileImageStore : public ImageStore {
   // Clears away what an earlier process was getting when it ended.
   FileImageStore(const Disks& disks, std::string images_folder, const std::string& state_folder);
 
-  // What is known of `images`, as Disks::images() lists them. `unread`: learn() has something to
-  // do.
-  [[nodiscard]] std::map<std::string, ImageContent> contents(
-      const std::map<std::string, std::string>& images, bool& unread) const;
-
+  [[nodiscard]] ImageInventory list() const override;
+  [[nodiscard]] bool has_path(const std::string& path) const override;
   [[nodiscard]] bool learn() override;
   [[nodiscard]] Outcome read(const std::string& image, const std::string& digest,
                              std::uint64_t offset, std::size_t count, std::string& bytes) override;

@@ -10,7 +10,7 @@
 
 #include "resources/os/atomic_file.hpp"
 #include "resources/os/error.hpp"
-#include "resources/storage/host_storage.hpp"
+#include "resources/storage/driver.hpp"
 #include "resources/storage/local/owner_file.hpp"
 
 namespace cierzo {

@@ -1,15 +1,17 @@
-// The storage of a real host, and the provider's operations that need nothing but its files.
+// The storage driver for files on the host: qcow2 overlays for `disk: local`, and the image itself
+// for `disk: shared`.
 #pragma once
+#include <optional>
 #include <utility>
 
 #include "resources/os/error.hpp"
-#include "resources/storage/host_storage.hpp"
+#include "resources/storage/driver.hpp"
 #include "resources/storage/local/identity.hpp"
 #include "resources/storage/local/qcow2.hpp"
 
 namespace cierzo {
 
-class LocalStorage : public HostStorage {
+class LocalStorage : public StorageDriver {
  public:
   // `disks` must outlive this object.
   LocalStorage(const Disks& disks, IdentityConfig config)
@@ -24,13 +26,54 @@ class LocalStorage : public HostStorage {
     return identify_storage(source, config);
   }
 
-  // Fills in the overlays, the retention area and the free space. Throws Refused.
-  void list_disks(HostPoll& survey) const {
-    survey.overlays = disks_.overlays();
-    survey.retained = disks_.retention().list();
-    survey.disk_space = disks_.retention().space();
-    survey.wall_time = retention_clock();
-    survey.disks_known = true;
+  void list(DiskInventory& disks) const override {
+    disks.overlays.merge(disks_.overlays());
+    const auto retained = disks_.retention().list();
+    disks.retained.insert(disks.retained.end(), retained.begin(), retained.end());
+    disks.space = disks_.retention().space();
+    disks.wall_time = retention_clock();
+  }
+
+  Image find_image(const std::string& name) const override { return disks_.find(name); }
+  void prepare(const StartVm& start, const Image& image) override {
+    if (storage_traits(start.instance.disk).managed) disks_.prepare(start, image);
+  }
+  RootDisk root_disk(const StartVm& start, const Image& image) const override {
+    const InstanceName& name = start.instance.name;
+    if (!storage_traits(start.instance.disk).managed) {
+      return {image.path, image.format, disks_.nvram_path(name), start.fresh_disk};
+    }
+    return {disks_.overlay_path(name), "qcow2", disks_.nvram_path(name), disks_.is_fresh(name)};
+  }
+  std::string disk_id(const InstanceName& name) const override { return disks_.disk_id(name); }
+  std::string make_seed(const InstanceName& name,
+                        const std::map<std::string, std::string>& files) override {
+    return disks_.make_seed(name, files);
+  }
+  void note_use(const InstanceName& name, const Incarnation& incarnation) override {
+    disks_.note_use(name, incarnation);
+  }
+
+  void remove(const InstanceName& name, Disposal disposal, const std::string& reason) override {
+    if (disposal == Disposal::erase) return disks_.remove(name);
+    disks_.retain(name, disposal == Disposal::retain_stateful, reason);
+  }
+  void restore(const InstanceName& name, const RestoreDisk& restore) override {
+    disks_.restore(name, restore);
+  }
+
+  std::uint64_t copied_size(const InstanceName& name) const override { return disks_.size(name); }
+  std::string copied_path(const InstanceName& name) const override {
+    return disks_.overlay_path(name);
+  }
+  void expect(const Instance& instance, const Image& image, std::uint64_t bytes) override {
+    const bool copied = storage_traits(instance.disk).copied_on_migration;
+    disks_.expect(instance, image, copied ? std::optional(bytes) : std::nullopt);
+  }
+  bool is_expected(const InstanceName& name) const override { return disks_.is_expected(name); }
+  std::vector<InstanceName> expected() const override { return disks_.expected(); }
+  void arrived(const InstanceName& name, const std::string& disk_id) override {
+    disks_.arrived(name, disk_id);
   }
 
  private:

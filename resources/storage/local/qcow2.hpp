@@ -8,16 +8,12 @@
 #include <string_view>
 #include <vector>
 
-#include "resources/domain_xml/domain.hpp"
+#include "resources/model/action.hpp"
 #include "resources/model/cluster_state.hpp"
+#include "resources/model/image.hpp"
 #include "resources/storage/local/retention_area.hpp"
 
 namespace cierzo {
-
-struct Image {
-  std::string path, format;  // "qcow2", or "raw" for anything else.
-  std::optional<DirectKernel> kernel;
-};
 
 // Throw Refused where a file cannot be looked at, read or made. May be called from several threads,
 // but for one instance by one only.

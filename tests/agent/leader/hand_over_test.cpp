@@ -18,10 +18,10 @@ const Term term{3, HostId{1}};
 class Unreadable : public FakeProvider {
  public:
   using FakeProvider::FakeProvider;
-  [[nodiscard]] HostPoll survey() override {
-    HostPoll survey = FakeProvider::survey();
+  [[nodiscard]] HostPoll poll() override {
+    HostPoll survey = FakeProvider::poll();
     survey.has_processes = has_processes;
-    for (DomainSeen& domain : survey.domains) {
+    for (PolledVm& domain : survey.vms) {
       if (unreadable.contains(domain.metadata.instance)) domain.process = {};
     }
     return survey;
@@ -32,7 +32,7 @@ class Unreadable : public FakeProvider {
 
 class Recorder : public NoGuard {
  public:
-  [[nodiscard]] Outcome manage(const ManagedDomain& domain) override {
+  [[nodiscard]] Outcome manage(const ManagedVm& domain) override {
     held.insert(domain.name);
     return {};
   }
@@ -63,8 +63,8 @@ class HandOver : public ::testing::Test {
     hooks.permit = [] { return election::CommandContext{}; };
     hooks.changed = [] {};
     hooks.log = hooks.warn = [](const std::string&) {};
-    worker_ =
-        std::make_unique<Worker>(executor_, provider_, guard_, std::move(config), std::move(hooks));
+    worker_ = std::make_unique<Worker>(executor_, provider_.drivers(), guard_, std::move(config),
+                                       std::move(hooks));
     worker_->start();
     executor_.run_for(100ms);
   }

@@ -44,9 +44,9 @@ class WorkerTest : public ::testing::Test {
     hooks.log = [](const std::string&) {};
     hooks.send = [](HostId, const PeerMessage&) { return true; };
     hooks.warn = [this](const std::string& line) { warnings_.push_back(line); };
-    worker_ =
-        std::make_unique<Worker>(executor_, provider_, guard_, std::move(config), std::move(hooks));
-    provider_.listen([this](const DomainEvent& event) {
+    worker_ = std::make_unique<Worker>(executor_, provider_.drivers(), guard_, std::move(config),
+                                       std::move(hooks));
+    provider_.listen([this](const VmEvent& event) {
       executor_.after(0ms, [this, event] { worker_->event(event); });
     });
     worker_->start();

@@ -217,7 +217,7 @@ TEST_F(WorkerTest, NoticesASilentRebootByTheCheckThatIsNotAnswered) {
   const auto probes = [this] {
     const auto calls = provider_.calls();
     return std::count(calls.begin(), calls.end(),
-                      "guest_start " + app1.value + " ");  // Without a log.
+                      "start_command " + app1.value + " ");  // Without a log.
   };
   const auto before = probes();
   executor_.run_for(30s);
@@ -225,7 +225,7 @@ TEST_F(WorkerTest, NoticesASilentRebootByTheCheckThatIsNotAnswered) {
   const auto last = probes();
   ASSERT_TRUE(executor_.run_until([&] { return probes() > last; }, 20s));
   executor_.run_for(1s);  // The next one is far.
-  provider_.listen([](const DomainEvent&) {});
+  provider_.listen([](const VmEvent&) {});
   provider_.reboot_guest(app1);
   EXPECT_TRUE(executor_.run_until(
       [this] { return seen()->roles[RoleName{"app"}].configured_digest.empty(); }, 8s));

@@ -18,7 +18,8 @@ class GuestsTest : public test::WorkerTest {
       return worker_->guest(name, why);
     };
     hooks.fresh_id = [this] { return "id-" + std::to_string(++ids_); };
-    guests_ = std::make_unique<GuestSessions>(executor_, provider_, "node2", std::move(hooks));
+    guests_ = std::make_unique<GuestSessions>(executor_, provider_.drivers().console, "node2",
+                                              std::move(hooks));
   }
 
   void boot() {

@@ -128,10 +128,10 @@ class SocketPassageTest : public testing::Test {
     });
   }
 
-  MigrationWay open() {
+  MigrationSockets open() {
     Outcome outcome{FailureKind::other, "not called"};
-    MigrationWay way;
-    source_.passage->open(there_host, web, [&](Outcome said, MigrationWay made) {
+    MigrationSockets way;
+    source_.passage->open(there_host, web, [&](Outcome said, MigrationSockets made) {
       outcome = std::move(said);
       way = std::move(made);
     });
@@ -179,11 +179,11 @@ TEST_F(SocketPassageTest, what_one_end_says_comes_out_at_the_other_whole_and_in_
 }
 
 TEST_F(SocketPassageTest, each_door_leads_to_its_like) {
-  const MigrationWay there = migration_way(there_.folder, web);
+  const MigrationSockets there = migration_sockets(there_.folder, web);
   there_.passage->admit(source_host, web);
   listen(there.memory);  // As QEMU does once libvirt has told it to.
   listen(there.disks);
-  const MigrationWay way = open();
+  const MigrationSockets way = open();
   const auto memory = connect(way.memory);
   ASSERT_TRUE(eventually(io_, [&] { return inside_.size() == 1; }));
   EXPECT_EQ(inside_[0]->socket.local_endpoint().path(), there.memory);
@@ -273,7 +273,7 @@ TEST_F(SocketPassageTest, whoever_is_expected_gets_no_further_than_the_sockets_o
 
 TEST_F(SocketPassageTest, closing_ends_what_is_open_and_leaves_nothing) {
   there_.passage->admit(source_host, web);
-  const MigrationWay way = open();
+  const MigrationSockets way = open();
   const auto user = connect(way.hypervisor);
   ASSERT_TRUE(eventually(io_, [&] { return inside_.size() == 1; }));
   EXPECT_EQ(source_.passing, 1);
@@ -289,7 +289,7 @@ TEST_F(SocketPassageTest, closing_ends_what_is_open_and_leaves_nothing) {
 }
 
 TEST_F(SocketPassageTest, what_a_killed_agent_has_left_is_in_nobodys_way) {
-  const std::string left = migration_way(source_.folder, web).memory;
+  const std::string left = migration_sockets(source_.folder, web).memory;
   Local::acceptor(io_, Local::endpoint(left)).close();
   ASSERT_TRUE(fs::exists(left));
   there_.passage->admit(source_host, web);
@@ -300,7 +300,7 @@ TEST_F(SocketPassageTest, what_a_killed_agent_has_left_is_in_nobodys_way) {
 TEST_F(SocketPassageTest, a_name_that_is_too_long_for_a_socket_is_said) {
   Outcome outcome;
   source_.passage->open(there_host, {std::string(150, 'x')},
-                        [&](Outcome said, const MigrationWay&) { outcome = std::move(said); });
+                        [&](Outcome said, const MigrationSockets&) { outcome = std::move(said); });
   EXPECT_FALSE(outcome.ok());
   EXPECT_NE(outcome.text.find("no way to the other host"), std::string::npos) << outcome.text;
 }

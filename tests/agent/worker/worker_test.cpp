@@ -136,7 +136,7 @@ TEST_F(WorkerTest, LetsNoCpuRunWhenThePermitEndsWhileTheDomainIsCreated) {
 
 // Rule 17: a command is under way until a survey that began after it shows what it did.
 TEST_F(WorkerTest, ReportsACommandUntilItsEffectIsSeen) {
-  provider_.listen([](const DomainEvent&) {});  // No event makes a survey sooner.
+  provider_.listen([](const VmEvent&) {});  // No event makes a survey sooner.
   executor_.call_takes = 5ms;
   worker_->command(command(1, start_vm(1)));
   bool effect_without_end = true;
@@ -158,7 +158,7 @@ TEST_F(WorkerTest, KeepsWhatItKnewWhileTheHypervisorIsSilent) {
   worker_->command(command(1, start_vm(1)));
   executor_.run_for(2s);
   ASSERT_TRUE(running());
-  executor_.hanging.insert("survey");
+  executor_.hanging.insert("poll");
   executor_.run_for(30s);
   EXPECT_FALSE(worker_->report().hypervisor_answers);
   EXPECT_TRUE(running()) << "listed as it was; the leader takes it as unknown";
@@ -214,7 +214,7 @@ TEST_F(WorkerTest, NoCommandOutlivesABoot) {
   provider_.set_hypervisor_answers(false);
   for (const bool booted : {false, true}) {
     fresh_boot_ = booted;
-    executor_.hanging.insert(survey_strand);
+    executor_.hanging.insert(poll_strand);
     make_worker({command(1, start_vm(1))});
     executor_.run_for(20s);
     EXPECT_EQ(worker_->report().unfinished.size(), 1U) << "the disk that it made is not seen yet";
@@ -225,7 +225,7 @@ TEST_F(WorkerTest, NoCommandOutlivesABoot) {
 }
 
 TEST_F(WorkerTest, AfterABootItIsNoInventoryBeforeTheDisksWereSeen) {
-  executor_.hanging.insert(survey_strand);
+  executor_.hanging.insert(poll_strand);
   fresh_boot_ = true;
   make_worker({});
   executor_.run_for(20s);
@@ -238,7 +238,7 @@ TEST_F(WorkerTest, ReportsADeathWhileTheHypervisorHangs) {
   executor_.run_for(2s);
   ASSERT_TRUE(running());
   const int cpus_free = worker_->report().cpus_free;
-  executor_.hanging.insert("survey");
+  executor_.hanging.insert("poll");
   changes_ = 0;
   provider_.crash(app1);
   executor_.run_for(1ms);
@@ -254,8 +254,8 @@ TEST_F(WorkerTest, TakesADeathForThatIncarnationOnly) {
   worker_->command(command(1, start_vm(2)));
   executor_.run_for(2s);
   ASSERT_TRUE(running());
-  executor_.hanging.insert("survey");
-  worker_->event({DomainEvent::What::died, app1, {term, 1}});
+  executor_.hanging.insert("poll");
+  worker_->event({VmEvent::What::died, app1, {term, 1}});
   executor_.run_for(1s);
   EXPECT_TRUE(running());
 }
@@ -265,7 +265,7 @@ TEST_F(WorkerTest, BelievesADeathRatherThanAnOlderList) {
   worker_->command(command(1, start_vm(1)));
   executor_.run_for(2s);
   ASSERT_TRUE(running());
-  worker_->event({DomainEvent::What::died, app1, {term, 1}});
+  worker_->event({VmEvent::What::died, app1, {term, 1}});
   executor_.run_for(5s);
   EXPECT_EQ(seen()->presence, Presence::absent);
 }
@@ -307,7 +307,7 @@ TEST_F(WorkerTest, RemembersForADayThatAStartFailed) {
 
 TEST_F(WorkerTest, ReportsWhatAnEarlierProcessHadBegun) {
   ended_.clear();
-  executor_.hanging.insert("survey");
+  executor_.hanging.insert("poll");
   make_worker({command(7, start_vm(1))});
   EXPECT_EQ(worker_->report().unfinished.size(), 1U);
   executor_.hanging.clear();
@@ -373,7 +373,8 @@ TEST_F(WorkerTest, LeavesAGuestItsTimeThoughItCannotBeAskedAgain) {
 // Whoever is let in reaches this host's hypervisor: no host is on its own word. (rule 24)
 TEST_F(WorkerTest, ExpectsAVmOnceAndAsTheLeaderHasAnnouncedIt) {
   struct Doors : MigrationTunnel {
-    void open(HostId, const InstanceName&, std::function<void(Outcome, MigrationWay)>) override {}
+    void open(HostId, const InstanceName&,
+              std::function<void(Outcome, MigrationSockets)>) override {}
     void admit(HostId, const InstanceName&) override { ++admitted; }
     void close(const InstanceName&) override {}
     int admitted = 0;

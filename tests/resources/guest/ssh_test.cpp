@@ -16,7 +16,7 @@
 #include <thread>
 
 #include "resources/guest/nocloud_seed.hpp"
-#include "resources/guest/ssh/channel.hpp"
+#include "resources/guest/ssh/guests.hpp"
 #include "resources/os/error.hpp"
 #include "resources/os/subprocess.hpp"
 
@@ -57,7 +57,7 @@ class SshTest : public testing::Test {
     // As firmware of another byte order or an old kernel may have it.
     write("uuid", "01234567-89AB-5DEF-8123-456789ABCDEF\n");
     make_host_key();
-    guests_ = std::make_unique<SshChannel>((folder_ / "state").string());
+    guests_ = std::make_unique<SshGuests>((folder_ / "state").string());
     instance_.name = guest;
     instance_.address = "127.0.0.1";
     boot("root");
@@ -187,7 +187,7 @@ class SshTest : public testing::Test {
   fs::path folder_;
   pid_t sshd_ = 0;
   Instance instance_;
-  std::unique_ptr<SshChannel> guests_;
+  std::unique_ptr<SshGuests> guests_;
 };
 
 TEST_F(SshTest, runs_scripts_as_the_guest_agent_does) {
@@ -254,7 +254,7 @@ TEST_F(SshTest, a_disk_has_one_host_key_for_ever) {
   make_host_key();
   start_sshd();
   // Also after the agent was restarted, and the machine was started again on its disk.
-  guests_ = std::make_unique<SshChannel>((folder_ / "state").string());
+  guests_ = std::make_unique<SshGuests>((folder_ / "state").string());
   for (const char* why : {"restarted agent", "started again"}) {
     const auto refused = settled_answer();
     EXPECT_EQ(refused.kind, FailureKind::other) << why;
@@ -305,9 +305,9 @@ TEST_F(SshTest, a_key_that_was_there_without_the_end_of_its_line_still_counts) {
 
 TEST_F(SshTest, its_secret_stays_and_is_no_other_hosts) {
   const std::string secret = guests_->secret();
-  guests_ = std::make_unique<SshChannel>((folder_ / "state").string());
+  guests_ = std::make_unique<SshGuests>((folder_ / "state").string());
   EXPECT_EQ(guests_->secret(), secret);
-  EXPECT_NE(SshChannel((folder_ / "other").string()).secret(), secret);
+  EXPECT_NE(SshGuests((folder_ / "other").string()).secret(), secret);
 }
 
 TEST_F(SshTest, another_machine_at_its_address_is_not_taken_for_it) {

@@ -1,4 +1,4 @@
-// What every provider does, whatever is behind it (resources/providers/provider.hpp). The same
+// What every provider does, whatever is behind it (resources/providers/drivers.hpp). The same
 // tests run on the simulated host, on libvirt's test driver and on a real QEMU.
 #include <gtest/gtest.h>
 
@@ -20,39 +20,42 @@ class Contract : public testing::TestWithParam<BedKind> {
     // these there.
     if (!bed_) GTEST_SKIP() << why;
   }
-  Provider& provider() { return bed_->provider(); }
+  ComputeDriver& compute() { return bed_->drivers().compute; }
+  GuestChannel& guests() { return bed_->drivers().guests; }
 
-  std::optional<DomainSeen> seen(const InstanceName& name) {
-    const auto survey = provider().survey();
+  std::optional<PolledVm> seen(const InstanceName& name) {
+    const auto survey = compute().poll();
     EXPECT_TRUE(survey.outcome.ok()) << survey.outcome.text;
-    for (const auto& domain : survey.domains) {
+    for (const auto& domain : survey.vms) {
       if (domain.metadata.instance == name) return domain;
     }
     return std::nullopt;
   }
-  bool has_overlay(const InstanceName& name) { return provider().survey().overlays.contains(name); }
+  bool has_overlay(const InstanceName& name) {
+    return compute().poll().disks.overlays.contains(name);
+  }
   void create(const StartVm& start) {
-    const auto outcome = provider().create(start);
+    const auto outcome = compute().create(start);
     ASSERT_TRUE(outcome.ok()) << outcome.text;
   }
   void create_and_run(const StartVm& start) {
     create(start);
-    const auto outcome = provider().run(start.instance.name, start.incarnation);
+    const auto outcome = compute().run(start.instance.name, start.incarnation);
     ASSERT_TRUE(outcome.ok()) << outcome.text;
   }
   void wait_for_guest(const InstanceName& name) {
     // libvirt's test driver invents domains; the simulated host and QEMU run these cases.
     if (!bed_->has_guests()) GTEST_SKIP() << "this bed has no guests";
-    ASSERT_TRUE(bed_->wait([&] { return provider().guest_answers(name).ok(); }, 60));
+    ASSERT_TRUE(bed_->wait([&] { return guests().ping(name).ok(); }, 60));
   }
   GuestProgress run_script(const InstanceName& name, const GuestCommand& command) {
     GuestHandle handle;
     GuestProgress progress;
-    progress.outcome = provider().guest_start(name, command, handle);
+    progress.outcome = guests().start_command(name, command, handle);
     if (!progress.outcome.ok()) return progress;
     const bool over = bed_->wait(
         [&] {
-          progress = provider().guest_progress(name, handle);
+          progress = guests().command_progress(name, handle);
           return progress.finished || !progress.outcome.ok();
         },
         60);
@@ -98,32 +101,32 @@ TEST_P(Contract, a_domain_is_created_paused_and_runs_when_told) {
   EXPECT_EQ(created->vcpus, 1);
   EXPECT_TRUE(has_overlay(start.instance.name));
 
-  EXPECT_TRUE(provider().run(start.instance.name, start.incarnation).ok());
+  EXPECT_TRUE(compute().run(start.instance.name, start.incarnation).ok());
   EXPECT_EQ(seen(start.instance.name)->run, RunState::running);
-  EXPECT_TRUE(provider().run(start.instance.name, start.incarnation).ok()) << "twice is once";
+  EXPECT_TRUE(compute().run(start.instance.name, start.incarnation).ok()) << "twice is once";
 }
 
 // It is what tells which of two disks is the newer, when both copies are gone.
 TEST_P(Contract, a_disk_says_which_copy_ran_on_it_last) {
   const auto start = start_of(1, 1), next = start_of(1, 2);
   const auto& name = start.instance.name;
-  const auto use = [&] { return provider().survey().overlays[name]; };
+  const auto use = [&] { return compute().poll().disks.overlays[name]; };
   create(start);
   EXPECT_EQ(use(), (DiskUse{{}, true}));
-  ASSERT_TRUE(provider().run(name, start.incarnation).ok());
+  ASSERT_TRUE(compute().run(name, start.incarnation).ok());
   EXPECT_EQ(use(), (DiskUse{start.incarnation, false}));
   const Resume resume{start.incarnation, {{4, {2}}, 7}};
-  ASSERT_TRUE(provider().renew(name, resume).ok());
+  ASSERT_TRUE(compute().renew(name, resume).ok());
   EXPECT_EQ(use(), (DiskUse{resume.incarnation, false})) << "the guard may let it go on by now";
-  ASSERT_TRUE(provider().destroy(name, resume.incarnation).ok());
+  ASSERT_TRUE(compute().destroy(name, resume.incarnation).ok());
   create(next);
-  ASSERT_TRUE(provider().destroy(name, next.incarnation).ok());
+  ASSERT_TRUE(compute().destroy(name, next.incarnation).ok());
   EXPECT_EQ(use(), (DiskUse{resume.incarnation, false})) << "the next one never ran";
 }
 
 TEST_P(Contract, a_name_that_is_taken_is_not_taken_again) {
   create(start_of(1, 1));
-  EXPECT_EQ(provider().create(start_of(1, 2)).kind, FailureKind::already_exists);
+  EXPECT_EQ(compute().create(start_of(1, 2)).kind, FailureKind::already_exists);
   EXPECT_EQ(seen({"test-node-1"})->metadata.incarnation, start_of(1, 1).incarnation);
 }
 
@@ -133,11 +136,11 @@ TEST_P(Contract, another_incarnation_is_left_alone) {
   const auto other = start_of(1, 1).incarnation;
   const auto& name = start.instance.name;
   create(start);
-  EXPECT_EQ(provider().run(name, other).kind, FailureKind::not_found);
-  EXPECT_EQ(provider().reset(name, other).kind, FailureKind::not_found);
-  EXPECT_EQ(provider().shutdown(name, other).kind, FailureKind::not_found);
-  EXPECT_EQ(provider().renew(name, {other, {{9, {1}}, 1}}).kind, FailureKind::not_found);
-  EXPECT_TRUE(provider().destroy(name, other).ok()) << "the copy that is meant is not there";
+  EXPECT_EQ(compute().run(name, other).kind, FailureKind::not_found);
+  EXPECT_EQ(compute().reset(name, other).kind, FailureKind::not_found);
+  EXPECT_EQ(compute().shutdown(name, other).kind, FailureKind::not_found);
+  EXPECT_EQ(compute().renew(name, {other, {{9, {1}}, 1}}).kind, FailureKind::not_found);
+  EXPECT_TRUE(compute().destroy(name, other).ok()) << "the copy that is meant is not there";
   const auto still = seen(name);
   ASSERT_TRUE(still);
   EXPECT_EQ(still->run, RunState::paused);
@@ -150,22 +153,22 @@ TEST_P(Contract, a_renewed_copy_has_the_new_incarnation_and_is_let_run_under_it)
   const Resume resume{start.incarnation, {{4, {2}}, 7}};
   create(start);
   ASSERT_TRUE(seen(name));  // So that the old metadata have been asked for before.
-  EXPECT_TRUE(provider().renew(name, resume).ok());
+  EXPECT_TRUE(compute().renew(name, resume).ok());
   EXPECT_EQ(seen(name)->run, RunState::paused);
   EXPECT_EQ(seen(name)->metadata.incarnation, resume.incarnation);
-  EXPECT_TRUE(provider().renew(name, resume).ok()) << "its answer may have been lost";
-  EXPECT_TRUE(provider().run(name, resume.incarnation).ok());
+  EXPECT_TRUE(compute().renew(name, resume).ok()) << "its answer may have been lost";
+  EXPECT_TRUE(compute().run(name, resume.incarnation).ok());
   EXPECT_EQ(seen(name)->run, RunState::running);
 }
 
 TEST_P(Contract, destroying_what_is_absent_is_success) {
   const auto start = start_of(1, 1);
   const auto& name = start.instance.name;
-  EXPECT_TRUE(provider().destroy(name, start.incarnation).ok());
+  EXPECT_TRUE(compute().destroy(name, start.incarnation).ok());
   create_and_run(start);
-  EXPECT_TRUE(provider().destroy(name, start.incarnation).ok());
+  EXPECT_TRUE(compute().destroy(name, start.incarnation).ok());
   EXPECT_FALSE(seen(name));
-  EXPECT_TRUE(provider().destroy(name, start.incarnation).ok());
+  EXPECT_TRUE(compute().destroy(name, start.incarnation).ok());
   EXPECT_TRUE(has_overlay(name)) << "its disk stays until it is removed";
 }
 
@@ -173,12 +176,12 @@ TEST_P(Contract, a_disk_is_not_removed_under_a_domain) {
   const auto start = start_of(1, 1);
   const auto& name = start.instance.name;
   create(start);
-  EXPECT_EQ(provider().remove_disk(name, Disposal::erase, "").kind, FailureKind::already_exists);
+  EXPECT_EQ(compute().remove_disk(name, Disposal::erase, "").kind, FailureKind::already_exists);
   EXPECT_TRUE(has_overlay(name));
-  EXPECT_TRUE(provider().destroy(name, start.incarnation).ok());
-  EXPECT_TRUE(provider().remove_disk(name, Disposal::erase, "").ok());
+  EXPECT_TRUE(compute().destroy(name, start.incarnation).ok());
+  EXPECT_TRUE(compute().remove_disk(name, Disposal::erase, "").ok());
   EXPECT_FALSE(has_overlay(name));
-  EXPECT_TRUE(provider().remove_disk(name, Disposal::erase, "").ok())
+  EXPECT_TRUE(compute().remove_disk(name, Disposal::erase, "").ok())
       << "removing what is absent is success";
 }
 
@@ -189,41 +192,43 @@ TEST_P(Contract, what_is_expected_is_no_disk_until_it_has_arrived) {
   const auto expected = std::vector<InstanceName>{name};
   std::string there;
   for (int i = 0; i < 2; ++i) {  // The first attempt was cut short.
-    const auto outcome = provider().expect(start, 64ULL << 20, there);
+    const auto outcome = bed_->drivers().migration->expect(start, 64ULL << 20, there);
     ASSERT_TRUE(outcome.ok()) << outcome.text;
     EXPECT_FALSE(there.empty());
     EXPECT_FALSE(has_overlay(name));
-    EXPECT_EQ(provider().survey().unarrived, expected);
+    EXPECT_EQ(compute().poll().unarrived, expected);
   }
   create(start);  // It did not come, and is started here.
   EXPECT_TRUE(has_overlay(name));
-  EXPECT_TRUE(provider().survey().unarrived.empty());
+  EXPECT_TRUE(compute().poll().unarrived.empty());
   EXPECT_EQ(seen(name)->arrival, Arrival::no);
-  EXPECT_EQ(provider().expect(start, 64ULL << 20, there).kind, FailureKind::already_exists);
-  EXPECT_TRUE(provider().destroy(name, start.incarnation).ok());
-  EXPECT_EQ(provider().expect(start, 64ULL << 20, there).kind, FailureKind::already_exists);
-  EXPECT_TRUE(provider().remove_disk(name, Disposal::erase, "").ok());
-  ASSERT_TRUE(provider().expect(start, 64ULL << 20, there).ok());
-  EXPECT_TRUE(provider().remove_disk(name, Disposal::erase, "").ok());
-  EXPECT_TRUE(provider().survey().unarrived.empty());
+  EXPECT_EQ(bed_->drivers().migration->expect(start, 64ULL << 20, there).kind,
+            FailureKind::already_exists);
+  EXPECT_TRUE(compute().destroy(name, start.incarnation).ok());
+  EXPECT_EQ(bed_->drivers().migration->expect(start, 64ULL << 20, there).kind,
+            FailureKind::already_exists);
+  EXPECT_TRUE(compute().remove_disk(name, Disposal::erase, "").ok());
+  ASSERT_TRUE(bed_->drivers().migration->expect(start, 64ULL << 20, there).ok());
+  EXPECT_TRUE(compute().remove_disk(name, Disposal::erase, "").ok());
+  EXPECT_TRUE(compute().poll().unarrived.empty());
 }
 
 TEST_P(Contract, an_image_that_is_missing_is_named) {
   auto start = start_of(1, 1);
   start.instance.image = "absent.qcow2";
-  const auto outcome = provider().create(start);
+  const auto outcome = compute().create(start);
   EXPECT_EQ(outcome.kind, FailureKind::not_found);
   EXPECT_NE(outcome.text.find("absent.qcow2"), std::string::npos) << outcome.text;
   EXPECT_FALSE(seen(start.instance.name));
-  EXPECT_FALSE(provider().has_image("/nowhere/absent.qcow2"));
-  EXPECT_EQ(provider().survey().images.count("mini.qcow2"), 1U);
+  EXPECT_FALSE(bed_->drivers().images.has_path("/nowhere/absent.qcow2"));
+  EXPECT_EQ(compute().poll().images.digests.count("mini.qcow2"), 1U);
 }
 
 TEST_P(Contract, what_runs_takes_room) {
-  const auto before = provider().survey();
+  const auto before = compute().poll();
   create(start_of(1, 1));
   create(start_of(2, 2));
-  const auto after = provider().survey();
+  const auto after = compute().poll();
   EXPECT_GT(after.memory_total_kib, 0U);
   EXPECT_GE(after.memory_used_kib, 2 * start_of(1, 1).instance.memory_kib);
   EXPECT_EQ(after.cpus_used, before.cpus_used + 2);
@@ -241,7 +246,7 @@ TEST_P(Contract, what_happens_is_told) {
   create_and_run(start);
   EXPECT_TRUE(bed_->wait([&] { return bed_->saw("started test-node-1"); }, 5));
   EXPECT_TRUE(bed_->wait([&] { return bed_->saw("resumed test-node-1"); }, 5));
-  EXPECT_TRUE(provider().destroy(start.instance.name, start.incarnation).ok());
+  EXPECT_TRUE(compute().destroy(start.instance.name, start.incarnation).ok());
   EXPECT_TRUE(bed_->wait([&] { return bed_->saw("stopped test-node-1"); }, 5));
 }
 
@@ -271,7 +276,7 @@ TEST_P(Contract, a_domain_whose_process_died_is_created_again) {
 TEST_P(Contract, a_guest_runs_scripts_and_says_how_they_ended) {
   const auto start = start_of(1, 1);
   const auto& name = start.instance.name;
-  EXPECT_FALSE(provider().guest_answers(name).ok());
+  EXPECT_FALSE(guests().ping(name).ok());
   create_and_run(start);
   wait_for_guest(name);
   if (IsSkipped() || HasFatalFailure()) return;
@@ -296,8 +301,8 @@ TEST_P(Contract, a_guest_runs_scripts_and_says_how_they_ended) {
   EXPECT_TRUE(probe(name).configured.empty());
 
   // After a reboot the guest knows nothing of it.
-  EXPECT_TRUE(provider().reset(name, start.incarnation).ok());
-  ASSERT_TRUE(bed_->wait([&] { return !provider().guest_answers(name).ok(); }, 10));
+  EXPECT_TRUE(compute().reset(name, start.incarnation).ok());
+  ASSERT_TRUE(bed_->wait([&] { return !guests().ping(name).ok(); }, 10));
   wait_for_guest(name);
   const auto after = probe(name);
   EXPECT_NE(after.boot, before.boot);
@@ -312,12 +317,12 @@ TEST_P(Contract, a_command_of_an_earlier_boot_is_not_known) {
   if (IsSkipped() || HasFatalFailure()) return;
   GuestHandle handle;
   const GuestCommand command{"sleep 60", {}, "long", std::chrono::seconds(90)};
-  ASSERT_TRUE(provider().guest_start(name, command, handle).ok());
-  EXPECT_TRUE(provider().reset(name, start.incarnation).ok());
-  ASSERT_TRUE(bed_->wait([&] { return !provider().guest_answers(name).ok(); }, 10));
-  EXPECT_FALSE(provider().guest_progress(name, handle).outcome.ok());
+  ASSERT_TRUE(guests().start_command(name, command, handle).ok());
+  EXPECT_TRUE(compute().reset(name, start.incarnation).ok());
+  ASSERT_TRUE(bed_->wait([&] { return !guests().ping(name).ok(); }, 10));
+  EXPECT_FALSE(guests().command_progress(name, handle).outcome.ok());
   wait_for_guest(name);
-  EXPECT_EQ(provider().guest_progress(name, handle).outcome.kind, FailureKind::not_found);
+  EXPECT_EQ(guests().command_progress(name, handle).outcome.kind, FailureKind::not_found);
 }
 
 TEST_P(Contract, a_guest_shuts_down_when_asked) {
@@ -326,9 +331,9 @@ TEST_P(Contract, a_guest_shuts_down_when_asked) {
   create_and_run(start);
   wait_for_guest(name);
   if (IsSkipped() || HasFatalFailure()) return;
-  EXPECT_TRUE(provider().shutdown(name, start.incarnation).ok());
+  EXPECT_TRUE(compute().shutdown(name, start.incarnation).ok());
   EXPECT_TRUE(bed_->wait([&] { return !seen(name); }, 30));
-  EXPECT_EQ(provider().shutdown(name, start.incarnation).kind, FailureKind::not_found);
+  EXPECT_EQ(compute().shutdown(name, start.incarnation).kind, FailureKind::not_found);
 }
 
 TEST_P(Contract, a_script_that_hangs_is_killed_with_all_it_started) {
@@ -376,11 +381,11 @@ TEST_P(Contract, a_hypervisor_daemon_may_die_and_come_back) {
   ASSERT_TRUE(seen(start.instance.name));
   ASSERT_EQ(std::system("kill -9 $(cat /run/libvirtd.pid)"), 0);
   ASSERT_TRUE(bed_->wait([&] { return bed_->saw("hypervisor_gone"); }, 5));
-  EXPECT_EQ(provider().survey().outcome.kind, FailureKind::unreachable);
-  EXPECT_EQ(provider().destroy(start.instance.name, start.incarnation).kind,
+  EXPECT_EQ(compute().poll().outcome.kind, FailureKind::unreachable);
+  EXPECT_EQ(compute().destroy(start.instance.name, start.incarnation).kind,
             FailureKind::unreachable);
   ASSERT_EQ(std::system(restart), 0);
-  ASSERT_TRUE(bed_->wait([&] { return provider().survey().outcome.ok(); }, 15));
+  ASSERT_TRUE(bed_->wait([&] { return compute().poll().outcome.ok(); }, 15));
   const auto still = seen(start.instance.name);
   ASSERT_TRUE(still) << "it ran all the while";
   EXPECT_EQ(still->run, RunState::running);
@@ -399,10 +404,10 @@ TEST_P(Contract, a_hypervisor_that_hangs_is_destroyed_and_holds_up_nobody) {
   create_and_run(start_of(2, 2));
   ASSERT_EQ(std::system("kill -STOP $(cat /run/libvirt/qemu/test-node-1.pid)"), 0);
   const auto before = std::chrono::steady_clock::now();
-  EXPECT_EQ(provider().survey().domains.size(), 2U);
-  EXPECT_FALSE(provider().guest_answers(start.instance.name).ok());
+  EXPECT_EQ(compute().poll().vms.size(), 2U);
+  EXPECT_FALSE(guests().ping(start.instance.name).ok());
   EXPECT_LT(std::chrono::steady_clock::now() - before, std::chrono::seconds(4));
-  EXPECT_TRUE(provider().destroy(start.instance.name, start.incarnation).ok());
+  EXPECT_TRUE(compute().destroy(start.instance.name, start.incarnation).ok());
   EXPECT_FALSE(seen(start.instance.name));
   EXPECT_TRUE(seen({"test-node-2"}));
   EXPECT_LT(std::chrono::steady_clock::now() - before, std::chrono::seconds(10));

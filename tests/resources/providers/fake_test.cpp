@@ -23,10 +23,10 @@ class Simulated : public testing::Test {
     check.role = {"node"};
     GuestHandle handle;
     GuestProgress progress;
-    progress.outcome = host_.guest_start(name_, {check_script(check), {}, "check", 5s}, handle);
+    progress.outcome = host_.start_command(name_, {check_script(check), {}, "check", 5s}, handle);
     if (!progress.outcome.ok()) return progress;
     now_ += after;
-    return host_.guest_progress(name_, handle);
+    return host_.command_progress(name_, handle);
   }
 
   Time now_{};
@@ -44,17 +44,17 @@ TEST_F(Simulated, calls_fail_when_told_and_then_work_again) {
 
 TEST_F(Simulated, a_host_that_lost_power_keeps_its_disks_only) {
   host_.lose_power();
-  const auto survey = host_.survey();
-  EXPECT_TRUE(survey.domains.empty());
-  EXPECT_TRUE(survey.overlays.contains(name_));
+  const auto survey = host_.poll();
+  EXPECT_TRUE(survey.vms.empty());
+  EXPECT_TRUE(survey.disks.overlays.contains(name_));
 }
 
 TEST_F(Simulated, a_hypervisor_that_does_not_answer_says_nothing) {
   host_.set_hypervisor_answers(false);
-  EXPECT_EQ(host_.survey().outcome.kind, FailureKind::unreachable);
+  EXPECT_EQ(host_.poll().outcome.kind, FailureKind::unreachable);
   EXPECT_EQ(host_.destroy(name_, start_.incarnation).kind, FailureKind::unreachable);
   host_.set_hypervisor_answers(true);
-  EXPECT_EQ(host_.survey().domains.size(), 1U) << "it was there all the while";
+  EXPECT_EQ(host_.poll().vms.size(), 1U) << "it was there all the while";
 }
 
 TEST_F(Simulated, checks_end_as_told) {
@@ -70,25 +70,25 @@ TEST_F(Simulated, checks_end_as_told) {
 }
 
 TEST_F(Simulated, a_silent_guest_runs_but_does_not_answer) {
-  EXPECT_TRUE(host_.guest_answers(name_).ok());
+  EXPECT_TRUE(host_.ping(name_).ok());
   host_.set_guest_silent(name_, true);
-  EXPECT_FALSE(host_.guest_answers(name_).ok());
+  EXPECT_FALSE(host_.ping(name_).ok());
   EXPECT_EQ(run_check(1s).outcome.kind, FailureKind::unreachable);
-  EXPECT_EQ(host_.survey().domains.front().run, RunState::running);
+  EXPECT_EQ(host_.poll().vms.front().run, RunState::running);
 }
 
 TEST_F(Simulated, a_guest_may_ignore_the_power_button) {
   host_.set_ignores_shutdown(name_, true);
   EXPECT_TRUE(host_.shutdown(name_, start_.incarnation).ok());
   now_ += 1min;
-  EXPECT_EQ(host_.survey().domains.size(), 1U);
+  EXPECT_EQ(host_.poll().vms.size(), 1U);
 }
 
 TEST_F(Simulated, a_guest_that_reboots_is_silent_for_a_while) {
   host_.reboot_guest(name_);
-  EXPECT_FALSE(host_.guest_answers(name_).ok());
+  EXPECT_FALSE(host_.ping(name_).ok());
   now_ += 3s;
-  EXPECT_TRUE(host_.guest_answers(name_).ok());
+  EXPECT_TRUE(host_.ping(name_).ok());
 }
 
 TEST(Networks, the_narrowest_that_holds_the_address_is_taken) {

@@ -24,9 +24,9 @@ using namespace std::chrono_literals;
 class SimulatedBed : public Bed {
  public:
   SimulatedBed() : provider_({}, [this] { return now_; }) {
-    provider_.listen([this](const DomainEvent& event) { note(event); });
+    provider_.listen([this](const VmEvent& event) { note(event); });
   }
-  Provider& provider() override { return provider_; }
+  HostDrivers drivers() override { return provider_.drivers(); }
   bool wait(const std::function<bool()>& is_so, int seconds) override {
     for (int i = 0; i < seconds * 20; ++i) {
       if (is_so()) return true;
@@ -66,19 +66,19 @@ class LibvirtBed : public Bed {
       (void)run_program({"qemu-img", "create", "-q", "-f", "qcow2", image, "1M"}, 10s);
     }
     config.networks = {{"guests", "10.77.0.0/16", "br0", "10.77.0.1", {}}};
-    provider_ = make_libvirt_provider(config);
-    provider_->listen([this](const DomainEvent& event) { note(event); });
-    (void)LibvirtBed::wait([this] { return provider_->survey().outcome.ok(); }, 10);
+    drivers_ = make_libvirt_drivers(config);
+    drivers_->compute.listen([this](const VmEvent& event) { note(event); });
+    (void)LibvirtBed::wait([this] { return drivers_->compute.poll().outcome.ok(); }, 10);
   }
   ~LibvirtBed() override {
-    for (const auto& domain : provider_->survey().domains) {
-      (void)provider_->destroy(domain.metadata.instance, domain.metadata.incarnation);
+    for (const auto& domain : drivers_->compute.poll().vms) {
+      (void)drivers_->compute.destroy(domain.metadata.instance, domain.metadata.incarnation);
     }
-    provider_.reset();
+    drivers_.reset();
     std::error_code error;
     fs::remove_all(folder_, error);
   }
-  Provider& provider() override { return *provider_; }
+  HostDrivers drivers() override { return *drivers_; }
   bool wait(const std::function<bool()>& is_so, int seconds) override {
     const auto until = std::chrono::steady_clock::now() + std::chrono::seconds(seconds);
     while (!is_so()) {
@@ -98,10 +98,10 @@ class LibvirtBed : public Bed {
  private:
   fs::path folder_;
   bool real_ = false;
-  std::unique_ptr<Provider> provider_;
+  std::shared_ptr<const HostDrivers> drivers_;
 };
 
-const char* word_of(DomainEvent::What what) {
+const char* word_of(VmEvent::What what) {
   constexpr std::array words = {"started",    "stopped",         "died",
                                 "paused",     "resumed",         "guest_connected",
                                 "guest_gone", "hypervisor_gone", "hypervisor_back"};
@@ -110,7 +110,7 @@ const char* word_of(DomainEvent::What what) {
 
 }  // namespace
 
-void Bed::note(const DomainEvent& event) {
+void Bed::note(const VmEvent& event) {
   const std::lock_guard lock(mutex_);
   const std::string word = word_of(event.what);
   events_.push_back(event.instance.value.empty() ? word : word + " " + event.instance.value);

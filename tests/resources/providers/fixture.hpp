@@ -7,7 +7,7 @@
 #include <string>
 #include <vector>
 
-#include "resources/providers/provider.hpp"
+#include "resources/providers/drivers.hpp"
 
 namespace cierzo {
 
@@ -20,7 +20,7 @@ class Bed {
   Bed& operator=(const Bed&) = delete;
   virtual ~Bed() = default;
 
-  [[nodiscard]] virtual Provider& provider() = 0;
+  [[nodiscard]] virtual HostDrivers drivers() = 0;
   // Lets time pass until it is so, on a real host up to `seconds`. False: it did not become so.
   [[nodiscard]] virtual bool wait(const std::function<bool()>& is_so, int seconds) = 0;
   [[nodiscard]] virtual bool has_guests() const = 0;
@@ -31,7 +31,7 @@ class Bed {
   [[nodiscard]] bool saw(const std::string& event) const;
 
  protected:
-  void note(const DomainEvent& event);
+  void note(const VmEvent& event);
 
  private:
   mutable std::mutex mutex_;

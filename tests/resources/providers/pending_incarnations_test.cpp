@@ -16,7 +16,7 @@ TEST(PendingIncarnations, says_the_newest_incarnation_of_that_very_domain) {
   const ProcessName domain{"web-1", "one"};
   const Incarnation was{{4, {1}}, 7}, renewed{{5, {2}}, 1}, later{{6, {1}}, 3};
   const auto told = [&](const ProcessName& of, const Incarnation& by_libvirt) {
-    DomainMetadata metadata;
+    VmMetadata metadata;
     metadata.incarnation = by_libvirt;
     PendingIncarnations(folder + "/renewed").apply(of, metadata);  // As the next agent does.
     return metadata.incarnation;

@@ -88,7 +88,7 @@ void SimulatedGuard::forget_ended() {
   }
 }
 
-Outcome SimulatedGuard::manage(const ManagedDomain& domain) {
+Outcome SimulatedGuard::manage(const ManagedVm& domain) {
   if (!running_) return {FailureKind::unreachable, "the guard does not answer"};
   forget_ended();
   if (find(domain.name) == slots_.size()) {

@@ -46,7 +46,7 @@ class SimulatedGuard : public Guard {
   [[nodiscard]] std::uint64_t era() const override { return era_; }
   [[nodiscard]] std::uint64_t changes() const override { return changes_; }
   [[nodiscard]] guard::Generation stopped_under(const InstanceName& name) const override;
-  [[nodiscard]] Outcome manage(const ManagedDomain& domain) override;
+  [[nodiscard]] Outcome manage(const ManagedVm& domain) override;
   [[nodiscard]] Outcome go_on(const InstanceName& name, guard::Generation generation) override;
 
  private:

@@ -91,7 +91,7 @@ void Simulator::start_agent(Host& host) {
                                                 host.machine, random, std::move(hooks));
   if (options_.migrates) host.passage = ways_.passage(host.id);
   host.environment = std::make_unique<AgentEnvironment>(*this, host);
-  AgentDependencies dependencies{*host.executor, *host.store,       *host.hypervisor,
+  AgentDependencies dependencies{*host.executor, *host.store,       host.hypervisor->drivers(),
                                  *host.guard,    *host.environment, *host.environment};
   dependencies.tunnel = host.passage.get();
   dependencies.event_archive = host.environment.get();

@@ -10,7 +10,7 @@ class Ways::End : public MigrationTunnel {
   End(Ways& ways, HostId host) : ways_(ways), host_(host) {}
 
   void open(HostId to, const InstanceName& who,
-            std::function<void(Outcome, MigrationWay)> opened) override {
+            std::function<void(Outcome, MigrationSockets)> opened) override {
     if (!ways_.connected_(host_, to) || !ways_.admitted_.contains({to, host_, who})) {
       return opened({FailureKind::unreachable, "the other host lets nothing in"}, {});
     }

@@ -40,8 +40,7 @@ struct Shelf {
   ImageContent content(const std::string& name) {
     for (int i = 0; i < 100 && files->learn(); ++i) {
     }
-    bool unread = false;
-    const auto all = files->contents(disks->images(), unread);
+    const auto [digests, all, unread] = files->list();
     EXPECT_FALSE(unread);
     const auto found = all.find(name);
     return found == all.end() ? ImageContent{} : found->second;
@@ -88,9 +87,9 @@ TEST_F(ImageFilesTest, what_changes_sooner_than_it_is_read_is_left_alone) {
   fs::resize_file(disk, std::uintmax_t{64} << 30);  // A hole: it takes no room.
   fs::last_write_time(disk, fs::file_time_type::clock::now() - std::chrono::minutes(1));
   EXPECT_FALSE(from_.files->learn());
-  bool unread = false;
-  EXPECT_TRUE(from_.files->contents(from_.disks->images(), unread).empty());
-  EXPECT_FALSE(unread);
+  const ImageInventory images = from_.files->list();
+  EXPECT_TRUE(images.contents.empty());
+  EXPECT_FALSE(images.unread);
 }
 
 TEST_F(ImageFilesTest, an_image_comes_with_what_boots_it) {

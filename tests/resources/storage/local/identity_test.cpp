@@ -6,7 +6,7 @@
 #include <filesystem>
 #include <fstream>
 
-#include "resources/storage/host_storage.hpp"
+#include "resources/storage/driver.hpp"
 
 namespace cierzo {
 namespace {

@@ -98,7 +98,7 @@ web:
   EXPECT_TRUE(site.run_until(runs, 30s)) << site.difference(all, {}) << site.open_plan();
   EXPECT_EQ(count("create"), created);
   EXPECT_EQ(count("renew"), running_copies) << "each is resumed once, under a new incarnation";
-  EXPECT_GE(count("set_guest_clock"), running_copies);
+  EXPECT_GE(count("set_clock"), running_copies);
   EXPECT_EQ(joined(site.checker().failures()), "");
 }
 

@@ -1,0 +1,190 @@
+#include "agent/worker/instance_state.hpp"
+
+#include <algorithm>
+
+namespace cierzo {
+namespace {
+
+// How long the failures of an instance that has left are remembered. After that, a VM of a drained
+// host is stopped to be tried here again.
+constexpr Duration failure_kept = std::chrono::hours(24);
+
+// Returns the failure counter of this script.
+Failure& script_failure(LocalInstance& local, const RunScript& run) {
+  switch (run.kind) {
+    case ScriptKind::start:
+      return local.scripts[run.role];
+    case ScriptKind::stop:
+      return local.stops[run.role];
+    case ScriptKind::drain:
+      return local.drains[run.role];
+    case ScriptKind::join:
+    case ScriptKind::leave:
+      break;
+  }
+  return local.member_scripts[{run.role, run.member}];
+}
+
+}  // namespace
+
+void LocalInstance::note_outcome(const Action& action, const Outcome& outcome, Time now) {
+  const auto note = [&](Failure& failure) {
+    if (outcome.ok()) {
+      failure = Failure{};
+    } else {
+      ++failure.count;
+      failure.last = now;
+      failure.error = outcome.text;
+    }
+  };
+  if (const auto* start_vm = std::get_if<StartVm>(&action.work)) {
+    // A hypervisor that does not answer is no failure of this instance's, nor of its disk's.
+    if (outcome.kind == FailureKind::unreachable) return;
+    // Success clears the count only once the VM has lived for a while: see note_end().
+    if (!outcome.ok() || early_ends == 0) note(start);
+    if (outcome.ok()) started = now;
+    scripts.clear();
+    stops.clear();
+    drains.clear();
+    member_scripts.clear();
+    configure = resume = Failure{};
+    if (start_vm->fresh_disk) {
+      restarts.clear();
+      resets = 0;
+    }
+  } else if (const auto* resume_vm = std::get_if<Resume>(&action.work)) {
+    const bool says_nothing =
+        outcome.kind == FailureKind::not_found || outcome.kind == FailureKind::unreachable;
+    if (outcome.ok() || says_nothing) return;
+    note(resume);
+    stalled = resume_vm->incarnation;
+  } else if (const auto* script = std::get_if<RunScript>(&action.work)) {
+    note(script_failure(*this, *script));
+    if (script->kind == ScriptKind::start) drains.erase(script->role);
+  } else if (std::holds_alternative<RestoreDisk>(action.work) && outcome.ok()) {
+    // What was counted against the replaced disk must not condemn the restored one.
+    restarts.clear();
+    resets = early_ends = 0;
+    start = Failure{};
+  } else if (std::holds_alternative<Configure>(action.work)) {
+    note(configure);
+  } else if (std::holds_alternative<ResetVm>(action.work) && outcome.ok()) {
+    ++resets;
+  } else if (const auto* forget = std::get_if<ForgetFailures>(&action.work)) {
+    scripts.erase(forget->role);
+    restarts.erase(forget->role);
+    restarted.erase(forget->role);
+    std::erase_if(member_scripts, [&](const auto& one) { return one.first.first == forget->role; });
+    // What the VM was reset for may be another role, whose restart policy continues.
+    const auto counts = [](const auto& entry) { return entry.second > 0; };
+    if (std::none_of(restarts.begin(), restarts.end(), counts)) resets = 0;
+    if (watch) watch->forgive(forget->role);
+  }
+}
+
+// The planner backs off after failed starts. The first early end is not counted, so that a VM that
+// crashes once is restarted immediately.
+void LocalInstance::note_end(Time now) {
+  if (!started) return;
+  const Duration lived = now - *started;
+  started.reset();
+  early_ends = lived < early_end ? early_ends + 1 : 0;
+  if (early_ends == 0) start = Failure{};  // It has lived: what was before is over.
+  if (early_ends < 2) return;
+  const auto seconds = std::chrono::duration_cast<std::chrono::seconds>(lived).count();
+  start = {early_ends - 1, now,
+           "its domain ended " + std::to_string(seconds) + " s after its start, " +
+               std::to_string(early_ends) + " times in a row"};
+}
+
+// The steps of the restart policy count until every role has been healthy for a while.
+void LocalInstance::note_health() {
+  if (!watch) return;
+  if (watch->all_settled()) {
+    resets = 0;
+    restarts.clear();
+    return;
+  }
+  Observed seen;
+  watch->describe(seen);
+  for (const auto& [role, observed] : seen.roles) {
+    int& count = restarts[role];
+    count = std::max(count, observed.restarts);
+  }
+}
+
+bool LocalInstance::is_obsolete(const Leave* leave, Time now) const {
+  const bool left = leave != nullptr && leave->state == Leave::State::left;
+  return !vm && !overlay && !unarrived && shared == Incarnation{} &&
+         (!left || now - since > failure_kept) &&
+         (start.count == 0 || now - start.last > failure_kept);
+}
+
+Observed LocalInstance::observe(const Leave* leave, Time now) const {
+  const auto aged = [now](Failure failure) {
+    failure.last = now - failure.last;
+    return failure;
+  };
+  Observed seen;
+  seen.overlay = overlay.has_value();
+  seen.start = aged(start);
+  seen.configure = aged(configure);
+  if (leave != nullptr) {
+    seen.leave = *leave;
+    seen.leave.failure = aged(leave->failure);
+  }
+  if (unarrived) seen.arrival = Arrival::coming;
+  seen.resets = resets;
+  seen.since = now - (watch ? std::max(since, watch->answers_since()) : since);
+  seen.presence = vm ? Presence::present : Presence::absent;
+  if (!vm && overlay) {
+    seen.incarnation = overlay->last;
+    seen.disk_unused = overlay->unused;
+  }
+  if (!vm && shared != Incarnation{}) {
+    seen.incarnation = shared;
+    seen.disk = shared_disk;
+  }
+  if (vm) {
+    const VmMetadata& metadata = vm->metadata;
+    seen.run = run;
+    seen.arrival = vm->arrival;
+    seen.resume = aged(resume);
+    seen.resource = metadata.resource;
+    seen.incarnation = metadata.incarnation;
+    seen.spec_digest = metadata.spec_digest;
+    seen.fresh_disk = metadata.fresh_disk;
+    seen.role_names.insert(metadata.roles.begin(), metadata.roles.end());
+    if (watch) watch->describe(seen);
+    for (const auto& [role, failure] : scripts) seen.roles[role].start = aged(failure);
+    for (const auto& [role, failure] : stops) seen.roles[role].stop = aged(failure);
+    for (const auto& [role, failure] : drains) seen.roles[role].drain = aged(failure);
+    // Also of one that the guest could not even write down: it must not be tried all the time.
+    for (const auto& [key, failure] : member_scripts) {
+      if (failure.count == 0) continue;
+      auto known = std::find_if(seen.joined.begin(), seen.joined.end(), [&](const Joined& one) {
+        return one.on == key.first && one.member.same_as(key.second);
+      });
+      if (known == seen.joined.end()) {
+        known = seen.joined.insert(known, {key.first, key.second, {}, {}});
+      }
+      known->failure = aged(failure);
+    }
+    for (auto& [role, observed] : seen.roles) {
+      observed.drain_since = now - observed.drain_since;
+      observed.passing_since = now - observed.passing_since;
+      const auto last = restarted.find(role);
+      observed.last_restart = now - (last == restarted.end() ? Time{} : last->second);
+    }
+    seen.on_isolation = metadata.on_isolation;
+    seen.disk = metadata.disk;
+    seen.external_disks = metadata.external_disks;
+  }
+  for (const auto& [role, count] : restarts) {
+    int& counted = seen.roles[role].restarts;
+    counted = std::max(counted, count);
+  }
+  return seen;
+}
+
+}  // namespace cierzo

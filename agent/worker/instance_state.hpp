@@ -1,0 +1,58 @@
+// What a worker remembers of one instance, in addition to what the hypervisor reports. Times are on
+// this host's clock. Main loop only.
+#pragma once
+#include <map>
+#include <memory>
+#include <optional>
+#include <utility>
+
+#include "monitor/health/guest_monitor.hpp"
+#include "resources/model/action.hpp"
+#include "resources/model/cluster_state.hpp"
+#include "resources/providers/compute.hpp"
+
+namespace cierzo {
+
+// A VM that ends sooner than this after its start has done no useful work.
+inline constexpr Duration early_end = std::chrono::seconds(20);
+
+struct LocalInstance {
+  // Updates the failure counters with the outcome of an action.
+  void note_outcome(const Action& action, const Outcome& outcome, Time now);
+  // Counts the end of the VM as a failed start if it ends early repeatedly.
+  void note_end(Time now);
+  // Updates the restart counters from the guest monitor.
+  void note_health();
+
+  // These two take the instance's live migration from this host, which may be null.
+
+  // True when this host has nothing to report about the instance.
+  [[nodiscard]] bool is_obsolete(const Leave* leave, Time now) const;
+  // The instance as it is reported, with ages instead of times. The caller adds the name, the host
+  // and the state of self-fencing.
+  [[nodiscard]] Observed observe(const Leave* leave, Time now) const;
+
+  std::optional<PolledVm> vm;
+  RunState run = RunState::running;  // The VM's state, including self-fencing.
+  std::optional<Incarnation> died;   // The last VM whose process was seen to end.
+  std::optional<DiskUse> overlay;    // None when it has no disk here.
+  int diskless = 0;        // Consecutive polls that found the VM running and its managed disk gone.
+  bool unarrived = false;  // HostPoll::unarrived
+  // The last VM that ran here on a disk that no host lists, and the kind of that disk.
+  Incarnation shared;
+  Disk shared_disk{};
+  std::shared_ptr<GuestMonitor> watch;
+  Incarnation watched;
+  Failure start, configure, resume;
+  Incarnation stalled;  // The last VM whose disk failure was counted.
+  std::map<RoleName, Failure> scripts, stops, drains;
+  std::map<std::pair<RoleName, Member>, Failure> member_scripts;  // The join and leave scripts.
+  std::map<RoleName, Time> restarted;
+  std::map<RoleName, int> restarts;  // Steps of the restart policy. They outlast the VM.
+  int resets = 0;
+  int early_ends = 0;  // Consecutive VMs that ended soon after their start.
+  std::optional<Time> started;
+  Time since{};
+};
+
+}  // namespace cierzo

@@ -1,0 +1,281 @@
+#include "resources/guest/ssh/guests.hpp"
+
+#include <fcntl.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include <algorithm>
+#include <cctype>
+#include <cerrno>
+#include <chrono>
+#include <cstdio>
+#include <cstring>
+#include <fstream>
+#include <iterator>
+#include <random>
+#include <sstream>
+#include <utility>
+#include <vector>
+
+#include "resources/common/digest.hpp"
+#include "resources/common/text.hpp"
+#include "resources/guest/qemu_agent_protocol.hpp"
+#include "resources/os/atomic_file.hpp"
+#include "resources/os/error.hpp"
+
+namespace cierzo {
+namespace {
+
+using namespace std::chrono_literals;
+using std::chrono::steady_clock;
+
+constexpr auto answer_limit = 1s, start_limit = 5s, power_off_limit = 1s;
+constexpr auto connect_limit = 15s;  // In all: an emulated guest may need seconds for its part.
+constexpr std::size_t host_keys_max = 4;  // Of the last disks: an image may be gone back to.
+
+std::string read_file(const std::string& path) {
+  std::ifstream in(path, std::ios::binary);
+  return {std::istreambuf_iterator<char>(in), {}};
+}
+
+// The user's own shell reads this, whichever it is. What a login has in its environment is not for
+// scripts.
+std::string shell_of(const std::string& user) {
+  const std::string shell =
+      "env -i PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin /bin/sh -s";
+  return (user == "root" ? "exec " : "exec sudo -n ") + shell;
+}
+
+std::string lower(std::string text) {
+  std::transform(text.begin(), text.end(), text.begin(),
+                 [](unsigned char c) { return static_cast<char>(std::tolower(c)); });
+  return text;
+}
+
+std::string new_token() {
+  std::random_device random;
+  return "cierzo-" + std::to_string(random()) + "-" + std::to_string(random());
+}
+
+}  // namespace
+
+struct SshGuests::Guest {
+  std::timed_mutex mutex;
+  // As prepare() has noted it.
+  std::string address, user, disk, private_key;
+  // The connection; what follows is of it.
+  std::unique_ptr<SshSession> link;
+  std::string machine;
+  Until begun;
+  std::int64_t question = 0;  // What asks it which machine it is; 0: not yet.
+  bool is_proven = false;
+};
+
+SshGuests::SshGuests(std::string folder) : folder_(std::move(folder)) {
+  if (mkdir(folder_.c_str(), 0700) != 0 && errno != EEXIST) {
+    refuse(FailureKind::other, folder_ + ": " + std::strerror(errno));
+  }
+}
+
+SshGuests::~SshGuests() = default;
+
+SshKey SshGuests::own_key() {
+  const std::lock_guard lock(mutex_);
+  const std::string path = folder_ + "/host.key";
+  const std::string known = read_file(path);
+  if (!known.empty()) return {known, public_ssh_key(known)};
+  SshKey made = make_ssh_key();
+  write_whole_file(path, made.private_key);
+  return made;
+}
+
+std::string SshGuests::public_key(const Ssh& ssh) {
+  return ssh.key.empty() ? own_key().public_key : public_ssh_key(ssh.key);
+}
+
+std::string SshGuests::secret() { return sha256_of({"cierzo machines", own_key().private_key}); }
+
+void SshGuests::prepare(const Instance& instance, const std::string& disk_id) {
+  const std::string path = folder_ + "/" + instance.name.value;
+  const Ssh& ssh = instance.ssh;
+  if (!ssh.user.empty()) {
+    write_whole_file(path, instance.address + "\n" + ssh.user + "\n" + disk_id + "\n" + ssh.key);
+  } else if (std::remove(path.c_str()) != 0 && errno != ENOENT) {
+    refuse(FailureKind::other, path + ": " + std::strerror(errno));
+  }
+  const std::lock_guard lock(mutex_);
+  guests_.erase(instance.name);
+}
+
+void SshGuests::forget(const InstanceName& name) {
+  for (const char* suffix : {"", ".hostkeys"}) {
+    (void)std::remove((folder_ + "/" + name.value + suffix).c_str());
+  }
+  const std::lock_guard lock(mutex_);
+  guests_.erase(name);
+}
+
+std::shared_ptr<SshGuests::Guest> SshGuests::find(const InstanceName& name) {
+  const std::lock_guard lock(mutex_);
+  const auto [found, added] = guests_.try_emplace(name);
+  if (!added) return found->second;
+  std::istringstream in(read_file(folder_ + "/" + name.value));
+  auto guest = std::make_shared<Guest>();
+  if (std::getline(in, guest->address) && std::getline(in, guest->user) &&
+      std::getline(in, guest->disk)) {
+    guest->private_key.assign(std::istreambuf_iterator<char>(in), {});
+    found->second = std::move(guest);
+  }
+  return found->second;
+}
+
+bool SshGuests::has(const InstanceName& name) { return find(name) != nullptr; }
+
+// Goes on where the last call has left it. Throws where it needs more time.
+void SshGuests::connect(const InstanceName& name, Guest& guest, const std::string& machine,
+                        Until until) {
+  if (guest.machine != machine) guest.link.reset();  // Of the domain there was before.
+  const std::string known_path = folder_ + "/" + name.value + ".hostkeys";
+  if (!guest.link) {
+    SshTarget target{guest.address, guest.user, guest.private_key, {}, known_path};
+    if (target.private_key.empty()) target.private_key = own_key().private_key;
+    std::istringstream known(read_file(known_path));
+    for (std::string disk, key; known >> disk && std::getline(known >> std::ws, key);) {
+      if (disk == guest.disk) target.host_key = key;
+    }
+    guest.link = std::make_unique<SshSession>(std::move(target));
+    guest.machine = machine;
+    guest.begun = steady_clock::now();
+    guest.question = 0;
+    guest.is_proven = false;
+  }
+  if (guest.is_proven) return;
+  if (guest.link->connect(until)) prove(name, guest, until);
+  if (guest.is_proven) return;
+  if (steady_clock::now() - guest.begun > connect_limit) guest.link.reset();
+  refuse(FailureKind::no_capacity,
+         "ssh to " + guest.address + ": its sshd is slow to answer; can this host reach it?");
+}
+
+// Its host key is kept once it has proven to be the machine that is meant.
+void SshGuests::prove(const InstanceName& name, Guest& guest, Until until) {
+  if (guest.question == 0) {
+    guest.question =
+        guest.link->start(shell_of(guest.user),
+                          "read -r id </sys/class/dmi/id/product_uuid && echo \"$id\"\n", until);
+  }
+  const SshOutput said = guest.link->wait(guest.question, until);
+  if (!said.ended) return;
+  const std::string where = "ssh to " + guest.address + ": ";
+  if (said.exit_code != 0) {
+    refuse(FailureKind::other,
+           where + guest.user + " is let in, but cannot find out as root " +
+               "which machine it is: " + brief(last_lines(said.errors + said.output)));
+  }
+  if (lower(said.output) != lower(guest.machine) + "\n") {
+    refuse(FailureKind::other, where + "another machine than " + name.value +
+                                   " answers there: which address has it given itself?");
+  }
+  guest.is_proven = true;
+  const std::string path = folder_ + "/" + name.value + ".hostkeys";
+  std::vector<std::string> lines;
+  std::istringstream known(read_file(path));
+  for (std::string line; std::getline(known, line);) lines.push_back(line);
+  const std::string now = guest.disk + " " + guest.link->host_key();
+  if (std::find(lines.begin(), lines.end(), now) != lines.end()) return;
+  lines.push_back(now);
+  if (lines.size() > host_keys_max) lines.erase(lines.begin());
+  std::string text;
+  for (const std::string& line : lines) text += line + "\n";
+  write_whole_file(path, text);
+}
+
+// A connection that has failed is given up, with the commands on it; one that is only slow or full
+// is not.
+template <class Call>
+void SshGuests::with(const InstanceName& name, const std::string& machine, Until until, Call work) {
+  const auto guest = find(name);
+  if (!guest) refuse(FailureKind::not_found, name.value + " is not got into by ssh");
+  const std::unique_lock lock(guest->mutex, until);
+  if (!lock) refuse(FailureKind::timeout, "ssh to " + guest->address + ": it is busy");
+  try {
+    connect(name, *guest, machine, until);
+    work(*guest);
+  } catch (const Refused& refused) {
+    if (refused.outcome.kind != FailureKind::no_capacity) guest->link.reset();
+    throw;
+  }
+}
+
+void SshGuests::answer(const InstanceName& name, const std::string& machine) {
+  with(name, machine, steady_clock::now() + answer_limit, [](Guest&) {});
+}
+
+GuestHandle SshGuests::start(const InstanceName& name, const std::string& machine,
+                             const GuestCommand& command) {
+  if (auto mistake = command_error(command)) {
+    refuse(FailureKind::other, std::move(*mistake));
+  }
+  GuestHandle handle;
+  handle.token = new_token();
+  handle.whole = command.log.empty();
+  handle.apart = command.apart;
+  const Until until = steady_clock::now() + start_limit;
+  with(name, machine, until, [&](Guest& guest) {
+    handle.pid = guest.link->start(shell_of(guest.user), shell_input(command, handle.token), until);
+  });
+  return handle;
+}
+
+GuestProgress SshGuests::progress(const InstanceName& name, const GuestHandle& handle) {
+  const auto guest = find(name);
+  const Until until = steady_clock::now() + start_limit;
+  if (!guest) refuse(FailureKind::not_found, name.value + " is not got into by ssh");
+  const std::unique_lock lock(guest->mutex, until);
+  if (!lock) refuse(FailureKind::timeout, "ssh to " + guest->address + ": it is busy");
+  if (!guest->link) {
+    refuse(FailureKind::unreachable, "ssh to " + guest->address + ": the connection is lost");
+  }
+  try {
+    SshOutput said = guest->link->look(handle.pid);
+    return progress_of({said.ended, said.exit_code, std::move(said.output), std::move(said.errors)},
+                       handle);
+  } catch (const Refused& refused) {
+    if (refused.outcome.kind == FailureKind::unreachable) guest->link.reset();
+    throw;
+  }
+}
+
+// Busybox's `date` knows no parts of a second.
+void SshGuests::set_clock(const InstanceName& name, const std::string& machine) {
+  const Until until = steady_clock::now() + start_limit;
+  with(name, machine, until, [&](Guest& guest) {
+    const auto now = std::chrono::duration_cast<std::chrono::milliseconds>(
+                         std::chrono::system_clock::now().time_since_epoch())
+                         .count();
+    const std::string seconds = std::to_string(now / 1000);
+    const std::string parts = std::to_string(1000 + now % 1000).substr(1);
+    const std::string set = "date -u -s @";
+    const auto command = guest.link->start(shell_of(guest.user),
+                                           "{ " + set + seconds + "." + parts + " || " + set +
+                                               seconds + "; } >/dev/null 2>&1 </dev/null\n",
+                                           until);
+    const SshOutput said = guest.link->wait(command, until);
+    if (said.ended && said.exit_code == 0) return;
+    refuse(FailureKind::no_capacity, "`date` in " + name.value + " did not set its clock");
+  });
+}
+
+void SshGuests::ask_to_power_off(const InstanceName& name, const std::string& machine) {
+  const Until until = steady_clock::now() + power_off_limit;
+  try {
+    with(name, machine, until, [&](Guest& guest) {
+      (void)guest.link->start(shell_of(guest.user),
+                              "{ poweroff || shutdown -h now; } >/dev/null 2>&1 </dev/null\n",
+                              until);
+    });
+  } catch (const Refused&) {  // The power button is pressed as well.
+  }
+}
+
+}  // namespace cierzo

@@ -1,0 +1,126 @@
+// The interface to the hypervisor of one host: it lists, starts and stops VMs. drivers.hpp has the
+// rules for threads and errors.
+#pragma once
+#include <cstdint>
+#include <functional>
+#include <set>
+#include <string>
+#include <vector>
+
+#include "resources/common/outcome.hpp"
+#include "resources/model/action.hpp"
+#include "resources/model/cluster_state.hpp"
+#include "resources/model/vm_metadata.hpp"
+#include "resources/storage/driver.hpp"
+#include "resources/storage/image_store.hpp"
+
+namespace cierzo {
+
+// The process that runs a VM. A pid can be reused, but the pid and the start time together identify
+// one process until the host reboots.
+struct HypervisorProcess {
+  std::int64_t pid = 0;       // Zero when it has ended, or when VMs have no process.
+  std::uint64_t started = 0;  // Ticks since boot, as in /proc/PID/stat.
+  bool dma = false;           // It has devices that write to memory by themselves (vfio). (rule 14)
+  bool operator==(const HypervisorProcess&) const = default;
+};
+
+// A VM that carries Cierzo's metadata, as a poll found it.
+struct PolledVm {
+  VmMetadata metadata;
+  RunState run = RunState::running;  // The hypervisor's view, which ignores self-fencing.
+  std::uint64_t memory_kib = 0;
+  int vcpus = 0;
+  HypervisorProcess process{};
+  Arrival arrival = Arrival::no;  // Set for a migrated VM until renew() is called for it.
+  bool disk_fails = false;        // The hypervisor paused it because its disk is full or failing.
+};
+
+// The state of a host at one moment.
+struct HostPoll {
+  Outcome outcome;           // After a failure only `disks` can be known.
+  bool disks_known = false;  // Disks can be listed without the hypervisor.
+  DiskInventory disks;
+  ImageInventory images;
+  std::vector<PolledVm> vms;
+  // Every VM has a process, even if it was not found. False under libvirt's test driver.
+  bool has_processes = true;
+  // The instances that Migration::expect() prepared for, and whose VM is not here and never ran
+  // here. Their disks may be incomplete, so `disks` omits them. remove_disk() deletes them.
+  std::vector<InstanceName> unarrived;
+  bool migrates = false;          // VMs can be live-migrated to and from this host.
+  std::string migration_problem;  // Otherwise the reason, for an administrator.
+  // The used figures count every VM, also foreign ones, and leave no more than is really free.
+  std::uint64_t memory_total_kib = 0, memory_used_kib = 0;
+  std::uint64_t memory_kept_kib = 0;  // Reserved for the host itself, and not part of the total.
+  // Free for VMs that return to their disks. It includes the host's reserve.
+  std::uint64_t memory_returning_kib = 0;
+  int cpus_total = 0, cpus_used = 0;
+  std::set<std::string> bridges_missing;  // Bridges of configured networks that do not exist.
+  std::vector<std::string> repairs;       // One sentence for each problem that the poll fixed.
+};
+
+// A hint that the host should be polled again.
+struct VmEvent {
+  enum class What {
+    started,
+    stopped,
+    // The process of that incarnation has ended. This is a fact and not a hint: the kernel reports
+    // it within milliseconds, even while the hypervisor's daemon hangs.
+    died,
+    paused,
+    resumed,
+    guest_connected,
+    guest_gone,
+    hypervisor_gone,
+    hypervisor_back
+  };
+  What what;
+  InstanceName instance;      // Empty for hypervisor_*.
+  Incarnation incarnation{};  // Set for `died` only.
+};
+
+class ComputeDriver {
+ public:
+  ComputeDriver() = default;
+  ComputeDriver(const ComputeDriver&) = delete;
+  ComputeDriver& operator=(const ComputeDriver&) = delete;
+  virtual ~ComputeDriver() = default;
+
+  [[nodiscard]] virtual HostPoll poll() = 0;
+
+  // Creates a transient VM, paused: its CPUs do not run before run() (rule 17). Creates its disk if
+  // there is none or `fresh_disk` is set, and retains a disk that the new one supersedes. Fails
+  // with `already_exists` when the name is taken.
+  [[nodiscard]] virtual Outcome create(const StartVm& start) = 0;
+  // Finds the process of the VM with this incarnation, which the guard must get before the CPUs run
+  // (rule 17). Fails when there must be a process and it cannot be found.
+  [[nodiscard]] virtual Outcome find_process(const InstanceName& name,
+                                             const Incarnation& incarnation,
+                                             HypervisorProcess& found) = 0;
+  // Lets the CPUs run, if the VM still has this incarnation.
+  [[nodiscard]] virtual Outcome run(const InstanceName& name, const Incarnation& incarnation) = 0;
+  // Writes the new incarnation of a VM that is about to be resumed. It works while the VM's process
+  // is stopped, and succeeds when the VM has that incarnation already. (rule 16)
+  [[nodiscard]] virtual Outcome renew(const InstanceName& name, const Resume& resume) = 0;
+  // Asks the guest to power off, by ACPI and through its guest channel. Does not wait for it.
+  [[nodiscard]] virtual Outcome shutdown(const InstanceName& name,
+                                         const Incarnation& incarnation) = 0;
+  // Ends the VM with this incarnation and waits until it is gone. Succeeds when there is none.
+  [[nodiscard]] virtual Outcome destroy(const InstanceName& name,
+                                        const Incarnation& incarnation) = 0;
+  [[nodiscard]] virtual Outcome reset(const InstanceName& name, const Incarnation& incarnation) = 0;
+
+  // These two are StorageDriver::remove() and restore(), but they refuse while a VM of that name
+  // exists. Only the compute driver can check that.
+  [[nodiscard]] virtual Outcome remove_disk(const InstanceName& name, Disposal disposal,
+                                            const std::string& reason) = 0;
+  [[nodiscard]] virtual Outcome restore_disk(const InstanceName& name,
+                                             const RestoreDisk& restore) = 0;
+
+  // Replaces the one listener, which is called from any thread. When this returns, the previous
+  // listener is no longer called. The listener may be empty.
+  virtual void listen(std::function<void(VmEvent)> listener) = 0;
+};
+
+}  // namespace cierzo

@@ -1,0 +1,28 @@
+// The drivers of one host. providers/libvirt has the real ones, and providers/fake has scriptable
+// ones for tests.
+//
+// Every call of a driver blocks, for a bounded time while the hypervisor is healthy. The agent
+// makes the calls on thread pools with deadlines of its own, and a call that overruns makes its
+// subject unknown. Calls come from several threads at once, but only one at a time for an instance
+// and one for its guest. No call throws.
+#pragma once
+#include "resources/guest/channel.hpp"
+#include "resources/providers/compute.hpp"
+#include "resources/providers/console.hpp"
+#include "resources/providers/migration.hpp"
+#include "resources/storage/driver.hpp"
+#include "resources/storage/image_store.hpp"
+
+namespace cierzo {
+
+struct HostDrivers {
+  ComputeDriver& compute;
+  HostStorage& storage;
+  ImageStore& images;
+  GuestChannel& guests;
+  // The optional capabilities of the compute driver. They are null when it lacks them.
+  Migration* migration = nullptr;
+  Console* console = nullptr;
+};
+
+}  // namespace cierzo

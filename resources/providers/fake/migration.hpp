@@ -1,0 +1,51 @@
+// Live migration between fake hosts.
+#pragma once
+#include <map>
+#include <memory>
+#include <string>
+#include <vector>
+
+#include "resources/providers/fake/provider.hpp"
+#include "resources/providers/migration.hpp"
+
+namespace cierzo {
+
+class FakeMigration : public Migration {
+ public:
+  explicit FakeMigration(FakeProvider& host) : host_(host) {}
+
+  Outcome expect(const StartVm& like, std::uint64_t disk_bytes, std::string& there) override;
+  Outcome disk_size(const InstanceName& name, std::uint64_t& bytes) override;
+  Outcome migrate(const InstanceName& name, const Incarnation& copy, const MigrationSockets& way,
+                  const std::string& there) override;
+  MigrationProgress progress(const InstanceName& name) override;
+  void abort(const InstanceName& name) override;
+
+  // The host calls these two with its mutex held.
+  void settle();  // Carries out what is due by now.
+  void lose_power();
+
+ private:
+  using Call = FakeProvider::Call;
+  using Vm = FakeProvider::Vm;
+  struct Transfer {
+    Incarnation copy;
+    std::string way;
+    Time begun{}, ends{};
+    std::shared_ptr<bool> flows;  // False: it is over.
+    MigrationProgress progress;
+  };
+
+  void hand_over(const InstanceName& name, Transfer& migration, FakeMigration& there);
+  void fail(Transfer& migration, Outcome outcome);
+  [[nodiscard]] Outcome begin_arrival(const InstanceName& name, const Vm& vm,
+                                      const std::shared_ptr<bool>& flows);
+  void note_outrun(const InstanceName& name);
+  [[nodiscard]] Outcome end_arrival(const InstanceName& name, const Vm& vm, Time now_there,
+                                    std::vector<std::uint64_t> data);
+
+  FakeProvider& host_;
+  std::map<InstanceName, Transfer> migrations_;
+};
+
+}  // namespace cierzo

@@ -1,0 +1,346 @@
+#include "resources/providers/libvirt/compute.hpp"
+
+#include <chrono>
+#include <stdexcept>
+#include <thread>
+#include <utility>
+
+#include "resources/guest/nocloud_seed.hpp"
+#include "resources/os/host_info.hpp"
+#include "resources/providers/libvirt/agent_channel.hpp"
+#include "resources/providers/libvirt/bridges.hpp"
+
+namespace cierzo::libvirt {
+namespace {
+
+using namespace std::chrono_literals;
+using std::chrono::steady_clock;
+
+// libvirt shows a domain for 0.2 to 1.8 s after its process has died, and its name is taken.
+constexpr auto name_limit = 4s;
+constexpr auto look_again = 5ms;
+// Mostly it needs 20 to 210 ms by itself; being told to destroy costs 200 ms, so only then.
+constexpr auto nudge_after = 300ms;
+// Long enough for a healthy QEMU to close its disks, far less than the 10 s that libvirt waits.
+constexpr auto kill_delay = 3s;
+constexpr auto destroy_limit = 10s;
+
+}  // namespace
+
+LibvirtCompute::LibvirtCompute(const LibvirtConfig& config, Hypervisor& hypervisor,
+                               StorageDrivers& storage, const ImageStore& images, SshGuests& ssh,
+                               const LibvirtConsole& console)
+    : config_(config),
+      test_driver_(config.uri.starts_with("test:") || config.uri.starts_with("test+")),
+      virtualization_(test_driver_                      ? "test"
+                      : config.virtualization == "auto" ? detect_virtualization()
+                                                        : config.virtualization),
+      hypervisor_(hypervisor),
+      storage_(storage),
+      images_(images),
+      ssh_(ssh),
+      console_(console),
+      memory_(config.capacity, test_driver_) {}
+
+// ---- Poll
+
+HostPoll LibvirtCompute::poll() {
+  HostPoll poll;
+  poll.has_processes = !test_driver_;
+  poll.outcome = guarded([&] {
+    const auto connection = hypervisor_.link.get();
+    hypervisor_.domains.undefine_ours(connection);
+    auto rows = hypervisor_.domains.list(hypervisor_.link, connection);
+    std::map<ProcessName, bool> shown;
+    std::erase_if(rows, [&](DomainRow& row) {
+      if (!row.metadata) return false;
+      hypervisor_.pending.apply(row.name, *row.metadata);
+      shown[row.name] = true;
+      hypervisor_.processes.follow(row.name, row.metadata->incarnation);
+      // libvirt may show it for a while yet; the process is what ran, and it does not any more.
+      return hypervisor_.processes.state(row.name) == ProcessState::dead;
+    });
+    for (const NetworkConfig& network : config_.networks) {
+      if (!test_driver_ && !is_interface(network.bridge))
+        poll.bridges_missing.insert(network.bridge);
+    }
+    for (const StorageDriver* driver : storage_.all()) {
+      for (InstanceName& name : driver->expected()) poll.unarrived.push_back(std::move(name));
+    }
+    for (const auto& row : rows) {
+      const bool arrives = std::erase(poll.unarrived, InstanceName{row.name.domain}) > 0;
+      for (const Plug& plug : row.plugs) {
+        if (!plug_in(plug)) continue;
+        poll.repairs.push_back(row.name.domain + " was on no network: its interface " +
+                               plug.interface + " is on the bridge " + plug.bridge + " again");
+      }
+      if (row.metadata) {
+        poll.vms.push_back({*row.metadata, row.run, row.memory_kib, row.vcpus,
+                            hypervisor_.processes.process(row.name),
+                            !arrives     ? Arrival::no
+                            : row.coming ? Arrival::coming
+                                         : Arrival::whole,
+                            row.disk_fails});
+      }
+    }
+    hypervisor_.processes.forget_dead_except(shown);
+    poll.migration_problem =
+        test_driver_ ? "libvirt's test driver cannot do it" : migration_problem(connection);
+    poll.migrates = poll.migration_problem.empty();
+    for (const auto& domain : poll.vms) {
+      // The VM may run although its use of the disk was not recorded, for example because someone
+      // resumed it with virsh. If the file system is full, the next poll tries again.
+      if (domain.run != RunState::running) continue;
+      (void)guarded([&] {
+        storage_.of(domain.metadata.disk)
+            .note_use(domain.metadata.instance, domain.metadata.incarnation);
+      });
+    }
+    poll.disks = storage_.list();
+    poll.disks_known = true;
+    poll.images = images_.list();
+    memory_.fill(poll, hypervisor_.link, connection, rows);
+  });
+  if (poll.outcome.ok()) return poll;
+  hypervisor_.domains.drop_handles();
+  poll.disks_known = guarded([&] { poll.disks = storage_.list(); }).ok();
+  return poll;
+}
+
+// ---- Start
+
+std::string LibvirtCompute::prepare_domain(const StartVm& start, const Image& image) {
+  DomainInput input;
+  input.instance = start.instance;
+  input.incarnation = start.incarnation;
+  StorageDriver& storage = storage_.of(start.instance.disk);
+  const RootDisk disk = storage.root_disk(start, image);
+  input.fresh_disk = disk.fresh;
+  input.disk_path = disk.path;
+  input.disk_format = disk.format;
+  const auto* network = network_of(config_.networks, start.instance.address);
+  if (network) input.bridge = network->bridge;
+  if (start.instance.network == NetworkBy::cloud_init) {
+    if (!network) throw Refused{{FailureKind::other, no_network(start.instance.address)}};
+    const auto& name = start.instance.name;
+    const auto& ssh = start.instance.ssh;
+    const std::string key = ssh.user.empty() ? "" : ssh_.public_key(ssh);
+    input.seed_path = storage.make_seed(
+        name, seed_files(start.instance, guest_network(*network), storage.disk_id(name), key));
+  }
+  ssh_.prepare(start.instance, storage.disk_id(start.instance.name));
+  if (!start.instance.ssh.user.empty()) input.secret = ssh_.secret();
+  input.nvram_path = disk.nvram_path;
+  input.virtualization = virtualization_;
+  input.console_log = console_.log_path(start.instance.name);
+  input.kernel = image.kernel;
+  return domain_xml(input);
+}
+
+// Ours, and its process has died: it is only a name that libvirt has yet to free.
+bool LibvirtCompute::name_is_dying(const DomainFound& domain) {
+  hypervisor_.processes.follow(domain.name, domain.metadata->incarnation);
+  return hypervisor_.processes.state(domain.name) == ProcessState::dead;
+}
+
+void LibvirtCompute::wait_for_name(const Connection& connection, const InstanceName& name,
+                                   steady_clock::time_point until) {
+  const auto nudge_from = steady_clock::now() + nudge_after;
+  for (;;) {
+    const auto found = hypervisor_.find(connection, name);
+    if (!found) return;
+    // It has ended, and somebody had defined it meanwhile: see DomainList::undefine_ours().
+    const bool is_left = found->metadata && virDomainIsActive(found->handle.get()) == 0;
+    if (is_left && undefine(found->handle.get())) continue;
+    const bool ours_and_dying = found->metadata && name_is_dying(*found);
+    if (!ours_and_dying || steady_clock::now() > until) {
+      throw Refused{{FailureKind::already_exists, "there is a domain " + name.value + " already"}};
+    }
+    // Makes libvirt look at the process. Whatever it answers, the next look decides.
+    if (steady_clock::now() > nudge_from) virDomainDestroy(found->handle.get());
+    // On the pool, until `until`.
+    std::this_thread::sleep_for(look_again);  // libvirt sends no event when it frees a name.
+  }
+}
+
+void LibvirtCompute::create_domain(const Connection& connection, const StartVm& start,
+                                   const std::string& xml, steady_clock::time_point until) {
+  const auto& name = start.instance.name;
+  for (;;) {
+    wait_for_name(connection, name, until);
+    // Transient: neither libvirt nor a host that boots can start it by itself. (rule 13)
+    // The test driver cannot create them paused; nothing runs there, so pausing after will do.
+    const unsigned flags = test_driver_ ? 0 : VIR_DOMAIN_START_PAUSED;
+    const Domain made(virDomainCreateXML(connection.get(), xml.c_str(), flags));
+    if (made) {
+      if (test_driver_) virDomainSuspend(made.get());
+      return;
+    }
+    const auto refused =
+        outcome_of(hypervisor_.link, connection, last_error(), "starting " + name.value);
+    // What counts is what is there now, not what the error says: the name may still belong to the
+    // one that died, or the domain may be there although the call failed.
+    const auto found = hypervisor_.find(connection, name);
+    if (found && found->metadata && found->metadata->incarnation == start.incarnation) return;
+    if (!found || !found->metadata || !name_is_dying(*found)) throw Refused{refused};
+  }
+}
+
+Outcome LibvirtCompute::create(const StartVm& start) {
+  return guarded([&] {
+    const auto& name = start.instance.name;
+    const auto until = steady_clock::now() + name_limit;
+    if (!is_file_name(name.value)) {
+      throw Refused{{FailureKind::other, "'" + name.value + "' cannot name a domain"}};
+    }
+    const auto connection = hypervisor_.link.get();
+    wait_for_name(connection, name, until);  // Before the disk that it may still hold is touched.
+    StorageDriver& storage = storage_.of(start.instance.disk);
+    const auto image = storage.find_image(start.instance.image);
+    storage.prepare(start, image);
+    create_domain(connection, start, prepare_domain(start, image), until);
+    const auto made = hypervisor_.must_find(connection, name, start.incarnation);
+    hypervisor_.processes.follow(made.name, start.incarnation);
+  });
+}
+
+void LibvirtCompute::resume_cpus(const Connection& connection, const DomainFound& domain) {
+  const auto before = run_state(domain.handle);
+  if (before == RunState::running) return;
+  const bool resumed = virDomainResume(domain.handle.get()) == 0;
+  const auto error = resumed ? Error{} : last_error();
+  if (resumed || run_state(domain.handle) == RunState::running) return;
+  throw Refused{outcome_of(hypervisor_.link, connection, error, "resuming " + domain.name.domain)};
+}
+
+Outcome LibvirtCompute::find_process(const InstanceName& name, const Incarnation& incarnation,
+                                     HypervisorProcess& found) {
+  return guarded([&] {
+    const auto connection = hypervisor_.link.get();
+    const auto domain = hypervisor_.must_find(connection, name, incarnation);
+    hypervisor_.processes.follow(domain.name, incarnation);
+    found = hypervisor_.processes.process(domain.name);
+    if (found.pid != 0 || test_driver_) return;
+    throw Refused{{FailureKind::other, "the process of " + name.value + " cannot be found: is " +
+                                           config_.process_folder + " where libvirt keeps pids?"}};
+  });
+}
+
+Outcome LibvirtCompute::run(const InstanceName& name, const Incarnation& incarnation) {
+  return guarded([&] {
+    const auto connection = hypervisor_.link.get();
+    const auto found = hypervisor_.must_find(connection, name, incarnation);
+    storage_.of(found.metadata->disk).note_use(name, incarnation);  // Before it can write.
+    resume_cpus(connection, found);
+  });
+}
+
+Outcome LibvirtCompute::renew(const InstanceName& name, const Resume& resume) {
+  return guarded([&] {
+    const auto connection = hypervisor_.link.get();
+    const auto there = hypervisor_.find(connection, name);
+    // Asked again after an answer that was lost: the new incarnation is there already.
+    const bool renewed =
+        there && there->metadata && there->metadata->incarnation == resume.incarnation;
+    const auto found =
+        hypervisor_.must_find(connection, name, renewed ? resume.incarnation : resume.paused);
+    StorageDriver& storage = storage_.of(found.metadata->disk);
+    storage.note_use(name, resume.incarnation);  // The guard lets it go on.
+    if (storage.is_expected(name)) storage.arrived(name, id_of_arrived_disk(found));
+    if (renewed) return;
+    if (is_occupied(found.handle)) {
+      hypervisor_.pending.write(found.name, resume.incarnation);
+      hypervisor_.processes.follow(found.name, resume.incarnation);
+      return;
+    }
+    auto metadata = *found.metadata;
+    metadata.incarnation = resume.incarnation;
+    const auto xml = metadata_xml(metadata);
+    if (virDomainSetMetadata(found.handle.get(), VIR_DOMAIN_METADATA_ELEMENT, xml.c_str(),
+                             metadata_prefix, metadata_uri, VIR_DOMAIN_AFFECT_LIVE) != 0) {
+      hypervisor_.refuse_last(connection, "writing the incarnation of " + name.value);
+    }
+    hypervisor_.domains.forget(found.name);
+    hypervisor_.processes.follow(found.name, resume.incarnation);
+  });
+}
+
+// ---- Stop
+
+Outcome LibvirtCompute::shutdown(const InstanceName& name, const Incarnation& incarnation) {
+  return guarded([&] {
+    const auto connection = hypervisor_.link.get();
+    const auto found = hypervisor_.must_find(connection, name, incarnation);
+    const auto domain = found.handle.get();
+    if (virDomainShutdownFlags(domain, VIR_DOMAIN_SHUTDOWN_ACPI_POWER_BTN) != 0) {
+      throw Refused{
+          outcome_of(hypervisor_.link, connection, last_error(), "shutting down " + name.value)};
+    }
+    // It may ignore the button and still have an agent.
+    if (!ssh_.has(name)) return libvirt::ask_to_power_off(found);
+    ssh_.ask_to_power_off(name, uuid_of(found));
+  });
+}
+
+Outcome LibvirtCompute::destroy(const InstanceName& name, const Incarnation& incarnation) {
+  return guarded([&] {
+    const auto connection = hypervisor_.link.get();
+    const auto until = steady_clock::now() + destroy_limit;
+    for (bool first = true;; first = false) {
+      const auto found = hypervisor_.find(connection, name);
+      // Another copy under this name, or somebody else's domain, is not the one that was meant.
+      if (!found || !found->metadata || found->metadata->incarnation != incarnation) return;
+      if (steady_clock::now() > until) {
+        throw Refused{{FailureKind::timeout, name.value + " is not proven stopped"}};
+      }
+      if (first) {
+        hypervisor_.processes.follow(found->name, incarnation);
+        hypervisor_.processes.kill_after(found->name, kill_delay);
+      } else {
+        // On the pool, until the deadline above.
+        std::this_thread::sleep_for(look_again);  // It is killed; libvirt has yet to see it.
+      }
+      virDomainDestroy(found->handle.get());  // Whatever it answers, the next look decides.
+    }
+  });
+}
+
+Outcome LibvirtCompute::reset(const InstanceName& name, const Incarnation& incarnation) {
+  return guarded([&] {
+    const auto connection = hypervisor_.link.get();
+    const auto found = hypervisor_.must_find(connection, name, incarnation);
+    if (virDomainReset(found.handle.get(), 0) != 0) {
+      hypervisor_.refuse_last(connection, "resetting " + name.value);
+    }
+  });
+}
+
+void LibvirtCompute::require_no_domain(const InstanceName& name) {
+  if (!is_file_name(name.value)) {
+    throw Refused{{FailureKind::other, "'" + name.value + "' cannot name a disk"}};
+  }
+  if (hypervisor_.find(hypervisor_.link.get(), name)) {
+    throw Refused{{FailureKind::already_exists, "the domain " + name.value + " still exists"}};
+  }
+}
+
+Outcome LibvirtCompute::remove_disk(const InstanceName& name, Disposal disposal,
+                                    const std::string& reason) {
+  return guarded([&] {
+    require_no_domain(name);
+    for (StorageDriver* driver : storage_.all()) driver->remove(name, disposal, reason);
+    ssh_.forget(name);
+    hypervisor_.pending.forget(name.value);
+  });
+}
+
+Outcome LibvirtCompute::restore_disk(const InstanceName& name, const RestoreDisk& restore) {
+  const Outcome unused = guarded([&] { require_no_domain(name); });
+  return unused.ok() ? storage_.restore(name, restore) : unused;
+}
+
+void LibvirtCompute::listen(std::function<void(VmEvent)> listener) {
+  hypervisor_.events->listen(std::move(listener));
+}
+
+}  // namespace cierzo::libvirt

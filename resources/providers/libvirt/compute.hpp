@@ -1,0 +1,60 @@
+// The compute driver for libvirt with QEMU.
+#pragma once
+#include <chrono>
+#include <functional>
+#include <string>
+
+#include "resources/guest/ssh/guests.hpp"
+#include "resources/providers/compute.hpp"
+#include "resources/providers/libvirt/capacity.hpp"
+#include "resources/providers/libvirt/console.hpp"
+#include "resources/providers/libvirt/hypervisor.hpp"
+#include "resources/providers/storage_drivers.hpp"
+
+namespace cierzo::libvirt {
+
+class LibvirtCompute : public ComputeDriver {
+ public:
+  // All arguments must outlive this object.
+  LibvirtCompute(const LibvirtConfig& config, Hypervisor& hypervisor, StorageDrivers& storage,
+                 const ImageStore& images, SshGuests& ssh, const LibvirtConsole& console);
+
+  HostPoll poll() override;
+  Outcome create(const StartVm& start) override;
+  Outcome find_process(const InstanceName& name, const Incarnation& incarnation,
+                       HypervisorProcess& found) override;
+  Outcome run(const InstanceName& name, const Incarnation& incarnation) override;
+  Outcome renew(const InstanceName& name, const Resume& resume) override;
+  Outcome shutdown(const InstanceName& name, const Incarnation& incarnation) override;
+  Outcome destroy(const InstanceName& name, const Incarnation& incarnation) override;
+  Outcome reset(const InstanceName& name, const Incarnation& incarnation) override;
+  Outcome remove_disk(const InstanceName& name, Disposal disposal,
+                      const std::string& reason) override;
+  Outcome restore_disk(const InstanceName& name, const RestoreDisk& restore) override;
+  void listen(std::function<void(VmEvent)> listener) override;
+
+  // Returns the XML of the domain, and writes its seed and its SSH login. The disk must exist.
+  // Throws Refused.
+  [[nodiscard]] std::string prepare_domain(const StartVm& start, const Image& image);
+
+ private:
+  void require_no_domain(const InstanceName& name);
+  void resume_cpus(const Connection& connection, const DomainFound& domain);
+  [[nodiscard]] bool name_is_dying(const DomainFound& domain);
+  void wait_for_name(const Connection& connection, const InstanceName& name,
+                     std::chrono::steady_clock::time_point until);
+  void create_domain(const Connection& connection, const StartVm& start, const std::string& xml,
+                     std::chrono::steady_clock::time_point until);
+
+  const LibvirtConfig& config_;
+  const bool test_driver_;  // libvirt's test driver, which invents its host and its domains.
+  const std::string virtualization_;
+  Hypervisor& hypervisor_;
+  StorageDrivers& storage_;
+  const ImageStore& images_;
+  SshGuests& ssh_;
+  const LibvirtConsole& console_;
+  HostMemory memory_;
+};
+
+}  // namespace cierzo::libvirt

@@ -1,0 +1,47 @@
+#include "resources/providers/libvirt/factory.hpp"
+
+#include <utility>
+
+#include "resources/guest/ssh/channel.hpp"
+#include "resources/providers/libvirt/agent_channel.hpp"
+#include "resources/providers/libvirt/compute.hpp"
+#include "resources/storage/local/file_image_store.hpp"
+#include "resources/storage/local/local_storage.hpp"
+
+namespace cierzo::libvirt {
+
+// Owns the drivers and connects them. Each member uses only the members above it.
+struct Host {
+  explicit Host(LibvirtConfig given) : config(std::move(given)) {}
+
+  std::optional<std::string> find_uuid(const InstanceName& name) {
+    const auto connection = hypervisor.link.get();
+    const auto found = hypervisor.find_guest(connection, name);
+    return found ? std::optional(uuid_of(*found)) : std::nullopt;
+  }
+
+  const LibvirtConfig config;
+  const Disks disks{config.images_folder, config.state_folder};
+  FileImageStore images{disks, config.images_folder, config.state_folder};
+  LocalStorage files{disks, {config.images_folder, config.shared_storage}};
+  StorageDrivers storage{{{Disk::local, &files}, {Disk::shared, &files}}};
+  SshGuests ssh{config.state_folder + "/ssh"};
+  Hypervisor hypervisor{config};
+  LibvirtConsole console{hypervisor, std::bind_front(&Disks::console_path, &disks)};
+  LibvirtCompute compute{config, hypervisor, storage, images, ssh, console};
+  LibvirtMigration migration{hypervisor, compute, storage, config.migration_folder};
+  AgentChannel agent_channel{hypervisor};
+  SshChannel guests{ssh, std::bind_front(&Host::find_uuid, this), agent_channel};
+  const HostDrivers drivers{compute, storage, images, guests, &migration, &console};
+};
+
+}  // namespace cierzo::libvirt
+
+namespace cierzo {
+
+std::shared_ptr<const HostDrivers> make_libvirt_drivers(LibvirtConfig config) {
+  const auto host = std::make_shared<libvirt::Host>(std::move(config));
+  return {host, &host->drivers};
+}
+
+}  // namespace cierzo

@@ -1,0 +1,55 @@
+#include "resources/providers/libvirt/hypervisor.hpp"
+
+#include <utility>
+
+namespace cierzo::libvirt {
+
+Hypervisor::Hypervisor(const LibvirtConfig& config)
+    : pending(config.state_folder + "/renewed"),
+      events(std::make_shared<VmEventSink>()),
+      processes(config.process_folder,
+                [sink = events](const std::string& domain, const Incarnation& incarnation) {
+                  sink->emit(VmEvent::What::died, domain, incarnation);
+                }),
+      link(config.uri, events) {}
+
+Hypervisor::~Hypervisor() {
+  events->close();
+  domains.drop_handles();
+}
+
+std::optional<DomainFound> Hypervisor::find(const Connection& connection,
+                                            const InstanceName& name) {
+  auto found = find_domain(link, connection, name.value);
+  if (found && found->metadata) pending.apply(found->name, *found->metadata);
+  return found;
+}
+
+DomainFound Hypervisor::must_find(const Connection& connection, const InstanceName& name,
+                                  const Incarnation& incarnation) {
+  auto found = find(connection, name);
+  if (!found) throw Refused{{FailureKind::not_found, "there is no domain " + name.value}};
+  if (!found->metadata || found->metadata->incarnation != incarnation) {
+    throw Refused{{FailureKind::not_found,
+                   found->metadata ? "the domain " + name.value + " has another incarnation"
+                                   : "the domain " + name.value + " is not ours"}};
+  }
+  return std::move(*found);
+}
+
+std::optional<DomainFound> Hypervisor::find_guest(const Connection& connection,
+                                                  const InstanceName& name) {
+  auto found = domains.listed(connection, name.value);
+  if (!found) found = find(connection, name);
+  if (!found || !found->metadata) return std::nullopt;
+  // libvirt would make the call wait until it has cleared the domain away.
+  if (processes.state(found->name) == ProcessState::dead) return std::nullopt;
+  return found;
+}
+
+void Hypervisor::refuse_last(const Connection& connection, const std::string& what) {
+  const auto error = last_error();
+  throw Refused{outcome_of(link, connection, error, what)};
+}
+
+}  // namespace cierzo::libvirt

@@ -1,0 +1,50 @@
+// The state that the libvirt drivers of one host share: the connection to libvirtd, and what is
+// known of its domains. Any thread may use it.
+#pragma once
+#include <memory>
+#include <optional>
+#include <string>
+
+#include "resources/providers/libvirt/connection.hpp"
+#include "resources/providers/libvirt/domains.hpp"
+#include "resources/providers/libvirt/factory.hpp"
+#include "resources/providers/libvirt/migration.hpp"
+#include "resources/providers/libvirt/pending_incarnations.hpp"
+
+namespace cierzo::libvirt {
+
+// True when the name can be the name of a file in one of our directories.
+[[nodiscard]] inline bool is_file_name(const std::string& name) {
+  return !name.empty() && name.front() != '.' && name.find('/') == std::string::npos &&
+         name.find('\0') == std::string::npos && name.size() <= 200;
+}
+
+struct Hypervisor {
+  explicit Hypervisor(const LibvirtConfig& config);
+  Hypervisor(const Hypervisor&) = delete;
+  Hypervisor& operator=(const Hypervisor&) = delete;
+  ~Hypervisor();
+
+  // The lookups throw Refused when libvirtd does not answer.
+
+  // Returns the domain that has this name now, even a foreign one.
+  [[nodiscard]] std::optional<DomainFound> find(const Connection& connection,
+                                                const InstanceName& name);
+  // Returns our domain with this incarnation, or refuses with `not_found`.
+  [[nodiscard]] DomainFound must_find(const Connection& connection, const InstanceName& name,
+                                      const Incarnation& incarnation);
+  // Returns our live domain of this name. It uses the last poll, so frequent calls are cheap.
+  [[nodiscard]] std::optional<DomainFound> find_guest(const Connection& connection,
+                                                      const InstanceName& name);
+  // Throws this thread's last libvirt error as Refused.
+  [[noreturn]] void refuse_last(const Connection& connection, const std::string& what);
+
+  const PendingIncarnations pending;
+  const std::shared_ptr<VmEventSink> events;
+  DomainList domains;
+  ProcessWatch processes;
+  Migrations migrations;
+  Link link;  // It is last so that it ends first, and nothing calls back into a destroyed member.
+};
+
+}  // namespace cierzo::libvirt

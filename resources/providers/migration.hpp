@@ -1,0 +1,55 @@
+// Live migration, an optional capability of a compute driver (rule 24). No call waits for the end
+// of a migration. drivers.hpp has the rules for threads and errors.
+#pragma once
+#include <cstdint>
+#include <string>
+
+#include "resources/common/outcome.hpp"
+#include "resources/model/action.hpp"
+
+namespace cierzo {
+
+// The absolute paths of the local sockets that lead to the destination's hypervisor.
+// (agent/worker/migration_tunnel.hpp)
+struct MigrationSockets {
+  std::string hypervisor;  // To its daemon.
+  std::string memory;      // To its QEMU, for the memory.
+  std::string disks;       // To its QEMU, for the disk (NBD).
+};
+
+struct MigrationProgress {
+  Outcome outcome;  // After a failure the VM continues to run on the source.
+  // It is certain that the VM is gone from the source, and complete and paused on the destination.
+  bool finished = false;
+  std::uint64_t bytes = 0, done = 0;  // Memory and disk together. Zero while unknown.
+};
+
+class Migration {
+ public:
+  Migration() = default;
+  Migration(const Migration&) = delete;
+  Migration& operator=(const Migration&) = delete;
+  virtual ~Migration() = default;
+
+  // Prepares the destination for a VM like this one. It creates an empty disk of that size if the
+  // disk is copied, and a durable record that the VM has yet to arrive. The record is removed by
+  // ComputeDriver::renew() or with the disk. Refuses when there is a VM of that name, or a disk
+  // without such a record. Sets `destination` to opaque text for the source's migrate().
+  [[nodiscard]] virtual Outcome expect(const StartVm& like, std::uint64_t disk_bytes,
+                                       std::string& destination) = 0;
+
+  // The following calls are for the source.
+
+  // Gets the size of the disk as the guest sees it. It is zero when the disk is not copied.
+  [[nodiscard]] virtual Outcome disk_size(const InstanceName& name, std::uint64_t& bytes) = 0;
+  // Starts the migration of the VM with this incarnation.
+  [[nodiscard]] virtual Outcome migrate(const InstanceName& name, const Incarnation& incarnation,
+                                        const MigrationSockets& sockets,
+                                        const std::string& destination) = 0;
+  // Reports on the last migration of that VM that this process started. Called every 100 ms.
+  [[nodiscard]] virtual MigrationProgress progress(const InstanceName& name) = 0;
+  // Aborts a migration, even one of an earlier process. It may be too late: see progress().
+  virtual void abort(const InstanceName& name) = 0;
+};
+
+}  // namespace cierzo

@@ -1,0 +1,60 @@
+// The storage drivers of one host, by the kind of disk. A call that knows only an instance's name
+// goes to all of them. Threads and errors are as for StorageDriver.
+#pragma once
+#include <algorithm>
+#include <map>
+#include <utility>
+#include <vector>
+
+#include "resources/os/error.hpp"
+#include "resources/storage/driver.hpp"
+
+namespace cierzo {
+
+class StorageDrivers : public HostStorage {
+ public:
+  // Every kind needs a driver that outlives this object. One driver may serve several kinds.
+  explicit StorageDrivers(std::map<Disk, StorageDriver*> by_kind) : by_kind_(std::move(by_kind)) {
+    for (const auto& [kind, driver] : by_kind_) {
+      if (std::ranges::count(all_, driver) == 0) all_.push_back(driver);
+    }
+  }
+
+  [[nodiscard]] StorageDriver& of(Disk kind) const { return *by_kind_.at(kind); }
+  [[nodiscard]] const std::vector<StorageDriver*>& all() const { return all_; }
+
+  [[nodiscard]] DiskInventory list() const {
+    DiskInventory disks;
+    for (const StorageDriver* driver : all_) driver->list(disks);
+    return disks;
+  }
+  [[nodiscard]] Outcome restore(const InstanceName& name, const RestoreDisk& disk) {
+    return until_found(
+        [&](StorageDriver& driver) { return guarded([&] { driver.restore(name, disk); }); });
+  }
+  Outcome purge(const InstanceName& instance, const std::string& id) override {
+    return until_found([&](StorageDriver& driver) { return driver.purge(instance, id); });
+  }
+  std::string identify(const std::string& source, bool mark) override {
+    for (StorageDriver* driver : all_) {
+      if (std::string found = driver->identify(source, mark); !found.empty()) return found;
+    }
+    return {};
+  }
+
+ private:
+  template <class Call>
+  Outcome until_found(Call call) {
+    Outcome outcome;
+    for (StorageDriver* driver : all_) {
+      outcome = call(*driver);
+      if (outcome.kind != FailureKind::not_found) break;
+    }
+    return outcome;
+  }
+
+  const std::map<Disk, StorageDriver*> by_kind_;
+  std::vector<StorageDriver*> all_;
+};
+
+}  // namespace cierzo

@@ -1,0 +1,92 @@
+// The interfaces to the storage of one host. Every call blocks. Calls may come from several threads
+// at once, but only one at a time changes the disk of an instance.
+#pragma once
+#include <cstdint>
+#include <map>
+#include <string>
+#include <vector>
+
+#include "resources/common/outcome.hpp"
+#include "resources/model/action.hpp"
+#include "resources/model/cluster_state.hpp"
+#include "resources/model/disk.hpp"
+#include "resources/model/image.hpp"
+
+namespace cierzo {
+
+// Prefix of the identity of a file whose directory has no marker yet. It is good for finding two
+// names of one file on one host, but no VM is started on it.
+inline constexpr const char* unmarked_identity = "unmarked:";
+
+struct DiskInventory {
+  std::map<InstanceName, DiskUse> overlays;  // The managed disks, with or without a VM.
+  std::vector<RetainedDisk> retained;        // `expires_at` is not filled in.
+  DiskSpace space;
+  std::int64_t wall_time = 0;  // Seconds since 1970, on the clock of RetainedDisk::retained_at.
+};
+
+// What a hypervisor needs to attach a VM's root disk.
+struct RootDisk {
+  std::string path, format;
+  std::string nvram_path;  // The UEFI variables, which belong to the disk.
+  bool fresh = false;      // The disk was created in place of another one.
+};
+
+// The storage operations that the agent calls directly, because they concern no VM. None throws.
+class HostStorage {
+ public:
+  HostStorage() = default;
+  HostStorage(const HostStorage&) = delete;
+  HostStorage& operator=(const HostStorage&) = delete;
+  virtual ~HostStorage() = default;
+
+  // Deletes a retained disk. Fails with `not_found` when there is no such disk.
+  [[nodiscard]] virtual Outcome purge(const InstanceName& instance, const std::string& id) = 0;
+
+  // The identity of the storage behind the source of an external disk; empty when the host has no
+  // such disk. A local or unmarked identity lacks the host's id, which the caller adds. Only with
+  // `mark` may the call create a marker file. It hangs as long as the storage does.
+  [[nodiscard]] virtual std::string identify(const std::string& source, bool mark) = 0;
+};
+
+// A storage driver provides the root disks of one or more kinds (storage_traits.hpp) to a compute
+// driver. The methods declared here throw Refused (resources/os/error.hpp) when they fail. Those
+// that change a disk require that no VM has it, except for note_use() and arrived().
+class StorageDriver : public HostStorage {
+ public:
+  // Adds this driver's disks. It fails rather than omit one, because a missing disk is replaced.
+  virtual void list(DiskInventory& disks) const = 0;
+
+  // Resolves the name of an image in a manifest. Refuses with `not_found` when there is none.
+  [[nodiscard]] virtual Image find_image(const std::string& name) const = 0;
+  // Makes sure that the instance has a root disk, and retains a disk that a new one supersedes.
+  virtual void prepare(const StartVm& start, const Image& image) = 0;
+  // Describes the disk that prepare() or expect() provided.
+  [[nodiscard]] virtual RootDisk root_disk(const StartVm& start, const Image& image) const = 0;
+  // Identifies the instance's current disk. A restored disk has its earlier id again.
+  [[nodiscard]] virtual std::string disk_id(const InstanceName& name) const = 0;
+  // Writes these files to a new NoCloud disk for cloud-init, and returns its path.
+  [[nodiscard]] virtual std::string make_seed(const InstanceName& name,
+                                              const std::map<std::string, std::string>& files) = 0;
+  // Records durably that this incarnation is about to write to the disk.
+  virtual void note_use(const InstanceName& name, const Incarnation& incarnation) = 0;
+
+  // Retains or deletes the disk, and succeeds when there is none. A disk on which no VM has run is
+  // always deleted. `agentctl disk list` shows the `reason`.
+  virtual void remove(const InstanceName& name, Disposal disposal, const std::string& reason) = 0;
+  // Exchanges the disk for a retained one. Refuses with `not_found` when that is not this driver's.
+  virtual void restore(const InstanceName& name, const RestoreDisk& restore) = 0;
+
+  // The source of a live migration: the size of the disk that is copied, as the guest sees it, and
+  // its path. The size is zero when this driver has no such disk.
+  [[nodiscard]] virtual std::uint64_t copied_size(const InstanceName& name) const = 0;
+  [[nodiscard]] virtual std::string copied_path(const InstanceName& name) const = 0;
+  // The destination: expect() records durably that a VM is arriving, and creates an empty disk if
+  // the disk is copied. That disk counts as missing until arrived() gives it the source's id.
+  virtual void expect(const Instance& instance, const Image& image, std::uint64_t bytes) = 0;
+  [[nodiscard]] virtual bool is_expected(const InstanceName& name) const = 0;
+  [[nodiscard]] virtual std::vector<InstanceName> expected() const = 0;
+  virtual void arrived(const InstanceName& name, const std::string& disk_id) = 0;
+};
+
+}  // namespace cierzo
