@@ -113,7 +113,7 @@ void add_command_line(xml_node domain, std::vector<ExternalDisk>& disks) {
 
 std::vector<ExternalDisk> find_external_disks(const Instance& instance) {
   std::vector<ExternalDisk> disks;
-  const bool shared = instance.disk == Disk::shared;
+  const bool shared = !storage_traits(instance.disk).managed;
   if (shared) disks.push_back({instance.image, false});
   if (instance.domain_template.empty()) return disks;
   // The UUID and the path of a local disk are known on the host alone. They differ for each VM.

@@ -206,7 +206,7 @@ void set_nvram(xml_node domain, const std::string& path) {
 const char* name_of(OnIsolation on_isolation) {
   return on_isolation == OnIsolation::pause ? "pause" : "ignore";
 }
-const char* name_of(Disk disk) { return disk == Disk::local ? "local" : "shared"; }
+std::string name_of(Disk disk) { return std::string(storage_traits(disk).name); }
 
 // Fills an element with what VmMetadata says; its name and namespace are the caller's.
 void fill_metadata(xml_node node, const VmMetadata& metadata, const std::string& prefix) {
@@ -302,7 +302,9 @@ std::optional<VmMetadata> read_metadata(const std::string& xml) {
     return node.attribute(name).value() == value;
   };
   metadata.on_isolation = is("on_isolation", "ignore") ? OnIsolation::ignore : OnIsolation::pause;
-  metadata.disk = is("disk", "shared") ? Disk::shared : Disk::local;
+  for (const Disk kind : disk_kinds) {
+    if (is("disk", storage_traits(kind).name)) metadata.disk = kind;
+  }
   metadata.fresh_disk = is("fresh_disk", "yes");
   metadata.external_disks = is("external_disks", "yes");
   for (const xml_node& role : node.children()) {

@@ -37,7 +37,8 @@ struct Instance {
 // True when a VM with a local disk is restarted elsewhere and finds its external disks there. It is
 // then fenced like a VM on a shared disk: pausing it does not release them. (rule 14)
 [[nodiscard]] inline bool fails_over_with_external_disks(const Instance& instance) {
-  return instance.disk == Disk::local && !instance.stateful && !instance.external_disks.empty();
+  return storage_traits(instance.disk).managed && !instance.stateful &&
+         !instance.external_disks.empty();
 }
 
 // An instance in one of its roles, as others are told of it.

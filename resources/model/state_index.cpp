@@ -64,12 +64,14 @@ std::string why_silent(const HostView& host) {
 }
 
 bool may_run_on(const HostView& lost, const Observed& vm) {
-  return is_unfenced(lost, vm.on_isolation, vm.disk == Disk::shared || vm.external_disks);
+  return is_unfenced(lost, vm.on_isolation,
+                     storage_traits(vm.disk).needs_fencing || vm.external_disks);
 }
 
 bool may_run_on(const HostView& lost, const Instance& instance) {
-  return is_unfenced(lost, instance.on_isolation,
-                     instance.disk == Disk::shared || fails_over_with_external_disks(instance));
+  return is_unfenced(
+      lost, instance.on_isolation,
+      storage_traits(instance.disk).needs_fencing || fails_over_with_external_disks(instance));
 }
 
 ObservedByName::ObservedByName(const std::vector<Observed>& observed)
@@ -218,7 +220,7 @@ void StateIndex::add_copy(const Observed& seen, const Instance& instance, Copies
     // would be removed as stale when the host is back.
     if (seen.presence != Presence::absent) {
       copies.unknown = held_with("it", *on);
-    } else if (seen.overlay && instance.disk == Disk::local) {
+    } else if (seen.overlay && storage_traits(instance.disk).managed) {
       copies.unknown = held_with("its disk", *on);
     }
   } else if (!answers(*on)) {
@@ -236,7 +238,7 @@ void StateIndex::add_copy(const Observed& seen, const Instance& instance, Copies
       copies.arrivals.push_back(&seen);
     else if (seen.presence == Presence::present)
       copies.live.push_back(&seen);
-    else if (seen.overlay && instance.disk == Disk::local)
+    else if (seen.overlay && storage_traits(instance.disk).managed)
       copies.disks.push_back(&seen);
   }
 }

@@ -7,6 +7,7 @@
 namespace cierzo {
 
 enum class Disk { local, shared };
+inline constexpr Disk disk_kinds[] = {Disk::local, Disk::shared};
 
 struct StorageTraits {
   std::string_view name;  // As in manifests and in a domain's metadata.

@@ -20,7 +20,7 @@ struct Use {
   bool is_partition = false;  // It writes to a partition of the disk.
 
   [[nodiscard]] bool is_shared_image() const {
-    return instance->disk == Disk::shared && source == instance->image;
+    return !storage_traits(instance->disk).managed && source == instance->image;
   }
 };
 
@@ -125,7 +125,7 @@ std::vector<std::string> find_disk_conflicts(const std::vector<DiskClaimant>& cl
   if (!any_writer) return {};
   for (const DiskClaimant& claimant : claimants) {
     for_each_instance(*claimant.desired, [&](const Instance& instance) {
-      if (instance.disk != Disk::local) return;
+      if (!storage_traits(instance.disk).managed) return;
       finder.add({&instance, claimant.places, instance.image, false, false}, hosts);
     });
   }

@@ -32,7 +32,7 @@ bool has_run(const Observed& seen) {
   if (seen.presence != Presence::absent) {
     return seen.run != RunState::paused && seen.incarnation != Incarnation{};
   }
-  return seen.disk == Disk::shared || (seen.overlay && !seen.disk_unused);
+  return !storage_traits(seen.disk).managed || (seen.overlay && !seen.disk_unused);
 }
 
 // True when the disk goes with a deleted resource. If the resource is declared again meanwhile, it
@@ -77,7 +77,7 @@ bool is_blank(const DiskRecord& record) {
 }
 
 bool has_local_data(const Instance& instance) {
-  return instance.stateful && instance.disk == Disk::local;
+  return instance.stateful && !storage_traits(instance.disk).survives_host_loss;
 }
 
 bool is_abandoned(const DiskRecord& record, const Observed& disk) {
@@ -126,7 +126,7 @@ void DiskRecords::apply_reports(const Instance& instance, bool stored, DiskRecor
   if (newest && (record.host == nobody || newest->incarnation > record.incarnation)) {
     record.host = newest->host;
     record.incarnation = newest->incarnation;
-    record.local = newest->disk == Disk::local;
+    record.local = !storage_traits(newest->disk).survives_host_loss;
     record.next_host = nobody;
     record.abandoned = false;
   }
