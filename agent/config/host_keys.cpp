@@ -10,6 +10,8 @@
 #include <cstring>
 #include <sstream>
 
+#include "resources/os/unique_fd.hpp"
+
 namespace cierzo {
 namespace {
 
@@ -17,20 +19,6 @@ namespace {
 constexpr std::array<std::string_view, 4> well_known = {
     "Yne@$w-vo<fVvi]a<NY6T1ed:M$fCG*[IaLV{hID", "D:)Q[IlAW!ahhC2ac:9*A}h:p?([4%wOTJ%JR%cs",
     "rq:rM>}U?@Lns47E1%kR.o@n%FcmmsL/@{H8]yf7", "JTKVSB%%)wK0E.X)V>+}o?pNmC{O&4W4b!Ni{Lh6"};
-
-class Descriptor {
- public:
-  explicit Descriptor(int fd) : fd_(fd) {}
-  ~Descriptor() {
-    if (fd_ >= 0) ::close(fd_);
-  }
-  Descriptor(const Descriptor&) = delete;
-  Descriptor& operator=(const Descriptor&) = delete;
-  [[nodiscard]] int get() const { return fd_; }
-
- private:
-  int fd_;
-};
 
 [[noreturn]] void refuse(const std::string& path, const std::string& why) {
   throw KeyError(path + ": " + why);
@@ -84,7 +72,7 @@ std::optional<std::string> key_error(std::string_view key) {
 }
 
 std::string read_secret_key(const std::string& path) {
-  const Descriptor file(::open(path.c_str(), O_RDONLY | O_CLOEXEC | O_NOCTTY));
+  const UniqueFd file(::open(path.c_str(), O_RDONLY | O_CLOEXEC | O_NOCTTY));
   if (file.get() < 0) {
     refuse(path, std::string("cannot be opened: ") + std::strerror(errno) +
                      "; make one with agentctl keygen");
@@ -115,7 +103,7 @@ std::string read_secret_key(const std::string& path) {
 }
 
 void write_secret_key(const std::string& path, const KeyPair& keys) {
-  const Descriptor file(
+  const UniqueFd file(
       ::open(path.c_str(), O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, S_IRUSR | S_IWUSR));
   if (file.get() < 0) {
     const bool exists = errno == EEXIST;

@@ -91,10 +91,6 @@ bool is_stopped(std::int64_t pid) {
 
 }  // namespace
 
-Descriptor::~Descriptor() {
-  if (fd_ >= 0) close(fd_);
-}
-
 ProcessWatch::ProcessWatch(std::string folder, Died died)
     : folder_(std::move(folder)),
       died_(std::move(died)),
@@ -132,7 +128,7 @@ bool ProcessWatch::follow(const ProcessName& name, const Incarnation& incarnatio
   }
   const pid_t pid = std::atoi(read_file(folder_ + "/" + name.domain + ".pid").c_str());
   if (pid <= 0) return false;
-  Descriptor pidfd(static_cast<int>(syscall(SYS_pidfd_open, pid, 0)));  // glibc 2.36 has it in C.
+  UniqueFd pidfd(static_cast<int>(syscall(SYS_pidfd_open, pid, 0)));  // glibc 2.36 has it in C.
   if (!pidfd) return false;
   const std::string command_line = read_file("/proc/" + std::to_string(pid) + "/cmdline");
   if (!is_process_of(command_line, name)) return false;
@@ -222,7 +218,7 @@ void ProcessWatch::run() {
         const auto name = numbers_.extract(number).mapped();
         auto& process = processes_.at(name);
         process.dead = true;
-        process.pidfd = Descriptor();  // Closing it takes it out of the epoll set.
+        process.pidfd = UniqueFd();  // Closing it takes it out of the epoll set.
         domain = name.domain;
         incarnation = process.incarnation;
       }

@@ -12,27 +12,10 @@
 #include <utility>
 
 #include "resources/common/ids.hpp"
+#include "resources/os/unique_fd.hpp"
 #include "resources/providers/compute.hpp"
 
 namespace cierzo {
-
-// A descriptor that closes itself.
-class Descriptor {
- public:
-  Descriptor() = default;
-  explicit Descriptor(int fd) : fd_(fd) {}
-  Descriptor(Descriptor&& other) noexcept : fd_(other.fd_) { other.fd_ = -1; }
-  Descriptor& operator=(Descriptor&& other) noexcept {
-    std::swap(fd_, other.fd_);
-    return *this;
-  }
-  ~Descriptor();
-  [[nodiscard]] int get() const { return fd_; }
-  explicit operator bool() const { return fd_ >= 0; }
-
- private:
-  int fd_ = -1;
-};
 
 // Which process runs a domain: its name and uuid, as QEMU has them in its command line.
 struct ProcessName {
@@ -72,7 +55,7 @@ class ProcessWatch {
 
  private:
   struct Process {
-    Descriptor pidfd;
+    UniqueFd pidfd;
     HypervisorProcess process;
     Incarnation incarnation;
     bool dead = false;
@@ -89,7 +72,7 @@ class ProcessWatch {
   std::map<std::uint64_t, ProcessName> numbers_;  // What epoll knows a process by.
   std::uint64_t next_number_ = 1;                 // 0 is the wake-up's.
   bool stop_ = false;
-  Descriptor epoll_, wakeup_;
+  UniqueFd epoll_, wakeup_;
   std::thread thread_;
 };
 

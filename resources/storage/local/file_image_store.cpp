@@ -111,10 +111,6 @@ bool is_whole(const ImageContent& content) {
 
 }  // namespace
 
-OpenFile::~OpenFile() {
-  if (fd_ >= 0) ::close(fd_);
-}
-
 FileImageStore::FileImageStore(const Disks& disks, std::string images_folder,
                                const std::string& state_folder)
     : disks_(disks),
@@ -158,8 +154,8 @@ bool FileImageStore::has_path(const std::string& path) const {
 }
 
 // The descriptor says where it really is, whatever links are made meanwhile.
-OpenFile FileImageStore::open_inside(const std::string& path) const {
-  OpenFile file(::open(path.c_str(), O_RDONLY | O_CLOEXEC | O_NONBLOCK | O_NOCTTY));
+UniqueFd FileImageStore::open_inside(const std::string& path) const {
+  UniqueFd file(::open(path.c_str(), O_RDONLY | O_CLOEXEC | O_NONBLOCK | O_NOCTTY));
   if (file.get() < 0) refuse_last(path);
   struct stat status {};
   if (::fstat(file.get(), &status) != 0 || !S_ISREG(status.st_mode)) {
@@ -191,7 +187,7 @@ FileImageStore::Known FileImageStore::look_at(const std::string& image) const {
     }
     for (const auto& [part, where] : parts) {
       if (part != ImagePart::disk) known.watched.push_back(where);
-      const OpenFile file = open_inside(where);
+      const UniqueFd file = open_inside(where);
       struct stat status {};
       if (::fstat(file.get(), &status) != 0) refuse_last(where);
       if (part == ImagePart::disk) known.content.mode = status.st_mode & 0777;
@@ -274,7 +270,7 @@ void FileImageStore::read_on() {
     }
     if (hash_on(reading.file.get(), path, reading.hash)) return;
     files[reading.at].sha256 = reading.hash.end();
-    reading.file = OpenFile();
+    reading.file = UniqueFd();
     digests_[file_identity(path) + " " + path] = files[reading.at].sha256;
     digests_changed_ = true;
     return;
@@ -327,7 +323,7 @@ Outcome FileImageStore::read(const std::string& image, const std::string& digest
       path = known->paths[at];
       count = std::min<std::uint64_t>(count, files[at].bytes - offset);
     }
-    const OpenFile file = open_inside(path);
+    const UniqueFd file = open_inside(path);
     bytes.resize(count);
     const ssize_t got = ::pread(file.get(), bytes.data(), count, static_cast<off_t>(offset));
     if (got <= 0) refuse(FailureKind::other, path + " cannot be read");
@@ -389,7 +385,7 @@ void FileImageStore::refuse_below_disks(const std::string& image) const {
 void FileImageStore::open_part(const std::string& image, Writing& writing) const {
   const std::string path = part_path(image, writing.content.files[writing.at].part);
   remove_file(path);
-  writing.file = OpenFile(::open(path.c_str(), O_RDWR | O_CREAT | O_EXCL | O_CLOEXEC, 0600));
+  writing.file = UniqueFd(::open(path.c_str(), O_RDWR | O_CREAT | O_EXCL | O_CLOEXEC, 0600));
   if (writing.file.get() < 0) refuse_last(path);
   writing.hash = Sha256();
   writing.offset = 0;
@@ -465,7 +461,7 @@ void FileImageStore::put_in_place(const std::string& image, const Writing& writi
     std::ofstream out(text, std::ios::trunc);
     out << sidecar_text(image, writing.content);
     out.close();
-    const OpenFile made(::open(text.c_str(), O_RDONLY | O_CLOEXEC));
+    const UniqueFd made(::open(text.c_str(), O_RDONLY | O_CLOEXEC));
     if (!out || made.get() < 0 || ::fsync(made.get()) != 0) refuse_last(sidecar);
     rename_file(text, sidecar);
   } else {

@@ -14,26 +14,11 @@
 #include <vector>
 
 #include "resources/common/digest.hpp"
+#include "resources/os/unique_fd.hpp"
 #include "resources/storage/image_store.hpp"
 #include "resources/storage/local/qcow2.hpp"
 
 namespace cierzo {
-
-// A file descriptor that closes itself.
-class OpenFile {
- public:
-  explicit OpenFile(int fd = -1) : fd_(fd) {}
-  ~OpenFile();
-  OpenFile(OpenFile&& other) noexcept : fd_(std::exchange(other.fd_, -1)) {}
-  OpenFile& operator=(OpenFile&& other) noexcept {
-    std::swap(fd_, other.fd_);
-    return *this;
-  }
-  [[nodiscard]] int get() const { return fd_; }
-
- private:
-  int fd_;
-};
 
 class FileImageStore : public ImageStore {
  public:
@@ -66,7 +51,7 @@ class FileImageStore : public ImageStore {
     std::string image;
     Known known;
     std::size_t at = 0;  // Of known.paths.
-    OpenFile file{};
+    UniqueFd file{};
     Sha256 hash{};
   };
   struct Writing {
@@ -74,11 +59,11 @@ class FileImageStore : public ImageStore {
     std::string digest;
     std::size_t at = 0;  // Of content.files.
     std::uint64_t offset = 0, done = 0, unsynced = 0;
-    OpenFile file{};
+    UniqueFd file{};
     Sha256 hash{};
   };
 
-  [[nodiscard]] OpenFile open_inside(const std::string& path) const;
+  [[nodiscard]] UniqueFd open_inside(const std::string& path) const;
   [[nodiscard]] Known look_at(const std::string& image) const;
   [[nodiscard]] const Known* current(const std::string& image) const;
   bool begin_reading();
