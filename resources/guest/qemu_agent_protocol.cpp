@@ -1,18 +1,18 @@
 #include "resources/guest/qemu_agent_protocol.hpp"
 
 #include <algorithm>
-#include <charconv>
+#include <nlohmann/json.hpp>
+#include <utility>
 
 #include "manifests/utf8.hpp"
-#include "manifests/yaml_tree.hpp"
-#include "resources/common/json.hpp"
+#include "manifests/value.hpp"
+#include "resources/common/base64.hpp"
 #include "resources/common/shell.hpp"
 
 namespace cierzo {
 namespace {
 
-constexpr std::string_view base64_digits =
-    "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/";
+using Json = nlohmann::json;
 
 constexpr std::size_t lines_kept = 20, bytes_kept = 4096, bytes_kept_whole = 65536;
 
@@ -74,27 +74,37 @@ fi
 exit $status
 )sh";
 
-const manifests::YamlNode* field(const manifests::YamlNode& node, std::string_view name) {
-  return node.kind == manifests::YamlNode::Kind::mapping ? node.find(name) : nullptr;
+std::string agent_request(const char* command, Json arguments) {
+  const Json request = {{"execute", command}, {"arguments", std::move(arguments)}};
+  return request.dump(-1, ' ', false, Json::error_handler_t::replace);
 }
 
-std::optional<std::int64_t> number(const manifests::YamlNode* node) {
-  if (node == nullptr || node->quoted) return std::nullopt;
-  std::int64_t value = 0;
-  const char* const end = node->text.data() + node->text.size();
-  const auto read = std::from_chars(node->text.data(), end, value);
-  if (read.ec != std::errc{} || read.ptr != end) return std::nullopt;
+// Returns the "return" object of an answer, or null. The guest may be hostile, so the size and the
+// depth are limited. Counting brackets suffices, because the strings of a valid answer are Base64.
+Json read_answer(std::string_view text) {
+  const auto brackets = std::ranges::count_if(text, [](char c) { return c == '{' || c == '['; });
+  if (text.size() > manifests::text_max || brackets > manifests::nesting_max ||
+      text.find('\0') != text.npos) {
+    return nullptr;
+  }
+  Json answer = Json::parse(text, nullptr, /*allow_exceptions=*/false);
+  if (!answer.contains("return")) return nullptr;
+  return std::move(answer["return"]);
+}
+
+std::optional<std::int64_t> integer_field(const Json& object, const char* name) {
+  const auto field = object.find(name);
+  if (field == object.end() || !field->is_number_integer()) return std::nullopt;
+  const auto value = field->get<std::int64_t>();
+  if (field->is_number_unsigned() && value < 0) return std::nullopt;  // It does not fit.
   return value;
 }
 
-// The agent's answers are JSON, which is YAML: the one strict reader that the project has will do.
-struct Answer {
-  manifests::YamlTree tree;
-  const manifests::YamlNode* value = nullptr;  // Of "return".
-};
-
-std::string variable(std::string_view name, std::string_view value) {
-  return json_string(std::string(name) + "=" + std::string(value));
+// A missing field is empty. Returns none when the field is not Base64.
+std::optional<std::string> base64_field(const Json& object, const char* name) {
+  const auto field = object.find(name);
+  if (field == object.end()) return "";
+  return field->is_string() ? decode_base64(field->get_ref<const std::string&>()) : std::nullopt;
 }
 
 }  // namespace
@@ -126,40 +136,6 @@ std::string last_lines(std::string_view output, bool whole) {
     }
   }
   return readable(output);
-}
-
-std::string encode_base64(std::string_view bytes) {
-  std::string out;
-  out.reserve((bytes.size() + 2) / 3 * 4);
-  for (std::size_t at = 0; at < bytes.size(); at += 3) {
-    std::uint32_t bits = 0;
-    for (std::size_t i = 0; i < 3; ++i) {
-      bits = bits << 8 | (at + i < bytes.size() ? static_cast<unsigned char>(bytes[at + i]) : 0U);
-    }
-    const std::size_t there = std::min<std::size_t>(3, bytes.size() - at);
-    for (std::size_t i = 0; i < 4; ++i) {
-      out += i <= there ? base64_digits[bits >> (18 - 6 * i) & 63] : '=';
-    }
-  }
-  return out;
-}
-
-std::optional<std::string> decode_base64(std::string_view text) {
-  if (text.size() % 4 != 0) return std::nullopt;
-  for (int i = 0; i < 2 && !text.empty() && text.back() == '='; ++i) text.remove_suffix(1);
-  std::string out;
-  std::uint32_t bits = 0;
-  int count = 0;
-  for (const char c : text) {
-    const auto digit = base64_digits.find(c);
-    if (digit == std::string_view::npos) return std::nullopt;
-    bits = bits << 6 | static_cast<std::uint32_t>(digit);
-    count += 6;
-    if (count < 8) continue;
-    count -= 8;
-    out += static_cast<char>(bits >> count & 0xff);
-  }
-  return out;
 }
 
 std::optional<std::string> command_error(const GuestCommand& command) {
@@ -222,15 +198,16 @@ std::map<std::string, std::string> environment_of(const GuestCommand& command,
 }  // namespace
 
 std::string exec_request(const GuestCommand& command, std::string_view token) {
-  std::string variables;
+  Json variables = Json::array();
   for (const auto& [name, value] : environment_of(command, token)) {
-    variables += (variables.empty() ? "" : ",") + variable(name, value);
+    variables.push_back(name + "=" + value);
   }
-  const std::string input =
-      command.input.empty() ? "" : R"("input-data":")" + encode_base64(command.input) + R"(",)";
-  return R"({"execute":"guest-exec","arguments":{"path":"/bin/sh","arg":["-c",)" +
-         json_string(wrapper) + R"(],"env":[)" + variables + "]," + input +
-         R"("capture-output":true}})";
+  Json arguments = {{"path", "/bin/sh"},
+                    {"arg", Json::array({"-c", wrapper})},
+                    {"env", std::move(variables)},
+                    {"capture-output", true}};
+  if (!command.input.empty()) arguments["input-data"] = encode_base64(command.input);
+  return agent_request("guest-exec", std::move(arguments));
 }
 
 // In braces, so that the shell reads it to its end before it does anything. No value of it is in an
@@ -247,36 +224,27 @@ std::string shell_input(const GuestCommand& command, std::string_view token) {
 }
 
 std::string status_request(std::int64_t pid) {
-  return R"({"execute":"guest-exec-status","arguments":{"pid":)" + std::to_string(pid) + "}}";
+  return agent_request("guest-exec-status", {{"pid", pid}});
 }
 
-namespace {
-
-Answer read_answer(std::string_view text) {
-  Answer answer{manifests::parse_yaml_tree(text, "guest agent"), nullptr};
-  if (answer.tree.ok()) answer.value = field(answer.tree.root, "return");
-  return answer;
+std::string set_time_request(std::int64_t nanoseconds) {
+  return agent_request("guest-set-time", {{"time", nanoseconds}});
 }
-
-}  // namespace
 
 std::optional<std::int64_t> read_exec(std::string_view text) {
-  const auto answer = read_answer(text);
-  return answer.value == nullptr ? std::nullopt : number(field(*answer.value, "pid"));
+  return integer_field(read_answer(text), "pid");
 }
 
 std::optional<ExecStatus> read_status(std::string_view text) {
-  const auto answer = read_answer(text);
-  if (answer.value == nullptr) return std::nullopt;
-  const auto* exited = field(*answer.value, "exited");
-  if (exited == nullptr) return std::nullopt;
+  const Json answer = read_answer(text);
+  if (!answer.contains("exited")) return std::nullopt;
   ExecStatus status;
-  status.exited = exited->text == "true";
+  status.exited = answer["exited"] == true;
   if (!status.exited) return status;
   // Whoever owns the guest may say anything: what no process can end with is no answer. Cut down to
   // an int, 4294967296 would be a success.
-  const auto signal = number(field(*answer.value, "signal"));
-  const auto code = number(field(*answer.value, "exitcode"));
+  const auto signal = integer_field(answer, "signal");
+  const auto code = integer_field(answer, "exitcode");
   if (signal && *signal > 0 && *signal < 128) {
     status.exit_code = 128 + static_cast<int>(*signal);
   } else if (!signal && code && *code >= 0 && *code < 256) {
@@ -284,16 +252,10 @@ std::optional<ExecStatus> read_status(std::string_view text) {
   } else {
     return std::nullopt;
   }
-  if (const auto* data = field(*answer.value, "out-data")) {
-    auto output = decode_base64(data->text);
-    if (!output) return std::nullopt;
-    status.output = std::move(*output);
-  }
-  if (const auto* data = field(*answer.value, "err-data")) {
-    auto errors = decode_base64(data->text);
-    if (!errors) return std::nullopt;
-    status.errors = std::move(*errors);
-  }
+  auto output = base64_field(answer, "out-data"), errors = base64_field(answer, "err-data");
+  if (!output || !errors) return std::nullopt;
+  status.output = std::move(*output);
+  status.errors = std::move(*errors);
   return status;
 }
 

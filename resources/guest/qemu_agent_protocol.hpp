@@ -17,10 +17,6 @@ namespace cierzo {
 // without the newline at the end.
 [[nodiscard]] std::string last_lines(std::string_view output, bool whole = false);
 
-[[nodiscard]] std::string encode_base64(std::string_view bytes);
-// None: not Base64.
-[[nodiscard]] std::optional<std::string> decode_base64(std::string_view text);
-
 // Why a command cannot be sent, if so: a log name that is not one, bytes that are not UTF-8, more
 // than the agent takes. (qemu-ga 7.2 took 200 KiB, and hung for good on 300 KiB.)
 inline constexpr std::size_t request_max = 192 * 1024;  // bytes of the request, escapes included
@@ -31,6 +27,8 @@ inline constexpr std::size_t request_max = 192 * 1024;  // bytes of the request,
 // Precondition of sending it: no command_error.
 [[nodiscard]] std::string exec_request(const GuestCommand& command, std::string_view token);
 [[nodiscard]] std::string status_request(std::int64_t pid);
+// Sets the guest's clock to so many nanoseconds since 1970.
+[[nodiscard]] std::string set_time_request(std::int64_t nanoseconds);
 
 // What the agent answered. None: not an answer to that request.
 [[nodiscard]] std::optional<std::int64_t> read_exec(std::string_view answer);

@@ -8,6 +8,7 @@
 #include <string_view>
 
 #include "manifests/utf8.hpp"
+#include "resources/common/base64.hpp"
 #include "resources/guest/qemu_agent_protocol.hpp"
 #include "resources/guest/scripts.hpp"
 

@@ -34,10 +34,7 @@ bool guest_answers(const DomainFound& domain) {
 bool set_guest_clock(const DomainFound& domain) {
   const auto now = std::chrono::system_clock::now().time_since_epoch();
   const auto nanoseconds = std::chrono::duration_cast<std::chrono::nanoseconds>(now).count();
-  return ask(domain,
-             R"({"execute":"guest-set-time","arguments":{"time":)" + std::to_string(nanoseconds) +
-                 "}}",
-             start_seconds) != nullptr;
+  return ask(domain, set_time_request(nanoseconds), start_seconds) != nullptr;
 }
 
 GuestHandle guest_start(Link& link, const Connection& connection, const DomainFound& domain,

@@ -5,6 +5,7 @@
 
 #include <gtest/gtest.h>
 
+#include "resources/common/base64.hpp"
 #include "resources/common/json.hpp"
 
 namespace cierzo {
@@ -44,6 +45,27 @@ TEST(GuestAgent, an_exit_status_that_no_process_has_is_no_answer) {
   }
 }
 
+TEST(GuestAgent, an_oversized_or_malformed_answer_is_rejected) {
+  const auto with = [](const std::string& value) {
+    return read_exec(R"({"return":{"pid":1,"x":)" + value + "}}");
+  };
+  EXPECT_EQ(with("[[]]"), 1);
+  EXPECT_FALSE(with(std::string(100'000, '[') + std::string(100'000, ']')));
+  EXPECT_FALSE(with('"' + std::string(1024 * 1024, 'a') + '"'));
+  EXPECT_FALSE(with("\"\xff\""));
+  EXPECT_FALSE(read_exec(R"({"return":{"pid":18446744073709551615}})"));
+  EXPECT_FALSE(read_exec(R"({"return":[1]})"));
+  EXPECT_FALSE(read_status(R"({"return":{"exited":true,"exitcode":0,"out-data":[]}})"));
+}
+
+TEST(GuestAgent, requests_are_json_objects) {
+  EXPECT_EQ(status_request(7), R"({"arguments":{"pid":7},"execute":"guest-exec-status"})");
+  EXPECT_EQ(set_time_request(5), R"({"arguments":{"time":5},"execute":"guest-set-time"})");
+  const auto request = exec_request({"true", {}, "log", std::chrono::seconds(1)}, "token");
+  EXPECT_TRUE(request.starts_with(R"({"arguments":{"arg":["-c","\nname=)")) << request;
+  EXPECT_TRUE(request.ends_with(R"("],"path":"/bin/sh"},"execute":"guest-exec"})")) << request;
+}
+
 TEST(GuestAgent, base64) {
   EXPECT_EQ(decode_base64(""), "");
   EXPECT_EQ(decode_base64("YQ=="), "a");
@@ -54,7 +76,10 @@ TEST(GuestAgent, base64) {
   }
   EXPECT_EQ(encode_base64("ab"), "YWI=");
   EXPECT_FALSE(decode_base64("YWJ"));
-  EXPECT_FALSE(decode_base64("YW=j"));
+  for (const char* text :
+       {"YW=j", "Y===", "====", "    YWJj", "YWJj\n\n\n\n", "YW J", "YWJj----"}) {
+    EXPECT_FALSE(decode_base64(text)) << text;
+  }
 }
 
 TEST(GuestAgent, anothers_output_is_not_taken) {
