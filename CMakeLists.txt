@@ -35,24 +35,29 @@ endif()
 # Most of the code waits for the network or the hypervisor, and -O1 compiles in two thirds of the time.
 set(cierzo_light_optimization $<$<CONFIG:RelWithDebInfo>:-O1>)
 
-# cierzo_library(NAME DIRECTORY... [HOT] [DEPENDS name...] [LINKS target...] [SEPARATE file...]
-#                [EXCEPT file...])
+# cierzo_library(NAME DIRECTORY... [HOT] [OBJECT] [DEPENDS name...] [LINKS target...]
+#                [SEPARATE file...] [EXCEPT file...])
 #
 # Builds the sources of the directories as the library cierzo_NAME. Several sources are compiled as one
 # unit, because parsing the headers takes longer than compiling a typical file.
 #   HOT       The library is on the planner's or the election's path and is fully optimized.
+#   OBJECT    A program that names the library gets all of its objects, also unreferenced ones.
 #   DEPENDS   Our libraries that it uses, without the prefix.
 #   LINKS     Other people's libraries that only its sources use.
 #   SEPARATE  Sources that are a unit of their own: they include a large library that the others do not.
 #   EXCEPT    Sources that belong to another target.
 option(CIERZO_UNITY "Compile several sources as one unit; turn it off to find missing includes" ON)
 function(cierzo_library NAME)
-  cmake_parse_arguments(ARG "HOT" "" "DEPENDS;LINKS;SEPARATE;EXCEPT" ${ARGN})
+  cmake_parse_arguments(ARG "HOT;OBJECT" "" "DEPENDS;LINKS;SEPARATE;EXCEPT" ${ARGN})
   list(TRANSFORM ARG_UNPARSED_ARGUMENTS APPEND /*.cpp OUTPUT_VARIABLE patterns)
   file(GLOB sources CONFIGURE_DEPENDS RELATIVE ${CMAKE_CURRENT_SOURCE_DIR} ${patterns})
   list(REMOVE_ITEM sources ${ARG_EXCEPT})
   list(TRANSFORM ARG_DEPENDS PREPEND cierzo_)
-  add_library(cierzo_${NAME} STATIC ${sources})
+  if(ARG_OBJECT)
+    add_library(cierzo_${NAME} OBJECT ${sources})
+  else()
+    add_library(cierzo_${NAME} STATIC ${sources})
+  endif()
   target_link_libraries(cierzo_${NAME} PUBLIC cierzo_options ${ARG_DEPENDS} PRIVATE ${ARG_LINKS})
   set_target_properties(cierzo_${NAME} PROPERTIES UNITY_BUILD ${CIERZO_UNITY} UNITY_BUILD_BATCH_SIZE 20)
   if(ARG_SEPARATE)

@@ -44,10 +44,12 @@ cierzo_library(agent . DEPENDS guard_client http libvirt net store telemetry EXC
 add_executable(agentd main.cpp)
 target_link_libraries(agentd PRIVATE cierzo_agent CLI11::CLI11)
 
-# agentctl is a library too, so that tests can run its subcommands.
-cierzo_library(ctl ctl ctl/commands ctl/output DEPENDS http net LINKS CLI11::CLI11 EXCEPT ctl/main.cpp)
+cierzo_library(ctl_output ctl/output DEPENDS proto)
+cierzo_library(ctl ctl DEPENDS ctl_output http LINKS CLI11::CLI11 EXCEPT ctl/main.cpp)
+# The subcommands register themselves, so the linker would drop them from a static library.
+cierzo_library(ctl_commands ctl/commands OBJECT DEPENDS ctl net)
 add_executable(agentctl ctl/main.cpp)
-target_link_libraries(agentctl PRIVATE cierzo_ctl)
+target_link_libraries(agentctl PRIVATE cierzo_ctl_commands)
 # It starts for every command, so it does not load the agent's libraries that it does not use.
 target_link_options(agentctl PRIVATE -Wl,--as-needed)
 

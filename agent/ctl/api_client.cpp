@@ -15,24 +15,24 @@ int exit_of(int status) {
 }
 
 // The package is installed, and nothing else was done yet: the agent's unit is passed over.
-bool has_no_cluster(const Options& options) {
+bool has_no_cluster(const Context& context) {
   std::error_code error;
-  return options.socket == "/run/cierzo/agent.sock" &&
-         std::filesystem::status(Setup{}.config, error).type() ==
+  return context.socket == default_socket &&
+         std::filesystem::status(default_config_file, error).type() ==
              std::filesystem::file_type::not_found;
 }
 
 }  // namespace
 
-std::variant<std::string, Refusal> ask_text(const Options& options, const std::string& method,
+std::variant<std::string, Refusal> ask_text(const Context& context, const std::string& method,
                                             const std::string& target, const std::string& body,
                                             Duration deadline) {
-  api::Reply reply = api::ask(options.socket, method, target, body, deadline);
+  api::Reply reply = api::ask(context.socket, method, target, body, deadline);
   if (const auto* silent = std::get_if<api::Unreachable>(&reply)) {
     std::string error = silent->error;
     if (silent->sent && method != "GET") error += "; it may have been done";
     std::string next = silent->next;
-    if (!silent->sent && has_no_cluster(options)) {
+    if (!silent->sent && has_no_cluster(context)) {
       next =
           "this host belongs to no site yet; make one: agentctl site init, or join one: agentctl "
           "host join";
@@ -46,18 +46,18 @@ std::variant<std::string, Refusal> ask_text(const Options& options, const std::s
     return Refusal{exit_of(response.status), std::move(*error)};
   }
   return Refusal{exit_failed,
-                 {options.socket + " answers with status " + std::to_string(response.status) +
+                 {context.socket + " answers with status " + std::to_string(response.status) +
                       " and no reason",
                   {},
                   "see whether it is an agent's socket"}};
 }
 
-int fail(const Options& options, Terminal& terminal, const Refusal& refusal) {
+int fail(Context& context, const Refusal& refusal) {
   const api::ErrorView& error = refusal.error;
-  for (const std::string& mistake : error.mistakes) terminal.err << mistake << "\n";
-  terminal.err << options.verb << " failed: " << error.error << "\n";
-  if (!error.next.empty()) terminal.err << error.next << "\n";
-  if (options.output != Output::table) print(options, terminal, error, {});
+  for (const std::string& mistake : error.mistakes) context.err << mistake << "\n";
+  context.err << context.subcommand << " failed: " << error.error << "\n";
+  if (!error.next.empty()) context.err << error.next << "\n";
+  if (context.output != Output::table) print(context, error, {});
   return refusal.exit;
 }
 
@@ -75,12 +75,12 @@ std::string quote_argument(const std::string& text) {
   return text;
 }
 
-bool agreed(Terminal& terminal, const std::string& question) {
-  terminal.err << question << " [y/N] " << std::flush;
+bool agreed(Context& context, const std::string& question) {
+  context.err << question << " [y/N] " << std::flush;
   std::string answer;
-  std::getline(terminal.in, answer);
+  std::getline(context.in, answer);
   if (answer == "y" || answer == "yes") return true;
-  terminal.err << "nothing was changed\n";
+  context.err << "nothing was changed\n";
   return false;
 }
 

@@ -5,7 +5,7 @@
 #include <string>
 #include <variant>
 
-#include "agent/ctl/command.hpp"
+#include "agent/ctl/context.hpp"
 #include "agent/proto/json.hpp"
 #include "agent/proto/routes.hpp"
 #include "agent/proto/views.hpp"
@@ -21,19 +21,19 @@ struct Refusal {
 inline constexpr Duration answer_deadline = std::chrono::seconds(30);
 
 // The body of a 200, or a refusal with the exit code that its status means.
-[[nodiscard]] std::variant<std::string, Refusal> ask_text(const Options& options,
+[[nodiscard]] std::variant<std::string, Refusal> ask_text(const Context& context,
                                                           const std::string& method,
                                                           const std::string& target,
                                                           const std::string& body,
                                                           Duration deadline);
 
 template <class View>
-[[nodiscard]] std::variant<View, Refusal> ask_view(const Options& options,
+[[nodiscard]] std::variant<View, Refusal> ask_view(const Context& context,
                                                    const std::string& method,
                                                    const std::string& target,
                                                    const std::string& body = {},
                                                    Duration deadline = answer_deadline) {
-  auto text = ask_text(options, method, target, body, deadline);
+  auto text = ask_text(context, method, target, body, deadline);
   if (auto* refusal = std::get_if<Refusal>(&text)) return std::move(*refusal);
   auto view = api::from_json<View>(std::get<std::string>(text));
   if (auto* good = std::get_if<View>(&view)) return std::move(*good);
@@ -45,29 +45,40 @@ template <class View>
 
 // `VERB failed: ...`, the mistakes and the next step to stderr; with --output json or yaml the same
 // as an object to stdout. Returns the exit code.
-int fail(const Options& options, Terminal& terminal, const Refusal& refusal);
+int fail(Context& context, const Refusal& refusal);
 
 // To stdout: the object in JSON or YAML, or for --output table the text.
 template <class View>
-void print(const Options& options, Terminal& terminal, const View& view, const std::string& text) {
-  switch (options.output) {
+void print(Context& context, const View& view, const std::string& text) {
+  switch (context.output) {
     case Output::table:
-      terminal.out << text;
+    case Output::dot:
+      context.out << text;
       break;
     case Output::json:
-      terminal.out << api::to_json(view) << "\n";
+      context.out << api::to_json(view) << "\n";
       break;
     case Output::yaml:
-      terminal.out << api::to_yaml(view);
+      context.out << api::to_yaml(view);
       break;
   }
+}
+
+// Prints an answer with `format`, or reports the refusal. Returns the exit code.
+template <class View>
+int print_answer(Context& context, const std::variant<View, Refusal>& answer,
+                 std::string (*format)(const View&)) {
+  if (const auto* refusal = std::get_if<Refusal>(&answer)) return fail(context, *refusal);
+  const View& view = std::get<View>(answer);
+  print(context, view, format(view));
+  return exit_done;
 }
 
 // As a shell wants it: in quotes where it needs any.
 [[nodiscard]] std::string quote_argument(const std::string& text);
 
 // Asks on the terminal. Only "y" and "yes" are yes.
-[[nodiscard]] bool agreed(Terminal& terminal, const std::string& question);
+[[nodiscard]] bool agreed(Context& context, const std::string& question);
 
 // "my%20web"
 [[nodiscard]] std::string in_path(const std::string& name);

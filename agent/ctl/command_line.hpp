@@ -1,18 +1,30 @@
-// From argv to Options, and on to the verb. The only file that knows CLI11.
+// The command line of agentctl: the global options, and parsing for the registered subcommands.
 #pragma once
 
-#include <optional>
+#include <functional>
+#include <string>
+#include <variant>
+#include <vector>
 
-#include "agent/ctl/command.hpp"
+#include "agent/ctl/subcommand.hpp"
 
 namespace cierzo::ctl {
 
-// From words to `options`, with nothing done yet. An exit code where that is all there is: after a
-// mistake, which is told, after --help, and for the shell's completion.
-[[nodiscard]] std::optional<int> read_words(int argc, const char* const* argv, Options& options,
-                                            Terminal& terminal);
+// Returns the whole program as a group: the global options and all subcommands. The group's
+// `example` is the text at the end of `agentctl --help`.
+[[nodiscard]] Subcommand command_table();
 
-// Everything main() does but finding out about the terminal; the exit code.
+// Returns a function that runs the selected subcommand. Returns an exit code instead if the work is
+// already done: after a usage error, --help, --version or a request for shell completion.
+[[nodiscard]] std::variant<std::function<int()>, int> parse_command_line(int argc,
+                                                                         const char* const* argv,
+                                                                         Terminal& terminal);
+
+// Parses the command line and runs the subcommand. Returns the exit code.
 [[nodiscard]] int run(int argc, const char* const* argv, Terminal& terminal);
+
+// Prints the help of a subcommand such as {"host", "join"}, or of the program if `words` is empty.
+// Returns the exit code.
+[[nodiscard]] int print_help(Terminal& terminal, const std::vector<std::string>& words);
 
 }  // namespace cierzo::ctl

@@ -1,124 +1,112 @@
-// What the shell asks when somebody presses TAB behind agentctl: `agentctl complete WORD...`, one
-// candidate a line. The scripts for bash and zsh (agent/package) only pass words on.
-#include <algorithm>
+#include "agent/ctl/complete.hpp"
+
 #include <set>
 
 #include "agent/ctl/api_client.hpp"
-#include "agent/ctl/command_table.hpp"
 
 namespace cierzo::ctl {
 namespace {
 
-constexpr const char* files = ":files";
-constexpr Duration completion_timeout = std::chrono::milliseconds(500);  // Nobody waits for a TAB.
+constexpr const char* file_candidates = ":files";
+constexpr Duration completion_timeout = std::chrono::milliseconds(500);
 
-const OptionHelp* find_option(const SubcommandHelp& verb, const std::string& name) {
-  for (const OptionHelp& option : verb.options) {
-    if (std::find(option.names.begin(), option.names.end(), name) != option.names.end()) {
-      return &option;
-    }
-  }
-  return nullptr;
+std::vector<std::string> values_of(const Option& option, const NameSource& list_names) {
+  if (!option.choices.empty()) return option.choices;
+  if (option.completion == Completion::file) return {file_candidates};
+  if (option.completion == Completion::none) return {};
+  return list_names(option.completion);
 }
 
-std::vector<std::string> values_of(const OptionHelp& option, const NamesOf& names_of) {
-  if (!option.accepted.empty()) return option.accepted;
-  if (option.kind == Kind::file) return {files};
-  if (option.kind == Kind::text) return {};
-  return names_of(option.kind);
-}
-
-// The option without a name at this place; the last one may take all that follow.
-const OptionHelp* placed(const SubcommandHelp& verb, std::size_t place) {
-  const OptionHelp* last = nullptr;
-  for (const OptionHelp& option : verb.options) {
-    if (!option.names.empty()) continue;
+// Returns the positional argument at an index, or null. A repeated last one takes all further
+// words.
+const Option* positional_at(const Subcommand& subcommand, std::size_t index) {
+  const Option* last = nullptr;
+  for (const Option& option : subcommand.options) {
+    if (!option.is_positional()) continue;
     last = &option;
-    if (place-- == 0) return last;
+    if (index-- == 0) return last;
   }
-  return last != nullptr && last->repeated ? last : nullptr;
+  return last != nullptr && last->is_repeated() ? last : nullptr;
 }
 
-// Where the words before the last one have led.
-struct Place {
-  const SubcommandHelp* verb = nullptr;
-  const OptionHelp* value_of = nullptr;  // The next word is its value.
-  std::size_t placed = 0;
+// The state of the parser after all words but the last.
+struct Cursor {
+  const Subcommand* subcommand = nullptr;
+  const Option* pending = nullptr;  // The next word is the value of this option.
+  std::size_t positionals = 0;      // The number of positional arguments so far.
 };
 
-Place walk(const SubcommandHelp& table, const std::vector<std::string>& words) {
-  Place at{&table, nullptr, 0};
+Cursor find_cursor(const Subcommand& table, const std::vector<std::string>& words) {
+  Cursor cursor{&table};
   for (std::size_t i = 0; i + 1 < words.size(); ++i) {
     const std::string& word = words[i];
-    if (at.value_of != nullptr && word == "=") continue;  // bash takes "--output=json" apart.
-    if (at.value_of != nullptr) {
-      at.value_of = nullptr;
+    if (cursor.pending != nullptr) {
+      if (word != "=") cursor.pending = nullptr;  // bash splits "--output=json" into three words.
     } else if (word.starts_with("-") && word.size() > 1) {
-      const OptionHelp* option = find_option(*at.verb, word);
-      if (option == nullptr) option = find_option(table, word);
-      if (option != nullptr && !option->value.empty()) at.value_of = option;
+      const Option* option = cursor.subcommand->find_option(word);
+      if (option == nullptr) option = table.find_option(word);
+      if (option != nullptr && !option->value_name.empty()) cursor.pending = option;
+    } else if (const Subcommand* member = cursor.subcommand->find_subcommand(word)) {
+      cursor = {member};
     } else {
-      const auto& verbs = at.verb->verbs;
-      const auto verb = std::find_if(verbs.begin(), verbs.end(),
-                                     [&](const SubcommandHelp& one) { return one.name == word; });
-      if (verb != verbs.end()) at = {&*verb, nullptr, 0};
-      if (verb == verbs.end()) ++at.placed;
+      ++cursor.positionals;
     }
   }
-  return at;
+  return cursor;
+}
+
+std::vector<std::string> fetch_names(const Context& context, Completion kind) {
+  const std::string target = kind == Completion::host ? "/v1/hosts" : "/v1/status";
+  const auto answer = ask_view<api::StatusView>(context, "GET", target, {}, completion_timeout);
+  std::vector<std::string> names;
+  const auto* view = std::get_if<api::StatusView>(&answer);
+  if (view == nullptr) return names;
+  if (kind == Completion::host) {
+    for (const api::HostRow& host : view->hosts) names.push_back(host.name);
+  }
+  for (const api::ResourceRow& resource : view->resources) {
+    if (kind == Completion::resource) names.push_back(resource.name);
+    for (const api::InstanceRow& instance : resource.instances) {
+      if (kind == Completion::instance) names.push_back(instance.name);
+    }
+  }
+  return names;
 }
 
 }  // namespace
 
-std::vector<std::string> complete(const SubcommandHelp& table,
-                                  const std::vector<std::string>& words, const NamesOf& names_of) {
+std::vector<std::string> complete(const Subcommand& table, const std::vector<std::string>& words,
+                                  const NameSource& list_names) {
   const std::string last = words.empty() || words.back() == "=" ? std::string() : words.back();
-  const Place at = walk(table, words);
+  const Cursor cursor = find_cursor(table, words);
   std::vector<std::string> candidates;
-  if (at.value_of != nullptr) {
-    candidates = values_of(*at.value_of, names_of);
+  if (cursor.pending != nullptr) {
+    candidates = values_of(*cursor.pending, list_names);
   } else if (last.starts_with("-")) {
-    for (const SubcommandHelp* verb : {at.verb, &table}) {
-      for (const OptionHelp& option : verb->options) {
-        for (const std::string& name : option.names) {
-          if (name.starts_with("--")) candidates.push_back(name);
-        }
+    candidates.push_back("--help");
+    for (const Subcommand* owner : {cursor.subcommand, &table}) {
+      for (const Option& option : owner->options) {
+        if (!option.is_positional()) candidates.push_back(option.name);
       }
     }
-  } else if (!at.verb->verbs.empty()) {
-    for (const SubcommandHelp& verb : at.verb->verbs) candidates.push_back(verb.name);
-  } else if (const OptionHelp* option = placed(*at.verb, at.placed)) {
-    candidates = values_of(*option, names_of);
+  } else if (!cursor.subcommand->subcommands.empty()) {
+    for (const Subcommand& member : cursor.subcommand->subcommands) {
+      candidates.push_back(member.name());
+    }
+  } else if (const Option* option = positional_at(*cursor.subcommand, cursor.positionals)) {
+    candidates = values_of(*option, list_names);
   }
-  std::set<std::string> fitting;
+  std::set<std::string> matches;
   for (const std::string& one : candidates) {
-    if (one == files || one.starts_with(last)) fitting.insert(one);
+    if (one == file_candidates || one.starts_with(last)) matches.insert(one);
   }
-  return {fitting.begin(), fitting.end()};
+  return {matches.begin(), matches.end()};
 }
 
-int complete_words(const Options& options, Terminal& terminal) {
-  const NamesOf ask = [&options](Kind kind) {
-    const std::string target = kind == Kind::host ? "/v1/hosts" : "/v1/status";
-    const auto answer = ask_view<api::StatusView>(options, "GET", target, {}, completion_timeout);
-    std::vector<std::string> names;
-    const auto* view = std::get_if<api::StatusView>(&answer);
-    if (view == nullptr) return names;
-    if (kind == Kind::host) {
-      for (const api::HostRow& host : view->hosts) names.push_back(host.name);
-    }
-    for (const api::ResourceRow& resource : view->resources) {
-      if (kind == Kind::resource) names.push_back(resource.name);
-      for (const api::InstanceRow& instance : resource.instances) {
-        if (kind == Kind::instance) names.push_back(instance.name);
-      }
-    }
-    return names;
-  };
-  for (const std::string& word : complete(command_table(), options.words, ask)) {
-    terminal.out << word << "\n";
-  }
-  return exit_done;
+void print_completions(const Context& context, const Subcommand& table,
+                       const std::vector<std::string>& words) {
+  const NameSource list_names = [&context](Completion kind) { return fetch_names(context, kind); };
+  for (const std::string& word : complete(table, words, list_names)) context.out << word << "\n";
 }
 
 }  // namespace cierzo::ctl

@@ -16,11 +16,6 @@
 namespace cierzo::ctl {
 namespace {
 
-// With JSON or YAML on stdout people read stderr.
-std::ostream& words(const Options& options, Terminal& terminal) {
-  return options.output == Output::table ? terminal.out : terminal.err;
-}
-
 bool changes_nothing(const std::vector<api::ChangeRow>& changes) {
   return std::all_of(changes.begin(), changes.end(),
                      [](const api::ChangeRow& row) { return row.change == "unchanged"; });
@@ -40,50 +35,54 @@ Goals goals_of(const std::vector<api::ChangeRow>& changes, const api::ApplyReque
 
 }  // namespace
 
-std::variant<Stored, int> store_declared(const Options& options, Terminal& terminal,
+Option new_disks_option(bool& new_disks) {
+  return {"--new-disks", &new_disks,
+          "let stateful VMs restart on new, empty disks; the old disks are retained"};
+}
+
+std::variant<Stored, int> store_declared(Context& context, const ChangeOptions& options,
                                          api::ApplyRequest request, Unasked unasked,
                                          const std::string& command) {
-  const bool asks = terminal.asks && !options.yes;
+  const bool asks = context.interactive && !options.yes;
   bool shown = false;
   if (!asks && !options.yes && unasked == Unasked::refuses) {
-    return fail(options, terminal,
-                {exit_failed,
-                 {"it asks before it changes anything, and there is no terminal to ask on",
-                  {},
-                  "to do it without a question: agentctl --socket " +
-                      quote_argument(options.socket) + " " + command}});
+    return fail(context, {exit_failed,
+                          {"it asks before it changes anything, and there is no terminal to ask on",
+                           {},
+                           "to do it without a question: agentctl --socket " +
+                               quote_argument(context.socket) + " " + command}});
   }
   if (asks) {
-    auto answer = ask_view<api::PlanView>(options, "POST", "/v1/plan", api::to_json(request));
+    auto answer = ask_view<api::PlanView>(context, "POST", "/v1/plan", api::to_json(request));
     if (const auto* refusal = std::get_if<Refusal>(&answer)) {
-      return fail(options, terminal, *refusal);
+      return fail(context, *refusal);
     }
     const auto& view = std::get<api::PlanView>(answer);
     // What was asked is stored, or nothing: not what somebody else has made of it meanwhile.
     for (const api::ChangeRow& row : view.changes) request.planned[row.name] = row.before;
     if (!changes_nothing(view.changes)) {
-      words(options, terminal) << show_plan(view) << std::flush;
+      context.messages() << show_plan(view) << std::flush;
       shown = true;
       const bool removes = std::any_of(view.changes.begin(), view.changes.end(),
                                        [](const auto& row) { return row.removes_disks; });
-      if (!agreed(terminal, removes ? "disks are removed for good. Change this?" : "change this?"))
+      if (!agreed(context, removes ? "disks are removed for good. Change this?" : "change this?"))
         return exit_failed;
     }
   }
-  auto answer = ask_view<api::ApplyAnswer>(options, "POST", "/v1/apply", api::to_json(request));
-  if (const auto* refusal = std::get_if<Refusal>(&answer)) return fail(options, terminal, *refusal);
+  auto answer = ask_view<api::ApplyAnswer>(context, "POST", "/v1/apply", api::to_json(request));
+  if (const auto* refusal = std::get_if<Refusal>(&answer)) return fail(context, *refusal);
   auto& accepted = std::get<api::ApplyAnswer>(answer);
-  if (!shown) words(options, terminal) << show_changes(accepted) << std::flush;
+  if (!shown) context.messages() << show_changes(accepted) << std::flush;
   Goals goals = goals_of(accepted.changes, request);
   return Stored{std::move(accepted), std::move(goals)};
 }
 
-int change_declared(const Options& options, Terminal& terminal, api::ApplyRequest request,
+int change_declared(Context& context, const ChangeOptions& options, api::ApplyRequest request,
                     Unasked unasked, const std::string& command) {
-  auto stored = store_declared(options, terminal, std::move(request), unasked, command);
+  auto stored = store_declared(context, options, std::move(request), unasked, command);
   if (const int* code = std::get_if<int>(&stored)) return *code;
   auto& [answer, goals] = std::get<Stored>(stored);
-  return finish_change(options, terminal, std::move(answer), goals, true);
+  return finish_change(context, options, std::move(answer), goals, true);
 }
 
 std::string write_private(const std::string& file, const std::string& text) {

@@ -5,11 +5,18 @@
 #include <string>
 #include <variant>
 
-#include "agent/ctl/command.hpp"
 #include "agent/ctl/output/progress.hpp"
+#include "agent/ctl/wait.hpp"
 #include "agent/proto/views.hpp"
 
 namespace cierzo::ctl {
+
+struct ChangeOptions : WaitOptions {
+  bool yes = false;        // Skips the confirmation.
+  bool new_disks = false;  // The caller passes this on as ApplyRequest's `new_disks`.
+};
+
+[[nodiscard]] Option new_disks_option(bool& new_disks);
 
 enum class Unasked {
   goes_on,  // Without a terminal: as it stands in the manifest, which is word enough.
@@ -18,7 +25,7 @@ enum class Unasked {
 
 // `command` is what to type, without `agentctl`, for the refusal: "rollback --yes myweb". Returns
 // the exit code.
-int change_declared(const Options& options, Terminal& terminal, api::ApplyRequest request,
+int change_declared(Context& context, const ChangeOptions& options, api::ApplyRequest request,
                     Unasked unasked, const std::string& command);
 
 // The same without the waiting: what was stored, and what is to come of it; or the exit code.
@@ -26,7 +33,8 @@ struct Stored {
   api::ApplyAnswer answer;
   Goals goals;
 };
-[[nodiscard]] std::variant<Stored, int> store_declared(const Options& options, Terminal& terminal,
+[[nodiscard]] std::variant<Stored, int> store_declared(Context& context,
+                                                       const ChangeOptions& options,
                                                        api::ApplyRequest request, Unasked unasked,
                                                        const std::string& command);
 

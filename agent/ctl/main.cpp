@@ -25,9 +25,9 @@ int main(int argc, char** argv) {
   const char* no_color = std::getenv("NO_COLOR");  // https://no-color.org: set and not empty.
   const bool plain = no_color != nullptr && *no_color != '\0';
   cierzo::ctl::Terminal terminal{std::cin, std::cout, std::cerr};
-  terminal.asks = ::isatty(STDIN_FILENO) == 1 && ::isatty(STDERR_FILENO) == 1;
+  terminal.interactive = ::isatty(STDIN_FILENO) == 1 && ::isatty(STDERR_FILENO) == 1;
   terminal.live = out_is_terminal;
-  terminal.colour = out_is_terminal && !plain;
+  terminal.color = out_is_terminal && !plain;
   if (out_is_terminal) {
     terminal.measure = measure;
     measure(terminal);

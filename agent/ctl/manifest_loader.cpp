@@ -107,9 +107,13 @@ void read_one(const Declaration& declaration, const TypesRead& types, const File
 
 }  // namespace
 
-std::vector<std::string> type_roots(const Options& options) {
+Option manifests_argument(std::vector<std::string>& files) {
+  return {"FILE", &files, "manifests, folders, or -"};
+}
+
+std::vector<std::string> type_roots(const Context& context) {
   std::vector<std::string> roots = {builtin_types_directory(), "/etc/cierzo/types"};
-  roots.insert(roots.end(), options.types.begin(), options.types.end());
+  roots.insert(roots.end(), context.types.begin(), context.types.end());
   return roots;
 }
 
@@ -141,16 +145,16 @@ std::string named(const std::vector<std::string>& files) {
   return files.size() == 1 ? files.front() : counted(files.size(), "file");
 }
 
-Declared read_declared(const Options& options, std::istream& in) {
+Declared read_declared(const Context& context, const std::vector<std::string>& files) {
   Declared out;
-  const TypesRead types = load_types(type_roots(options));
+  const TypesRead types = load_types(type_roots(context));
   std::vector<Compared> compared;
   std::set<std::string> used;  // types
-  for (const std::string& argument : options.files) {
+  for (const std::string& argument : files) {
     for (const std::string& file : manifests_of(argument, out)) {
       out.files.push_back(file);
       std::string error;
-      const auto text = read_text(file, in, manifests::text_max, error);
+      const auto text = read_text(file, context.in, manifests::text_max, error);
       if (!text) {
         out.mistakes.push_back(file + ": cannot be read: " + error);
         continue;
@@ -186,15 +190,14 @@ Declared read_declared(const Options& options, std::istream& in) {
   return out;
 }
 
-int report(const Options& options, Terminal& terminal, const Declared& declared) {
-  for (const std::string& warning : declared.warnings) terminal.err << warning << "\n";
+int report(Context& context, const Declared& declared) {
+  for (const std::string& warning : declared.warnings) context.err << warning << "\n";
   if (declared.mistakes.empty()) return exit_done;
-  return fail(options, terminal,
-              {exit_failed,
-               {counted(declared.mistakes.size(), "mistake") + " in " + named(declared.files) +
-                    "; nothing was changed",
-                declared.mistakes,
-                {}}});
+  return fail(context, {exit_failed,
+                        {counted(declared.mistakes.size(), "mistake") + " in " +
+                             named(declared.files) + "; nothing was changed",
+                         declared.mistakes,
+                         {}}});
 }
 
 }  // namespace cierzo::ctl

@@ -7,7 +7,7 @@
 #include <string>
 #include <vector>
 
-#include "agent/ctl/command.hpp"
+#include "agent/ctl/subcommand.hpp"
 #include "agent/proto/views.hpp"
 #include "manifests/diagnostic.hpp"
 #include "manifests/value.hpp"
@@ -21,18 +21,20 @@ struct Declared {
   std::vector<std::string> files;  // Those that were read.
 };
 
+[[nodiscard]] Option manifests_argument(std::vector<std::string>& files);
+
 // The folders that types are read from, a later one's types replacing an earlier one's of the same
 // name: the built-in ones, /etc/cierzo/types, and each of --types.
-[[nodiscard]] std::vector<std::string> type_roots(const Options& options);
+[[nodiscard]] std::vector<std::string> type_roots(const Context& context);
 
 // "web.yaml", "3 files"
 [[nodiscard]] std::string named(const std::vector<std::string>& files);
 
-[[nodiscard]] Declared read_declared(const Options& options, std::istream& in);
+[[nodiscard]] Declared read_declared(const Context& context, const std::vector<std::string>& files);
 
 // Prints mistakes and warnings to stderr; `VERB failed: 3 mistakes in web.yaml; nothing was
 // changed` and exit_failed where there are mistakes, else exit_done.
-[[nodiscard]] int report(const Options& options, Terminal& terminal, const Declared& declared);
+[[nodiscard]] int report(Context& context, const Declared& declared);
 
 // Text of a file, "-" being `in`. None: `error` says why.
 [[nodiscard]] std::optional<std::string> read_text(const std::string& file, std::istream& in,

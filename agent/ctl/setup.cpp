@@ -76,6 +76,18 @@ bool write_all(int fd, const std::string& bytes) {
 
 }  // namespace
 
+std::vector<Option> declare_setup_options(SetupOptions& options) {
+  return {Option("--name NAME", &options.name, "of this host; its host name unless given"),
+          Option("--address ADDRESS[:PORT]", &options.address,
+                 "where other hosts reach this one; found out unless given"),
+          Option("--bridge BRIDGE", &options.bridge, "of this host, for guests"),
+          Option("--config FILE", &options.config, "the file to make").show_default(options.config),
+          Option("--key-file FILE", &options.key_file,
+                 "this host's secret key; made where there is none")
+              .show_default(options.key_file),
+          Option("--no-start", &options.no_start, "do not start the guard and the agent")};
+}
+
 std::string config_text(const ConfigFile& file) {
   std::string out = heads;
   out += "host: {id: " + std::to_string(file.id) + ", name: " + text(file.name) + "}\n";
@@ -131,8 +143,8 @@ void write_config(const std::string& path, const std::string& text) {
   if (!why.empty()) throw SetupError{path + " cannot be made: " + why, "run this as root"};
 }
 
-bool start_units(const Setup& setup, std::vector<std::string>& warnings) {
-  const std::string usual = Setup{}.config;
+bool start_units(const SetupOptions& setup, std::vector<std::string>& warnings) {
+  const std::string usual = default_config_file;
   if (setup.no_start) return false;
   if (setup.config != usual) {
     warnings.push_back("the units read " + usual + ": start the agent yourself: agentd --config " +

@@ -5,8 +5,18 @@
 
 #include "agent/config/host_keys.hpp"
 #include "agent/ctl/api_client.hpp"
+#include "agent/ctl/subcommand.hpp"
 
 namespace cierzo::ctl {
+
+// The options of `site init` and `host join`. An empty value is detected.
+struct SetupOptions {
+  std::string name, address, bridge;
+  std::string config = default_config_file, key_file = default_key_file;
+  bool no_start = false;
+};
+
+[[nodiscard]] std::vector<Option> declare_setup_options(SetupOptions& options);
 
 // What a new configuration says.
 struct ConfigFile {
@@ -34,7 +44,7 @@ void write_config(const std::string& path, const std::string& text);
 
 // Starts guard and agent and has them started at each boot. False: they do not run; a warning says
 // why, and what to do.
-[[nodiscard]] bool start_units(const Setup& setup, std::vector<std::string>& warnings);
+[[nodiscard]] bool start_units(const SetupOptions& setup, std::vector<std::string>& warnings);
 
 // Of what `site init` and `host join` have done.
 [[nodiscard]] std::string show_setup(const api::SetupView& view);

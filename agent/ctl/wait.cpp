@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <chrono>
+#include <climits>
 #include <cstdio>
 #include <thread>
 
@@ -16,8 +17,8 @@ constexpr std::size_t live_columns = 79;
 
 enum class Outcome { converged, failed, timed_out };
 
-Outcome wait_for(const Options& options, Terminal& terminal, Progress& progress) {
-  Waiting waiting(options, terminal, options.timeout);
+Outcome wait_for(Context& context, const WaitOptions& options, Progress& progress) {
+  Waiting waiting(context, options.timeout);
   do {
     const auto answer = waiting.ask<api::StatusView>("GET", "/v1/status");
     if (const auto* refusal = std::get_if<Refusal>(&answer)) {
@@ -49,6 +50,22 @@ const char* reached_text(Ensure goal) {
 
 }  // namespace
 
+Option no_wait_option(WaitOptions& options) {
+  return {"--no-wait", &options.no_wait, "return as soon as it is stored"};
+}
+
+Option timeout_option(WaitOptions& options) {
+  return Option("--timeout TIME", &options.timeout, "how long to wait, with s, m or h; 0: for ever")
+      .accept_time("smh")
+      .accept_range(0, INT_MAX)
+      .show_default("10m");
+}
+
+std::vector<Option> declare_resource_options(ResourceOptions& options) {
+  return {resource_argument(options.name).require(), no_wait_option(options),
+          timeout_option(options)};
+}
+
 void Waiting::clear() {
   if (overwritten_) out_ << "\r\x1b[K" << std::flush;
   overwritten_ = false;
@@ -63,7 +80,7 @@ void Waiting::say(const std::string& text) {
 }
 
 void Waiting::overwrite(const std::string& text) {
-  if (!terminal_.live || options_.output != Output::table) return;
+  if (!context_.live || context_.output != Output::table) return;
   clear();
   out_ << text.substr(0, live_columns) << std::flush;
   overwritten_ = true;
@@ -81,25 +98,24 @@ Duration Waiting::look_deadline() const {
 
 bool Waiting::again() {
   if (limit_ > Duration::zero() && elapsed() >= limit_) return false;
-  std::this_thread::sleep_for(terminal_.poll);  // A poll: the site tells nobody by itself.
+  std::this_thread::sleep_for(context_.poll);  // A poll: the site tells nobody by itself.
   return true;
 }
 
-int finish_change(const Options& options, Terminal& terminal, api::ApplyAnswer answer,
+int finish_change(Context& context, const WaitOptions& options, api::ApplyAnswer answer,
                   const Goals& goals, bool shown) {
-  std::ostream& words = options.output == Output::table ? terminal.out : terminal.err;
-  if (!shown) words << show_changes(answer) << std::flush;
+  if (!shown) context.messages() << show_changes(answer) << std::flush;
   if (options.no_wait) {
     const bool same = std::all_of(answer.changes.begin(), answer.changes.end(),
                                   [](const auto& row) { return row.change == "unchanged"; });
-    print(options, terminal, answer,
+    print(context, answer,
           same ? "stored before; look with: agentctl status\n"
                : "stored; look with: agentctl status\n");
     return exit_done;
   }
   Progress progress(goals);
   const auto begin = std::chrono::steady_clock::now();
-  const Outcome outcome = wait_for(options, terminal, progress);
+  const Outcome outcome = wait_for(context, options, progress);
   const Duration waited = std::chrono::steady_clock::now() - begin;
   answer.waited_s = std::chrono::duration<double>(waited).count();
   if (outcome == Outcome::converged) {
@@ -107,13 +123,13 @@ int finish_change(const Options& options, Terminal& terminal, api::ApplyAnswer a
     const auto s = std::chrono::duration_cast<std::chrono::seconds>(waited).count();
     std::string text;
     for (const auto& [name, goal] : goals) text += name + ": " + reached_text(goal) + "\n";
-    print(options, terminal, answer, text + "done in " + std::to_string(s) + " s\n");
+    print(context, answer, text + "done in " + std::to_string(s) + " s\n");
     return exit_done;
   }
   answer.outcome = outcome == Outcome::failed ? "failed" : "timed out";
-  for (const std::string& line : progress.open()) terminal.err << line << "\n";
-  terminal.err
-      << options.verb << " failed: "
+  for (const std::string& line : progress.open()) context.err << line << "\n";
+  context.err
+      << context.subcommand << " failed: "
       << (outcome == Outcome::failed
               ? "it does not come up"
               : "not reached within " + std::to_string(options.timeout.count()) + " s")
@@ -121,17 +137,17 @@ int finish_change(const Options& options, Terminal& terminal, api::ApplyAnswer a
       << "look with: agentctl status\n";
   for (const api::ChangeRow& row : answer.changes) {
     if (row.change != "changed" || row.details.empty()) continue;
-    terminal.err << "to have it as it was: agentctl rollback " << quote_argument(row.name) << "\n";
+    context.err << "to have it as it was: agentctl rollback " << quote_argument(row.name) << "\n";
   }
-  print(options, terminal, answer, {});
+  print(context, answer, {});
   return exit_failed;
 }
 
-int change_resource(const Options& options, Terminal& terminal, const std::string& method,
-                    const std::string& target, Ensure goal) {
-  auto answer = ask_view<api::ApplyAnswer>(options, method, target);
-  if (const auto* refusal = std::get_if<Refusal>(&answer)) return fail(options, terminal, *refusal);
-  return finish_change(options, terminal, std::get<api::ApplyAnswer>(answer),
+int change_resource(Context& context, const ResourceOptions& options, const std::string& method,
+                    const std::string& suffix, Ensure goal) {
+  auto answer = ask_view<api::ApplyAnswer>(context, method, resource_path(options.name) + suffix);
+  if (const auto* refusal = std::get_if<Refusal>(&answer)) return fail(context, *refusal);
+  return finish_change(context, options, std::get<api::ApplyAnswer>(answer),
                        {{options.name, goal}});
 }
 

@@ -6,11 +6,27 @@
 #include <string>
 
 #include "agent/ctl/api_client.hpp"
-#include "agent/ctl/command.hpp"
 #include "agent/ctl/output/progress.hpp"
+#include "agent/ctl/subcommand.hpp"
 #include "agent/proto/views.hpp"
 
 namespace cierzo::ctl {
+
+// The options of a subcommand that changes something and then waits for the result.
+struct WaitOptions {
+  bool no_wait = false;
+  std::chrono::seconds timeout{600};  // Zero waits forever.
+};
+
+[[nodiscard]] Option no_wait_option(WaitOptions& options);
+[[nodiscard]] Option timeout_option(WaitOptions& options);
+
+struct ResourceOptions : WaitOptions {
+  std::string name;
+};
+
+// Declares the argument NAME, --no-wait and --timeout.
+[[nodiscard]] std::vector<Option> declare_resource_options(ResourceOptions& options);
 
 // A verb asks, says what is new, and does it again; until it has what it waits for, or the time is
 // over:
@@ -23,11 +39,8 @@ namespace cierzo::ctl {
 class Waiting {
  public:
   // `limit` 0: for ever.
-  Waiting(const Options& options, Terminal& terminal, Duration limit)
-      : options_(options),
-        terminal_(terminal),
-        out_(options.output == Output::table ? terminal.out : terminal.err),
-        limit_(limit) {}
+  Waiting(const Context& context, Duration limit)
+      : context_(context), out_(context.messages()), limit_(limit) {}
   ~Waiting() { clear(); }
   Waiting(const Waiting&) = delete;
   Waiting& operator=(const Waiting&) = delete;
@@ -37,7 +50,7 @@ class Waiting {
   [[nodiscard]] std::variant<View, Refusal> ask(const std::string& method,
                                                 const std::string& target,
                                                 const std::string& body = {}) const {
-    return ask_view<View>(options_, method, target, body, look_deadline());
+    return ask_view<View>(context_, method, target, body, look_deadline());
   }
 
   // A line that stays, with the seconds since it began. With JSON on stdout it goes to stderr.
@@ -55,8 +68,7 @@ class Waiting {
   [[nodiscard]] Duration look_deadline() const;
   void clear();
 
-  const Options& options_;
-  Terminal& terminal_;
+  const Context& context_;
   std::ostream& out_;
   const Duration limit_;
   const std::chrono::steady_clock::time_point begin_ = std::chrono::steady_clock::now();
@@ -68,11 +80,11 @@ class Waiting {
 // again and again until every goal is reached, the time-out has passed or a resource has failed for
 // good. A site without a leader, or an agent that is restarted, is waited for as well. Returns the
 // exit code.
-int finish_change(const Options& options, Terminal& terminal, api::ApplyAnswer answer,
+int finish_change(Context& context, const WaitOptions& options, api::ApplyAnswer answer,
                   const Goals& goals, bool shown = false);
 
 // stop, start and delete: asks the leader, then finish_change.
-int change_resource(const Options& options, Terminal& terminal, const std::string& method,
-                    const std::string& target, Ensure goal);
+int change_resource(Context& context, const ResourceOptions& options, const std::string& method,
+                    const std::string& suffix, Ensure goal);
 
 }  // namespace cierzo::ctl

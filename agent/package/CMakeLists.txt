@@ -8,7 +8,7 @@ set(pages ${CMAKE_CURRENT_BINARY_DIR}/pages)
 # Prints the pages that are made from the program's own tables. Not installed.
 add_executable(cierzo_pages EXCLUDE_FROM_ALL pages.cpp)
 target_link_options(cierzo_pages PRIVATE -Wl,--as-needed)
-target_link_libraries(cierzo_pages PRIVATE cierzo_ctl)
+target_link_libraries(cierzo_pages PRIVATE cierzo_ctl_commands)
 
 add_custom_command(
   OUTPUT ${pages}/done

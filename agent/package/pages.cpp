@@ -3,7 +3,8 @@
 #include <string_view>
 
 #include "agent/config/config.hpp"
-#include "agent/ctl/command_table.hpp"
+#include "agent/ctl/command_line.hpp"
+#include "agent/ctl/manual.hpp"
 
 int main(int count, char** words) {
   const std::string_view page = count == 2 ? words[1] : "";

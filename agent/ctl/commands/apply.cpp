@@ -1,50 +1,72 @@
-// agentctl apply FILE...: reads and checks everything here, sends it as a whole, and waits until
-// the site is as declared. On a terminal it shows what would change and asks; a script has said all
-// with its manifest.
+// agentctl apply FILE...: validates manifests locally, sends them as one request and waits until
+// the cluster has converged. On a terminal it first shows the changes and asks for confirmation.
 //
-// agentctl apply --plan FILE: exactly what was planned, or nothing.
+// agentctl apply --plan FILE: applies exactly what was planned, or nothing.
 #include <istream>
 
 #include "agent/ctl/api_client.hpp"
+#include "agent/ctl/commands/plan.hpp"
 #include "agent/ctl/confirm.hpp"
 #include "agent/ctl/manifest_loader.hpp"
+#include "agent/ctl/subcommand.hpp"
 
 namespace cierzo::ctl {
 namespace {
 
+struct ApplyOptions : ChangeOptions {
+  std::vector<std::string> files;
+  std::string plan_file;
+  bool dry_run = false;
+};
+
 constexpr std::size_t plan_file_max = 16 * 1024 * 1024;  // Base64 of what an agent takes at most.
 
-int apply_plan(const Options& options, Terminal& terminal) {
+int apply_plan(Context& context, const ApplyOptions& options) {
   std::string error;
-  const auto text = read_text(options.plan_file, terminal.in, plan_file_max, error);
+  const auto text = read_text(options.plan_file, context.in, plan_file_max, error);
   auto read = text ? api::from_json<api::ApplyRequest>(*text) : api::JsonError{error};
   if (const auto* mistake = std::get_if<api::JsonError>(&read)) {
-    return fail(options, terminal,
-                {exit_failed,
-                 {options.plan_file + ": " + mistake->text + "; nothing was changed",
-                  {},
-                  "make such a file with: agentctl plan --out FILE MANIFEST"}});
+    return fail(context, {exit_failed,
+                          {options.plan_file + ": " + mistake->text + "; nothing was changed",
+                           {},
+                           "make such a file with: agentctl plan --out FILE MANIFEST"}});
   }
   auto& request = std::get<api::ApplyRequest>(read);
   if (request.resources.empty() || request.planned.empty()) {
-    return fail(options, terminal,
-                {exit_failed,
-                 {options.plan_file + ": is no plan; nothing was changed",
-                  {},
-                  "make one with: agentctl plan --out FILE MANIFEST"}});
+    return fail(context, {exit_failed,
+                          {options.plan_file + ": is no plan; nothing was changed",
+                           {},
+                           "make one with: agentctl plan --out FILE MANIFEST"}});
   }
-  return change_declared(options, terminal, std::move(request), Unasked::goes_on, "");
+  return change_declared(context, options, std::move(request), Unasked::goes_on, "");
 }
+
+int run_apply(Context& context, const ApplyOptions& options) {
+  if (options.dry_run) return run_plan(context, {options.files, {}, options.new_disks});
+  if (!options.plan_file.empty()) return apply_plan(context, options);
+  Declared declared = read_declared(context, options.files);
+  if (const int mistakes = report(context, declared)) return mistakes;
+  declared.request.new_disks = options.new_disks;
+  return change_declared(context, options, std::move(declared.request), Unasked::goes_on, "");
+}
+
+std::vector<Option> declare_apply(ApplyOptions& options) {
+  const auto has_no_input = [&] { return options.files.empty() && options.plan_file.empty(); };
+  return {manifests_argument(options.files).require_if(has_no_input),
+          Option("--dry-run", &options.dry_run, "print what would be done, and do nothing"),
+          Option("--plan FILE", &options.plan_file,
+                 "do what plan --out has kept there, or nothing where that has changed since")
+              .exclude({"FILE", "--dry-run"}),
+          Option("--yes", &options.yes, "do not ask on a terminal"),
+          new_disks_option(options.new_disks),
+          no_wait_option(options),
+          timeout_option(options)};
+}
+
+const Registration apply_subcommand({10, "apply",
+                                     "make the site as the manifests say, and wait until it is",
+                                     "agentctl apply --timeout 5m web.yaml"},
+                                    declare_apply, run_apply);
 
 }  // namespace
-
-int apply(const Options& options, Terminal& terminal) {
-  if (options.dry_run) return plan(options, terminal);
-  if (!options.plan_file.empty()) return apply_plan(options, terminal);
-  Declared declared = read_declared(options, terminal.in);
-  if (const int mistakes = report(options, terminal, declared)) return mistakes;
-  declared.request.new_disks = options.new_disks;
-  return change_declared(options, terminal, std::move(declared.request), Unasked::goes_on, "");
-}
-
 }  // namespace cierzo::ctl

@@ -1,7 +1,7 @@
-// agentctl backup [FILE]: all that is declared on this site, with its secrets, and who its hosts
-// are. agentctl restore FILE: declares it again, here or on another site: as one apply, so as a
-// whole or not at all, unless it is more than one can hold. Neither has anything of what VMs have
-// on their disks.
+// agentctl backup [FILE]: exports the catalog, including secrets and the list of hosts.
+//
+// agentctl restore FILE: imports it into this or another cluster. The import is one atomic apply
+// unless it is too large for one request. The disks of VMs are not included.
 #include <algorithm>
 #include <istream>
 #include <iterator>
@@ -12,10 +12,15 @@
 #include "agent/ctl/confirm.hpp"
 #include "agent/ctl/manifest_loader.hpp"
 #include "agent/ctl/output/format.hpp"
+#include "agent/ctl/subcommand.hpp"
 #include "agent/ctl/wait.hpp"
 
 namespace cierzo::ctl {
 namespace {
+
+struct BackupOptions : ChangeOptions {
+  std::string file;
+};
 
 constexpr std::size_t backup_max = 64 * 1024 * 1024;  // Base64 of a full catalog takes 8 MiB.
 
@@ -25,24 +30,24 @@ std::string held_in(const api::BackupView& view) {
 }
 
 // Hosts are not changed by a restore: each has to be reachable, and to have its key.
-void report_hosts(Terminal& terminal, const api::BackupView& view, const api::StatusView& now) {
+void report_hosts(Context& context, const api::BackupView& view, const api::StatusView& now) {
   std::set<std::string> known;
   for (const api::HostRow& host : now.hosts) known.insert(host.name);
   for (const api::HostChange& host : view.hosts) {
     if (known.contains(host.name)) continue;
-    terminal.err << host.name << ": was a host of that site and is none of this one; to add it: "
-                 << "agentctl host add " << quote_argument(host.name) << " --id " << host.id
-                 << " --address " << quote_argument(host.address) << " --key "
-                 << quote_argument(host.key) << "\n";
+    context.err << host.name << ": was a host of that site and is none of this one; to add it: "
+                << "agentctl host add " << quote_argument(host.name) << " --id " << host.id
+                << " --address " << quote_argument(host.address) << " --key "
+                << quote_argument(host.key) << "\n";
   }
 }
 
-void tell_others(Terminal& terminal, const api::BackupView& view, const api::StatusView& now) {
+void tell_others(Context& context, const api::BackupView& view, const api::StatusView& now) {
   std::set<std::string> named;
   for (const Resource& resource : view.declared.resources) named.insert(resource.name.value);
   for (const api::ResourceRow& resource : now.resources) {
     if (named.contains(resource.name)) continue;
-    terminal.err << resource.name << ": is not in the backup, and stays as it is\n";
+    context.err << resource.name << ": is not in the backup, and stays as it is\n";
   }
 }
 
@@ -78,69 +83,65 @@ std::vector<api::ApplyRequest> parts_of(const api::ApplyRequest& whole) {
   return parts;
 }
 
-}  // namespace
-
-int backup(const Options& options, Terminal& terminal) {
-  auto answer = ask_view<api::BackupView>(options, "GET", "/v1/backup");
-  if (const auto* refusal = std::get_if<Refusal>(&answer)) return fail(options, terminal, *refusal);
+int run_backup(Context& context, const BackupOptions& options) {
+  auto answer = ask_view<api::BackupView>(context, "GET", "/v1/backup");
+  if (const auto* refusal = std::get_if<Refusal>(&answer)) return fail(context, *refusal);
   const auto& view = std::get<api::BackupView>(answer);
   const std::string text = api::to_json(view) + "\n";
-  if (options.name.empty() || options.name == "-") {
-    if (terminal.live) {
-      return fail(options, terminal,
-                  {exit_usage,
-                   {"it has all secrets in clear, and would be shown on this terminal",
-                    {},
-                    "name a file: agentctl backup FILE"}});
+  if (options.file.empty() || options.file == "-") {
+    if (context.live) {
+      return fail(context, {exit_usage,
+                            {"it has all secrets in clear, and would be shown on this terminal",
+                             {},
+                             "name a file: agentctl backup FILE"}});
     }
-    terminal.out << text;
+    context.out << text;
     return exit_done;
   }
-  const std::string error = write_private(options.name, text);
-  if (!error.empty()) return fail(options, terminal, {exit_failed, {error, {}, {}}});
-  terminal.err << options.name << ": " << held_in(view)
-               << "; nothing of the disks of VMs. Whoever can read it has all secrets\n";
+  const std::string error = write_private(options.file, text);
+  if (!error.empty()) return fail(context, {exit_failed, {error, {}, {}}});
+  context.err << options.file << ": " << held_in(view)
+              << "; nothing of the disks of VMs. Whoever can read it has all secrets\n";
   return exit_done;
 }
 
-int restore(const Options& options, Terminal& terminal) {
+int run_restore(Context& context, const BackupOptions& options) {
   std::string error;
-  const auto text = read_text(options.name, terminal.in, backup_max, error);
+  const auto text = read_text(options.file, context.in, backup_max, error);
   auto read = text ? api::from_json<api::BackupView>(*text) : api::JsonError{error};
   const auto* view = std::get_if<api::BackupView>(&read);
   if (view && view->format != api::backup_format) error = "is no backup that this version knows";
   if (const auto* mistake = std::get_if<api::JsonError>(&read)) error = mistake->text;
   if (!error.empty()) {
-    return fail(options, terminal,
-                {exit_failed,
-                 {options.name + ": " + error + "; nothing was changed",
-                  {},
-                  "such a file is made by: agentctl backup FILE"}});
+    return fail(context, {exit_failed,
+                          {options.file + ": " + error + "; nothing was changed",
+                           {},
+                           "such a file is made by: agentctl backup FILE"}});
   }
   if (view->declared.resources.empty()) {
-    terminal.err << options.name << ": declares no resource; there is nothing to restore\n";
+    context.err << options.file << ": declares no resource; there is nothing to restore\n";
     return exit_done;
   }
-  auto status = ask_view<api::StatusView>(options, "GET", "/v1/status");
-  if (const auto* refusal = std::get_if<Refusal>(&status)) return fail(options, terminal, *refusal);
-  terminal.err << options.name << ": of " << view->time << ": " << held_in(*view) << "\n";
-  report_hosts(terminal, *view, std::get<api::StatusView>(status));
-  tell_others(terminal, *view, std::get<api::StatusView>(status));
+  auto status = ask_view<api::StatusView>(context, "GET", "/v1/status");
+  if (const auto* refusal = std::get_if<Refusal>(&status)) return fail(context, *refusal);
+  context.err << options.file << ": of " << view->time << ": " << held_in(*view) << "\n";
+  report_hosts(context, *view, std::get<api::StatusView>(status));
+  tell_others(context, *view, std::get<api::StatusView>(status));
   // All are declared before any is waited for: one VM that cannot start must not keep the rest out.
   std::vector<api::ApplyRequest> parts = parts_of(view->declared);
   Stored all;
   for (std::size_t i = 0; i < parts.size(); ++i) {
     if (parts.size() > 1) {
-      terminal.err << "part " << i + 1 << " of " << parts.size() << ": "
-                   << counted(parts[i].resources.size(), "resource") << "\n";
+      context.err << "part " << i + 1 << " of " << parts.size() << ": "
+                  << counted(parts[i].resources.size(), "resource") << "\n";
     }
     parts[i].new_disks = options.new_disks;
-    auto stored = store_declared(options, terminal, std::move(parts[i]), Unasked::refuses,
-                                 "restore --yes " + quote_argument(options.name));
+    auto stored = store_declared(context, options, std::move(parts[i]), Unasked::refuses,
+                                 "restore --yes " + quote_argument(options.file));
     if (const int* code = std::get_if<int>(&stored)) {
       if (parts.size() > 1) {
-        terminal.err << "part " << i + 1 << " and what comes after it was not restored; "
-                     << "the same command goes on there\n";
+        context.err << "part " << i + 1 << " and what comes after it was not restored; "
+                    << "the same command goes on there\n";
       }
       return *code;
     }
@@ -150,7 +151,27 @@ int restore(const Options& options, Terminal& terminal) {
               std::back_inserter(all.answer.warnings));
     all.goals.merge(goals);
   }
-  return finish_change(options, terminal, std::move(all.answer), all.goals, true);
+  return finish_change(context, options, std::move(all.answer), all.goals, true);
 }
 
+std::vector<Option> declare_backup(BackupOptions& options) {
+  return {Option("FILE", &options.file, "of mode 0600; without it standard output")};
+}
+
+const Registration backup_subcommand(
+    {210, "backup", "as root: save all that is declared, secrets included, in a file",
+     "agentctl backup /root/site.backup"},
+    declare_backup, run_backup);
+
+std::vector<Option> declare_restore(BackupOptions& options) {
+  return {Option("FILE", &options.file, "made by backup, or -").require(), yes_option(options.yes),
+          new_disks_option(options.new_disks), no_wait_option(options), timeout_option(options)};
+}
+
+const Registration restore_subcommand({220, "restore",
+                                       "declare again what a backup has; other resources stay",
+                                       "agentctl restore /root/site.backup"},
+                                      declare_restore, run_restore);
+
+}  // namespace
 }  // namespace cierzo::ctl

@@ -1,5 +1,5 @@
-// agentctl site init: makes a site of this host alone, which others join later. Everything that is
-// not given is found out and said. Once more it changes nothing.
+// agentctl site init: creates a cluster that consists of this host. It detects and prints the
+// settings that are not given. Running it again changes nothing.
 #include <unistd.h>
 
 #include <filesystem>
@@ -7,9 +7,15 @@
 #include "agent/config/config.hpp"
 #include "agent/ctl/host_detection.hpp"
 #include "agent/ctl/setup.hpp"
+#include "agent/ctl/subcommand.hpp"
 
 namespace cierzo::ctl {
 namespace {
+
+struct InitOptions : SetupOptions {
+  std::string network, gateway;
+  std::string timing;  // "default", "fast" or empty.
+};
 
 constexpr const char* invite_next =
     "for each further host, here: agentctl host invite; there: agentctl host join\n";
@@ -25,7 +31,7 @@ api::SetupView view_of(const Config& config, const std::string& file) {
 }
 
 // What is asked for and is otherwise in the file: an existing site is not changed by this.
-std::vector<std::string> differences(const Setup& setup, const Config& config,
+std::vector<std::string> differences(const InitOptions& options, const Config& config,
                                      const api::SetupView& view) {
   std::vector<std::string> found;
   const auto compare = [&](const char* what, const std::string& given, const std::string& there) {
@@ -33,37 +39,36 @@ std::vector<std::string> differences(const Setup& setup, const Config& config,
       found.push_back(std::string(what) + " is '" + there + "' there, not '" + given + "'");
     }
   };
-  compare("name", setup.name, view.name);
-  compare("address", setup.address, view.address);
+  compare("name", options.name, view.name);
+  compare("address", options.address, view.address);
   const NetworkConfig network = config.networks.empty() ? NetworkConfig{} : config.networks.front();
-  compare("bridge", setup.bridge, network.bridge);
-  compare("network", setup.network, network.cidr);
-  compare("gateway", setup.gateway, network.gateway);
+  compare("bridge", options.bridge, network.bridge);
+  compare("network", options.network, network.cidr);
+  compare("gateway", options.gateway, network.gateway);
   const bool fast = config.timing == election::fast_timing();
-  compare("timing", setup.timing, fast ? "fast" : "default");
+  compare("timing", options.timing, fast ? "fast" : "default");
   return found;
 }
 
-int once_more(const Options& options, Terminal& terminal) {
-  const Setup& setup = options.setup;
-  const ConfigRead read = load_config(setup.config);
-  Refusal refusal{exit_failed, {setup.config + " exists; nothing was changed", {}, {}}};
+int once_more(Context& context, const InitOptions& options) {
+  const ConfigRead read = load_config(options.config);
+  Refusal refusal{exit_failed, {options.config + " exists; nothing was changed", {}, {}}};
   if (!read.config) {
     for (const auto& mistake : read.diagnostics) {
       refusal.error.mistakes.push_back(to_string(mistake));
     }
     refusal.error.next = "mend it, or move it away";
-    return fail(options, terminal, refusal);
+    return fail(context, refusal);
   }
-  api::SetupView view = view_of(*read.config, setup.config);
-  refusal.error.mistakes = differences(setup, *read.config, view);
+  api::SetupView view = view_of(*read.config, options.config);
+  refusal.error.mistakes = differences(options, *read.config, view);
   if (!refusal.error.mistakes.empty()) {
     refusal.error.next = "edit it, then: agentd --check && systemctl restart agentd";
-    return fail(options, terminal, refusal);
+    return fail(context, refusal);
   }
-  view.started = start_units(setup, view.warnings);
-  for (const std::string& warning : view.warnings) terminal.err << "warning: " << warning << "\n";
-  print(options, terminal, view, show_setup(view));
+  view.started = start_units(options, view.warnings);
+  for (const std::string& warning : view.warnings) context.err << "warning: " << warning << "\n";
+  print(context, view, show_setup(view));
   return exit_done;
 }
 
@@ -72,71 +77,89 @@ std::string either(const std::string& given, const std::string& found) {
   return given.empty() ? found : given;
 }
 
-ConfigFile filled(const Setup& setup, std::vector<std::string>& warnings) {
+ConfigFile filled(const InitOptions& options, std::vector<std::string>& warnings) {
   const Guess found = guess(interfaces(), default_route());
   ConfigFile file;
-  file.name = either(setup.name, host_name());
-  file.address = either(setup.address, found.address);
-  file.key_file = setup.key_file;
-  if (!setup.timing.empty()) file.settings.push_back({"timing.profile", setup.timing});
+  file.name = either(options.name, host_name());
+  file.address = either(options.address, found.address);
+  file.key_file = options.key_file;
+  if (!options.timing.empty()) file.settings.push_back({"timing.profile", options.timing});
   if (file.address.empty()) {
     throw SetupError{"where other hosts reach this one is not clear: it has no default route",
                      "say it: agentctl site init --address ADDRESS"};
   }
-  api::NetworkRow network{"guests", {}, either(setup.bridge, found.bridge), {}, {}};
+  api::NetworkRow network{"guests", {}, either(options.bridge, found.bridge), {}, {}};
   const bool as_found = network.bridge == found.bridge;
-  network.cidr = either(setup.network, as_found ? found.cidr : std::string());
-  network.gateway = either(setup.gateway, as_found ? found.gateway : std::string());
+  network.cidr = either(options.network, as_found ? found.cidr : std::string());
+  network.gateway = either(options.gateway, as_found ? found.gateway : std::string());
   if (!network.bridge.empty() && !network.cidr.empty()) {
     file.networks.push_back(network);
     if (!has_interface(network.bridge)) {
       warnings.push_back("there is no bridge " + network.bridge + " here yet");
     }
-  } else if (!setup.bridge.empty() || !setup.network.empty()) {
+  } else if (!options.bridge.empty() || !options.network.empty()) {
     throw SetupError{"guests need a bridge and its network",
                      "say both: agentctl site init --bridge br0 --network 10.77.0.0/16"};
   } else {
     warnings.push_back(
         "no bridge that guests could use was found: VMs have no network before networks: in " +
-        setup.config +
+        options.config +
         " names one and agentd is restarted. For a site of one host libvirt's own will do: "
         "/usr/share/doc/cierzo/docs/howto.md, \"On one machine\"");
   }
   return file;
 }
 
-}  // namespace
-
-int cluster_init(const Options& options, Terminal& terminal) {
-  const Setup& setup = options.setup;
+int run_cluster_init(Context& context, const InitOptions& options) {
   std::error_code ignored;
-  if (std::filesystem::exists(std::filesystem::symlink_status(setup.config, ignored))) {
-    return once_more(options, terminal);
+  if (std::filesystem::exists(std::filesystem::symlink_status(options.config, ignored))) {
+    return once_more(context, options);
   }
   api::SetupView view;
   try {
-    ConfigFile file = filled(setup, view.warnings);
-    view.key = own_keys(setup.key_file).public_key;
+    ConfigFile file = filled(options, view.warnings);
+    view.key = own_keys(options.key_file).public_key;
     file.hosts.push_back({file.id, file.name, file.address, view.key, true, false});
-    write_config(setup.config, config_text(file));
+    write_config(options.config, config_text(file));
     view.change = "created";
-    view.file = setup.config;
+    view.file = options.config;
     view.id = file.id;
     view.name = file.name;
     view.address = file.address;
     for (const api::NetworkRow& network : file.networks) {
-      terminal.err << "guests: " << network.cidr << " on " << network.bridge
-                   << (network.gateway.empty() ? ", no gateway" : ", gateway " + network.gateway)
-                   << "\n";
+      context.err << "guests: " << network.cidr << " on " << network.bridge
+                  << (network.gateway.empty() ? ", no gateway" : ", gateway " + network.gateway)
+                  << "\n";
     }
   } catch (const SetupError& error) {
-    return fail(options, terminal, {exit_failed, {error.text, {}, error.next}});
+    return fail(context, {exit_failed, {error.text, {}, error.next}});
   }
-  view.started = start_units(setup, view.warnings);
-  for (const std::string& warning : view.warnings) terminal.err << "warning: " << warning << "\n";
-  print(options, terminal, view, show_setup(view));
-  terminal.err << invite_next;
+  view.started = start_units(options, view.warnings);
+  for (const std::string& warning : view.warnings) context.err << "warning: " << warning << "\n";
+  print(context, view, show_setup(view));
+  context.err << invite_next;
   return exit_done;
 }
 
+const Registration cluster_group({140, "site",
+                                  "make a site, or make it anew where its voters are lost",
+                                  "agentctl site init"});
+
+std::vector<Option> declare_cluster_init(InitOptions& options) {
+  std::vector<Option> all = declare_setup_options(options);
+  all.insert(all.end(),
+             {Option("--network CIDR", &options.network, "of the guests on that bridge"),
+              Option("--gateway ADDRESS", &options.gateway, "of the guests"),
+              Option("--timing PROFILE", &options.timing,
+                     "fast, for a quiet network: replaces a lost host's VMs sooner; or default")
+                  .accept({"default", "fast"})});
+  return all;
+}
+
+const Registration cluster_init_subcommand(
+    {10, "site init", "as root: make a site of this host, which others then join",
+     "agentctl site init --bridge br0 --network 10.77.0.0/16"},
+    declare_cluster_init, run_cluster_init);
+
+}  // namespace
 }  // namespace cierzo::ctl

@@ -1,8 +1,9 @@
-// agentctl site timing [KEY=VALUE...]: shows the timing that is in force, or changes it. What the
-// keys mean: man agentd.yaml.
+// agentctl site timing [KEY=VALUE...]: shows or changes the timing of the cluster. The keys are
+// described in agentd.yaml(5).
 #include "agent/ctl/api_client.hpp"
 #include "agent/ctl/output/format.hpp"
 #include "agent/ctl/output/table.hpp"
+#include "agent/ctl/subcommand.hpp"
 
 namespace cierzo::ctl {
 namespace {
@@ -13,33 +14,35 @@ std::string show_timing(const api::TimingView& view) {
   return table({{"KEY"}, {"VALUE"}}, rows, false);
 }
 
-}  // namespace
-
-int cluster_timing(const Options& options, Terminal& terminal) {
-  if (options.settings.empty()) {
-    auto answer = ask_view<api::TimingView>(options, "GET", "/v1/site/timing");
-    if (const auto* refusal = std::get_if<Refusal>(&answer)) {
-      return fail(options, terminal, *refusal);
-    }
-    const auto& view = std::get<api::TimingView>(answer);
-    print(options, terminal, view, show_timing(view));
-    return exit_done;
+int run_cluster_timing(Context& context, const std::vector<std::string>& settings) {
+  if (settings.empty()) {
+    const auto answer = ask_view<api::TimingView>(context, "GET", "/v1/site/timing");
+    return print_answer(context, answer, show_timing);
   }
   api::TimingView request;
-  for (const std::string& word : options.settings) {
+  for (const std::string& word : settings) {
     const std::size_t equals = word.find('=');
     if (equals == word.npos) {
-      return fail(options, terminal,
+      return fail(context,
                   {exit_usage, {"'" + word + "': must be KEY=VALUE, as permit=4s", {}, {}}});
     }
     request.settings.push_back({word.substr(0, equals), word.substr(equals + 1)});
   }
-  auto answer =
-      ask_view<api::ApplyAnswer>(options, "POST", "/v1/site/timing", api::to_json(request));
-  if (const auto* refusal = std::get_if<Refusal>(&answer)) return fail(options, terminal, *refusal);
-  const auto& done = std::get<api::ApplyAnswer>(answer);
-  print(options, terminal, done, show_changes(done));
-  return exit_done;
+  const auto answer =
+      ask_view<api::ApplyAnswer>(context, "POST", "/v1/site/timing", api::to_json(request));
+  return print_answer(context, answer, show_changes);
 }
 
+std::vector<Option> declare_cluster_timing(std::vector<std::string>& settings) {
+  return {Option("KEY=VALUE", &settings, "as in timing: of agentd.yaml")};
+}
+
+const Registration cluster_timing_subcommand(
+    {20, "site timing", "show how long is waited for whom, or change it while the site runs",
+     "agentctl site timing\n"
+     "  agentctl site timing permit=4s lease=1s\n"
+     "  agentctl site timing profile=fast"},
+    declare_cluster_timing, run_cluster_timing);
+
+}  // namespace
 }  // namespace cierzo::ctl

@@ -1,15 +1,20 @@
-// agentctl confirm-lost HOST...: an administrator's word that hosts are really down. It proves what
-// time cannot: that nothing runs there any more, not even what runs on when its host is cut off.
-// Whoever is wrong runs machines twice, on the same addresses and perhaps the same disks: so it
-// says what will be started, and asks; and where nobody can answer it refuses and names the command
-// that does not ask.
+// agentctl confirm-lost HOST...: the administrator confirms that hosts are powered off. A timeout
+// cannot prove this for VMs that keep running on an isolated host. A wrong confirmation runs VMs
+// twice, on the same addresses and perhaps the same disks. The subcommand therefore shows what will
+// be started and asks. Without a terminal it needs --yes.
 #include <string>
 
 #include "agent/ctl/api_client.hpp"
 #include "agent/ctl/output/format.hpp"
+#include "agent/ctl/subcommand.hpp"
 
 namespace cierzo::ctl {
 namespace {
+
+struct ConfirmLostOptions {
+  std::vector<std::string> hosts;
+  bool yes = false;
+};
 
 constexpr const char* confirm_lost_warning =
     "If one of them still runs, these VMs run twice and may destroy their data.";
@@ -20,9 +25,10 @@ std::string starts(const api::ConfirmView& view) {
   return out.empty() ? "  nothing that could be started elsewhere now\n" : out;
 }
 
-Refusal needs_yes(const Options& options, const api::ConfirmView& view) {
+Refusal needs_yes(const Context& context, const ConfirmLostOptions& options,
+                  const api::ConfirmView& view) {
   std::string command =
-      "agentctl --socket " + quote_argument(options.socket) + " confirm-lost --yes";
+      "agentctl --socket " + quote_argument(context.socket) + " confirm-lost --yes";
   for (const std::string& host : options.hosts) command += " " + quote_argument(host);
   std::vector<std::string> said = view.warnings;
   for (const api::ActionRow& action : view.actions) said.push_back("would " + action.text);
@@ -32,32 +38,40 @@ Refusal needs_yes(const Options& options, const api::ConfirmView& view) {
            std::string(confirm_lost_warning) + " To do it without a question: " + command}};
 }
 
-}  // namespace
-
-int confirm_lost(const Options& options, Terminal& terminal) {
+int run_confirm_lost(Context& context, const ConfirmLostOptions& options) {
   api::ConfirmRequest request{options.hosts, !options.yes};
   const auto ask = [&] {
-    return ask_view<api::ConfirmView>(options, "POST", "/v1/confirm-lost", api::to_json(request));
+    return ask_view<api::ConfirmView>(context, "POST", "/v1/confirm-lost", api::to_json(request));
   };
   auto answer = ask();
-  if (const auto* refusal = std::get_if<Refusal>(&answer)) return fail(options, terminal, *refusal);
+  if (const auto* refusal = std::get_if<Refusal>(&answer)) return fail(context, *refusal);
   if (!options.yes) {
     const auto& view = std::get<api::ConfirmView>(answer);
-    if (!terminal.asks) return fail(options, terminal, needs_yes(options, view));
-    for (const std::string& warning : view.warnings) terminal.err << "warning: " << warning << "\n";
+    if (!context.interactive) return fail(context, needs_yes(context, options, view));
+    for (const std::string& warning : view.warnings) context.err << "warning: " << warning << "\n";
     const std::string names = joined(options.hosts, ", ");
-    terminal.err << "confirm-lost " << names << ":\n"
-                 << starts(view) << confirm_lost_warning << "\n";
-    if (!agreed(terminal, "Is the power of " + names + " off?")) return exit_failed;
+    context.err << "confirm-lost " << names << ":\n"
+                << starts(view) << confirm_lost_warning << "\n";
+    if (!agreed(context, "Is the power of " + names + " off?")) return exit_failed;
     request.dry_run = false;
     answer = ask();
     if (const auto* refusal = std::get_if<Refusal>(&answer)) {
-      return fail(options, terminal, *refusal);
+      return fail(context, *refusal);
     }
   }
   const auto& view = std::get<api::ConfirmView>(answer);
-  print(options, terminal, view, show_confirmed(view));
+  print(context, view, show_confirmed(view));
   return exit_done;
 }
 
+std::vector<Option> declare_confirm_lost(ConfirmLostOptions& options) {
+  return {Option("HOST", &options.hosts, "names of hosts").require(), yes_option(options.yes)};
+}
+
+const Registration confirm_lost_subcommand(
+    {250, "confirm-lost", "say that hosts are really down: all that they ran is started elsewhere",
+     "agentctl confirm-lost node2 node3"},
+    declare_confirm_lost, run_confirm_lost);
+
+}  // namespace
 }  // namespace cierzo::ctl

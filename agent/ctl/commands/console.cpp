@@ -1,5 +1,5 @@
-// agentctl console INSTANCE: its serial console, wherever its machine runs. Keys go there and what
-// it writes comes here, until Ctrl-].
+// agentctl console INSTANCE: connects the terminal to the serial console of a VM on any host, until
+// Ctrl-] is pressed.
 #include <poll.h>
 #include <termios.h>
 #include <unistd.h>
@@ -10,9 +10,15 @@
 #include <thread>
 
 #include "agent/ctl/api_client.hpp"
+#include "agent/ctl/subcommand.hpp"
 
 namespace cierzo::ctl {
 namespace {
+
+struct ConsoleOptions {
+  std::string name;
+  bool take = false;
+};
 
 constexpr char leave_key = 0x1d;                            // Ctrl-]
 constexpr auto console_timeout = std::chrono::seconds(15);  // Without a leader, or an answer.
@@ -54,20 +60,20 @@ bool read_keys(std::string& keys) {
 
 class Session {
  public:
-  Session(const Options& options, Terminal& terminal)
-      : options_(options),
-        terminal_(terminal),
+  Session(Context& context, const ConsoleOptions& options)
+      : context_(context),
+        options_(options),
         path_("/v1/instances/" + in_path(options.name) + "/console") {}
 
   std::optional<Refusal> open() {
     api::ConsoleRequest request;
     request.take = options_.take;
-    auto answer = ask_view<api::ConsoleView>(options_, "POST", path_, api::to_json(request));
+    auto answer = ask_view<api::ConsoleView>(context_, "POST", path_, api::to_json(request));
     if (auto* refusal = std::get_if<Refusal>(&answer)) return std::move(*refusal);
     const auto& view = std::get<api::ConsoleView>(answer);
     session_ = view.session;
-    terminal_.err << options_.name << " on " << view.host
-                  << "; Ctrl-] ends this, Enter may show a prompt\n";
+    context_.err << options_.name << " on " << view.host
+                 << "; Ctrl-] ends this, Enter may show a prompt\n";
     return std::nullopt;
   }
 
@@ -94,44 +100,52 @@ class Session {
       const bool may_come = refusal->exit == exit_no_leader || refusal->exit == exit_unreachable;
       if (!may_come || now - heard > console_timeout) return refusal;
       if (refusal->exit != exit_no_leader) keys.clear();
-      std::this_thread::sleep_for(terminal_.poll);  // Nobody answers, so nothing could wake us.
+      std::this_thread::sleep_for(context_.poll);  // Nobody answers, so nothing could wake us.
     }
   }
 
  private:
   std::optional<Refusal> talk(const std::string& keys, bool close) {
     const api::ConsoleRequest request{session_, keys, false, close};
-    auto answer = ask_view<api::ConsoleView>(options_, "POST", path_, api::to_json(request));
+    auto answer = ask_view<api::ConsoleView>(context_, "POST", path_, api::to_json(request));
     if (auto* refusal = std::get_if<Refusal>(&answer)) return std::move(*refusal);
-    terminal_.out << std::get<api::ConsoleView>(answer).output << std::flush;
+    context_.out << std::get<api::ConsoleView>(answer).output << std::flush;
     return std::nullopt;
   }
 
-  const Options& options_;
-  Terminal& terminal_;
+  Context& context_;
+  const ConsoleOptions& options_;
   const std::string path_;
   std::string session_;
 };
 
-}  // namespace
-
-int console(const Options& options, Terminal& terminal) {
-  if (!terminal.asks || !terminal.live) {
-    return fail(
-        options, terminal,
-        {exit_failed,
-         {"it needs a terminal",
-          {},
-          "what it has written: agentctl logs " + quote_argument(options.name) +
-              "; a command in it: agentctl exec " + quote_argument(options.name) + " -- CMD"}});
+int run_console(Context& context, const ConsoleOptions& options) {
+  if (!context.interactive || !context.live) {
+    return fail(context, {exit_failed,
+                          {"it needs a terminal",
+                           {},
+                           "what it has written: agentctl logs " + quote_argument(options.name) +
+                               "; a command in it: agentctl exec " + quote_argument(options.name) +
+                               " -- CMD"}});
   }
-  Session session(options, terminal);
+  Session session(context, options);
   auto refusal = session.open();
   if (!refusal) {
     refusal = session.run();
-    terminal.err << "\n";
+    context.err << "\n";
   }
-  return refusal ? fail(options, terminal, *refusal) : exit_done;
+  return refusal ? fail(context, *refusal) : exit_done;
 }
 
+std::vector<Option> declare_console(ConsoleOptions& options) {
+  return {instance_argument(options.name),
+          Option("--take", &options.take, "whoever has it now loses it")};
+}
+
+const Registration console_subcommand({300, "console",
+                                       "type on the serial console of a machine; Ctrl-] ends it",
+                                       "agentctl console myweb-server-1"},
+                                      declare_console, run_console);
+
+}  // namespace
 }  // namespace cierzo::ctl

@@ -1,28 +1,45 @@
-// agentctl delete NAME: stopped, its disks removed, forgotten. Nothing brings the disks back, so it
-// asks; and where nobody can answer it refuses and names the command that does not ask.
+// agentctl delete NAME: stops a resource and removes it with its disks. This cannot be undone, so
+// it asks for confirmation. Without a terminal it needs --yes.
 #include <string>
 
 #include "agent/ctl/api_client.hpp"
+#include "agent/ctl/subcommand.hpp"
 #include "agent/ctl/wait.hpp"
 
 namespace cierzo::ctl {
-int remove(const Options& options, Terminal& terminal) {
-  if (!options.yes && !terminal.asks) {
-    const std::string command = "agentctl --socket " + quote_argument(options.socket) +
+namespace {
+
+struct DeleteOptions : ResourceOptions {
+  bool yes = false;
+};
+
+int run_delete(Context& context, const DeleteOptions& options) {
+  if (!options.yes && !context.interactive) {
+    const std::string command = "agentctl --socket " + quote_argument(context.socket) +
                                 " delete --yes " + quote_argument(options.name);
-    return fail(
-        options, terminal,
-        {exit_failed,
-         {"it removes the disks of " + options.name + ", and there is no terminal to ask on",
-          {},
-          "to do it without a question: " + command}});
+    return fail(context, {exit_failed,
+                          {"it removes the disks of " + options.name +
+                               ", and there is no terminal to ask on",
+                           {},
+                           "to do it without a question: " + command}});
   }
   if (!options.yes) {
     const std::string question = "delete " + options.name +
                                  ": its VMs are stopped and their disks removed for good. Delete?";
-    if (!agreed(terminal, question)) return exit_failed;
+    if (!agreed(context, question)) return exit_failed;
   }
-  return change_resource(options, terminal, "DELETE", resource_path(options.name), Ensure::absent);
+  return change_resource(context, options, "DELETE", "", Ensure::absent);
 }
 
+std::vector<Option> declare_delete(DeleteOptions& options) {
+  return {resource_argument(options.name).require(), yes_option(options.yes),
+          no_wait_option(options), timeout_option(options)};
+}
+
+const Registration delete_subcommand({240, "delete",
+                                      "stop a resource, remove its disks and forget it",
+                                      "agentctl delete --yes myweb"},
+                                     declare_delete, run_delete);
+
+}  // namespace
 }  // namespace cierzo::ctl

@@ -1,10 +1,11 @@
-// agentctl describe NAME: all that is known of a resource, an instance or a host.
+// agentctl describe NAME: shows the details and recent events of a resource, an instance or a host.
 #include <algorithm>
 
 #include "agent/ctl/api_client.hpp"
 #include "agent/ctl/output/format.hpp"
 #include "agent/ctl/output/table.hpp"
 #include "agent/ctl/output/wrap.hpp"
+#include "agent/ctl/subcommand.hpp"
 
 namespace cierzo::ctl {
 namespace {
@@ -18,10 +19,10 @@ std::string line(std::string name, const std::string& value, const Look& look) {
 
 std::string show_host(const api::HostRow& host, bool itself, const Look& look) {
   std::string out = itself ? "" : "\nhost " + host.name + "\n";
-  out += line("state",
-              painted(state_cell(host.state), look.colour) +
-                  (host.reason.empty() ? "" : ": " + host.reason),
-              look);
+  out += line(
+      "state",
+      painted(state_cell(host.state), look.color) + (host.reason.empty() ? "" : ": " + host.reason),
+      look);
   if (!itself) return out;
   out += line("address", host.address, look);
   out += line("part", host.witness ? "witness" : host.voter ? "votes" : "does not vote", look);
@@ -41,10 +42,10 @@ std::string show_host(const api::HostRow& host, bool itself, const Look& look) {
 
 std::string show_instance(const api::InstanceRow& instance, const Look& look) {
   std::string out = line("state",
-                         painted(state_cell(instance.state), look.colour) +
+                         painted(state_cell(instance.state), look.color) +
                              (instance.reason.empty() ? "" : ": " + instance.reason),
                          look);
-  out += line("health", painted(state_cell(instance.health), look.colour), look);
+  out += line("health", painted(state_cell(instance.health), look.color), look);
   out += line("roles", joined(instance.roles, ", "), look);
   out += line("address", instance.address, look);
   return out + line("host", instance.host.empty() ? "none" : instance.host, look);
@@ -61,7 +62,7 @@ std::string show_instances(const api::ResourceRow& resource, const Look& look) {
   }
   if (rows.empty()) return {};
   return "\n" + resource.type + " " + resource.name + "\n" +
-         table({{"INSTANCE"}, {"ADDRESS"}, {"HOST"}, {"STATE"}, {"HEALTH"}}, rows, look.colour);
+         table({{"INSTANCE"}, {"ADDRESS"}, {"HOST"}, {"STATE"}, {"HEALTH"}}, rows, look.color);
 }
 
 std::string show_facts(const api::DescribeView& view, const Look& look) {
@@ -73,8 +74,6 @@ std::string show_facts(const api::DescribeView& view, const Look& look) {
   }
   return out;
 }
-
-}  // namespace
 
 std::string show_described(const api::DescribeView& view, const Look& look) {
   const bool host = view.kind == "host", instance = view.kind == "instance";
@@ -88,7 +87,7 @@ std::string show_described(const api::DescribeView& view, const Look& look) {
     out += show_instance(view.resources[0].instances[0], look);
   }
   if (view.kind == "resource" && !view.resources.empty()) {
-    out += line("state", painted(state_cell(view.resources[0].state), look.colour), look);
+    out += line("state", painted(state_cell(view.resources[0].state), look.color), look);
     out += line("ensure", view.resources[0].ensure, look);
   }
   out += show_facts(view, look);
@@ -116,13 +115,23 @@ std::string show_described(const api::DescribeView& view, const Look& look) {
   return out;
 }
 
-int describe(const Options& options, Terminal& terminal) {
-  auto answer =
-      ask_view<api::DescribeView>(options, "GET", "/v1/describe/" + in_path(options.name));
-  if (const auto* refusal = std::get_if<Refusal>(&answer)) return fail(options, terminal, *refusal);
+int run_describe(Context& context, const std::string& name) {
+  auto answer = ask_view<api::DescribeView>(context, "GET", "/v1/describe/" + in_path(name));
+  if (const auto* refusal = std::get_if<Refusal>(&answer)) return fail(context, *refusal);
   const auto& view = std::get<api::DescribeView>(answer);
-  print(options, terminal, view, show_described(view, {terminal.colour, terminal.columns, true}));
+  print(context, view, show_described(view, {context.color, context.columns, true}));
   return exit_done;
 }
 
+std::vector<Option> declare_describe(std::string& name) {
+  return {resource_argument(name, "of a resource, an instance or a host").require()};
+}
+
+const Registration describe_subcommand(
+    {260, "describe",
+     "show all that is known of a resource, an instance or a host, and the last events about it",
+     "agentctl describe myweb-server-1"},
+    declare_describe, run_describe);
+
+}  // namespace
 }  // namespace cierzo::ctl

@@ -3,7 +3,8 @@
 #include <algorithm>
 
 #include "agent/ctl/output/format.hpp"
-#include "agent/ctl/output/table.hpp"
+#include "agent/ctl/subcommand.hpp"
+
 #include "agent/ctl/wait.hpp"
 #include "resources/model/image.hpp"
 #include "resources/storage/reasons.hpp"
@@ -11,17 +12,21 @@
 namespace cierzo::ctl {
 namespace {
 
+struct DiskOptions : WaitOptions {
+  std::string instance, id;
+  bool all = false, yes = false, dry_run = false;
+};
+
 using Disks = std::variant<api::DisksView, Refusal>;
 using Change = std::variant<api::ApplyAnswer, Refusal>;
 
 // The retained disks that the command line selects, the newest first.
-Disks select_disks(const Options& options) {
-  Disks answer = ask_view<api::DisksView>(options, "GET", "/v1/disks");
+Disks select_disks(const Context& context, const DiskOptions& options) {
+  Disks answer = ask_view<api::DisksView>(context, "GET", "/v1/disks");
   if (auto* view = std::get_if<api::DisksView>(&answer)) {
-    const api::DiskRequest& wanted = options.disk;
     std::erase_if(view->disks, [&](const api::DiskRow& disk) {
-      return (!wanted.instance.empty() && disk.instance != wanted.instance) ||
-             (!wanted.id.empty() && disk.id != wanted.id);
+      return (!options.instance.empty() && disk.instance != options.instance) ||
+             (!options.id.empty() && disk.id != options.id);
     });
   }
   return answer;
@@ -31,14 +36,13 @@ Disks select_disks(const Options& options) {
 constexpr const char* check_the_name =
     "check the name against all retained disks: agentctl disk list";
 
-std::string no_such_disk(const Options& options) {
-  const api::DiskRequest& wanted = options.disk;
-  if (wanted.instance.empty()) return "no disks are retained";
-  return wanted.instance + " has no retained disk" + (wanted.id.empty() ? "" : " " + wanted.id);
+std::string no_such_disk(const DiskOptions& options) {
+  if (options.instance.empty()) return "no disks are retained";
+  return options.instance + " has no retained disk" + (options.id.empty() ? "" : " " + options.id);
 }
 
-std::string nothing_found(const Options& options) {
-  const bool named = !options.disk.instance.empty();
+std::string nothing_found(const DiskOptions& options) {
+  const bool named = !options.instance.empty();
   return no_such_disk(options) + (named ? std::string("; ") + check_the_name : "") + "\n";
 }
 
@@ -55,8 +59,8 @@ api::ApplyAnswer purge_answer(const api::DisksView& view, const std::string& ver
   return answer;
 }
 
-Change post(const Options& options, const std::string& what, const api::DiskRequest& request) {
-  return ask_view<api::ApplyAnswer>(options, "POST", "/v1/disks/" + what, api::to_json(request));
+Change post(const Context& context, const std::string& what, const api::DiskRequest& request) {
+  return ask_view<api::ApplyAnswer>(context, "POST", "/v1/disks/" + what, api::to_json(request));
 }
 
 std::vector<std::string> effects_of(const api::ApplyAnswer& answer) {
@@ -67,53 +71,51 @@ std::vector<std::string> effects_of(const api::ApplyAnswer& answer) {
   return effects;
 }
 
-void print_effects(const Options& options, Terminal& terminal, const api::ApplyAnswer& answer) {
+void print_effects(Context& context, const DiskOptions& options, const api::ApplyAnswer& answer) {
   const std::string prefix = options.dry_run ? "dry run: " : "";
   std::string text;
   for (const std::string& effect : effects_of(answer)) text += prefix + effect + "\n";
-  print(options, terminal, answer, text);
+  print(context, answer, text);
 }
 
 // Returns the exit code when the command ends here, and nothing when it may go on.
-std::optional<int> confirm(const Options& options, Terminal& terminal,
+std::optional<int> confirm(Context& context, const DiskOptions& options,
                            const api::ApplyAnswer& preview, const std::string& question) {
   if (options.dry_run) {
-    print_effects(options, terminal, preview);
+    print_effects(context, options, preview);
     return exit_done;
   }
   if (options.yes) return std::nullopt;
-  if (!terminal.asks) {
-    return fail(options, terminal,
-                {exit_failed,
-                 {"it needs confirmation, and there is no terminal to ask on", effects_of(preview),
-                  "to confirm, run it again with --yes"}});
+  if (!context.interactive) {
+    return fail(context, {exit_failed,
+                          {"it needs confirmation, and there is no terminal to ask on",
+                           effects_of(preview), "to confirm, run it again with --yes"}});
   }
-  for (const std::string& effect : effects_of(preview)) terminal.err << effect << "\n";
-  return agreed(terminal, question) ? std::nullopt : std::optional<int>(exit_failed);
+  for (const std::string& effect : effects_of(preview)) context.err << effect << "\n";
+  return agreed(context, question) ? std::nullopt : std::optional<int>(exit_failed);
 }
 
 // Previews, confirms and stores a restore or an abandon. Returns the answer, or the exit code.
-std::variant<api::ApplyAnswer, int> change(const Options& options, Terminal& terminal,
+std::variant<api::ApplyAnswer, int> change(Context& context, const DiskOptions& options,
                                            const std::string& what, api::DiskRequest request,
                                            const std::string& question) {
   for (const bool dry_run : {true, false}) {
     request.dry_run = dry_run;
-    Change answer = post(options, what, request);
-    if (const auto* refusal = std::get_if<Refusal>(&answer))
-      return fail(options, terminal, *refusal);
+    Change answer = post(context, what, request);
+    if (const auto* refusal = std::get_if<Refusal>(&answer)) return fail(context, *refusal);
     auto& result = std::get<api::ApplyAnswer>(answer);
     const bool unchanged = result.changes.empty() || result.changes.front().change == "unchanged";
     if (!dry_run || unchanged) return std::move(result);
-    if (const auto code = confirm(options, terminal, result, question)) return *code;
+    if (const auto code = confirm(context, options, result, question)) return *code;
   }
   return exit_failed;
 }
 
 // Waits until the disk has left the retention area. Returns why it has not, or nothing.
-std::optional<Refusal> await_restore(const Options& options, Terminal& terminal,
+std::optional<Refusal> await_restore(Context& context, const DiskOptions& options,
                                      const api::DiskRow& disk) {
   const std::string see = "see: agentctl describe " + disk.instance;
-  Waiting waiting(options, terminal, options.timeout);
+  Waiting waiting(context, options.timeout);
   waiting.say(disk.instance + ": restoring disk " + disk.id + " on " + disk.host);
   do {
     const auto answer = waiting.ask<api::DisksView>("GET", "/v1/disks");
@@ -135,8 +137,8 @@ std::optional<Refusal> await_restore(const Options& options, Terminal& terminal,
 }
 
 // The resource of the instance if it is to run; otherwise empty.
-std::string running_resource_of(const Options& options, const std::string& instance) {
-  const auto answer = ask_view<api::StatusView>(options, "GET", "/v1/status");
+std::string running_resource_of(const Context& context, const std::string& instance) {
+  const auto answer = ask_view<api::StatusView>(context, "GET", "/v1/status");
   const auto* status = std::get_if<api::StatusView>(&answer);
   if (!status) return {};
   for (const api::ResourceRow& resource : status->resources) {
@@ -147,114 +149,155 @@ std::string running_resource_of(const Options& options, const std::string& insta
   return {};
 }
 
-}  // namespace
-
-std::string show_disks(const api::DisksView& view) {
-  if (view.disks.empty()) return "no disks are retained\n";
-  std::vector<Row> rows;
-  for (const api::DiskRow& disk : view.disks) {
-    rows.push_back({{disk.instance},
-                    {disk.id},
-                    {disk.host},
-                    {size_in_words(disk.bytes)},
-                    {disk.stateful ? "yes" : "no"},
-                    {disk.retained_at},
-                    {disk.expires_at}});
-    rows.push_back({{(disk.restoring ? "being restored; " : "") + disk.reason}});
-  }
-  return table({{"INSTANCE"}, {"ID"}, {"HOST"}, {"SIZE"}, {"STATEFUL"}, {"RETAINED"}, {"EXPIRES"}},
-               rows, false);
-}
-
-int disk_list(const Options& options, Terminal& terminal) {
-  const Disks answer = select_disks(options);
-  if (const auto* refusal = std::get_if<Refusal>(&answer)) return fail(options, terminal, *refusal);
+int run_disk_list(Context& context, const DiskOptions& options) {
+  const Disks answer = select_disks(context, options);
+  if (const auto* refusal = std::get_if<Refusal>(&answer)) return fail(context, *refusal);
   const auto& view = std::get<api::DisksView>(answer);
-  for (const std::string& warning : view.warnings) terminal.err << "warning: " << warning << "\n";
-  print(options, terminal, view, view.disks.empty() ? nothing_found(options) : show_disks(view));
+  for (const std::string& warning : view.warnings) context.err << "warning: " << warning << "\n";
+  print(context, view, view.disks.empty() ? nothing_found(options) : show_disks(view));
   return exit_done;
 }
 
-int disk_restore(const Options& options, Terminal& terminal) {
-  const Disks answer = select_disks(options);
-  if (const auto* refusal = std::get_if<Refusal>(&answer)) return fail(options, terminal, *refusal);
+int run_disk_restore(Context& context, const DiskOptions& options) {
+  const Disks answer = select_disks(context, options);
+  if (const auto* refusal = std::get_if<Refusal>(&answer)) return fail(context, *refusal);
   const auto& view = std::get<api::DisksView>(answer);
   if (view.disks.empty()) {
-    return fail(options, terminal,
-                {exit_failed, {no_such_disk(options), view.warnings, check_the_name}});
+    return fail(context, {exit_failed, {no_such_disk(options), view.warnings, check_the_name}});
   }
-  for (const std::string& warning : view.warnings) terminal.err << "warning: " << warning << "\n";
+  for (const std::string& warning : view.warnings) context.err << "warning: " << warning << "\n";
   const api::DiskRow& disk = view.disks.front();
-  if (options.disk.id.empty() && disk.reason.starts_with(switched_disks)) {
+  if (options.id.empty() && disk.reason.starts_with(switched_disks)) {
     const std::string text =
         disk.instance +
         " has already switched to another of its disks; nothing was changed. To undo that: "
         "agentctl disk restore " +
         disk.instance + " --id " + disk.id;
-    print_effects(options, terminal, {{{disk.instance, "unchanged", {}, {text}}}, {}, "", 0});
+    print_effects(context, options, {{{disk.instance, "unchanged", {}, {text}}}, {}, "", 0});
     return exit_done;
   }
   auto result = change(
-      options, terminal, "restore", {disk.instance, disk.id},
+      context, options, "restore", {disk.instance, disk.id},
       "Restore the disk that was retained at " + disk.retained_at + " (" + disk.reason + ")?");
   if (const int* code = std::get_if<int>(&result)) return *code;
   auto& accepted = std::get<api::ApplyAnswer>(result);
   if (options.no_wait) {
-    print_effects(options, terminal, accepted);
+    print_effects(context, options, accepted);
     return exit_done;
   }
-  if (const auto refusal = await_restore(options, terminal, disk)) {
-    return fail(options, terminal, *refusal);
+  if (const auto refusal = await_restore(context, options, disk)) {
+    return fail(context, *refusal);
   }
   accepted.changes.front().effects = {disk.instance + ": disk " + disk.id + " is restored on " +
                                       disk.host};
-  const std::string resource = running_resource_of(options, disk.instance);
-  if (resource.empty() || options.output == Output::table)
-    print_effects(options, terminal, accepted);
+  const std::string resource = running_resource_of(context, disk.instance);
+  if (resource.empty() || context.output == Output::table)
+    print_effects(context, options, accepted);
   if (resource.empty()) return exit_done;
-  return finish_change(options, terminal, std::move(accepted), {{resource, Ensure::running}}, true);
+  return finish_change(context, options, std::move(accepted), {{resource, Ensure::running}}, true);
 }
 
-int disk_purge(const Options& options, Terminal& terminal) {
-  if (options.disk.instance.empty() && !options.all) {
-    return fail(options, terminal,
+int run_disk_purge(Context& context, const DiskOptions& options) {
+  if (options.instance.empty() && !options.all) {
+    return fail(context,
                 {exit_usage, {"name an instance, or give --all", {}, "see: agentctl disk list"}});
   }
-  const Disks answer = select_disks(options);
-  if (const auto* refusal = std::get_if<Refusal>(&answer)) return fail(options, terminal, *refusal);
+  const Disks answer = select_disks(context, options);
+  if (const auto* refusal = std::get_if<Refusal>(&answer)) return fail(context, *refusal);
   const auto& view = std::get<api::DisksView>(answer);
-  for (const std::string& warning : view.warnings) terminal.err << "warning: " << warning << "\n";
+  for (const std::string& warning : view.warnings) context.err << "warning: " << warning << "\n";
   if (view.disks.empty()) {
-    print(options, terminal, api::ApplyAnswer{}, "nothing was deleted: " + nothing_found(options));
+    print(context, api::ApplyAnswer{}, "nothing was deleted: " + nothing_found(options));
     return exit_done;
   }
   const std::string question = "Delete " + counted(view.disks.size(), "disk") + " permanently?";
-  if (const auto code = confirm(options, terminal, purge_answer(view, "will be deleted"), question))
+  if (const auto code = confirm(context, options, purge_answer(view, "will be deleted"), question))
     return *code;
   std::vector<std::string> errors;
   for (const api::DiskRow& disk : view.disks) {
-    const Change result = post(options, "purge", {disk.instance, disk.id});
+    const Change result = post(context, "purge", {disk.instance, disk.id});
     if (const auto* refusal = std::get_if<Refusal>(&result)) {
       errors.push_back(disk.instance + ": " + refusal->error.error);
     }
   }
   if (!errors.empty()) {
-    return fail(options, terminal,
-                {exit_failed,
-                 {std::to_string(errors.size()) + " of " + counted(view.disks.size(), "disk") +
-                      " could not be deleted",
-                  errors, "see what is left: agentctl disk list"}});
+    return fail(context, {exit_failed,
+                          {std::to_string(errors.size()) + " of " +
+                               counted(view.disks.size(), "disk") + " could not be deleted",
+                           errors, "see what is left: agentctl disk list"}});
   }
-  print_effects(options, terminal, purge_answer(view, "was deleted"));
+  print_effects(context, options, purge_answer(view, "was deleted"));
   return exit_done;
 }
 
-int disk_abandon(const Options& options, Terminal& terminal) {
-  const auto result = change(options, terminal, "abandon", options.disk,
+int run_disk_abandon(Context& context, const DiskOptions& options) {
+  const auto result = change(context, options, "abandon", {options.instance, {}},
                              "If the disk comes back, it is retained. Give up this data?");
   if (const int* code = std::get_if<int>(&result)) return *code;
-  print_effects(options, terminal, std::get<api::ApplyAnswer>(result));
+  print_effects(context, options, std::get<api::ApplyAnswer>(result));
   return exit_done;
 }
 
+Option confirm_option(DiskOptions& options) {
+  return {"--yes", &options.yes, "do not ask for confirmation"};
+}
+
+Option preview_option(DiskOptions& options) {
+  return {"--dry-run", &options.dry_run, "show what would happen, and change nothing"};
+}
+
+const Registration disk_group({130, "disk",
+                               "list, restore and purge retained disks, or abandon a lost one",
+                               "agentctl disk list"});
+
+std::vector<Option> declare_disk_list(DiskOptions& options) {
+  return {Option("INSTANCE", &options.instance, "list the disks of this instance only")};
+}
+
+const Registration disk_list_subcommand({10, "disk list",
+                                         "list the superseded disks that hosts retain",
+                                         "agentctl disk list myweb-database-1"},
+                                        declare_disk_list, run_disk_list);
+
+std::vector<Option> declare_disk_restore(DiskOptions& options) {
+  return {Option("INSTANCE", &options.instance, "the instance whose disk to restore").require(),
+          Option("--id ID", &options.id, "the disk to restore (default: the newest)"),
+          confirm_option(options),
+          preview_option(options),
+          no_wait_option(options),
+          timeout_option(options)};
+}
+
+const Registration disk_restore_subcommand(
+    {20, "disk restore", "restart a VM on a retained disk; its current disk is retained in turn",
+     "agentctl disk restore myweb-database-1"},
+    declare_disk_restore, run_disk_restore);
+
+std::vector<Option> declare_disk_purge(DiskOptions& options) {
+  return {Option("INSTANCE", &options.instance, "delete all retained disks of this instance"),
+          Option("--id ID", &options.id, "delete this disk only").need("INSTANCE"),
+          Option("--all", &options.all, "delete the retained disks of all instances")
+              .exclude({"INSTANCE"}),
+          confirm_option(options), preview_option(options)};
+}
+
+const Registration disk_purge_subcommand({30, "disk purge", "delete retained disks permanently",
+                                          "agentctl disk purge myweb-database-1 --id 3fa9c1d2"},
+                                         declare_disk_purge, run_disk_purge);
+
+std::vector<Option> declare_disk_abandon(DiskOptions& options) {
+  return {
+      Option("INSTANCE", &options.instance,
+             "the instance whose disk to give up; if its host returns, the disk is retained there")
+          .require(),
+      confirm_option(options), preview_option(options)};
+}
+
+const Registration disk_abandon_subcommand(
+    {40, "disk abandon",
+     "give up the disk that a VM waits for, so that it starts without that data",
+     "agentctl disk abandon myweb-database-1"},
+    declare_disk_abandon, run_disk_abandon);
+
+}  // namespace
 }  // namespace cierzo::ctl

@@ -1,45 +1,40 @@
-// agentctl drain HOST, agentctl undrain HOST: a host that is to be switched off is emptied first.
-// What would lose its disk by that is told before, and asked for; where nobody can answer it
-// refuses and names the command that does not ask. Where nothing would, since VMs leave while they
-// run, nobody is asked, and none may lose its disk should that fail after all.
+// agentctl drain HOST and agentctl undrain HOST: evacuate a host before it is switched off, and
+// return it to service. If a VM would lose its disk, drain asks first, and without a terminal it
+// needs --yes. If all VMs can be live-migrated it does not ask, and then no VM may lose its disk
+// even if its migration fails.
 #include <algorithm>
 #include <map>
 
 #include "agent/ctl/output/format.hpp"
+#include "agent/ctl/subcommand.hpp"
 #include "agent/ctl/wait.hpp"
 
 namespace cierzo::ctl {
 namespace {
 
+struct DrainOptions : WaitOptions {
+  std::string host;
+  bool keep_disks = false, dry_run = false, yes = false;
+};
+
 // What cannot leave now may as soon as there is room: so long it is looked at.
 constexpr Duration stuck_patience = std::chrono::seconds(5);
 
-std::string body_of(const Options& options, bool dry_run) {
-  api::DrainRequest request = options.drain;
-  request.dry_run = dry_run;
-  return api::to_json(request);
+std::string body_of(const DrainOptions& options, bool dry_run) {
+  return api::to_json(api::DrainRequest{options.host, false, options.keep_disks, dry_run});
 }
 
-std::variant<api::DrainView, Refusal> ask(const Options& options, bool dry_run) {
-  return ask_view<api::DrainView>(options, "POST", "/v1/hosts/drain", body_of(options, dry_run));
+std::variant<api::DrainView, Refusal> ask(const Context& context, const DrainOptions& options,
+                                          bool dry_run) {
+  return ask_view<api::DrainView>(context, "POST", "/v1/hosts/drain", body_of(options, dry_run));
 }
 
 bool loses(const api::LeavingRow& row) { return row.loses_disk && row.way != "stays"; }
 bool stays(const api::LeavingRow& row) { return row.way == "stays"; }
 bool is_live(const api::LeavingRow& row) { return row.live; }
-bool is_there(const api::LeavingRow& row) { return row.way != "disk"; }
-
-std::string in_words(const api::LeavingRow& row) {
-  if (row.way == "stays") return "stays: " + row.reason;
-  if (row.way == "disk") return row.reason;
-  const std::string how = row.loses_disk ? ", and begins on a fresh disk elsewhere" : "";
-  return (row.way == "waits" ? "will leave" : "leaves") + how +
-         (row.reason.empty() ? "" : ": " + row.reason);
-}
-
-Refusal needs_yes(const Options& options, const api::DrainView& view) {
-  std::string command = "agentctl --socket " + quote_argument(options.socket) + " drain ";
-  command += quote_argument(options.drain.host);
+Refusal needs_yes(const Context& context, const DrainOptions& options, const api::DrainView& view) {
+  std::string command = "agentctl --socket " + quote_argument(context.socket) + " drain ";
+  command += quote_argument(options.host);
   std::vector<std::string> said;
   for (const api::LeavingRow& row : view.instances) {
     if (loses(row))
@@ -58,7 +53,7 @@ void report_changes(Waiting& waiting, const api::DrainView& view,
   std::map<std::string, std::string> now;
   for (const api::LeavingRow& row : view.instances) {
     now[row.instance] = row.way;
-    if (known[row.instance] != row.way) waiting.say(row.instance + " " + in_words(row));
+    if (known[row.instance] != row.way) waiting.say(row.instance + " " + describe_evacuation(row));
   }
   for (const auto& [name, way] : known) {
     if (!now.contains(name)) waiting.say(name + " has left " + view.host);
@@ -66,25 +61,24 @@ void report_changes(Waiting& waiting, const api::DrainView& view,
   known = std::move(now);
 }
 
-int end(const Options& options, Terminal& terminal, const api::DrainView& view,
-        const std::string& why) {
+int end(Context& context, const api::DrainView& view, const std::string& why) {
   for (const api::LeavingRow& row : view.instances) {
-    if (is_there(row)) terminal.err << row.instance << " " << in_words(row) << "\n";
+    if (is_on_host(row)) context.err << row.instance << " " << describe_evacuation(row) << "\n";
   }
   const bool stuck = std::all_of(view.instances.begin(), view.instances.end(),
-                                 [](const auto& row) { return stays(row) || !is_there(row); });
-  terminal.err << "drain failed: " << why << "; " << view.host
-               << " stays drained, and gets nothing new\n"
-               << (stuck ? "to switch it off all the same stop the resources of these first: their "
-                           "disks wait there; or make room elsewhere\n"
-                         : "it goes on by itself; look with: agentctl drain " + view.host +
-                               " --dry-run\n");
-  print(options, terminal, view, {});
+                                 [](const auto& row) { return stays(row) || !is_on_host(row); });
+  context.err << "drain failed: " << why << "; " << view.host
+              << " stays drained, and gets nothing new\n"
+              << (stuck ? "to switch it off all the same stop the resources of these first: their "
+                          "disks wait there; or make room elsewhere\n"
+                        : "it goes on by itself; look with: agentctl drain " + view.host +
+                              " --dry-run\n");
+  print(context, view, {});
   return exit_failed;
 }
 
-int wait_until_empty(const Options& options, Terminal& terminal, api::DrainView view) {
-  Waiting waiting(options, terminal, options.timeout);
+int wait_until_empty(Context& context, const DrainOptions& options, api::DrainView view) {
+  Waiting waiting(context, options.timeout);
   std::map<std::string, std::string> known;
   Duration moved{};  // When something could leave, last.
   do {
@@ -98,69 +92,74 @@ int wait_until_empty(const Options& options, Terminal& terminal, api::DrainView 
     view = std::move(std::get<api::DrainView>(answer));
     report_changes(waiting, view, known);
     const auto& rows = view.instances;
-    if (std::none_of(rows.begin(), rows.end(), is_there)) {
-      print(options, terminal, view, show_drain(view));
+    if (std::none_of(rows.begin(), rows.end(), is_on_host)) {
+      print(context, view, show_drain(view));
       return exit_done;
     }
-    const auto leaves = [](const auto& row) { return is_there(row) && !stays(row); };
+    const auto leaves = [](const auto& row) { return is_on_host(row) && !stays(row); };
     if (std::any_of(rows.begin(), rows.end(), leaves)) moved = waiting.elapsed();
     if (waiting.elapsed() - moved >= stuck_patience) {
-      return end(options, terminal, view, "some VMs cannot leave " + view.host);
+      return end(context, view, "some VMs cannot leave " + view.host);
     }
   } while (waiting.again());
-  return end(options, terminal, view,
-             "not empty within " + std::to_string(options.timeout.count()) + " s");
+  return end(context, view, "not empty within " + std::to_string(options.timeout.count()) + " s");
 }
 
-}  // namespace
-
-std::string show_drain(const api::DrainView& view) {
-  if (view.drain == "no") {
-    return view.host + ": takes VMs again; what has left does not come back by itself\n";
-  }
-  std::string out, disks;
-  for (const api::LeavingRow& row : view.instances) {
-    (is_there(row) ? out : disks) += "  " + row.instance + " " + in_words(row) + "\n";
-  }
-  if (!out.empty()) return view.host + ":\n" + out + disks;
-  return view.host + " runs nothing: it can be switched off\n" + disks;
-}
-
-int drain(const Options& wanted, Terminal& terminal) {
-  Options options = wanted;
-  auto answer = ask(options, true);
-  if (const auto* refusal = std::get_if<Refusal>(&answer)) return fail(options, terminal, *refusal);
+int run_drain(Context& context, const DrainOptions& wanted) {
+  DrainOptions options = wanted;
+  auto answer = ask(context, options, true);
+  if (const auto* refusal = std::get_if<Refusal>(&answer)) return fail(context, *refusal);
   const auto& preview = std::get<api::DrainView>(answer);
   if (options.dry_run) {
-    print(options, terminal, preview, show_drain(preview));
+    print(context, preview, show_drain(preview));
     return exit_done;
   }
   const auto& rows = preview.instances;
   if (!options.yes && std::any_of(rows.begin(), rows.end(), loses)) {
-    if (!terminal.asks) return fail(options, terminal, needs_yes(options, preview));
-    terminal.err << show_drain(preview)
-                 << "The old disks are retained (agentctl disk list), but not used. To leave these "
-                    "VMs on the host: --keep-disks\n";
-    if (!agreed(terminal, "Drain " + preview.host + "?")) return exit_failed;
+    if (!context.interactive) return fail(context, needs_yes(context, options, preview));
+    context.err << show_drain(preview)
+                << "The old disks are retained (agentctl disk list), but not used. To leave these "
+                   "VMs on the host: --keep-disks\n";
+    if (!agreed(context, "Drain " + preview.host + "?")) return exit_failed;
   } else if (!options.yes && std::any_of(rows.begin(), rows.end(), is_live)) {
-    options.drain.keep_disks = true;
+    options.keep_disks = true;
   }
-  answer = ask(options, false);
-  if (const auto* refusal = std::get_if<Refusal>(&answer)) return fail(options, terminal, *refusal);
+  answer = ask(context, options, false);
+  if (const auto* refusal = std::get_if<Refusal>(&answer)) return fail(context, *refusal);
   auto& view = std::get<api::DrainView>(answer);
-  if (!options.no_wait) return wait_until_empty(options, terminal, std::move(view));
-  print(options, terminal, view, show_drain(view));
+  if (!options.no_wait) return wait_until_empty(context, options, std::move(view));
+  print(context, view, show_drain(view));
   return exit_done;
 }
 
-int undrain(const Options& options, Terminal& terminal) {
-  Options undone = options;
-  undone.drain.undo = true;
-  auto answer = ask(undone, false);
-  if (const auto* refusal = std::get_if<Refusal>(&answer)) return fail(options, terminal, *refusal);
-  const auto& view = std::get<api::DrainView>(answer);
-  print(options, terminal, view, show_drain(view));
-  return exit_done;
+int run_undrain(Context& context, const DrainOptions& options) {
+  const auto answer = ask_view<api::DrainView>(context, "POST", "/v1/hosts/drain",
+                                               api::to_json(api::DrainRequest{options.host, true}));
+  return print_answer(context, answer, show_drain);
 }
 
+std::vector<Option> declare_drain(DrainOptions& options) {
+  return {Option("HOST", &options.host, "its name").require(),
+          Option("--keep-disks", &options.keep_disks,
+                 "leave VMs there that would lose their disks by it"),
+          Option("--dry-run", &options.dry_run, "say what becomes of each VM, and change nothing"),
+          yes_option(options.yes),
+          no_wait_option(options),
+          timeout_option(options)};
+}
+
+const Registration drain_subcommand({80, "drain",
+                                     "move away what runs on a host, until it can be switched off",
+                                     "agentctl drain node2"},
+                                    declare_drain, run_drain);
+
+std::vector<Option> declare_undrain(DrainOptions& options) {
+  return {Option("HOST", &options.host, "its name").require()};
+}
+
+const Registration undrain_subcommand({90, "undrain", "let a drained host take VMs again",
+                                       "agentctl undrain node2"},
+                                      declare_undrain, run_undrain);
+
+}  // namespace
 }  // namespace cierzo::ctl

@@ -1,45 +1,65 @@
-// agentctl host invite [NAME]: prints a token with which one machine can join the site. The secret
-// in it is made here and told to nobody: the site stores its public half. With --revoke it takes
-// back what it has printed before.
+// agentctl host invite [NAME]: prints a token with which one host can join the cluster. The secret
+// key in the token is generated here, and the cluster stores only the public key. --revoke revokes
+// unused tokens.
 #include "agent/config/host_keys.hpp"
 #include "agent/ctl/api_client.hpp"
+#include "agent/ctl/subcommand.hpp"
 #include "agent/proto/token.hpp"
 
 namespace cierzo::ctl {
-
 namespace {
 
-int take_back(const Options& options, Terminal& terminal) {
+struct InviteOptions {
+  std::string name;
+  std::chrono::seconds validity{3600};
+  bool revoke = false;
+};
+
+int take_back(Context& context, const InviteOptions& options) {
   api::InviteRequest request;
-  request.name = options.host.name;
+  request.name = options.name;
   request.revoke = true;
   auto answer =
-      ask_view<api::InviteView>(options, "POST", "/v1/site/invite", api::to_json(request));
-  if (const auto* refusal = std::get_if<Refusal>(&answer)) return fail(options, terminal, *refusal);
+      ask_view<api::InviteView>(context, "POST", "/v1/site/invite", api::to_json(request));
+  if (const auto* refusal = std::get_if<Refusal>(&answer)) return fail(context, *refusal);
   const auto& view = std::get<api::InviteView>(answer);
   std::string text;
   for (const std::string& one : view.revoked) text += "taken back: a token " + one + "\n";
-  print(options, terminal, view, text.empty() ? "no token was open\n" : text);
+  print(context, view, text.empty() ? "no token was open\n" : text);
   return exit_done;
 }
+
+int run_host_invite(Context& context, const InviteOptions& options) {
+  if (options.revoke) return take_back(context, options);
+  const KeyPair keys = generate_keys();
+  const api::InviteRequest request{keys.public_key, options.name,
+                                   static_cast<std::uint32_t>(options.validity.count())};
+  auto answer =
+      ask_view<api::InviteView>(context, "POST", "/v1/site/invite", api::to_json(request));
+  if (const auto* refusal = std::get_if<Refusal>(&answer)) return fail(context, *refusal);
+  const auto& view = std::get<api::InviteView>(answer);
+  const Token token{keys.secret_key, options.name, view.members};
+  const api::TokenView printed{encode_token(token), view.expires};
+  print(context, printed, printed.token + "\n");
+  context.err << "Good for one host until " << view.expires
+              << ", and a secret until then. There, as root: agentctl host join\n";
+  return exit_done;
+}
+
+std::vector<Option> declare_host_invite(InviteOptions& options) {
+  return {Option("NAME", &options.name, "that the machine must have"),
+          Option("--for TIME", &options.validity, "how long it is good for, with s, m or h")
+              .accept_time("smh")
+              .accept_range(1, 7 * 24 * 3600)
+              .show_default("1h"),
+          Option("--revoke", &options.revoke,
+                 "take back tokens that no machine has used; with NAME only those for it")};
+}
+
+const Registration host_invite_subcommand({50, "host invite",
+                                           "print a token with which one machine can join the site",
+                                           "agentctl host invite node2 --for 15m"},
+                                          declare_host_invite, run_host_invite);
 
 }  // namespace
-
-int host_invite(const Options& options, Terminal& terminal) {
-  if (options.revoke) return take_back(options, terminal);
-  const KeyPair keys = generate_keys();
-  const api::InviteRequest request{keys.public_key, options.host.name,
-                                   static_cast<std::uint32_t>(options.valid_seconds)};
-  auto answer =
-      ask_view<api::InviteView>(options, "POST", "/v1/site/invite", api::to_json(request));
-  if (const auto* refusal = std::get_if<Refusal>(&answer)) return fail(options, terminal, *refusal);
-  const auto& view = std::get<api::InviteView>(answer);
-  const Token token{keys.secret_key, options.host.name, view.members};
-  const api::TokenView printed{encode_token(token), view.expires};
-  print(options, terminal, printed, printed.token + "\n");
-  terminal.err << "Good for one host until " << view.expires
-               << ", and a secret until then. There, as root: agentctl host join\n";
-  return exit_done;
-}
-
 }  // namespace cierzo::ctl

@@ -1,6 +1,6 @@
-// agentctl host join [TOKEN]: makes this machine a host of the site that the token is from. Keys
-// are exchanged, the configuration is written, the agent started; nothing is copied by hand.
-// Interrupted at any point it can be run again with the same token.
+// agentctl host join [TOKEN]: adds this host to the cluster that issued the token. It exchanges
+// keys, writes the configuration and starts the agent. After an interruption it can be run again
+// with the same token.
 #include <termios.h>
 #include <unistd.h>
 
@@ -12,11 +12,16 @@
 #include "agent/config/config.hpp"
 #include "agent/ctl/host_detection.hpp"
 #include "agent/ctl/setup.hpp"
+#include "agent/ctl/subcommand.hpp"
 #include "agent/ctl/wait.hpp"
 #include "agent/net/join_client.hpp"
 
 namespace cierzo::ctl {
 namespace {
+
+struct JoinOptions : SetupOptions {
+  std::string token;  // "-" reads it from standard input. If it is empty, the user is asked.
+};
 
 constexpr Duration alive_within = std::chrono::seconds(20);
 
@@ -40,23 +45,23 @@ class Unseen {
 };
 
 // Arguments are seen by every user of the machine: better from a pipe or the terminal.
-std::string read_token(const Options& options, Terminal& terminal) {
+std::string read_token(Context& context, const JoinOptions& options) {
   if (!options.token.empty() && options.token != "-") return options.token;
   std::string line;
   if (options.token == "-") {
-    std::getline(terminal.in, line);
+    std::getline(context.in, line);
     return line;
   }
-  if (!terminal.asks) {
+  if (!context.interactive) {
     throw SetupError{"no token, and there is no terminal to ask on",
                      "agentctl host join - < FILE, with what agentctl host invite has printed"};
   }
   {
     const Unseen unseen;  // Before the question: what was typed until then is thrown away.
-    terminal.err << "The token, from agentctl host invite: " << std::flush;
-    std::getline(terminal.in, line);
+    context.err << "The token, from agentctl host invite: " << std::flush;
+    std::getline(context.in, line);
   }
-  terminal.err << "\n";
+  context.err << "\n";
   return line;
 }
 
@@ -80,19 +85,21 @@ Refusal refusal_of(const api::ApiResponse& response) {
 }
 
 // The others' networks, on this host's bridge.
-void fit_networks(const Setup& setup, ConfigFile& file, std::vector<std::string>& warnings) {
+void fit_networks(const SetupOptions& options, ConfigFile& file,
+                  std::vector<std::string>& warnings) {
   for (api::NetworkRow& network : file.networks) {
-    if (!setup.bridge.empty()) network.bridge = setup.bridge;
+    if (!options.bridge.empty()) network.bridge = options.bridge;
     if (!has_interface(network.bridge)) {
       warnings.push_back("there is no bridge " + network.bridge + " here: make it, or name " +
-                         "another in " + setup.config + "; guests of " + network.name + " need it");
+                         "another in " + options.config + "; guests of " + network.name +
+                         " need it");
     }
   }
 }
 
 // Waits for the leader to have heard the new agent.
-void wait_until_alive(const Options& options, Terminal& terminal, api::SetupView& view) {
-  Waiting waiting(options, terminal, alive_within);
+void wait_until_alive(Context& context, api::SetupView& view) {
+  Waiting waiting(context, alive_within);
   do {
     const auto answer = waiting.ask<api::StatusView>("GET", "/v1/hosts");
     const auto* status = std::get_if<api::StatusView>(&answer);
@@ -114,62 +121,77 @@ std::string about_votes(const std::vector<api::MemberRow>& hosts) {
          "; see: agentctl hosts\n";
 }
 
-}  // namespace
-
-int host_join(const Options& options, Terminal& terminal) {
-  const Setup& setup = options.setup;
+int run_host_join(Context& context, const JoinOptions& options) {
   api::SetupView view;
-  view.file = setup.config;
+  view.file = options.config;
   std::error_code ignored;
-  if (std::filesystem::exists(std::filesystem::symlink_status(setup.config, ignored))) {
-    return fail(options, terminal,
+  if (std::filesystem::exists(std::filesystem::symlink_status(options.config, ignored))) {
+    return fail(context,
                 {exit_failed,
-                 {setup.config + " exists: this host belongs to a site; nothing was changed",
+                 {options.config + " exists: this host belongs to a site; nothing was changed",
                   {},
-                  way_out(setup.config)}});
+                  way_out(options.config)}});
   }
   api::JoinView site;
   try {
     std::string error;
-    const auto token = decode_token(read_token(options, terminal), error);
+    const auto token = decode_token(read_token(context, options), error);
     if (!token) throw SetupError{"the token cannot be used: " + error, ""};
     const std::string first = endpoint_of(token->members.front().address).value_or("");
-    view.name = !setup.name.empty() ? setup.name : !token->name.empty() ? token->name : host_name();
-    view.address = setup.address.empty() ? address_towards(first) : setup.address;
+    view.name = !options.name.empty()  ? options.name
+                : !token->name.empty() ? token->name
+                                       : host_name();
+    view.address = options.address.empty() ? address_towards(first) : options.address;
     const auto endpoint = endpoint_of(view.address);
     if (!endpoint) {
       throw SetupError{"where other hosts reach this one is not clear",
                        "say it: agentctl host join --address ADDRESS"};
     }
-    const KeyPair keys = own_keys(setup.key_file);
+    const KeyPair keys = own_keys(options.key_file);
     view.key = keys.public_key;
     const std::string listen = "*" + endpoint->substr(endpoint->rfind(':'));
     const api::ApiResponse response =
         ask_to_join(*token, {{}, view.name, view.address, view.key}, listen, keys,
-                    [&](const std::string& text) { terminal.err << text << "\n"; });
-    if (response.status != 200) return fail(options, terminal, refusal_of(response));
+                    [&](const std::string& text) { context.err << text << "\n"; });
+    if (response.status != 200) return fail(context, refusal_of(response));
     auto parsed = api::from_json<api::JoinView>(response.body);
     if (!std::holds_alternative<api::JoinView>(parsed)) {
       throw SetupError{"the site's answer is not understood", "are all of one version?"};
     }
     site = std::move(std::get<api::JoinView>(parsed));
-    ConfigFile file{site.id,      view.name,     view.address, setup.key_file,
+    ConfigFile file{site.id,      view.name,     view.address, options.key_file,
                     site.members, site.networks, site.settings};
-    fit_networks(setup, file, view.warnings);
-    write_config(setup.config, config_text(file));
+    fit_networks(options, file, view.warnings);
+    write_config(options.config, config_text(file));
   } catch (const SetupError& error) {
-    return fail(options, terminal, {exit_failed, {error.text, {}, error.next}});
+    return fail(context, {exit_failed, {error.text, {}, error.next}});
   } catch (const KeyError& error) {
-    return fail(options, terminal, {exit_failed, {error.what(), {}, {}}});
+    return fail(context, {exit_failed, {error.what(), {}, {}}});
   }
   view.change = "created";
   view.id = site.id;
-  view.started = start_units(setup, view.warnings);
-  if (view.started) wait_until_alive(options, terminal, view);
-  for (const std::string& warning : view.warnings) terminal.err << "warning: " << warning << "\n";
-  print(options, terminal, view, show_setup(view));
-  terminal.err << about_votes(site.members);
+  view.started = start_units(options, view.warnings);
+  if (view.started) wait_until_alive(context, view);
+  for (const std::string& warning : view.warnings) context.err << "warning: " << warning << "\n";
+  print(context, view, show_setup(view));
+  context.err << about_votes(site.members);
   return exit_done;
 }
 
+std::vector<Option> declare_host_join(JoinOptions& options) {
+  std::vector<Option> all = declare_setup_options(options);
+  all.insert(all.begin(),
+             Option("TOKEN", &options.token,
+                    "what agentctl host invite has printed; -: on standard input; none: it is "
+                    "asked for. As an argument every user of the machine can read it"));
+  return all;
+}
+
+const Registration host_join_subcommand(
+    {60, "host join", "as root, on a new machine: make it a host of the site of the token",
+     "agentctl host join\n"
+     "  ssh node1 agentctl host invite | agentctl host join -"},
+    declare_host_join, run_host_join);
+
+}  // namespace
 }  // namespace cierzo::ctl

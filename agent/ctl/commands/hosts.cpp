@@ -1,15 +1,21 @@
-// agentctl hosts: who is there, who votes, who leads, and what is free.
+// agentctl hosts: shows the state, vote and free capacity of each host.
 #include "agent/ctl/api_client.hpp"
 #include "agent/ctl/output/format.hpp"
+#include "agent/ctl/subcommand.hpp"
 
 namespace cierzo::ctl {
+namespace {
 
-int hosts(const Options& options, Terminal& terminal) {
-  auto answer = ask_view<api::StatusView>(options, "GET", "/v1/hosts");
-  if (const auto* refusal = std::get_if<Refusal>(&answer)) return fail(options, terminal, *refusal);
+int run_hosts(Context& context) {
+  auto answer = ask_view<api::StatusView>(context, "GET", "/v1/hosts");
+  if (const auto* refusal = std::get_if<Refusal>(&answer)) return fail(context, *refusal);
   const auto& view = std::get<api::StatusView>(answer);
-  print(options, terminal, view, show_hosts(view, terminal.colour));
+  print(context, view, show_hosts(view, context.color));
   return view.local_view ? exit_no_leader : exit_done;
 }
 
+const Registration hosts_subcommand({50, "hosts", "show the hosts of the site", "agentctl hosts"},
+                                    run_hosts);
+
+}  // namespace
 }  // namespace cierzo::ctl

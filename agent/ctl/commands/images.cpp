@@ -1,15 +1,20 @@
-// agentctl images: which host has which image.
+// agentctl images: shows which host has which image.
 #include "agent/ctl/api_client.hpp"
 #include "agent/ctl/output/format.hpp"
+#include "agent/ctl/subcommand.hpp"
 
 namespace cierzo::ctl {
+namespace {
 
-int images(const Options& options, Terminal& terminal) {
-  auto answer = ask_view<api::ImagesView>(options, "GET", "/v1/images");
-  if (const auto* refusal = std::get_if<Refusal>(&answer)) return fail(options, terminal, *refusal);
-  const auto& view = std::get<api::ImagesView>(answer);
-  print(options, terminal, view, show_images(view));
-  return exit_done;
+int run_images(Context& context) {
+  const auto answer = ask_view<api::ImagesView>(context, "GET", "/v1/images");
+  return print_answer(context, answer, show_images);
 }
 
+const Registration images_subcommand({60, "images",
+                                      "show which host has which image, and what is copied",
+                                      "agentctl images"},
+                                     run_images);
+
+}  // namespace
 }  // namespace cierzo::ctl

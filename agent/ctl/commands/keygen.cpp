@@ -1,23 +1,29 @@
-// agentctl keygen [FILE]: a host's identity. The secret key goes to FILE, mode 0600, and nowhere
-// else; the public key, which all hosts list, is printed.
+// agentctl keygen [FILE]: generates a host's key pair. The secret key is written only to FILE, with
+// mode 0600. The public key is printed.
 #include <cstdio>
 #include <filesystem>
 
 #include "agent/config/host_keys.hpp"
 #include "agent/ctl/api_client.hpp"
+#include "agent/ctl/subcommand.hpp"
 
 namespace cierzo::ctl {
+namespace {
 
-int keygen(const Options& options, Terminal& terminal) {
-  const std::string file = options.name.empty() ? "/etc/cierzo/secret.key" : options.name;
+struct KeygenOptions {
+  std::string file;
+  bool force = false;
+};
+
+int run_keygen(Context& context, const KeygenOptions& options) {
+  const std::string file = options.file.empty() ? default_key_file : options.file;
   std::error_code ignored;
   const bool exists = std::filesystem::exists(std::filesystem::symlink_status(file, ignored));
   if (exists && !options.force) {
-    return fail(options, terminal,
-                {exit_failed,
-                 {file + " exists, and a lost key is a lost identity; nothing was changed",
-                  {},
-                  "to make this host another one: agentctl keygen --force " + file}});
+    return fail(context, {exit_failed,
+                          {file + " exists, and a lost key is a lost identity; nothing was changed",
+                           {},
+                           "to make this host another one: agentctl keygen --force " + file}});
   }
   const KeyPair keys = generate_keys();
   // Written beside it and renamed: a full disk must not cost the old key.
@@ -25,13 +31,25 @@ int keygen(const Options& options, Terminal& terminal) {
   try {
     write_secret_key(target, keys);
   } catch (const KeyError& error) {
-    return fail(options, terminal, {exit_failed, {error.what(), {}, {}}});
+    return fail(context, {exit_failed, {error.what(), {}, {}}});
   }
   if (target != file && std::rename(target.c_str(), file.c_str()) != 0) {
-    return fail(options, terminal, {exit_failed, {file + " cannot be replaced", {}, {}}});
+    return fail(context, {exit_failed, {file + " cannot be replaced", {}, {}}});
   }
-  print(options, terminal, api::KeyView{file, keys.public_key}, keys.public_key + "\n");
+  print(context, api::KeyView{file, keys.public_key}, keys.public_key + "\n");
   return exit_done;
 }
 
+std::vector<Option> declare_keygen(KeygenOptions& options) {
+  return {
+      Option("FILE TEXT", &options.file, "for the secret key").show_default(default_key_file),
+      Option("--force", &options.force, "replace an existing key: the host becomes another one")};
+}
+
+const Registration keygen_subcommand({330, "keygen",
+                                      "make a host's key pair; prints the public key",
+                                      "agentctl keygen /etc/cierzo/secret.key"},
+                                     declare_keygen, run_keygen);
+
+}  // namespace
 }  // namespace cierzo::ctl

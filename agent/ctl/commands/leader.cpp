@@ -1,5 +1,6 @@
-// agentctl leader handover [HOST]: the leader gives up in favour of another host. Waits until
-// somebody leads.
+// agentctl leader handover [HOST]: transfers the leadership to another host and waits until that
+// host leads.
+#include "agent/ctl/subcommand.hpp"
 #include "agent/ctl/wait.hpp"
 
 namespace cierzo::ctl {
@@ -8,30 +9,42 @@ namespace {
 constexpr Duration hand_over_timeout =
     std::chrono::seconds(10);  // An election takes less than one.
 
-}  // namespace
-
-int leader(const Options& options, Terminal& terminal) {
-  auto answer = ask_view<api::ApplyAnswer>(options, "POST", "/v1/leader/handover",
-                                           api::to_json(options.hand_over));
-  if (const auto* refusal = std::get_if<Refusal>(&answer)) return fail(options, terminal, *refusal);
+int run_leader_handover(Context& context, const std::string& host) {
+  auto answer = ask_view<api::ApplyAnswer>(context, "POST", "/v1/leader/handover",
+                                           api::to_json(api::HandOverRequest{host}));
+  if (const auto* refusal = std::get_if<Refusal>(&answer)) return fail(context, *refusal);
   const auto& done = std::get<api::ApplyAnswer>(answer);
   const std::string wanted = done.changes.empty() ? "" : done.changes.front().name;
   std::string leads;
-  Waiting waiting(options, terminal, hand_over_timeout);
+  Waiting waiting(context, hand_over_timeout);
   do {
     const auto look = waiting.ask<api::StatusView>("GET", "/v1/hosts");
     const auto* view = std::get_if<api::StatusView>(&look);
     leads = view != nullptr && !view->local_view && view->leader ? view->leader->name : "";
     if (leads == wanted) {
-      print(options, terminal, done, wanted + " leads\n");
+      print(context, done, wanted + " leads\n");
       return exit_done;
     }
   } while (waiting.again());
-  return fail(options, terminal,
-              {exit_failed,
-               {wanted + " does not lead" + (leads.empty() ? "" : ": " + leads + " does"),
-                {},
-                "see who answers with: agentctl hosts"}});
+  return fail(context, {exit_failed,
+                        {wanted + " does not lead" + (leads.empty() ? "" : ": " + leads + " does"),
+                         {},
+                         "see who answers with: agentctl hosts"}});
 }
 
+const Registration leader_group({120, "leader", "choose who leads",
+                                 "agentctl leader handover node3"});
+
+std::vector<Option> declare_leader_handover(std::string& host) {
+  return {Option("HOST", &host, "its name; none: the leader chooses")};
+}
+
+const Registration leader_handover_subcommand({.position = 10,
+                                               .name = "leader handover",
+                                               .help = "have another host lead",
+                                               .example = "agentctl leader handover node3",
+                                               .failure_name = "leader"},
+                                              declare_leader_handover, run_leader_handover);
+
+}  // namespace
 }  // namespace cierzo::ctl

@@ -1,30 +1,33 @@
-// agentctl logs INSTANCE: what its machine has written on its console, and its scripts in the
-// guest.
+// agentctl logs INSTANCE: shows the console output of a VM and the logs of its scripts.
 #include <algorithm>
 #include <thread>
 
 #include "agent/ctl/api_client.hpp"
+#include "agent/ctl/subcommand.hpp"
 
 namespace cierzo::ctl {
 namespace {
 
+struct LogsOptions {
+  std::string name, role;
+  std::optional<std::size_t> lines;
+  bool follow = false;
+};
+
 constexpr std::size_t lines_usual = 40;
 
 // With a heading where it is another one than the last: there may be several at once.
-void print_part(const Options& options, Terminal& terminal, const api::LogPart& part,
-                std::string& last) {
+void print_part(Context& context, const api::LogPart& part, std::string& last) {
   if (part.text.empty()) return;
   std::string text;
   if (part.source != last) text = (last.empty() ? "" : "\n") + ("==> " + part.source + " <==\n");
   last = part.source;
-  if (options.output == Output::yaml) terminal.out << "---\n";
-  print(options, terminal, part, text + part.text + (part.text.back() == '\n' ? "" : "\n"));
-  terminal.out.flush();
+  if (context.output == Output::yaml) context.out << "---\n";
+  print(context, part, text + part.text + (part.text.back() == '\n' ? "" : "\n"));
+  context.out.flush();
 }
 
-}  // namespace
-
-int logs(const Options& options, Terminal& terminal) {
+int run_logs(Context& context, const LogsOptions& options) {
   api::LogsRequest request;
   request.role = options.role;
   request.lines = static_cast<std::int32_t>(
@@ -32,25 +35,38 @@ int logs(const Options& options, Terminal& terminal) {
   std::string last, lacked;
   while (true) {
     auto answer = ask_view<api::LogsView>(
-        options, "POST", "/v1/instances/" + in_path(options.name) + "/logs", api::to_json(request));
+        context, "POST", "/v1/instances/" + in_path(options.name) + "/logs", api::to_json(request));
     std::string lacks;
     if (const auto* refusal = std::get_if<Refusal>(&answer)) {
       // Once it has begun it goes on through changes of leader and host.
-      if (!options.follow || request.marks.empty()) return fail(options, terminal, *refusal);
+      if (!options.follow || request.marks.empty()) return fail(context, *refusal);
       lacks = refusal->error.error;
     } else {
       const auto& view = std::get<api::LogsView>(answer);
       lacks = view.lacks;
       for (const api::LogPart& part : view.parts) {
-        print_part(options, terminal, part, last);
+        print_part(context, part, last);
         request.marks[part.source] = part.next;
       }
     }
-    if (lacks != lacked && !lacks.empty()) terminal.err << "logs: " << lacks << "\n";
+    if (lacks != lacked && !lacks.empty()) context.err << "logs: " << lacks << "\n";
     lacked = lacks;
-    if (!options.follow || !terminal.out.good()) return exit_done;
-    std::this_thread::sleep_for(2 * terminal.poll);  // Nothing tells that a file has grown.
+    if (!options.follow || !context.out.good()) return exit_done;
+    std::this_thread::sleep_for(2 * context.poll);  // Nothing tells that a file has grown.
   }
 }
 
+std::vector<Option> declare_logs(LogsOptions& options) {
+  return {instance_argument(options.name),
+          Option("--follow", &options.follow, "go on until interrupted"),
+          Option("--role ROLE", &options.role, "only of its scripts"),
+          Option("--tail N", &options.lines, "the last so many lines of each; as it stands: 40")};
+}
+
+const Registration logs_subcommand(
+    {280, "logs", "show what a machine wrote on its console, and its scripts in the guest",
+     "agentctl logs myweb-server-1 --role server --follow"},
+    declare_logs, run_logs);
+
+}  // namespace
 }  // namespace cierzo::ctl

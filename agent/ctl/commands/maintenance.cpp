@@ -1,22 +1,40 @@
-// agentctl maintenance on|off [HOST] [--for TIME]: what happens there is seen, and nothing is done.
+// agentctl maintenance on|off [HOST] [--for TIME]: during maintenance, Cierzo monitors a host or
+// the whole cluster but takes no action there.
 #include "agent/ctl/api_client.hpp"
 #include "agent/ctl/output/format.hpp"
+#include "agent/ctl/subcommand.hpp"
 
 namespace cierzo::ctl {
+namespace {
 
-int maintenance(const Options& options, Terminal& terminal) {
-  api::MaintenanceRequest request = options.maintenance;
-  request.on = options.to == "on";
+struct MaintenanceOptions {
+  std::string mode;  // "on" or "off".
+  std::string host;
+  std::uint64_t seconds = 0;
+};
+
+int run_maintenance(Context& context, const MaintenanceOptions& options) {
+  const api::MaintenanceRequest request{options.host, options.mode == "on", options.seconds};
   if (!request.on && request.seconds > 0) {
-    return fail(options, terminal,
-                {exit_usage, {"--for says how long it lasts: it goes with 'on'", {}, {}}});
+    return fail(context, {exit_usage, {"--for says how long it lasts: it goes with 'on'", {}, {}}});
   }
-  auto answer =
-      ask_view<api::ApplyAnswer>(options, "POST", "/v1/maintenance", api::to_json(request));
-  if (const auto* refusal = std::get_if<Refusal>(&answer)) return fail(options, terminal, *refusal);
-  const auto& done = std::get<api::ApplyAnswer>(answer);
-  print(options, terminal, done, show_changes(done));
-  return exit_done;
+  const auto answer =
+      ask_view<api::ApplyAnswer>(context, "POST", "/v1/maintenance", api::to_json(request));
+  return print_answer(context, answer, show_changes);
 }
 
+std::vector<Option> declare_maintenance(MaintenanceOptions& options) {
+  return {Option("on|off", &options.mode, "begin or end it").accept({"on", "off"}).require(),
+          Option("HOST", &options.host, "its name; none: the whole site"),
+          Option("--for TIME", &options.seconds, "then it ends, with s, m, h or d")
+              .accept_time("smhd")};
+}
+
+const Registration maintenance_subcommand({110, "maintenance",
+                                           "watch a host, or the whole site, and do nothing there",
+                                           "agentctl maintenance on node2 --for 2h\n"
+                                           "  agentctl maintenance off node2"},
+                                          declare_maintenance, run_maintenance);
+
+}  // namespace
 }  // namespace cierzo::ctl

@@ -1,16 +1,36 @@
-// agentctl outputs NAME: what the roles of a resource have said about themselves.
+// agentctl outputs NAME: shows the outputs that the roles of a resource have published.
 #include "agent/ctl/api_client.hpp"
-#include "agent/ctl/output/format.hpp"
+#include "agent/ctl/output/table.hpp"
+#include "agent/ctl/subcommand.hpp"
 
 namespace cierzo::ctl {
+namespace {
 
-int outputs(const Options& options, Terminal& terminal) {
-  auto answer =
-      ask_view<api::OutputsView>(options, "GET", resource_path(options.name) + "/outputs");
-  if (const auto* refusal = std::get_if<Refusal>(&answer)) return fail(options, terminal, *refusal);
-  const auto& view = std::get<api::OutputsView>(answer);
-  print(options, terminal, view, show_outputs(view));
-  return exit_done;
+std::string show_outputs(const api::OutputsView& view) {
+  if (view.outputs.empty()) return "its roles have said nothing\n";
+  std::vector<Row> rows;
+  for (const api::OutputRow& output : view.outputs) {
+    rows.push_back({{output.instance},
+                    {output.role},
+                    {output.key},
+                    {output.secret ? "(a secret)" : output.value}});
+  }
+  return table({{"INSTANCE"}, {"ROLE"}, {"KEY"}, {"VALUE"}}, rows, false);
 }
 
+int run_outputs(Context& context, const std::string& name) {
+  const auto answer = ask_view<api::OutputsView>(context, "GET", resource_path(name) + "/outputs");
+  return print_answer(context, answer, show_outputs);
+}
+
+std::vector<Option> declare_outputs(std::string& name) {
+  return {resource_argument(name).require()};
+}
+
+const Registration outputs_subcommand(
+    {230, "outputs", "show what the roles of a resource have said about themselves",
+     "agentctl outputs myweb"},
+    declare_outputs, run_outputs);
+
+}  // namespace
 }  // namespace cierzo::ctl

@@ -1,35 +1,53 @@
-// agentctl plan [FILE...]: what apply would change and do, in order, with reasons; without files,
-// what the leader is doing now. Changes nothing. With --out it is kept, for apply --plan.
+// agentctl plan [FILE...]: prints the changes and actions that apply would cause, or without files
+// the current plan of the leader. It changes nothing. --out saves the plan for `apply --plan`.
+#include "agent/ctl/commands/plan.hpp"
 #include "agent/ctl/api_client.hpp"
 #include "agent/ctl/confirm.hpp"
 #include "agent/ctl/manifest_loader.hpp"
 #include "agent/ctl/output/format.hpp"
+#include "agent/ctl/subcommand.hpp"
 
 namespace cierzo::ctl {
 
-int plan(const Options& options, Terminal& terminal) {
+int run_plan(Context& context, const PlanOptions& options) {
   api::ApplyRequest request;
   if (!options.files.empty()) {
-    Declared declared = read_declared(options, terminal.in);
-    if (const int mistakes = report(options, terminal, declared)) return mistakes;
+    Declared declared = read_declared(context, options.files);
+    if (const int mistakes = report(context, declared)) return mistakes;
     request = std::move(declared.request);
     request.new_disks = options.new_disks;
   }
-  auto answer = ask_view<api::PlanView>(options, "POST", "/v1/plan",
+  auto answer = ask_view<api::PlanView>(context, "POST", "/v1/plan",
                                         options.files.empty() ? "" : api::to_json(request));
-  if (const auto* refusal = std::get_if<Refusal>(&answer)) return fail(options, terminal, *refusal);
+  if (const auto* refusal = std::get_if<Refusal>(&answer)) return fail(context, *refusal);
   const auto& view = std::get<api::PlanView>(answer);
   if (!options.out_file.empty()) {
     for (const api::ChangeRow& row : view.changes) request.planned[row.name] = row.before;
     const std::string error = write_private(options.out_file, api::to_json(request) + "\n");
-    if (!error.empty()) return fail(options, terminal, {exit_failed, {error, {}, {}}});
+    if (!error.empty()) return fail(context, {exit_failed, {error, {}, {}}});
   }
-  print(options, terminal, view, show_plan(view));
+  print(context, view, show_plan(view));
   if (!options.out_file.empty()) {
-    terminal.err << "to do exactly this: agentctl apply --plan " << quote_argument(options.out_file)
-                 << "\n";
+    context.err << "to do exactly this: agentctl apply --plan " << quote_argument(options.out_file)
+                << "\n";
   }
   return exit_done;
 }
 
+namespace {
+
+std::vector<Option> declare_plan(PlanOptions& options) {
+  return {manifests_argument(options.files),
+          Option("--out FILE", &options.out_file,
+                 "keep it in a file (mode 0600), to be done by: apply --plan FILE")
+              .need("FILE"),
+          new_disks_option(options.new_disks)};
+}
+
+const Registration plan_subcommand(
+    {20, "plan", "print what apply would do; without files what is being done now",
+     "agentctl plan web.yaml"},
+    declare_plan, run_plan);
+
+}  // namespace
 }  // namespace cierzo::ctl

@@ -1,19 +1,30 @@
-// agentctl reset NAME[/INSTANCE]: what failed is tried again at once, from the foot of the ladder.
+// agentctl reset NAME[/INSTANCE]: retries failed services now, from the first step of the restart
+// policy.
 #include "agent/ctl/api_client.hpp"
 #include "agent/ctl/output/format.hpp"
+#include "agent/ctl/subcommand.hpp"
 
 namespace cierzo::ctl {
+namespace {
 
-int reset(const Options& options, Terminal& terminal) {
-  const std::size_t slash = options.name.find('/');
+int run_reset(Context& context, const std::string& name) {
+  const std::size_t slash = name.find('/');
   api::ResetRequest request;
-  if (slash != std::string::npos) request.instance = options.name.substr(slash + 1);
-  const std::string path = resource_path(options.name.substr(0, slash)) + "/reset";
-  auto answer = ask_view<api::ApplyAnswer>(options, "POST", path, api::to_json(request));
-  if (const auto* refusal = std::get_if<Refusal>(&answer)) return fail(options, terminal, *refusal);
-  const auto& done = std::get<api::ApplyAnswer>(answer);
-  print(options, terminal, done, show_changes(done));
-  return exit_done;
+  if (slash != std::string::npos) request.instance = name.substr(slash + 1);
+  const std::string path = resource_path(name.substr(0, slash)) + "/reset";
+  const auto answer = ask_view<api::ApplyAnswer>(context, "POST", path, api::to_json(request));
+  return print_answer(context, answer, show_changes);
 }
 
+std::vector<Option> declare_reset(std::string& name) {
+  return {resource_argument(name, "of the resource; /INSTANCE behind it: of one instance alone")
+              .require()};
+}
+
+const Registration reset_subcommand(
+    {180, "reset", "try again what has failed: closes its breakers, ends its waiting",
+     "agentctl reset myweb/myweb-server-1"},
+    declare_reset, run_reset);
+
+}  // namespace
 }  // namespace cierzo::ctl

@@ -1,28 +1,41 @@
-// agentctl history NAME: who changed a resource, when and how. agentctl rollback NAME [--to N]: has
-// it as it was; the same as applying the manifest of then, with the secrets of now.
+// agentctl rollback NAME [--to N]: applies an earlier revision of a resource with its current
+// secrets.
 #include "agent/ctl/api_client.hpp"
 #include "agent/ctl/confirm.hpp"
-#include "agent/ctl/output/format.hpp"
+#include "agent/ctl/subcommand.hpp"
 
 namespace cierzo::ctl {
+namespace {
 
-int history(const Options& options, Terminal& terminal) {
-  auto answer =
-      ask_view<api::HistoryView>(options, "GET", resource_path(options.name) + "/history");
-  if (const auto* refusal = std::get_if<Refusal>(&answer)) return fail(options, terminal, *refusal);
-  const auto& view = std::get<api::HistoryView>(answer);
-  print(options, terminal, view, show_history(view));
-  return exit_done;
-}
+struct RollbackOptions : ChangeOptions {
+  std::string name;
+  std::uint32_t revision = 0;  // Zero selects the previous revision.
+};
 
-int rollback(const Options& options, Terminal& terminal) {
+int run_rollback(Context& context, const RollbackOptions& options) {
   api::ApplyRequest request;
   request.rollback[options.name] = options.revision;
   request.new_disks = options.new_disks;
   std::string command = "rollback --yes " + quote_argument(options.name);
   if (options.revision != 0) command += " --to " + std::to_string(options.revision);
   if (options.new_disks) command += " --new-disks";
-  return change_declared(options, terminal, std::move(request), Unasked::refuses, command);
+  return change_declared(context, options, std::move(request), Unasked::refuses, command);
 }
 
+std::vector<Option> declare_rollback(RollbackOptions& options) {
+  return {
+      resource_argument(options.name).require(),
+      Option("--to N", &options.revision, "a revision, as history shows them").accept_positive(),
+      yes_option(options.yes),
+      new_disks_option(options.new_disks),
+      no_wait_option(options),
+      timeout_option(options)};
+}
+
+const Registration rollback_subcommand(
+    {200, "rollback", "have a resource as it was before its last change, or earlier",
+     "agentctl rollback myweb --to 3"},
+    declare_rollback, run_rollback);
+
+}  // namespace
 }  // namespace cierzo::ctl

@@ -1,13 +1,19 @@
-// agentctl scale NAME ROLE=N...: how many instances a role has, live. It is kept beside what the
-// manifest says, and shown by status.
+// agentctl scale NAME ROLE=N...: changes the number of instances of a role. The number is stored
+// separately from the manifest.
 #include <charconv>
 #include <optional>
 
 #include "agent/ctl/api_client.hpp"
+#include "agent/ctl/subcommand.hpp"
 #include "agent/ctl/wait.hpp"
 
 namespace cierzo::ctl {
 namespace {
+
+struct ScaleOptions : ResourceOptions {
+  std::vector<std::string> counts;  // Each is ROLE=N.
+  bool yes = false;
+};
 
 // "server=4"; none where it is something else.
 std::optional<std::pair<std::string, std::int32_t>> count_of(const std::string& text) {
@@ -38,9 +44,7 @@ std::string shrinks(const api::StatusView& status, const std::string& name,
   return text;
 }
 
-}  // namespace
-
-int scale(const Options& options, Terminal& terminal) {
+int run_scale(Context& context, const ScaleOptions& options) {
   api::ScaleRequest request;
   std::vector<std::string> mistakes;
   for (const std::string& word : options.counts) {
@@ -52,22 +56,34 @@ int scale(const Options& options, Terminal& terminal) {
     }
   }
   if (!mistakes.empty()) {
-    return fail(options, terminal, {exit_usage, {"nothing was changed", mistakes, {}}});
+    return fail(context, {exit_usage, {"nothing was changed", mistakes, {}}});
   }
-  if (terminal.asks && !options.yes) {
-    auto status = ask_view<api::StatusView>(options, "GET", "/v1/status");
-    if (const auto* refusal = std::get_if<Refusal>(&status))
-      return fail(options, terminal, *refusal);
+  if (context.interactive && !options.yes) {
+    auto status = ask_view<api::StatusView>(context, "GET", "/v1/status");
+    if (const auto* refusal = std::get_if<Refusal>(&status)) return fail(context, *refusal);
     const std::string less = shrinks(std::get<api::StatusView>(status), options.name, request);
     const std::string question =
         less + ": the surplus VMs are stopped and their disks retained. Scale?";
-    if (!less.empty() && !agreed(terminal, question)) return exit_failed;
+    if (!less.empty() && !agreed(context, question)) return exit_failed;
   }
-  auto answer = ask_view<api::ApplyAnswer>(options, "POST", resource_path(options.name) + "/scale",
+  auto answer = ask_view<api::ApplyAnswer>(context, "POST", resource_path(options.name) + "/scale",
                                            api::to_json(request));
-  if (const auto* refusal = std::get_if<Refusal>(&answer)) return fail(options, terminal, *refusal);
+  if (const auto* refusal = std::get_if<Refusal>(&answer)) return fail(context, *refusal);
   const auto& accepted = std::get<api::ApplyAnswer>(answer);
-  return finish_change(options, terminal, accepted, {{options.name, Ensure::running}});
+  return finish_change(context, options, accepted, {{options.name, Ensure::running}});
 }
 
+std::vector<Option> declare_scale(ScaleOptions& options) {
+  return {resource_argument(options.name).require(),
+          Option("ROLE=N", &options.counts, "roles, and how many of their addresses are in use")
+              .require(),
+          yes_option(options.yes), no_wait_option(options), timeout_option(options)};
+}
+
+const Registration scale_subcommand({170, "scale",
+                                     "change how many instances a role has, while it runs",
+                                     "agentctl scale myweb server=4"},
+                                    declare_scale, run_scale);
+
+}  // namespace
 }  // namespace cierzo::ctl

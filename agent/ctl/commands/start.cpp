@@ -1,12 +1,18 @@
-// agentctl start NAME: what was stopped runs again, on its own disks.
+// agentctl start NAME: starts a stopped resource on its existing disks.
 #include "agent/ctl/api_client.hpp"
+#include "agent/ctl/subcommand.hpp"
 #include "agent/ctl/wait.hpp"
 
 namespace cierzo::ctl {
+namespace {
 
-int start(const Options& options, Terminal& terminal) {
-  return change_resource(options, terminal, "POST", resource_path(options.name) + "/start",
-                         Ensure::running);
+int run_start(Context& context, const ResourceOptions& options) {
+  return change_resource(context, options, "POST", "/start", Ensure::running);
 }
 
+const Registration start_subcommand({160, "start", "start a stopped resource",
+                                     "agentctl start myweb"},
+                                    declare_resource_options, run_start);
+
+}  // namespace
 }  // namespace cierzo::ctl

@@ -1,5 +1,5 @@
-// agentctl status [NAME] [--watch]: what is wrong, at a glance. Without a leader it shows what the
-// asked host knows by itself, says so, and exits 4.
+// agentctl status [NAME] [--watch]: shows problems, resources and instances. Without a leader it
+// shows the local view of the host and exits with code 4.
 #include <unistd.h>
 
 #include <algorithm>
@@ -10,10 +10,16 @@
 #include "agent/ctl/api_client.hpp"
 #include "agent/ctl/output/format.hpp"
 #include "agent/ctl/output/watch.hpp"
+#include "agent/ctl/subcommand.hpp"
 #include "manifests/nearest.hpp"
 
 namespace cierzo::ctl {
 namespace {
+
+struct StatusOptions {
+  std::string name;
+  bool watch = false;
+};
 
 constexpr Duration look_deadline = std::chrono::seconds(10);
 
@@ -27,8 +33,8 @@ Refusal unknown_name(const std::string& name, const api::StatusView& view) {
            near ? "did you mean '" + *near + "'?" : "see all with: agentctl status"}};
 }
 
-std::variant<api::StatusView, Refusal> look(const Options& options) {
-  auto answer = ask_view<api::StatusView>(options, "GET", "/v1/status", {}, look_deadline);
+std::variant<api::StatusView, Refusal> look(const Context& context, const StatusOptions& options) {
+  auto answer = ask_view<api::StatusView>(context, "GET", "/v1/status", {}, look_deadline);
   if (options.name.empty() || std::holds_alternative<Refusal>(answer)) return answer;
   auto& view = std::get<api::StatusView>(answer);
   const auto named = [&](const api::ResourceRow& r) { return r.name == options.name; };
@@ -46,74 +52,82 @@ void end_well(int /*number*/) {
 }
 
 // As many lines as the terminal has, each written over what was there.
-void redraw(Terminal& terminal, const std::string& text) {
+void redraw(Context& context, const std::string& text) {
   std::string out = "\x1b[H";
   std::size_t at = 0, lines = 1;
-  while (at < text.size() && (terminal.rows == 0 || lines < terminal.rows)) {
+  while (at < text.size() && (context.rows == 0 || lines < context.rows)) {
     const std::size_t end = std::min(text.find('\n', at), text.size());
     out += text.substr(at, end - at) + "\x1b[K\n";
     at = end + 1;
     ++lines;
   }
-  terminal.out << out << "\x1b[J" << std::flush;
+  context.out << out << "\x1b[J" << std::flush;
 }
 
-int watch(const Options& options, Terminal& terminal) {
-  const bool draws = terminal.live && options.output == Output::table;
+int watch(Context& context, const StatusOptions& options) {
+  const bool draws = context.live && context.output == Output::table;
   for (const int number : {SIGINT, SIGTERM}) std::signal(number, end_well);
   Watch watch;
   std::string shown, trouble;
   bool begun = false;
   const auto began = std::chrono::steady_clock::now();
-  if (draws) terminal.out << "\x1b[2J";
-  while (terminal.out.good()) {  // Until interrupted, or nobody reads any more.
-    auto answer = look(options);
+  if (draws) context.out << "\x1b[2J";
+  while (context.out.good()) {  // Until interrupted, or nobody reads any more.
+    auto answer = look(context, options);
     const auto elapsed = std::chrono::steady_clock::now() - began;
     std::string now;
     if (const auto* refusal = std::get_if<Refusal>(&answer)) {
       // A name that is not there at the beginning is a mistake; later it was deleted.
-      if (!begun) return fail(options, terminal, *refusal);
+      if (!begun) return fail(context, *refusal);
       now = refusal->error.error;
     }
-    if (terminal.measure != nullptr) terminal.measure(terminal);
+    if (context.measure != nullptr) context.measure(context);
     if (const auto* view = std::get_if<api::StatusView>(&answer)) {
       const auto lines = watch.look(*view, elapsed);
-      const Look as{terminal.colour, terminal.columns, !options.name.empty()};
+      const Look as{context.color, context.columns, !options.name.empty()};
       if (draws) {
         const std::string under_way = watch.progress(*view, as);
         shown = under_way + (under_way.empty() ? "" : "\n") + show_status(*view, as);
-      } else if (options.output != Output::table) {
+      } else if (context.output != Output::table) {
         const std::string json = api::to_json(*view);
-        if (json != shown) print(options, terminal, *view, {});
+        if (json != shown) print(context, *view, {});
         shown = json;
       } else {
-        if (!begun) terminal.out << show_status(*view, as);
-        for (const std::string& line : lines) terminal.out << line << "\n";
+        if (!begun) context.out << show_status(*view, as);
+        for (const std::string& line : lines) context.out << line << "\n";
       }
       begun = true;
     }
     if (draws) {
-      redraw(terminal, (now.empty() ? "" : now + "; waiting\n\n") + shown);
+      redraw(context, (now.empty() ? "" : now + "; waiting\n\n") + shown);
     } else if (now != trouble && !now.empty()) {
-      terminal.err << now << "; waiting\n";
+      context.err << now << "; waiting\n";
     }
     trouble = now;
-    terminal.out.flush();
-    std::this_thread::sleep_for(terminal.poll);  // A poll: the site tells nobody by itself.
+    context.out.flush();
+    std::this_thread::sleep_for(context.poll);  // A poll: the site tells nobody by itself.
   }
   return exit_done;
 }
 
-}  // namespace
-
-int status(const Options& options, Terminal& terminal) {
-  if (options.watch) return watch(options, terminal);
-  auto answer = look(options);
-  if (const auto* refusal = std::get_if<Refusal>(&answer)) return fail(options, terminal, *refusal);
+int run_status(Context& context, const StatusOptions& options) {
+  if (options.watch) return watch(context, options);
+  auto answer = look(context, options);
+  if (const auto* refusal = std::get_if<Refusal>(&answer)) return fail(context, *refusal);
   const auto& view = std::get<api::StatusView>(answer);
-  print(options, terminal, view,
-        show_status(view, {terminal.colour, terminal.columns, !options.name.empty()}));
+  print(context, view, show_status(view, {context.color, context.columns, !options.name.empty()}));
   return view.local_view ? exit_no_leader : exit_done;
 }
 
+std::vector<Option> declare_status(StatusOptions& options) {
+  return {resource_argument(options.name, "of one resource"),
+          Option("--watch", &options.watch, "go on until interrupted, with progress")};
+}
+
+const Registration status_subcommand({40, "status",
+                                      "show resources, their instances, and who leads",
+                                      "agentctl status myweb --output json"},
+                                     declare_status, run_status);
+
+}  // namespace
 }  // namespace cierzo::ctl

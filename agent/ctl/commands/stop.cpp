@@ -1,12 +1,18 @@
-// agentctl stop NAME: dependants first, `stop` scripts, ACPI; the disks stay.
+// agentctl stop NAME: stops a resource, dependent roles first. The disks are kept.
 #include "agent/ctl/api_client.hpp"
+#include "agent/ctl/subcommand.hpp"
 #include "agent/ctl/wait.hpp"
 
 namespace cierzo::ctl {
+namespace {
 
-int stop(const Options& options, Terminal& terminal) {
-  return change_resource(options, terminal, "POST", resource_path(options.name) + "/stop",
-                         Ensure::stopped);
+int run_stop(Context& context, const ResourceOptions& options) {
+  return change_resource(context, options, "POST", "/stop", Ensure::stopped);
 }
 
+const Registration stop_subcommand({150, "stop", "stop a resource; its disks stay",
+                                    "agentctl stop myweb"},
+                                   declare_resource_options, run_stop);
+
+}  // namespace
 }  // namespace cierzo::ctl

@@ -1,23 +1,44 @@
-// agentctl types: what can be declared. The site's types are those of its agents' folders; without
-// an agent those of this machine are shown, which validate and apply read.
+// agentctl types: lists the types that the agent knows. Without an agent it lists the types on this
+// host, which validate and apply use.
 #include "agent/api/type_list.hpp"
+#include "agent/ctl/output/table.hpp"
+#include "agent/ctl/subcommand.hpp"
 
 #include "agent/ctl/api_client.hpp"
 #include "agent/ctl/manifest_loader.hpp"
 #include "agent/ctl/output/format.hpp"
 
 namespace cierzo::ctl {
+namespace {
 
-int types(const Options& options, Terminal& terminal) {
-  auto answer = ask_view<api::TypesView>(options, "GET", "/v1/types");
-  if (const auto* refusal = std::get_if<Refusal>(&answer)) {
-    if (refusal->exit != exit_unreachable) return fail(options, terminal, *refusal);
-    terminal.err << refusal->error.error << "; these are the types of this machine\n";
-    answer = types_view(type_roots(options));
+std::string show_types(const api::TypesView& view) {
+  std::vector<Row> rows;
+  for (const api::TypeRow& type : view.types) {
+    std::vector<std::string> roles;
+    for (const api::RoleRow& role : type.roles) roles.push_back(role.name + " " + role.count);
+    rows.push_back({{type.name}, {type.summary}});
+    rows.push_back({{"roles: " + joined(roles, ", ")}});
+    if (!type.attributes.empty()) {
+      rows.push_back({{"attributes: " + joined(type.attributes, ", ")}});
+    }
   }
-  const auto& view = std::get<api::TypesView>(answer);
-  print(options, terminal, view, show_types(view));
-  return exit_done;
+  return table({{"TYPE"}, {"SUMMARY"}}, rows, false);
 }
 
+int run_types(Context& context) {
+  auto answer = ask_view<api::TypesView>(context, "GET", "/v1/types");
+  if (const auto* refusal = std::get_if<Refusal>(&answer)) {
+    if (refusal->exit != exit_unreachable) return fail(context, *refusal);
+    context.err << refusal->error.error << "; these are the types of this machine\n";
+    answer = types_view(type_roots(context));
+  }
+  return print_answer(context, answer, show_types);
+}
+
+const Registration types_subcommand(
+    {320, "types", "show the types that the site knows; without an agent those of this machine",
+     "agentctl types"},
+    run_types);
+
+}  // namespace
 }  // namespace cierzo::ctl

@@ -1,12 +1,14 @@
-// agentctl validate FILE...: all that apply finds without a site. Needs no agent.
+// agentctl validate FILE...: runs the checks of apply that need no agent.
 #include "agent/ctl/api_client.hpp"
 #include "agent/ctl/manifest_loader.hpp"
 #include "agent/ctl/output/format.hpp"
+#include "agent/ctl/subcommand.hpp"
 
 namespace cierzo::ctl {
+namespace {
 
-int validate(const Options& options, Terminal& terminal) {
-  const Declared declared = read_declared(options, terminal.in);
+int run_validate(Context& context, const std::vector<std::string>& files) {
+  const Declared declared = read_declared(context, files);
   api::ValidateView view;
   view.valid = declared.mistakes.empty();
   view.mistakes = declared.mistakes;
@@ -14,16 +16,25 @@ int validate(const Options& options, Terminal& terminal) {
   for (const Resource& resource : declared.request.resources) {
     view.resources.push_back(resource.type + " " + resource.name.value);
   }
-  for (const std::string& line : view.warnings) terminal.err << line << "\n";
-  for (const std::string& line : view.mistakes) terminal.err << line << "\n";
+  for (const std::string& line : view.warnings) context.err << line << "\n";
+  for (const std::string& line : view.mistakes) context.err << line << "\n";
   if (!view.valid) {
-    terminal.err << "validate failed: " << counted(view.mistakes.size(), "mistake") << " in "
-                 << named(declared.files) << "\n";
+    context.err << "validate failed: " << counted(view.mistakes.size(), "mistake") << " in "
+                << named(declared.files) << "\n";
   }
-  print(options, terminal, view,
+  print(context, view,
         view.valid ? named(declared.files) + ": good: " + joined(view.resources, ", ") + "\n"
                    : std::string());
   return view.valid ? exit_done : exit_failed;
 }
 
+std::vector<Option> declare_validate(std::vector<std::string>& files) {
+  return {manifests_argument(files).require()};
+}
+
+const Registration validate_subcommand({30, "validate", "check manifests; needs no agent",
+                                        "agentctl validate web.pp"},
+                                       declare_validate, run_validate);
+
+}  // namespace
 }  // namespace cierzo::ctl

@@ -1,11 +1,13 @@
-// agentctl version: its own, and the agent's where one answers. Not reaching one is no failure
-// here.
+// agentctl version: prints the versions of agentctl and the agent. An unreachable agent is not an
+// error.
 #include "agent/ctl/api_client.hpp"
+#include "agent/ctl/subcommand.hpp"
 
 namespace cierzo::ctl {
+namespace {
 
-int version(const Options& options, Terminal& terminal) {
-  const auto answer = ask_view<api::VersionView>(options, "GET", "/v1/version");
+int run_version(Context& context) {
+  const auto answer = ask_view<api::VersionView>(context, "GET", "/v1/version");
   api::VersionsView view;
   view.agentctl = CIERZO_VERSION;
   std::string text = "agentctl " + view.agentctl + "\n";
@@ -16,8 +18,14 @@ int version(const Options& options, Terminal& terminal) {
   } else {
     text += std::get<Refusal>(answer).error.error + "\n";
   }
-  print(options, terminal, view, text);
+  print(context, view, text);
   return exit_done;
 }
 
+const Registration version_subcommand({350, "version",
+                                       "show the versions of agentctl and of the agent",
+                                       "agentctl version"},
+                                      run_version);
+
+}  // namespace
 }  // namespace cierzo::ctl

@@ -39,7 +39,7 @@ std::string joined(const std::vector<std::string>& texts, const std::string& bet
   return out;
 }
 
-std::string show_hosts(const api::StatusView& view, bool colour) {
+std::string show_hosts(const api::StatusView& view, bool color) {
   // While they are upgraded; otherwise it is the same in every line.
   std::set<std::string> versions;
   for (const api::HostRow& host : view.hosts) {
@@ -66,7 +66,7 @@ std::string show_hosts(const api::StatusView& view, bool colour) {
     if (versions.size() > 1) rows.back().push_back({host.version.empty() ? "-" : host.version});
     if (!host.reason.empty()) rows.push_back({{host.reason}});
   }
-  return banner(view) + (view.leader ? "" : leader_line(view)) + table(heads, rows, colour);
+  return banner(view) + (view.leader ? "" : leader_line(view)) + table(heads, rows, color);
 }
 
 std::string show_plan(const api::PlanView& view) {
@@ -111,18 +111,6 @@ std::string show_recovery(const api::RecoverView& view) {
          ": if there are any, do not recover on it\n";
 }
 
-std::string show_outputs(const api::OutputsView& view) {
-  if (view.outputs.empty()) return "its roles have said nothing\n";
-  std::vector<Row> rows;
-  for (const api::OutputRow& output : view.outputs) {
-    rows.push_back({{output.instance},
-                    {output.role},
-                    {output.key},
-                    {output.secret ? "(a secret)" : output.value}});
-  }
-  return table({{"INSTANCE"}, {"ROLE"}, {"KEY"}, {"VALUE"}}, rows, false);
-}
-
 // Of a digest what tells two images apart; --output json has it whole.
 std::string show_images(const api::ImagesView& view) {
   if (view.images.empty()) return "no host has an image in its images folder\n";
@@ -137,20 +125,6 @@ std::string show_images(const api::ImagesView& view) {
   return table({{"IMAGE"}, {"HOST"}, {"SIZE"}, {"SHA256"}}, rows, false);
 }
 
-std::string show_types(const api::TypesView& view) {
-  std::vector<Row> rows;
-  for (const api::TypeRow& type : view.types) {
-    std::vector<std::string> roles;
-    for (const api::RoleRow& role : type.roles) roles.push_back(role.name + " " + role.count);
-    rows.push_back({{type.name}, {type.summary}});
-    rows.push_back({{"roles: " + joined(roles, ", ")}});
-    if (!type.attributes.empty()) {
-      rows.push_back({{"attributes: " + joined(type.attributes, ", ")}});
-    }
-  }
-  return table({{"TYPE"}, {"SUMMARY"}}, rows, false);
-}
-
 std::string show_event(const api::EventRow& event) {
   return event.time + "  " + event.host + "  " + event.message + "\n";
 }
@@ -161,13 +135,70 @@ std::string show_changes(const api::ApplyAnswer& answer) {
   return out + show_rows(answer.changes);
 }
 
-std::string show_history(const api::HistoryView& view) {
+std::string show_disks(const api::DisksView& view) {
+  if (view.disks.empty()) return "no disks are retained\n";
   std::vector<Row> rows;
-  for (const api::RevisionRow& one : view.revisions) {
-    rows.push_back({{std::to_string(one.revision)}, {one.time}, {one.who}, {one.what}});
-    for (const std::string& detail : one.details) rows.push_back({{detail}});
+  for (const api::DiskRow& disk : view.disks) {
+    rows.push_back({{disk.instance},
+                    {disk.id},
+                    {disk.host},
+                    {size_in_words(disk.bytes)},
+                    {disk.stateful ? "yes" : "no"},
+                    {disk.retained_at},
+                    {disk.expires_at}});
+    rows.push_back({{(disk.restoring ? "being restored; " : "") + disk.reason}});
   }
-  return table({{"REVISION"}, {"TIME"}, {"WHO"}, {"WHAT"}}, rows, false);
+  return table({{"INSTANCE"}, {"ID"}, {"HOST"}, {"SIZE"}, {"STATEFUL"}, {"RETAINED"}, {"EXPIRES"}},
+               rows, false);
+}
+
+bool is_on_host(const api::LeavingRow& row) { return row.way != "disk"; }
+
+std::string describe_evacuation(const api::LeavingRow& row) {
+  if (row.way == "stays") return "stays: " + row.reason;
+  if (row.way == "disk") return row.reason;
+  const std::string how = row.loses_disk ? ", and begins on a fresh disk elsewhere" : "";
+  return (row.way == "waits" ? "will leave" : "leaves") + how +
+         (row.reason.empty() ? "" : ": " + row.reason);
+}
+
+std::string show_drain(const api::DrainView& view) {
+  if (view.drain == "no") {
+    return view.host + ": takes VMs again; what has left does not come back by itself\n";
+  }
+  std::string out, disks;
+  for (const api::LeavingRow& row : view.instances) {
+    (is_on_host(row) ? out : disks) += "  " + row.instance + " " + describe_evacuation(row) + "\n";
+  }
+  if (!out.empty()) return view.host + ":\n" + out + disks;
+  return view.host + " runs nothing: it can be switched off\n" + disks;
+}
+
+std::string show_rebalance(const api::RebalanceView& view) {
+  std::string out;
+  if (!view.moving.empty()) {
+    out = view.moving + " is on its way" + (view.reason.empty() ? "" : ": " + view.reason) + "\n";
+  }
+  for (const std::string& line : view.staying) out += line + "\n";
+  if (view.moves.empty() && !view.moving.empty()) return out;
+  if (view.moves.empty()) {
+    return out + (out.empty() ? "nothing to move: the site is balanced\n" : "nothing to move\n");
+  }
+  bool loses = false, stops = false;
+  for (const api::MoveRow& row : view.moves) {
+    out += "  " + row.instance + " from " + row.from + " to " + row.to +
+           (row.live         ? " while it runs: "
+            : row.loses_disk ? ", on a fresh disk: "
+                             : ": ") +
+           row.reason + "\n";
+    loses = loses || row.loses_disk;
+    stops = stops || !row.live;
+  }
+  if (!stops) return out + "They move one after the other.\n";
+  out +=
+      "One that does not move while it runs is stopped and started once. They move one after the "
+      "other; what holds data stays where it would have to be stopped.";
+  return out + (loses ? " The old disks are retained (agentctl disk list).\n" : "\n");
 }
 
 }  // namespace cierzo::ctl

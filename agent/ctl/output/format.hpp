@@ -9,7 +9,7 @@
 namespace cierzo::ctl {
 
 struct Look {
-  bool colour = false;
+  bool color = false;
   std::size_t columns = 0;  // Of the terminal; 0: lines are as long as they are.
   bool whole = false;       // Every instance, however many there are.
 };
@@ -19,7 +19,7 @@ struct Look {
 // What an administrator must decide upon; stands first. Empty: nothing.
 [[nodiscard]] std::string banner(const api::StatusView& view);
 [[nodiscard]] std::string leader_line(const api::StatusView& view);
-[[nodiscard]] std::string show_hosts(const api::StatusView& view, bool colour);
+[[nodiscard]] std::string show_hosts(const api::StatusView& view, bool color);
 [[nodiscard]] std::string show_drain(const api::DrainView& view);
 [[nodiscard]] std::string show_rebalance(const api::RebalanceView& view);
 [[nodiscard]] std::string show_disks(const api::DisksView& view);
@@ -27,12 +27,13 @@ struct Look {
 [[nodiscard]] std::string show_plan(const api::PlanView& view);
 [[nodiscard]] std::string show_confirmed(const api::ConfirmView& view);
 [[nodiscard]] std::string show_recovery(const api::RecoverView& view);
-[[nodiscard]] std::string show_outputs(const api::OutputsView& view);
-[[nodiscard]] std::string show_history(const api::HistoryView& view);
-[[nodiscard]] std::string show_types(const api::TypesView& view);
-[[nodiscard]] std::string show_described(const api::DescribeView& view, const Look& look);
 [[nodiscard]] std::string show_event(const api::EventRow& event);
 [[nodiscard]] std::string show_changes(const api::ApplyAnswer& answer);
+
+// Returns false for an instance that has only its disk on the drained host.
+[[nodiscard]] bool is_on_host(const api::LeavingRow& row);
+// Returns how an instance leaves a drained host, as a phrase without a newline: "will leave: ...".
+[[nodiscard]] std::string describe_evacuation(const api::LeavingRow& row);
 
 // "1 mistake", "3 mistakes"
 [[nodiscard]] std::string counted(std::size_t count, const std::string& thing);

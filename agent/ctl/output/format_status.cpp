@@ -39,7 +39,7 @@ std::string show_troubles(const std::vector<Problem>& found, const Look& look) {
       "\n" +
       painted({counted(found.size(), "thing") + (found.size() == 1 ? " is" : " are") + " wrong:",
                Paint::bad},
-              look.colour) +
+              look.color) +
       "\n";
   for (const Problem& trouble : found) {
     out += folded("- ", trouble.what, look.columns);
@@ -76,7 +76,7 @@ std::string fitting(const std::vector<Row>& rows, const Look& look) {
       if (row.size() > 1) row.erase(row.begin() + 1);
     }
   }
-  return table(heads, left, look.colour);
+  return table(heads, left, look.color);
 }
 
 std::string show_resource(const api::ResourceRow& resource, bool whole, const Look& look) {
@@ -84,7 +84,7 @@ std::string show_resource(const api::ResourceRow& resource, bool whole, const Lo
       std::count_if(resource.instances.begin(), resource.instances.end(),
                     [](const api::InstanceRow& one) { return one.state == "running"; });
   std::string out = "\n" + resource.type + " " + resource.name + ": " +
-                    painted(state_cell(resource.state), look.colour);
+                    painted(state_cell(resource.state), look.color);
   if (resource.ensure != "running" && resource.ensure != resource.state)
     out += ", to be " + resource.ensure;
   if (!resource.instances.empty()) {

@@ -3,7 +3,6 @@
 #include <algorithm>
 #include <map>
 
-#include "agent/ctl/api_client.hpp"
 #include "agent/ctl/output/table.hpp"
 
 namespace cierzo::ctl {
@@ -51,7 +50,7 @@ std::string dot_text(const std::string& text) {
   return out + "\"";
 }
 
-const char* dot_colour(const api::InstanceRow& one) {
+const char* dot_color(const api::InstanceRow& one) {
   switch (state_cell(how(one)).paint) {
     case Paint::good:
       return "palegreen";
@@ -72,7 +71,7 @@ std::string draw(const api::DescribeView& view, const Look& look) {
   std::string out = view.name;
   if (!view.resources.empty()) {
     out = view.resources[0].type + " " + view.name + ": " +
-          painted(state_cell(view.resources[0].state), look.colour);
+          painted(state_cell(view.resources[0].state), look.color);
   }
   out += "\n";
   const auto levels = dependency_levels(view.roles);
@@ -90,7 +89,7 @@ std::string draw(const api::DescribeView& view, const Look& look) {
       out += "\n";
       for (const api::InstanceRow* one : in_role(view, role.name)) {
         out += "      " + one->name + std::string(names - width(one->name) + 2, ' ') +
-               painted(state_cell(how(*one)), look.colour) +
+               painted(state_cell(how(*one)), look.color) +
                (one->host.empty() ? "" : " on " + one->host) + "\n";
       }
     }
@@ -111,7 +110,7 @@ std::string to_dot(const api::DescribeView& view) {
       out +=
           "    " + dot_text(node) + " [label=" +
           dot_text(one->name + "\n" + how(*one) + (one->host.empty() ? "" : " on " + one->host)) +
-          ", fillcolor=" + dot_colour(*one) + "];\n";
+          ", fillcolor=" + dot_color(*one) + "];\n";
     }
     if (anchors.emplace(role.name, role.name).second) {
       out += "    " + dot_text(role.name) + " [label=\"none\", style=dashed];\n";
@@ -127,27 +126,6 @@ std::string to_dot(const api::DescribeView& view) {
     }
   }
   return out + "}\n";
-}
-
-int graph(const Options& options, Terminal& terminal) {
-  auto answer =
-      ask_view<api::DescribeView>(options, "GET", "/v1/describe/" + in_path(options.name));
-  if (const auto* refusal = std::get_if<Refusal>(&answer)) return fail(options, terminal, *refusal);
-  const auto& view = std::get<api::DescribeView>(answer);
-  if (view.kind != "resource") {
-    return fail(
-        options, terminal,
-        {exit_failed,
-         {options.name + " is no resource but " + (view.kind == "host" ? "a " : "an ") + view.kind,
-          {},
-          "see: agentctl describe " + quote_argument(options.name)}});
-  }
-  if (options.dot) {
-    terminal.out << to_dot(view);
-  } else {
-    print(options, terminal, view, draw(view, {terminal.colour, terminal.columns, true}));
-  }
-  return exit_done;
 }
 
 }  // namespace cierzo::ctl

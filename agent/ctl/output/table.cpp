@@ -21,13 +21,13 @@ std::string_view code(Paint paint) {
   return "";
 }
 
-std::string line(const Row& row, const std::vector<std::size_t>& widths, bool colour) {
-  if (row.size() == 1 && widths.size() > 1) return "  " + painted(row[0], colour) + "\n";
+std::string line(const Row& row, const std::vector<std::size_t>& widths, bool color) {
+  if (row.size() == 1 && widths.size() > 1) return "  " + painted(row[0], color) + "\n";
   std::size_t last = row.size();  // Behind the last cell that says anything.
   while (last > 0 && row[last - 1].text.empty()) --last;
   std::string out;
   for (std::size_t i = 0; i < last; ++i) {
-    out += painted(row[i], colour);
+    out += painted(row[i], color);
     if (i + 1 < last) out.append(widths[i] - width(row[i].text) + 2, ' ');
   }
   return out + "\n";
@@ -61,16 +61,16 @@ std::size_t table_width(const Row& heads, const std::vector<Row>& rows) {
   return all - 2;
 }
 
-std::string painted(const Cell& cell, bool colour) {
+std::string painted(const Cell& cell, bool color) {
   const std::string_view begin = code(cell.paint);
-  if (!colour || begin.empty() || cell.text.empty()) return cell.text;
+  if (!color || begin.empty() || cell.text.empty()) return cell.text;
   return std::string(begin) + cell.text + "\x1b[0m";
 }
 
-std::string table(const Row& heads, const std::vector<Row>& rows, bool colour) {
+std::string table(const Row& heads, const std::vector<Row>& rows, bool color) {
   const std::vector<std::size_t> widths = widths_of(heads, rows);
-  std::string out = line(heads, widths, colour);
-  for (const Row& row : rows) out += line(row, widths, colour);
+  std::string out = line(heads, widths, color);
+  for (const Row& row : rows) out += line(row, widths, color);
   return out;
 }
 

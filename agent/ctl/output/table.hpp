@@ -25,9 +25,9 @@ using Row = std::vector<Cell>;
 [[nodiscard]] std::size_t table_width(const Row& heads, const std::vector<Row>& rows);
 
 // With `colour`, by ANSI sequences that take no width.
-[[nodiscard]] std::string table(const Row& heads, const std::vector<Row>& rows, bool colour);
+[[nodiscard]] std::string table(const Row& heads, const std::vector<Row>& rows, bool color);
 
-[[nodiscard]] std::string painted(const Cell& cell, bool colour);
+[[nodiscard]] std::string painted(const Cell& cell, bool color);
 
 // How to show a state of a host, a resource or an instance, or a health.
 [[nodiscard]] Cell state_cell(const std::string& state);

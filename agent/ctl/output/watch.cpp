@@ -93,7 +93,7 @@ std::string Watch::progress(const api::StatusView& view, const Look& look) const
     const bool on_its_way =
         done < all || (resource.state != "running" && resource.state != "stopped");
     if (!on_its_way) continue;
-    out += painted({bar(done, all, bar_characters), Paint::busy}, look.colour) + " " +
+    out += painted({bar(done, all, bar_characters), Paint::busy}, look.color) + " " +
            resource.name + ": " + std::to_string(done) + " of " + std::to_string(all) +
            (resource.ensure == "running" ? " run" : " stopped") + "\n";
     std::size_t shown = 0, more = 0;

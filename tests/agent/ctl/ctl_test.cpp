@@ -59,7 +59,7 @@ TEST_F(Ctl, ColourTakesNoWidthAndNoColourMeansNone) {
   run({"status"});
   const std::string plain = out_;
   EXPECT_EQ(plain.find('\x1b'), std::string::npos);
-  colour_ = true;
+  color_ = true;
   run({"status"});
   std::string stripped;
   for (std::size_t i = 0; i < out_.size(); ++i) {
@@ -275,8 +275,8 @@ TEST_F(Ctl, TheBrakeStandsFirst) {
   view.brake = "brake: 2 of 3 hosts lost or suspect";
   script("GET /v1/status", view);
   script("GET /v1/hosts", view);
-  for (const char* verb : {"status", "hosts"}) {
-    EXPECT_EQ(run({verb}), exit_done);
+  for (const char* subcommand : {"status", "hosts"}) {
+    EXPECT_EQ(run({subcommand}), exit_done);
     EXPECT_TRUE(out_.starts_with("brake: 2 of 3 hosts lost or suspect\n\n")) << out_;
   }
 }

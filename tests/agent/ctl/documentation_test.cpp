@@ -13,7 +13,6 @@
 #include <sstream>
 
 #include "agent/ctl/command_line.hpp"
-#include "agent/ctl/command_table.hpp"
 #include "resources/schema/attributes.hpp"
 #include "tests/agent/api/api_server.hpp"
 
@@ -136,10 +135,10 @@ TEST(Documents, commands_are_understood) {
         std::istringstream in;
         std::ostringstream out, err;
         Terminal terminal{in, out, err};
-        Options options;
-        const auto ended =
-            read_words(static_cast<int>(argv.size()), argv.data(), options, terminal);
-        EXPECT_EQ(ended.value_or(exit_done), exit_done)
+        const auto parsed =
+            parse_command_line(static_cast<int>(argv.size()), argv.data(), terminal);
+        const int* code = std::get_if<int>(&parsed);
+        EXPECT_EQ(code ? *code : exit_done, exit_done)
             << document.path << ": " << joined_words(words) << "\n"
             << err.str();
         ++tried;
@@ -151,31 +150,20 @@ TEST(Documents, commands_are_understood) {
 
 // ---- What is only named: `agentctl plan --out FILE` in a sentence
 
-const SubcommandHelp* below(const SubcommandHelp& verb, const std::string& name) {
-  for (const SubcommandHelp& one : verb.verbs) {
-    if (one.name == name) return &one;
-  }
-  return nullptr;
-}
-
-bool has_option(const SubcommandHelp& verb, const std::string& name) {
-  return std::any_of(verb.options.begin(), verb.options.end(), [&](const OptionHelp& option) {
-    return std::find(option.names.begin(), option.names.end(), name) != option.names.end();
-  });
-}
-
 // Says what is not there of "host set NAME --voter yes"; empty: all is.
 std::string lacking(const std::string& text) {
-  static const SubcommandHelp table = command_table();
+  static const Subcommand table = command_table();
   static const std::regex option("--[a-z][a-z-]*");
   std::istringstream words(text);
   std::string name;
   words >> name;
-  const SubcommandHelp* verb = name.starts_with("-") ? &table : below(table, name);
-  if (verb == nullptr) return name;
-  if (words >> name; !verb->verbs.empty() && below(*verb, name)) verb = below(*verb, name);
+  const Subcommand* subcommand = name.starts_with("-") ? &table : table.find_subcommand(name);
+  if (subcommand == nullptr) return name;
+  if (words >> name; !subcommand->subcommands.empty() && subcommand->find_subcommand(name))
+    subcommand = subcommand->find_subcommand(name);
   for (std::sregex_iterator at(text.begin(), text.end(), option), end; at != end; ++at) {
-    if (!has_option(*verb, at->str()) && !has_option(table, at->str())) return at->str();
+    if (at->str() == "--help") continue;  // Every subcommand has it.
+    if (!subcommand->find_option(at->str()) && !table.find_option(at->str())) return at->str();
   }
   return {};
 }
@@ -193,26 +181,23 @@ TEST(Documents, what_sentences_name_exists) {
   }
 }
 
-void expect_documented(const SubcommandHelp& verb, const std::string& name,
+void expect_documented(const Subcommand& subcommand, const std::string& name,
                        const std::string& page) {
-  if (verb.verbs.empty()) {
+  if (subcommand.subcommands.empty()) {
     EXPECT_TRUE(std::regex_search(page, std::regex("`" + name + "[ `]"))) << name;
   }
-  for (const OptionHelp& option : verb.options) {
-    for (const std::string& known : option.names) {
-      if (known.starts_with("--") && known != "--help") {
-        EXPECT_NE(page.find(known), page.npos) << name << " " << known;
-      }
-    }
+  for (const Option& option : subcommand.options) {
+    if (option.is_positional()) continue;
+    EXPECT_NE(page.find(option.name), page.npos) << name << " " << option.name;
   }
-  for (const SubcommandHelp& one : verb.verbs) {
-    expect_documented(one, name.empty() ? one.name : name + " " + one.name, page);
+  for (const Subcommand& one : subcommand.subcommands) {
+    expect_documented(one, std::string(one.info.name), page);
   }
 }
 
 TEST(Documents, the_reference_is_whole) {
   const std::string page = text_of(root / "docs/agentctl.md");
-  SubcommandHelp table = command_table();
+  Subcommand table = command_table();
   expect_documented(table, "", page);
   std::istringstream lines(page);
   std::size_t rows = 0;
@@ -220,7 +205,7 @@ TEST(Documents, the_reference_is_whole) {
     if (!line.starts_with("| `")) continue;
     std::string cell = line.substr(0, line.find(" | "));
     std::replace(cell.begin(), cell.end(), '`', ' ');
-    if (!below(table, cell.substr(3, cell.find(' ', 3) - 3))) continue;
+    if (!table.find_subcommand(cell.substr(3, cell.find(' ', 3) - 3))) continue;
     EXPECT_EQ(lacking(cell.substr(3)), "") << cell;
     ++rows;
   }

@@ -38,7 +38,7 @@ class Ctl : public testing::Test {
     for (const std::string& word : words) argv.push_back(word.c_str());
     std::istringstream in(input);
     std::ostringstream out, err;
-    Terminal terminal{in, out, err, asks, false, colour_, std::chrono::milliseconds(1)};
+    Terminal terminal{in, out, err, asks, false, color_, std::chrono::milliseconds(1)};
     const int code = ctl::run(static_cast<int>(argv.size()), argv.data(), terminal);
     out_ = out.str();
     err_ = err.str();
@@ -71,7 +71,7 @@ class Ctl : public testing::Test {
   }
 
   std::string out_, err_;
-  bool colour_ = false;
+  bool color_ = false;
   test::ScratchFolder folder_;
 
  private:

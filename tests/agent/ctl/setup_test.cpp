@@ -5,8 +5,9 @@
 #include <algorithm>
 
 #include "agent/config/config.hpp"
-#include "agent/ctl/command_table.hpp"
+#include "agent/ctl/complete.hpp"
 #include "agent/ctl/host_detection.hpp"
+#include "agent/ctl/manual.hpp"
 #include "agent/ctl/setup.hpp"
 #include "agent/proto/token.hpp"
 #include "tests/agent/ctl/fixture.hpp"
@@ -145,9 +146,10 @@ TEST_F(CtlSetup, a_host_of_a_site_does_not_join_another) {
 // ---- What is made of the table of verbs
 
 std::vector<std::string> candidates(const std::vector<std::string>& words) {
-  return complete(command_table(), words, [](Kind kind) -> std::vector<std::string> {
-    if (kind == Kind::host) return {"node1", "node2"};
-    return kind == Kind::resource ? std::vector<std::string>{"myweb"} : std::vector<std::string>{};
+  return complete(command_table(), words, [](Completion kind) -> std::vector<std::string> {
+    if (kind == Completion::host) return {"node1", "node2"};
+    return kind == Completion::resource ? std::vector<std::string>{"myweb"}
+                                        : std::vector<std::string>{};
   });
 }
 
@@ -167,16 +169,17 @@ TEST(CompletionTest, verbs_options_values_and_names) {
 }
 
 TEST(ManualTest, has_every_verb_and_option) {
-  const SubcommandHelp table = command_table();
+  const Subcommand table = command_table();
   const std::string page = manual_page(table, "1");
-  ASSERT_GT(table.verbs.size(), 15U);
+  ASSERT_GT(table.subcommands.size(), 15U);
   const auto escaped = [](std::string text) {
     for (std::size_t at = 0; (at = text.find('-', at)) != text.npos; at += 2) text.insert(at, "\\");
     return text;
   };
-  for (const SubcommandHelp& verb : table.verbs) {
-    EXPECT_NE(page.find(escaped("agentctl " + verb.name)), std::string::npos) << verb.name;
-    EXPECT_FALSE(verb.help.empty()) << verb.name;
+  for (const Subcommand& subcommand : table.subcommands) {
+    EXPECT_NE(page.find(escaped("agentctl " + subcommand.name())), std::string::npos)
+        << subcommand.name();
+    EXPECT_FALSE(subcommand.info.help.empty()) << subcommand.name();
   }
   EXPECT_NE(page.find(escaped("--no-wait")), std::string::npos);
   EXPECT_NE(page.find(escaped("agentctl host join")), std::string::npos);

@@ -1,0 +1,32 @@
+// agentctl history NAME: shows the revisions of a resource.
+#include "agent/ctl/api_client.hpp"
+#include "agent/ctl/output/table.hpp"
+#include "agent/ctl/subcommand.hpp"
+
+namespace cierzo::ctl {
+namespace {
+
+std::string show_history(const api::HistoryView& view) {
+  std::vector<Row> rows;
+  for (const api::RevisionRow& one : view.revisions) {
+    rows.push_back({{std::to_string(one.revision)}, {one.time}, {one.who}, {one.what}});
+    for (const std::string& detail : one.details) rows.push_back({{detail}});
+  }
+  return table({{"REVISION"}, {"TIME"}, {"WHO"}, {"WHAT"}}, rows, false);
+}
+
+int run_history(Context& context, const std::string& name) {
+  const auto answer = ask_view<api::HistoryView>(context, "GET", resource_path(name) + "/history");
+  return print_answer(context, answer, show_history);
+}
+
+std::vector<Option> declare_history(std::string& name) {
+  return {resource_argument(name).require()};
+}
+
+const Registration history_subcommand({190, "history", "show who changed a resource, when and how",
+                                       "agentctl history myweb"},
+                                      declare_history, run_history);
+
+}  // namespace
+}  // namespace cierzo::ctl

@@ -1,0 +1,20 @@
+// The subcommand `plan`, which `apply --dry-run` runs too.
+#pragma once
+
+#include <string>
+#include <vector>
+
+#include "agent/ctl/context.hpp"
+
+namespace cierzo::ctl {
+
+struct PlanOptions {
+  std::vector<std::string> files;
+  std::string out_file;
+  bool new_disks = false;
+};
+
+// Returns the exit code.
+int run_plan(Context& context, const PlanOptions& options);
+
+}  // namespace cierzo::ctl

@@ -1,0 +1,140 @@
+// How a subcommand of agentctl declares itself. The parser, --help, shell completion and the manual
+// page are all generated from these declarations.
+//
+// A file in agent/ctl/commands defines one static Registration per subcommand. No other file names
+// the subcommand. commands/images.cpp is the smallest example and commands/logs.cpp has options.
+#pragma once
+
+#include <chrono>
+#include <cstdint>
+#include <functional>
+#include <memory>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <utility>
+#include <variant>
+#include <vector>
+
+#include "agent/ctl/context.hpp"
+
+namespace cierzo::ctl {
+
+// What the shell offers as the value of an option.
+enum class Completion { none, file, resource, instance, host };
+
+// A flag, an option with a value, or a positional argument.
+struct Option {
+  // The variable that receives the value. A bool makes a flag, and a vector accepts several values.
+  // Only --version has no variable.
+  using Target =
+      std::variant<std::monostate, bool*, std::string*, std::vector<std::string>*, std::uint32_t*,
+                   std::uint64_t*, std::optional<std::size_t>*, std::chrono::seconds*>;
+
+  // `synopsis` is "--yes", "--role ROLE" or "INSTANCE". The placeholders FILE, DIR, PATH, HOST and
+  // INSTANCE select their completion.
+  Option(std::string_view synopsis, Target variable, std::string text);
+
+  // These set the members below, and can be chained.
+  Option& require() { return set(required, true); }
+  Option& require_if(std::function<bool()> test) { return set(missing, std::move(test)); }
+  Option& complete(Completion kind) { return set(completion, kind); }
+  Option& accept(std::vector<std::string> values) { return set(choices, std::move(values)); }
+  Option& accept_time(std::string_view suffixes) { return set(time_units, suffixes); }
+  Option& accept_range(int least, int most) { return set(range, std::pair{least, most}); }
+  Option& accept_positive() { return set(positive, true); }
+  Option& accept_directory() { return set(directory, true); }
+  Option& accept_one() { return set(single, true); }
+  Option& show_default(std::string_view text) { return set(default_text, text); }
+  Option& read_environment(std::string_view variable) { return set(environment, variable); }
+  Option& need(std::string_view option) { return set(needs, option); }
+  Option& exclude(std::vector<std::string> options) { return set(excludes, std::move(options)); }
+
+  [[nodiscard]] bool is_positional() const { return !name.starts_with('-'); }
+  [[nodiscard]] bool is_repeated() const;
+  // Returns the word that stands for the value, or an empty string for a flag.
+  [[nodiscard]] const std::string& placeholder() const {
+    return is_positional() ? name : value_name;
+  }
+
+  std::string name, value_name;  // The two words of the synopsis.
+  Target target;
+  std::string help;
+  bool required = false;
+  std::function<bool()> missing;  // Called after parsing. True reports the option as required.
+  Completion completion = Completion::none;
+  std::vector<std::string> choices;          // If not empty, no other value is accepted.
+  std::string time_units;                    // A subset of "smhd". The variable receives seconds.
+  std::optional<std::pair<int, int>> range;  // Inclusive.
+  bool positive = false;
+  bool directory = false;    // The value must be an existing directory.
+  bool single = false;       // A second value is an error, although the variable is a vector.
+  std::string default_text;  // Only shown. The real default is the variable's initial value.
+  std::string environment;   // The environment variable to read if the option is not given.
+  std::string needs;         // This and `excludes` name options that were declared earlier.
+  std::vector<std::string> excludes;
+
+ private:
+  template <class Member, class Value>
+  Option& set(Member& member, Value value) {
+    member = std::move(value);
+    return *this;
+  }
+};
+
+// The fixed properties of a subcommand.
+struct SubcommandInfo {
+  int position = 0;       // Help lists the subcommands of a group in ascending order.
+  std::string_view name;  // "apply", or "host join" for a member of the group "host".
+  std::string_view help;
+  std::string_view example;
+  std::string_view failure_name{};  // Replaces `name` in "SUBCOMMAND failed: ".
+  bool accepts_dot = false;         // It accepts --output dot.
+};
+
+// A subcommand that is ready for parsing, or a group of subcommands.
+struct Subcommand {
+  SubcommandInfo info;
+  std::vector<Option> options{};
+  std::shared_ptr<void> variables{};   // Owns the targets of `options`.
+  std::function<int(Context&)> run{};  // Returns the exit code. A group has none.
+  std::vector<Subcommand> subcommands{};
+
+  // Returns the last word of the name: "join".
+  [[nodiscard]] std::string name() const;
+  // These return null if there is no such member or option.
+  [[nodiscard]] const Subcommand* find_subcommand(std::string_view word) const;
+  [[nodiscard]] const Option* find_option(std::string_view word) const;
+};
+
+// Adds a subcommand to agentctl during static initialization. A run function returns the exit code
+// and throws nothing.
+class Registration {
+ public:
+  // Registers a subcommand without options or, without `run`, a group.
+  explicit Registration(SubcommandInfo info, int (*run)(Context&) = nullptr);
+
+  // `declare` binds the options to a default-constructed `Options`, which `run` then receives.
+  template <class Options>
+  Registration(SubcommandInfo info, std::vector<Option> (*declare)(Options&),
+               int (*run)(Context&, const Options&)) {
+    add([=] {
+      const auto options = std::make_shared<Options>();
+      return Subcommand{info, declare(*options), options,
+                        [run, options](Context& context) { return run(context, *options); }};
+    });
+  }
+
+ private:
+  static void add(std::function<Subcommand()> factory);
+};
+
+// Returns the top-level subcommands and groups in help order, with all options at their defaults.
+[[nodiscard]] std::vector<Subcommand> registered_subcommands();
+
+// Options that many subcommands share.
+[[nodiscard]] Option resource_argument(std::string& name, std::string help = "of the resource");
+[[nodiscard]] Option instance_argument(std::string& name);
+[[nodiscard]] Option yes_option(bool& yes);
+
+}  // namespace cierzo::ctl
