@@ -7,6 +7,8 @@
 #include "agent/cluster/timing.hpp"
 #include "agent/config/address.hpp"
 #include "agent/config/keys.hpp"
+#include "agent/proto/api.pb.h"
+#include "agent/proto/json.hpp"
 #include "agent/runtime/clock.hpp"
 
 namespace cierzo {
@@ -39,35 +41,39 @@ std::vector<api::HostRow> Agent::host_rows() const {
     const auto last = heard.find(facts.id);
     const Duration silent = last == heard.end() ? Duration::zero() : now() - last->second;
     const std::string error = leader ? leader->hypervisor_error(facts.id) : std::string();
-    rows.push_back(host_row(facts, node_.members().is_voter(facts.id), report, error, silent));
-    rows.back().witness = member != nullptr && member->witness;
-    rows.back().well = facts.state == HostState::alive && rows.back().reason.empty();
-    if (report != nullptr) rows.back().version = report->software;
-    add_upkeep(rows.back(), upkeep, leader ? leader->maintenance_left(facts.id) : Duration::zero());
-    const auto add = [&row = rows.back()](const std::string& text, bool wanted = false) {
-      if (text.empty()) return;
-      row.reason += (row.reason.empty() ? "" : "; ") + text;
-      row.well = row.well && wanted;
+    api::HostRow& row = rows.emplace_back(
+        host_row(facts, node_.members().is_voter(facts.id), report, error, silent));
+    row.set_witness(member != nullptr && member->witness);
+    row.set_well(facts.state == HostState::alive && row.reason().empty());
+    if (report != nullptr) row.set_version(report->software);
+    add_upkeep(row, upkeep, leader ? leader->maintenance_left(facts.id) : Duration::zero());
+    const auto add = [&row](api::HostReason::Value code, const std::string& text) {
+      add_reason(row, code, text);
+      if (!text.empty() && code != api::HostReason::image_copy) row.set_well(false);
     };
-    const bool witness = rows.back().witness && facts.state == HostState::alive;
-    if (witness) rows.back().reason.clear();  // Its hypervisor is nobody's concern.
+    const bool witness = row.witness() && facts.state == HostState::alive;
+    if (witness) clear_reason(row);  // Its hypervisor is nobody's concern.
     if (witness) continue;
-    if (refused_peers_.contains(facts.id)) add(refused_peers_.at(facts.id));
-    if (leader) add(kept_on(facts.id, leader->kept()));
+    if (refused_peers_.contains(facts.id))
+      add(api::HostReason::incompatible_version, refused_peers_.at(facts.id));
+    if (leader) add(api::HostReason::undeclared_vms, kept_on(facts.id, leader->kept()));
     if (report != nullptr && facts.state == HostState::alive) {
       for (const ImageCopy& copy : report->copies) {
         if (report->images.contains(copy.image)) continue;  // It is there by now.
-        add(copying(copy, node_.members().name(copy.from)), copy.under_way);
+        add(copy.under_way ? api::HostReason::image_copy : api::HostReason::image_copy_failed,
+            copying(copy, node_.members().name(copy.from)));
       }
     }
-    add(leadership_.fencing_progress(facts.id));
-    if (node_.is_rival(facts.id, now())) add(rival_cluster(facts.name));
-    if (leader && facts.id == config_.self) add(votes_alone(node_.members(), node_.committed()));
+    add(api::HostReason::fencing, leadership_.fencing_progress(facts.id));
+    if (node_.is_rival(facts.id, now()))
+      add(api::HostReason::rival_cluster, rival_cluster(facts.name));
+    if (leader && facts.id == config_.self)
+      add(api::HostReason::sole_voter, votes_alone(node_.members(), node_.committed()));
     if (leader == nullptr && facts.id == config_.self) {
       const Report own = worker_.report();
-      rows.back().reason =
-          own.hypervisor_answers ? std::string() : hypervisor_silent(own.hypervisor_error);
-      rows.back().well = own.hypervisor_answers;
+      clear_reason(row);
+      if (!own.hypervisor_answers) add_hypervisor_error(row, own.hypervisor_error);
+      row.set_well(own.hypervisor_answers);
     }
   }
   return rows;
@@ -154,26 +160,30 @@ HostProblem Agent::ailment() const {
 api::JoinView Agent::cluster_settings() const {
   api::JoinView view;
   for (const NetworkConfig& network : config_.networks) {
-    view.networks.push_back(
-        {network.name, network.cidr, network.bridge, network.gateway, network.dns});
+    api::NetworkRow& row = *view.add_networks();
+    row.set_name(network.name);
+    row.set_cidr(network.cidr);
+    row.set_bridge(network.bridge);
+    row.set_gateway(network.gateway);
+    api::append(*row.mutable_dns(), network.dns);
   }
   const auto in_force = timing_rows(node_.timing()),
              usual = timing_rows(election::default_timing());
   for (std::size_t i = 0; i < in_force.size(); ++i) {
-    if (in_force[i].value == usual[i].value) continue;
-    view.settings.push_back({"timing." + in_force[i].key, in_force[i].value});
+    if (in_force[i].value() == usual[i].value()) continue;
+    *view.add_settings() = setting_row("timing." + in_force[i].key(), in_force[i].value());
   }
   if (config_.brake_share != Config().brake_share) {
-    view.settings.push_back({"recovery.brake", config::percent(config_.brake_share)});
+    *view.add_settings() = setting_row("recovery.brake", config::percent(config_.brake_share));
   }
   if (config_.starts_max != 0) {
-    view.settings.push_back({"recovery.starts", std::to_string(config_.starts_max)});
+    *view.add_settings() = setting_row("recovery.starts", std::to_string(config_.starts_max));
   }
   if (config_.reserve) {
-    view.settings.push_back({"recovery.reserve", std::to_string(*config_.reserve)});
+    *view.add_settings() = setting_row("recovery.reserve", std::to_string(*config_.reserve));
   }
   if (config_.boot_wait != Config().boot_wait) {
-    view.settings.push_back({"recovery.boot_wait", config::length(config_.boot_wait)});
+    *view.add_settings() = setting_row("recovery.boot_wait", config::length(config_.boot_wait));
   }
   return view;
 }
@@ -215,8 +225,11 @@ RequestHooks Agent::request_hooks() {
   hooks.leader_view = [this]() -> std::optional<api::LeaderView> {
     const auto leader = node_.leader();
     if (!leader) return std::nullopt;
-    return api::LeaderView{leader->owner.value, node_.members().name(leader->owner),
-                           leader->counter};
+    api::LeaderView view;
+    view.set_id(leader->owner.value);
+    view.set_name(node_.members().name(leader->owner));
+    view.set_term(api::to_number(leader->counter));
+    return view;
   };
   hooks.members = [this] { return node_.members(); };
   hooks.change_members = [this](std::vector<election::Member> members, HostId leaves,

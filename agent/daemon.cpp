@@ -9,6 +9,7 @@
 #include "agent/api/http/tcp_listener.hpp"
 #include "agent/guard/client/client.hpp"
 #include "agent/net/transport.hpp"
+#include "agent/proto/api.pb.h"
 #include "agent/proto/json.hpp"
 #include "agent/runtime/asio.hpp"
 #include "agent/runtime/asio_executor.hpp"

@@ -11,9 +11,6 @@
 #include <memory>
 #include <stdexcept>
 
-#include "agent/proto/json.hpp"
-#include "agent/proto/views.hpp"
-
 namespace cierzo::api {
 namespace {
 
@@ -130,15 +127,15 @@ ApiResponse forbidden(const Caller& caller, const Access& access, const std::str
   const Role role = role_of(caller, access);
   const bool readers = needed == Role::reader && !access.readers.empty();
   const auto& groups = readers ? access.readers : access.operators;
-  ErrorView view;
-  view.error = user + " may not " + what + ": it needs the role " + name_of(needed) + ", and " +
-               user + (role == Role::none ? " has none" : std::string(" is a ") + name_of(role));
-  view.next = groups.empty() || needed == Role::owner
-                  ? "run it as root"
-                  : "run it as root, or have root add you to the group, and log in "
-                    "again: usermod -aG " +
-                        groups.front().name + " " + user;
-  return {403, to_json(view)};
+  return failure(403,
+                 user + " may not " + what + ": it needs the role " + name_of(needed) + ", and " +
+                     user +
+                     (role == Role::none ? " has none" : std::string(" is a ") + name_of(role)),
+                 groups.empty() || needed == Role::owner
+                     ? "run it as root"
+                     : "run it as root, or have root add you to the group, and log in "
+                       "again: usermod -aG " +
+                           groups.front().name + " " + user);
 }
 
 }  // namespace cierzo::api

@@ -3,6 +3,7 @@
 
 #include "agent/api/router.hpp"
 #include "agent/cluster/timing.hpp"
+#include "agent/proto/api.pb.h"
 #include "agent/proto/json.hpp"
 #include "agent/ui/page.hpp"
 #include "monitor/metrics/prometheus.hpp"
@@ -49,10 +50,9 @@ bool changes(api::Route route) {
 
 // As a leader answers what it will never begin; whoever forwarded it asks anew while it may.
 api::ApiResponse too_late() {
-  api::ErrorView view;
-  view.error = "the request was on its way to the leader for too long: nothing was done";
-  view.next = "try again";
-  return {no_leader_status, api::to_json(view)};
+  return api::failure(no_leader_status,
+                      "the request was on its way to the leader for too long: nothing was done",
+                      "try again");
 }
 
 }  // namespace
@@ -69,7 +69,9 @@ void Requests::handle(const api::ApiRequest& request, const api::Answer& answer)
   if (target.route == api::Route::types) return answer({200, api::to_json(hooks_.types())});
   if (target.route == api::Route::recover) return recover(request.body, answer);
   if (target.route == api::Route::timing) {
-    return answer({200, api::to_json(api::TimingView{timing_rows(hooks_.timing())})});
+    api::TimingView view;
+    api::append(*view.mutable_settings(), timing_rows(hooks_.timing()));
+    return answer({200, api::to_json(view)});
   }
   answer_here(target.route, answer);
 }
@@ -83,7 +85,10 @@ void Requests::answer_here(api::Route what, const api::Answer& answer) const {
   }
   const HostProblem ailment = what == api::Route::health ? hooks_.ailment() : HostProblem{};
   if (!ailment.what.empty()) return answer(api::unwell(ailment.what, ailment.next));
-  answer({200, api::to_json(api::VersionView{software_, host_})});
+  api::VersionView view;
+  view.set_software(software_);
+  view.set_host(host_);
+  answer({200, api::to_json(view)});
 }
 
 // To the leader, wherever it is; while there is none, or it cannot answer yet, a moment's patience.

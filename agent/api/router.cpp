@@ -51,12 +51,12 @@ struct Confirmed {
   std::vector<std::string> mistakes;
 };
 
-Confirmed to_confirm(const std::vector<std::string>& names, const std::vector<HostFacts>& hosts) {
+Confirmed to_confirm(const std::set<std::string>& names, const std::vector<HostFacts>& hosts) {
   Confirmed made;
   std::vector<std::string> known;
   for (const HostFacts& host : hosts) known.push_back(host.name);
   if (names.empty()) made.mistakes.push_back("no host is named");
-  for (const std::string& name : std::set<std::string>(names.begin(), names.end())) {
+  for (const std::string& name : names) {
     const auto host = std::find_if(hosts.begin(), hosts.end(),
                                    [&](const HostFacts& one) { return one.name == name; });
     if (host == hosts.end()) {
@@ -72,10 +72,10 @@ Confirmed to_confirm(const std::vector<std::string>& names, const std::vector<Ho
     }
     made.all.push_back(host->id);
     if (!host->confirmed_lost) made.fresh.push_back(host->id);
-    made.view.hosts.push_back({name, host->confirmed_lost ? "unchanged" : "confirmed"});
+    *made.view.add_hosts() = change_row(name, host->confirmed_lost ? "unchanged" : "confirmed");
     if (host->state == HostState::held) {
-      made.view.warnings.push_back(
-          name + " is held: its agent was stopped while its VMs ran, and no " + "guard stops them");
+      made.view.add_warnings(name + " is held: its agent was stopped while its VMs ran, and no " +
+                             "guard stops them");
     }
   }
   return made;
@@ -162,26 +162,28 @@ void Requests::without_leader(const api::Target& target, const api::Answer& answ
 
 api::StatusView Requests::status_view(const api::Target& target) const {
   api::StatusView view;
-  view.hosts = hooks_.hosts();
+  api::append(*view.mutable_hosts(), hooks_.hosts());
   Leader* leader = hooks_.leader();
   if (leader != nullptr) {
-    view.leader = hooks_.leader_view();
-    view.brake = leader->brake().reason;
+    if (const auto leads = hooks_.leader_view()) *view.mutable_leader() = *leads;
+    view.set_brake(leader->brake().reason);
     if (leader->desired().upkeep().maintenance.contains(HostId{})) {
-      view.maintenance = cluster_in_maintenance(leader->maintenance_left(HostId{}));
+      view.set_maintenance(cluster_in_maintenance(leader->maintenance_left(HostId{})));
     }
   } else {
-    view.local_view = true;
-    view.no_leader = hooks_.who_is_missing();
+    view.set_local_view(true);
+    view.set_no_leader(hooks_.who_is_missing());
   }
   if (target.route == api::Route::hosts) return view;
   if (leader == nullptr) {
-    view.resources = resource_rows(hooks_.local_status(), hooks_.host_facts());
+    api::append(*view.mutable_resources(),
+                resource_rows(hooks_.local_status(), hooks_.host_facts()));
     return view;
   }
   ClusterState now = leader->cluster();
-  view.resources = resource_rows(cierzo::status(now, cierzo::plan(now)), hooks_.host_facts());
-  view.reserve = missing_failover_capacity(std::move(now));
+  api::append(*view.mutable_resources(),
+              resource_rows(cierzo::status(now, cierzo::plan(now)), hooks_.host_facts()));
+  view.set_reserve(missing_failover_capacity(std::move(now)));
   return view;
 }
 
@@ -286,15 +288,16 @@ void Requests::confirm_lost(Leader& leader, const std::string& body, const api::
   }
   const auto& request = std::get<api::ConfirmRequest>(parsed);
   const std::vector<HostFacts> hosts = hooks_.host_facts();
-  Confirmed confirmed = to_confirm(request.hosts, hosts);
+  Confirmed confirmed = to_confirm({request.hosts().begin(), request.hosts().end()}, hosts);
   if (!confirmed.mistakes.empty()) {
     return answer(api::refused("nothing was changed", std::move(confirmed.mistakes)));
   }
-  confirmed.view.actions = plan_view(leader.plan_without(confirmed.all), hosts).actions;
-  std::erase_if(confirmed.view.actions,
-                [](const api::ActionRow& row) { return row.action != "start"; });
+  const api::PlanView then = plan_view(leader.plan_without(confirmed.all), hosts);
+  for (const api::ActionRow& row : then.actions()) {
+    if (row.action() == "start") *confirmed.view.add_actions() = row;
+  }
   std::string text = api::to_json(confirmed.view);
-  if (request.dry_run || confirmed.fresh.empty()) return answer(ok(std::move(text)));
+  if (request.dry_run() || confirmed.fresh.empty()) return answer(ok(std::move(text)));
   hooks_.confirm_lost(confirmed.fresh, answer_when_stored(std::move(text), answer));
 }
 
@@ -309,7 +312,8 @@ void Requests::members(Leader& leader, const std::string& body, const api::Answe
   const election::Members known = hooks_.members();
   for (const election::Member& member : known.all()) {
     const std::string waits = vote_key(member.id);
-    const bool never = change.action == "set" && change.voter == "no" && member.name == change.name;
+    const bool never =
+        change.action() == "set" && change.voter() == "no" && member.name == change.name();
     if (!never || !hooks_.committed().entries.contains(waits)) continue;
     return hooks_.write({{waits, std::nullopt}},
                         [this, body, answer](WriteOutcome outcome, const std::string& why) {
@@ -323,12 +327,11 @@ void Requests::members(Leader& leader, const std::string& body, const api::Answe
     return ties_of(leader, hooks_.host_facts(), host);
   });
   if (!judged.mistakes.empty()) {
-    return answer(api::refused(change.action + " " + change.name + ": nothing was changed",
+    return answer(api::refused(change.action() + " " + change.name() + ": nothing was changed",
                                std::move(judged.mistakes), judged.next));
   }
-  api::ApplyAnswer accepted;
-  accepted.changes.push_back({change.name, judged.done});
-  accepted.warnings = std::move(judged.warnings);
+  api::ApplyAnswer accepted = accepted_answer(change.name(), judged.done);
+  api::append(*accepted.mutable_warnings(), judged.warnings);
   if (judged.done == "unchanged") return answer(ok(api::to_json(accepted)));
   hooks_.change_members(std::move(judged.members), judged.leaves,
                         answer_when_stored(api::to_json(accepted), answer));
@@ -362,7 +365,7 @@ void Requests::hold_self(std::function<void(Hold)> done) {
   };
   const std::string run = hooks_.own_run();
   if (hooks_.leader() != nullptr) {
-    if (const auto view = hooks_.leader_view()) return hold(HostId{view->id}, run, answer);
+    if (const auto view = hooks_.leader_view()) return hold(HostId{view->id()}, run, answer);
   }
   const auto elsewhere = hooks_.leader_elsewhere();
   if (!elsewhere) return answer(api::no_leader(hooks_.who_is_missing()));

@@ -8,18 +8,8 @@
 #include <stdexcept>
 #include <string_view>
 
-#include "agent/proto/json.hpp"
-#include "agent/proto/views.hpp"
-
 namespace cierzo::api {
 namespace {
-
-ApiResponse no(int status, const std::string& error, const std::string& next) {
-  ErrorView view;
-  view.error = error;
-  view.next = next;
-  return {status, to_json(view)};
-}
 
 // "[::1]:7480" -> "::1", "localhost:7480" -> "localhost"
 std::string without_port(std::string_view host) {
@@ -65,15 +55,15 @@ Role role_of(const WebAccess& access, const std::string& authorization) {
 
 std::optional<ApiResponse> refusal(const WebAccess& access, const WebRequest& request) {
   if (!is_ours(access, request.host)) {
-    return no(421, "'" + without_port(request.host) + "' is not known to be this host",
-              "use its address, or add the name to http.names in agentd.yaml");
+    return failure(421, "'" + without_port(request.host) + "' is not known to be this host",
+                   "use its address, or add the name to http.names in agentd.yaml");
   }
   const std::size_t scheme = request.origin.find("://");
   const bool foreign =
       !request.origin.empty() &&
       (scheme == request.origin.npos || request.origin.substr(scheme + 3) != request.host);
   const bool embedded = request.fetch_site == "cross-site" && request.fetch_mode != "navigate";
-  if (foreign || embedded) return no(403, "pages of others may not ask", "");
+  if (foreign || embedded) return failure(403, "pages of others may not ask", "");
 
   const auto parsed = parse_target(request.method, request.target);
   const auto* target = std::get_if<Target>(&parsed);
@@ -85,14 +75,14 @@ std::optional<ApiResponse> refusal(const WebAccess& access, const WebRequest& re
   if (anonymous && request.method != "GET") needed = std::max(needed, Role::operating);
   if (role >= needed) return std::nullopt;
   if (needed == Role::owner) {
-    return no(403, request.target + ": not over TCP", "use agentctl on that host, as root");
+    return failure(403, request.target + ": not over TCP", "use agentctl on that host, as root");
   }
   const std::string header =
       "send the header 'Authorization: Bearer TOKEN', with one of http.tokens";
   if (role == Role::none || anonymous) {
-    return no(401, anonymous ? "a token is needed" : "this token is not known", header);
+    return failure(401, anonymous ? "a token is needed" : "this token is not known", header);
   }
-  return no(403, "readers may not " + request.method + " " + request.target, header);
+  return failure(403, "readers may not " + request.method + " " + request.target, header);
 }
 
 std::vector<Token> read_tokens(const std::string& path) {

@@ -1,5 +1,6 @@
 #include "agent/api/type_list.hpp"
 
+#include "agent/proto/api.pb.h"
 #include "resources/schema/type_loader.hpp"
 
 namespace cierzo {
@@ -17,20 +18,29 @@ api::TypesView types_view(const std::vector<std::string>& folders) {
   const TypesRead read = load_types(folders);
   api::TypesView view;
   for (const auto& [name, type] : read.types) {
-    api::TypeRow row{name, type.summary, type.digest, {}, {}};
+    api::TypeRow& row = *view.add_types();
+    row.set_name(name);
+    row.set_summary(type.summary);
+    row.set_digest(type.digest);
     for (const RoleType& role : type.roles) {
-      api::RoleRow made{role.name.value, count_of(role), {}};
-      for (const RoleName& after : role.after) made.after.push_back(after.value);
-      row.roles.push_back(std::move(made));
+      api::RoleRow& made = *row.add_roles();
+      made.set_name(role.name.value);
+      made.set_count(count_of(role));
+      for (const RoleName& after : role.after) made.add_after(after.value);
     }
-    if (type.roles_in_manifest) row.roles.push_back({"any of the manifest's", "0..", {}});
+    if (type.roles_in_manifest) {
+      api::RoleRow& any = *row.add_roles();
+      any.set_name("any of the manifest's");
+      any.set_count("0..");
+    }
     for (const auto& [attribute, kind] : type.attributes) {
-      row.attributes.push_back(attribute + (kind.required ? "*" : ""));
+      row.add_attributes(attribute + (kind.required ? "*" : ""));
     }
-    view.types.push_back(std::move(row));
   }
   for (const manifests::Diagnostic& mistake : read.diagnostics) {
-    view.types.push_back({mistake.at.file, "cannot be used: " + to_string(mistake), "", {}, {}});
+    api::TypeRow& row = *view.add_types();
+    row.set_name(mistake.at.file);
+    row.set_summary("cannot be used: " + to_string(mistake));
   }
   return view;
 }

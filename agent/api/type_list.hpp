@@ -3,9 +3,11 @@
 #include <string>
 #include <vector>
 
-#include "agent/proto/views.hpp"
-
 namespace cierzo {
+
+namespace api {
+class TypesView;
+}  // namespace api
 
 // Read now: an administrator drops a folder and it is there. Of types of one name the last folder
 // wins; a folder that is no usable type is shown with its mistake as its summary.

@@ -4,7 +4,6 @@
 #include <string_view>
 #include <utility>
 
-#include "agent/runtime/clock.hpp"
 #include "agent/runtime/log.hpp"
 
 namespace cierzo {
@@ -13,18 +12,6 @@ namespace {
 constexpr std::size_t processes_told_max = 256;  // Of known(): the newest.
 
 Duration since_1970() { return std::chrono::system_clock::now().time_since_epoch(); }
-
-api::EventRow row_of(const Event& event, std::uint64_t sequence) {
-  using Clock = std::chrono::system_clock;
-  const Clock::time_point at{std::chrono::duration_cast<Clock::duration>(event.at)};
-  return {sequence,
-          wall_clock(at),
-          event.host,
-          event.kind,
-          event.subject,
-          event.message,
-          event.process + "-" + std::to_string(event.number)};
-}
 
 bool in_name(char c) {
   return (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z') || (c >= '0' && c <= '9') || c == '-' ||
@@ -99,29 +86,23 @@ std::uint64_t EventLog::on_next(std::function<void()> call) {
   return next_waiting_++;
 }
 
-api::EventsView EventLog::list(const Filter& wanted) const {
-  std::vector<const Row*> found;
+std::vector<LoggedEvent> EventLog::list(const Filter& wanted) const {
+  std::vector<LoggedEvent> found;
   for (const Row& row : rows_) {
-    const bool shown = row.sequence > wanted.after && row.event.at >= wanted.since;
-    if (shown && (wanted.notes || !row.note)) found.push_back(&row);
+    if (row.sequence <= wanted.after || row.event.at < wanted.since) continue;
+    if (row.note && !wanted.notes) continue;
+    if (!wanted.only || wanted.only(row.event)) found.push_back({row.event, row.sequence});
   }
   std::stable_sort(found.begin(), found.end(),
-                   [](const Row* a, const Row* b) { return a->event.at < b->event.at; });
-  api::EventsView view;
-  view.source = source_;
-  view.last = last();
-  for (const Row* row : found) {
-    api::EventRow made = row_of(row->event, row->sequence);
-    if (!wanted.only || wanted.only(made)) view.events.push_back(std::move(made));
-  }
-  return view;
+                   [](const Event& a, const Event& b) { return a.at < b.at; });
+  return found;
 }
 
-std::vector<api::EventRow> EventLog::own(std::uint64_t after) const {
-  std::vector<api::EventRow> found;
+std::vector<Event> EventLog::own(std::uint64_t after) const {
+  std::vector<Event> found;
   for (auto row = rows_.rbegin(); row != rows_.rend() && row->sequence > after; ++row) {
     const bool is_own = row->note || row->event.process == source_;
-    if (is_own) found.push_back(row_of(row->event, row->sequence));
+    if (is_own) found.push_back(row->event);
   }
   std::reverse(found.begin(), found.end());
   return found;
@@ -151,7 +132,7 @@ std::vector<EventsKnown> EventLog::known() const {
   return all;
 }
 
-bool is_about(const api::EventRow& event, const std::string& name,
+bool is_about(const Event& event, const std::string& name,
               const std::vector<std::string>& resources) {
   if (event.subject == name || names(event.message, name)) return true;
   if (!event.subject.starts_with(name + "-")) return false;

@@ -10,7 +10,6 @@
 #include <vector>
 
 #include "agent/proto/messages.hpp"
-#include "agent/proto/views.hpp"
 #include "agent/runtime/event_sink.hpp"
 
 namespace cierzo {
@@ -18,6 +17,11 @@ namespace cierzo {
 inline constexpr std::size_t events_kept_max = 10'000;
 // Of one message: longer ones are cut. A reason is some hundred bytes long.
 inline constexpr std::size_t event_bytes_max = 2048;
+
+// An event and its position in the log of this process.
+struct LoggedEvent : Event {
+  std::uint64_t sequence = 0;
+};
 
 class EventLog final : public EventSink {
  public:
@@ -36,14 +40,15 @@ class EventLog final : public EventSink {
   // What is asked for; where both are empty, everything.
   struct Filter {
     std::uint64_t after = 0;
-    Duration since{};                                // Since 1970.
-    std::function<bool(const api::EventRow&)> only;  // Empty: all.
+    Duration since{};                        // Since 1970.
+    std::function<bool(const Event&)> only;  // Empty: all.
     bool notes = false;
   };
   // By the time at which they happened.
-  [[nodiscard]] api::EventsView list(const Filter& wanted) const;
+  [[nodiscard]] std::vector<LoggedEvent> list(const Filter& wanted) const;
   // What this process has told, notes too, in that order.
-  [[nodiscard]] std::vector<api::EventRow> own(std::uint64_t after) const;
+  [[nodiscard]] std::vector<Event> own(std::uint64_t after) const;
+  [[nodiscard]] const std::string& source() const { return source_; }
   [[nodiscard]] std::uint64_t last() const { return next_ - 1; }
 
   // For event_replication.hpp: what there is but for notes, in the order in which it came; those of
@@ -75,7 +80,7 @@ class EventLog final : public EventSink {
 
 // Is it about that host, instance or resource? `resources`: the names of all that are declared, so
 // that what is about `my-web` is not taken for being about `my`.
-[[nodiscard]] bool is_about(const api::EventRow& event, const std::string& name,
+[[nodiscard]] bool is_about(const Event& event, const std::string& name,
                             const std::vector<std::string>& resources);
 
 }  // namespace cierzo

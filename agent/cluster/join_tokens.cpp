@@ -6,6 +6,7 @@
 #include "agent/config/address.hpp"
 #include "agent/config/config.hpp"
 #include "agent/config/host_keys.hpp"
+#include "agent/proto/api.pb.h"
 
 namespace cierzo {
 namespace {
@@ -23,31 +24,31 @@ JoinJudged refuse(const std::string& why, const std::string& next) {
 // What no host may be let in with, whoever asks. None: it is fine.
 std::optional<JoinJudged> unfit(const api::JoinRequest& request, const Invitation& invitation,
                                 const election::Members& members) {
-  if (!is_name(request.name)) {
+  if (!is_name(request.name())) {
     return refuse("name: must be letters, digits, '.', '-' and '_', 63 at most",
                   "give it one: agentctl host join --name NAME");
   }
-  if (!invitation.name.empty() && request.name != invitation.name) {
-    return refuse("the token is for a host named " + invitation.name + ", not " + request.name,
+  if (!invitation.name.empty() && request.name() != invitation.name) {
+    return refuse("the token is for a host named " + invitation.name + ", not " + request.name(),
                   "agentctl host join --name " + invitation.name);
   }
-  if (const auto mistake = key_error(request.key)) {
+  if (const auto mistake = key_error(request.key())) {
     return refuse("key: " + *mistake, "agentctl keygen makes a good one");
   }
-  const auto endpoint = endpoint_of(request.address);
+  const auto endpoint = endpoint_of(request.address());
   if (!endpoint) {
-    return refuse("address: '" + request.address + "' is none",
+    return refuse("address: '" + request.address() + "' is none",
                   "agentctl host join --address ADDRESS[:PORT]");
   }
   for (const election::Member& member : members.all()) {
-    if (member.name == request.name) {
+    if (member.name == request.name()) {
       return refuse("there is a host " + member.name + " already",
                     "choose another name (agentctl host join --name NAME); or, if this machine "
                     "takes its place, on a host of the site: agentctl host replace " +
-                        member.name + " --key " + "'" + request.key + "'");
+                        member.name + " --key " + "'" + request.key() + "'");
     }
     if (endpoint_of(member.address) == endpoint) {
-      return refuse(request.address + " is the address of " + member.name,
+      return refuse(request.address() + " is the address of " + member.name,
                     "agentctl host join --address ADDRESS[:PORT]");
     }
   }
@@ -71,13 +72,13 @@ Invitations invitations(const election::Catalog& catalog, std::int64_t now) {
 
 JoinJudged judge_join(const api::JoinRequest& request, const election::Catalog& catalog,
                       const election::Members& members, std::int64_t now) {
-  const auto entry = catalog.entries.find(invitation_key(request.invitation));
+  const auto entry = catalog.entries.find(invitation_key(request.invitation()));
   const auto stored =
       entry == catalog.entries.end() ? std::nullopt : decode_invitation(entry->second);
   if (!stored || stored->expires <= now) {
     return refuse("the token has expired, or was never given", invite_again);
   }
-  if (!stored->key.empty() && stored->key != request.key) {
+  if (!stored->key.empty() && stored->key != request.key()) {
     return refuse("the token was used by another host: each lets in one", invite_again);
   }
   JoinJudged judged;
@@ -85,24 +86,25 @@ JoinJudged judge_join(const api::JoinRequest& request, const election::Catalog& 
   for (const election::Member& member : members.all()) {
     judged.id = std::max(judged.id, HostId{member.id.value + 1});
   }
-  const auto same = std::find_if(
-      members.all().begin(), members.all().end(),
-      [&](const election::Member& member) { return member.key == request.key && !member.leaving; });
+  const auto same =
+      std::find_if(members.all().begin(), members.all().end(), [&](const election::Member& member) {
+        return member.key == request.key() && !member.leaving;
+      });
   if (same != members.all().end()) {
-    if (same->name != request.name) {
+    if (same->name != request.name()) {
       return refuse("this machine is " + same->name + " in the site already",
                     "agentctl host join --name " + same->name);
     }
     judged.id = same->id;
     judged.step = stored->done ? JoinJudged::Step::answer : JoinJudged::Step::finish;
-    judged.invitation.key = request.key;
+    judged.invitation.key = request.key();
     judged.invitation.done = true;
     return judged;
   }
   if (stored->done) return refuse("this host was taken out of the site since", invite_again);
   if (auto refused = unfit(request, *stored, members)) return std::move(*refused);
   judged.step = stored->key.empty() ? JoinJudged::Step::take : JoinJudged::Step::add;
-  judged.invitation.key = request.key;
+  judged.invitation.key = request.key();
   return judged;
 }
 

@@ -15,11 +15,14 @@
 #include <vector>
 
 #include "agent/proto/token.hpp"
-#include "agent/proto/views.hpp"
 #include "election/catalog/catalog.hpp"
 #include "election/membership/members.hpp"
 
 namespace cierzo {
+
+namespace api {
+class JoinRequest;
+}  // namespace api
 
 inline constexpr std::size_t invitations_most = 64;  // Open at once.
 inline constexpr std::uint32_t invitation_seconds_most = 7 * 24 * 3600;

@@ -6,6 +6,7 @@
 
 #include "agent/config/address.hpp"
 #include "agent/config/host_keys.hpp"
+#include "agent/proto/api.pb.h"
 
 namespace cierzo {
 namespace {
@@ -35,19 +36,19 @@ void check_key(const std::string& key, MembersJudged& judged) {
 }
 
 void add(const api::HostChange& change, MembersJudged& judged) {
-  if (change.id == 0) judged.mistakes.emplace_back("id: must be at least 1, got 0");
-  if (change.name.empty() || change.name.find_first_of(" \t\r\n") != std::string::npos)
+  if (change.id() == 0) judged.mistakes.emplace_back("id: must be at least 1, got 0");
+  if (change.name().empty() || change.name().find_first_of(" \t\r\n") != std::string::npos)
     judged.mistakes.emplace_back("name: must be a word");
-  check_address(change.address, judged);
-  check_key(change.key, judged);
+  check_address(change.address(), judged);
+  check_key(change.key(), judged);
   // It is nobody's peer yet, so it cannot answer, and who votes must answer.
-  if (change.voter == "yes" || change.witness) {
+  if (change.voter() == "yes" || change.witness()) {
     judged.mistakes.emplace_back("a host gets its vote once it has been let in");
-    judged.next = "add it without a vote, start its agent, then: agentctl host set " + change.name +
-                  (change.witness ? " --witness" : " --voter yes");
+    judged.next = "add it without a vote, start its agent, then: agentctl host set " +
+                  change.name() + (change.witness() ? " --witness" : " --voter yes");
   }
   judged.members.push_back(
-      {HostId{change.id}, change.name, false, false, change.address, change.key});
+      {HostId{change.id()}, change.name(), false, false, change.address(), change.key()});
   judged.done = "added";
 }
 
@@ -115,8 +116,8 @@ void check_witness(const election::Member& member, const HostTies& ties, bool fo
 void set(const api::HostChange& change, election::Member& member, const HostTies& ties,
          MembersJudged& judged) {
   const election::Member before = member;
-  if (change.voter == "yes") member.voter = true;
-  if (change.voter == "no") {
+  if (change.voter() == "yes") member.voter = true;
+  if (change.voter() == "no") {
     member.voter = false;
     // Any VM may run on an ordinary host that cannot say what it has: none would be started
     // anywhere. (rule 18)
@@ -126,23 +127,23 @@ void set(const api::HostChange& change, election::Member& member, const HostTies
                                 "answers there. Say this again when one does");
     }
   }
-  if (change.witness) member.voter = member.witness = true;
-  if (!change.address.empty()) {
-    check_address(change.address, judged);
-    member.address = change.address;
+  if (change.witness()) member.voter = member.witness = true;
+  if (!change.address().empty()) {
+    check_address(change.address(), judged);
+    member.address = change.address();
   }
   judged.done = member == before ? "unchanged" : "changed";
 }
 
 void replace(const api::HostChange& change, election::Member& member, const HostTies& ties,
              MembersJudged& judged) {
-  check_key(change.key, judged);
-  if (change.key == member.key) judged.mistakes.emplace_back("key: that is its key already");
-  check_ties(member, ties, change.force, judged);
-  member.key = change.key;
-  if (!change.address.empty()) {
-    check_address(change.address, judged);
-    member.address = change.address;
+  check_key(change.key(), judged);
+  if (change.key() == member.key) judged.mistakes.emplace_back("key: that is its key already");
+  check_ties(member, ties, change.force(), judged);
+  member.key = change.key();
+  if (!change.address().empty()) {
+    check_address(change.address(), judged);
+    member.address = change.address();
   }
   judged.done = "replaced";
 }
@@ -168,7 +169,7 @@ RecoveryJudged judge_recovery(const api::RecoverRequest& request, const election
   const auto unknown = [&](const std::string& name) {
     judged.mistakes.push_back(name + ": there is no such host in the site");
   };
-  for (const std::string& name : request.lost) {
+  for (const std::string& name : request.lost()) {
     const auto found = find(judged.members, name);
     if (found == judged.members.end()) {
       unknown(name);
@@ -179,7 +180,7 @@ RecoveryJudged judge_recovery(const api::RecoverRequest& request, const election
     }
   }
   MembersJudged addresses;
-  for (const std::string& text : request.addresses) {
+  for (const std::string& text : request.addresses()) {
     const std::size_t equals = text.find('=');
     const auto found = find(judged.members, text.substr(0, equals));
     if (equals == text.npos) {
@@ -212,31 +213,31 @@ MembersJudged judge_change(const api::HostChange& change, const election::Member
     return judged;
   }
   judged.members = members.all();
-  if (change.action == "add") {
+  if (change.action() == "add") {
     add(change, judged);
   } else {
-    const auto found = find(judged.members, change.name);
+    const auto found = find(judged.members, change.name());
     if (found == judged.members.end()) {
       std::string names;
       for (const election::Member& member : members.all())
         names += (names.empty() ? "" : ", ") + member.name;
-      judged.mistakes.push_back("there is no host " + change.name);
+      judged.mistakes.push_back("there is no host " + change.name());
       judged.next = "the site has: " + names;
       return judged;
     }
-    if (change.action == "remove") {
-      check_ties(*found, ties(found->id), change.force, judged);
+    if (change.action() == "remove") {
+      check_ties(*found, ties(found->id), change.force(), judged);
       judged.members.erase(found);
       judged.done = "removed";
-    } else if (change.action == "replace") {
+    } else if (change.action() == "replace") {
       replace(change, *found, ties(found->id), judged);
-    } else if (change.action == "set") {
-      if (change.witness && !found->witness) {
-        check_witness(*found, ties(found->id), change.force, judged);
+    } else if (change.action() == "set") {
+      if (change.witness() && !found->witness) {
+        check_witness(*found, ties(found->id), change.force(), judged);
       }
       set(change, *found, ties(found->id), judged);
     } else {
-      judged.mistakes.push_back("action: unknown: '" + change.action + "'");
+      judged.mistakes.push_back("action: unknown: '" + change.action() + "'");
       judged.next = "accepted: add, remove, set, replace";
     }
   }

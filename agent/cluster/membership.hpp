@@ -6,11 +6,15 @@
 #include <string>
 #include <vector>
 
-#include "agent/proto/views.hpp"
 #include "election/membership/members.hpp"
 #include "resources/common/ids.hpp"
 
 namespace cierzo {
+
+namespace api {
+class HostChange;
+class RecoverRequest;
+}  // namespace api
 
 inline constexpr std::size_t voters_most = 7;
 

@@ -7,6 +7,8 @@
 #include <utility>
 
 #include "agent/cluster/catalog_view.hpp"
+#include "agent/proto/api.pb.h"
+#include "agent/proto/json.hpp"
 
 namespace cierzo {
 namespace {
@@ -72,7 +74,12 @@ std::vector<Revision> history_of(const election::Catalog& catalog, const Resourc
 api::HistoryView history_view(const std::vector<Revision>& revisions) {
   api::HistoryView view;
   for (const Revision& one : revisions) {
-    view.revisions.push_back({one.number, one.time, one.who, one.what, one.details});
+    api::RevisionRow& row = *view.add_revisions();
+    row.set_revision(one.number);
+    row.set_time(one.time);
+    row.set_who(one.who);
+    row.set_what(one.what);
+    api::append(*row.mutable_details(), one.details);
   }
   return view;
 }

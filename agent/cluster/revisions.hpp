@@ -12,11 +12,14 @@
 #include <vector>
 
 #include "agent/proto/codec.hpp"
-#include "agent/proto/views.hpp"
 #include "election/catalog/catalog.hpp"
 #include "resources/model/resource.hpp"
 
 namespace cierzo {
+
+namespace api {
+class HistoryView;
+}  // namespace api
 
 // The catalog's entries of this kind: history/NAME/NUMBER.
 inline constexpr const char* history_prefix = "history/";

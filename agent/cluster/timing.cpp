@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "agent/config/keys.hpp"
+#include "agent/proto/api.pb.h"
 
 namespace cierzo {
 namespace {
@@ -65,18 +66,24 @@ std::vector<std::string> unsafe(const election::Timing& from, const election::Ti
 
 }  // namespace
 
-std::vector<api::SettingRow> timing_rows(const election::Timing& timing) {
-  return {{"heartbeat", config::length(timing.heartbeat)},
-          {"lease", config::length(timing.lease)},
-          {"permit", config::length(timing.permit)},
-          {"answer", config::length(timing.answer)},
-          {"drift", config::percent(timing.drift)},
-          {"guard_delay", config::length(timing.guard_delay)},
-          {"destroy_after", config::length(timing.destroy_after)}};
+api::SettingRow setting_row(const std::string& key, const std::string& value) {
+  api::SettingRow row;
+  row.set_key(key);
+  row.set_value(value);
+  return row;
 }
 
-TimingJudged judge_timing(const std::vector<api::SettingRow>& settings,
-                          const election::Timing& in_force) {
+std::vector<api::SettingRow> timing_rows(const election::Timing& timing) {
+  return {setting_row("heartbeat", config::length(timing.heartbeat)),
+          setting_row("lease", config::length(timing.lease)),
+          setting_row("permit", config::length(timing.permit)),
+          setting_row("answer", config::length(timing.answer)),
+          setting_row("drift", config::percent(timing.drift)),
+          setting_row("guard_delay", config::length(timing.guard_delay)),
+          setting_row("destroy_after", config::length(timing.destroy_after))};
+}
+
+TimingJudged judge_timing(const api::TimingView& request, const election::Timing& in_force) {
   TimingJudged judged;
   config::Draft draft;
   std::vector<manifests::Diagnostic> wrong;
@@ -84,18 +91,19 @@ TimingJudged judge_timing(const std::vector<api::SettingRow>& settings,
   std::vector<std::string> names;
   for (const config::Key* key : keys) names.emplace_back(key->path.substr(section.size()));
   const manifests::Position at{"timing", 0, 0};
-  for (const api::SettingRow& setting : settings) {
-    const auto name = std::find(names.begin(), names.end(), setting.key);
+  for (const api::SettingRow& setting : request.settings()) {
+    const auto name = std::find(names.begin(), names.end(), setting.key());
     if (name == names.end()) {
-      wrong.push_back(manifests::unknown_name(at, setting.key, setting.key, names, "no such key"));
+      wrong.push_back(
+          manifests::unknown_name(at, setting.key(), setting.key(), names, "no such key"));
       continue;
     }
     manifests::YamlNode value;
     value.kind = manifests::YamlNode::Kind::scalar;
-    value.text = setting.value;
+    value.text = setting.value();
     value.at = at;
     keys[static_cast<std::size_t>(name - names.begin())]->read(
-        draft, config::Field(setting.key, value, wrong));
+        draft, config::Field(setting.key(), value, wrong));
   }
   judged.timing = config::timing_of(draft, in_force);
   // A profile says nothing of the hosts' clocks and guards, and shortens nothing that may not get

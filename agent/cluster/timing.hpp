@@ -5,10 +5,16 @@
 #include <string>
 #include <vector>
 
-#include "agent/proto/views.hpp"
 #include "election/membership/members.hpp"
 
 namespace cierzo {
+
+namespace api {
+class SettingRow;
+class TimingView;
+}  // namespace api
+
+[[nodiscard]] api::SettingRow setting_row(const std::string& key, const std::string& value);
 
 // By the keys of `timing:` in the configuration: {"permit", "2s"}.
 [[nodiscard]] std::vector<api::SettingRow> timing_rows(const election::Timing& timing);
@@ -22,7 +28,7 @@ struct TimingJudged {
 // not given. Refused is what a host that is cut off would have to know: another `drift`, and a
 // shorter `destroy_after`, by which the leader would give its shared disks away too early (rule
 // 14); and what is so short that perhaps nobody could be elected.
-[[nodiscard]] TimingJudged judge_timing(const std::vector<api::SettingRow>& settings,
+[[nodiscard]] TimingJudged judge_timing(const api::TimingView& request,
                                         const election::Timing& in_force);
 
 }  // namespace cierzo

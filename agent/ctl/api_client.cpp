@@ -37,27 +37,48 @@ std::variant<std::string, Refusal> ask_text(const Context& context, const std::s
           "this host belongs to no site yet; make one: agentctl site init, or join one: agentctl "
           "host join";
     }
-    return Refusal{exit_unreachable, {error, {}, next}};
+    return Refusal{exit_unreachable, error, next};
   }
   auto& response = std::get<api::ApiResponse>(reply);
   if (response.status == 200) return std::move(response.body);
   auto view = api::from_json<api::ErrorView>(response.body);
   if (auto* error = std::get_if<api::ErrorView>(&view)) {
-    return Refusal{exit_of(response.status), std::move(*error)};
+    return to_refusal(exit_of(response.status), *error);
   }
-  return Refusal{exit_failed,
-                 {context.socket + " answers with status " + std::to_string(response.status) +
-                      " and no reason",
-                  {},
-                  "see whether it is an agent's socket"}};
+  return Refusal{
+      exit_failed,
+      context.socket + " answers with status " + std::to_string(response.status) + " and no reason",
+      "see whether it is an agent's socket"};
+}
+
+Refusal to_refusal(int exit, const api::ErrorView& error) {
+  return {exit, error.error(), error.next(), {error.mistakes().begin(), error.mistakes().end()}};
+}
+
+void print(Context& context, const google::protobuf::Message& view, const std::string& text) {
+  switch (context.output) {
+    case Output::table:
+    case Output::dot:
+      context.out << text;
+      break;
+    case Output::json:
+      context.out << api::to_json(view) << "\n";
+      break;
+    case Output::yaml:
+      context.out << api::to_yaml(view);
+      break;
+  }
 }
 
 int fail(Context& context, const Refusal& refusal) {
-  const api::ErrorView& error = refusal.error;
-  for (const std::string& mistake : error.mistakes) context.err << mistake << "\n";
-  context.err << context.subcommand << " failed: " << error.error << "\n";
-  if (!error.next.empty()) context.err << error.next << "\n";
-  if (context.output != Output::table) print(context, error, {});
+  api::ErrorView error;
+  error.set_error(refusal.message);
+  error.set_next(refusal.next);
+  api::append(*error.mutable_mistakes(), refusal.details);
+  for (const std::string& mistake : error.mistakes()) context.err << mistake << "\n";
+  context.err << context.subcommand << " failed: " << error.error() << "\n";
+  if (!error.next().empty()) context.err << error.next() << "\n";
+  print(context, error, {});
   return refusal.exit;
 }
 

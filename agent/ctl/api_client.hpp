@@ -1,21 +1,27 @@
 // Asking the agent: one question, an answer of the right kind or why there is none, as values.
 #pragma once
 
+#include <algorithm>
 #include <ostream>
 #include <string>
 #include <variant>
 
 #include "agent/ctl/context.hpp"
+#include "agent/proto/api.pb.h"
 #include "agent/proto/json.hpp"
 #include "agent/proto/routes.hpp"
-#include "agent/proto/views.hpp"
 
 namespace cierzo::ctl {
 
 struct Refusal {
   int exit = exit_failed;
-  api::ErrorView error;
+  std::string message{};               // One line that names the object and its state.
+  std::string next{};                  // What to do about it, as a command where possible.
+  std::vector<std::string> details{};  // The individual errors, if there are several.
 };
+
+// Converts the error response of an agent.
+[[nodiscard]] Refusal to_refusal(int exit, const api::ErrorView& error);
 
 // For the leader to be asked, and for a majority to store what was applied.
 inline constexpr Duration answer_deadline = std::chrono::seconds(30);
@@ -38,9 +44,8 @@ template <class View>
   auto view = api::from_json<View>(std::get<std::string>(text));
   if (auto* good = std::get_if<View>(&view)) return std::move(*good);
   return Refusal{exit_failed,
-                 {"the agent's answer is not understood: " + std::get<api::JsonError>(view).text,
-                  {},
-                  "compare the versions with: agentctl version"}};
+                 "the agent's answer is not understood: " + std::get<api::JsonError>(view).text,
+                 "compare the versions with: agentctl version"};
 }
 
 // `VERB failed: ...`, the mistakes and the next step to stderr; with --output json or yaml the same
@@ -48,21 +53,7 @@ template <class View>
 int fail(Context& context, const Refusal& refusal);
 
 // To stdout: the object in JSON or YAML, or for --output table the text.
-template <class View>
-void print(Context& context, const View& view, const std::string& text) {
-  switch (context.output) {
-    case Output::table:
-    case Output::dot:
-      context.out << text;
-      break;
-    case Output::json:
-      context.out << api::to_json(view) << "\n";
-      break;
-    case Output::yaml:
-      context.out << api::to_yaml(view);
-      break;
-  }
-}
+void print(Context& context, const google::protobuf::Message& view, const std::string& text);
 
 // Prints an answer with `format`, or reports the refusal. Returns the exit code.
 template <class View>
@@ -72,6 +63,12 @@ int print_answer(Context& context, const std::variant<View, Refusal>& answer,
   const View& view = std::get<View>(answer);
   print(context, view, format(view));
   return exit_done;
+}
+
+// Removes the rows of a repeated field for which `predicate` is true.
+template <class Rows, class Predicate>
+void erase_rows(Rows& rows, Predicate predicate) {
+  rows.erase(std::remove_if(rows.begin(), rows.end(), predicate), rows.end());
 }
 
 // As a shell wants it: in quotes where it needs any.

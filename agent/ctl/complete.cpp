@@ -62,12 +62,12 @@ std::vector<std::string> fetch_names(const Context& context, Completion kind) {
   const auto* view = std::get_if<api::StatusView>(&answer);
   if (view == nullptr) return names;
   if (kind == Completion::host) {
-    for (const api::HostRow& host : view->hosts) names.push_back(host.name);
+    for (const api::HostRow& host : view->hosts()) names.push_back(host.name());
   }
-  for (const api::ResourceRow& resource : view->resources) {
-    if (kind == Completion::resource) names.push_back(resource.name);
-    for (const api::InstanceRow& instance : resource.instances) {
-      if (kind == Completion::instance) names.push_back(instance.name);
+  for (const api::ResourceRow& resource : view->resources()) {
+    if (kind == Completion::resource) names.push_back(resource.name());
+    for (const api::InstanceRow& instance : resource.instances()) {
+      if (kind == Completion::instance) names.push_back(instance.name());
     }
   }
   return names;

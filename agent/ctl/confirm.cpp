@@ -16,19 +16,14 @@
 namespace cierzo::ctl {
 namespace {
 
-bool changes_nothing(const std::vector<api::ChangeRow>& changes) {
-  return std::all_of(changes.begin(), changes.end(),
-                     [](const api::ChangeRow& row) { return row.change == "unchanged"; });
-}
-
-Goals goals_of(const std::vector<api::ChangeRow>& changes, const api::ApplyRequest& request) {
+Goals goals_of(const Changes& changes, const Declarations& request) {
   Goals goals;
   for (const Resource& resource : request.resources) goals[resource.name.value] = resource.ensure;
   // What is rolled back is not in the request.
   for (const api::ChangeRow& row : changes) {
-    goals.emplace(row.name, row.ensure == "stopped"  ? Ensure::stopped
-                            : row.ensure == "absent" ? Ensure::absent
-                                                     : Ensure::running);
+    goals.emplace(row.name(), row.ensure() == "stopped"  ? Ensure::stopped
+                              : row.ensure() == "absent" ? Ensure::absent
+                                                         : Ensure::running);
   }
   return goals;
 }
@@ -41,43 +36,44 @@ Option new_disks_option(bool& new_disks) {
 }
 
 std::variant<Stored, int> store_declared(Context& context, const ChangeOptions& options,
-                                         api::ApplyRequest request, Unasked unasked,
+                                         Declarations request, Unasked unasked,
                                          const std::string& command) {
   const bool asks = context.interactive && !options.yes;
   bool shown = false;
   if (!asks && !options.yes && unasked == Unasked::refuses) {
     return fail(context, {exit_failed,
-                          {"it asks before it changes anything, and there is no terminal to ask on",
-                           {},
-                           "to do it without a question: agentctl --socket " +
-                               quote_argument(context.socket) + " " + command}});
+                          "it asks before it changes anything, and there is no terminal to ask on",
+                          "to do it without a question: agentctl --socket " +
+                              quote_argument(context.socket) + " " + command});
   }
   if (asks) {
-    auto answer = ask_view<api::PlanView>(context, "POST", "/v1/plan", api::to_json(request));
+    auto answer =
+        ask_view<api::PlanView>(context, "POST", "/v1/plan", api::to_json(to_request(request)));
     if (const auto* refusal = std::get_if<Refusal>(&answer)) {
       return fail(context, *refusal);
     }
     const auto& view = std::get<api::PlanView>(answer);
     // What was asked is stored, or nothing: not what somebody else has made of it meanwhile.
-    for (const api::ChangeRow& row : view.changes) request.planned[row.name] = row.before;
-    if (!changes_nothing(view.changes)) {
+    for (const api::ChangeRow& row : view.changes()) request.planned[row.name()] = row.before();
+    if (!changes_nothing(view.changes())) {
       context.messages() << show_plan(view) << std::flush;
       shown = true;
-      const bool removes = std::any_of(view.changes.begin(), view.changes.end(),
-                                       [](const auto& row) { return row.removes_disks; });
+      const bool removes = std::any_of(view.changes().begin(), view.changes().end(),
+                                       [](const auto& row) { return row.removes_disks(); });
       if (!agreed(context, removes ? "disks are removed for good. Change this?" : "change this?"))
         return exit_failed;
     }
   }
-  auto answer = ask_view<api::ApplyAnswer>(context, "POST", "/v1/apply", api::to_json(request));
+  auto answer =
+      ask_view<api::ApplyAnswer>(context, "POST", "/v1/apply", api::to_json(to_request(request)));
   if (const auto* refusal = std::get_if<Refusal>(&answer)) return fail(context, *refusal);
   auto& accepted = std::get<api::ApplyAnswer>(answer);
   if (!shown) context.messages() << show_changes(accepted) << std::flush;
-  Goals goals = goals_of(accepted.changes, request);
+  Goals goals = goals_of(accepted.changes(), request);
   return Stored{std::move(accepted), std::move(goals)};
 }
 
-int change_declared(Context& context, const ChangeOptions& options, api::ApplyRequest request,
+int change_declared(Context& context, const ChangeOptions& options, Declarations request,
                     Unasked unasked, const std::string& command) {
   auto stored = store_declared(context, options, std::move(request), unasked, command);
   if (const int* code = std::get_if<int>(&stored)) return *code;

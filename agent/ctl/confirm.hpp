@@ -7,7 +7,8 @@
 
 #include "agent/ctl/output/progress.hpp"
 #include "agent/ctl/wait.hpp"
-#include "agent/proto/views.hpp"
+#include "agent/proto/api.pb.h"
+#include "agent/proto/declarations.hpp"
 
 namespace cierzo::ctl {
 
@@ -25,7 +26,7 @@ enum class Unasked {
 
 // `command` is what to type, without `agentctl`, for the refusal: "rollback --yes myweb". Returns
 // the exit code.
-int change_declared(Context& context, const ChangeOptions& options, api::ApplyRequest request,
+int change_declared(Context& context, const ChangeOptions& options, Declarations request,
                     Unasked unasked, const std::string& command);
 
 // The same without the waiting: what was stored, and what is to come of it; or the exit code.
@@ -35,7 +36,7 @@ struct Stored {
 };
 [[nodiscard]] std::variant<Stored, int> store_declared(Context& context,
                                                        const ChangeOptions& options,
-                                                       api::ApplyRequest request, Unasked unasked,
+                                                       Declarations request, Unasked unasked,
                                                        const std::string& command);
 
 // A file with secrets in it: mode 0600 from the first byte on, beside `file` and renamed when it is

@@ -194,10 +194,10 @@ int report(Context& context, const Declared& declared) {
   for (const std::string& warning : declared.warnings) context.err << warning << "\n";
   if (declared.mistakes.empty()) return exit_done;
   return fail(context, {exit_failed,
-                        {counted(declared.mistakes.size(), "mistake") + " in " +
-                             named(declared.files) + "; nothing was changed",
-                         declared.mistakes,
-                         {}}});
+                        counted(declared.mistakes.size(), "mistake") + " in " +
+                            named(declared.files) + "; nothing was changed",
+                        {},
+                        declared.mistakes});
 }
 
 }  // namespace cierzo::ctl

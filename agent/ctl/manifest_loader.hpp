@@ -8,14 +8,14 @@
 #include <vector>
 
 #include "agent/ctl/subcommand.hpp"
-#include "agent/proto/views.hpp"
+#include "agent/proto/declarations.hpp"
 #include "manifests/diagnostic.hpp"
 #include "manifests/value.hpp"
 
 namespace cierzo::ctl {
 
 struct Declared {
-  api::ApplyRequest request;  // Of use only where there are no mistakes.
+  Declarations request;  // Of use only where there are no mistakes.
   // All of all files, in the order of the files; `mistakes` is empty where there is nothing wrong.
   std::vector<std::string> mistakes, warnings;
   std::vector<std::string> files;  // Those that were read.

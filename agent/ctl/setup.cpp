@@ -37,18 +37,18 @@ std::string text(const std::string& value) {
 }
 
 std::string host_line(const api::MemberRow& host) {
-  std::string out = "  - {id: " + std::to_string(host.id) + ", name: " + text(host.name) +
-                    ", address: " + text(host.address) + ", key: " + text(host.key);
-  out += std::string(", voter: ") + (host.voter ? "true" : "false");
-  return out + (host.witness ? ", witness: true" : "") + "}\n";
+  std::string out = "  - {id: " + std::to_string(host.id()) + ", name: " + text(host.name()) +
+                    ", address: " + text(host.address()) + ", key: " + text(host.key());
+  out += std::string(", voter: ") + (host.voter() ? "true" : "false");
+  return out + (host.witness() ? ", witness: true" : "") + "}\n";
 }
 
 std::string network_line(const api::NetworkRow& network) {
-  std::string out = "  - {name: " + text(network.name) + ", cidr: " + text(network.cidr) +
-                    ", bridge: " + text(network.bridge);
-  if (!network.gateway.empty()) out += ", gateway: " + text(network.gateway);
+  std::string out = "  - {name: " + text(network.name()) + ", cidr: " + text(network.cidr()) +
+                    ", bridge: " + text(network.bridge());
+  if (!network.gateway().empty()) out += ", gateway: " + text(network.gateway());
   std::string servers;
-  for (const std::string& server : network.dns) {
+  for (const std::string& server : network.dns()) {
     servers += (servers.empty() ? "" : ", ") + text(server);
   }
   return out + (servers.empty() ? "" : ", dns: [" + servers + "]") + "}\n";
@@ -58,11 +58,11 @@ std::string network_line(const api::NetworkRow& network) {
 std::string sections(const std::vector<api::SettingRow>& settings) {
   std::string out, open;
   for (const api::SettingRow& setting : settings) {
-    const std::size_t dot = setting.key.find('.');
-    const std::string section = setting.key.substr(0, dot);
+    const std::size_t dot = setting.key().find('.');
+    const std::string section = setting.key().substr(0, dot);
     if (section != open) out += section + ":\n";
     open = section;
-    out += "  " + setting.key.substr(dot + 1) + ": " + setting.value + "\n";
+    out += "  " + setting.key().substr(dot + 1) + ": " + setting.value() + "\n";
   }
   return out;
 }
@@ -143,33 +143,33 @@ void write_config(const std::string& path, const std::string& text) {
   if (!why.empty()) throw SetupError{path + " cannot be made: " + why, "run this as root"};
 }
 
-bool start_units(const SetupOptions& setup, std::vector<std::string>& warnings) {
+bool start_units(const SetupOptions& setup, Warnings& warnings) {
   const std::string usual = default_config_file;
   if (setup.no_start) return false;
   if (setup.config != usual) {
-    warnings.push_back("the units read " + usual + ": start the agent yourself: agentd --config " +
-                       quote_argument(setup.config));
+    warnings.Add("the units read " + usual + ": start the agent yourself: agentd --config " +
+                 quote_argument(setup.config));
     return false;
   }
   std::error_code ignored;
   if (!fs::is_directory("/run/systemd/system", ignored)) {
-    warnings.push_back(std::string("systemd does not run here: start cierzo-guard and agentd "
-                                   "yourself; elsewhere: ") +
-                       start_command);
+    warnings.Add(std::string("systemd does not run here: start cierzo-guard and agentd "
+                             "yourself; elsewhere: ") +
+                 start_command);
     return false;
   }
   // Nothing in it comes from outside.
   if (std::system((std::string(start_command) + " >&2").c_str()) == 0) return true;
-  warnings.push_back(
+  warnings.Add(
       "the agent was not started; see: systemctl status agentd; journalctl -u "
       "agentd");
   return false;
 }
 
 std::string show_setup(const api::SetupView& view) {
-  return view.file + " " + view.change + ": this host is " + view.name + " (" +
-         std::to_string(view.id) + ") at " + view.address +
-         (view.started ? "; its agent runs" : "") + "\n";
+  return view.file() + " " + view.change() + ": this host is " + view.name() + " (" +
+         std::to_string(view.id()) + ") at " + view.address() +
+         (view.started() ? "; its agent runs" : "") + "\n";
 }
 
 }  // namespace cierzo::ctl

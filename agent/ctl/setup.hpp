@@ -18,6 +18,8 @@ struct SetupOptions {
 
 [[nodiscard]] std::vector<Option> declare_setup_options(SetupOptions& options);
 
+using Warnings = google::protobuf::RepeatedPtrField<std::string>;
+
 // What a new configuration says.
 struct ConfigFile {
   std::uint32_t id = 1;
@@ -44,7 +46,7 @@ void write_config(const std::string& path, const std::string& text);
 
 // Starts guard and agent and has them started at each boot. False: they do not run; a warning says
 // why, and what to do.
-[[nodiscard]] bool start_units(const SetupOptions& setup, std::vector<std::string>& warnings);
+[[nodiscard]] bool start_units(const SetupOptions& setup, Warnings& warnings);
 
 // Of what `site init` and `host join` have done.
 [[nodiscard]] std::string show_setup(const api::SetupView& view);

@@ -22,9 +22,9 @@ Outcome wait_for(Context& context, const WaitOptions& options, Progress& progres
   do {
     const auto answer = waiting.ask<api::StatusView>("GET", "/v1/status");
     if (const auto* refusal = std::get_if<Refusal>(&answer)) {
-      waiting.trouble(refusal->error.error + "; waiting");
-    } else if (const auto& view = std::get<api::StatusView>(answer); view.local_view) {
-      waiting.trouble("no leader now, waiting: " + view.no_leader);
+      waiting.trouble(refusal->message + "; waiting");
+    } else if (const auto& view = std::get<api::StatusView>(answer); view.local_view()) {
+      waiting.trouble("no leader now, waiting: " + view.no_leader());
     } else {
       waiting.trouble({});
       for (const std::string& line : progress.look(view, waiting.elapsed())) waiting.say(line);
@@ -106,27 +106,25 @@ int finish_change(Context& context, const WaitOptions& options, api::ApplyAnswer
                   const Goals& goals, bool shown) {
   if (!shown) context.messages() << show_changes(answer) << std::flush;
   if (options.no_wait) {
-    const bool same = std::all_of(answer.changes.begin(), answer.changes.end(),
-                                  [](const auto& row) { return row.change == "unchanged"; });
     print(context, answer,
-          same ? "stored before; look with: agentctl status\n"
-               : "stored; look with: agentctl status\n");
+          changes_nothing(answer.changes()) ? "stored before; look with: agentctl status\n"
+                                            : "stored; look with: agentctl status\n");
     return exit_done;
   }
   Progress progress(goals);
   const auto begin = std::chrono::steady_clock::now();
   const Outcome outcome = wait_for(context, options, progress);
   const Duration waited = std::chrono::steady_clock::now() - begin;
-  answer.waited_s = std::chrono::duration<double>(waited).count();
+  answer.set_waited_s(std::chrono::duration<double>(waited).count());
   if (outcome == Outcome::converged) {
-    answer.outcome = "converged";
+    answer.set_outcome("converged");
     const auto s = std::chrono::duration_cast<std::chrono::seconds>(waited).count();
     std::string text;
     for (const auto& [name, goal] : goals) text += name + ": " + reached_text(goal) + "\n";
     print(context, answer, text + "done in " + std::to_string(s) + " s\n");
     return exit_done;
   }
-  answer.outcome = outcome == Outcome::failed ? "failed" : "timed out";
+  answer.set_outcome(outcome == Outcome::failed ? "failed" : "timed out");
   for (const std::string& line : progress.open()) context.err << line << "\n";
   context.err
       << context.subcommand << " failed: "
@@ -135,9 +133,9 @@ int finish_change(Context& context, const WaitOptions& options, api::ApplyAnswer
               : "not reached within " + std::to_string(options.timeout.count()) + " s")
       << "; it is stored, and the site goes on trying, but for what an open breaker has ended\n"
       << "look with: agentctl status\n";
-  for (const api::ChangeRow& row : answer.changes) {
-    if (row.change != "changed" || row.details.empty()) continue;
-    context.err << "to have it as it was: agentctl rollback " << quote_argument(row.name) << "\n";
+  for (const api::ChangeRow& row : answer.changes()) {
+    if (row.change() != "changed" || row.details().empty()) continue;
+    context.err << "to have it as it was: agentctl rollback " << quote_argument(row.name()) << "\n";
   }
   print(context, answer, {});
   return exit_failed;

@@ -8,7 +8,7 @@
 #include "agent/ctl/api_client.hpp"
 #include "agent/ctl/output/progress.hpp"
 #include "agent/ctl/subcommand.hpp"
-#include "agent/proto/views.hpp"
+#include "agent/proto/api.pb.h"
 
 namespace cierzo::ctl {
 

@@ -9,6 +9,7 @@
 #include "agent/net/join_listener.hpp"
 #include "agent/net/sockets.hpp"
 #include "agent/net/zap.hpp"
+#include "agent/proto/api.pb.h"
 #include "agent/proto/json.hpp"
 
 namespace cierzo {
@@ -26,13 +27,6 @@ constexpr int no_leader_status = 503, unknown_status = 504;
 constexpr int rounds = 3;
 constexpr std::chrono::seconds round_pause{1};
 
-api::ApiResponse failure(int status, const std::string& error, const std::string& next) {
-  api::ErrorView view;
-  view.error = error;
-  view.next = next;
-  return {status, api::to_json(view)};
-}
-
 // The two frames of an answer. What members that know us already say to an agent is something else.
 std::optional<api::ApiResponse> answer_of(const Endpoint::Frames& frames) {
   if (frames.size() != 2 || frames[0].size() != 3) return std::nullopt;
@@ -43,11 +37,11 @@ std::optional<api::ApiResponse> answer_of(const Endpoint::Frames& frames) {
 
 class Asking {
  public:
-  Asking(const Token& token, const std::string& listen, const KeyPair& own)
+  Asking(const api::JoinToken& token, const std::string& listen, const KeyPair& own)
       : context_(new_context()),
         zap_(io_, context_, [](const std::string&, const std::string&) {}) {
     std::set<std::string> keys;
-    for (const api::MemberRow& member : token.members) keys.insert(member.key);
+    for (const api::MemberRow& member : token.members()) keys.insert(member.key());
     zap_.allow(std::move(keys));
     const std::string endpoint = endpoint_of(listen).value_or("");
     zmq::socket_t socket = receiving_socket(context_, endpoint, own.secret_key);
@@ -70,11 +64,11 @@ class Asking {
   enum class Outcome { answered, refused, silent, unreachable, unheard };
 
   Outcome ask(const api::MemberRow& member, const KeyPair& invitation, const std::string& text) {
-    const std::string endpoint = endpoint_of(member.address).value_or("");
+    const std::string endpoint = endpoint_of(member.address()).value_or("");
     heard_ = refused_ = false;
     answer_.reset();
     zmq::socket_t socket =
-        sending_socket(context_, endpoint, member.key, invitation, join_link_timeout);
+        sending_socket(context_, endpoint, member.key(), invitation, join_link_timeout);
     const std::shared_ptr<Endpoint> watch = watched(socket);
     socket.connect(endpoint);
     const Outcome outcome = wait(socket, text);
@@ -138,19 +132,20 @@ class Asking {
   int watched_ = 0;
 };
 
-std::string list_of(const std::vector<api::MemberRow>& members) {
+std::string list_of(const api::JoinToken& token) {
   std::string text;
-  for (const api::MemberRow& member : members) text += (text.empty() ? "" : ", ") + member.address;
+  for (const api::MemberRow& member : token.members())
+    text += (text.empty() ? "" : ", ") + member.address();
   return text;
 }
 
 }  // namespace
 
-api::ApiResponse ask_to_join(const Token& token, const api::JoinRequest& request,
+api::ApiResponse ask_to_join(const api::JoinToken& token, const api::JoinRequest& request,
                              const std::string& listen, const KeyPair& own,
                              const std::function<void(const std::string&)>& tell) {
   using Outcome = Asking::Outcome;
-  const KeyPair invitation{public_key_of(token.secret_key), token.secret_key};
+  const KeyPair invitation{public_key_of(token.secret_key()), token.secret_key()};
   const std::string text = api::to_json(request);
   std::set<Outcome> seen;
   std::optional<api::ApiResponse> last;
@@ -158,8 +153,8 @@ api::ApiResponse ask_to_join(const Token& token, const api::JoinRequest& request
     Asking asking(token, listen, own);
     for (int round = 0; round < rounds; ++round) {
       if (round > 0) asking.run(round_pause);
-      for (const api::MemberRow& member : token.members) {
-        tell("asking " + member.name + " (" + member.address + ")");
+      for (const api::MemberRow& member : token.members()) {
+        tell("asking " + member.name() + " (" + member.address() + ")");
         const Outcome outcome = asking.ask(member, invitation, text);
         if (outcome != Outcome::answered) {
           seen.insert(outcome);
@@ -171,25 +166,28 @@ api::ApiResponse ask_to_join(const Token& token, const api::JoinRequest& request
       }
     }
   } catch (const zmq::error_t& error) {
-    return failure(409, "this host cannot listen on " + listen + ": " + error.what(),
-                   "stop what listens there: an agent of another site? (systemctl stop agentd)");
+    return api::failure(
+        409, "this host cannot listen on " + listen + ": " + error.what(),
+        "stop what listens there: an agent of another site? (systemctl stop agentd)");
   }
   if (last) return *last;
   if (seen.contains(Outcome::unheard)) {
-    return failure(503, "the site does not reach this host at " + request.address,
-                   "is that its address (--address), and does its firewall let the others in?");
+    return api::failure(
+        503, "the site does not reach this host at " + request.address(),
+        "is that its address (--address), and does its firewall let the others in?");
   }
   if (seen.contains(Outcome::silent)) {
-    return failure(503, "nobody in the site could decide", "see there: agentctl hosts; then again");
+    return api::failure(503, "nobody in the site could decide",
+                        "see there: agentctl hosts; then again");
   }
   if (seen.contains(Outcome::refused)) {
-    return failure(409,
-                   "the site does not let this token in: it was used, has expired, or is "
-                   "another site's",
-                   "on a host of the site: agentctl host invite");
+    return api::failure(409,
+                        "the site does not let this token in: it was used, has expired, or is "
+                        "another site's",
+                        "on a host of the site: agentctl host invite");
   }
-  return failure(503, "no host of the site is reached at " + list_of(token.members),
-                 "is the network up, and do their firewalls let this host in?");
+  return api::failure(503, "no host of the site is reached at " + list_of(token),
+                      "is the network up, and do their firewalls let this host in?");
 }
 
 }  // namespace cierzo

@@ -7,15 +7,19 @@
 #include "agent/config/host_keys.hpp"
 #include "agent/proto/routes.hpp"
 #include "agent/proto/token.hpp"
-#include "agent/proto/views.hpp"
 
 namespace cierzo {
+
+namespace api {
+class JoinRequest;
+}  // namespace api
 
 // Listens where the host's agent will, asks one after the other of those whom the token names, and
 // waits for the answer of one of them: that of the leader, or a refusal in the same form. 503: none
 // could be asked, or none has answered; then it may be asked again with the same keys.
 // `tell`: what is being done, for people.
-[[nodiscard]] api::ApiResponse ask_to_join(const Token& token, const api::JoinRequest& request,
+[[nodiscard]] api::ApiResponse ask_to_join(const api::JoinToken& token,
+                                           const api::JoinRequest& request,
                                            const std::string& listen, const KeyPair& own,
                                            const std::function<void(const std::string&)>& tell);
 

@@ -2,6 +2,7 @@
 
 #include "agent/config/address.hpp"
 #include "agent/net/sockets.hpp"
+#include "agent/proto/api.pb.h"
 #include "agent/proto/json.hpp"
 
 namespace cierzo {
@@ -32,18 +33,19 @@ bool Invited::said(const std::string& key, const Endpoint::Frames& frames, Insta
   auto parsed = api::from_json<api::JoinRequest>(frames.front().to_string_view());
   auto* request = std::get_if<api::JoinRequest>(&parsed);
   if (request == nullptr) return false;
-  const auto endpoint = endpoint_of(request->address);
-  if (!endpoint || host_of(*endpoint) == "*" || key_error(request->key)) return false;
+  const auto endpoint = endpoint_of(request->address());
+  if (!endpoint || host_of(*endpoint) == "*" || key_error(request->key())) return false;
   // It says so again and again until it hears something; of several machines with one token the
   // first is answered first.
   if (guests_.contains(key) || guests_.size() >= guests_max) return true;
-  request->invitation = key;  // What is proven, whatever it says.
+  request->set_invitation(key);  // What is proven, whatever it says.
   try {
-    zmq::socket_t socket = sending_socket(shared_.context, *endpoint, request->key,
+    zmq::socket_t socket = sending_socket(shared_.context, *endpoint, request->key(),
                                           {shared_.public_key, shared_.config.secret_key},
                                           shared_.config.link_timeout);
     socket.connect(*endpoint);
-    guests_.emplace(key, Guest{std::move(*request), std::move(socket), now});
+    guests_.emplace(key,
+                    Guest{std::make_shared<api::JoinRequest>(*request), std::move(socket), now});
   } catch (const zmq::error_t& error) {
     shared_.log("warning: cannot connect to a new host: " + std::string(error.what()));
   }
@@ -57,12 +59,13 @@ void Invited::tick(Instant now) {
     if (!guest.asked && push(guest.way_back, heard, "{}")) {
       guest.asked = true;
       guest.since = now;
-      asked_(guest.request, [this, alive = std::weak_ptr<bool>(alive_), key = entry->first](
-                                int status, const std::string& body) {
+      asked_(*guest.request, [this, alive = std::weak_ptr<bool>(alive_), key = entry->first](
+                                 int status, const std::string& body) {
         if (alive.lock()) answer(key, status, body);
       });
     } else if (!guest.asked && age > reached_within) {
-      shared_.log("a new host asked to be let in, but is not reached at " + guest.request.address +
+      shared_.log("a new host asked to be let in, but is not reached at " +
+                  guest.request->address() +
                   ": is that its address, and does a firewall let this host through?");
       entry = guests_.erase(entry);
       continue;

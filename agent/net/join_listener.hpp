@@ -11,7 +11,6 @@
 
 #include "agent/net/endpoint.hpp"
 #include "agent/net/peer_connection.hpp"
-#include "agent/proto/views.hpp"
 
 namespace cierzo {
 
@@ -37,7 +36,7 @@ class Invited {
 
  private:
   struct Guest {
-    api::JoinRequest request;
+    std::shared_ptr<const api::JoinRequest> request;
     zmq::socket_t way_back;
     Instant since;
     bool asked = false, answered = false;

@@ -43,7 +43,7 @@ inline constexpr int queued_messages_max = 64;
 inline constexpr int received_messages_max = 16;
 
 namespace api {
-struct JoinRequest;
+class JoinRequest;
 }
 // With the status and the body of api::ApiResponse.
 using GuestAnswer = std::function<void(int status, const std::string& body)>;

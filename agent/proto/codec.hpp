@@ -1,4 +1,4 @@
-// Between our structures and bytes. The schema is cierzo.proto; protobuf's own types stay in
+// Between our structures and bytes. The schema is peer.proto; protobuf's own types stay in
 // codec*.cpp. Pure.
 //
 // Reading is strict where a mistake could be acted on: a missing message, an unknown kind or

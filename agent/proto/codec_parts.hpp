@@ -6,8 +6,8 @@
 #pragma once
 #include <string>
 
-#include "agent/proto/cierzo.pb.h"
 #include "agent/proto/messages.hpp"
+#include "agent/proto/peer.pb.h"
 #include "election/durable.hpp"
 #include "resources/model/resource.hpp"
 

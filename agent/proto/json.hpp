@@ -1,34 +1,66 @@
-// The views of the control socket as JSON, by protobuf's own mapping, so that the wire between
-// hosts and the API share one schema (cierzo.proto) and one gate. Every field is always present, an
-// absent leader is null, numbers are numbers. Secrets of resources are in the JSON of an
-// ApplyRequest, and nowhere else.
+// Converts any message of api.proto to and from JSON, by protobuf's own mapping. Pure.
+// This header does not include protobuf. Include "agent/proto/api.pb.h" for the messages.
 #pragma once
 
+#include <cstdint>
+#include <optional>
 #include <string>
 #include <string_view>
+#include <utility>
 #include <variant>
 
-#include "agent/proto/views.hpp"
+namespace google::protobuf {
+class EnumDescriptor;
+class Message;
+template <class Enum>
+const EnumDescriptor* GetEnumDescriptor();
+}  // namespace google::protobuf
 
 namespace cierzo::api {
 
-// Why a text is not the JSON that was expected. Fields that are not known are passed over, so that
-// a newer program may talk to an older one.
+// Returns one line of JSON in which every field is present. An unset message is null. Bytes that
+// are not valid UTF-8 become question marks in text fields, because a guest may print anything.
+[[nodiscard]] std::string to_json(const google::protobuf::Message& message);
+
+// Returns a YAML document with the same fields in the same order.
+[[nodiscard]] std::string to_yaml(const google::protobuf::Message& message);
+
+// Why a text is not the expected JSON.
 struct JsonError {
   std::string text;
 };
 
-// All of this is for the structures of views.hpp that are a body or are printed; defined in
-// agent/proto/json.cpp.
-template <class View>
-[[nodiscard]] std::string to_json(const View& view);
+// Reads untrusted JSON into an empty message. Unknown fields are ignored, so that a newer program
+// can talk to an older one. A text with more than 500,000 elements is refused.
+[[nodiscard]] std::optional<JsonError> parse_json(std::string_view json,
+                                                  google::protobuf::Message& message);
 
-// The same as a YAML document, from the same fields in the same order.
-template <class View>
-[[nodiscard]] std::string to_yaml(const View& view);
+// The same, returning the message: from_json<StatusView>(body).
+template <class Message>
+[[nodiscard]] std::variant<Message, JsonError> from_json(std::string_view json) {
+  Message message;
+  if (auto error = parse_json(json, message)) return std::move(*error);
+  return message;
+}
 
-// from_json<StatusView>(body)
-template <class View>
-[[nodiscard]] std::variant<View, JsonError> from_json(std::string_view json);
+// Returns the word that the JSON has for an enumerator: word(HostState::lost) is "lost".
+[[nodiscard]] std::string word(const google::protobuf::EnumDescriptor* type, int value);
+template <class Enum>
+[[nodiscard]] std::string word(Enum value) {
+  return word(google::protobuf::GetEnumDescriptor<Enum>(), value);
+}
+
+// Converts between 64-bit integers and the `double` fields that hold them. A number that is
+// negative or above 2^53 is read as 0.
+[[nodiscard]] inline double to_number(std::uint64_t value) { return static_cast<double>(value); }
+[[nodiscard]] inline std::uint64_t to_integer(double value) {
+  return value >= 0 && value <= 0x1p53 ? static_cast<std::uint64_t>(value) : 0;
+}
+
+// Appends the elements of a range to a repeated field: append(*view.mutable_warnings(), texts).
+template <class Field, class Range>
+void append(Field& field, const Range& range) {
+  field.Add(range.begin(), range.end());
+}
 
 }  // namespace cierzo::api

@@ -6,20 +6,11 @@
 #include <string_view>
 #include <utility>
 
+#include "agent/proto/api.pb.h"
 #include "agent/proto/json.hpp"
-#include "agent/proto/views.hpp"
 
 namespace cierzo::api {
 namespace {
-
-ApiResponse failure(int status, const std::string& error, const std::string& next,
-                    std::vector<std::string> mistakes = {}) {
-  ErrorView view;
-  view.error = error;
-  view.mistakes = std::move(mistakes);
-  view.next = next;
-  return {status, to_json(view)};
-}
 
 struct Fixed {
   std::string_view method, path;
@@ -226,6 +217,15 @@ std::variant<Target, ApiResponse> parse_target(const std::string& method,
     if (auto mistake = read_query(query, *good)) return *mistake;
   }
   return found;
+}
+
+ApiResponse failure(int status, const std::string& error, const std::string& next,
+                    const std::vector<std::string>& mistakes) {
+  ErrorView view;
+  view.set_error(error);
+  append(*view.mutable_mistakes(), mistakes);
+  view.set_next(next);
+  return {status, to_json(view)};
 }
 
 ApiResponse usage(const std::string& error, const std::string& next) {

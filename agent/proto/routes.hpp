@@ -1,7 +1,7 @@
 // One request of the control socket and its answer, as values: what the server (server.hpp) hands
 // to the agent, what travels to the leader where only it can answer (Forward in
 // agent/proto/messages.hpp), and what the client (client.hpp) sends. Bodies are the JSON of
-// views.hpp.
+// api.proto.
 #pragma once
 
 #include <cstdint>
@@ -104,6 +104,10 @@ struct Target {
 // method that this path does not have, 400 for a query it does not know. Pure.
 [[nodiscard]] std::variant<Target, ApiResponse> parse_target(const std::string& method,
                                                              const std::string& target);
+
+// Returns a response with an ErrorView.
+[[nodiscard]] ApiResponse failure(int status, const std::string& error, const std::string& next,
+                                  const std::vector<std::string>& mistakes = {});
 
 // The answers that every handler needs. `next` is what to do about it.
 [[nodiscard]] ApiResponse usage(const std::string& error, const std::string& next = {});

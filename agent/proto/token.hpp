@@ -1,25 +1,20 @@
 // The text that `agentctl host invite` prints and `agentctl host join` takes. Pure.
 #pragma once
+#include <cstdint>
 #include <optional>
 #include <string>
 #include <string_view>
-#include <vector>
-
-#include "agent/proto/views.hpp"
 
 namespace cierzo {
 
-// Whoever has it may bring one host into the site. Never logged, never stored by an agent.
-struct Token {
-  std::string secret_key;               // Of the invitation. (agent/cluster/join_tokens.hpp)
-  std::string name;                     // That the new host must have; empty: any.
-  std::vector<api::MemberRow> members;  // Whom to ask, by address and key.
-};
+namespace api {
+class JoinToken;
+}
 
 // One word of letters, digits, '-' and '_', with a digest of itself: "cierzo1_...".
-[[nodiscard]] std::string encode_token(const Token& token);
+[[nodiscard]] std::string encode_token(const api::JoinToken& token);
 // None: `error` says what is wrong with it, without quoting it. Blanks around it do not count.
-[[nodiscard]] std::optional<Token> decode_token(std::string_view text, std::string& error);
+[[nodiscard]] std::optional<api::JoinToken> decode_token(std::string_view text, std::string& error);
 
 struct Invitation {
   std::int64_t expires = 0;  // Seconds since 1970, by the wall clocks of the site's hosts.

@@ -1,16 +1,19 @@
-# The one schema of wire, state and API, as the library cierzo_wire. Generated code is not ours to
-# warn about: it is a system include. (Included by agent/proto and by tests/fuzz.)
-find_package(PkgConfig REQUIRED)
+# Generates the messages of the three schemas as the library cierzo_wire. The generated headers are
+# system includes, because their warnings are not ours to fix.
 pkg_check_modules(PROTOBUF REQUIRED IMPORTED_TARGET GLOBAL protobuf)
+find_program(PROTOC protoc REQUIRED)
 set(wire_dir ${CMAKE_BINARY_DIR}/generated)
 file(MAKE_DIRECTORY ${wire_dir})
-find_program(PROTOC protoc REQUIRED)
-add_custom_command(
-  OUTPUT ${wire_dir}/agent/proto/cierzo.pb.cc ${wire_dir}/agent/proto/cierzo.pb.h
-  COMMAND ${PROTOC} -I ${CMAKE_SOURCE_DIR} --cpp_out=${wire_dir} agent/proto/cierzo.proto
-  DEPENDS ${CMAKE_SOURCE_DIR}/agent/proto/cierzo.proto
-  VERBATIM)
-add_library(cierzo_wire STATIC ${wire_dir}/agent/proto/cierzo.pb.cc ${wire_dir}/agent/proto/cierzo.pb.h)
+add_library(cierzo_wire STATIC)
+foreach(schema resource peer api)
+  set(generated ${wire_dir}/agent/proto/${schema}.pb.cc ${wire_dir}/agent/proto/${schema}.pb.h)
+  add_custom_command(
+    OUTPUT ${generated}
+    COMMAND ${PROTOC} -I ${CMAKE_SOURCE_DIR} --cpp_out=${wire_dir} agent/proto/${schema}.proto
+    DEPENDS ${CMAKE_CURRENT_LIST_DIR}/${schema}.proto ${CMAKE_CURRENT_LIST_DIR}/resource.proto
+    VERBATIM)
+  target_sources(cierzo_wire PRIVATE ${generated})
+endforeach()
 target_include_directories(cierzo_wire SYSTEM PUBLIC ${wire_dir})
 set_target_properties(cierzo_wire PROPERTIES COMPILE_WARNING_AS_ERROR OFF)
 target_compile_options(cierzo_wire PRIVATE ${cierzo_light_optimization})

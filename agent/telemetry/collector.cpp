@@ -87,7 +87,7 @@ std::string TelemetryCollector::render_metrics(const Leader* leader, std::size_t
   return out.text();
 }
 
-void TelemetryCollector::run_hooks(api::HookView event) const {
+void TelemetryCollector::run_hooks(HookEvent event) const {
   if (hooks_ == nullptr) return;
   event.time = wall_clock();
   event.agent = host_name_;

@@ -41,7 +41,7 @@ class TelemetryCollector final : public LeaderObserver {
 
  private:
   [[nodiscard]] double lease_seconds_left() const;
-  void run_hooks(api::HookView event) const;
+  void run_hooks(HookEvent event) const;
 
   const Executor& executor_;
   const election::Node& node_;

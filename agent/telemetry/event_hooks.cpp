@@ -9,6 +9,7 @@
 #include <sstream>
 #include <utility>
 
+#include "agent/proto/api.pb.h"
 #include "agent/proto/json.hpp"
 #include "agent/runtime/log.hpp"
 #include "resources/os/subprocess.hpp"
@@ -32,7 +33,7 @@ bool others_may_write(const std::string& path) {
   return !ours || (found.st_mode & (S_IWGRP | S_IWOTH)) != 0;
 }
 
-void tell(const std::string& program, const api::HookView& what, const HookEnd& end) {
+void tell(const std::string& program, const HookEvent& what, const HookEnd& end) {
   const std::string name = fs::path(program).filename();
   const log::Fields fields = {{"hook", name}, {"event", what.event}};
   std::istringstream lines(end.output);
@@ -52,7 +53,7 @@ class HookDirectory final : public HookPrograms {
   HookDirectory& operator=(const HookDirectory&) = delete;
 
   std::vector<std::string> list() override { return hook_programs(path_); }
-  HookEnd run(const std::string& program, const api::HookView& event) override {
+  HookEnd run(const std::string& program, const HookEvent& event) override {
     return run_hook(program, event, stop_timer_);
   }
   void stop() override {
@@ -88,7 +89,7 @@ std::vector<std::string> hook_programs(const std::string& folder) {
   return found;
 }
 
-std::vector<std::string> hook_environment(const api::HookView& what) {
+std::vector<std::string> hook_environment(const HookEvent& what) {
   return {"PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin",
           "LANG=C.UTF-8",
           "CIERZO_EVENT=" + what.event,
@@ -101,9 +102,18 @@ std::vector<std::string> hook_environment(const api::HookView& what) {
           "CIERZO_MESSAGE=" + what.message};
 }
 
-HookEnd run_hook(const std::string& program, const api::HookView& what, int over) {
+HookEnd run_hook(const std::string& program, const HookEvent& what, int over) {
+  api::HookView input;
+  input.set_event(what.event);
+  input.set_time(what.time);
+  input.set_agent(what.agent);
+  input.set_term(api::to_number(what.term));
+  input.set_host(what.host);
+  input.set_instance(what.instance);
+  input.set_role(what.role);
+  input.set_message(what.message);
   const ProgramEnd end =
-      run_program({program}, hook_limit, api::to_json(what) + "\n",
+      run_program({program}, hook_limit, api::to_json(input) + "\n",
                   {.environment = hook_environment(what), .yields = true, .over = over});
   if (end.ok || !end.output.empty()) return {end.ok, end.output};
   return {false, "exit status " + std::to_string(end.status)};
@@ -118,7 +128,7 @@ EventHooks::EventHooks(Executor& executor, std::shared_ptr<HookPrograms> program
 
 EventHooks::~EventHooks() { programs_->stop(); }
 
-void EventHooks::happened(const api::HookView& what) {
+void EventHooks::happened(const HookEvent& what) {
   if (!admit()) return;
   // The folder may be on a disk that hangs: it is not read here.
   offload<std::vector<std::string>>(
@@ -131,7 +141,7 @@ void EventHooks::happened(const api::HookView& what) {
       });
 }
 
-void EventHooks::begin(const std::string& program, const api::HookView& what) {
+void EventHooks::begin(const std::string& program, const HookEvent& what) {
   if (!admit()) return;
   offload<HookEnd>(
       executor_, "hook " + program, hook_patience,

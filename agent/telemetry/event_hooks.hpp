@@ -10,7 +10,6 @@
 #include <string>
 #include <vector>
 
-#include "agent/proto/views.hpp"
 #include "resources/common/executor.hpp"
 
 namespace cierzo {
@@ -19,6 +18,13 @@ inline constexpr Duration hook_limit = std::chrono::seconds(30);     // For one 
 inline constexpr Duration hook_patience = std::chrono::minutes(10);  // Then it does not begin.
 inline constexpr Duration hook_farewell = std::chrono::seconds(3);   // When the agent stops.
 inline constexpr std::size_t hooks_waiting_max = 1000;  // Beyond: not run, and that is logged.
+
+// What a hook learns from its environment and its standard input. See HookView in api.proto.
+struct HookEvent {
+  std::string event{}, time{}, agent{};
+  std::uint64_t term = 0;
+  std::string host{}, instance{}, role{}, message{};
+};
 
 struct HookEnd {
   bool ok = false;
@@ -32,7 +38,7 @@ class HookPrograms {
 
   // Returns the programs' absolute paths, in the order in which they are started.
   [[nodiscard]] virtual std::vector<std::string> list() = 0;
-  [[nodiscard]] virtual HookEnd run(const std::string& program, const api::HookView& event) = 0;
+  [[nodiscard]] virtual HookEnd run(const std::string& program, const HookEvent& event) = 0;
   // Makes the running programs end within hook_farewell.
   virtual void stop() {}
 };
@@ -41,10 +47,9 @@ class HookPrograms {
 // leave. Those that others than root or the agent's own user may write to are left out, and logged.
 [[nodiscard]] std::vector<std::string> hook_programs(const std::string& folder);
 // The environment that a program gets: CIERZO_EVENT and the other fields, PATH, and nothing else.
-[[nodiscard]] std::vector<std::string> hook_environment(const api::HookView& what);
+[[nodiscard]] std::vector<std::string> hook_environment(const HookEvent& what);
 // `over`: as ProgramOptions.
-[[nodiscard]] HookEnd run_hook(const std::string& program, const api::HookView& what,
-                               int over = -1);
+[[nodiscard]] HookEnd run_hook(const std::string& program, const HookEvent& what, int over = -1);
 [[nodiscard]] std::shared_ptr<HookPrograms> hooks_in(const std::string& folder);
 
 class EventHooks {
@@ -55,12 +60,12 @@ class EventHooks {
   EventHooks& operator=(const EventHooks&) = delete;
 
   // The same program never runs twice at once, and sees everything in the order of its happening.
-  void happened(const api::HookView& what);
+  void happened(const HookEvent& what);
 
  private:
   bool admit();
   void ended();
-  void begin(const std::string& program, const api::HookView& what);
+  void begin(const std::string& program, const HookEvent& what);
 
   Executor& executor_;
   const std::shared_ptr<HookPrograms> programs_;  // Shared with the calls that are running.

@@ -4,6 +4,7 @@
 #include <utility>
 #include <variant>
 
+#include "agent/proto/api.pb.h"
 #include "agent/proto/json.hpp"
 #include "resources/common/text.hpp"
 #include "resources/guest/exec.hpp"
@@ -45,6 +46,28 @@ bool cut(std::string& output) {
   return true;
 }
 
+void add_log(api::LogsView& view, const std::string& source, const std::string& text,
+             std::uint64_t next) {
+  api::LogPart& part = *view.add_parts();
+  part.set_source(source);
+  part.set_text(text);
+  part.set_next(api::to_number(next));
+}
+
+void add_missing_scripts(api::LogsView& view, const std::string& why) {
+  if (!view.lacks().empty()) view.mutable_lacks()->append("; ");
+  view.mutable_lacks()->append("no logs of its scripts: " + why);
+}
+
+api::ApiResponse console_response(const std::string& session, const std::string& host,
+                                  std::string output) {
+  api::ConsoleView view;
+  view.set_session(session);
+  view.set_host(host);
+  view.set_output(std::move(output));
+  return ok(api::to_json(view));
+}
+
 template <class Request, class Then>
 void with(const std::string& body, const api::Answer& answer, Then then) {
   auto parsed = api::from_json<Request>(body.empty() ? "{}" : body);
@@ -81,7 +104,7 @@ void GuestSessions::handle(const api::Target& target, const std::string& body,
 void GuestSessions::exec(const api::Target& target, const api::ExecRequest& request,
                          const api::Answer& answer) {
   const InstanceName& name = target.instance;
-  if (request.command.empty()) return answer(api::usage("no command is named"));
+  if (request.command().empty()) return answer(api::usage("no command is named"));
   std::string why;
   const auto guest = hooks_.guest(name, why);
   if (!guest) return answer(api::refused(name.value + " " + why, {}, "see: agentctl status"));
@@ -91,10 +114,10 @@ void GuestSessions::exec(const api::Target& target, const api::ExecRequest& requ
   }
   const Duration limit = target.wait > Duration::zero() ? target.wait : exec_usual;
   GuestCommand command;
-  command.script = exec_script(request.command, limit);
+  command.script = exec_script({request.command().begin(), request.command().end()}, limit);
   command.timeout = limit;
   command.apart = true;
-  command.input = request.input;
+  command.input = request.input();
   ++commands_;
   const Time began = executor_.now();
   guest->ask(std::move(command), [this, name, limit, began, answer](GuestProgress progress) {
@@ -103,14 +126,14 @@ void GuestSessions::exec(const api::Target& target, const api::ExecRequest& requ
       return answer(api::outcome_unknown(name.value + ": " + progress.outcome.text));
     }
     api::ExecView view;
-    view.instance = name.value;
-    view.host = host_;
-    view.exit_code = progress.exit_code;
-    view.output = std::move(progress.output);
-    view.errors = std::move(progress.errors);
-    view.output_cut = cut(view.output);
-    view.errors_cut = cut(view.errors);
-    view.timed_out = was_killed(progress) && executor_.now() - began >= limit;
+    view.set_instance(name.value);
+    view.set_host(host_);
+    view.set_exit_code(progress.exit_code);
+    view.set_output(std::move(progress.output));
+    view.set_errors(std::move(progress.errors));
+    view.set_output_cut(cut(*view.mutable_output()));
+    view.set_errors_cut(cut(*view.mutable_errors()));
+    view.set_timed_out(was_killed(progress) && executor_.now() - began >= limit);
     answer(ok(api::to_json(view)));
   });
 }
@@ -120,12 +143,12 @@ void GuestSessions::exec(const api::Target& target, const api::ExecRequest& requ
 void GuestSessions::logs(const InstanceName& name, const api::LogsRequest& request,
                          const api::Answer& answer) {
   api::LogsView view;
-  view.instance = name.value;
-  view.host = host_;
-  if (!request.role.empty()) return script_logs(request, std::move(view), answer);
+  view.set_instance(name.value);
+  view.set_host(host_);
+  if (!request.role().empty()) return script_logs(request, std::move(view), answer);
   std::optional<std::uint64_t> from;
-  const auto mark = request.marks.find("console");
-  if (mark != request.marks.end()) from = mark->second;
+  const auto mark = request.marks().find("console");
+  if (mark != request.marks().end()) from = api::to_integer(mark->second);
   offload<ConsoleText>(
       executor_, console_strand(name), console_deadline,
       [consoles = consoles_, name, from] {
@@ -137,12 +160,11 @@ void GuestSessions::logs(const InstanceName& name, const api::LogsRequest& reque
         if (!console)
           console = ConsoleText{{FailureKind::timeout, "its disk does not answer"}, {}, 0};
         if (!console->outcome.ok()) {
-          view.lacks = "no console: " + console->outcome.text;
+          view.set_lacks("no console: " + console->outcome.text);
         } else if (!console->text.empty()) {
           const std::string text = without_controls(console->text);
-          const int lines = std::clamp<int>(request.lines, 0, lines_max);
-          view.parts.push_back(
-              {"console", from ? text : std::string(tail_of(text, lines)), console->next});
+          const int lines = std::clamp<int>(request.lines(), 0, lines_max);
+          add_log(view, "console", from ? text : std::string(tail_of(text, lines)), console->next);
         }
         script_logs(request, std::move(view), answer);
       });
@@ -150,21 +172,18 @@ void GuestSessions::logs(const InstanceName& name, const api::LogsRequest& reque
 
 void GuestSessions::script_logs(const api::LogsRequest& request, api::LogsView view,
                                 const api::Answer& answer) {
-  const auto lacks = [&view](const std::string& why) {
-    view.lacks += (view.lacks.empty() ? "" : "; ") + ("no logs of its scripts: " + why);
-  };
-  const InstanceName name{view.instance};
+  const InstanceName name{view.instance()};
   std::string why;
   const auto guest = hooks_.guest(name, why);
   if (!guest || !guest->answers()) {
-    lacks(guest ? "its guest does not answer" : "it " + why);
+    add_missing_scripts(view, guest ? "its guest does not answer" : "it " + why);
     return answer(ok(api::to_json(view)));
   }
   LogsWanted wanted;
-  wanted.role.value = request.role;
-  wanted.lines = std::clamp<int>(request.lines, 0, lines_max);
-  wanted.marks = request.marks;
-  wanted.go_on = !request.marks.empty();
+  wanted.role.value = request.role();
+  wanted.lines = std::clamp<int>(request.lines(), 0, lines_max);
+  for (const auto& [source, mark] : request.marks()) wanted.marks[source] = api::to_integer(mark);
+  wanted.go_on = !request.marks().empty();
   const std::string token = hooks_.fresh_id();
   GuestCommand command;
   command.script = logs_script(wanted, token);
@@ -173,11 +192,10 @@ void GuestSessions::script_logs(const api::LogsRequest& request, api::LogsView v
   guest->ask(std::move(command),
              [view = std::move(view), token, answer](const GuestProgress& progress) mutable {
                if (!progress.outcome.ok()) {
-                 view.lacks += (view.lacks.empty() ? "" : "; ") +
-                               ("no logs of its scripts: " + progress.outcome.text);
+                 add_missing_scripts(view, progress.outcome.text);
                }
                for (GuestLog& log : read_logs(progress.output, token)) {
-                 view.parts.push_back({std::move(log.file), without_controls(log.text), log.next});
+                 add_log(view, log.file, without_controls(log.text), log.next);
                }
                answer(ok(api::to_json(view)));
              });
@@ -187,20 +205,20 @@ void GuestSessions::script_logs(const api::LogsRequest& request, api::LogsView v
 
 void GuestSessions::console(const InstanceName& name, const api::ConsoleRequest& request,
                             const api::Answer& answer) {
-  if (request.session.empty()) return open_console(name, request.take, answer);
+  if (request.session().empty()) return open_console(name, request.take(), answer);
   const auto session = sessions_.find(name);
-  if (session == sessions_.end() || session->second.id != request.session) {
+  if (session == sessions_.end() || session->second.id != request.session()) {
     return answer(not_yours(name));
   }
   session->second.heard = executor_.now();
-  if (!request.close) {
-    return talk(name, request.session, request.input, executor_.now() + console_wait, answer);
+  if (!request.close()) {
+    return talk(name, request.session(), request.input(), executor_.now() + console_wait, answer);
   }
   sessions_.erase(session);
   executor_.offload(
       console_strand(name), console_deadline,
       [consoles = consoles_, name] { consoles->close(name); }, [](bool) {});
-  answer(ok(api::to_json(api::ConsoleView{request.session, host_, {}})));
+  answer(console_response(request.session(), host_, {}));
 }
 
 void GuestSessions::open_console(const InstanceName& name, bool take, const api::Answer& answer) {
@@ -219,7 +237,7 @@ void GuestSessions::open_console(const InstanceName& name, bool take, const api:
         const std::string id = hooks_.fresh_id();
         sessions_[name] = {id, executor_.now()};
         close_idle(name, id);
-        answer(ok(api::to_json(api::ConsoleView{id, host_, {}})));
+        answer(console_response(id, host_, {}));
       });
 }
 
@@ -247,7 +265,7 @@ void GuestSessions::talk(const InstanceName& name, const std::string& session,
             talk(name, session, {}, until, answer);
           });
         }
-        answer(ok(api::to_json(api::ConsoleView{session, host_, std::move(said->output)})));
+        answer(console_response(session, host_, std::move(said->output)));
       });
 }
 

@@ -7,12 +7,18 @@
 #include <string>
 
 #include "agent/proto/routes.hpp"
-#include "agent/proto/views.hpp"
 #include "monitor/health/guest_monitor.hpp"
 #include "resources/common/executor.hpp"
 #include "resources/providers/console.hpp"
 
 namespace cierzo {
+
+namespace api {
+class ConsoleRequest;
+class ExecRequest;
+class LogsRequest;
+class LogsView;
+}  // namespace api
 
 struct GuestSessionsHooks {
   // Worker::guest

@@ -7,6 +7,8 @@
 #include <string>
 #include <string_view>
 
+#include "agent/proto/api.pb.h"
+#include "agent/proto/declarations.hpp"
 #include "agent/proto/json.hpp"
 #include "agent/proto/routes.hpp"
 
@@ -21,8 +23,13 @@ void check(bool holds, const char* what, const std::string& text) {
 }
 
 // protobuf's maps have no order: of a request that has some the values are compared, not the text.
-bool same(const ApplyRequest& a, const ApplyRequest& b) {
-  return a.resources == b.resources && a.types == b.types && a.places.size() == b.places.size();
+bool same(const ApplyRequest& first, const ApplyRequest& second) {
+  std::string error;
+  const auto a = cierzo::read_declarations(first, error),
+             b = cierzo::read_declarations(second, error);
+  if (!a || !b) return !a && !b;
+  return a->resources == b->resources && a->types == b->types &&
+         a->places.size() == b->places.size();
 }
 template <class View>
 bool same(const View& a, const View& b) {

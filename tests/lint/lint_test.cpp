@@ -77,7 +77,7 @@ TEST(LintRules, catch_what_they_are_for) {
   EXPECT_TRUE(one(dependencies({"agent/net/link.cpp", "#include \"agent/api/router.hpp\"\n"})));
   EXPECT_TRUE(one(dependencies({"agent/unlisted/a.cpp", ""})));
   EXPECT_TRUE(one(gates({"agent/worker/worker.cpp", "#include <zmq.hpp>\n"})));
-  EXPECT_TRUE(one(gates({"agent/api/http/server.cpp", "#include \"agent/proto/cierzo.pb.h\"\n"})));
+  EXPECT_TRUE(one(gates({"agent/api/http/server.cpp", "#include \"agent/proto/peer.pb.h\"\n"})));
   EXPECT_TRUE(one(gates({"resources/reconciler/plan.cpp", "#include <libvirt/libvirt.h>\n"})));
   EXPECT_TRUE(
       one(purity({"election/node.cpp", "const auto now = std::chrono::steady_clock::now();\n"})));

@@ -9,6 +9,7 @@
 #include <utility>
 
 #include "agent/ctl/output/format.hpp"
+#include "agent/proto/api.pb.h"
 #include "agent/proto/json.hpp"
 
 namespace cierzo::simulation {
@@ -175,7 +176,7 @@ std::string Scenario::manifest(const std::string& name) const {
 std::string Scenario::begin(const test::Command& command) {
   stateful_ = command.option("stateful") != "no";
   ClusterOptions options = options_of(command);
-  options.on_event = [this](Time now, const api::EventRow& event) { told(now, event); };
+  options.on_event = [this](Time now, const Event& event) { told(now, event); };
   site_ = std::make_unique<Simulator>(std::move(options));
   if (const std::string small = command.option("small"); !small.empty()) {
     site_->provider(host(small)).add_foreign_domain(1ULL << 40, 0);
@@ -213,7 +214,7 @@ std::string Scenario::settle(Duration limit) {
 }
 
 // Who leads is told by everybody: once is enough.
-void Scenario::told(Time now, const api::EventRow& event) {
+void Scenario::told(Time now, const Event& event) {
   everything_ += event.message + "\n";
   if (event.kind == "leader" && event.subject != event.host) return;
   char prefix[64];
@@ -356,39 +357,39 @@ HostId Scenario::asked(const test::Command& command) const {
   throw std::runtime_error("no agent runs");
 }
 
-std::string Scenario::answer_of(const Simulator::Reply& reply, const std::string& verb) {
+std::string Scenario::answer_of(const Simulator::Reply& reply, const std::string& subcommand) {
   const bool answered = site_->run_until([&] { return reply->has_value(); }, answer_limit);
   const std::string log = taken();
-  if (!answered) return log + "  " + verb + " failed: no answer\n";
+  if (!answered) return log + "  " + subcommand + " failed: no answer\n";
   const api::ApiResponse& answer = **reply;
-  if (answer.status == 200) return log + indented(in_words(verb, answer.body));
+  if (answer.status == 200) return log + indented(in_words(subcommand, answer.body));
   const auto error = api::from_json<api::ErrorView>(answer.body);
   const auto* view = std::get_if<api::ErrorView>(&error);
-  if (view == nullptr) return log + "  " + verb + " failed: " + answer.body + "\n";
-  std::string text = verb + " failed: " + view->error + "\n";
-  for (const std::string& mistake : view->mistakes) text += mistake + "\n";
-  return log + indented(text + view->next + "\n");
+  if (view == nullptr) return log + "  " + subcommand + " failed: " + answer.body + "\n";
+  std::string text = subcommand + " failed: " + view->error() + "\n";
+  for (const std::string& mistake : view->mistakes()) text += mistake + "\n";
+  return log + indented(text + view->next() + "\n");
 }
 
-std::string Scenario::in_words(const std::string& verb, const std::string& body) const {
-  if (verb == "status" || verb == "hosts") {
+std::string Scenario::in_words(const std::string& subcommand, const std::string& body) const {
+  if (subcommand == "status" || subcommand == "hosts") {
     const auto view = api::from_json<api::StatusView>(body);
     const auto& status = std::get<api::StatusView>(view);
-    return verb == "hosts" ? ctl::show_hosts(status, false) : ctl::show_status(status, {});
+    return subcommand == "hosts" ? ctl::show_hosts(status, false) : ctl::show_status(status, {});
   }
-  if (verb == "images")
+  if (subcommand == "images")
     return ctl::show_images(std::get<api::ImagesView>(api::from_json<api::ImagesView>(body)));
-  if (verb == "disk list")
+  if (subcommand == "disk list")
     return ctl::show_disks(std::get<api::DisksView>(api::from_json<api::DisksView>(body)));
-  if (verb == "plan")
+  if (subcommand == "plan")
     return ctl::show_plan(std::get<api::PlanView>(api::from_json<api::PlanView>(body)));
-  if (verb == "confirm-lost")
+  if (subcommand == "confirm-lost")
     return ctl::show_confirmed(std::get<api::ConfirmView>(api::from_json<api::ConfirmView>(body)));
-  if (verb == "recover")
+  if (subcommand == "recover")
     return ctl::show_recovery(std::get<api::RecoverView>(api::from_json<api::RecoverView>(body)));
-  if (verb == "drain")
+  if (subcommand == "drain")
     return ctl::show_drain(std::get<api::DrainView>(api::from_json<api::DrainView>(body)));
-  if (verb == "rebalance") {
+  if (subcommand == "rebalance") {
     return ctl::show_rebalance(
         std::get<api::RebalanceView>(api::from_json<api::RebalanceView>(body)));
   }
@@ -401,8 +402,8 @@ void Scenario::expect_starts(const std::string& body) {
   const auto read = api::from_json<api::ApplyAnswer>(body);
   const auto* answer = std::get_if<api::ApplyAnswer>(&read);
   if (answer == nullptr) return;
-  for (const api::ChangeRow& row : answer->changes) {
-    for (const std::string& effect : row.effects) {
+  for (const api::ChangeRow& row : answer->changes()) {
+    for (const std::string& effect : row.effects()) {
       if (!effect.starts_with("started anew")) continue;
       std::istringstream names(effect.substr(effect.find(": ") + 1));
       for (std::string name; std::getline(names, name, ',');) {
@@ -414,88 +415,102 @@ void Scenario::expect_starts(const std::string& body) {
 
 std::string Scenario::agentctl(const test::Command& command) {
   const HostId at = asked(command);
-  const std::string& verb = command.words.at(0);
+  const std::string& subcommand = command.words.at(0);
   const auto name = [&] { return "/v1/resources/" + command.words.at(1); };
-  if (verb == "apply") {
+  if (subcommand == "apply") {
     const Simulator::Reply reply = site_->apply(at, manifest(command.words.at(1)));
-    std::string text = answer_of(reply, verb);
+    std::string text = answer_of(reply, subcommand);
     if (*reply) expect_starts((**reply).body);
     return text;
   }
-  if (verb == "stop" || verb == "start") {
-    return answer_of(site_->request(at, "POST", name() + "/" + verb), verb);
+  if (subcommand == "stop" || subcommand == "start") {
+    return answer_of(site_->request(at, "POST", name() + "/" + subcommand), subcommand);
   }
-  if (verb == "scale") {
+  if (subcommand == "scale") {
     api::ScaleRequest scaled;
     for (const auto& [role, number] : command.options) {
-      if (role != "at") scaled.roles[role] = std::stoi(number);
+      if (role != "at") (*scaled.mutable_roles())[role] = std::stoi(number);
     }
-    return answer_of(site_->scale(at, command.words.at(1), scaled), verb);
+    return answer_of(site_->scale(at, command.words.at(1), scaled), subcommand);
   }
-  if (verb == "drain" || verb == "undrain") {
-    const api::DrainRequest wanted{command.words.at(1), verb == "undrain",
-                                   command.option("keep-disks") == "yes",
-                                   command.option("dry-run") == "yes"};
+  if (subcommand == "drain" || subcommand == "undrain") {
+    api::DrainRequest wanted;
+    wanted.set_host(command.words.at(1));
+    wanted.set_undo(subcommand == "undrain");
+    wanted.set_keep_disks(command.option("keep-disks") == "yes");
+    wanted.set_dry_run(command.option("dry-run") == "yes");
     for (const auto& [running, copy] : site_->hypervisor(host(command.words.at(1))).domains()) {
-      if (!wanted.undo && !wanted.dry_run) site_->checker().may_be_replaced(running);
+      if (!wanted.undo() && !wanted.dry_run()) site_->checker().may_be_replaced(running);
     }
     return answer_of(site_->request(at, "POST", "/v1/hosts/drain", api::to_json(wanted)), "drain");
   }
-  if (verb == "rebalance") {
-    const api::RebalanceRequest wanted{command.option("begin")};
-    if (!wanted.begin.empty()) site_->checker().may_be_replaced({wanted.begin});
-    return answer_of(site_->request(at, "POST", "/v1/rebalance", api::to_json(wanted)), verb);
+  if (subcommand == "rebalance") {
+    api::RebalanceRequest wanted;
+    wanted.set_begin(command.option("begin"));
+    if (!wanted.begin().empty()) site_->checker().may_be_replaced({wanted.begin()});
+    return answer_of(site_->request(at, "POST", "/v1/rebalance", api::to_json(wanted)), subcommand);
   }
-  if (verb == "maintenance") {
+  if (subcommand == "maintenance") {
     api::MaintenanceRequest wanted;
-    wanted.on = command.words.at(1) == "on";
-    if (command.words.size() > 2) wanted.host = command.words.at(2);
+    wanted.set_on(command.words.at(1) == "on");
+    if (command.words.size() > 2) wanted.set_host(command.words.at(2));
     const Duration time = length(command.option("for", "0s"));
-    wanted.seconds =
-        static_cast<std::uint64_t>(std::chrono::duration_cast<std::chrono::seconds>(time).count());
-    return answer_of(site_->request(at, "POST", "/v1/maintenance", api::to_json(wanted)), verb);
+    wanted.set_seconds(
+        static_cast<double>(std::chrono::duration_cast<std::chrono::seconds>(time).count()));
+    return answer_of(site_->request(at, "POST", "/v1/maintenance", api::to_json(wanted)),
+                     subcommand);
   }
-  if (verb == "leader") {  // leader handover [HOST]
-    const api::HandOverRequest wanted{command.words.size() > 2 ? command.words.at(2) : ""};
-    return answer_of(site_->request(at, "POST", "/v1/leader/handover", api::to_json(wanted)), verb);
+  if (subcommand == "leader") {  // leader handover [HOST]
+    api::HandOverRequest wanted;
+    if (command.words.size() > 2) wanted.set_host(command.words.at(2));
+    return answer_of(site_->request(at, "POST", "/v1/leader/handover", api::to_json(wanted)),
+                     subcommand);
   }
-  if (verb == "reset") {
+  if (subcommand == "reset") {
     const std::string& what = command.words.at(1);
     const std::size_t slash = what.find('/');
-    const api::ResetRequest reset{slash == what.npos ? "" : what.substr(slash + 1)};
+    api::ResetRequest reset;
+    if (slash != what.npos) reset.set_instance(what.substr(slash + 1));
     const std::string target = "/v1/resources/" + what.substr(0, slash) + "/reset";
-    return answer_of(site_->request(at, "POST", target, api::to_json(reset)), verb);
+    return answer_of(site_->request(at, "POST", target, api::to_json(reset)), subcommand);
   }
-  if (verb == "delete") return answer_of(site_->request(at, "DELETE", name()), verb);
-  if (verb == "plan" && command.words.size() > 1) {
-    return answer_of(site_->apply(at, manifest(command.words.at(1)), "/v1/plan"), verb);
+  if (subcommand == "delete") return answer_of(site_->request(at, "DELETE", name()), subcommand);
+  if (subcommand == "plan" && command.words.size() > 1) {
+    return answer_of(site_->apply(at, manifest(command.words.at(1)), "/v1/plan"), subcommand);
   }
-  if (verb == "plan") {
+  if (subcommand == "plan") {
     return answer_of(site_->request(at, "POST", "/v1/plan", api::to_json(api::ApplyRequest{})),
-                     verb);
+                     subcommand);
   }
-  if (verb == "status" || verb == "hosts" || verb == "images") {
-    return answer_of(site_->request(at, "GET", "/v1/" + verb), verb);
+  if (subcommand == "status" || subcommand == "hosts" || subcommand == "images") {
+    return answer_of(site_->request(at, "GET", "/v1/" + subcommand), subcommand);
   }
-  if (verb == "confirm-lost") {
+  if (subcommand == "confirm-lost") {
     const std::vector<std::string> hosts(command.words.begin() + 1, command.words.end());
-    const api::ConfirmRequest confirmed{hosts, false};
-    return answer_of(site_->request(at, "POST", "/v1/confirm-lost", api::to_json(confirmed)), verb);
+    api::ConfirmRequest confirmed;
+    api::append(*confirmed.mutable_hosts(), hosts);
+    return answer_of(site_->request(at, "POST", "/v1/confirm-lost", api::to_json(confirmed)),
+                     subcommand);
   }
-  if (verb == "host") return host_change(command);
-  if (verb == "disk") return disk(command);
-  if (verb == "timing") {
+  if (subcommand == "host") return host_change(command);
+  if (subcommand == "disk") return disk(command);
+  if (subcommand == "timing") {
     api::TimingView wanted;
     for (const auto& [key, value] : command.options) {
-      if (key != "at") wanted.settings.push_back({key, value});
+      if (key == "at") continue;
+      api::SettingRow& setting = *wanted.add_settings();
+      setting.set_key(key);
+      setting.set_value(value);
     }
-    return answer_of(site_->request(at, "POST", "/v1/site/timing", api::to_json(wanted)), verb);
+    return answer_of(site_->request(at, "POST", "/v1/site/timing", api::to_json(wanted)),
+                     subcommand);
   }
-  if (verb == "recover") {
+  if (subcommand == "recover") {
     api::RecoverRequest request;
     std::istringstream lost(command.option("lost"));
-    for (std::string one; std::getline(lost, one, ',');) request.lost.push_back(one);
-    return answer_of(site_->request(at, "POST", "/v1/site/recover", api::to_json(request)), verb);
+    for (std::string one; std::getline(lost, one, ',');) request.add_lost(one);
+    return answer_of(site_->request(at, "POST", "/v1/site/recover", api::to_json(request)),
+                     subcommand);
   }
   throw std::runtime_error("unknown command: " + command.text);
 }
@@ -507,9 +522,10 @@ std::string Scenario::disk(const test::Command& command) {
   if (what == "list") return answer_of(listed, "disk list");
   site_->run_until([&] { return listed->has_value(); }, answer_limit);
   const auto view = std::get<api::DisksView>(api::from_json<api::DisksView>(listed->value().body));
-  api::DiskRequest request{command.words.at(2), {}};
-  for (const api::DiskRow& row : view.disks) {
-    if (row.instance == request.instance && request.id.empty()) request.id = row.id;
+  api::DiskRequest request;
+  request.set_instance(command.words.at(2));
+  for (const api::DiskRow& row : view.disks()) {
+    if (row.instance() == request.instance() && request.id().empty()) request.set_id(row.id());
   }
   return answer_of(
       site_->request(asked(command), "POST", "/v1/disks/" + what, api::to_json(request)),
@@ -519,10 +535,10 @@ std::string Scenario::disk(const test::Command& command) {
 // agentctl host set|remove HOST [voter=yes|no] [witness=yes]
 std::string Scenario::host_change(const test::Command& command) {
   api::HostChange change;
-  change.action = command.words.at(1);
-  change.name = command.words.at(2);
-  change.voter = command.option("voter");
-  change.witness = command.option("witness") == "yes";
+  change.set_action(command.words.at(1));
+  change.set_name(command.words.at(2));
+  change.set_voter(command.option("voter"));
+  change.set_witness(command.option("witness") == "yes");
   return answer_of(site_->request(asked(command), "POST", "/v1/hosts/change", api::to_json(change)),
                    "host");
 }

@@ -37,7 +37,7 @@ class Scenario {
   std::string answer_of(const Simulator::Reply& reply, const std::string& verb);
   [[nodiscard]] std::string in_words(const std::string& verb, const std::string& body) const;
 
-  void told(Time now, const api::EventRow& event);
+  void told(Time now, const Event& event);
   std::string taken();
   [[nodiscard]] HostId host(const std::string& name) const;
   [[nodiscard]] HostId asked(const test::Command& command) const;

@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "agent/api/handlers/status_view.hpp"
+#include "agent/proto/json.hpp"
 #include "manifests/nearest.hpp"
 #include "resources/desired/desired.hpp"
 #include "resources/desired/scaling.hpp"
@@ -124,17 +125,17 @@ void image_warnings(const DesiredResource& desired, const std::vector<HostView>&
 
 // What becomes of one, where `before` is what the catalog has of that name or null.
 api::ChangeRow change_of(const DesiredResource* before, const DesiredResource& after) {
-  api::ChangeRow row{after.resource->name.value, before ? "changed" : "created"};
-  row.ensure = to_string(after.resource->ensure);
-  if (before) row.before = std::to_string(before->resource->revision);
+  api::ChangeRow row = change_row(after.resource->name.value, before ? "changed" : "created");
+  row.set_ensure(to_string(after.resource->ensure));
+  if (before) row.set_before(std::to_string(before->resource->revision));
   if (before && *before->resource == *after.resource) {
-    row.change = "unchanged";
+    row.set_change("unchanged");
     return row;
   }
-  Difference changed = difference(before, after);
-  row.details = std::move(changed.details);
-  row.effects = std::move(changed.effects);
-  row.removes_disks = changed.removes_disks;
+  const Difference changed = difference(before, after);
+  api::append(*row.mutable_details(), changed.details);
+  api::append(*row.mutable_effects(), changed.effects);
+  row.set_removes_disks(changed.removes_disks);
   return row;
 }
 
@@ -154,12 +155,12 @@ void check_disks(const DesiredResource* before, const DesiredResource& after,
   }
 }
 
-void check_planned(const api::ApplyRequest& request, const api::ChangeRow& row,
+void check_planned(const Declarations& request, const api::ChangeRow& row,
                    std::vector<std::string>& mistakes) {
-  const auto planned = request.planned.find(row.name);
-  if (planned == request.planned.end() || planned->second == row.before) return;
-  mistakes.push_back(row.name + ": has changed since this was planned: see agentctl history " +
-                     row.name + ", and plan again");
+  const auto planned = request.planned.find(row.name());
+  if (planned == request.planned.end() || planned->second == row.before()) return;
+  mistakes.push_back(row.name() + ": has changed since this was planned: see agentctl history " +
+                     row.name() + ", and plan again");
 }
 
 // False for most resources, which then need not be expanded twice.
@@ -173,8 +174,7 @@ bool may_have_external_disks(const Resource& resource) {
 
 }  // namespace
 
-std::vector<std::string> storage_to_probe(const api::ApplyRequest& request,
-                                          const Desired& desired) {
+std::vector<std::string> storage_to_probe(const Declarations& request, const Desired& desired) {
   std::vector<const DesiredResource*> all;
   for (const auto& [name, stored] : desired.resources()) all.push_back(&stored);
   const auto is_stored_writer = [](const DesiredResource* one) {
@@ -199,9 +199,8 @@ std::vector<std::string> storage_to_probe(const api::ApplyRequest& request,
   return sources_to_identify(all, true);
 }
 
-Declared declared(const api::ApplyRequest& request, const Desired& desired,
-                  const ClusterAddresses& site, const ClusterState& cluster,
-                  const std::function<std::string()>& fresh_secret) {
+Declared declared(const Declarations& request, const Desired& desired, const ClusterAddresses& site,
+                  const ClusterState& cluster, const std::function<std::string()>& fresh_secret) {
   Declared made;
   std::map<std::string, std::shared_ptr<const Type>> types;
   for (const auto& [name, files] : request.types) {

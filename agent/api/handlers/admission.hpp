@@ -7,7 +7,8 @@
 #include <vector>
 
 #include "agent/cluster/catalog_view.hpp"
-#include "agent/proto/views.hpp"
+#include "agent/proto/api.pb.h"
+#include "agent/proto/declarations.hpp"
 #include "resources/model/cluster_state.hpp"
 #include "resources/model/network.hpp"
 
@@ -25,13 +26,13 @@ struct Declared {
 // With what stays of the resources that the catalog has: scaled numbers, secrets, what has been
 // said, what leaves. `world` is the site as it is now: what it lacks is warned of. A mistake, too:
 // what was planned when a resource was another, and disks that must not be put aside unasked.
-[[nodiscard]] Declared declared(const api::ApplyRequest& request, const Desired& desired,
+[[nodiscard]] Declared declared(const Declarations& request, const Desired& desired,
                                 const ClusterAddresses& site, const ClusterState& cluster,
                                 const std::function<std::string()>& fresh_secret);
 
 // The sources of the request's external disks and base images that hosts must identify before
 // declared() can find every disk that two VMs would share.
-[[nodiscard]] std::vector<std::string> storage_to_probe(const api::ApplyRequest& request,
+[[nodiscard]] std::vector<std::string> storage_to_probe(const Declarations& request,
                                                         const Desired& desired);
 
 }  // namespace cierzo

@@ -31,7 +31,7 @@ bool lacks_ssh_key(const Resource& resource, const Type& type) {
 
 // Puts the revisions that are asked for among what is declared, with the secrets of today. What
 // cannot be gone back to is a mistake.
-std::vector<std::string> go_back(api::ApplyRequest& request, const election::Catalog& catalog,
+std::vector<std::string> go_back(Declarations& request, const election::Catalog& catalog,
                                  const Desired& desired) {
   std::vector<std::string> mistakes;
   for (auto& [name, number] : request.rollback) {
@@ -70,9 +70,9 @@ std::vector<std::string> go_back(api::ApplyRequest& request, const election::Cat
   return mistakes;
 }
 
-std::string what_of(const api::ApplyRequest& request, const api::ChangeRow& row) {
-  const auto back = request.rollback.find(row.name);
-  if (back == request.rollback.end()) return row.change;
+std::string what_of(const Declarations& request, const api::ChangeRow& row) {
+  const auto back = request.rollback.find(row.name());
+  if (back == request.rollback.end()) return row.change();
   return "rolled back to " + std::to_string(back->second);
 }
 
@@ -91,11 +91,11 @@ void warn_of_cluster(const Leader& leader, Declared& made) {
 void Requests::plan(Leader& leader, const std::string& body, const api::Answer& answer) {
   Declared request;
   if (!body.empty()) {
-    auto parsed = api::from_json<api::ApplyRequest>(body);
+    auto parsed = read_declarations(body);
     if (const auto* error = std::get_if<api::JsonError>(&parsed)) {
       return answer(api::usage("the request cannot be read: " + error->text));
     }
-    auto& asked = std::get<api::ApplyRequest>(parsed);
+    auto& asked = std::get<Declarations>(parsed);
     auto mistakes = go_back(asked, hooks_.catalog(), leader.desired());
     request = declared(asked, leader.desired(), hooks_.addresses(), leader.cluster(),
                        hooks_.fresh_secret);
@@ -107,17 +107,17 @@ void Requests::plan(Leader& leader, const std::string& body, const api::Answer& 
   api::PlanView view =
       plan_view(cierzo::plan(leader.cluster(request.resources)), hooks_.host_facts());
   warn_of_cluster(leader, request);
-  view.warnings = std::move(request.warnings);
-  view.changes = std::move(request.changes);
+  api::append(*view.mutable_warnings(), request.warnings);
+  api::append(*view.mutable_changes(), request.changes);
   answer({200, api::to_json(view)});
 }
 
 void Requests::apply(Leader& leader, const api::ApiRequest& request, const api::Answer& answer) {
-  auto parsed = api::from_json<api::ApplyRequest>(request.body);
+  auto parsed = read_declarations(request.body);
   if (const auto* error = std::get_if<api::JsonError>(&parsed)) {
     return answer(api::usage("the request cannot be read: " + error->text));
   }
-  auto& asked = std::get<api::ApplyRequest>(parsed);
+  auto& asked = std::get<Declarations>(parsed);
   auto mistakes = go_back(asked, hooks_.catalog(), leader.desired());
   Declared made =
       declared(asked, leader.desired(), hooks_.addresses(), leader.cluster(), hooks_.fresh_secret);
@@ -133,12 +133,17 @@ void Requests::apply(Leader& leader, const api::ApiRequest& request, const api::
     for (auto& change : leader.desired().settling(resource.name)) {
       values[change.key] = std::move(change.value);
     }
-    if (row.change == "unchanged") continue;
+    if (row.change() == "unchanged") continue;
     if (resource.ensure == Ensure::running && !leader.desired().upkeep().drained.empty()) {
       const auto left = left_on_drained(leader.cluster(), resource.name);
       if (!left.empty()) return answer(would_lose_disks(left));
     }
-    changed.push_back({0, wall_clock(), request.user, what_of(asked, row), row.details, resource});
+    changed.push_back({0,
+                       wall_clock(),
+                       request.user,
+                       what_of(asked, row),
+                       {row.details().begin(), row.details().end()},
+                       resource});
     if (const auto files = made.type_files.find(resource.type_digest);
         files != made.type_files.end() && !leader.desired().type(resource.type_digest)) {
       values[type_key(resource.type_digest)] = encode_type_files(files->second);
@@ -152,9 +157,9 @@ void Requests::apply(Leader& leader, const api::ApiRequest& request, const api::
   std::vector<election::CatalogChange> changes;
   for (auto& [key, value] : values) changes.push_back({key, std::move(value)});
   warn_of_cluster(leader, made);
-  api::ApplyAnswer accepted;
-  accepted.warnings = std::move(made.warnings);
-  accepted.changes = std::move(made.changes);
+  api::ApplyAnswer accepted = accepted_answer();
+  api::append(*accepted.mutable_warnings(), made.warnings);
+  api::append(*accepted.mutable_changes(), made.changes);
   write(std::move(changes), std::move(accepted), answer);
 }
 
@@ -188,21 +193,29 @@ void Requests::backup(Leader& leader, const api::Answer& answer) {
                                "ask an agent of the version that wrote it, or apply these anew"));
   }
   api::BackupView view;
-  view.format = api::backup_format;
-  view.time = wall_clock();
-  view.software = software_;
+  view.set_format(api::backup_format);
+  view.set_time(wall_clock());
+  view.set_software(software_);
   const election::Members members = hooks_.members();
   for (const election::Member& member : members.all()) {
-    view.hosts.push_back({"add", member.name, member.id.value, member.address, member.key,
-                          member.voter ? "yes" : "no", member.witness});
+    api::HostChange& added = *view.add_hosts();
+    added.set_action("add");
+    added.set_name(member.name);
+    added.set_id(member.id.value);
+    added.set_address(member.address);
+    added.set_key(member.key);
+    added.set_voter(member.voter ? "yes" : "no");
+    added.set_witness(member.witness);
   }
+  Declarations all;
   for (const auto& [name, desired] : leader.desired().resources()) {
     if (desired.resource->ensure == Ensure::absent) continue;  // It is being deleted.
     Resource resource = *desired.resource;
     resource.leaving.clear();
-    view.declared.types[resource.type_digest] = desired.type->files;
-    view.declared.resources.push_back(std::move(resource));
+    all.types[resource.type_digest] = desired.type->files;
+    all.resources.push_back(std::move(resource));
   }
+  *view.mutable_declared() = to_request(all);
   answer({200, api::to_json(view)});
 }
 

@@ -56,7 +56,7 @@ const char* word(Health health) {
 class Describer {
  public:
   explicit Describer(const Subject& subject) : subject_(subject), cluster_(subject.cluster) {
-    view_.name = subject.name;
+    view_.set_name(subject.name);
   }
 
   std::variant<api::DescribeView, UnknownSubject> describe() {
@@ -75,7 +75,7 @@ class Describer {
     }
     // Those that run nothing are in no plan.
     for (const api::HostRow& row : subject_.hosts) {
-      if (row.name == subject_.name) return host_row(row);
+      if (row.name() == subject_.name) return host_row(row);
     }
     return UnknownSubject{may_mean()};
   }
@@ -84,17 +84,21 @@ class Describer {
   [[nodiscard]] std::string may_mean() const {
     std::vector<std::string> known;
     for (const api::ResourceRow& resource : subject_.resources) {
-      known.push_back(resource.name);
-      for (const api::InstanceRow& one : resource.instances) known.push_back(one.name);
+      known.push_back(resource.name());
+      for (const api::InstanceRow& one : resource.instances()) known.push_back(one.name());
     }
-    for (const api::HostRow& row : subject_.hosts) known.push_back(row.name);
+    for (const api::HostRow& row : subject_.hosts) known.push_back(row.name());
     const auto near = manifests::nearest(subject_.name, known);
     return near ? "did you mean '" + *near + "'?"
                 : "it wants a resource, an instance or a host: see agentctl status";
   }
 
   void fact(const std::string& about, const std::string& name, const std::string& value) {
-    if (!value.empty()) view_.facts.push_back({about, name, value});
+    if (value.empty()) return;
+    api::FactRow& row = *view_.add_facts();
+    row.set_about(about);
+    row.set_name(name);
+    row.set_value(value);
   }
   void failure(const std::string& about, const std::string& what, const Failure& failed) {
     if (failed.count == 0) return;
@@ -109,7 +113,7 @@ class Describer {
   }
   void show_host(const std::string& name) {
     for (const api::HostRow& row : subject_.hosts) {
-      if (row.name == name) view_.hosts.push_back(row);
+      if (row.name() == name) *view_.add_hosts() = row;
     }
   }
 
@@ -117,8 +121,9 @@ class Describer {
   template <class Filter>
   void show_instances(Filter wanted) {
     for (api::ResourceRow row : subject_.resources) {
-      std::erase_if(row.instances, [&](const api::InstanceRow& one) { return !wanted(one); });
-      if (!row.instances.empty()) view_.resources.push_back(std::move(row));
+      auto& all = *row.mutable_instances();
+      all.erase(std::remove_if(all.begin(), all.end(), std::not_fn(wanted)), all.end());
+      if (!row.instances().empty()) *view_.add_resources() = std::move(row);
     }
   }
 
@@ -126,8 +131,8 @@ class Describer {
     for (const auto& [key, breaker] : cluster_.breakers) {
       if (breaker.reset || breaker.reason.empty() || !wanted(key.first)) continue;
       fact(key.first.value + " " + key.second.value, "breaker", "open: " + breaker.reason);
-      view_.next.push_back("when the cause is mended: agentctl reset " + of.value + "/" +
-                           key.first.value);
+      view_.add_next("when the cause is mended: agentctl reset " + of.value + "/" +
+                     key.first.value);
     }
   }
 
@@ -141,22 +146,21 @@ class Describer {
 
   api::DescribeView resource(const DesiredResource& desired) {
     const Resource& it = *desired.resource;
-    view_.kind = "resource";
-    show_instances([&](const api::InstanceRow& one) { return is_of(desired, {one.name}); });
-    if (view_.resources.empty()) {
+    view_.set_kind("resource");
+    show_instances([&](const api::InstanceRow& one) { return is_of(desired, {one.name()}); });
+    if (view_.resources().empty()) {
       for (const api::ResourceRow& row : subject_.resources) {
-        if (row.name == it.name.value) view_.resources.push_back(row);
+        if (row.name() == it.name.value) *view_.add_resources() = row;
       }
     }
     for (const RoleType& role : desired.type->roles) {
       const auto slots = it.slots.find(role.name);
       if (slots == it.slots.end()) continue;
-      api::RoleRow row{role.name.value,
-                       std::to_string(wanted_count(it, role.name)) + " of " +
-                           std::to_string(slots->second.size()),
-                       {}};
-      for (const RoleName& before : role.after) row.after.push_back(before.value);
-      view_.roles.push_back(std::move(row));
+      api::RoleRow& row = *view_.add_roles();
+      row.set_name(role.name.value);
+      row.set_count(std::to_string(wanted_count(it, role.name)) + " of " +
+                    std::to_string(slots->second.size()));
+      for (const RoleName& before : role.after) row.add_after(before.value);
     }
     fact("", "type", it.type + " (" + it.type_digest.substr(0, 12) + ")");
     fact("", "machines", mib(it.memory_kib) + ", " + std::to_string(it.vcpus) + " CPUs each");
@@ -179,8 +183,8 @@ class Describer {
   }
 
   api::DescribeView instance(const DesiredResource& desired, const Instance& it) {
-    view_.kind = "instance";
-    show_instances([&](const api::InstanceRow& one) { return one.name == it.name.value; });
+    view_.set_kind("instance");
+    show_instances([&](const api::InstanceRow& one) { return one.name() == it.name.value; });
     fact("", "MAC", it.mac);
     fact("", "image", it.image);
     fact("", "machine", mib(it.memory_kib) + ", " + std::to_string(it.vcpus) + " CPUs");
@@ -193,9 +197,9 @@ class Describer {
     }
     breakers([&](const InstanceName& name) { return name == it.name; }, it.resource);
     commands([&](const Action& action) { return action.instance == it.name; });
-    if (view_.next.empty() && !view_.resources.empty() &&
-        view_.resources[0].instances[0].state == "failed") {
-      view_.next.push_back("see what it says: agentctl logs " + it.name.value);
+    if (view_.next().empty() && !view_.resources().empty() &&
+        view_.resources()[0].instances()[0].state() == api::InstanceState::failed) {
+      view_.add_next("see what it says: agentctl logs " + it.name.value);
     }
     return std::move(view_);
   }
@@ -257,12 +261,12 @@ class Describer {
   }
 
   api::DescribeView host(const HostView& it) {
-    view_.kind = "host";
+    view_.set_kind("host");
     for (const api::HostRow& row : subject_.hosts) {
-      if (row.name == it.name) host_row(row);
+      if (row.name() == it.name) host_row(row);
     }
     if (it.state == HostState::lost && !it.confirmed_lost) {
-      view_.next.push_back("if it is switched off for good: agentctl confirm-lost " + it.name);
+      view_.add_next("if it is switched off for good: agentctl confirm-lost " + it.name);
     }
     if (!it.inventory_known) return std::move(view_);
     fact("", "hypervisor", it.hypervisor_answers ? "answers" : "silent: " + it.hypervisor_error);
@@ -284,9 +288,9 @@ class Describer {
   }
 
   api::DescribeView host_row(const api::HostRow& row) {
-    view_.kind = "host";
-    view_.hosts.push_back(row);
-    show_instances([&](const api::InstanceRow& one) { return one.host == row.name; });
+    view_.set_kind("host");
+    *view_.add_hosts() = row;
+    show_instances([&](const api::InstanceRow& one) { return one.host() == row.name(); });
     return view_;
   }
 

@@ -5,7 +5,7 @@
 #include <variant>
 #include <vector>
 
-#include "agent/proto/views.hpp"
+#include "agent/proto/api.pb.h"
 #include "resources/reconciler/plan.hpp"
 
 namespace cierzo {

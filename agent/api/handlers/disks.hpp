@@ -2,7 +2,7 @@
 #pragma once
 #include <string>
 
-#include "agent/proto/disk_views.hpp"
+#include "agent/proto/api.pb.h"
 #include "agent/proto/routes.hpp"
 #include "agent/worker/storage_monitor.hpp"
 #include "resources/model/cluster_state.hpp"

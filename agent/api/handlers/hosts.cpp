@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "agent/api/handlers/hosts_view.hpp"
+#include "agent/api/handlers/status_view.hpp"
 #include "agent/api/router.hpp"
 #include "agent/cluster/timing.hpp"
 #include "agent/config/keys.hpp"
@@ -55,22 +56,22 @@ void Requests::drain(Leader& leader, const std::string& body, const api::Answer&
   }
   const auto& request = std::get<api::DrainRequest>(parsed);
   const std::vector<HostFacts> hosts = hooks_.host_facts();
-  const HostFacts* host = find(hosts, request.host);
-  if (!host) return answer(no_host(hosts, request.host));
+  const HostFacts* host = find(hosts, request.host());
+  if (!host) return answer(no_host(hosts, request.host()));
   ClusterState cluster = leader.cluster();
   const auto there = std::find_if(cluster.hosts.begin(), cluster.hosts.end(),
                                   [&](const HostView& one) { return one.id == host->id; });
   if (there == cluster.hosts.end()) {
-    return answer(api::refused(request.host + " runs no VMs: it is a witness", {}));
+    return answer(api::refused(request.host() + " runs no VMs: it is a witness", {}));
   }
   const HostDrain before = there->drain;
-  there->drain = request.undo         ? HostDrain::no
-                 : request.keep_disks ? HostDrain::keep_disks
-                                      : HostDrain::all;
+  there->drain = request.undo()         ? HostDrain::no
+                 : request.keep_disks() ? HostDrain::keep_disks
+                                        : HostDrain::all;
   const std::string text = api::to_json(drain_view(cluster, cierzo::plan(cluster), host->id));
-  if (request.dry_run || there->drain == before) return answer({200, text});
+  if (request.dry_run() || there->drain == before) return answer({200, text});
   std::optional<std::string> mark;
-  if (!request.undo) mark = encode_drain(there->drain);
+  if (!request.undo()) mark = encode_drain(there->drain);
   store({{drain_key(host->id), std::move(mark)}}, text, answer);
 }
 
@@ -80,14 +81,14 @@ void Requests::rebalance(Leader& leader, const std::string& body, const api::Ans
   if (const auto* error = std::get_if<api::JsonError>(&parsed)) {
     return answer(api::usage("the request cannot be read: " + error->text));
   }
-  const std::string& wanted = std::get<api::RebalanceRequest>(parsed).begin;
+  const std::string& wanted = std::get<api::RebalanceRequest>(parsed).begin();
   ClusterState cluster = leader.cluster();
   const Plan now = cierzo::plan(cluster);
   // While one moves nobody knows what is best then, and who waits for it asks often.
   const bool moves = cluster.move && !now.move_over;
   const std::vector<Better> better = moves ? std::vector<Better>() : cierzo::rebalance(cluster);
   api::RebalanceView view = rebalance_view(cluster, now, better);
-  if (wanted.empty() || !view.moving.empty()) return answer({200, api::to_json(view)});
+  if (wanted.empty() || !view.moving().empty()) return answer({200, api::to_json(view)});
   if (cluster.maintenance) {
     return answer(api::refused("the site is in maintenance: nothing is moved", {},
                                "end it first: agentctl maintenance off"));
@@ -107,10 +108,10 @@ void Requests::rebalance(Leader& leader, const std::string& body, const api::Ans
         {}, "more: agentctl describe " + wanted));
   }
   if (leaving->way == Leaving::Way::waits) {
-    view.reason = leaving->reason;
+    view.set_reason(leaving->reason);
     return answer({200, api::to_json(view)});
   }
-  view.moving = wanted;
+  view.set_moving(wanted);
   store({{move_key, encode_move(*cluster.move)}}, api::to_json(view), answer);
 }
 
@@ -121,26 +122,25 @@ void Requests::maintenance(Leader& leader, const std::string& body, const api::A
   }
   const auto& request = std::get<api::MaintenanceRequest>(parsed);
   const std::vector<HostFacts> hosts = hooks_.host_facts();
-  const HostFacts* host = request.host.empty() ? nullptr : find(hosts, request.host);
-  if (!host && !request.host.empty()) return answer(no_host(hosts, request.host));
+  const HostFacts* host = request.host().empty() ? nullptr : find(hosts, request.host());
+  if (!host && !request.host().empty()) return answer(no_host(hosts, request.host()));
   const HostId id = host ? host->id : HostId{};
   const auto& under = leader.desired().upkeep().maintenance;
   const auto known = under.find(id);
-  api::ApplyAnswer accepted;
-  api::ChangeRow& change = accepted.changes.emplace_back();
-  change = {host ? host->name : "the site", request.on ? "in maintenance" : "maintenance ended"};
-  if (!request.on) {
-    if (known == under.end()) change.change = "unchanged";
+  api::ApplyAnswer accepted = accepted_answer(
+      host ? host->name : "the site", request.on() ? "in maintenance" : "maintenance ended");
+  if (!request.on()) {
+    if (known == under.end()) accepted.mutable_changes(0)->set_change("unchanged");
     for (const auto& [other, record] : under) {
       if (other == id) continue;
       const std::string name = other == HostId{} ? "the site" : leader.host_name(other);
-      accepted.warnings.push_back(name + " is in maintenance still");
+      accepted.add_warnings(name + " is in maintenance still");
     }
     if (known == under.end()) return answer({200, api::to_json(accepted)});
     return write({{maintenance_key(id), std::nullopt}}, std::move(accepted), answer);
   }
   MaintenanceRecord record;
-  record.left = std::chrono::seconds(request.seconds);
+  record.left = std::chrono::seconds(api::to_integer(request.seconds()));
   // Whoever is lost by now had it when this began.
   if (known != under.end()) record.instances = known->second.instances;
   if (host && host->state == HostState::alive && leader.report_of(id) == nullptr) {
@@ -157,23 +157,23 @@ void Requests::set_timing(const std::string& body, const api::Answer& answer) {
     return answer(api::usage("the request cannot be read: " + error->text));
   }
   const election::Timing before = hooks_.timing();
-  TimingJudged judged = judge_timing(std::get<api::TimingView>(parsed).settings, before);
+  TimingJudged judged = judge_timing(std::get<api::TimingView>(parsed), before);
   if (!judged.mistakes.empty()) {
     return answer(api::refused("the site's timing was not changed", std::move(judged.mistakes),
                                "see what is in force: agentctl site timing"));
   }
-  api::ApplyAnswer accepted;
+  api::ApplyAnswer accepted = accepted_answer();
   const auto old = timing_rows(before), wanted = timing_rows(judged.timing);
   for (std::size_t i = 0; i < old.size(); ++i) {
-    if (old[i].value == wanted[i].value) continue;
-    accepted.changes.push_back({old[i].key, old[i].value + " => " + wanted[i].value});
+    if (old[i].value() == wanted[i].value()) continue;
+    *accepted.add_changes() = change_row(old[i].key(), old[i].value() + " => " + wanted[i].value());
   }
   if (judged.timing.permit < before.permit) {
-    accepted.warnings.push_back(
+    accepted.add_warnings(
         "after a change of leader a silent host is waited for as before: as long as the longest "
         "permit that was ever in force here");
   }
-  if (accepted.changes.empty()) accepted.changes.push_back({"timing", "unchanged"});
+  if (accepted.changes().empty()) *accepted.add_changes() = change_row("timing", "unchanged");
   if (judged.timing == before) return answer({200, api::to_json(accepted)});
   std::vector<election::CatalogChange> change = {{election::timing_key, encode(judged.timing)}};
   if (judged.timing.lease >= before.lease) {
@@ -205,19 +205,19 @@ void Requests::hand_over(const std::string& body, const api::Answer& answer) {
   if (const auto* error = std::get_if<api::JsonError>(&parsed)) {
     return answer(api::usage("the request cannot be read: " + error->text));
   }
-  const std::string& wanted = std::get<api::HandOverRequest>(parsed).host;
+  const std::string& wanted = std::get<api::HandOverRequest>(parsed).host();
   const std::vector<HostFacts> hosts = hooks_.host_facts();
   const election::Members members = hooks_.members();
   const auto view = hooks_.leader_view();
-  const HostId self{view ? view->id : 0};
+  const HostId self{view ? view->id() : 0};
   const HostFacts* to = find(hosts, wanted);
   if (wanted.empty()) {
     to = successor_of(hosts, members, hooks_.leader()->desired().upkeep(), self);
     if (!to) return answer(api::refused("no other host that votes answers", {}, "agentctl hosts"));
   }
   if (!to) return answer(no_host(hosts, wanted));
-  api::ApplyAnswer accepted;
-  accepted.changes.push_back({to->name, to->id == self ? "unchanged" : "is to lead"});
+  const api::ApplyAnswer accepted =
+      accepted_answer(to->name, to->id == self ? "unchanged" : "is to lead");
   if (to->id == self) return answer({200, api::to_json(accepted)});
   if (!members.is_voter(to->id)) {
     return answer(api::refused(to->name + " has no vote, so it cannot lead", {},

@@ -2,6 +2,8 @@
 
 #include <algorithm>
 
+#include "agent/api/handlers/status_view.hpp"
+#include "agent/proto/json.hpp"
 #include "resources/common/text.hpp"
 
 namespace cierzo {
@@ -19,16 +21,16 @@ const char* to_string(HostDrain drain) {
   return "";
 }
 
-const char* to_string(Leaving::Way way) {
+api::Evacuation::Value evacuation_of(Leaving::Way way) {
   switch (way) {
     case Leaving::Way::goes:
-      return "goes";
+      return api::Evacuation::goes;
     case Leaving::Way::waits:
-      return "waits";
+      return api::Evacuation::waits;
     case Leaving::Way::stays:
-      return "stays";
+      return api::Evacuation::stays;
   }
-  return "";
+  return api::Evacuation::unknown;
 }
 
 std::string until(Duration left) {
@@ -46,41 +48,44 @@ const DesiredResource* resource_of(const ClusterState& cluster, const InstanceNa
 
 // One that the plan says nothing of: only its disk is there, or it is on its way.
 api::LeavingRow row_of(const ClusterState& cluster, const Plan& plan, const Observed& seen) {
-  api::LeavingRow row{seen.name.value, "goes", false, {}, false};
+  api::LeavingRow row;
+  row.set_instance(seen.name.value);
+  row.set_way(api::Evacuation::goes);
   const DesiredResource* desired = resource_of(cluster, seen.name);
   const bool stopped = desired && desired->resource->ensure == Ensure::stopped;
   if (stopped && seen.presence == Presence::absent) {
-    row.way = "disk";
-    row.reason = "its resource is stopped, and its disk waits there";
+    row.set_way(api::Evacuation::disk);
+    row.set_reason("its resource is stopped, and its disk waits there");
     return row;
   }
   for (const Blocked& blocked : plan.blocked) {
-    if (blocked.instance == seen.name) row.reason = blocked.reason;
+    if (blocked.instance == seen.name) row.set_reason(blocked.reason);
   }
   for (const Action& action : plan.actions) {
-    if (action.instance == seen.name) row.reason = action.reason;
+    if (action.instance == seen.name) row.set_reason(action.reason);
   }
-  if (row.reason.empty()) row.reason = "runs elsewhere; its old disk goes once it serves there";
+  if (row.reason().empty())
+    row.set_reason("runs elsewhere; its old disk goes once it serves there");
   return row;
 }
 
 }  // namespace
 
 void add_upkeep(api::HostRow& row, const HostMaintenance& upkeep, Duration left) {
-  const HostId host{row.id};
-  const auto add = [&row](const std::string& text) {
-    row.reason += (row.reason.empty() ? "" : "; ") + text;
-  };
+  const HostId host{row.id()};
+
   const auto drained = upkeep.drained.find(host);
-  row.drain = to_string(drained == upkeep.drained.end() ? HostDrain::no : drained->second);
+  row.set_drain(to_string(drained == upkeep.drained.end() ? HostDrain::no : drained->second));
   if (drained != upkeep.drained.end()) {
-    add("drained: gets nothing to run before agentctl undrain " + row.name);
+    add_reason(row, api::HostReason::drained,
+               "drained: gets nothing to run before agentctl undrain " + row.name());
   }
   const bool alone = upkeep.maintenance.contains(host);
-  row.maintenance = alone || upkeep.maintenance.contains(HostId{});
+  row.set_maintenance(alone || upkeep.maintenance.contains(HostId{}));
   if (alone) {
-    add("in maintenance" + until(left) +
-        ": nothing is done there; to end it: agentctl maintenance off " + row.name);
+    add_reason(row, api::HostReason::maintenance,
+               "in maintenance" + until(left) +
+                   ": nothing is done there; to end it: agentctl maintenance off " + row.name());
   }
 }
 
@@ -93,25 +98,32 @@ api::DrainView drain_view(const ClusterState& cluster, const Plan& plan, HostId 
   api::DrainView view;
   for (const HostView& one : cluster.hosts) {
     if (one.id != host) continue;
-    view.host = one.name;
-    view.drain = to_string(one.drain);
+    view.set_host(one.name);
+    view.set_drain(to_string(one.drain));
   }
   std::set<std::string> listed;
   for (const Leaving& one : plan.leaving) {
     if (one.host != host) continue;
     listed.insert(one.instance.value);
-    view.instances.push_back(
-        {one.instance.value, to_string(one.way), one.loses_disk, one.reason, one.live});
+    api::LeavingRow& row = *view.add_instances();
+    row.set_instance(one.instance.value);
+    row.set_way(evacuation_of(one.way));
+    row.set_loses_disk(one.loses_disk);
+    row.set_reason(one.reason);
+    row.set_live(one.live);
   }
   for (const Observed& seen : cluster.observed) {
     const bool there = seen.presence != Presence::absent || seen.overlay;
     if (seen.host != host || !there || !listed.insert(seen.name.value).second) continue;
-    view.instances.push_back(row_of(cluster, plan, seen));
+    *view.add_instances() = row_of(cluster, plan, seen);
   }
   for (const InFlight& sent : cluster.in_flight) {
     const std::string& name = sent.action.instance.value;
     if (sent.action.on != host || !listed.insert(name).second) continue;
-    view.instances.push_back({name, "goes", false, "a command for it is under way", false});
+    api::LeavingRow& row = *view.add_instances();
+    row.set_instance(name);
+    row.set_way(api::Evacuation::goes);
+    row.set_reason("a command for it is under way");
   }
   return view;
 }
@@ -125,17 +137,22 @@ api::RebalanceView rebalance_view(const ClusterState& cluster, const Plan& plan,
   };
   api::RebalanceView view;
   for (const Better& one : better) {
-    view.moves.push_back({one.move.instance.value, name_of(one.move.from), name_of(one.move.to),
-                          one.reason, one.loses_disk, one.live});
+    api::MoveRow& row = *view.add_moves();
+    row.set_instance(one.move.instance.value);
+    row.set_from(name_of(one.move.from));
+    row.set_to(name_of(one.move.to));
+    row.set_reason(one.reason);
+    row.set_loses_disk(one.loses_disk);
+    row.set_live(one.live);
   }
-  view.staying = bound_by_storage(cluster);
+  api::append(*view.mutable_staying(), bound_by_storage(cluster));
   if (!cluster.move || plan.move_over) return view;
-  view.moving = cluster.move->instance.value;
-  view.moves.clear();  // Until it has come nobody knows what is best then.
+  view.set_moving(cluster.move->instance.value);
+  view.clear_moves();  // Until it has come nobody knows what is best then.
   for (const Blocked& blocked : plan.blocked) {
     if (blocked.instance != cluster.move->instance) continue;
-    view.reason = blocked.reason;
-    view.failed = !blocked.waiting;
+    view.set_reason(blocked.reason);
+    view.set_failed(!blocked.waiting);
   }
   return view;
 }

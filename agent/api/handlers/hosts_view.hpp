@@ -3,8 +3,8 @@
 #include <string>
 
 #include "agent/cluster/catalog_view.hpp"
+#include "agent/proto/api.pb.h"
 #include "agent/proto/routes.hpp"
-#include "agent/proto/views.hpp"
 #include "resources/reconciler/plan.hpp"
 #include "resources/reconciler/rebalance.hpp"
 

@@ -13,17 +13,17 @@ namespace {
 api::ImageRow row_of(const std::string& image, const HostView& host,
                      const std::string& difference) {
   api::ImageRow row;
-  row.image = image;
-  row.host = host.name;
+  row.set_image(image);
+  row.set_host(host.name);
   const auto content = host.contents.find(image);
   if (content == host.contents.end()) {
-    row.reason = "not read yet";
+    row.set_reason("not read yet");
     return row;
   }
-  row.bytes = bytes_of(content->second);
-  if (!content->second.files.empty()) row.sha256 = content->second.files.front().sha256;
-  row.reason =
-      content->second.problem.empty() ? difference : "cannot be copied: " + content->second.problem;
+  row.set_bytes(api::to_number(bytes_of(content->second)));
+  if (!content->second.files.empty()) row.set_sha256(content->second.files.front().sha256);
+  row.set_reason(content->second.problem.empty() ? difference
+                                                 : "cannot be copied: " + content->second.problem);
   return row;
 }
 
@@ -38,16 +38,19 @@ void Requests::images(Leader& leader, const api::Answer& answer) {
       if (image.starts_with('/')) continue;
       const auto [known, added] = differences.try_emplace(image);
       if (added) known->second = image_difference(cluster.hosts, image);
-      view.images.push_back(row_of(image, host, known->second));
+      *view.add_images() = row_of(image, host, known->second);
     }
     for (const ImageCopy& copy : host.copies) {
       if (host.images.contains(copy.image)) continue;
-      view.images.push_back(
-          {copy.image, host.name, copy.bytes, "", copying(copy, leader.host_name(copy.from))});
+      api::ImageRow& row = *view.add_images();
+      row.set_image(copy.image);
+      row.set_host(host.name);
+      row.set_bytes(api::to_number(copy.bytes));
+      row.set_reason(copying(copy, leader.host_name(copy.from)));
     }
   }
-  std::stable_sort(view.images.begin(), view.images.end(),
-                   [](const auto& a, const auto& b) { return a.image < b.image; });
+  std::stable_sort(view.mutable_images()->begin(), view.mutable_images()->end(),
+                   [](const auto& a, const auto& b) { return a.image() < b.image(); });
   answer({200, api::to_json(view)});
 }
 

@@ -79,7 +79,7 @@ void Requests::guest(Leader& leader, const api::ApiRequest& request, const api::
 void Requests::ask_host(const HostFacts& host, const api::ApiRequest& request,
                         const api::Target& target, const api::Answer& answer) {
   const auto leads = hooks_.leader_view();
-  if (leads && leads->id == host.id.value) return hooks_.guest(target, request.body, answer);
+  if (leads && leads->id() == host.id.value) return hooks_.guest(target, request.body, answer);
   const std::string who = target.instance.value + " is on " + host.name + ", which ";
   if (host.state != HostState::alive) {
     return answer(api::refused(who + "is " + to_string(host.state), {},

@@ -22,8 +22,13 @@ std::vector<api::MemberRow> rows(const election::Members& members) {
   std::vector<api::MemberRow> all;
   for (const election::Member& member : members.all()) {
     if (member.leaving) continue;
-    all.push_back(
-        {member.id.value, member.name, member.address, member.key, member.voter, member.witness});
+    api::MemberRow& row = all.emplace_back();
+    row.set_id(member.id.value);
+    row.set_name(member.name);
+    row.set_address(member.address);
+    row.set_key(member.key);
+    row.set_voter(member.voter);
+    row.set_witness(member.witness);
   }
   return all;
 }
@@ -46,19 +51,19 @@ void Requests::invite(const std::string& body, const api::Answer& answer) {
     return answer(api::usage("the request cannot be read: " + error->text));
   }
   const auto& request = std::get<api::InviteRequest>(parsed);
-  if (request.revoke) return take_back(request.name, answer);
+  if (request.revoke()) return take_back(request.name(), answer);
   std::vector<std::string> mistakes;
-  if (const auto mistake = key_error(request.key)) mistakes.push_back("key: " + *mistake);
-  if (!request.name.empty() && !is_name(request.name)) {
+  if (const auto mistake = key_error(request.key())) mistakes.push_back("key: " + *mistake);
+  if (!request.name().empty() && !is_name(request.name())) {
     mistakes.emplace_back("name: must be letters, digits, '.', '-' and '_', 63 at most");
   }
-  if (request.seconds == 0 || request.seconds > invitation_seconds_most) {
+  if (request.seconds() == 0 || request.seconds() > invitation_seconds_most) {
     mistakes.emplace_back("how long it is good for: must be from 1 second to 7 days");
   }
   const election::Members members = hooks_.members();
   for (const election::Member& member : members.all()) {
-    if (!request.name.empty() && member.name == request.name) {
-      mistakes.push_back("there is a host " + request.name + " already");
+    if (!request.name().empty() && member.name == request.name()) {
+      mistakes.push_back("there is a host " + request.name() + " already");
     }
   }
   const std::int64_t now = hooks_.wall_seconds();
@@ -69,14 +74,14 @@ void Requests::invite(const std::string& body, const api::Answer& answer) {
   }
   if (!mistakes.empty()) return answer(api::refused("nobody was invited", std::move(mistakes)));
   api::InviteView view;
-  const Invitation invitation{now + request.seconds, request.name, {}, false};
-  view.expires = expiry(invitation.expires);
+  const Invitation invitation{now + request.seconds(), request.name(), {}, false};
+  view.set_expires(expiry(invitation.expires));
   // Voters keep the catalog, so they know whom to let in.
   for (api::MemberRow& row : rows(members)) {
-    if (row.voter) view.members.push_back(std::move(row));
+    if (row.voter()) *view.add_members() = std::move(row);
   }
   std::vector<election::CatalogChange> changes = {
-      {invitation_key(request.key), encode_invitation(invitation)}};
+      {invitation_key(request.key()), encode_invitation(invitation)}};
   for (const std::string& key : known.over) changes.push_back({invitation_key(key), std::nullopt});
   hooks_.write(std::move(changes),
                [text = api::to_json(view), answer](WriteOutcome outcome, const std::string& why) {
@@ -93,8 +98,8 @@ void Requests::take_back(const std::string& name, const api::Answer& answer) {
   for (const std::string& key : invitations(catalog, hooks_.wall_seconds()).open) {
     const auto open = decode_invitation(catalog.entries.at(invitation_key(key)));
     if (!open || !open->key.empty() || (!name.empty() && open->name != name)) continue;
-    view.revoked.push_back("for " + (open->name.empty() ? "any host" : open->name) +
-                           ", good until " + expiry(open->expires));
+    view.add_revoked("for " + (open->name.empty() ? "any host" : open->name) + ", good until " +
+                     expiry(open->expires));
     changes.push_back({invitation_key(key), std::nullopt});
   }
   const std::string text = api::to_json(view);
@@ -127,7 +132,7 @@ void Requests::let_in(const api::JoinRequest& request, const api::Answer& answer
     let_in(request, answer);
   };
   std::vector<election::CatalogChange> changes = {
-      {invitation_key(request.invitation), encode_invitation(judged.invitation)}};
+      {invitation_key(request.invitation()), encode_invitation(judged.invitation)}};
   switch (judged.step) {
     case JoinJudged::Step::refuse:
       return answer(
@@ -136,16 +141,17 @@ void Requests::let_in(const api::JoinRequest& request, const api::Answer& answer
       return hooks_.write(std::move(changes), next);
     case JoinJudged::Step::add: {
       std::vector<election::Member> members = hooks_.members().all();
-      members.push_back({judged.id, request.name, false, false, request.address, request.key});
+      members.push_back(
+          {judged.id, request.name(), false, false, request.address(), request.key()});
       return hooks_.change_members(std::move(members), HostId{}, next);
     }
     case JoinJudged::Step::finish:
-      changes.push_back({vote_key(judged.id), request.key});
+      changes.push_back({vote_key(judged.id), request.key()});
       return hooks_.write(std::move(changes), next);
     case JoinJudged::Step::answer: {
       api::JoinView view = hooks_.cluster_settings();
-      view.id = judged.id.value;
-      view.members = rows(hooks_.members());
+      view.set_id(judged.id.value);
+      api::append(*view.mutable_members(), rows(hooks_.members()));
       return answer({200, api::to_json(view)});
     }
   }

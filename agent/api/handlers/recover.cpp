@@ -65,12 +65,12 @@ void Requests::recover(const std::string& body, const api::Answer& answer) {
     return answer(api::refused(failed, {refusal(*why, voters)}));
   }
   api::RecoverView view;
-  view.host = host_;
-  view.catalog = described(hooks_.stored(), members);
-  view.lost = judged.names_lost;
-  view.others = judged.names_others;
+  view.set_host(host_);
+  view.set_catalog(described(hooks_.stored(), members));
+  api::append(*view.mutable_lost(), judged.names_lost);
+  api::append(*view.mutable_others(), judged.names_others);
   std::string text = api::to_json(view);
-  if (request.dry_run) return answer({200, std::move(text)});
+  if (request.dry_run()) return answer({200, std::move(text)});
   hooks_.recover({hooks_.fresh_id(), std::move(judged.members), std::move(judged.lost)});
   recovered(std::move(text), answer, executor_.now() + leads_within);
 }

@@ -3,6 +3,7 @@
 #include <utility>
 
 #include "agent/api/handlers/hosts_view.hpp"
+#include "agent/api/handlers/status_view.hpp"
 #include "agent/api/router.hpp"
 #include "agent/proto/codec.hpp"
 #include "agent/proto/json.hpp"
@@ -44,7 +45,7 @@ void Requests::ensure(Leader& leader, const api::ApiRequest& request, const api:
     if (changes.empty() || !is_kept(leader, target.name)) {
       return answer(no_resource(leader.desired(), target.name));
     }
-    return write(std::move(changes), {{{target.name.value, "removed"}}, {}}, answer);
+    return write(std::move(changes), accepted_answer(target.name.value, "removed"), answer);
   }
   Resource resource = *found->second.resource;
   Ensure wanted = Ensure::running;
@@ -54,9 +55,9 @@ void Requests::ensure(Leader& leader, const api::ApiRequest& request, const api:
     return answer(api::refused(resource.name.value + " is being deleted", {},
                                "wait until it is gone, then apply its manifest"));
   }
-  api::ApplyAnswer accepted;
+  api::ApplyAnswer accepted = accepted_answer();
   if (resource.ensure == wanted) {
-    accepted.changes.push_back({resource.name.value, "unchanged"});
+    *accepted.add_changes() = change_row(resource.name.value, "unchanged");
     return answer(ok(accepted));
   }
   if (wanted == Ensure::running && !leader.desired().upkeep().drained.empty()) {
@@ -64,8 +65,8 @@ void Requests::ensure(Leader& leader, const api::ApiRequest& request, const api:
     if (!left.empty()) return answer(would_lose_disks(left));
   }
   resource.ensure = wanted;
-  accepted.changes.push_back(
-      {resource.name.value, wanted == Ensure::absent ? "removed" : "changed"});
+  *accepted.add_changes() =
+      change_row(resource.name.value, wanted == Ensure::absent ? "removed" : "changed");
   const std::string what = wanted == Ensure::stopped   ? "stopped"
                            : wanted == Ensure::running ? "started"
                                                        : "deleted";
@@ -84,8 +85,9 @@ void Requests::scale(Leader& leader, const api::ApiRequest& request, const api::
   if (found == resources.end()) return answer(no_resource(leader.desired(), target.name));
   const Resource& before = *found->second.resource;
   Resource resource = before;
+  const auto& roles = std::get<api::ScaleRequest>(parsed).roles();
   std::vector<std::string> mistakes =
-      cierzo::scale(resource, *found->second.type, std::get<api::ScaleRequest>(parsed).roles,
+      cierzo::scale(resource, *found->second.type, {roles.begin(), roles.end()},
                     loads_of(leader.cluster(), target.name));
   if (before.ensure == Ensure::absent) mistakes = {before.name.value + " is being deleted"};
   if (!mistakes.empty()) return answer(api::refused("nothing was changed", std::move(mistakes)));
@@ -97,9 +99,9 @@ void Requests::scale(Leader& leader, const api::ApiRequest& request, const api::
         api::refused("nothing was changed", std::move(renamed),
                      "to do it anyway, set count in the manifest: agentctl apply --new-disks"));
   }
-  api::ApplyAnswer accepted;
+  api::ApplyAnswer accepted = accepted_answer();
   const bool same = resource == before;
-  accepted.changes.push_back({resource.name.value, same ? "unchanged" : "changed"});
+  *accepted.add_changes() = change_row(resource.name.value, same ? "unchanged" : "changed");
   if (same) return answer(ok(accepted));
   write_changed(found->second, std::move(resource), request.user, "scaled",
                 leader.desired().settling(target.name), std::move(accepted), answer);
@@ -113,7 +115,7 @@ void Requests::reset(Leader& leader, const api::Target& target, const std::strin
   if (const auto* error = std::get_if<api::JsonError>(&parsed)) {
     return answer(api::usage("the request cannot be read: " + error->text));
   }
-  const InstanceName only{std::get<api::ResetRequest>(parsed).instance};
+  const InstanceName only{std::get<api::ResetRequest>(parsed).instance()};
   const auto& resources = leader.desired().resources();
   const auto found = resources.find(target.name);
   if (found == resources.end()) return answer(no_resource(leader.desired(), target.name));
@@ -127,14 +129,16 @@ void Requests::reset(Leader& leader, const api::Target& target, const std::strin
     return answer(
         api::not_found(target.name.value + " has no instance " + only.value, "it has: " + names));
   }
-  api::ApplyAnswer accepted;
+  api::ApplyAnswer accepted = accepted_answer();
   std::vector<election::CatalogChange> changes;
   for (const CircuitBreaker& breaker : breakers_to_reset(leader.cluster(), target.name, only)) {
-    accepted.changes.push_back({breaker.instance.value + " " + breaker.role.value, "reset"});
+    *accepted.add_changes() =
+        change_row(breaker.instance.value + " " + breaker.role.value, "reset");
     changes.push_back({breaker_key({breaker.instance, breaker.role}), encode_breaker(breaker)});
   }
   if (changes.empty()) {
-    accepted.changes.push_back({only.value.empty() ? target.name.value : only.value, "unchanged"});
+    *accepted.add_changes() =
+        change_row(only.value.empty() ? target.name.value : only.value, "unchanged");
   }
   write(std::move(changes), std::move(accepted), answer);
 }
@@ -152,7 +156,12 @@ void Requests::outputs(Leader& leader, const api::Target& target, const api::Ans
       const auto declared =
           role ? role->outputs.find(name) : std::map<std::string, bool>::const_iterator{};
       const bool shown = role && declared != role->outputs.end() && !declared->second;
-      view.outputs.push_back({key.first.value, key.second.value, name, shown ? value : "", !shown});
+      api::OutputRow& row = *view.add_outputs();
+      row.set_instance(key.first.value);
+      row.set_role(key.second.value);
+      row.set_key(name);
+      row.set_value(shown ? value : "");
+      row.set_secret(!shown);
     }
   }
   answer({200, api::to_json(view)});

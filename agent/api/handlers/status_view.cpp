@@ -2,6 +2,7 @@
 
 #include <variant>
 
+#include "agent/proto/json.hpp"
 #include "resources/common/text.hpp"
 
 namespace cierzo {
@@ -27,6 +28,51 @@ std::string proof_of(const HostFacts& host) {
       return "fenced";
   }
   return "";
+}
+
+// Adds the reason of a host that is unreachable or lost.
+void explain_absence(api::HostRow& row, const HostFacts& host, const Report* report,
+                     Duration silent) {
+  if (host.added) {
+    return add_reason(row, api::HostReason::never_seen,
+                      "added, and not heard yet: start its agent, with this host in its file");
+  }
+  if (host.unjoined) {
+    return add_reason(
+        row, api::HostReason::not_joined,
+        "not heard since the site was recovered, so what it ran may run on, and is not started "
+        "elsewhere: start its agent, or if it is off for good: agentctl confirm-lost " +
+            host.name);
+  }
+  const auto add = [&row](const std::string& text) {
+    add_reason(row, api::HostReason::unreachable, text);
+  };
+  const auto seconds = std::chrono::duration_cast<std::chrono::seconds>(silent).count();
+  add(seconds > 0 ? "not heard for " + std::to_string(seconds) + " s" : "not heard in this term");
+  if (host.state == HostState::suspect && report != nullptr && !report->guard_error.empty()) {
+    add("its guard did not run, so silence proves nothing: if it is really down, "
+        "agentctl confirm-lost " +
+        host.name);
+    row.set_reason_has_advice(true);
+  }
+  if (host.confirmed_lost) return add("an administrator confirmed that it is down");
+  if (host.state != HostState::lost) return;
+  switch (host.lost_proof) {
+    case FencingStatus::proven:
+      return add("its fence program has cut its power");
+    case FencingStatus::permit_ended:
+      return add("its permit has ended: what runs on its own disk is paused there");
+    case FencingStatus::disks_released:
+      return add("its permit has ended, and its shared disks are let go of");
+  }
+}
+
+// Returns the API's enumerator that has the same word as one of the model's.
+template <class Enum>
+Enum from_word(bool (*parse)(const std::string&, Enum*), const std::string& word) {
+  Enum value{};
+  parse(word, &value);
+  return value;
 }
 
 std::string count_of(std::size_t count, const std::string& what) {
@@ -72,73 +118,64 @@ std::string rival_cluster(const std::string& host) {
          "docs/safety.md";
 }
 
-std::string hypervisor_silent(const std::string& error) {
-  if (error.starts_with('/')) return "its disks cannot be looked at: " + error;  // (disks.cpp)
-  return "its hypervisor does not answer" + (error.empty() ? "" : ": " + error) +
-         "; look there with: systemctl status libvirtd";
+void add_reason(api::HostRow& row, api::HostReason::Value code, const std::string& text) {
+  using Code = api::HostReason;
+  if (text.empty()) return;
+  if (row.reason().empty() || code < row.reason_code()) row.set_reason_code(code);
+  row.mutable_reason()->append(row.reason().empty() ? text : "; " + text);
+  const bool advises = code == Code::rival_cluster || code == Code::not_joined ||
+                       code == Code::undeclared_vms || code == Code::sole_voter ||
+                       code == Code::maintenance || code == Code::drained;
+  if (advises) row.set_reason_has_advice(true);
+}
+
+void clear_reason(api::HostRow& row) {
+  row.clear_reason();
+  row.clear_reason_code();
+  row.clear_reason_has_advice();
+}
+
+void add_hypervisor_error(api::HostRow& row, const std::string& error) {
+  // A storage error begins with the path of the directory.
+  if (error.starts_with('/')) {
+    return add_reason(row, api::HostReason::storage_unavailable,
+                      "its disks cannot be looked at: " + error);
+  }
+  add_reason(row, api::HostReason::hypervisor_unavailable,
+             "its hypervisor does not answer" + (error.empty() ? "" : ": " + error) +
+                 "; look there with: systemctl status libvirtd");
 }
 
 api::HostRow host_row(const HostFacts& host, bool voter, const Report* report,
                       const std::string& hypervisor_error, Duration silent) {
   api::HostRow row;
-  row.id = host.id.value;
-  row.name = host.name;
-  row.state = to_string(host.state);
+  row.set_id(host.id.value);
+  row.set_name(host.name);
+  row.set_state(from_word(api::HostState::Value_Parse, to_string(host.state)));
   const bool away = host.state == HostState::suspect || host.state == HostState::lost;
-  if (away && host.unjoined) row.state = "unjoined";  // However long it is silent. (rule 22)
-  row.voter = voter;
-  row.address = host.address;
-  const auto seconds = std::chrono::duration_cast<std::chrono::seconds>(silent).count();
-  switch (host.state) {
-    case HostState::alive:
-      if (report != nullptr ? !report->hypervisor_answers : !hypervisor_error.empty()) {
-        row.reason = hypervisor_silent(hypervisor_error);
-      } else if (report != nullptr && !report->guard_error.empty()) {
-        row.reason = "starts no VM, and pauses those it has: " + report->guard_error;
-      } else if (report == nullptr) {
-        row.reason = "it has not reported yet";
-      }
-      break;
-    case HostState::suspect:
-    case HostState::lost:
-      row.lost_proof = proof_of(host);
-      row.reason = seconds > 0 ? "not heard for " + std::to_string(seconds) + " s"
-                               : "not heard in this term";
-      if (host.added) {
-        row.reason = "added, and not heard yet: start its agent, with this host in its file";
-        break;
-      }
-      if (host.unjoined) {
-        row.reason =
-            "not heard since the site was recovered, so what it ran may run on, and is not started "
-            "elsewhere: start its agent, or if it is off for good: agentctl confirm-lost " +
-            host.name;
-        break;
-      }
-      if (host.state == HostState::suspect && report != nullptr && !report->guard_error.empty()) {
-        row.reason +=
-            "; its guard did not run, so silence proves nothing: if it is really down, "
-            "agentctl confirm-lost " +
-            host.name;
-      }
-      if (row.lost_proof == "confirmed")
-        row.reason += "; an administrator confirmed that it is down";
-      if (row.lost_proof == "fenced") row.reason += "; its fence program has cut its power";
-      if (row.lost_proof == "permit-ended")
-        row.reason += "; its permit has ended: what runs on its own disk is paused there";
-      if (row.lost_proof == "disks-released")
-        row.reason += "; its permit has ended, and its shared disks are let go of";
-      break;
-    case HostState::held:
-      row.reason = "its agent was stopped; its VMs run on";
-      break;
+  if (away && host.unjoined)
+    row.set_state(api::HostState::unjoined);  // However long it is silent. (rule 22)
+  row.set_voter(voter);
+  row.set_address(host.address);
+  if (away) {
+    row.set_lost_proof(proof_of(host));
+    explain_absence(row, host, report, silent);
+  } else if (host.state == HostState::held) {
+    add_reason(row, api::HostReason::agent_stopped, "its agent was stopped; its VMs run on");
+  } else if (report != nullptr ? !report->hypervisor_answers : !hypervisor_error.empty()) {
+    add_hypervisor_error(row, hypervisor_error);
+  } else if (report == nullptr) {
+    add_reason(row, api::HostReason::no_report, "it has not reported yet");
+  } else if (!report->guard_error.empty()) {
+    add_reason(row, api::HostReason::guard_unavailable,
+               "starts no VM, and pauses those it has: " + report->guard_error);
   }
   if (report == nullptr || host.state == HostState::lost) return row;
-  row.memory_total_kib = report->memory_total_kib;
-  row.memory_free_kib = report->memory_free_kib;
-  row.memory_kept_kib = report->memory_kept_kib;
-  row.cpus_total = report->cpus_total;
-  row.cpus_free = report->cpus_free;
+  row.set_memory_total_kib(api::to_number(report->memory_total_kib));
+  row.set_memory_free_kib(api::to_number(report->memory_free_kib));
+  row.set_memory_kept_kib(api::to_number(report->memory_kept_kib));
+  row.set_cpus_total(report->cpus_total);
+  row.set_cpus_free(report->cpus_free);
   return row;
 }
 
@@ -161,49 +198,78 @@ std::vector<api::ResourceRow> resource_rows(const std::vector<ResourceStatus>& s
                                             const std::vector<HostFacts>& hosts) {
   std::vector<api::ResourceRow> rows;
   for (const ResourceStatus& resource : status) {
-    api::ResourceRow row;
-    row.type = resource.type;
-    row.name = resource.name.value;
-    row.ensure = to_string(resource.ensure);
-    row.state = resource.state;
+    api::ResourceRow& row = rows.emplace_back();
+    row.set_type(resource.type);
+    row.set_name(resource.name.value);
+    row.set_ensure(to_string(resource.ensure));
+    row.set_state(from_word(api::ResourceState::Value_Parse, resource.state));
     for (const InstanceStatus& instance : resource.instances) {
-      api::InstanceRow made;
-      made.name = instance.name.value;
-      for (const RoleName& role : instance.roles) made.roles.push_back(role.value);
-      made.address = instance.address;
-      if (instance.host) made.host = name_of(*instance.host, hosts);
-      made.state = instance.state;
-      made.health = instance.health;
-      if (instance.incarnation) made.incarnation = to_string(*instance.incarnation);
-      made.reason = instance.reason;
-      made.load = instance.load;
+      api::InstanceRow& made = *row.add_instances();
+      made.set_name(instance.name.value);
+      for (const RoleName& role : instance.roles) made.add_roles(role.value);
+      made.set_address(instance.address);
+      if (instance.host) made.set_host(name_of(*instance.host, hosts));
+      made.set_state(from_word(api::InstanceState::Value_Parse, instance.state));
+      made.set_health(from_word(api::InstanceHealth::Value_Parse, instance.health));
+      if (instance.incarnation) made.set_incarnation(to_string(*instance.incarnation));
+      made.set_reason(instance.reason);
+      made.set_load(instance.load);
       for (const CircuitBreaker& open : instance.breakers) {
-        made.breakers.push_back({open.role.value, open.reason});
+        api::BreakerRow& breaker = *made.add_breakers();
+        breaker.set_role(open.role.value);
+        breaker.set_reason(open.reason);
       }
-      row.instances.push_back(std::move(made));
     }
     for (const RoleScale& scale : resource.scale) {
-      row.scale.push_back({scale.role.value, scale.wanted, scale.declared, scale.slots});
+      api::ScaleRow& made = *row.add_scale();
+      made.set_role(scale.role.value);
+      made.set_wanted(scale.wanted);
+      made.set_declared(scale.declared);
+      made.set_addresses(scale.slots);
     }
-    rows.push_back(std::move(row));
   }
   return rows;
+}
+
+api::ApplyAnswer accepted_answer() {
+  api::ApplyAnswer answer;
+  answer.set_outcome("accepted");
+  return answer;
+}
+
+api::ChangeRow change_row(const std::string& name, const std::string& change) {
+  api::ChangeRow row;
+  row.set_name(name);
+  row.set_change(change);
+  return row;
+}
+
+api::ApplyAnswer accepted_answer(const std::string& name, const std::string& change) {
+  api::ApplyAnswer answer = accepted_answer();
+  *answer.add_changes() = change_row(name, change);
+  return answer;
 }
 
 api::PlanView plan_view(const Plan& plan, const std::vector<HostFacts>& hosts) {
   api::PlanView view;
   for (const Action& action : plan.actions) {
-    const std::string host = name_of(action.on, hosts);
-    view.actions.push_back({verb_of(action.work), action.instance.value, host, action.reason,
-                            to_string(action, host)});
+    api::ActionRow& row = *view.add_actions();
+    row.set_action(verb_of(action.work));
+    row.set_instance(action.instance.value);
+    row.set_host(name_of(action.on, hosts));
+    row.set_reason(action.reason);
+    row.set_text(to_string(action, row.host()));
   }
   for (const Blocked& blocked : plan.blocked) {
-    view.blocked.push_back({blocked.instance.value, blocked.waiting, blocked.reason});
+    api::BlockedRow& row = *view.add_blocked();
+    row.set_instance(blocked.instance.value);
+    row.set_waiting(blocked.waiting);
+    row.set_reason(blocked.reason);
   }
-  view.summary = count_of(plan.actions.size(), "action") + " now, " +
-                 count_of(plan.blocked.size(), "instance") + " wait" +
-                 (plan.blocked.size() == 1 ? "s" : "");
-  if (plan.actions.empty() && plan.blocked.empty()) view.summary = "nothing to do";
+  view.set_summary(count_of(plan.actions.size(), "action") + " now, " +
+                   count_of(plan.blocked.size(), "instance") + " wait" +
+                   (plan.blocked.size() == 1 ? "s" : ""));
+  if (plan.actions.empty() && plan.blocked.empty()) view.set_summary("nothing to do");
   return view;
 }
 

@@ -4,17 +4,21 @@
 #include <string>
 #include <vector>
 
-#include "agent/proto/views.hpp"
+#include "agent/proto/api.pb.h"
 #include "monitor/inventory/inventory.hpp"
 #include "resources/reconciler/plan.hpp"
 
 namespace cierzo {
 
-// That host has recovered the site by mistake: this one lives. (rule 22)
-[[nodiscard]] std::string rival_cluster(const std::string& host);
+// Appends `text` to the reason of a host and updates its code. An empty text changes nothing.
+void add_reason(api::HostRow& row, api::HostReason::Value code, const std::string& text);
+void clear_reason(api::HostRow& row);
 
-// What to say, and to do, where the hypervisor of a host does not answer.
-[[nodiscard]] std::string hypervisor_silent(const std::string& error);
+// Adds the reason that the hypervisor or the storage of a host fails with `error`.
+void add_hypervisor_error(api::HostRow& row, const std::string& error);
+
+// The advice for a host that has recovered the cluster although the cluster still runs. (rule 22)
+[[nodiscard]] std::string rival_cluster(const std::string& host);
 
 // One row for a host. `report`: its last inventory, or null. `hypervisor_error`: why there is none,
 // or none of now. `silent`: for how long it has not been heard; zero: not known.
@@ -28,6 +32,12 @@ namespace cierzo {
 [[nodiscard]] std::string kept_on(HostId host, const std::set<Kept>& all);
 [[nodiscard]] std::vector<api::ResourceRow> resource_rows(const std::vector<ResourceStatus>& status,
                                                           const std::vector<HostFacts>& hosts);
+
+// Returns a response to a change with the outcome "accepted" and no rows.
+[[nodiscard]] api::ApplyAnswer accepted_answer();
+[[nodiscard]] api::ChangeRow change_row(const std::string& name, const std::string& change);
+// Returns the accepted response to a single change.
+[[nodiscard]] api::ApplyAnswer accepted_answer(const std::string& name, const std::string& change);
 
 [[nodiscard]] api::PlanView plan_view(const Plan& plan, const std::vector<HostFacts>& hosts);
 

@@ -6,8 +6,6 @@
 #include <utility>
 
 #include "agent/api/http/server.hpp"
-#include "agent/proto/json.hpp"
-#include "agent/proto/views.hpp"
 #include "agent/ui/page.hpp"
 
 namespace cierzo::api {
@@ -19,10 +17,9 @@ namespace http = boost::beast::http;
 constexpr std::size_t passed_over_at_once = 64 * 1024;
 
 ApiResponse too_large() {
-  ErrorView view;
-  view.error = "the request is larger than " + std::to_string(body_max / (1024 * 1024)) + " MiB";
-  view.next = "apply fewer files at once";
-  return {413, to_json(view)};
+  return failure(413,
+                 "the request is larger than " + std::to_string(body_max / (1024 * 1024)) + " MiB",
+                 "apply fewer files at once");
 }
 
 // Browsers take no answer for anything but what it is, show it in no other page, and keep no copy.

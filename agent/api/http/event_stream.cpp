@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "agent/proto/api.pb.h"
 #include "agent/proto/json.hpp"
 
 namespace cierzo::api {
@@ -21,13 +22,17 @@ EventStream::Text frame(const std::string& event, const std::string& json) {
   return std::make_shared<const std::string>("event: " + event + "\ndata: " + json + "\n\n");
 }
 
+void keep_latest(google::protobuf::RepeatedPtrField<EventRow>& events) {
+  events.DeleteSubrange(0, std::max(0, events.size() - static_cast<int>(recent_max)));
+}
+
 const EventStream::Text still_here = std::make_shared<const std::string>(": still here\n\n");
 const EventStream::Text unchanged = frame("unchanged", "{}");
 
 }  // namespace
 
 EventStream::EventStream(Handler ask, After after)
-    : ask_(std::move(ask)), after_(std::move(after)) {}
+    : ask_(std::move(ask)), after_(std::move(after)), recent_(std::make_shared<EventsView>()) {}
 
 std::uint64_t EventStream::subscribe(const Sink& sink) {
   const std::uint64_t subscription = next_++;
@@ -36,8 +41,9 @@ std::uint64_t EventStream::subscribe(const Sink& sink) {
   if (!agent_) ask("/v1/version", &EventStream::learnt);
   // What was known when somebody last watched may be old: it is looked at anew first.
   if (looking_ && status_) sink(status_);
-  if (!recent_.empty()) {
-    sink(frame("events", to_json(EventsView{source_, {recent_.begin(), recent_.end()}})));
+  if (!recent_->events().empty()) {
+    recent_->set_source(source_);
+    sink(frame("events", to_json(*recent_)));
   }
   if (!std::exchange(looking_, true)) look();
   if (!std::exchange(listening_, true)) listen();
@@ -117,21 +123,17 @@ void EventStream::heard(const ApiResponse& response) {
   auto* view = std::get_if<EventsView>(&read);
   if (view == nullptr) return later(after_failure, &EventStream::listen);
   // Another leader counts for itself: what it has is all new.
-  if (view->source != source_) {
-    source_ = view->source;
+  if (view->source() != source_) {
+    source_ = view->source();
     if (std::exchange(seen_, 0) > 0) return listen();
   }
-  auto& events = view->events;
+  auto& events = *view->mutable_events();
   if (!events.empty()) {
     // They come by their time; what others have told may have been heard of later.
-    for (const EventRow& event : events) seen_ = std::max(seen_, event.sequence);
-    if (events.size() > recent_max) {
-      events.erase(events.begin(), events.end() - static_cast<std::ptrdiff_t>(recent_max));
-    }
-    recent_.insert(recent_.end(), events.begin(), events.end());
-    if (recent_.size() > recent_max) {
-      recent_.erase(recent_.begin(), recent_.end() - static_cast<std::ptrdiff_t>(recent_max));
-    }
+    for (const EventRow& event : events) seen_ = std::max(seen_, to_integer(event.sequence()));
+    keep_latest(events);
+    append(*recent_->mutable_events(), events);
+    keep_latest(*recent_->mutable_events());
     news_ = true;
     tell(frame("events", to_json(*view)));
   }

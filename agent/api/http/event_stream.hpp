@@ -11,16 +11,16 @@
 // Knows no socket and no clock. Everything on one thread.
 #pragma once
 #include <cstdint>
-#include <deque>
 #include <functional>
 #include <map>
 #include <memory>
 #include <string>
 
 #include "agent/proto/routes.hpp"
-#include "agent/proto/views.hpp"
 
 namespace cierzo::api {
+
+class EventsView;
 
 inline constexpr std::size_t recent_max = 300;  // Events that who comes anew is told.
 
@@ -55,9 +55,9 @@ class EventStream {
   bool looking_ = false, listening_ = false, beating_ = false;  // Each while somebody watches.
   bool news_ = false;  // Something has happened since it was looked last.
   Text agent_, status_;
-  std::string source_;      // Of the events,
-  std::uint64_t seen_ = 0;  // and the last of it.
-  std::deque<EventRow> recent_;
+  std::string source_;                  // Of the events,
+  std::uint64_t seen_ = 0;              // and the last of it.
+  std::shared_ptr<EventsView> recent_;  // The latest events, for new subscribers.
   std::shared_ptr<bool> alive_ = std::make_shared<bool>(true);
 };
 

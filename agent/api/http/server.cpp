@@ -14,8 +14,6 @@
 #include <utility>
 
 #include "agent/api/http/connection.hpp"
-#include "agent/proto/json.hpp"
-#include "agent/proto/views.hpp"
 #include "agent/runtime/log.hpp"
 
 namespace cierzo::api {
@@ -111,13 +109,12 @@ std::string user_of(int socket) {
 }
 
 ApiResponse crowded(bool by_one) {
-  ErrorView view;
-  view.error = by_one ? "too many connections of this user or address: at most " +
-                            std::to_string(connections_of_one_max)
-                      : "too many connections of users other than root: at most " +
-                            std::to_string(connections_of_others_max);
-  view.next = "try again in a moment";
-  return {429, to_json(view)};
+  return failure(429,
+                 by_one ? "too many connections of this user or address: at most " +
+                              std::to_string(connections_of_one_max)
+                        : "too many connections of users other than root: at most " +
+                              std::to_string(connections_of_others_max),
+                 "try again in a moment");
 }
 
 // A path that is none is for the handler to refuse, but a stranger does not even learn that.

@@ -24,21 +24,20 @@ constexpr std::size_t plan_file_max = 16 * 1024 * 1024;  // Base64 of what an ag
 int apply_plan(Context& context, const ApplyOptions& options) {
   std::string error;
   const auto text = read_text(options.plan_file, context.in, plan_file_max, error);
-  auto read = text ? api::from_json<api::ApplyRequest>(*text) : api::JsonError{error};
-  if (const auto* mistake = std::get_if<api::JsonError>(&read)) {
-    return fail(context, {exit_failed,
-                          {options.plan_file + ": " + mistake->text + "; nothing was changed",
-                           {},
-                           "make such a file with: agentctl plan --out FILE MANIFEST"}});
+  api::ApplyRequest plan;
+  std::optional<Declarations> request;
+  if (text) error = api::parse_json(*text, plan).value_or(api::JsonError{}).text;
+  if (error.empty()) request = read_declarations(plan, error);
+  if (!request) {
+    return fail(context, {exit_failed, options.plan_file + ": " + error + "; nothing was changed",
+                          "make such a file with: agentctl plan --out FILE MANIFEST"});
   }
-  auto& request = std::get<api::ApplyRequest>(read);
-  if (request.resources.empty() || request.planned.empty()) {
-    return fail(context, {exit_failed,
-                          {options.plan_file + ": is no plan; nothing was changed",
-                           {},
-                           "make one with: agentctl plan --out FILE MANIFEST"}});
+
+  if (request->resources.empty() || request->planned.empty()) {
+    return fail(context, {exit_failed, options.plan_file + ": is no plan; nothing was changed",
+                          "make one with: agentctl plan --out FILE MANIFEST"});
   }
-  return change_declared(context, options, std::move(request), Unasked::goes_on, "");
+  return change_declared(context, options, std::move(*request), Unasked::goes_on, "");
 }
 
 int run_apply(Context& context, const ApplyOptions& options) {

@@ -2,9 +2,9 @@
 //
 // agentctl restore FILE: imports it into this or another cluster. The import is one atomic apply
 // unless it is too large for one request. The disks of VMs are not included.
-#include <algorithm>
+
 #include <istream>
-#include <iterator>
+
 #include <set>
 
 #include "agent/api/http/server.hpp"
@@ -25,36 +25,37 @@ struct BackupOptions : ChangeOptions {
 constexpr std::size_t backup_max = 64 * 1024 * 1024;  // Base64 of a full catalog takes 8 MiB.
 
 std::string held_in(const api::BackupView& view) {
-  return counted(view.declared.resources.size(), "resource") + " with secrets, " +
-         counted(view.declared.types.size(), "type") + ", " + counted(view.hosts.size(), "host");
+  return counted(view.declared().resources().size(), "resource") + " with secrets, " +
+         counted(view.declared().types().size(), "type") + ", " +
+         counted(view.hosts().size(), "host");
 }
 
 // Hosts are not changed by a restore: each has to be reachable, and to have its key.
 void report_hosts(Context& context, const api::BackupView& view, const api::StatusView& now) {
   std::set<std::string> known;
-  for (const api::HostRow& host : now.hosts) known.insert(host.name);
-  for (const api::HostChange& host : view.hosts) {
-    if (known.contains(host.name)) continue;
-    context.err << host.name << ": was a host of that site and is none of this one; to add it: "
-                << "agentctl host add " << quote_argument(host.name) << " --id " << host.id
-                << " --address " << quote_argument(host.address) << " --key "
-                << quote_argument(host.key) << "\n";
+  for (const api::HostRow& host : now.hosts()) known.insert(host.name());
+  for (const api::HostChange& host : view.hosts()) {
+    if (known.contains(host.name())) continue;
+    context.err << host.name() << ": was a host of that site and is none of this one; to add it: "
+                << "agentctl host add " << quote_argument(host.name()) << " --id " << host.id()
+                << " --address " << quote_argument(host.address()) << " --key "
+                << quote_argument(host.key()) << "\n";
   }
 }
 
-void tell_others(Context& context, const api::BackupView& view, const api::StatusView& now) {
+void tell_others(Context& context, const Declarations& declared, const api::StatusView& now) {
   std::set<std::string> named;
-  for (const Resource& resource : view.declared.resources) named.insert(resource.name.value);
-  for (const api::ResourceRow& resource : now.resources) {
-    if (named.contains(resource.name)) continue;
-    context.err << resource.name << ": is not in the backup, and stays as it is\n";
+  for (const Resource& one : declared.resources) named.insert(one.name.value);
+  for (const api::ResourceRow& resource : now.resources()) {
+    if (named.contains(resource.name())) continue;
+    context.err << resource.name() << ": is not in the backup, and stays as it is\n";
   }
 }
 
 // A resource, and the types it needs that are not among `known`.
-api::ApplyRequest with_types(const Resource& resource, const api::ApplyRequest& whole,
-                             const api::ApplyRequest& known) {
-  api::ApplyRequest more;
+Declarations with_types(const Resource& resource, const Declarations& whole,
+                        const Declarations& known) {
+  Declarations more;
   more.resources.push_back(resource);
   for (const std::string& key : {resource.type_digest, resource.type}) {
     const auto type = whole.types.find(key);
@@ -64,17 +65,17 @@ api::ApplyRequest with_types(const Resource& resource, const api::ApplyRequest& 
 }
 
 // A request holds less than a catalog: what is too much for one is declared in several.
-std::vector<api::ApplyRequest> parts_of(const api::ApplyRequest& whole) {
-  std::vector<api::ApplyRequest> parts(1);
+std::vector<Declarations> parts_of(const Declarations& whole) {
+  std::vector<Declarations> parts(1);
   std::size_t bytes = 0;
   for (const Resource& resource : whole.resources) {
-    api::ApplyRequest more = with_types(resource, whole, parts.back());
-    std::size_t added = api::to_json(more).size();
+    Declarations more = with_types(resource, whole, parts.back());
+    std::size_t added = api::to_json(to_request(more)).size();
     if (bytes > 0 && bytes + added > api::body_max) {
       parts.emplace_back();
       bytes = 0;
       more = with_types(resource, whole, {});
-      added = api::to_json(more).size();
+      added = api::to_json(to_request(more)).size();
     }
     bytes += added;
     parts.back().resources.push_back(resource);
@@ -90,16 +91,15 @@ int run_backup(Context& context, const BackupOptions& options) {
   const std::string text = api::to_json(view) + "\n";
   if (options.file.empty() || options.file == "-") {
     if (context.live) {
-      return fail(context, {exit_usage,
-                            {"it has all secrets in clear, and would be shown on this terminal",
-                             {},
-                             "name a file: agentctl backup FILE"}});
+      return fail(context,
+                  {exit_usage, "it has all secrets in clear, and would be shown on this terminal",
+                   "name a file: agentctl backup FILE"});
     }
     context.out << text;
     return exit_done;
   }
   const std::string error = write_private(options.file, text);
-  if (!error.empty()) return fail(context, {exit_failed, {error, {}, {}}});
+  if (!error.empty()) return fail(context, {exit_failed, error});
   context.err << options.file << ": " << held_in(view)
               << "; nothing of the disks of VMs. Whoever can read it has all secrets\n";
   return exit_done;
@@ -108,28 +108,29 @@ int run_backup(Context& context, const BackupOptions& options) {
 int run_restore(Context& context, const BackupOptions& options) {
   std::string error;
   const auto text = read_text(options.file, context.in, backup_max, error);
-  auto read = text ? api::from_json<api::BackupView>(*text) : api::JsonError{error};
-  const auto* view = std::get_if<api::BackupView>(&read);
-  if (view && view->format != api::backup_format) error = "is no backup that this version knows";
-  if (const auto* mistake = std::get_if<api::JsonError>(&read)) error = mistake->text;
+  api::BackupView view;
+  std::optional<Declarations> declared;
+  if (text) error = api::parse_json(*text, view).value_or(api::JsonError{}).text;
+  if (error.empty()) declared = read_declarations(view.declared(), error);
+  if (declared && view.format() != api::backup_format)
+    error = "is no backup that this version knows";
   if (!error.empty()) {
-    return fail(context, {exit_failed,
-                          {options.file + ": " + error + "; nothing was changed",
-                           {},
-                           "such a file is made by: agentctl backup FILE"}});
+    return fail(context, {exit_failed, options.file + ": " + error + "; nothing was changed",
+                          "such a file is made by: agentctl backup FILE"});
   }
-  if (view->declared.resources.empty()) {
+  if (declared->resources.empty()) {
     context.err << options.file << ": declares no resource; there is nothing to restore\n";
     return exit_done;
   }
   auto status = ask_view<api::StatusView>(context, "GET", "/v1/status");
   if (const auto* refusal = std::get_if<Refusal>(&status)) return fail(context, *refusal);
-  context.err << options.file << ": of " << view->time << ": " << held_in(*view) << "\n";
-  report_hosts(context, *view, std::get<api::StatusView>(status));
-  tell_others(context, *view, std::get<api::StatusView>(status));
+  context.err << options.file << ": of " << view.time() << ": " << held_in(view) << "\n";
+  report_hosts(context, view, std::get<api::StatusView>(status));
+  tell_others(context, *declared, std::get<api::StatusView>(status));
   // All are declared before any is waited for: one VM that cannot start must not keep the rest out.
-  std::vector<api::ApplyRequest> parts = parts_of(view->declared);
+  std::vector<Declarations> parts = parts_of(*declared);
   Stored all;
+  all.answer.set_outcome("accepted");
   for (std::size_t i = 0; i < parts.size(); ++i) {
     if (parts.size() > 1) {
       context.err << "part " << i + 1 << " of " << parts.size() << ": "
@@ -146,9 +147,8 @@ int run_restore(Context& context, const BackupOptions& options) {
       return *code;
     }
     auto& [answer, goals] = std::get<Stored>(stored);
-    std::move(answer.changes.begin(), answer.changes.end(), std::back_inserter(all.answer.changes));
-    std::move(answer.warnings.begin(), answer.warnings.end(),
-              std::back_inserter(all.answer.warnings));
+    api::append(*all.answer.mutable_changes(), answer.changes());
+    api::append(*all.answer.mutable_warnings(), answer.warnings());
     all.goals.merge(goals);
   }
   return finish_change(context, options, std::move(all.answer), all.goals, true);

@@ -21,11 +21,15 @@ constexpr const char* invite_next =
     "for each further host, here: agentctl host invite; there: agentctl host join\n";
 
 api::SetupView view_of(const Config& config, const std::string& file) {
-  api::SetupView view{"unchanged", file, config.self.value, config.name, {}, {}, false, {}};
+  api::SetupView view;
+  view.set_change("unchanged");
+  view.set_file(file);
+  view.set_id(config.self.value);
+  view.set_name(config.name);
   for (const HostConfig& host : config.hosts) {
     if (host.id != config.self) continue;
-    view.address = host.address;
-    view.key = host.key;
+    view.set_address(host.address);
+    view.set_key(host.key);
   }
   return view;
 }
@@ -39,12 +43,12 @@ std::vector<std::string> differences(const InitOptions& options, const Config& c
       found.push_back(std::string(what) + " is '" + there + "' there, not '" + given + "'");
     }
   };
-  compare("name", options.name, view.name);
-  compare("address", options.address, view.address);
-  const NetworkConfig network = config.networks.empty() ? NetworkConfig{} : config.networks.front();
-  compare("bridge", options.bridge, network.bridge);
-  compare("network", options.network, network.cidr);
-  compare("gateway", options.gateway, network.gateway);
+  compare("name", options.name, view.name());
+  compare("address", options.address, view.address());
+  const NetworkConfig first = config.networks.empty() ? NetworkConfig{} : config.networks.front();
+  compare("bridge", options.bridge, first.bridge);
+  compare("network", options.network, first.cidr);
+  compare("gateway", options.gateway, first.gateway);
   const bool fast = config.timing == election::fast_timing();
   compare("timing", options.timing, fast ? "fast" : "default");
   return found;
@@ -52,22 +56,22 @@ std::vector<std::string> differences(const InitOptions& options, const Config& c
 
 int once_more(Context& context, const InitOptions& options) {
   const ConfigRead read = load_config(options.config);
-  Refusal refusal{exit_failed, {options.config + " exists; nothing was changed", {}, {}}};
+  Refusal refusal{exit_failed, options.config + " exists; nothing was changed"};
   if (!read.config) {
     for (const auto& mistake : read.diagnostics) {
-      refusal.error.mistakes.push_back(to_string(mistake));
+      refusal.details.push_back(to_string(mistake));
     }
-    refusal.error.next = "mend it, or move it away";
+    refusal.next = "mend it, or move it away";
     return fail(context, refusal);
   }
   api::SetupView view = view_of(*read.config, options.config);
-  refusal.error.mistakes = differences(options, *read.config, view);
-  if (!refusal.error.mistakes.empty()) {
-    refusal.error.next = "edit it, then: agentd --check && systemctl restart agentd";
+  refusal.details = differences(options, *read.config, view);
+  if (!refusal.details.empty()) {
+    refusal.next = "edit it, then: agentd --check && systemctl restart agentd";
     return fail(context, refusal);
   }
-  view.started = start_units(options, view.warnings);
-  for (const std::string& warning : view.warnings) context.err << "warning: " << warning << "\n";
+  view.set_started(start_units(options, *view.mutable_warnings()));
+  for (const std::string& warning : view.warnings()) context.err << "warning: " << warning << "\n";
   print(context, view, show_setup(view));
   return exit_done;
 }
@@ -77,31 +81,37 @@ std::string either(const std::string& given, const std::string& found) {
   return given.empty() ? found : given;
 }
 
-ConfigFile filled(const InitOptions& options, std::vector<std::string>& warnings) {
+ConfigFile filled(const InitOptions& options, Warnings& warnings) {
   const Guess found = guess(interfaces(), default_route());
   ConfigFile file;
   file.name = either(options.name, host_name());
   file.address = either(options.address, found.address);
   file.key_file = options.key_file;
-  if (!options.timing.empty()) file.settings.push_back({"timing.profile", options.timing});
+  if (!options.timing.empty()) {
+    api::SettingRow& profile = file.settings.emplace_back();
+    profile.set_key("timing.profile");
+    profile.set_value(options.timing);
+  }
   if (file.address.empty()) {
     throw SetupError{"where other hosts reach this one is not clear: it has no default route",
                      "say it: agentctl site init --address ADDRESS"};
   }
-  api::NetworkRow network{"guests", {}, either(options.bridge, found.bridge), {}, {}};
-  const bool as_found = network.bridge == found.bridge;
-  network.cidr = either(options.network, as_found ? found.cidr : std::string());
-  network.gateway = either(options.gateway, as_found ? found.gateway : std::string());
-  if (!network.bridge.empty() && !network.cidr.empty()) {
+  api::NetworkRow network;
+  network.set_name("guests");
+  network.set_bridge(either(options.bridge, found.bridge));
+  const bool as_found = network.bridge() == found.bridge;
+  network.set_cidr(either(options.network, as_found ? found.cidr : std::string()));
+  network.set_gateway(either(options.gateway, as_found ? found.gateway : std::string()));
+  if (!network.bridge().empty() && !network.cidr().empty()) {
     file.networks.push_back(network);
-    if (!has_interface(network.bridge)) {
-      warnings.push_back("there is no bridge " + network.bridge + " here yet");
+    if (!has_interface(network.bridge())) {
+      warnings.Add("there is no bridge " + network.bridge() + " here yet");
     }
   } else if (!options.bridge.empty() || !options.network.empty()) {
     throw SetupError{"guests need a bridge and its network",
                      "say both: agentctl site init --bridge br0 --network 10.77.0.0/16"};
   } else {
-    warnings.push_back(
+    warnings.Add(
         "no bridge that guests could use was found: VMs have no network before networks: in " +
         options.config +
         " names one and agentd is restarted. For a site of one host libvirt's own will do: "
@@ -117,25 +127,30 @@ int run_cluster_init(Context& context, const InitOptions& options) {
   }
   api::SetupView view;
   try {
-    ConfigFile file = filled(options, view.warnings);
-    view.key = own_keys(options.key_file).public_key;
-    file.hosts.push_back({file.id, file.name, file.address, view.key, true, false});
+    ConfigFile file = filled(options, *view.mutable_warnings());
+    view.set_key(own_keys(options.key_file).public_key);
+    api::MemberRow& self = file.hosts.emplace_back();
+    self.set_id(file.id);
+    self.set_name(file.name);
+    self.set_address(file.address);
+    self.set_key(view.key());
+    self.set_voter(true);
     write_config(options.config, config_text(file));
-    view.change = "created";
-    view.file = options.config;
-    view.id = file.id;
-    view.name = file.name;
-    view.address = file.address;
+    view.set_change("created");
+    view.set_file(options.config);
+    view.set_id(file.id);
+    view.set_name(file.name);
+    view.set_address(file.address);
     for (const api::NetworkRow& network : file.networks) {
-      context.err << "guests: " << network.cidr << " on " << network.bridge
-                  << (network.gateway.empty() ? ", no gateway" : ", gateway " + network.gateway)
+      context.err << "guests: " << network.cidr() << " on " << network.bridge()
+                  << (network.gateway().empty() ? ", no gateway" : ", gateway " + network.gateway())
                   << "\n";
     }
   } catch (const SetupError& error) {
-    return fail(context, {exit_failed, {error.text, {}, error.next}});
+    return fail(context, {exit_failed, error.text, error.next});
   }
-  view.started = start_units(options, view.warnings);
-  for (const std::string& warning : view.warnings) context.err << "warning: " << warning << "\n";
+  view.set_started(start_units(options, *view.mutable_warnings()));
+  for (const std::string& warning : view.warnings()) context.err << "warning: " << warning << "\n";
   print(context, view, show_setup(view));
   context.err << invite_next;
   return exit_done;

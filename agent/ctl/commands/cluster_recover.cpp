@@ -30,14 +30,14 @@ constexpr const char* compare_advice =
 // What is to be done now, in this order.
 std::string next_steps(const api::RecoverView& view) {
   std::string out = "Next:\n";
-  if (!view.others.empty()) {
+  if (!view.others().empty()) {
     out +=
         "  agentctl hosts                       until the others are alive: they join by "
         "themselves\n"
         "  agentctl host set NAME --voter yes   for one after the other: now " +
-        view.host + " votes alone\n";
+        view.host() + " votes alone\n";
   }
-  if (!view.lost.empty()) {
+  if (!view.lost().empty()) {
     out +=
         "  agentctl host replace NAME --key K   what is lost gets a new machine, or\n"
         "  agentctl host remove NAME            is given up\n";
@@ -54,9 +54,9 @@ Refusal needs_yes(const Context& context, const RecoverOptions& options,
   for (const std::string& host : options.lost) command += " --lost " + quote_argument(host);
   for (const std::string& text : options.addresses) command += " --address " + quote_argument(text);
   return {exit_failed,
-          {"it makes the site anew, and there is no terminal to ask on",
-           {show_recovery(view)},
-           std::string(recover_warning) + " To do it without a question: " + command}};
+          "it makes the site anew, and there is no terminal to ask on",
+          std::string(recover_warning) + " To do it without a question: " + command,
+          {show_recovery(view)}};
 }
 
 bool typed(Context& context, const std::string& name) {
@@ -69,8 +69,10 @@ bool typed(Context& context, const std::string& name) {
 }
 
 int run_cluster_recover(Context& context, const RecoverOptions& options) {
-  api::RecoverRequest request{options.lost, options.addresses};
-  request.dry_run = options.dry_run || !options.yes;
+  api::RecoverRequest request;
+  api::append(*request.mutable_lost(), options.lost);
+  api::append(*request.mutable_addresses(), options.addresses);
+  request.set_dry_run(options.dry_run || !options.yes);
   const auto ask = [&] {
     return ask_view<api::RecoverView>(context, "POST", "/v1/site/recover", api::to_json(request));
   };
@@ -85,8 +87,8 @@ int run_cluster_recover(Context& context, const RecoverOptions& options) {
     const auto& view = std::get<api::RecoverView>(answer);
     if (!context.interactive) return fail(context, needs_yes(context, options, view));
     context.err << show_recovery(view) << recover_warning << "\n";
-    if (!typed(context, view.host)) return exit_failed;
-    request.dry_run = false;
+    if (!typed(context, view.host())) return exit_failed;
+    request.set_dry_run(false);
     answer = ask();
     if (const auto* refusal = std::get_if<Refusal>(&answer)) {
       return fail(context, *refusal);

@@ -10,7 +10,7 @@ namespace {
 
 std::string show_timing(const api::TimingView& view) {
   std::vector<Row> rows;
-  for (const api::SettingRow& one : view.settings) rows.push_back({{one.key}, {one.value}});
+  for (const api::SettingRow& one : view.settings()) rows.push_back({{one.key()}, {one.value()}});
   return table({{"KEY"}, {"VALUE"}}, rows, false);
 }
 
@@ -23,10 +23,11 @@ int run_cluster_timing(Context& context, const std::vector<std::string>& setting
   for (const std::string& word : settings) {
     const std::size_t equals = word.find('=');
     if (equals == word.npos) {
-      return fail(context,
-                  {exit_usage, {"'" + word + "': must be KEY=VALUE, as permit=4s", {}, {}}});
+      return fail(context, {exit_usage, "'" + word + "': must be KEY=VALUE, as permit=4s"});
     }
-    request.settings.push_back({word.substr(0, equals), word.substr(equals + 1)});
+    api::SettingRow& setting = *request.add_settings();
+    setting.set_key(word.substr(0, equals));
+    setting.set_value(word.substr(equals + 1));
   }
   const auto answer =
       ask_view<api::ApplyAnswer>(context, "POST", "/v1/site/timing", api::to_json(request));

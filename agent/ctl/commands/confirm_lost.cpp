@@ -21,7 +21,7 @@ constexpr const char* confirm_lost_warning =
 
 std::string starts(const api::ConfirmView& view) {
   std::string out;
-  for (const api::ActionRow& action : view.actions) out += "  " + action.text + "\n";
+  for (const api::ActionRow& action : view.actions()) out += "  " + action.text() + "\n";
   return out.empty() ? "  nothing that could be started elsewhere now\n" : out;
 }
 
@@ -30,16 +30,18 @@ Refusal needs_yes(const Context& context, const ConfirmLostOptions& options,
   std::string command =
       "agentctl --socket " + quote_argument(context.socket) + " confirm-lost --yes";
   for (const std::string& host : options.hosts) command += " " + quote_argument(host);
-  std::vector<std::string> said = view.warnings;
-  for (const api::ActionRow& action : view.actions) said.push_back("would " + action.text);
+  std::vector<std::string> said(view.warnings().begin(), view.warnings().end());
+  for (const api::ActionRow& action : view.actions()) said.push_back("would " + action.text());
   return {exit_failed,
-          {"it has VMs started that must run nowhere else, and there is no terminal to ask on",
-           std::move(said),
-           std::string(confirm_lost_warning) + " To do it without a question: " + command}};
+          "it has VMs started that must run nowhere else, and there is no terminal to ask on",
+          std::string(confirm_lost_warning) + " To do it without a question: " + command,
+          std::move(said)};
 }
 
 int run_confirm_lost(Context& context, const ConfirmLostOptions& options) {
-  api::ConfirmRequest request{options.hosts, !options.yes};
+  api::ConfirmRequest request;
+  api::append(*request.mutable_hosts(), options.hosts);
+  request.set_dry_run(!options.yes);
   const auto ask = [&] {
     return ask_view<api::ConfirmView>(context, "POST", "/v1/confirm-lost", api::to_json(request));
   };
@@ -48,12 +50,13 @@ int run_confirm_lost(Context& context, const ConfirmLostOptions& options) {
   if (!options.yes) {
     const auto& view = std::get<api::ConfirmView>(answer);
     if (!context.interactive) return fail(context, needs_yes(context, options, view));
-    for (const std::string& warning : view.warnings) context.err << "warning: " << warning << "\n";
+    for (const std::string& warning : view.warnings())
+      context.err << "warning: " << warning << "\n";
     const std::string names = joined(options.hosts, ", ");
     context.err << "confirm-lost " << names << ":\n"
                 << starts(view) << confirm_lost_warning << "\n";
     if (!agreed(context, "Is the power of " + names + " off?")) return exit_failed;
-    request.dry_run = false;
+    request.set_dry_run(false);
     answer = ask();
     if (const auto* refusal = std::get_if<Refusal>(&answer)) {
       return fail(context, *refusal);

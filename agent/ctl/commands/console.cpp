@@ -67,12 +67,12 @@ class Session {
 
   std::optional<Refusal> open() {
     api::ConsoleRequest request;
-    request.take = options_.take;
+    request.set_take(options_.take);
     auto answer = ask_view<api::ConsoleView>(context_, "POST", path_, api::to_json(request));
     if (auto* refusal = std::get_if<Refusal>(&answer)) return std::move(*refusal);
     const auto& view = std::get<api::ConsoleView>(answer);
-    session_ = view.session;
-    context_.err << options_.name << " on " << view.host
+    session_ = view.session();
+    context_.err << options_.name << " on " << view.host()
                  << "; Ctrl-] ends this, Enter may show a prompt\n";
     return std::nullopt;
   }
@@ -106,10 +106,13 @@ class Session {
 
  private:
   std::optional<Refusal> talk(const std::string& keys, bool close) {
-    const api::ConsoleRequest request{session_, keys, false, close};
+    api::ConsoleRequest request;
+    request.set_session(session_);
+    request.set_input(keys);
+    request.set_close(close);
     auto answer = ask_view<api::ConsoleView>(context_, "POST", path_, api::to_json(request));
     if (auto* refusal = std::get_if<Refusal>(&answer)) return std::move(*refusal);
-    context_.out << std::get<api::ConsoleView>(answer).output << std::flush;
+    context_.out << std::get<api::ConsoleView>(answer).output() << std::flush;
     return std::nullopt;
   }
 
@@ -121,12 +124,10 @@ class Session {
 
 int run_console(Context& context, const ConsoleOptions& options) {
   if (!context.interactive || !context.live) {
-    return fail(context, {exit_failed,
-                          {"it needs a terminal",
-                           {},
-                           "what it has written: agentctl logs " + quote_argument(options.name) +
-                               "; a command in it: agentctl exec " + quote_argument(options.name) +
-                               " -- CMD"}});
+    return fail(context, {exit_failed, "it needs a terminal",
+                          "what it has written: agentctl logs " + quote_argument(options.name) +
+                              "; a command in it: agentctl exec " + quote_argument(options.name) +
+                              " -- CMD"});
   }
   Session session(context, options);
   auto refusal = session.open();

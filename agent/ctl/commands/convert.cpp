@@ -21,7 +21,7 @@ int run_convert(Context& context, const ConvertOptions& options) {
   const std::string& file = options.files.front();
   std::string error;
   const auto text = read_text(file, context.in, manifests::text_max, error);
-  if (!text) return fail(context, {exit_failed, {file + ": cannot be read: " + error, {}, {}}});
+  if (!text) return fail(context, {exit_failed, file + ": cannot be read: " + error});
   const manifests::Parsed parsed = manifests::parse(*text, file);
   std::vector<std::string> mistakes;
   for (const manifests::Diagnostic& diagnostic : parsed.diagnostics) {
@@ -33,7 +33,7 @@ int run_convert(Context& context, const ConvertOptions& options) {
   }
   if (!parsed.ok()) {
     const std::string count = counted(mistakes.size(), "mistake");
-    return fail(context, {exit_failed, {count + " in " + file, mistakes, {}}});
+    return fail(context, {exit_failed, count + " in " + file, {}, mistakes});
   }
   for (const manifests::Declaration& declaration : parsed.declarations) {
     for (const manifests::Entry& entry : declaration.attributes) {

@@ -17,11 +17,10 @@ int run_delete(Context& context, const DeleteOptions& options) {
   if (!options.yes && !context.interactive) {
     const std::string command = "agentctl --socket " + quote_argument(context.socket) +
                                 " delete --yes " + quote_argument(options.name);
-    return fail(context, {exit_failed,
-                          {"it removes the disks of " + options.name +
-                               ", and there is no terminal to ask on",
-                           {},
-                           "to do it without a question: " + command}});
+    return fail(context,
+                {exit_failed,
+                 "it removes the disks of " + options.name + ", and there is no terminal to ask on",
+                 "to do it without a question: " + command});
   }
   if (!options.yes) {
     const std::string question = "delete " + options.name +

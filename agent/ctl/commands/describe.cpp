@@ -18,99 +18,97 @@ std::string line(std::string name, const std::string& value, const Look& look) {
 }
 
 std::string show_host(const api::HostRow& host, bool itself, const Look& look) {
-  std::string out = itself ? "" : "\nhost " + host.name + "\n";
-  out += line(
-      "state",
-      painted(state_cell(host.state), look.color) + (host.reason.empty() ? "" : ": " + host.reason),
-      look);
+  std::string out = itself ? "" : "\nhost " + host.name() + "\n";
+  out += line("state",
+              painted(state_cell(host.state()), look.color) +
+                  (host.reason().empty() ? "" : ": " + host.reason()),
+              look);
   if (!itself) return out;
-  out += line("address", host.address, look);
-  out += line("part", host.witness ? "witness" : host.voter ? "votes" : "does not vote", look);
-  if (host.memory_total_kib == 0) return out;
-  constexpr std::uint64_t kib_in_mib = 1024;
-  out +=
-      line("free",
-           std::to_string(host.memory_free_kib / kib_in_mib) + " of " +
-               std::to_string(host.memory_total_kib / kib_in_mib) + " MiB, " +
-               std::to_string(host.cpus_free) + " of " + std::to_string(host.cpus_total) + " CPUs",
-           look);
-  if (host.memory_kept_kib == 0) return out;
-  return out + line("kept",
-                    std::to_string(host.memory_kept_kib / kib_in_mib) + " MiB for the host itself",
-                    look);
+  out += line("address", host.address(), look);
+  out += line("part", host.witness() ? "witness" : host.voter() ? "votes" : "does not vote", look);
+  if (host.memory_total_kib() == 0) return out;
+  const auto mib = [](double kib) { return std::to_string(api::to_integer(kib) / 1024); };
+  out += line("free",
+              mib(host.memory_free_kib()) + " of " + mib(host.memory_total_kib()) + " MiB, " +
+                  std::to_string(host.cpus_free()) + " of " + std::to_string(host.cpus_total()) +
+                  " CPUs",
+              look);
+  if (host.memory_kept_kib() == 0) return out;
+  return out + line("kept", mib(host.memory_kept_kib()) + " MiB for the host itself", look);
 }
 
 std::string show_instance(const api::InstanceRow& instance, const Look& look) {
   std::string out = line("state",
-                         painted(state_cell(instance.state), look.color) +
-                             (instance.reason.empty() ? "" : ": " + instance.reason),
+                         painted(state_cell(instance.state()), look.color) +
+                             (instance.reason().empty() ? "" : ": " + instance.reason()),
                          look);
-  out += line("health", painted(state_cell(instance.health), look.color), look);
-  out += line("roles", joined(instance.roles, ", "), look);
-  out += line("address", instance.address, look);
-  return out + line("host", instance.host.empty() ? "none" : instance.host, look);
+  out += line("health", painted(state_cell(instance.health()), look.color), look);
+  out += line("roles", joined(instance.roles(), ", "), look);
+  out += line("address", instance.address(), look);
+  return out + line("host", instance.host().empty() ? "none" : instance.host(), look);
 }
 
 std::string show_instances(const api::ResourceRow& resource, const Look& look) {
   std::vector<Row> rows;
-  for (const api::InstanceRow& one : resource.instances) {
-    rows.push_back({{one.name},
-                    {one.address},
-                    {one.host.empty() ? "-" : one.host},
-                    state_cell(one.state),
-                    state_cell(one.health)});
+  for (const api::InstanceRow& one : resource.instances()) {
+    rows.push_back({{one.name()},
+                    {one.address()},
+                    {one.host().empty() ? "-" : one.host()},
+                    state_cell(one.state()),
+                    state_cell(one.health())});
   }
   if (rows.empty()) return {};
-  return "\n" + resource.type + " " + resource.name + "\n" +
+  return "\n" + resource.type() + " " + resource.name() + "\n" +
          table({{"INSTANCE"}, {"ADDRESS"}, {"HOST"}, {"STATE"}, {"HEALTH"}}, rows, look.color);
 }
 
 std::string show_facts(const api::DescribeView& view, const Look& look) {
   std::string out, about;
-  for (const api::FactRow& fact : view.facts) {
-    if (fact.about != about) out += "\n" + fact.about + "\n";
-    about = fact.about;
-    out += line(fact.name, fact.value, look);
+  for (const api::FactRow& fact : view.facts()) {
+    if (fact.about() != about) out += "\n" + fact.about() + "\n";
+    about = fact.about();
+    out += line(fact.name(), fact.value(), look);
   }
   return out;
 }
 
 std::string show_described(const api::DescribeView& view, const Look& look) {
-  const bool host = view.kind == "host", instance = view.kind == "instance";
-  std::string out = view.kind + " " + view.name;
-  if (instance && !view.resources.empty()) {
-    out += " of " + view.resources[0].type + " " + view.resources[0].name;
+  const bool host = view.kind() == "host", instance = view.kind() == "instance";
+  std::string out = view.kind() + " " + view.name();
+  if (instance && !view.resources().empty()) {
+    out += " of " + view.resources(0).type() + " " + view.resources(0).name();
   }
   out += "\n";
-  if (host && !view.hosts.empty()) out += show_host(view.hosts[0], true, look);
-  if (instance && !view.resources.empty() && !view.resources[0].instances.empty()) {
-    out += show_instance(view.resources[0].instances[0], look);
+  if (host && !view.hosts().empty()) out += show_host(view.hosts(0), true, look);
+  if (instance && !view.resources().empty() && !view.resources(0).instances().empty()) {
+    out += show_instance(view.resources(0).instances(0), look);
   }
-  if (view.kind == "resource" && !view.resources.empty()) {
-    out += line("state", painted(state_cell(view.resources[0].state), look.color), look);
-    out += line("ensure", view.resources[0].ensure, look);
+  if (view.kind() == "resource" && !view.resources().empty()) {
+    out += line("state", painted(state_cell(view.resources(0).state()), look.color), look);
+    out += line("ensure", view.resources(0).ensure(), look);
   }
   out += show_facts(view, look);
-  if (!view.roles.empty()) out += "\n";
-  for (const api::RoleRow& role : view.roles) {
-    out += line(
-        "role " + role.name,
-        role.count + " in use" + (role.after.empty() ? "" : ", after " + joined(role.after, ", ")),
-        look);
+  if (!view.roles().empty()) out += "\n";
+  for (const api::RoleRow& role : view.roles()) {
+    out += line("role " + role.name(),
+                role.count() + " in use" +
+                    (role.after().empty() ? "" : ", after " + joined(role.after(), ", ")),
+                look);
   }
-  for (const api::ResourceRow& resource : view.resources) {
+  for (const api::ResourceRow& resource : view.resources()) {
     if (!instance) out += show_instances(resource, look);
   }
   if (instance) {
-    for (const api::HostRow& one : view.hosts) {
-      if (one.state != "alive" || !one.reason.empty()) out += show_host(one, false, look);
+    for (const api::HostRow& one : view.hosts()) {
+      if (one.state() != api::HostState::alive || !one.reason().empty())
+        out += show_host(one, false, look);
     }
   }
-  if (!view.next.empty()) out += "\nwhat to do\n";
-  for (const std::string& next : view.next) out += folded("  ", next, look.columns);
-  if (!view.events.empty()) out += "\nlast events\n";
-  for (const api::EventRow& event : view.events) {
-    out += folded("  " + event.time + "  ", event.message, look.columns);
+  if (!view.next().empty()) out += "\nwhat to do\n";
+  for (const std::string& next : view.next()) out += folded("  ", next, look.columns);
+  if (!view.events().empty()) out += "\nlast events\n";
+  for (const api::EventRow& event : view.events()) {
+    out += folded("  " + event.time() + "  ", event.message(), look.columns);
   }
   return out;
 }

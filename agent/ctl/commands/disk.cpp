@@ -7,7 +7,6 @@
 
 #include "agent/ctl/wait.hpp"
 #include "resources/model/image.hpp"
-#include "resources/storage/reasons.hpp"
 
 namespace cierzo::ctl {
 namespace {
@@ -24,9 +23,9 @@ using Change = std::variant<api::ApplyAnswer, Refusal>;
 Disks select_disks(const Context& context, const DiskOptions& options) {
   Disks answer = ask_view<api::DisksView>(context, "GET", "/v1/disks");
   if (auto* view = std::get_if<api::DisksView>(&answer)) {
-    std::erase_if(view->disks, [&](const api::DiskRow& disk) {
-      return (!options.instance.empty() && disk.instance != options.instance) ||
-             (!options.id.empty() && disk.id != options.id);
+    erase_rows(*view->mutable_disks(), [&](const api::DiskRow& disk) {
+      return (!options.instance.empty() && disk.instance() != options.instance) ||
+             (!options.id.empty() && disk.id() != options.id);
     });
   }
   return answer;
@@ -46,27 +45,39 @@ std::string nothing_found(const DiskOptions& options) {
   return no_such_disk(options) + (named ? std::string("; ") + check_the_name : "") + "\n";
 }
 
-api::ApplyAnswer purge_answer(const api::DisksView& view, const std::string& verb) {
+void add_change(api::ApplyAnswer& answer, const std::string& instance, const std::string& change,
+                const std::string& effect) {
+  api::ChangeRow& row = *answer.add_changes();
+  row.set_name(instance);
+  row.set_change(change);
+  row.add_effects(effect);
+}
+
+api::ApplyAnswer purge_answer(const api::DisksView& view, const std::string& outcome) {
   api::ApplyAnswer answer;
-  for (const api::DiskRow& disk : view.disks) {
-    answer.changes.push_back({disk.instance,
-                              "purged",
-                              {},
-                              {std::string(disk.stateful ? "stateful " : "") + "disk " + disk.id +
-                               " of " + disk.instance + " on " + disk.host + " " + verb + " (" +
-                               size_in_words(disk.bytes) + ")"}});
+  answer.set_outcome("accepted");
+  for (const api::DiskRow& disk : view.disks()) {
+    add_change(answer, disk.instance(), "purged",
+               std::string(disk.stateful() ? "stateful " : "") + "disk " + disk.id() + " of " +
+                   disk.instance() + " on " + disk.host() + " " + outcome + " (" +
+                   size_in_words(api::to_integer(disk.bytes())) + ")");
   }
   return answer;
 }
 
-Change post(const Context& context, const std::string& what, const api::DiskRequest& request) {
+Change post(const Context& context, const std::string& what, const std::string& instance,
+            const std::string& id, bool dry_run) {
+  api::DiskRequest request;
+  request.set_instance(instance);
+  request.set_id(id);
+  request.set_dry_run(dry_run);
   return ask_view<api::ApplyAnswer>(context, "POST", "/v1/disks/" + what, api::to_json(request));
 }
 
 std::vector<std::string> effects_of(const api::ApplyAnswer& answer) {
   std::vector<std::string> effects;
-  for (const api::ChangeRow& row : answer.changes) {
-    effects.insert(effects.end(), row.effects.begin(), row.effects.end());
+  for (const api::ChangeRow& row : answer.changes()) {
+    effects.insert(effects.end(), row.effects().begin(), row.effects().end());
   }
   return effects;
 }
@@ -87,9 +98,8 @@ std::optional<int> confirm(Context& context, const DiskOptions& options,
   }
   if (options.yes) return std::nullopt;
   if (!context.interactive) {
-    return fail(context, {exit_failed,
-                          {"it needs confirmation, and there is no terminal to ask on",
-                           effects_of(preview), "to confirm, run it again with --yes"}});
+    return fail(context, {exit_failed, "it needs confirmation, and there is no terminal to ask on",
+                          "to confirm, run it again with --yes", effects_of(preview)});
   }
   for (const std::string& effect : effects_of(preview)) context.err << effect << "\n";
   return agreed(context, question) ? std::nullopt : std::optional<int>(exit_failed);
@@ -97,14 +107,13 @@ std::optional<int> confirm(Context& context, const DiskOptions& options,
 
 // Previews, confirms and stores a restore or an abandon. Returns the answer, or the exit code.
 std::variant<api::ApplyAnswer, int> change(Context& context, const DiskOptions& options,
-                                           const std::string& what, api::DiskRequest request,
-                                           const std::string& question) {
+                                           const std::string& what, const std::string& instance,
+                                           const std::string& id, const std::string& question) {
   for (const bool dry_run : {true, false}) {
-    request.dry_run = dry_run;
-    Change answer = post(context, what, request);
+    Change answer = post(context, what, instance, id, dry_run);
     if (const auto* refusal = std::get_if<Refusal>(&answer)) return fail(context, *refusal);
     auto& result = std::get<api::ApplyAnswer>(answer);
-    const bool unchanged = result.changes.empty() || result.changes.front().change == "unchanged";
+    const bool unchanged = result.changes().empty() || result.changes(0).change() == "unchanged";
     if (!dry_run || unchanged) return std::move(result);
     if (const auto code = confirm(context, options, result, question)) return *code;
   }
@@ -114,26 +123,27 @@ std::variant<api::ApplyAnswer, int> change(Context& context, const DiskOptions& 
 // Waits until the disk has left the retention area. Returns why it has not, or nothing.
 std::optional<Refusal> await_restore(Context& context, const DiskOptions& options,
                                      const api::DiskRow& disk) {
-  const std::string see = "see: agentctl describe " + disk.instance;
+  const std::string see = "see: agentctl describe " + disk.instance();
   Waiting waiting(context, options.timeout);
-  waiting.say(disk.instance + ": restoring disk " + disk.id + " on " + disk.host);
+  waiting.say(disk.instance() + ": restoring disk " + disk.id() + " on " + disk.host());
   do {
     const auto answer = waiting.ask<api::DisksView>("GET", "/v1/disks");
     const auto* view = std::get_if<api::DisksView>(&answer);
-    waiting.trouble(view ? "" : std::get<Refusal>(answer).error.error + "; waiting");
+    waiting.trouble(view ? "" : std::get<Refusal>(answer).message + "; waiting");
     if (!view) continue;
-    const auto listed = std::find_if(view->disks.begin(), view->disks.end(),
-                                     [&](const api::DiskRow& row) { return row.id == disk.id; });
+    const auto listed =
+        std::find_if(view->disks().begin(), view->disks().end(),
+                     [&](const api::DiskRow& row) { return row.id() == disk.id(); });
     // A host that has not reported to a new leader lists nothing.
     const bool host_known =
-        std::none_of(view->warnings.begin(), view->warnings.end(),
-                     [&](const std::string& text) { return text.starts_with(disk.host + " "); });
-    if (listed == view->disks.end() && host_known) return std::nullopt;
-    if (listed != view->disks.end() && !listed->restoring) {
-      return Refusal{exit_failed, {"disk " + disk.id + " could not be restored", {}, see}};
+        std::none_of(view->warnings().begin(), view->warnings().end(),
+                     [&](const std::string& text) { return text.starts_with(disk.host() + " "); });
+    if (listed == view->disks().end() && host_known) return std::nullopt;
+    if (listed != view->disks().end() && !listed->restoring()) {
+      return Refusal{exit_failed, "disk " + disk.id() + " could not be restored", see};
     }
   } while (waiting.again());
-  return Refusal{exit_failed, {"disk " + disk.id + " is not restored yet; that goes on", {}, see}};
+  return Refusal{exit_failed, "disk " + disk.id() + " is not restored yet; that goes on", see};
 }
 
 // The resource of the instance if it is to run; otherwise empty.
@@ -141,9 +151,9 @@ std::string running_resource_of(const Context& context, const std::string& insta
   const auto answer = ask_view<api::StatusView>(context, "GET", "/v1/status");
   const auto* status = std::get_if<api::StatusView>(&answer);
   if (!status) return {};
-  for (const api::ResourceRow& resource : status->resources) {
-    for (const api::InstanceRow& row : resource.instances) {
-      if (row.name == instance && resource.ensure == "running") return resource.name;
+  for (const api::ResourceRow& resource : status->resources()) {
+    for (const api::InstanceRow& row : resource.instances()) {
+      if (row.name() == instance && resource.ensure() == "running") return resource.name();
     }
   }
   return {};
@@ -153,8 +163,8 @@ int run_disk_list(Context& context, const DiskOptions& options) {
   const Disks answer = select_disks(context, options);
   if (const auto* refusal = std::get_if<Refusal>(&answer)) return fail(context, *refusal);
   const auto& view = std::get<api::DisksView>(answer);
-  for (const std::string& warning : view.warnings) context.err << "warning: " << warning << "\n";
-  print(context, view, view.disks.empty() ? nothing_found(options) : show_disks(view));
+  for (const std::string& warning : view.warnings()) context.err << "warning: " << warning << "\n";
+  print(context, view, view.disks().empty() ? nothing_found(options) : show_disks(view));
   return exit_done;
 }
 
@@ -162,23 +172,28 @@ int run_disk_restore(Context& context, const DiskOptions& options) {
   const Disks answer = select_disks(context, options);
   if (const auto* refusal = std::get_if<Refusal>(&answer)) return fail(context, *refusal);
   const auto& view = std::get<api::DisksView>(answer);
-  if (view.disks.empty()) {
-    return fail(context, {exit_failed, {no_such_disk(options), view.warnings, check_the_name}});
+  if (view.disks().empty()) {
+    return fail(context, {exit_failed,
+                          no_such_disk(options),
+                          check_the_name,
+                          {view.warnings().begin(), view.warnings().end()}});
   }
-  for (const std::string& warning : view.warnings) context.err << "warning: " << warning << "\n";
-  const api::DiskRow& disk = view.disks.front();
-  if (options.id.empty() && disk.reason.starts_with(switched_disks)) {
+  for (const std::string& warning : view.warnings()) context.err << "warning: " << warning << "\n";
+  const api::DiskRow& disk = view.disks(0);
+  if (options.id.empty() && disk.reason_code() == api::DiskReason::switched) {
     const std::string text =
-        disk.instance +
+        disk.instance() +
         " has already switched to another of its disks; nothing was changed. To undo that: "
         "agentctl disk restore " +
-        disk.instance + " --id " + disk.id;
-    print_effects(context, options, {{{disk.instance, "unchanged", {}, {text}}}, {}, "", 0});
+        disk.instance() + " --id " + disk.id();
+    api::ApplyAnswer unchanged;
+    add_change(unchanged, disk.instance(), "unchanged", text);
+    print_effects(context, options, unchanged);
     return exit_done;
   }
   auto result = change(
-      context, options, "restore", {disk.instance, disk.id},
-      "Restore the disk that was retained at " + disk.retained_at + " (" + disk.reason + ")?");
+      context, options, "restore", disk.instance(), disk.id(),
+      "Restore the disk that was retained at " + disk.retained_at() + " (" + disk.reason() + ")?");
   if (const int* code = std::get_if<int>(&result)) return *code;
   auto& accepted = std::get<api::ApplyAnswer>(result);
   if (options.no_wait) {
@@ -188,9 +203,10 @@ int run_disk_restore(Context& context, const DiskOptions& options) {
   if (const auto refusal = await_restore(context, options, disk)) {
     return fail(context, *refusal);
   }
-  accepted.changes.front().effects = {disk.instance + ": disk " + disk.id + " is restored on " +
-                                      disk.host};
-  const std::string resource = running_resource_of(context, disk.instance);
+  accepted.mutable_changes(0)->clear_effects();
+  accepted.mutable_changes(0)->add_effects(disk.instance() + ": disk " + disk.id() +
+                                           " is restored on " + disk.host());
+  const std::string resource = running_resource_of(context, disk.instance());
   if (resource.empty() || context.output == Output::table)
     print_effects(context, options, accepted);
   if (resource.empty()) return exit_done;
@@ -200,38 +216,38 @@ int run_disk_restore(Context& context, const DiskOptions& options) {
 int run_disk_purge(Context& context, const DiskOptions& options) {
   if (options.instance.empty() && !options.all) {
     return fail(context,
-                {exit_usage, {"name an instance, or give --all", {}, "see: agentctl disk list"}});
+                {exit_usage, "name an instance, or give --all", "see: agentctl disk list"});
   }
   const Disks answer = select_disks(context, options);
   if (const auto* refusal = std::get_if<Refusal>(&answer)) return fail(context, *refusal);
   const auto& view = std::get<api::DisksView>(answer);
-  for (const std::string& warning : view.warnings) context.err << "warning: " << warning << "\n";
-  if (view.disks.empty()) {
-    print(context, api::ApplyAnswer{}, "nothing was deleted: " + nothing_found(options));
+  for (const std::string& warning : view.warnings()) context.err << "warning: " << warning << "\n";
+  if (view.disks().empty()) {
+    print(context, purge_answer(view, {}), "nothing was deleted: " + nothing_found(options));
     return exit_done;
   }
-  const std::string question = "Delete " + counted(view.disks.size(), "disk") + " permanently?";
+  const std::string question = "Delete " + counted(view.disks().size(), "disk") + " permanently?";
   if (const auto code = confirm(context, options, purge_answer(view, "will be deleted"), question))
     return *code;
   std::vector<std::string> errors;
-  for (const api::DiskRow& disk : view.disks) {
-    const Change result = post(context, "purge", {disk.instance, disk.id});
+  for (const api::DiskRow& disk : view.disks()) {
+    const Change result = post(context, "purge", disk.instance(), disk.id(), false);
     if (const auto* refusal = std::get_if<Refusal>(&result)) {
-      errors.push_back(disk.instance + ": " + refusal->error.error);
+      errors.push_back(disk.instance() + ": " + refusal->message);
     }
   }
   if (!errors.empty()) {
     return fail(context, {exit_failed,
-                          {std::to_string(errors.size()) + " of " +
-                               counted(view.disks.size(), "disk") + " could not be deleted",
-                           errors, "see what is left: agentctl disk list"}});
+                          std::to_string(errors.size()) + " of " +
+                              counted(view.disks().size(), "disk") + " could not be deleted",
+                          "see what is left: agentctl disk list", errors});
   }
   print_effects(context, options, purge_answer(view, "was deleted"));
   return exit_done;
 }
 
 int run_disk_abandon(Context& context, const DiskOptions& options) {
-  const auto result = change(context, options, "abandon", {options.instance, {}},
+  const auto result = change(context, options, "abandon", options.instance, {},
                              "If the disk comes back, it is retained. Give up this data?");
   if (const int* code = std::get_if<int>(&result)) return *code;
   print_effects(context, options, std::get<api::ApplyAnswer>(result));

@@ -21,7 +21,11 @@ struct DrainOptions : WaitOptions {
 constexpr Duration stuck_patience = std::chrono::seconds(5);
 
 std::string body_of(const DrainOptions& options, bool dry_run) {
-  return api::to_json(api::DrainRequest{options.host, false, options.keep_disks, dry_run});
+  api::DrainRequest request;
+  request.set_host(options.host);
+  request.set_keep_disks(options.keep_disks);
+  request.set_dry_run(dry_run);
+  return api::to_json(request);
 }
 
 std::variant<api::DrainView, Refusal> ask(const Context& context, const DrainOptions& options,
@@ -29,49 +33,52 @@ std::variant<api::DrainView, Refusal> ask(const Context& context, const DrainOpt
   return ask_view<api::DrainView>(context, "POST", "/v1/hosts/drain", body_of(options, dry_run));
 }
 
-bool loses(const api::LeavingRow& row) { return row.loses_disk && row.way != "stays"; }
-bool stays(const api::LeavingRow& row) { return row.way == "stays"; }
-bool is_live(const api::LeavingRow& row) { return row.live; }
+bool loses(const api::LeavingRow& row) {
+  return row.loses_disk() && row.way() != api::Evacuation::stays;
+}
+bool stays(const api::LeavingRow& row) { return row.way() == api::Evacuation::stays; }
+bool is_live(const api::LeavingRow& row) { return row.live(); }
 Refusal needs_yes(const Context& context, const DrainOptions& options, const api::DrainView& view) {
   std::string command = "agentctl --socket " + quote_argument(context.socket) + " drain ";
   command += quote_argument(options.host);
   std::vector<std::string> said;
-  for (const api::LeavingRow& row : view.instances) {
+  for (const api::LeavingRow& row : view.instances()) {
     if (loses(row))
-      said.push_back(row.instance +
+      said.push_back(row.instance() +
                      ": would restart on an empty disk; its old disk would be retained");
   }
-  return {exit_failed,
-          {"VMs would lose their disks, and there is no terminal to ask on", std::move(said),
-           "To do it without a question: " + command +
-               " --yes; to leave these where they are: " + command + " --keep-disks"}};
+  return {exit_failed, "VMs would lose their disks, and there is no terminal to ask on",
+          "To do it without a question: " + command +
+              " --yes; to leave these where they are: " + command + " --keep-disks",
+          std::move(said)};
 }
 
 // Says what has changed since the last look: `known` is how each was leaving then.
 void report_changes(Waiting& waiting, const api::DrainView& view,
-                    std::map<std::string, std::string>& known) {
-  std::map<std::string, std::string> now;
-  for (const api::LeavingRow& row : view.instances) {
-    now[row.instance] = row.way;
-    if (known[row.instance] != row.way) waiting.say(row.instance + " " + describe_evacuation(row));
+                    std::map<std::string, api::Evacuation::Value>& known) {
+  std::map<std::string, api::Evacuation::Value> now;
+  for (const api::LeavingRow& row : view.instances()) {
+    now[row.instance()] = row.way();
+    if (known[row.instance()] != row.way())
+      waiting.say(row.instance() + " " + describe_evacuation(row));
   }
   for (const auto& [name, way] : known) {
-    if (!now.contains(name)) waiting.say(name + " has left " + view.host);
+    if (!now.contains(name)) waiting.say(name + " has left " + view.host());
   }
   known = std::move(now);
 }
 
 int end(Context& context, const api::DrainView& view, const std::string& why) {
-  for (const api::LeavingRow& row : view.instances) {
-    if (is_on_host(row)) context.err << row.instance << " " << describe_evacuation(row) << "\n";
+  for (const api::LeavingRow& row : view.instances()) {
+    if (is_on_host(row)) context.err << row.instance() << " " << describe_evacuation(row) << "\n";
   }
-  const bool stuck = std::all_of(view.instances.begin(), view.instances.end(),
+  const bool stuck = std::all_of(view.instances().begin(), view.instances().end(),
                                  [](const auto& row) { return stays(row) || !is_on_host(row); });
-  context.err << "drain failed: " << why << "; " << view.host
+  context.err << "drain failed: " << why << "; " << view.host()
               << " stays drained, and gets nothing new\n"
               << (stuck ? "to switch it off all the same stop the resources of these first: their "
                           "disks wait there; or make room elsewhere\n"
-                        : "it goes on by itself; look with: agentctl drain " + view.host +
+                        : "it goes on by itself; look with: agentctl drain " + view.host() +
                               " --dry-run\n");
   print(context, view, {});
   return exit_failed;
@@ -79,19 +86,19 @@ int end(Context& context, const api::DrainView& view, const std::string& why) {
 
 int wait_until_empty(Context& context, const DrainOptions& options, api::DrainView view) {
   Waiting waiting(context, options.timeout);
-  std::map<std::string, std::string> known;
+  std::map<std::string, api::Evacuation::Value> known;
   Duration moved{};  // When something could leave, last.
   do {
     auto answer = waiting.ask<api::DrainView>("POST", "/v1/hosts/drain", body_of(options, true));
     if (const auto* refusal = std::get_if<Refusal>(&answer)) {
-      waiting.trouble(refusal->error.error + "; waiting");
+      waiting.trouble(refusal->message + "; waiting");
       moved = waiting.elapsed();
       continue;
     }
     waiting.trouble({});
     view = std::move(std::get<api::DrainView>(answer));
     report_changes(waiting, view, known);
-    const auto& rows = view.instances;
+    const auto& rows = view.instances();
     if (std::none_of(rows.begin(), rows.end(), is_on_host)) {
       print(context, view, show_drain(view));
       return exit_done;
@@ -99,7 +106,7 @@ int wait_until_empty(Context& context, const DrainOptions& options, api::DrainVi
     const auto leaves = [](const auto& row) { return is_on_host(row) && !stays(row); };
     if (std::any_of(rows.begin(), rows.end(), leaves)) moved = waiting.elapsed();
     if (waiting.elapsed() - moved >= stuck_patience) {
-      return end(context, view, "some VMs cannot leave " + view.host);
+      return end(context, view, "some VMs cannot leave " + view.host());
     }
   } while (waiting.again());
   return end(context, view, "not empty within " + std::to_string(options.timeout.count()) + " s");
@@ -114,13 +121,13 @@ int run_drain(Context& context, const DrainOptions& wanted) {
     print(context, preview, show_drain(preview));
     return exit_done;
   }
-  const auto& rows = preview.instances;
+  const auto& rows = preview.instances();
   if (!options.yes && std::any_of(rows.begin(), rows.end(), loses)) {
     if (!context.interactive) return fail(context, needs_yes(context, options, preview));
     context.err << show_drain(preview)
                 << "The old disks are retained (agentctl disk list), but not used. To leave these "
                    "VMs on the host: --keep-disks\n";
-    if (!agreed(context, "Drain " + preview.host + "?")) return exit_failed;
+    if (!agreed(context, "Drain " + preview.host() + "?")) return exit_failed;
   } else if (!options.yes && std::any_of(rows.begin(), rows.end(), is_live)) {
     options.keep_disks = true;
   }
@@ -133,8 +140,11 @@ int run_drain(Context& context, const DrainOptions& wanted) {
 }
 
 int run_undrain(Context& context, const DrainOptions& options) {
-  const auto answer = ask_view<api::DrainView>(context, "POST", "/v1/hosts/drain",
-                                               api::to_json(api::DrainRequest{options.host, true}));
+  api::DrainRequest request;
+  request.set_host(options.host);
+  request.set_undo(true);
+  const auto answer =
+      ask_view<api::DrainView>(context, "POST", "/v1/hosts/drain", api::to_json(request));
   return print_answer(context, answer, show_drain);
 }
 

@@ -44,9 +44,9 @@ struct EventFilter {
   }
 };
 
-void keep_last(std::vector<api::EventRow>& events, std::optional<std::size_t> count) {
-  if (!count || events.size() <= *count) return;
-  events.erase(events.begin(), events.end() - static_cast<std::ptrdiff_t>(*count));
+void keep_last(google::protobuf::RepeatedPtrField<api::EventRow>& events, std::size_t count) {
+  if (static_cast<std::size_t>(events.size()) <= count) return;
+  events.erase(events.begin(), events.end() - static_cast<std::ptrdiff_t>(count));
 }
 
 int follow(Context& context, const EventsOptions& options, const EventFilter& filter,
@@ -60,24 +60,24 @@ int follow(Context& context, const EventsOptions& options, const EventFilter& fi
     if (const auto* refusal = std::get_if<Refusal>(&answer)) {
       // Once it has begun it goes on through changes of leader, and restarts of the agent.
       if (source.empty()) return fail(context, *refusal);
-      if (refusal->error.error != trouble) context.err << refusal->error.error << "; waiting\n";
-      trouble = refusal->error.error;
+      if (refusal->message != trouble) context.err << refusal->message << "; waiting\n";
+      trouble = refusal->message;
       std::this_thread::sleep_for(context.poll);  // Nobody answers, so nothing could wake us.
       continue;
     }
     auto& view = std::get<api::EventsView>(answer);
     trouble.clear();
-    if (!source.empty() && view.source != source) {
-      source = view.source;  // Its events are asked for anew, from its own beginning on.
+    if (!source.empty() && view.source() != source) {
+      source = view.source();  // Its events are asked for anew, from its own beginning on.
       after = 0;
       continue;
     }
     const bool first = source.empty();
-    source = view.source;
-    after = std::max(after, view.last);
-    std::vector<api::EventRow> fresh;
-    for (api::EventRow& event : view.events) {
-      if (event.id.empty() || seen.insert(event.id).second) fresh.push_back(std::move(event));
+    source = view.source();
+    after = std::max(after, api::to_integer(view.last()));
+    google::protobuf::RepeatedPtrField<api::EventRow> fresh;
+    for (const api::EventRow& event : view.events()) {
+      if (event.id().empty() || seen.insert(event.id()).second) *fresh.Add() = event;
     }
     if (first && !from_given) keep_last(fresh, options.lines.value_or(followed_from));
     for (const api::EventRow& event : fresh) print_event(context, event);
@@ -91,10 +91,8 @@ int run_events(Context& context, const EventsOptions& options) {
     const auto now = std::chrono::floor<std::chrono::seconds>(std::chrono::system_clock::now());
     since = read_since(options.since, now);
     if (!since) {
-      return fail(context, {exit_usage,
-                            {"--since " + options.since + ": is no time",
-                             {},
-                             "it wants 90s, 10m, 2h, 3d, or 2024-05-01T10:00"}});
+      return fail(context, {exit_usage, "--since " + options.since + ": is no time",
+                            "it wants 90s, 10m, 2h, 3d, or 2024-05-01T10:00"});
     }
   }
   const EventFilter filter{options.name, since};
@@ -103,8 +101,8 @@ int run_events(Context& context, const EventsOptions& options) {
   auto answer = ask_view<api::EventsView>(context, "GET", filter.target(options.after, false));
   if (const auto* refusal = std::get_if<Refusal>(&answer)) return fail(context, *refusal);
   auto& view = std::get<api::EventsView>(answer);
-  if (options.lines) keep_last(view.events, *options.lines);
-  for (const api::EventRow& event : view.events) print_event(context, event);
+  if (options.lines) keep_last(*view.mutable_events(), *options.lines);
+  for (const api::EventRow& event : view.events()) print_event(context, event);
   return exit_done;
 }
 

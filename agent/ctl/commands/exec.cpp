@@ -17,20 +17,31 @@ struct ExecOptions {
 
 constexpr std::size_t input_max = 100 * 1024;  // bytes: what a guest agent takes at once
 
+api::ExecShown as_text(const api::ExecView& view) {
+  api::ExecShown shown;
+  shown.set_instance(view.instance());
+  shown.set_host(view.host());
+  shown.set_exit_code(view.exit_code());
+  shown.set_output(view.output());
+  shown.set_errors(view.errors());
+  shown.set_output_cut(view.output_cut());
+  shown.set_errors_cut(view.errors_cut());
+  shown.set_timed_out(view.timed_out());
+  return shown;
+}
+
 int run_exec(Context& context, const ExecOptions& options) {
   const auto refuse = [&](const Refusal& refusal) {
     fail(context, refusal);
     return exit_not_run;
   };
   api::ExecRequest request;
-  request.command = options.command;
+  api::append(*request.mutable_command(), options.command);
   if (options.input) {
-    request.input.assign(std::istreambuf_iterator<char>(context.in), {});
-    if (request.input.size() > input_max) {
-      return refuse({exit_failed,
-                     {"the standard input is longer than 100 KiB",
-                      {},
-                      "have the command fetch it over the network"}});
+    request.mutable_input()->assign(std::istreambuf_iterator<char>(context.in), {});
+    if (request.input().size() > input_max) {
+      return refuse({exit_failed, "the standard input is longer than 100 KiB",
+                     "have the command fetch it over the network"});
     }
   }
   const std::string wait = std::to_string(options.timeout.count());
@@ -39,17 +50,17 @@ int run_exec(Context& context, const ExecOptions& options) {
       api::to_json(request), options.timeout + 2 * answer_deadline);
   if (const auto* refusal = std::get_if<Refusal>(&answer)) return refuse(*refusal);
   const auto& view = std::get<api::ExecView>(answer);
-  print(context, api::ExecShown{view}, view.output);
+  print(context, as_text(view), view.output());
   context.out.flush();
-  if (context.output == Output::table) context.err << view.errors;
+  if (context.output == Output::table) context.err << view.errors();
   const auto tell = [&context](bool cut, const char* what) {
     if (!cut) return;
     context.err << "exec: its " << what
                 << " was longer than 256 KiB, and the rest is gone: have it written to a file\n";
   };
-  tell(view.output_cut, "output");
-  tell(view.errors_cut, "error output");
-  if (!view.timed_out) return view.exit_code;
+  tell(view.output_cut(), "output");
+  tell(view.errors_cut(), "error output");
+  if (!view.timed_out()) return view.exit_code();
   context.err << "exec: it was ended after " << wait << " s; --timeout gives it more\n";
   return exit_timed_out;
 }

@@ -10,12 +10,11 @@ int run_graph(Context& context, const std::string& name) {
   auto answer = ask_view<api::DescribeView>(context, "GET", "/v1/describe/" + in_path(name));
   if (const auto* refusal = std::get_if<Refusal>(&answer)) return fail(context, *refusal);
   const auto& view = std::get<api::DescribeView>(answer);
-  if (view.kind != "resource") {
-    return fail(context,
-                {exit_failed,
-                 {name + " is no resource but " + (view.kind == "host" ? "a " : "an ") + view.kind,
-                  {},
-                  "see: agentctl describe " + quote_argument(name)}});
+  if (view.kind() != "resource") {
+    return fail(context, {exit_failed,
+                          name + " is no resource but " + (view.kind() == "host" ? "a " : "an ") +
+                              view.kind(),
+                          "see: agentctl describe " + quote_argument(name)});
   }
   print(context, view,
         context.output == Output::dot ? to_dot(view)

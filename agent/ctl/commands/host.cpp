@@ -23,10 +23,18 @@ int run_host_change(Context& context, const HostOptions& options) {
                            ? "Take " + options.name + " out of the site?"
                            : "Take " + options.name + " out and put a new machine there?"))
     return exit_failed;
-  const std::string body =
-      api::to_json(api::HostChange{options.action, options.name, options.id, options.address,
-                                   options.key, options.voter, options.witness, options.force});
-  const auto answer = ask_view<api::ApplyAnswer>(context, "POST", "/v1/hosts/change", body);
+  api::HostChange change;
+  change.set_action(options.action);
+  change.set_name(options.name);
+  change.set_id(options.id);
+  change.set_address(options.address);
+  change.set_key(options.key);
+  change.set_voter(options.voter);
+  change.set_witness(options.witness);
+  change.set_force(options.force);
+
+  const auto answer =
+      ask_view<api::ApplyAnswer>(context, "POST", "/v1/hosts/change", api::to_json(change));
   return print_answer(context, answer, show_changes);
 }
 

@@ -17,14 +17,14 @@ struct InviteOptions {
 
 int take_back(Context& context, const InviteOptions& options) {
   api::InviteRequest request;
-  request.name = options.name;
-  request.revoke = true;
+  request.set_name(options.name);
+  request.set_revoke(true);
   auto answer =
       ask_view<api::InviteView>(context, "POST", "/v1/site/invite", api::to_json(request));
   if (const auto* refusal = std::get_if<Refusal>(&answer)) return fail(context, *refusal);
   const auto& view = std::get<api::InviteView>(answer);
   std::string text;
-  for (const std::string& one : view.revoked) text += "taken back: a token " + one + "\n";
+  for (const std::string& one : view.revoked()) text += "taken back: a token " + one + "\n";
   print(context, view, text.empty() ? "no token was open\n" : text);
   return exit_done;
 }
@@ -32,16 +32,23 @@ int take_back(Context& context, const InviteOptions& options) {
 int run_host_invite(Context& context, const InviteOptions& options) {
   if (options.revoke) return take_back(context, options);
   const KeyPair keys = generate_keys();
-  const api::InviteRequest request{keys.public_key, options.name,
-                                   static_cast<std::uint32_t>(options.validity.count())};
+  api::InviteRequest request;
+  request.set_key(keys.public_key);
+  request.set_name(options.name);
+  request.set_seconds(static_cast<std::uint32_t>(options.validity.count()));
   auto answer =
       ask_view<api::InviteView>(context, "POST", "/v1/site/invite", api::to_json(request));
   if (const auto* refusal = std::get_if<Refusal>(&answer)) return fail(context, *refusal);
   const auto& view = std::get<api::InviteView>(answer);
-  const Token token{keys.secret_key, options.name, view.members};
-  const api::TokenView printed{encode_token(token), view.expires};
-  print(context, printed, printed.token + "\n");
-  context.err << "Good for one host until " << view.expires
+  api::JoinToken token;
+  token.set_secret_key(keys.secret_key);
+  token.set_name(options.name);
+  *token.mutable_members() = view.members();
+  api::TokenView printed;
+  printed.set_token(encode_token(token));
+  printed.set_expires(view.expires());
+  print(context, printed, printed.token() + "\n");
+  context.err << "Good for one host until " << view.expires()
               << ", and a secret until then. There, as root: agentctl host join\n";
   return exit_done;
 }

@@ -80,19 +80,17 @@ std::string way_out(const std::string& config) {
 Refusal refusal_of(const api::ApiResponse& response) {
   auto view = api::from_json<api::ErrorView>(response.body);
   const int exit = response.status == 503 ? exit_no_leader : exit_failed;
-  if (auto* error = std::get_if<api::ErrorView>(&view)) return {exit, std::move(*error)};
-  return {exit, {"the site's answer is not understood", {}, "are all of one version?"}};
+  if (auto* error = std::get_if<api::ErrorView>(&view)) return to_refusal(exit, *error);
+  return {exit, "the site's answer is not understood", "are all of one version?"};
 }
 
 // The others' networks, on this host's bridge.
-void fit_networks(const SetupOptions& options, ConfigFile& file,
-                  std::vector<std::string>& warnings) {
+void fit_networks(const SetupOptions& options, ConfigFile& file, Warnings& warnings) {
   for (api::NetworkRow& network : file.networks) {
-    if (!options.bridge.empty()) network.bridge = options.bridge;
-    if (!has_interface(network.bridge)) {
-      warnings.push_back("there is no bridge " + network.bridge + " here: make it, or name " +
-                         "another in " + options.config + "; guests of " + network.name +
-                         " need it");
+    if (!options.bridge.empty()) network.set_bridge(options.bridge);
+    if (!has_interface(network.bridge())) {
+      warnings.Add("there is no bridge " + network.bridge() + " here: make it, or name " +
+                   "another in " + options.config + "; guests of " + network.name() + " need it");
     }
   }
 }
@@ -103,55 +101,58 @@ void wait_until_alive(Context& context, api::SetupView& view) {
   do {
     const auto answer = waiting.ask<api::StatusView>("GET", "/v1/hosts");
     const auto* status = std::get_if<api::StatusView>(&answer);
-    if (status == nullptr || !status->leader) continue;
-    for (const api::HostRow& host : status->hosts) {
-      if (host.id == view.id && host.state == "alive") return;
+    if (status == nullptr || !status->has_leader()) continue;
+    for (const api::HostRow& host : status->hosts()) {
+      if (host.id() == view.id() && host.state() == api::HostState::alive) return;
     }
   } while (waiting.again());
-  view.warnings.push_back(
+  view.add_warnings(
       "the site has not heard the agent of this host yet; see: agentctl hosts; "
       "journalctl -u agentd");
 }
 
 // What becomes of votes, since an administrator would ask.
-std::string about_votes(const std::vector<api::MemberRow>& hosts) {
-  const std::size_t wanted = voters_wanted(hosts.size());
-  return std::to_string(hosts.size()) + " hosts now, " + std::to_string(wanted) +
+std::string about_votes(std::size_t hosts) {
+  const std::size_t wanted = voters_wanted(hosts);
+  return std::to_string(hosts) + " hosts now, " + std::to_string(wanted) +
          (wanted == 1 ? " votes: with a third one three will" : " vote, as soon as they answer") +
          "; see: agentctl hosts\n";
 }
 
 int run_host_join(Context& context, const JoinOptions& options) {
   api::SetupView view;
-  view.file = options.config;
+  view.set_file(options.config);
   std::error_code ignored;
   if (std::filesystem::exists(std::filesystem::symlink_status(options.config, ignored))) {
-    return fail(context,
-                {exit_failed,
-                 {options.config + " exists: this host belongs to a site; nothing was changed",
-                  {},
-                  way_out(options.config)}});
+    return fail(
+        context,
+        {exit_failed, options.config + " exists: this host belongs to a site; nothing was changed",
+         way_out(options.config)});
   }
   api::JoinView site;
   try {
     std::string error;
     const auto token = decode_token(read_token(context, options), error);
     if (!token) throw SetupError{"the token cannot be used: " + error, ""};
-    const std::string first = endpoint_of(token->members.front().address).value_or("");
-    view.name = !options.name.empty()  ? options.name
-                : !token->name.empty() ? token->name
-                                       : host_name();
-    view.address = options.address.empty() ? address_towards(first) : options.address;
-    const auto endpoint = endpoint_of(view.address);
+    const std::string first = endpoint_of(token->members(0).address()).value_or("");
+    view.set_name(!options.name.empty()    ? options.name
+                  : !token->name().empty() ? token->name()
+                                           : host_name());
+    view.set_address(options.address.empty() ? address_towards(first) : options.address);
+    const auto endpoint = endpoint_of(view.address());
     if (!endpoint) {
       throw SetupError{"where other hosts reach this one is not clear",
                        "say it: agentctl host join --address ADDRESS"};
     }
     const KeyPair keys = own_keys(options.key_file);
-    view.key = keys.public_key;
+    view.set_key(keys.public_key);
     const std::string listen = "*" + endpoint->substr(endpoint->rfind(':'));
+    api::JoinRequest request;
+    request.set_name(view.name());
+    request.set_address(view.address());
+    request.set_key(view.key());
     const api::ApiResponse response =
-        ask_to_join(*token, {{}, view.name, view.address, view.key}, listen, keys,
+        ask_to_join(*token, request, listen, keys,
                     [&](const std::string& text) { context.err << text << "\n"; });
     if (response.status != 200) return fail(context, refusal_of(response));
     auto parsed = api::from_json<api::JoinView>(response.body);
@@ -159,22 +160,27 @@ int run_host_join(Context& context, const JoinOptions& options) {
       throw SetupError{"the site's answer is not understood", "are all of one version?"};
     }
     site = std::move(std::get<api::JoinView>(parsed));
-    ConfigFile file{site.id,      view.name,     view.address, options.key_file,
-                    site.members, site.networks, site.settings};
-    fit_networks(options, file, view.warnings);
+    ConfigFile file{site.id(),
+                    view.name(),
+                    view.address(),
+                    options.key_file,
+                    {site.members().begin(), site.members().end()},
+                    {site.networks().begin(), site.networks().end()},
+                    {site.settings().begin(), site.settings().end()}};
+    fit_networks(options, file, *view.mutable_warnings());
     write_config(options.config, config_text(file));
   } catch (const SetupError& error) {
-    return fail(context, {exit_failed, {error.text, {}, error.next}});
+    return fail(context, {exit_failed, error.text, error.next});
   } catch (const KeyError& error) {
-    return fail(context, {exit_failed, {error.what(), {}, {}}});
+    return fail(context, {exit_failed, error.what()});
   }
-  view.change = "created";
-  view.id = site.id;
-  view.started = start_units(options, view.warnings);
-  if (view.started) wait_until_alive(context, view);
-  for (const std::string& warning : view.warnings) context.err << "warning: " << warning << "\n";
+  view.set_change("created");
+  view.set_id(site.id());
+  view.set_started(start_units(options, *view.mutable_warnings()));
+  if (view.started()) wait_until_alive(context, view);
+  for (const std::string& warning : view.warnings()) context.err << "warning: " << warning << "\n";
   print(context, view, show_setup(view));
-  context.err << about_votes(site.members);
+  context.err << about_votes(static_cast<std::size_t>(site.members_size()));
   return exit_done;
 }
 

@@ -11,7 +11,7 @@ int run_hosts(Context& context) {
   if (const auto* refusal = std::get_if<Refusal>(&answer)) return fail(context, *refusal);
   const auto& view = std::get<api::StatusView>(answer);
   print(context, view, show_hosts(view, context.color));
-  return view.local_view ? exit_no_leader : exit_done;
+  return view.local_view() ? exit_no_leader : exit_done;
 }
 
 const Registration hosts_subcommand({50, "hosts", "show the hosts of the site", "agentctl hosts"},

@@ -21,9 +21,8 @@ int run_keygen(Context& context, const KeygenOptions& options) {
   const bool exists = std::filesystem::exists(std::filesystem::symlink_status(file, ignored));
   if (exists && !options.force) {
     return fail(context, {exit_failed,
-                          {file + " exists, and a lost key is a lost identity; nothing was changed",
-                           {},
-                           "to make this host another one: agentctl keygen --force " + file}});
+                          file + " exists, and a lost key is a lost identity; nothing was changed",
+                          "to make this host another one: agentctl keygen --force " + file});
   }
   const KeyPair keys = generate_keys();
   // Written beside it and renamed: a full disk must not cost the old key.
@@ -31,12 +30,15 @@ int run_keygen(Context& context, const KeygenOptions& options) {
   try {
     write_secret_key(target, keys);
   } catch (const KeyError& error) {
-    return fail(context, {exit_failed, {error.what(), {}, {}}});
+    return fail(context, {exit_failed, error.what()});
   }
   if (target != file && std::rename(target.c_str(), file.c_str()) != 0) {
-    return fail(context, {exit_failed, {file + " cannot be replaced", {}, {}}});
+    return fail(context, {exit_failed, file + " cannot be replaced"});
   }
-  print(context, api::KeyView{file, keys.public_key}, keys.public_key + "\n");
+  api::KeyView view;
+  view.set_file(file);
+  view.set_public_key(keys.public_key);
+  print(context, view, keys.public_key + "\n");
   return exit_done;
 }
 

@@ -10,26 +10,28 @@ constexpr Duration hand_over_timeout =
     std::chrono::seconds(10);  // An election takes less than one.
 
 int run_leader_handover(Context& context, const std::string& host) {
-  auto answer = ask_view<api::ApplyAnswer>(context, "POST", "/v1/leader/handover",
-                                           api::to_json(api::HandOverRequest{host}));
+  api::HandOverRequest request;
+  request.set_host(host);
+  auto answer =
+      ask_view<api::ApplyAnswer>(context, "POST", "/v1/leader/handover", api::to_json(request));
   if (const auto* refusal = std::get_if<Refusal>(&answer)) return fail(context, *refusal);
   const auto& done = std::get<api::ApplyAnswer>(answer);
-  const std::string wanted = done.changes.empty() ? "" : done.changes.front().name;
+  const std::string wanted = done.changes().empty() ? "" : done.changes(0).name();
   std::string leads;
   Waiting waiting(context, hand_over_timeout);
   do {
     const auto look = waiting.ask<api::StatusView>("GET", "/v1/hosts");
     const auto* view = std::get_if<api::StatusView>(&look);
-    leads = view != nullptr && !view->local_view && view->leader ? view->leader->name : "";
+    leads =
+        view != nullptr && !view->local_view() && view->has_leader() ? view->leader().name() : "";
     if (leads == wanted) {
       print(context, done, wanted + " leads\n");
       return exit_done;
     }
   } while (waiting.again());
   return fail(context, {exit_failed,
-                        {wanted + " does not lead" + (leads.empty() ? "" : ": " + leads + " does"),
-                         {},
-                         "see who answers with: agentctl hosts"}});
+                        wanted + " does not lead" + (leads.empty() ? "" : ": " + leads + " does"),
+                        "see who answers with: agentctl hosts"});
 }
 
 const Registration leader_group({120, "leader", "choose who leads",

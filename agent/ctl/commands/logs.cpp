@@ -18,20 +18,21 @@ constexpr std::size_t lines_usual = 40;
 
 // With a heading where it is another one than the last: there may be several at once.
 void print_part(Context& context, const api::LogPart& part, std::string& last) {
-  if (part.text.empty()) return;
+  if (part.text().empty()) return;
   std::string text;
-  if (part.source != last) text = (last.empty() ? "" : "\n") + ("==> " + part.source + " <==\n");
-  last = part.source;
+  if (part.source() != last)
+    text = (last.empty() ? "" : "\n") + ("==> " + part.source() + " <==\n");
+  last = part.source();
   if (context.output == Output::yaml) context.out << "---\n";
-  print(context, part, text + part.text + (part.text.back() == '\n' ? "" : "\n"));
+  print(context, part, text + part.text() + (part.text().back() == '\n' ? "" : "\n"));
   context.out.flush();
 }
 
 int run_logs(Context& context, const LogsOptions& options) {
   api::LogsRequest request;
-  request.role = options.role;
-  request.lines = static_cast<std::int32_t>(
-      std::min<std::size_t>(options.lines.value_or(lines_usual), INT32_MAX));
+  request.set_role(options.role);
+  request.set_lines(static_cast<std::int32_t>(
+      std::min<std::size_t>(options.lines.value_or(lines_usual), INT32_MAX)));
   std::string last, lacked;
   while (true) {
     auto answer = ask_view<api::LogsView>(
@@ -39,14 +40,14 @@ int run_logs(Context& context, const LogsOptions& options) {
     std::string lacks;
     if (const auto* refusal = std::get_if<Refusal>(&answer)) {
       // Once it has begun it goes on through changes of leader and host.
-      if (!options.follow || request.marks.empty()) return fail(context, *refusal);
-      lacks = refusal->error.error;
+      if (!options.follow || request.marks().empty()) return fail(context, *refusal);
+      lacks = refusal->message;
     } else {
       const auto& view = std::get<api::LogsView>(answer);
-      lacks = view.lacks;
-      for (const api::LogPart& part : view.parts) {
+      lacks = view.lacks();
+      for (const api::LogPart& part : view.parts()) {
         print_part(context, part, last);
-        request.marks[part.source] = part.next;
+        (*request.mutable_marks())[part.source()] = part.next();
       }
     }
     if (lacks != lacked && !lacks.empty()) context.err << "logs: " << lacks << "\n";

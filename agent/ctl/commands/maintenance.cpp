@@ -14,9 +14,12 @@ struct MaintenanceOptions {
 };
 
 int run_maintenance(Context& context, const MaintenanceOptions& options) {
-  const api::MaintenanceRequest request{options.host, options.mode == "on", options.seconds};
-  if (!request.on && request.seconds > 0) {
-    return fail(context, {exit_usage, {"--for says how long it lasts: it goes with 'on'", {}, {}}});
+  api::MaintenanceRequest request;
+  request.set_host(options.host);
+  request.set_on(options.mode == "on");
+  request.set_seconds(api::to_number(options.seconds));
+  if (!request.on() && request.seconds() > 0) {
+    return fail(context, {exit_usage, "--for says how long it lasts: it goes with 'on'"});
   }
   const auto answer =
       ask_view<api::ApplyAnswer>(context, "POST", "/v1/maintenance", api::to_json(request));

@@ -7,13 +7,13 @@ namespace cierzo::ctl {
 namespace {
 
 std::string show_outputs(const api::OutputsView& view) {
-  if (view.outputs.empty()) return "its roles have said nothing\n";
+  if (view.outputs().empty()) return "its roles have said nothing\n";
   std::vector<Row> rows;
-  for (const api::OutputRow& output : view.outputs) {
-    rows.push_back({{output.instance},
-                    {output.role},
-                    {output.key},
-                    {output.secret ? "(a secret)" : output.value}});
+  for (const api::OutputRow& output : view.outputs()) {
+    rows.push_back({{output.instance()},
+                    {output.role()},
+                    {output.key()},
+                    {output.secret() ? "(a secret)" : output.value()}});
   }
   return table({{"INSTANCE"}, {"ROLE"}, {"KEY"}, {"VALUE"}}, rows, false);
 }

@@ -10,21 +10,22 @@
 namespace cierzo::ctl {
 
 int run_plan(Context& context, const PlanOptions& options) {
-  api::ApplyRequest request;
+  Declarations request;
   if (!options.files.empty()) {
     Declared declared = read_declared(context, options.files);
     if (const int mistakes = report(context, declared)) return mistakes;
     request = std::move(declared.request);
     request.new_disks = options.new_disks;
   }
-  auto answer = ask_view<api::PlanView>(context, "POST", "/v1/plan",
-                                        options.files.empty() ? "" : api::to_json(request));
+  auto answer = ask_view<api::PlanView>(
+      context, "POST", "/v1/plan", options.files.empty() ? "" : api::to_json(to_request(request)));
   if (const auto* refusal = std::get_if<Refusal>(&answer)) return fail(context, *refusal);
   const auto& view = std::get<api::PlanView>(answer);
   if (!options.out_file.empty()) {
-    for (const api::ChangeRow& row : view.changes) request.planned[row.name] = row.before;
-    const std::string error = write_private(options.out_file, api::to_json(request) + "\n");
-    if (!error.empty()) return fail(context, {exit_failed, {error, {}, {}}});
+    for (const api::ChangeRow& row : view.changes()) request.planned[row.name()] = row.before();
+    const std::string error =
+        write_private(options.out_file, api::to_json(to_request(request)) + "\n");
+    if (!error.empty()) return fail(context, {exit_failed, error});
   }
   print(context, view, show_plan(view));
   if (!options.out_file.empty()) {

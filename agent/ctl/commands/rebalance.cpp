@@ -15,7 +15,9 @@ struct RebalanceOptions : WaitOptions {
 };
 
 std::string body_of(const std::string& begin = {}) {
-  return api::to_json(api::RebalanceRequest{begin});
+  api::RebalanceRequest request;
+  request.set_begin(begin);
+  return api::to_json(request);
 }
 
 std::variant<api::RebalanceView, Refusal> ask(const Context& context, const std::string& begin) {
@@ -24,12 +26,12 @@ std::variant<api::RebalanceView, Refusal> ask(const Context& context, const std:
 
 Refusal needs_yes(const Context& context, const api::RebalanceView& view) {
   return {exit_failed,
-          {counted(view.moves.size(), "VM") + " would be stopped and started elsewhere, and there "
-                                              "is no terminal to ask on",
-           {},
-           "see which: agentctl rebalance --dry-run; to do it without a question: agentctl "
-           "--socket " +
-               quote_argument(context.socket) + " rebalance --yes"}};
+          counted(view.moves().size(), "VM") +
+              " would be stopped and started elsewhere, and there "
+              "is no terminal to ask on",
+          "see which: agentctl rebalance --dry-run; to do it without a question: agentctl "
+          "--socket " +
+              quote_argument(context.socket) + " rebalance --yes"};
 }
 
 // Moves what was agreed to, and nothing that only came up since.
@@ -37,14 +39,14 @@ class Mover {
  public:
   Mover(Context& context, const RebalanceOptions& options, const api::RebalanceView& agreed)
       : context_(context), timeout_(options.timeout), waiting_(context, options.timeout) {
-    for (const api::MoveRow& row : agreed.moves) agreed_.insert(row.instance);
+    for (const api::MoveRow& row : agreed.moves()) agreed_.insert(row.instance());
   }
 
   int run() {
     do {
       const auto answer = waiting_.ask<api::RebalanceView>("POST", "/v1/rebalance", body_of());
       if (const auto* refusal = std::get_if<Refusal>(&answer)) {
-        waiting_.trouble(refusal->error.error + "; waiting");
+        waiting_.trouble(refusal->message + "; waiting");
       } else if (const auto done = look(std::get<api::RebalanceView>(answer))) {
         return *done;
       }
@@ -55,37 +57,35 @@ class Mover {
  private:
   // The exit code, once there is nothing more to wait for.
   std::optional<int> look(const api::RebalanceView& view) {
-    if (view.failed) return stop(view.moving + " does not get well: " + view.reason);
-    if (!view.moving.empty()) {
-      if (!view.reason.empty()) waiting_.trouble(view.moving + ": " + view.reason);
+    if (view.failed()) return stop(view.moving() + " does not get well: " + view.reason());
+    if (!view.moving().empty()) {
+      if (!view.reason().empty()) waiting_.trouble(view.moving() + ": " + view.reason());
       return std::nullopt;
     }
-    if (view.moves.empty() || !agreed_.contains(view.moves.front().instance)) {
+    if (view.moves().empty() || !agreed_.contains(view.moves(0).instance())) {
       print(context_, view, show_rebalance(view));
       return exit_done;
     }
-    const api::MoveRow next = view.moves.front();
-    auto answer = ask(context_, next.instance);
+    const api::MoveRow next = view.moves(0);
+    auto answer = ask(context_, next.instance());
     if (const auto* refusal = std::get_if<Refusal>(&answer)) {
       if (refusal->exit != exit_failed) return std::nullopt;
       return fail(context_, *refusal);
     }
     const auto& begun = std::get<api::RebalanceView>(answer);
-    if (begun.moving == next.instance) {
-      agreed_.erase(next.instance);
-      waiting_.say(next.instance + " moves from " + next.from + " to " + next.to);
-    } else if (!begun.reason.empty()) {
-      waiting_.trouble(next.instance + " will move: " + begun.reason);
+    if (begun.moving() == next.instance()) {
+      agreed_.erase(next.instance());
+      waiting_.say(next.instance() + " moves from " + next.from() + " to " + next.to());
+    } else if (!begun.reason().empty()) {
+      waiting_.trouble(next.instance() + " will move: " + begun.reason());
     }
     return std::nullopt;
   }
 
   int stop(const std::string& why) {
-    return fail(context_, {exit_failed,
-                           {why + "; nothing more is moved",
-                            {},
-                            "see agentctl status, then: agentctl "
-                            "rebalance"}});
+    return fail(context_, {exit_failed, why + "; nothing more is moved",
+                           "see agentctl status, then: agentctl "
+                           "rebalance"});
   }
 
   Context& context_;
@@ -98,14 +98,14 @@ int run_rebalance(Context& context, const RebalanceOptions& options) {
   auto answer = ask(context, {});
   if (const auto* refusal = std::get_if<Refusal>(&answer)) return fail(context, *refusal);
   const auto& view = std::get<api::RebalanceView>(answer);
-  if (options.dry_run || (view.moves.empty() && view.moving.empty())) {
+  if (options.dry_run || (view.moves().empty() && view.moving().empty())) {
     print(context, view, show_rebalance(view));
     return exit_done;
   }
-  if (!options.yes && !view.moves.empty()) {
+  if (!options.yes && !view.moves().empty()) {
     if (!context.interactive) return fail(context, needs_yes(context, view));
     context.err << show_rebalance(view);
-    if (!agreed(context, "Move " + counted(view.moves.size(), "VM") + "?")) return exit_failed;
+    if (!agreed(context, "Move " + counted(view.moves().size(), "VM") + "?")) return exit_failed;
   }
   return Mover(context, options, view).run();
 }

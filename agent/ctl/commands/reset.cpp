@@ -10,7 +10,7 @@ namespace {
 int run_reset(Context& context, const std::string& name) {
   const std::size_t slash = name.find('/');
   api::ResetRequest request;
-  if (slash != std::string::npos) request.instance = name.substr(slash + 1);
+  if (slash != std::string::npos) request.set_instance(name.substr(slash + 1));
   const std::string path = resource_path(name.substr(0, slash)) + "/reset";
   const auto answer = ask_view<api::ApplyAnswer>(context, "POST", path, api::to_json(request));
   return print_answer(context, answer, show_changes);

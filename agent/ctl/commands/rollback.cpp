@@ -13,7 +13,7 @@ struct RollbackOptions : ChangeOptions {
 };
 
 int run_rollback(Context& context, const RollbackOptions& options) {
-  api::ApplyRequest request;
+  Declarations request;
   request.rollback[options.name] = options.revision;
   request.new_disks = options.new_disks;
   std::string command = "rollback --yes " + quote_argument(options.name);

@@ -31,14 +31,14 @@ std::optional<std::pair<std::string, std::int32_t>> count_of(const std::string& 
 std::string shrinks(const api::StatusView& status, const std::string& name,
                     const api::ScaleRequest& request) {
   std::string text;
-  for (const api::ResourceRow& resource : status.resources) {
-    for (const api::ScaleRow& role : resource.scale) {
-      const auto wanted = request.roles.find(role.role);
-      const bool less =
-          resource.name == name && wanted != request.roles.end() && wanted->second < role.wanted;
+  for (const api::ResourceRow& resource : status.resources()) {
+    for (const api::ScaleRow& role : resource.scale()) {
+      const auto wanted = request.roles().find(role.role());
+      const bool less = resource.name() == name && wanted != request.roles().end() &&
+                        wanted->second < role.wanted();
       if (!less) continue;
-      text += (text.empty() ? "" : ", ") + role.role + ": " + std::to_string(role.wanted) + " -> " +
-              std::to_string(wanted->second);
+      text += (text.empty() ? "" : ", ") + role.role() + ": " + std::to_string(role.wanted()) +
+              " -> " + std::to_string(wanted->second);
     }
   }
   return text;
@@ -51,12 +51,12 @@ int run_scale(Context& context, const ScaleOptions& options) {
     const auto count = count_of(word);
     if (!count) {
       mistakes.push_back("'" + word + "': must be ROLE=N, N being 0 or more");
-    } else if (!request.roles.insert(*count).second) {
+    } else if (!request.mutable_roles()->insert({count->first, count->second}).second) {
       mistakes.push_back("'" + word + "': " + count->first + " is given twice");
     }
   }
   if (!mistakes.empty()) {
-    return fail(context, {exit_usage, {"nothing was changed", mistakes, {}}});
+    return fail(context, {exit_usage, "nothing was changed", {}, mistakes});
   }
   if (context.interactive && !options.yes) {
     auto status = ask_view<api::StatusView>(context, "GET", "/v1/status");

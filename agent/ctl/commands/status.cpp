@@ -25,23 +25,21 @@ constexpr Duration look_deadline = std::chrono::seconds(10);
 
 Refusal unknown_name(const std::string& name, const api::StatusView& view) {
   std::vector<std::string> known;
-  for (const api::ResourceRow& resource : view.resources) known.push_back(resource.name);
+  for (const api::ResourceRow& resource : view.resources()) known.push_back(resource.name());
   const auto near = manifests::nearest(name, known);
-  return {exit_failed,
-          {"no resource '" + name + "'",
-           {},
-           near ? "did you mean '" + *near + "'?" : "see all with: agentctl status"}};
+  return {exit_failed, "no resource '" + name + "'",
+          near ? "did you mean '" + *near + "'?" : "see all with: agentctl status"};
 }
 
 std::variant<api::StatusView, Refusal> look(const Context& context, const StatusOptions& options) {
   auto answer = ask_view<api::StatusView>(context, "GET", "/v1/status", {}, look_deadline);
   if (options.name.empty() || std::holds_alternative<Refusal>(answer)) return answer;
   auto& view = std::get<api::StatusView>(answer);
-  const auto named = [&](const api::ResourceRow& r) { return r.name == options.name; };
-  if (std::none_of(view.resources.begin(), view.resources.end(), named)) {
+  const auto named = [&](const api::ResourceRow& r) { return r.name() == options.name; };
+  if (std::none_of(view.resources().begin(), view.resources().end(), named)) {
     return unknown_name(options.name, view);
   }
-  std::erase_if(view.resources, [&](const api::ResourceRow& r) { return !named(r); });
+  erase_rows(*view.mutable_resources(), [&](const api::ResourceRow& r) { return !named(r); });
   return answer;
 }
 
@@ -79,7 +77,7 @@ int watch(Context& context, const StatusOptions& options) {
     if (const auto* refusal = std::get_if<Refusal>(&answer)) {
       // A name that is not there at the beginning is a mistake; later it was deleted.
       if (!begun) return fail(context, *refusal);
-      now = refusal->error.error;
+      now = refusal->message;
     }
     if (context.measure != nullptr) context.measure(context);
     if (const auto* view = std::get_if<api::StatusView>(&answer)) {
@@ -116,7 +114,7 @@ int run_status(Context& context, const StatusOptions& options) {
   if (const auto* refusal = std::get_if<Refusal>(&answer)) return fail(context, *refusal);
   const auto& view = std::get<api::StatusView>(answer);
   print(context, view, show_status(view, {context.color, context.columns, !options.name.empty()}));
-  return view.local_view ? exit_no_leader : exit_done;
+  return view.local_view() ? exit_no_leader : exit_done;
 }
 
 std::vector<Option> declare_status(StatusOptions& options) {

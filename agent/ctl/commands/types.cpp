@@ -13,13 +13,13 @@ namespace {
 
 std::string show_types(const api::TypesView& view) {
   std::vector<Row> rows;
-  for (const api::TypeRow& type : view.types) {
+  for (const api::TypeRow& type : view.types()) {
     std::vector<std::string> roles;
-    for (const api::RoleRow& role : type.roles) roles.push_back(role.name + " " + role.count);
-    rows.push_back({{type.name}, {type.summary}});
+    for (const api::RoleRow& role : type.roles()) roles.push_back(role.name() + " " + role.count());
+    rows.push_back({{type.name()}, {type.summary()}});
     rows.push_back({{"roles: " + joined(roles, ", ")}});
-    if (!type.attributes.empty()) {
-      rows.push_back({{"attributes: " + joined(type.attributes, ", ")}});
+    if (!type.attributes().empty()) {
+      rows.push_back({{"attributes: " + joined(type.attributes(), ", ")}});
     }
   }
   return table({{"TYPE"}, {"SUMMARY"}}, rows, false);
@@ -29,7 +29,7 @@ int run_types(Context& context) {
   auto answer = ask_view<api::TypesView>(context, "GET", "/v1/types");
   if (const auto* refusal = std::get_if<Refusal>(&answer)) {
     if (refusal->exit != exit_unreachable) return fail(context, *refusal);
-    context.err << refusal->error.error << "; these are the types of this machine\n";
+    context.err << refusal->message << "; these are the types of this machine\n";
     answer = types_view(type_roots(context));
   }
   return print_answer(context, answer, show_types);

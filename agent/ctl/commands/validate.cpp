@@ -10,22 +10,22 @@ namespace {
 int run_validate(Context& context, const std::vector<std::string>& files) {
   const Declared declared = read_declared(context, files);
   api::ValidateView view;
-  view.valid = declared.mistakes.empty();
-  view.mistakes = declared.mistakes;
-  view.warnings = declared.warnings;
+  view.set_valid(declared.mistakes.empty());
+  api::append(*view.mutable_mistakes(), declared.mistakes);
+  api::append(*view.mutable_warnings(), declared.warnings);
   for (const Resource& resource : declared.request.resources) {
-    view.resources.push_back(resource.type + " " + resource.name.value);
+    view.add_resources(resource.type + " " + resource.name.value);
   }
-  for (const std::string& line : view.warnings) context.err << line << "\n";
-  for (const std::string& line : view.mistakes) context.err << line << "\n";
-  if (!view.valid) {
-    context.err << "validate failed: " << counted(view.mistakes.size(), "mistake") << " in "
+  for (const std::string& line : view.warnings()) context.err << line << "\n";
+  for (const std::string& line : view.mistakes()) context.err << line << "\n";
+  if (!view.valid()) {
+    context.err << "validate failed: " << counted(view.mistakes().size(), "mistake") << " in "
                 << named(declared.files) << "\n";
   }
   print(context, view,
-        view.valid ? named(declared.files) + ": good: " + joined(view.resources, ", ") + "\n"
-                   : std::string());
-  return view.valid ? exit_done : exit_failed;
+        view.valid() ? named(declared.files) + ": good: " + joined(view.resources(), ", ") + "\n"
+                     : std::string());
+  return view.valid() ? exit_done : exit_failed;
 }
 
 std::vector<Option> declare_validate(std::vector<std::string>& files) {

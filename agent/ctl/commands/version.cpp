@@ -9,14 +9,14 @@ namespace {
 int run_version(Context& context) {
   const auto answer = ask_view<api::VersionView>(context, "GET", "/v1/version");
   api::VersionsView view;
-  view.agentctl = CIERZO_VERSION;
-  std::string text = "agentctl " + view.agentctl + "\n";
+  view.set_agentctl(CIERZO_VERSION);
+  std::string text = "agentctl " + view.agentctl() + "\n";
   if (const auto* agent = std::get_if<api::VersionView>(&answer)) {
-    view.agent = agent->software;
-    view.host = agent->host;
-    text += "agent " + view.agent + " on " + view.host + "\n";
+    view.set_agent(agent->software());
+    view.set_host(agent->host());
+    text += "agent " + view.agent() + " on " + view.host() + "\n";
   } else {
-    text += std::get<Refusal>(answer).error.error + "\n";
+    text += std::get<Refusal>(answer).message + "\n";
   }
   print(context, view, text);
   return exit_done;

@@ -1,5 +1,7 @@
 #include "agent/ctl/output/format.hpp"
+#include "agent/proto/json.hpp"
 
+#include <algorithm>
 #include <set>
 #include <utility>
 #include <vector>
@@ -11,18 +13,18 @@ namespace cierzo::ctl {
 namespace {
 
 // 3145728 -> "3.0 GiB"; people compare these, scripts read KiB.
-std::string gib(std::uint64_t kib) {
-  const std::uint64_t tenths = kib * 10 / (1024 * 1024);
+std::string gib(double kib) {
+  const std::uint64_t tenths = api::to_integer(kib) * 10 / (1024 * 1024);
   return std::to_string(tenths / 10) + "." + std::to_string(tenths % 10) + " GiB";
 }
 
 // Each resource, and below it what of it changes and what that does to VMs.
-std::string show_rows(const std::vector<api::ChangeRow>& changes) {
+std::string show_rows(const Changes& changes) {
   std::string out;
   for (const api::ChangeRow& change : changes) {
-    out += change.name + ": " + change.change + "\n";
-    for (const std::string& detail : change.details) out += "  " + detail + "\n";
-    for (const std::string& effect : change.effects) out += "  => " + effect + "\n";
+    out += change.name() + ": " + change.change() + "\n";
+    for (const std::string& detail : change.details()) out += "  " + detail + "\n";
+    for (const std::string& effect : change.effects()) out += "  => " + effect + "\n";
   }
   return out;
 }
@@ -33,166 +35,204 @@ std::string counted(std::size_t count, const std::string& thing) {
   return std::to_string(count) + " " + thing + (count == 1 ? "" : "s");
 }
 
-std::string joined(const std::vector<std::string>& texts, const std::string& between) {
-  std::string out;
-  for (const std::string& text : texts) out += (out.empty() ? "" : between) + text;
-  return out;
+Cell state_cell(api::HostState::Value state) {
+  return {api::word(state), state == api::HostState::alive  ? Paint::good
+                            : state == api::HostState::lost ? Paint::bad
+                                                            : Paint::busy};
+}
+
+Cell state_cell(api::ResourceState::Value state) {
+  using State = api::ResourceState;
+  const bool bad = state == State::degraded || state == State::failed;
+  return {api::word(state), state == State::running   ? Paint::good
+                            : state == State::stopped ? Paint::faint
+                            : bad                     ? Paint::bad
+                                                      : Paint::busy};
+}
+
+Cell state_cell(api::InstanceState::Value state) {
+  using State = api::InstanceState;
+  return {api::word(state), state == State::running  ? Paint::good
+                            : state == State::absent ? Paint::faint
+                            : state == State::failed ? Paint::bad
+                                                     : Paint::busy};
+}
+
+Cell state_cell(api::InstanceHealth::Value health) {
+  using Health = api::InstanceHealth;
+  const bool bad = health == Health::failing || health == Health::flapping;
+  return {api::word(health), health == Health::passing ? Paint::good
+                             : bad                     ? Paint::bad
+                                                       : Paint::busy};
+}
+
+bool is_unhealthy(const api::InstanceRow& instance) {
+  return instance.health() == api::InstanceHealth::failing ||
+         instance.health() == api::InstanceHealth::flapping;
+}
+
+bool changes_nothing(const Changes& changes) {
+  return std::all_of(changes.begin(), changes.end(),
+                     [](const api::ChangeRow& row) { return row.change() == "unchanged"; });
 }
 
 std::string show_hosts(const api::StatusView& view, bool color) {
   // While they are upgraded; otherwise it is the same in every line.
   std::set<std::string> versions;
-  for (const api::HostRow& host : view.hosts) {
-    if (!host.version.empty()) versions.insert(host.version);
+  for (const api::HostRow& host : view.hosts()) {
+    if (!host.version().empty()) versions.insert(host.version());
   }
   Row heads = {{"ID"}, {"HOST"}, {"STATE"}, {"PART"}, {"ADDRESS"}, {"MEMORY FREE"}, {"CPUS FREE"}};
   if (versions.size() > 1) heads.push_back({"VERSION"});
   std::vector<Row> rows;
-  for (const api::HostRow& host : view.hosts) {
-    const bool known = host.memory_total_kib != 0;
-    const bool leads = view.leader && view.leader->id == host.id;
+  for (const api::HostRow& host : view.hosts()) {
+    const bool known = host.memory_total_kib() != 0;
+    const bool leads = view.has_leader() && view.leader().id() == host.id();
     rows.push_back(
-        {{std::to_string(host.id)},
-         {host.name},
-         state_cell(host.state),
-         {leads          ? "leader"
-          : host.witness ? (host.voter ? "witness" : "witness, no vote")
-          : host.voter   ? "voter"
-                         : "-"},
-         {host.address},
-         {known ? gib(host.memory_free_kib) + " of " + gib(host.memory_total_kib) : "-"},
-         {known ? std::to_string(host.cpus_free) + " of " + std::to_string(host.cpus_total)
+        {{std::to_string(host.id())},
+         {host.name()},
+         state_cell(host.state()),
+         {leads            ? "leader"
+          : host.witness() ? (host.voter() ? "witness" : "witness, no vote")
+          : host.voter()   ? "voter"
+                           : "-"},
+         {host.address()},
+         {known ? gib(host.memory_free_kib()) + " of " + gib(host.memory_total_kib()) : "-"},
+         {known ? std::to_string(host.cpus_free()) + " of " + std::to_string(host.cpus_total())
                 : "-"}});
-    if (versions.size() > 1) rows.back().push_back({host.version.empty() ? "-" : host.version});
-    if (!host.reason.empty()) rows.push_back({{host.reason}});
+    if (versions.size() > 1) rows.back().push_back({host.version().empty() ? "-" : host.version()});
+    if (!host.reason().empty()) rows.push_back({{host.reason()}});
   }
-  return banner(view) + (view.leader ? "" : leader_line(view)) + table(heads, rows, color);
+  return banner(view) + (view.has_leader() ? "" : leader_line(view)) + table(heads, rows, color);
 }
 
 std::string show_plan(const api::PlanView& view) {
   std::string out;
-  for (const std::string& warning : view.warnings) out += "warning: " + warning + "\n";
-  out += show_rows(view.changes);
-  if (!view.changes.empty()) out += "\n";
-  for (const api::ActionRow& action : view.actions) out += action.text + "\n";
-  for (const api::BlockedRow& blocked : view.blocked) {
-    out +=
-        (blocked.waiting ? "wait " : "blocked ") + blocked.instance + ": " + blocked.reason + "\n";
+  for (const std::string& warning : view.warnings()) out += "warning: " + warning + "\n";
+  out += show_rows(view.changes());
+  if (!view.changes().empty()) out += "\n";
+  for (const api::ActionRow& action : view.actions()) out += action.text() + "\n";
+  for (const api::BlockedRow& blocked : view.blocked()) {
+    out += (blocked.waiting() ? "wait " : "blocked ") + blocked.instance() + ": " +
+           blocked.reason() + "\n";
   }
-  return out + view.summary + "\n";
+  return out + view.summary() + "\n";
 }
 
 std::string show_confirmed(const api::ConfirmView& view) {
   std::string out;
-  for (const api::ChangeRow& host : view.hosts) {
-    out += host.name +
-           (host.change == "unchanged" ? ": was confirmed lost before" : ": confirmed lost") + "\n";
+  for (const api::ChangeRow& host : view.hosts()) {
+    out += host.name() +
+           (host.change() == "unchanged" ? ": was confirmed lost before" : ": confirmed lost") +
+           "\n";
   }
-  for (const std::string& warning : view.warnings) out += "warning: " + warning + "\n";
-  if (view.actions.empty()) out += "nothing of them can be started elsewhere now\n";
-  for (const api::ActionRow& action : view.actions) out += action.text + "\n";
+  for (const std::string& warning : view.warnings()) out += "warning: " + warning + "\n";
+  if (view.actions().empty()) out += "nothing of them can be started elsewhere now\n";
+  for (const api::ActionRow& action : view.actions()) out += action.text() + "\n";
   return out;
 }
 
 std::string show_recovery(const api::RecoverView& view) {
-  std::string out = view.host +
+  std::string out = view.host() +
                     ": votes alone, so only its disk keeps what is declared; when others " +
                     "have joined give them votes, one at a time: agentctl host set NAME --voter " +
-                    "yes\n" + "kept: what " + view.host + " has stored, " + view.catalog +
+                    "yes\n" + "kept: what " + view.host() + " has stored, " + view.catalog() +
                     "; what was changed after that is gone\n";
-  for (const std::string& name : view.lost) {
+  for (const std::string& name : view.lost()) {
     out += name + ": confirmed lost: what it ran is started elsewhere\n";
   }
-  for (const std::string& name : view.others) {
+  for (const std::string& name : view.others()) {
     out +=
         name + ": joins by itself when it is reached; until then what it may run is left alone\n";
   }
-  return out + "hosts that are not named here are not known to " + view.host +
+  return out + "hosts that are not named here are not known to " + view.host() +
          ": if there are any, do not recover on it\n";
 }
 
 // Of a digest what tells two images apart; --output json has it whole.
 std::string show_images(const api::ImagesView& view) {
-  if (view.images.empty()) return "no host has an image in its images folder\n";
+  if (view.images().empty()) return "no host has an image in its images folder\n";
   std::vector<Row> rows;
-  for (const api::ImageRow& image : view.images) {
-    rows.push_back({{image.image},
-                    {image.host},
-                    {image.bytes == 0 ? "-" : size_in_words(image.bytes)},
-                    {image.sha256.empty() ? "-" : image.sha256.substr(0, 16)}});
-    if (!image.reason.empty()) rows.push_back({{image.reason}});
+  for (const api::ImageRow& image : view.images()) {
+    rows.push_back({{image.image()},
+                    {image.host()},
+                    {image.bytes() == 0 ? "-" : size_in_words(api::to_integer(image.bytes()))},
+                    {image.sha256().empty() ? "-" : image.sha256().substr(0, 16)}});
+    if (!image.reason().empty()) rows.push_back({{image.reason()}});
   }
   return table({{"IMAGE"}, {"HOST"}, {"SIZE"}, {"SHA256"}}, rows, false);
 }
 
 std::string show_event(const api::EventRow& event) {
-  return event.time + "  " + event.host + "  " + event.message + "\n";
+  return event.time() + "  " + event.host() + "  " + event.message() + "\n";
 }
 
 std::string show_changes(const api::ApplyAnswer& answer) {
   std::string out;
-  for (const std::string& warning : answer.warnings) out += "warning: " + warning + "\n";
-  return out + show_rows(answer.changes);
+  for (const std::string& warning : answer.warnings()) out += "warning: " + warning + "\n";
+  return out + show_rows(answer.changes());
 }
 
 std::string show_disks(const api::DisksView& view) {
-  if (view.disks.empty()) return "no disks are retained\n";
+  if (view.disks().empty()) return "no disks are retained\n";
   std::vector<Row> rows;
-  for (const api::DiskRow& disk : view.disks) {
-    rows.push_back({{disk.instance},
-                    {disk.id},
-                    {disk.host},
-                    {size_in_words(disk.bytes)},
-                    {disk.stateful ? "yes" : "no"},
-                    {disk.retained_at},
-                    {disk.expires_at}});
-    rows.push_back({{(disk.restoring ? "being restored; " : "") + disk.reason}});
+  for (const api::DiskRow& disk : view.disks()) {
+    rows.push_back({{disk.instance()},
+                    {disk.id()},
+                    {disk.host()},
+                    {size_in_words(api::to_integer(disk.bytes()))},
+                    {disk.stateful() ? "yes" : "no"},
+                    {disk.retained_at()},
+                    {disk.expires_at()}});
+    rows.push_back({{(disk.restoring() ? "being restored; " : "") + disk.reason()}});
   }
   return table({{"INSTANCE"}, {"ID"}, {"HOST"}, {"SIZE"}, {"STATEFUL"}, {"RETAINED"}, {"EXPIRES"}},
                rows, false);
 }
 
-bool is_on_host(const api::LeavingRow& row) { return row.way != "disk"; }
+bool is_on_host(const api::LeavingRow& row) { return row.way() != api::Evacuation::disk; }
 
 std::string describe_evacuation(const api::LeavingRow& row) {
-  if (row.way == "stays") return "stays: " + row.reason;
-  if (row.way == "disk") return row.reason;
-  const std::string how = row.loses_disk ? ", and begins on a fresh disk elsewhere" : "";
-  return (row.way == "waits" ? "will leave" : "leaves") + how +
-         (row.reason.empty() ? "" : ": " + row.reason);
+  if (row.way() == api::Evacuation::stays) return "stays: " + row.reason();
+  if (row.way() == api::Evacuation::disk) return row.reason();
+  const std::string how = row.loses_disk() ? ", and begins on a fresh disk elsewhere" : "";
+  return (row.way() == api::Evacuation::waits ? "will leave" : "leaves") + how +
+         (row.reason().empty() ? "" : ": " + row.reason());
 }
 
 std::string show_drain(const api::DrainView& view) {
-  if (view.drain == "no") {
-    return view.host + ": takes VMs again; what has left does not come back by itself\n";
+  if (view.drain() == "no") {
+    return view.host() + ": takes VMs again; what has left does not come back by itself\n";
   }
   std::string out, disks;
-  for (const api::LeavingRow& row : view.instances) {
-    (is_on_host(row) ? out : disks) += "  " + row.instance + " " + describe_evacuation(row) + "\n";
+  for (const api::LeavingRow& row : view.instances()) {
+    (is_on_host(row) ? out : disks) +=
+        "  " + row.instance() + " " + describe_evacuation(row) + "\n";
   }
-  if (!out.empty()) return view.host + ":\n" + out + disks;
-  return view.host + " runs nothing: it can be switched off\n" + disks;
+  if (!out.empty()) return view.host() + ":\n" + out + disks;
+  return view.host() + " runs nothing: it can be switched off\n" + disks;
 }
 
 std::string show_rebalance(const api::RebalanceView& view) {
   std::string out;
-  if (!view.moving.empty()) {
-    out = view.moving + " is on its way" + (view.reason.empty() ? "" : ": " + view.reason) + "\n";
+  if (!view.moving().empty()) {
+    out = view.moving() + " is on its way" + (view.reason().empty() ? "" : ": " + view.reason()) +
+          "\n";
   }
-  for (const std::string& line : view.staying) out += line + "\n";
-  if (view.moves.empty() && !view.moving.empty()) return out;
-  if (view.moves.empty()) {
+  for (const std::string& line : view.staying()) out += line + "\n";
+  if (view.moves().empty() && !view.moving().empty()) return out;
+  if (view.moves().empty()) {
     return out + (out.empty() ? "nothing to move: the site is balanced\n" : "nothing to move\n");
   }
   bool loses = false, stops = false;
-  for (const api::MoveRow& row : view.moves) {
-    out += "  " + row.instance + " from " + row.from + " to " + row.to +
-           (row.live         ? " while it runs: "
-            : row.loses_disk ? ", on a fresh disk: "
-                             : ": ") +
-           row.reason + "\n";
-    loses = loses || row.loses_disk;
-    stops = stops || !row.live;
+  for (const api::MoveRow& row : view.moves()) {
+    out += "  " + row.instance() + " from " + row.from() + " to " + row.to() +
+           (row.live()         ? " while it runs: "
+            : row.loses_disk() ? ", on a fresh disk: "
+                               : ": ") +
+           row.reason() + "\n";
+    loses = loses || row.loses_disk();
+    stops = stops || !row.live();
   }
   if (!stops) return out + "They move one after the other.\n";
   out +=

@@ -4,7 +4,8 @@
 #include <optional>
 #include <string>
 
-#include "agent/proto/views.hpp"
+#include "agent/ctl/output/table.hpp"
+#include "agent/proto/api.pb.h"
 
 namespace cierzo::ctl {
 
@@ -30,6 +31,18 @@ struct Look {
 [[nodiscard]] std::string show_event(const api::EventRow& event);
 [[nodiscard]] std::string show_changes(const api::ApplyAnswer& answer);
 
+// These return the word for a state, in the color of its meaning.
+[[nodiscard]] Cell state_cell(api::HostState::Value state);
+[[nodiscard]] Cell state_cell(api::ResourceState::Value state);
+[[nodiscard]] Cell state_cell(api::InstanceState::Value state);
+[[nodiscard]] Cell state_cell(api::InstanceHealth::Value health);
+
+// Returns true if the health checks of the instance are failing or flapping.
+[[nodiscard]] bool is_unhealthy(const api::InstanceRow& instance);
+
+using Changes = google::protobuf::RepeatedPtrField<api::ChangeRow>;
+[[nodiscard]] bool changes_nothing(const Changes& changes);
+
 // Returns false for an instance that has only its disk on the drained host.
 [[nodiscard]] bool is_on_host(const api::LeavingRow& row);
 // Returns how an instance leaves a drained host, as a phrase without a newline: "will leave: ...".
@@ -37,6 +50,12 @@ struct Look {
 
 // "1 mistake", "3 mistakes"
 [[nodiscard]] std::string counted(std::size_t count, const std::string& thing);
-[[nodiscard]] std::string joined(const std::vector<std::string>& texts, const std::string& between);
+
+template <class Texts>
+[[nodiscard]] std::string joined(const Texts& texts, const std::string& between) {
+  std::string out;
+  for (const std::string& text : texts) out += (out.empty() ? "" : between) + text;
+  return out;
+}
 
 }  // namespace cierzo::ctl

@@ -7,16 +7,17 @@
 #include "agent/ctl/output/problems.hpp"
 #include "agent/ctl/output/table.hpp"
 #include "agent/ctl/output/wrap.hpp"
+#include "agent/proto/json.hpp"
 
 namespace cierzo::ctl {
 namespace {
 
 // Of the whole site: with more, only those that are not simply running have a line.
-constexpr std::size_t instances_shown_max = 20;
+constexpr int instances_shown_max = 20;
 
 std::string hosts_line(const api::StatusView& view) {
   std::map<std::string, std::size_t> count;
-  for (const api::HostRow& host : view.hosts) ++count[host.state];
+  for (const api::HostRow& host : view.hosts()) ++count[api::word(host.state())];
   std::vector<std::string> parts;
   for (const auto& [state, number] : count) parts.push_back(std::to_string(number) + " " + state);
   return "hosts:  " + (parts.empty() ? "not known" : joined(parts, ", ")) + "\n";
@@ -25,9 +26,9 @@ std::string hosts_line(const api::StatusView& view) {
 // What is told of hosts and is as it should be.
 std::string wanted_lines(const api::StatusView& view, const Look& look) {
   std::string out;
-  for (const api::HostRow& host : view.hosts) {
-    if (host.well && !host.reason.empty()) {
-      out += folded("  ", host.name + ": " + host.reason, look.columns);
+  for (const api::HostRow& host : view.hosts()) {
+    if (host.well() && !host.reason().empty()) {
+      out += folded("  ", host.name() + ": " + host.reason(), look.columns);
     }
   }
   return out;
@@ -49,18 +50,18 @@ std::string show_troubles(const std::vector<Problem>& found, const Look& look) {
 }
 
 bool is_healthy(const api::InstanceRow& instance) {
-  return instance.state == "running" && instance.health != "failing" &&
-         instance.health != "flapping" && instance.reason.empty();
+  return instance.state() == api::InstanceState::running && !is_unhealthy(instance) &&
+         instance.reason().empty();
 }
 
 std::string scaled(const api::ResourceRow& resource) {
   std::string out;
-  for (const api::ScaleRow& scale : resource.scale) {
-    if (scale.wanted == scale.addresses) continue;
-    const bool declared = scale.wanted == scale.declared;
-    out += scale.role + ": " + std::to_string(scale.wanted) + " of " +
-           std::to_string(scale.addresses) +
-           (declared ? "" : ", scaled; declared: " + std::to_string(scale.declared)) + "\n";
+  for (const api::ScaleRow& scale : resource.scale()) {
+    if (scale.wanted() == scale.addresses()) continue;
+    const bool declared = scale.wanted() == scale.declared();
+    out += scale.role() + ": " + std::to_string(scale.wanted()) + " of " +
+           std::to_string(scale.addresses()) +
+           (declared ? "" : ", scaled; declared: " + std::to_string(scale.declared())) + "\n";
   }
   return out;
 }
@@ -80,34 +81,34 @@ std::string fitting(const std::vector<Row>& rows, const Look& look) {
 }
 
 std::string show_resource(const api::ResourceRow& resource, bool whole, const Look& look) {
-  const auto running =
-      std::count_if(resource.instances.begin(), resource.instances.end(),
-                    [](const api::InstanceRow& one) { return one.state == "running"; });
-  std::string out = "\n" + resource.type + " " + resource.name + ": " +
-                    painted(state_cell(resource.state), look.color);
-  if (resource.ensure != "running" && resource.ensure != resource.state)
-    out += ", to be " + resource.ensure;
-  if (!resource.instances.empty()) {
-    out += ", " + std::to_string(running) + " of " + std::to_string(resource.instances.size()) +
+  const auto running = std::count_if(
+      resource.instances().begin(), resource.instances().end(),
+      [](const api::InstanceRow& one) { return one.state() == api::InstanceState::running; });
+  std::string out = "\n" + resource.type() + " " + resource.name() + ": " +
+                    painted(state_cell(resource.state()), look.color);
+  if (resource.ensure() != "running" && resource.ensure() != api::word(resource.state()))
+    out += ", to be " + resource.ensure();
+  if (!resource.instances().empty()) {
+    out += ", " + std::to_string(running) + " of " + std::to_string(resource.instances().size()) +
            " run";
   }
   out += "\n" + scaled(resource);
   std::vector<Row> rows;
   std::size_t passed_over = 0;
-  for (const api::InstanceRow& instance : resource.instances) {
+  for (const api::InstanceRow& instance : resource.instances()) {
     if (!whole && is_healthy(instance)) {
       ++passed_over;
       continue;
     }
-    rows.push_back({{instance.name},
-                    {joined(instance.roles, ",")},
-                    {instance.address},
-                    {instance.host.empty() ? "-" : instance.host},
-                    state_cell(instance.state),
-                    state_cell(instance.health)});
+    rows.push_back({{instance.name()},
+                    {joined(instance.roles(), ",")},
+                    {instance.address()},
+                    {instance.host().empty() ? "-" : instance.host()},
+                    state_cell(instance.state()),
+                    state_cell(instance.health())});
     // What is wrong stands above.
-    if (instance.reason.empty() || is_wrong(instance, resource)) continue;
-    std::string remark = folded("", instance.reason, look.columns > 4 ? look.columns - 2 : 0);
+    if (instance.reason().empty() || is_wrong(instance, resource)) continue;
+    std::string remark = folded("", instance.reason(), look.columns > 4 ? look.columns - 2 : 0);
     remark.pop_back();
     for (std::size_t at = remark.find('\n'); at != remark.npos; at = remark.find('\n', at + 1)) {
       remark.insert(at + 1, "  ");
@@ -116,8 +117,8 @@ std::string show_resource(const api::ResourceRow& resource, bool whole, const Lo
   }
   if (!rows.empty()) out += fitting(rows, look);
   if (passed_over > 0 && !rows.empty()) {
-    out +=
-        "and " + std::to_string(passed_over) + " that run: agentctl status " + resource.name + "\n";
+    out += "and " + std::to_string(passed_over) + " that run: agentctl status " + resource.name() +
+           "\n";
   }
   return out;
 }
@@ -125,16 +126,16 @@ std::string show_resource(const api::ResourceRow& resource, bool whole, const Lo
 }  // namespace
 
 std::string leader_line(const api::StatusView& view) {
-  if (!view.leader) {
-    return "no leader: " + view.no_leader + "\nthis is what the asked host knows by itself\n";
+  if (!view.has_leader()) {
+    return "no leader: " + view.no_leader() + "\nthis is what the asked host knows by itself\n";
   }
-  return "leader: " + view.leader->name + " (id " + std::to_string(view.leader->id) + ", term " +
-         std::to_string(view.leader->term) + ")\n";
+  return "leader: " + view.leader().name() + " (id " + std::to_string(view.leader().id()) +
+         ", term " + std::to_string(api::to_integer(view.leader().term())) + ")\n";
 }
 
 std::string banner(const api::StatusView& view) {
   std::string out;
-  for (const std::string& text : {view.brake, view.maintenance}) {
+  for (const std::string& text : {view.brake(), view.maintenance()}) {
     if (!text.empty()) out += text + "\n\n";
   }
   return out;
@@ -143,13 +144,14 @@ std::string banner(const api::StatusView& view) {
 std::string show_status(const api::StatusView& view, const Look& look) {
   std::string out = banner(view) + leader_line(view) + hosts_line(view) + wanted_lines(view, look) +
                     show_troubles(troubles(view), look);
-  if (view.resources.empty()) {
+  if (view.resources().empty()) {
     return out + "\nno resources; declare one with: agentctl apply FILE\n";
   }
-  std::size_t instances = 0;
-  for (const api::ResourceRow& resource : view.resources) instances += resource.instances.size();
+  int instances = 0;
+  for (const api::ResourceRow& resource : view.resources())
+    instances += resource.instances().size();
   const bool whole = look.whole || instances <= instances_shown_max;
-  for (const api::ResourceRow& resource : view.resources) {
+  for (const api::ResourceRow& resource : view.resources()) {
     out += show_resource(resource, whole, look);
   }
   return out;

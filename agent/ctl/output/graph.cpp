@@ -11,9 +11,9 @@ namespace {
 std::vector<const api::InstanceRow*> in_role(const api::DescribeView& view,
                                              const std::string& role) {
   std::vector<const api::InstanceRow*> found;
-  for (const api::ResourceRow& resource : view.resources) {
-    for (const api::InstanceRow& one : resource.instances) {
-      const bool has = std::find(one.roles.begin(), one.roles.end(), role) != one.roles.end();
+  for (const api::ResourceRow& resource : view.resources()) {
+    for (const api::InstanceRow& one : resource.instances()) {
+      const bool has = std::find(one.roles().begin(), one.roles().end(), role) != one.roles().end();
       if (has) found.push_back(&one);
     }
   }
@@ -21,24 +21,24 @@ std::vector<const api::InstanceRow*> in_role(const api::DescribeView& view,
 }
 
 // How many others start before it, one after the other. Roles that are not declared hold up nobody.
-std::map<std::string, std::size_t> dependency_levels(const std::vector<api::RoleRow>& roles) {
+std::map<std::string, std::size_t> dependency_levels(
+    const google::protobuf::RepeatedPtrField<api::RoleRow>& roles) {
   std::map<std::string, std::size_t> levels;
-  for (const api::RoleRow& role : roles) levels[role.name] = 0;
-  for (std::size_t round = 0; round < roles.size(); ++round) {  // A type has no cycles.
+  for (const api::RoleRow& role : roles) levels[role.name()] = 0;
+  for (int round = 0; round < roles.size(); ++round) {  // A type has no cycles.
     for (const api::RoleRow& role : roles) {
-      for (const std::string& before : role.after) {
+      for (const std::string& before : role.after()) {
         const auto found = levels.find(before);
         if (found == levels.end()) continue;
-        levels[role.name] = std::max(levels[role.name], found->second + 1);
+        levels[role.name()] = std::max(levels[role.name()], found->second + 1);
       }
     }
   }
   return levels;
 }
 
-std::string how(const api::InstanceRow& one) {
-  const bool ill = one.health == "failing" || one.health == "flapping";
-  return ill ? one.health : one.state;
+Cell condition_of(const api::InstanceRow& one) {
+  return is_unhealthy(one) ? state_cell(one.health()) : state_cell(one.state());
 }
 
 std::string dot_text(const std::string& text) {
@@ -51,7 +51,7 @@ std::string dot_text(const std::string& text) {
 }
 
 const char* dot_color(const api::InstanceRow& one) {
-  switch (state_cell(how(one)).paint) {
+  switch (condition_of(one).paint) {
     case Paint::good:
       return "palegreen";
     case Paint::bad:
@@ -68,29 +68,31 @@ const char* dot_color(const api::InstanceRow& one) {
 }  // namespace
 
 std::string draw(const api::DescribeView& view, const Look& look) {
-  std::string out = view.name;
-  if (!view.resources.empty()) {
-    out = view.resources[0].type + " " + view.name + ": " +
-          painted(state_cell(view.resources[0].state), look.color);
+  std::string out = view.name();
+  if (!view.resources().empty()) {
+    out = view.resources(0).type() + " " + view.name() + ": " +
+          painted(state_cell(view.resources(0).state()), look.color);
   }
   out += "\n";
-  const auto levels = dependency_levels(view.roles);
+  const auto levels = dependency_levels(view.roles());
   std::size_t names = 0;
-  for (const api::ResourceRow& resource : view.resources) {
-    for (const api::InstanceRow& one : resource.instances) names = std::max(names, width(one.name));
+  for (const api::ResourceRow& resource : view.resources()) {
+    for (const api::InstanceRow& one : resource.instances())
+      names = std::max(names, width(one.name()));
   }
-  for (std::size_t level = 0, left = view.roles.size(); left > 0; ++level) {
+  int left = view.roles().size();
+  for (std::size_t level = 0; left > 0; ++level) {
     out += level == 0 ? "\n" : "      |\n      v\n";
-    for (const api::RoleRow& role : view.roles) {
-      if (levels.at(role.name) != level) continue;
+    for (const api::RoleRow& role : view.roles()) {
+      if (levels.at(role.name()) != level) continue;
       --left;
-      out += "  [" + role.name + "]  " + role.count;
-      if (!role.after.empty()) out += ", after " + joined(role.after, ", ");
+      out += "  [" + role.name() + "]  " + role.count();
+      if (!role.after().empty()) out += ", after " + joined(role.after(), ", ");
       out += "\n";
-      for (const api::InstanceRow* one : in_role(view, role.name)) {
-        out += "      " + one->name + std::string(names - width(one->name) + 2, ' ') +
-               painted(state_cell(how(*one)), look.color) +
-               (one->host.empty() ? "" : " on " + one->host) + "\n";
+      for (const api::InstanceRow* one : in_role(view, role.name())) {
+        out += "      " + one->name() + std::string(names - width(one->name()) + 2, ' ') +
+               painted(condition_of(*one), look.color) +
+               (one->host().empty() ? "" : " on " + one->host()) + "\n";
       }
     }
   }
@@ -98,31 +100,31 @@ std::string draw(const api::DescribeView& view, const Look& look) {
 }
 
 std::string to_dot(const api::DescribeView& view) {
-  std::string out = "digraph " + dot_text(view.name) +
+  std::string out = "digraph " + dot_text(view.name()) +
                     " {\n  rankdir=LR;\n  compound=true;\n  node [shape=box, style=filled];\n";
   std::map<std::string, std::string> anchors;  // Of each role's cluster: edges join nodes only.
-  for (const api::RoleRow& role : view.roles) {
-    out += "  subgraph " + dot_text("cluster_" + role.name) +
-           " {\n    label=" + dot_text(role.name + " (" + role.count + ")") + ";\n";
-    for (const api::InstanceRow* one : in_role(view, role.name)) {
-      const std::string node = role.name + "/" + one->name;
-      anchors.emplace(role.name, node);
-      out +=
-          "    " + dot_text(node) + " [label=" +
-          dot_text(one->name + "\n" + how(*one) + (one->host.empty() ? "" : " on " + one->host)) +
-          ", fillcolor=" + dot_color(*one) + "];\n";
+  for (const api::RoleRow& role : view.roles()) {
+    out += "  subgraph " + dot_text("cluster_" + role.name()) +
+           " {\n    label=" + dot_text(role.name() + " (" + role.count() + ")") + ";\n";
+    for (const api::InstanceRow* one : in_role(view, role.name())) {
+      const std::string node = role.name() + "/" + one->name();
+      anchors.emplace(role.name(), node);
+      out += "    " + dot_text(node) + " [label=" +
+             dot_text(one->name() + "\n" + condition_of(*one).text +
+                      (one->host().empty() ? "" : " on " + one->host())) +
+             ", fillcolor=" + dot_color(*one) + "];\n";
     }
-    if (anchors.emplace(role.name, role.name).second) {
-      out += "    " + dot_text(role.name) + " [label=\"none\", style=dashed];\n";
+    if (anchors.emplace(role.name(), role.name()).second) {
+      out += "    " + dot_text(role.name()) + " [label=\"none\", style=dashed];\n";
     }
     out += "  }\n";
   }
-  for (const api::RoleRow& role : view.roles) {
-    for (const std::string& before : role.after) {
+  for (const api::RoleRow& role : view.roles()) {
+    for (const std::string& before : role.after()) {
       if (!anchors.contains(before)) continue;
-      out += "  " + dot_text(anchors[before]) + " -> " + dot_text(anchors[role.name]) +
+      out += "  " + dot_text(anchors[before]) + " -> " + dot_text(anchors[role.name()]) +
              " [ltail=" + dot_text("cluster_" + before) +
-             ", lhead=" + dot_text("cluster_" + role.name) + "];\n";
+             ", lhead=" + dot_text("cluster_" + role.name()) + "];\n";
     }
   }
   return out + "}\n";

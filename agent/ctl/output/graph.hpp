@@ -4,7 +4,7 @@
 #include <string>
 
 #include "agent/ctl/output/format.hpp"
-#include "agent/proto/views.hpp"
+#include "agent/proto/api.pb.h"
 
 namespace cierzo::ctl {
 

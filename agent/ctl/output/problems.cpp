@@ -1,4 +1,5 @@
 #include "agent/ctl/output/problems.hpp"
+#include "agent/proto/json.hpp"
 
 #include <algorithm>
 #include <map>
@@ -19,55 +20,56 @@ std::string some_of(const std::vector<std::string>& names) {
 }
 
 std::string next_of(const api::HostRow& host) {
-  if (host.reason.find("agentctl ") != host.reason.npos) return {};
+  if (host.reason_has_advice()) return {};
   // One that leads a site of its own is silent here and runs all the same: whoever took it for off
   // would have its VMs twice. Its reason says what to do. (status_view.cpp, rival_cluster)
-  if (host.reason.find("stop its agent") != host.reason.npos) return {};
-  if (host.state == "held") {
+  if (host.reason_code() == api::HostReason::rival_cluster) return {};
+  if (host.state() == api::HostState::held) {
     return "start its agent there: systemctl start agentd; or if it is off for good: agentctl "
            "confirm-lost " +
-           host.name;
+           host.name();
   }
-  if (host.state != "lost") return {};
-  if (host.lost_proof == "confirmed" || host.lost_proof == "fenced") {
-    return "mend it, or take it out of the site: agentctl host remove " + host.name;
+  if (host.state() != api::HostState::lost) return {};
+  if (host.lost_proof() == "confirmed" || host.lost_proof() == "fenced") {
+    return "mend it, or take it out of the site: agentctl host remove " + host.name();
   }
-  return "look at the machine; if it is off for good: agentctl confirm-lost " + host.name;
+  return "look at the machine; if it is off for good: agentctl confirm-lost " + host.name();
 }
 
 void add_hosts(const api::StatusView& view, std::vector<Problem>& found) {
   std::map<std::string, std::vector<const api::HostRow*>> away;
-  for (const api::HostRow& host : view.hosts) {
-    if (host.state != "alive") {
-      away[host.state].push_back(&host);
-    } else if (!host.reason.empty() && !host.well) {
-      found.push_back({host.name + ": " + host.reason, {}});
+  for (const api::HostRow& host : view.hosts()) {
+    if (host.state() != api::HostState::alive) {
+      away[api::word(host.state())].push_back(&host);
+    } else if (!host.reason().empty() && !host.well()) {
+      found.push_back({host.name() + ": " + host.reason(), {}});
     }
   }
   for (const auto& [state, hosts] : away) {
     if (hosts.size() > told_apart_max) {
       std::vector<std::string> names;
-      for (const api::HostRow* host : hosts) names.push_back(host->name);
+      for (const api::HostRow* host : hosts) names.push_back(host->name());
       found.push_back({counted(hosts.size(), "host") + " are " + state + ": " + some_of(names),
                        "see why: agentctl hosts"});
       continue;
     }
     for (const api::HostRow* host : hosts) {
       found.push_back(
-          {host->name + " is " + state + (host->reason.empty() ? "" : ": ") + host->reason,
+          {host->name() + " is " + state + (host->reason().empty() ? "" : ": ") + host->reason(),
            next_of(*host)});
     }
   }
 }
 
 std::string state_of(const api::InstanceRow& instance) {
-  const bool ill = instance.health == "failing" || instance.health == "flapping";
-  return instance.state == "running" && ill ? instance.health : instance.state;
+  const bool runs = instance.state() == api::InstanceState::running;
+  return runs && is_unhealthy(instance) ? api::word(instance.health())
+                                        : api::word(instance.state());
 }
 
-std::string is(const std::string& state, bool many) {
-  if (state == "failed") return many ? " have failed" : " has failed";
-  return (many ? " are " : " is ") + state;
+std::string is(const api::InstanceRow& instance, bool many) {
+  if (instance.state() == api::InstanceState::failed) return many ? " have failed" : " has failed";
+  return (many ? " are " : " is ") + state_of(instance);
 }
 
 // What helps where no host can take an instance. (placement.cpp)
@@ -88,26 +90,27 @@ std::string next_of_unplaced(const std::string& reason) {
 }
 
 // One with its name, its host and what helps; several by what they have in common.
-Problem told(const std::string& resource, const std::string& state, const std::string& reason,
-             const std::vector<const api::InstanceRow*>& instances) {
-  const std::string why = reason.empty() ? "" : ": " + reason;
+Problem told(const std::string& resource, const std::vector<const api::InstanceRow*>& instances) {
   const api::InstanceRow& first = *instances.front();
+  const std::string& reason = first.reason();
+  const std::string why = reason.empty() ? "" : ": " + reason;
   Problem trouble;
   if (instances.size() == 1) {
     trouble.what =
-        first.name + is(state, false) + (first.host.empty() ? "" : " on " + first.host) + why;
+        first.name() + is(first, false) + (first.host().empty() ? "" : " on " + first.host()) + why;
   } else {
     std::vector<std::string> names;
-    for (const api::InstanceRow* one : instances) names.push_back(one->name);
-    trouble.what = counted(instances.size(), "instance") + " of " + resource + is(state, true) +
+    for (const api::InstanceRow* one : instances) names.push_back(one->name());
+    trouble.what = counted(instances.size(), "instance") + " of " + resource + is(first, true) +
                    why + " (" + some_of(names) + ")";
   }
-  if (reason.find("agentctl ") != reason.npos || state == "unknown") return trouble;
+  if (reason.find("agentctl ") != reason.npos || first.state() == api::InstanceState::unknown)
+    return trouble;
   trouble.next = next_of_unplaced(reason);
   if (!trouble.next.empty()) return trouble;
-  const bool runs = !first.host.empty() && state != "absent";
-  trouble.next =
-      std::string(runs ? "what it says: agentctl logs " : "more: agentctl describe ") + first.name;
+  const bool runs = !first.host().empty() && first.state() != api::InstanceState::absent;
+  trouble.next = std::string(runs ? "what it says: agentctl logs " : "more: agentctl describe ") +
+                 first.name();
   return trouble;
 }
 
@@ -121,32 +124,35 @@ std::string next_of_reserve(const std::string& reserve) {
 }  // namespace
 
 bool is_wrong(const api::InstanceRow& instance, const api::ResourceRow& resource) {
-  if (instance.state == "failed" || instance.state == "unknown") return true;
-  if (instance.health == "failing" || instance.health == "flapping") return true;
+  if (instance.state() == api::InstanceState::failed ||
+      instance.state() == api::InstanceState::unknown)
+    return true;
+  if (is_unhealthy(instance)) return true;
   // The world lacks something for it: what only waits for others says so.
-  const bool ill = resource.state == "degraded" || resource.state == "failed";
-  return ill && instance.state == "absent" && !instance.reason.empty() &&
-         !instance.reason.starts_with("waits for ");
+  const bool ill = resource.state() == api::ResourceState::degraded ||
+                   resource.state() == api::ResourceState::failed;
+  return ill && instance.state() == api::InstanceState::absent && !instance.reason().empty() &&
+         !instance.reason().starts_with("waits for ");
 }
 
 std::vector<Problem> troubles(const api::StatusView& view) {
   std::vector<Problem> found;
   add_hosts(view, found);
-  for (const api::ResourceRow& resource : view.resources) {
+  for (const api::ResourceRow& resource : view.resources()) {
     std::vector<std::pair<std::string, std::string>> order;  // State and reason, as they come.
     std::map<std::pair<std::string, std::string>, std::vector<const api::InstanceRow*>> alike;
-    for (const api::InstanceRow& instance : resource.instances) {
+    for (const api::InstanceRow& instance : resource.instances()) {
       if (!is_wrong(instance, resource)) continue;
-      const std::pair key{state_of(instance), instance.reason};
+      const std::pair key{state_of(instance), instance.reason()};
       if (alike[key].empty()) order.push_back(key);
       alike[key].push_back(&instance);
     }
     for (const auto& key : order) {
-      found.push_back(told(resource.name, key.first, key.second, alike[key]));
+      found.push_back(told(resource.name(), alike[key]));
     }
   }
-  if (!view.reserve.empty()) {
-    found.push_back({view.reserve, next_of_reserve(view.reserve)});
+  if (!view.reserve().empty()) {
+    found.push_back({view.reserve(), next_of_reserve(view.reserve())});
   }
   return found;
 }

@@ -4,7 +4,7 @@
 #include <string>
 #include <vector>
 
-#include "agent/proto/views.hpp"
+#include "agent/proto/api.pb.h"
 
 namespace cierzo::ctl {
 

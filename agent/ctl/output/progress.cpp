@@ -1,24 +1,29 @@
 #include "agent/ctl/output/progress.hpp"
 
-#include <algorithm>
+#include "agent/ctl/output/format.hpp"
+#include "agent/proto/json.hpp"
 
 namespace cierzo::ctl {
 namespace {
 
-const char* wanted(Ensure goal) { return goal == Ensure::running ? "running" : "stopped"; }
+bool has_reached(const api::ResourceRow& resource, Ensure goal) {
+  if (goal == Ensure::running)
+    return resource.state() == api::ResourceState::running && resource.ensure() == "running";
+  return goal == Ensure::stopped && resource.state() == api::ResourceState::stopped &&
+         resource.ensure() == "stopped";
+}
 
 bool there(const api::InstanceRow& instance, Ensure goal) {
   // What is deleted may wait for a host to say that it has nothing of it.
-  if (goal == Ensure::absent && !instance.reason.empty()) return false;
-  if (goal != Ensure::running) return instance.state == "absent";
-  return instance.state == "running" && instance.health != "failing" &&
-         instance.health != "flapping";
+  if (goal == Ensure::absent && !instance.reason().empty()) return false;
+  if (goal != Ensure::running) return instance.state() == api::InstanceState::absent;
+  return instance.state() == api::InstanceState::running && !is_unhealthy(instance);
 }
 
 std::string described(const api::InstanceRow& instance) {
-  std::string out = instance.state;
-  if (!instance.host.empty()) out += " (" + instance.host + ")";
-  if (!instance.reason.empty()) out += ": " + instance.reason;
+  std::string out = api::word(instance.state());
+  if (!instance.host().empty()) out += " (" + instance.host() + ")";
+  if (!instance.reason().empty()) out += ": " + instance.reason();
   return out;
 }
 
@@ -26,34 +31,32 @@ std::string described(const api::InstanceRow& instance) {
 
 void Progress::look_at(const api::ResourceRow& resource, Duration elapsed,
                        std::vector<std::string>& lines) {
-  const Ensure goal = goals_.at(resource.name);
-  for (const api::InstanceRow& instance : resource.instances) {
-    std::string& last = states_[instance.name];
-    if (last != instance.state && !(last.empty() && there(instance, goal))) {
-      lines.push_back(instance.name + ": " + (last.empty() ? "" : last + " => ") +
+  const Ensure goal = goals_.at(resource.name());
+  for (const api::InstanceRow& instance : resource.instances()) {
+    std::string& last = states_[instance.name()];
+    if (last != api::word(instance.state()) && !(last.empty() && there(instance, goal))) {
+      lines.push_back(instance.name() + ": " + (last.empty() ? "" : last + " => ") +
                       described(instance));
     }
-    last = instance.state;
+    last = api::word(instance.state());
     ++all_;
     there_ += there(instance, goal) ? 1 : 0;
   }
   // The resource's own state decides: it knows of checks, drains and copies that no instance shows.
-  if (goal != Ensure::absent && resource.state == wanted(goal) && resource.ensure == wanted(goal)) {
+  if (has_reached(resource, goal)) return;
+  open_[resource.name()] = {api::word(resource.state()), resource.instances()};
+  if (resource.state() != api::ResourceState::failed) {
+    failed_since_.erase(resource.name());
     return;
   }
-  open_[resource.name] = resource;
-  if (resource.state != "failed") {
-    failed_since_.erase(resource.name);
-    return;
-  }
-  const auto [since, first] = failed_since_.emplace(resource.name, elapsed);
+  const auto [since, first] = failed_since_.emplace(resource.name(), elapsed);
   if (elapsed - since->second >= failed_patience) failed_ = true;
 }
 
 std::vector<std::string> Progress::look(const api::StatusView& status, Duration elapsed) {
   std::vector<std::string> lines;
   std::map<std::string, const api::ResourceRow*> rows;
-  for (const api::ResourceRow& resource : status.resources) rows[resource.name] = &resource;
+  for (const api::ResourceRow& resource : status.resources()) rows[resource.name()] = &resource;
   open_.clear();
   there_ = all_ = 0;
   for (const auto& [name, goal] : goals_) {
@@ -61,7 +64,7 @@ std::vector<std::string> Progress::look(const api::StatusView& status, Duration 
     if (row != rows.end()) {
       look_at(*row->second, elapsed, lines);
     } else if (goal == Ensure::running) {  // What is not in the catalog is stopped, and gone.
-      open_[name] = {"", name, "running", "not in the catalog", {}};
+      open_[name] = {"not in the catalog"};
     }
   }
   return lines;
@@ -69,26 +72,26 @@ std::vector<std::string> Progress::look(const api::StatusView& status, Duration 
 
 std::string Progress::summary() const {
   std::string out = std::to_string(there_) + " of " + std::to_string(all_) + " there";
-  for (const auto& [name, resource] : open_) {
-    for (const api::InstanceRow& instance : resource.instances) {
+  for (const auto& [name, pending] : open_) {
+    for (const api::InstanceRow& instance : pending.instances) {
       if (there(instance, goals_.at(name))) continue;
-      return out + "; " + instance.name + ": " + described(instance);
+      return out + "; " + instance.name() + ": " + described(instance);
     }
-    out += "; " + name + ": " + resource.state;
+    out += "; " + name + ": " + pending.state;
   }
   return out;
 }
 
 std::vector<std::string> Progress::open() const {
   std::vector<std::string> out;
-  for (const auto& [name, resource] : open_) {
+  for (const auto& [name, pending] : open_) {
     const std::size_t before = out.size();
-    for (const api::InstanceRow& instance : resource.instances) {
+    for (const api::InstanceRow& instance : pending.instances) {
       if (!there(instance, goals_.at(name))) {
-        out.push_back(instance.name + ": " + described(instance));
+        out.push_back(instance.name() + ": " + described(instance));
       }
     }
-    if (out.size() == before) out.push_back(name + ": " + resource.state);
+    if (out.size() == before) out.push_back(name + ": " + pending.state);
   }
   return out;
 }

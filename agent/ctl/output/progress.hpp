@@ -7,7 +7,7 @@
 #include <string>
 #include <vector>
 
-#include "agent/proto/views.hpp"
+#include "agent/proto/api.pb.h"
 #include "resources/common/ids.hpp"
 #include "resources/model/resource.hpp"
 
@@ -36,11 +36,16 @@ class Progress {
   [[nodiscard]] std::vector<std::string> open() const;
 
  private:
+  struct Pending {
+    std::string state;
+    google::protobuf::RepeatedPtrField<api::InstanceRow> instances{};
+  };
+
   void look_at(const api::ResourceRow& resource, Duration elapsed, std::vector<std::string>& lines);
 
   Goals goals_;
-  std::map<std::string, std::string> states_;          // Of instances, at the last look.
-  std::map<std::string, api::ResourceRow> open_ = {};  // Resources that are not there yet.
+  std::map<std::string, std::string> states_;  // Of instances, at the last look.
+  std::map<std::string, Pending> open_;        // Resources that are not there yet.
   std::map<std::string, Duration> failed_since_;
   std::size_t there_ = 0, all_ = 0;  // Instances.
   bool failed_ = false;

@@ -74,14 +74,4 @@ std::string table(const Row& heads, const std::vector<Row>& rows, bool color) {
   return out;
 }
 
-Cell state_cell(const std::string& state) {
-  const auto is_one_of = [&](std::initializer_list<std::string_view> states) {
-    return std::find(states.begin(), states.end(), state) != states.end();
-  };
-  if (is_one_of({"running", "alive", "passing"})) return {state, Paint::good};
-  if (is_one_of({"failed", "failing", "flapping", "lost", "degraded"})) return {state, Paint::bad};
-  if (is_one_of({"stopped", "absent"})) return {state, Paint::faint};
-  return {state, Paint::busy};
-}
-
 }  // namespace cierzo::ctl

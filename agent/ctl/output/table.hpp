@@ -29,7 +29,4 @@ using Row = std::vector<Cell>;
 
 [[nodiscard]] std::string painted(const Cell& cell, bool color);
 
-// How to show a state of a host, a resource or an instance, or a health.
-[[nodiscard]] Cell state_cell(const std::string& state);
-
 }  // namespace cierzo::ctl

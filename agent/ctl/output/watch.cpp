@@ -1,4 +1,5 @@
 #include "agent/ctl/output/watch.hpp"
+#include "agent/proto/json.hpp"
 
 #include <algorithm>
 #include <set>
@@ -13,14 +14,15 @@ constexpr std::size_t bar_characters = 26;
 constexpr std::size_t moving_shown_max = 8;  // Machines; the others are counted.
 
 bool is_there(const api::InstanceRow& one, const api::ResourceRow& resource) {
-  if (resource.ensure != "running") return one.state == "absent";
-  return one.state == "running" && one.health != "failing" && one.health != "flapping";
+  if (resource.ensure() != "running") return one.state() == api::InstanceState::absent;
+  return one.state() == api::InstanceState::running && !is_unhealthy(one);
 }
 
 bool moves(const api::InstanceRow& one) {
-  static const std::set<std::string> moving = {"starting", "booting", "configuring", "draining",
-                                               "stopping"};
-  return moving.contains(one.state);
+  using State = api::InstanceState;
+  static const std::set<State::Value> moving = {State::starting, State::booting, State::configuring,
+                                                State::draining, State::stopping};
+  return moving.contains(one.state());
 }
 
 std::string seconds(Duration length) {
@@ -52,24 +54,24 @@ std::vector<std::string> Watch::look(const api::StatusView& view, Duration elaps
   now_ = elapsed;
   std::vector<std::string> lines;
   std::set<std::string> there = {"leader"};
-  note("leader", view.leader ? view.leader->name : "none", view.leader ? "" : ": " + view.no_leader,
-       lines);
+  note("leader", view.has_leader() ? view.leader().name() : "none",
+       view.has_leader() ? "" : ": " + view.no_leader(), lines);
   // What a host without a leader knows by itself is no news of the others.
-  if (view.local_view) return lines;
+  if (view.local_view()) return lines;
   const auto why = [](const std::string& reason) { return reason.empty() ? "" : ": " + reason; };
-  for (const api::HostRow& host : view.hosts) {
-    there.insert("host " + host.name);
-    note("host " + host.name, host.state, why(host.reason), lines);
+  for (const api::HostRow& host : view.hosts()) {
+    there.insert("host " + host.name());
+    note("host " + host.name(), api::word(host.state()), why(host.reason()), lines);
   }
-  for (const api::ResourceRow& resource : view.resources) {
-    for (const api::InstanceRow& one : resource.instances) {
-      there.insert(one.name);
-      const bool ill = one.health == "failing" || one.health == "flapping";
-      note(one.name, ill ? one.state + ", " + one.health : one.state,
-           (one.host.empty() ? "" : " (" + one.host + ")") + why(one.reason), lines);
+  for (const api::ResourceRow& resource : view.resources()) {
+    for (const api::InstanceRow& one : resource.instances()) {
+      there.insert(one.name());
+      note(one.name(),
+           api::word(one.state()) + (is_unhealthy(one) ? ", " + api::word(one.health()) : ""),
+           (one.host().empty() ? "" : " (" + one.host() + ")") + why(one.reason()), lines);
     }
-    there.insert(resource.type + " " + resource.name);
-    note(resource.type + " " + resource.name, resource.state, "", lines);
+    there.insert(resource.type() + " " + resource.name());
+    note(resource.type() + " " + resource.name(), api::word(resource.state()), "", lines);
   }
   for (auto known = seen_.begin(); known != seen_.end();) {
     if (there.contains(known->first)) {
@@ -85,34 +87,34 @@ std::vector<std::string> Watch::look(const api::StatusView& view, Duration elaps
 
 std::string Watch::progress(const api::StatusView& view, const Look& look) const {
   std::string out;
-  for (const api::ResourceRow& resource : view.resources) {
+  for (const api::ResourceRow& resource : view.resources()) {
     const auto done = static_cast<std::size_t>(
-        std::count_if(resource.instances.begin(), resource.instances.end(),
+        std::count_if(resource.instances().begin(), resource.instances().end(),
                       [&](const api::InstanceRow& one) { return is_there(one, resource); }));
-    const std::size_t all = resource.instances.size();
-    const bool on_its_way =
-        done < all || (resource.state != "running" && resource.state != "stopped");
+    const auto all = static_cast<std::size_t>(resource.instances().size());
+    const bool on_its_way = done < all || (resource.state() != api::ResourceState::running &&
+                                           resource.state() != api::ResourceState::stopped);
     if (!on_its_way) continue;
     out += painted({bar(done, all, bar_characters), Paint::busy}, look.color) + " " +
-           resource.name + ": " + std::to_string(done) + " of " + std::to_string(all) +
-           (resource.ensure == "running" ? " run" : " stopped") + "\n";
+           resource.name() + ": " + std::to_string(done) + " of " + std::to_string(all) +
+           (resource.ensure() == "running" ? " run" : " stopped") + "\n";
     std::size_t shown = 0, more = 0;
-    for (const api::InstanceRow& one : resource.instances) {
+    for (const api::InstanceRow& one : resource.instances()) {
       if (!moves(one)) continue;
       if (++shown > moving_shown_max) {
         ++more;
         continue;
       }
-      const auto seen = seen_.find(one.name);
-      std::string text = one.state;
+      const auto seen = seen_.find(one.name());
+      std::string text = api::word(one.state());
       if (seen != seen_.end()) {
         text += (seen->second.from_begin ? " for more than " : " for ") +
                 seconds(now_ - seen->second.since);
       }
-      if (!one.host.empty()) text += " on " + one.host;
-      if (!one.load.empty()) text += ", busy: " + one.load;
-      if (!one.reason.empty()) text += ": " + one.reason;
-      out += folded("  " + one.name + " ", text, look.columns);
+      if (!one.host().empty()) text += " on " + one.host();
+      if (!one.load().empty()) text += ", busy: " + one.load();
+      if (!one.reason().empty()) text += ": " + one.reason();
+      out += folded("  " + one.name() + " ", text, look.columns);
     }
     if (more > 0) out += "  and " + std::to_string(more) + " more\n";
   }

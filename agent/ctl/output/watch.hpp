@@ -6,7 +6,7 @@
 #include <vector>
 
 #include "agent/ctl/output/format.hpp"
-#include "agent/proto/views.hpp"
+#include "agent/proto/api.pb.h"
 #include "resources/common/ids.hpp"
 
 namespace cierzo::ctl {

@@ -40,60 +40,63 @@ class ChangeTest : public test::RequestsTest {
     auto read = api::from_json<View>(response.body);
     return std::holds_alternative<View>(read) ? std::get<View>(read) : View{};
   }
-  api::PlanView plan(const api::ApplyRequest& request) {
-    return view<api::PlanView>(change("POST", "/v1/plan", api::to_json(request)));
+  api::PlanView plan(const Declarations& request) {
+    return view<api::PlanView>(change("POST", "/v1/plan", test::json(request)));
   }
-  api::ApiResponse apply(const api::ApplyRequest& request) {
-    return change("POST", "/v1/apply", api::to_json(request));
+  api::ApiResponse apply(const Declarations& request) {
+    return change("POST", "/v1/apply", test::json(request));
   }
   std::vector<api::RevisionRow> history() {
-    return view<api::HistoryView>(change("GET", "/v1/resources/site/history")).revisions;
+    const auto all = view<api::HistoryView>(change("GET", "/v1/resources/site/history"));
+    return {all.revisions().begin(), all.revisions().end()};
   }
 };
 
 TEST_F(ChangeTest, ANewImageRemovesNoDisk) {
   const auto with = [](const std::string& image) {
-    api::ApplyRequest request = plain("site", "10.0.0.11");
+    Declarations request = plain("site", "10.0.0.11");
     for (auto& [role, slots] : request.resources.at(0).slots) {
       for (Slot& slot : slots) slot.image = image;
     }
     return request;
   };
   for (const char* image : {"a", "b"}) apply(with(image));
-  const api::ChangeRow row = plan(with("c")).changes.at(0);
-  EXPECT_FALSE(row.removes_disks);
-  EXPECT_NE(row.effects.at(0).find("the former retained: site-app-1"), std::string::npos);
+  const api::ChangeRow row = plan(with("c")).changes().at(0);
+  EXPECT_FALSE(row.removes_disks());
+  EXPECT_NE(row.effects().at(0).find("the former retained: site-app-1"), std::string::npos);
 }
 
 TEST_F(ChangeTest, APlanSaysWhatChangesAndApplyTheSame) {
-  api::ApplyRequest request = plain("site", "10.0.0.11");
-  const auto created = plan(request).changes;
-  ASSERT_EQ(created.size(), 1U);
-  EXPECT_EQ(created[0].change, "created");
-  EXPECT_EQ(created[0].before, "");
+  Declarations request = plain("site", "10.0.0.11");
+  const auto created = plan(request).changes();
+  ASSERT_EQ(created.size(), 1);
+  EXPECT_EQ(created[0].change(), "created");
+  EXPECT_EQ(created[0].before(), "");
   apply(request);
-  EXPECT_EQ(plan(request).changes.at(0).change, "unchanged");
+  EXPECT_EQ(plan(request).changes().at(0).change(), "unchanged");
   request.resources[0].memory_kib = 2097152;
   request.resources[0].slots[RoleName{"app"}].push_back({"10.0.0.12", "app.qcow2", 2});
-  const api::ChangeRow row = plan(request).changes.at(0);
-  EXPECT_EQ(row.change, "changed");
-  EXPECT_EQ(row.details, (std::vector<std::string>{"app: 1 address -> 2, new: 10.0.0.12",
-                                                   "vm_mem: 1 GiB -> 2 GiB"}));
-  EXPECT_EQ(row.effects,
+  const api::ChangeRow row = plan(request).changes().at(0);
+  EXPECT_EQ(row.change(), "changed");
+  EXPECT_EQ(
+      test::texts(row.details()),
+      (std::vector<std::string>{"app: 1 address -> 2, new: 10.0.0.12", "vm_mem: 1 GiB -> 2 GiB"}));
+  EXPECT_EQ(test::texts(row.effects()),
             std::vector<std::string>{"started anew on their disks, one at a time: site-app-1"});
-  EXPECT_EQ(view<api::ApplyAnswer>(apply(request)).changes.at(0).details, row.details);
+  EXPECT_EQ(test::texts(view<api::ApplyAnswer>(apply(request)).changes().at(0).details()),
+            test::texts(row.details()));
 }
 
 // Somebody else has changed it since: what was planned is not what would be done.
 TEST_F(ChangeTest, WhatWasPlannedIsRefusedOnceTheResourceIsAnother) {
   apply(plain("site", "10.0.0.11"));
-  api::ApplyRequest planned = plain("site", "10.0.0.12");
-  planned.planned["site"] = plan(planned).changes.at(0).before;
+  Declarations planned = plain("site", "10.0.0.12");
+  planned.planned["site"] = plan(planned).changes().at(0).before();
   change("POST", "/v1/resources/site/stop");
   const auto refused = apply(planned);
   EXPECT_EQ(refused.status, 409);
   EXPECT_NE(refused.body.find("site: has changed since this was planned"), std::string::npos);
-  planned.planned["site"] = plan(plain("site", "10.0.0.12")).changes.at(0).before;
+  planned.planned["site"] = plan(plain("site", "10.0.0.12")).changes().at(0).before();
   EXPECT_EQ(apply(planned).status, 200);
   // Planned as new, and there by now; or the other way round.
   planned.planned["site"] = "";
@@ -101,7 +104,7 @@ TEST_F(ChangeTest, WhatWasPlannedIsRefusedOnceTheResourceIsAnother) {
 }
 
 TEST_F(ChangeTest, HistorySaysWhoWhatAndHowAndNoSecret) {
-  api::ApplyRequest request = plain("site", "10.0.0.11");
+  Declarations request = plain("site", "10.0.0.11");
   request.resources[0].secrets["password"] = "first-word";
   apply(request);
   request.resources[0].secrets["password"] = "other-word";
@@ -109,13 +112,13 @@ TEST_F(ChangeTest, HistorySaysWhoWhatAndHowAndNoSecret) {
   change("POST", "/v1/resources/site/stop", "", "bob");
   const auto rows = history();
   ASSERT_EQ(rows.size(), 3U);
-  EXPECT_EQ(rows[0].who, "bob on node1");
-  EXPECT_EQ(rows[0].what, "stopped");
-  EXPECT_EQ(rows[0].details, std::vector<std::string>{"ensure: running -> stopped"});
-  EXPECT_EQ(rows[1].details, std::vector<std::string>{"password: changed"});
-  EXPECT_EQ(rows[2].what, "created");
-  EXPECT_EQ(rows[2].revision, 1U);
-  EXPECT_EQ(rows[2].time.size(), std::string("2024-05-01T10:00:00.000Z").size());
+  EXPECT_EQ(rows[0].who(), "bob on node1");
+  EXPECT_EQ(rows[0].what(), "stopped");
+  EXPECT_EQ(test::texts(rows[0].details()), std::vector<std::string>{"ensure: running -> stopped"});
+  EXPECT_EQ(test::texts(rows[1].details()), std::vector<std::string>{"password: changed"});
+  EXPECT_EQ(rows[2].what(), "created");
+  EXPECT_EQ(rows[2].revision(), 1U);
+  EXPECT_EQ(rows[2].time().size(), std::string("2024-05-01T10:00:00.000Z").size());
   for (const auto& [key, value] : catalog_.entries) {
     EXPECT_EQ(value.find("first-word"), std::string::npos) << key << " keeps a former secret";
     const bool is_history = key.starts_with(history_prefix);
@@ -124,20 +127,21 @@ TEST_F(ChangeTest, HistorySaysWhoWhatAndHowAndNoSecret) {
 }
 
 TEST_F(ChangeTest, RollbackHasItAsItWasWithTheSecretsOfToday) {
-  api::ApplyRequest request = plain("site", "10.0.0.11");
+  Declarations request = plain("site", "10.0.0.11");
   request.resources[0].secrets["password"] = "old";
   apply(request);
   request.resources[0].memory_kib = 2097152;
   request.resources[0].secrets["password"] = "new";
   apply(request);
-  api::ApplyRequest back;
+  Declarations back;
   back.rollback["site"] = 0;
-  EXPECT_EQ(plan(back).changes.at(0).details, std::vector<std::string>{"vm_mem: 2 GiB -> 1 GiB"});
+  EXPECT_EQ(test::texts(plan(back).changes().at(0).details()),
+            std::vector<std::string>{"vm_mem: 2 GiB -> 1 GiB"});
   EXPECT_EQ(apply(back).status, 200);
   const Resource& now = *leader_->desired().resources().at(ResourceName{"site"}).resource;
   EXPECT_EQ(now.memory_kib, 1048576U);
   EXPECT_EQ(now.secrets.at("password"), "new");
-  EXPECT_EQ(history().at(0).what, "rolled back to 1");
+  EXPECT_EQ(history().at(0).what(), "rolled back to 1");
   back.rollback["site"] = 9;
   const auto refused = apply(back);
   EXPECT_EQ(refused.status, 409);
@@ -147,14 +151,14 @@ TEST_F(ChangeTest, RollbackHasItAsItWasWithTheSecretsOfToday) {
 
 // A key for ssh is as secret as the others, and a machine without it could not be got into.
 TEST_F(ChangeTest, RollbackBringsNoSshBackWithoutItsKey) {
-  api::ApplyRequest request = plain("site", "10.0.0.11");
+  Declarations request = plain("site", "10.0.0.11");
   Resource& resource = request.resources[0];
   resource.network = NetworkBy::image;
   resource.ssh = {"root", "a key"};
   apply(request);
   resource.memory_kib = 2097152;
   apply(request);
-  api::ApplyRequest back;
+  Declarations back;
   back.rollback["site"] = 1;
   EXPECT_EQ(apply(back).status, 200) << "today's is used";
   resource.network = NetworkBy::agent;
@@ -168,13 +172,13 @@ TEST_F(ChangeTest, RollbackBringsNoSshBackWithoutItsKey) {
 }
 
 TEST_F(ChangeTest, HistoryIsBoundedInNumberAndInBytes) {
-  api::ApplyRequest request = plain("site", "10.0.0.11");
+  Declarations request = plain("site", "10.0.0.11");
   for (int i = 1; i <= 15; ++i) {
     request.resources[0].memory_kib = 1048576U + 1024U * static_cast<unsigned>(i);
     apply(request);
   }
   EXPECT_EQ(history().size(), revisions_max);
-  EXPECT_EQ(history().at(0).revision, 15U);
+  EXPECT_EQ(history().at(0).revision(), 15U);
   for (int i = 1; i <= 6; ++i) {
     request.resources[0].domain_template = std::string(300 * 1024, static_cast<char>('a' + i));
     apply(request);
@@ -201,7 +205,7 @@ TEST_F(ChangeTest, HistoryMakesRoomForWhatIsDeclared) {
 TEST_F(ChangeTest, AnotherImageForADiskThatHoldsDataNeedsAnExplicitWord) {
   const std::map<std::string, std::string> files = {
       {"type.yaml", "type: store\nroles:\n  data: {count: 1, stateful: true}\n"}};
-  api::ApplyRequest request = plain("site", "10.0.0.11");
+  Declarations request = plain("site", "10.0.0.11");
   request.types = {{"store", files}};
   Resource& resource = request.resources[0];
   resource.type = "store";
@@ -226,11 +230,11 @@ TEST_F(ChangeTest, RollbackNeverGoesBackToADeletionUnlessItIsNamed) {
   leader_->catalog_changed(catalog_);
   apply(plain("site", "10.0.0.12"));
   ASSERT_EQ(history().size(), 3U);
-  api::ApplyRequest back;
+  Declarations back;
   back.rollback["site"] = 0;
-  EXPECT_EQ(plan(back).changes.at(0).ensure, "running");
+  EXPECT_EQ(plan(back).changes().at(0).ensure(), "running");
   back.rollback["site"] = 2;
-  EXPECT_EQ(plan(back).changes.at(0).ensure, "absent");
+  EXPECT_EQ(plan(back).changes().at(0).ensure(), "absent");
 }
 
 // Those that an earlier change of the image was not to reach begin on fresh disks now, too.
@@ -261,18 +265,20 @@ TEST(DisksPutAside, AlsoByAChangeThatWasLeftForLater) {
 
 // What a backup has can be applied as it is, here or elsewhere.
 TEST_F(ChangeTest, ABackupHasAllThatIsDeclared) {
-  api::ApplyRequest request = plain("site", "10.0.0.11");
+  Declarations request = plain("site", "10.0.0.11");
   request.resources[0].secrets["password"] = "word";
   apply(request);
   const auto saved = view<api::BackupView>(change("GET", "/v1/backup"));
-  EXPECT_EQ(saved.format, api::backup_format);
-  ASSERT_EQ(saved.hosts.size(), 1U);
-  EXPECT_EQ(saved.hosts[0].key, "key-1");
-  EXPECT_EQ(saved.declared.resources.at(0).secrets.at("password"), "word");
-  EXPECT_EQ(plan(saved.declared).changes.at(0).change, "unchanged");
+  std::string error;
+  const Declarations restored = read_declarations(saved.declared(), error).value();
+  EXPECT_EQ(saved.format(), api::backup_format);
+  ASSERT_EQ(saved.hosts().size(), 1);
+  EXPECT_EQ(saved.hosts()[0].key(), "key-1");
+  EXPECT_EQ(restored.resources.at(0).secrets.at("password"), "word");
+  EXPECT_EQ(plan(restored).changes().at(0).change(), "unchanged");
   catalog_.entries.clear();
   leader_->catalog_changed(catalog_);
-  EXPECT_EQ(apply(saved.declared).status, 200);
+  EXPECT_EQ(apply(restored).status, 200);
   EXPECT_EQ(leader_->desired().resources().size(), 1U);
   catalog_.entries["resource/broken"] = "no resource";
   leader_->catalog_changed(catalog_);
@@ -282,7 +288,7 @@ TEST_F(ChangeTest, ABackupHasAllThatIsDeclared) {
 // Two machines with one address would run at once, on a host that is held perhaps for hours.
 TEST_F(ChangeTest, GivesAnAddressAwayOnlyWhenNothingOfADeletedResourceRuns) {
   leader_hosts_ = hosts_;
-  api::ApplyRequest going = plain("site", "10.0.0.11");
+  Declarations going = plain("site", "10.0.0.11");
   going.resources[0].ensure = Ensure::absent;
   store(going);
   Report report;
@@ -294,7 +300,7 @@ TEST_F(ChangeTest, GivesAnAddressAwayOnlyWhenNothingOfADeletedResourceRuns) {
   seen.presence = Presence::present;
   report.instances.push_back(seen);
   leader_->report(report);
-  const std::string other = api::to_json(plain("other", "10.0.0.11"));
+  const std::string other = test::json(plain("other", "10.0.0.11"));
   const auto refused = ask("POST", "/v1/apply", other);
   EXPECT_EQ(refused->status, 409);
   EXPECT_NE(refused->body.find("which is being deleted"), std::string::npos) << refused->body;

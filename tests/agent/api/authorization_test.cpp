@@ -13,8 +13,8 @@
 #include <filesystem>
 
 #include "agent/api/http/client.hpp"
+#include "agent/proto/api.pb.h"
 #include "agent/proto/json.hpp"
-#include "agent/proto/views.hpp"
 #include "tests/agent/api/api_server.hpp"
 
 namespace cierzo::api {
@@ -126,10 +126,10 @@ TEST_F(Roles, a_reader_looks_and_an_operator_acts) {
   EXPECT_EQ(refused.substr(0, 4), "403 ");
   const auto view = from_json<ErrorView>(refused.substr(4));
   ASSERT_TRUE(std::holds_alternative<ErrorView>(view)) << refused;
-  EXPECT_EQ(std::get<ErrorView>(view).error,
+  EXPECT_EQ(std::get<ErrorView>(view).error(),
             "user 64900 may not DELETE /v1/resources/myweb: it needs the role operator, and user "
             "64900 is a reader");
-  EXPECT_EQ(std::get<ErrorView>(view).next,
+  EXPECT_EQ(std::get<ErrorView>(view).next(),
             "run it as root, or have root add you to the group, and log in again: usermod -aG ops "
             "user 64900");
 }

@@ -4,6 +4,7 @@
 #include <gtest/gtest.h>
 
 #include "agent/proto/json.hpp"
+#include "tests/support/api_messages.hpp"
 #include "tests/support/virtual_executor.hpp"
 
 namespace cierzo::api {
@@ -22,13 +23,13 @@ class FeedTest : public testing::Test {
       if (silent_) return;
       return answer({200, to_json(status_)});
     }
-    EventsView view{source_, {}};
+    auto view = test::make<EventsView>(source_);
     for (const EventRow& event : events_) {
-      if (event.sequence > target.after) view.events.push_back(event);
+      if (to_integer(event.sequence()) > target.after) *view.add_events() = event;
     }
-    if (!view.events.empty()) return answer({200, to_json(view)});
+    if (!view.events().empty()) return answer({200, to_json(view)});
     executor_.after(target.wait, [answer, source = source_] {
-      answer({200, to_json(EventsView{source, {}})});
+      answer({200, test::json<EventsView>(source)});
     });
   }
 
@@ -45,7 +46,8 @@ class FeedTest : public testing::Test {
   VirtualExecutor executor_;
   StatusView status_;
   std::string source_ = "one";
-  std::vector<EventRow> events_ = {{1, "t", "node1", "leader", "node1", "node1 leads"}};
+  std::vector<EventRow> events_ = {
+      test::make<EventRow>(1, "t", "node1", "leader", "node1", "node1 leads")};
   bool silent_ = false;
   std::vector<std::string> asked_, told_;
   EventStream feed_{
@@ -63,7 +65,7 @@ TEST_F(FeedTest, TellsHowThingsAreAndThenWhatChanges) {
   executor_.run_for(3s);
   EXPECT_EQ(count(told_, "event: status\n"), 1U) << "nothing has changed";
   EXPECT_GE(count(told_, "event: unchanged\n"), 2U);
-  status_.brake = "2 of 3 hosts are away";
+  status_.set_brake("2 of 3 hosts are away");
   executor_.run_for(1s);
   EXPECT_EQ(count(told_, "2 of 3 hosts are away"), 1U);
 }
@@ -87,8 +89,8 @@ TEST_F(FeedTest, AsksOnceHoweverManyWatchAndNotAtAllForNobody) {
 
 // They come in the order of their time: what another host tells late has a higher number.
 TEST_F(FeedTest, TellsNoEventTwice) {
-  events_ = {{3, "1", "node2", "host", "node2", "told late"},
-             {2, "2", "node1", "host", "node3", "node3 is alive"}};
+  events_ = {test::make<EventRow>(3, "1", "node2", "host", "node2", "told late"),
+             test::make<EventRow>(2, "2", "node1", "host", "node3", "node3 is alive")};
   watch(told_);
   executor_.run_for(20s);
   EXPECT_EQ(count(told_, "told late"), 1U);
@@ -97,11 +99,11 @@ TEST_F(FeedTest, TellsNoEventTwice) {
 
 // Another leader counts its events for itself, and may have fewer.
 TEST_F(FeedTest, HearsAllOfAnotherLeader) {
-  events_.push_back({2, "t", "node1", "host", "node3", "node3 is alive"});
+  events_.push_back(test::make<EventRow>(2, "t", "node1", "host", "node3", "node3 is alive"));
   watch(told_);
   executor_.run_for(1s);
   source_ = "two";
-  events_ = {{1, "t", "node2", "leader", "node2", "node2 leads"}};
+  events_ = {test::make<EventRow>(1, "t", "node2", "leader", "node2", "node2 leads")};
   executor_.run_for(30s);
   EXPECT_EQ(count(told_, "node2 leads"), 1U);
 }

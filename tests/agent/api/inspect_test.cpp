@@ -51,7 +51,7 @@ class LookTest : public RequestsTest {
 
 TEST_F(LookTest, AnExecGoesToTheHostOfItsInstanceAndBack) {
   std::optional<api::ApiResponse> got;
-  const std::string body = api::to_json(api::ExecRequest{{"id"}, "input"});
+  const std::string body = test::json<api::ExecRequest>(test::Texts{"id"}, "input");
   requests_.handle({"POST", "/v1/instances/site-app-1/exec?wait=60", body, 0, 0},
                    [&](const api::ApiResponse& response) { got = response; });
   ASSERT_EQ(forwards().size(), 1U);
@@ -101,12 +101,12 @@ TEST_F(LookTest, DescribeSaysWhatIsKnownOfAnything) {
   const auto read = api::from_json<api::DescribeView>(instance->body);
   const auto* view = std::get_if<api::DescribeView>(&read);
   ASSERT_NE(view, nullptr) << instance->body;
-  EXPECT_EQ(view->kind, "instance");
-  EXPECT_EQ(view->resources.at(0).instances.at(0).host, "node2");
-  ASSERT_EQ(view->events.size(), 1U);
+  EXPECT_EQ(view->kind(), "instance");
+  EXPECT_EQ(view->resources().at(0).instances().at(0).host(), "node2");
+  ASSERT_EQ(view->events().size(), 1);
   std::string facts;
-  for (const api::FactRow& fact : view->facts) {
-    facts += fact.about + "|" + fact.name + "|" + fact.value + "\n";
+  for (const api::FactRow& fact : view->facts()) {
+    facts += fact.about() + "|" + fact.name() + "|" + fact.value() + "\n";
   }
   EXPECT_NE(facts.find("on node2|incarnation|5.1.1\n"), std::string::npos) << facts;
   EXPECT_NE(facts.find("on node2|disk|here\n"), std::string::npos) << facts;
@@ -132,7 +132,7 @@ TEST_F(LookTest, EventsAreAskedForByNameAndTime) {
 
 TEST_F(RequestsTest, TimingIsChangedByItsKeysAndKeptByTheSite) {
   const auto set = [this](const std::string& key, const std::string& value) {
-    return *ask("POST", "/v1/site/timing", api::to_json(api::TimingView{{{key, value}}}));
+    return *ask("POST", "/v1/site/timing", test::timing_json(key, value));
   };
   EXPECT_NE(ask("GET", "/v1/site/timing")->body.find(R"({"key":"permit","value":"2s"})"),
             std::string::npos);
@@ -160,7 +160,7 @@ TEST_F(RequestsTest, TimingIsChangedByItsKeysAndKeptByTheSite) {
 }
 
 TEST_F(RequestsTest, TimingGetsNoShorterThanTheDisksAllow) {
-  const std::string shorter = api::to_json(api::TimingView{{{"profile", "fast"}}});
+  const std::string shorter = test::timing_json("profile", "fast");
   slow_store_ = 60ms;
   const auto slow = ask("POST", "/v1/site/timing", shorter);
   EXPECT_EQ(slow->status, 409);

@@ -8,6 +8,7 @@
 #include "agent/proto/json.hpp"
 #include "resources/schema/type_parser.hpp"
 #include "tests/agent/leader/fake_cluster.hpp"
+#include "tests/support/api_messages.hpp"
 #include "tests/support/virtual_executor.hpp"
 
 namespace cierzo::test {
@@ -70,7 +71,7 @@ class RequestsTest : public ::testing::Test {
       confirmed_.push_back(hosts);
       if (done_) done(*done_, "why");
     };
-    hooks.leader_view = [] { return api::LeaderView{1, "node1", 5}; };
+    hooks.leader_view = [] { return make<api::LeaderView>(1, "node1", 5); };
     hooks.local_status = [] { return std::vector<ResourceStatus>{}; };
     hooks.types = [] { return api::TypesView{}; };
     hooks.addresses = [this] { return addresses_; };
@@ -92,9 +93,9 @@ class RequestsTest : public ::testing::Test {
     return *answer;
   }
 
-  static api::ApplyRequest plain(const std::string& name, const std::string& address) {
+  static Declarations plain(const std::string& name, const std::string& address) {
     const auto read = read_type(type_files, "plain");
-    api::ApplyRequest request;
+    Declarations request;
     Resource resource;
     resource.name = ResourceName{name};
     resource.type = "plain";
@@ -105,7 +106,7 @@ class RequestsTest : public ::testing::Test {
     return request;
   }
 
-  void store(const api::ApplyRequest& request) {
+  void store(const Declarations& request) {
     Resource resource = request.resources.at(0);
     resource.revision = 1;
     catalog_.entries[resource_key(resource.name)] = encode_resource(resource);

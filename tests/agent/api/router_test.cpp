@@ -42,7 +42,7 @@ TEST_F(RequestsTest, WaitAMomentForALeader) {
 }
 
 TEST_F(RequestsTest, StoreWhatIsAppliedWithItsType) {
-  const auto applied = ask("POST", "/v1/apply", api::to_json(plain("site", "10.0.0.11")));
+  const auto applied = ask("POST", "/v1/apply", test::json(plain("site", "10.0.0.11")));
   ASSERT_TRUE(applied);
   EXPECT_EQ(applied->status, 200) << applied->body;
   ASSERT_EQ(written_.size(), 1U);
@@ -54,7 +54,7 @@ TEST_F(RequestsTest, StoreWhatIsAppliedWithItsType) {
 
 TEST_F(RequestsTest, StoreNothingWhereNothingChanges) {
   store(plain("site", "10.0.0.11"));
-  const auto again = ask("POST", "/v1/apply", api::to_json(plain("site", "10.0.0.11")));
+  const auto again = ask("POST", "/v1/apply", test::json(plain("site", "10.0.0.11")));
   ASSERT_TRUE(again);
   EXPECT_NE(again->body.find("unchanged"), std::string::npos);
   EXPECT_TRUE(written_.empty());
@@ -62,7 +62,7 @@ TEST_F(RequestsTest, StoreNothingWhereNothingChanges) {
 
 TEST_F(RequestsTest, RefuseAnAddressThatAnotherResourceHas) {
   store(plain("site", "10.0.0.11"));
-  const auto other = ask("POST", "/v1/apply", api::to_json(plain("other", "10.0.0.11")));
+  const auto other = ask("POST", "/v1/apply", test::json(plain("other", "10.0.0.11")));
   ASSERT_TRUE(other);
   EXPECT_EQ(other->status, 409);
   EXPECT_NE(other->body.find("10.0.0.11"), std::string::npos);
@@ -85,7 +85,7 @@ TEST_F(RequestsTest, MakeEveryChangeOfAResourceOnWhatIsStored) {
   store(plain("site", "10.0.0.11"));
   writing_ = true;
   const std::vector<std::pair<std::string, std::string>> changes = {
-      {"/v1/apply", api::to_json(plain("site", "10.0.0.12"))},
+      {"/v1/apply", test::json(plain("site", "10.0.0.12"))},
       {"/v1/resources/site/stop", ""},
       {"/v1/resources/site/start", ""},
       {"/v1/resources/site/scale", R"({"roles":{"app":0}})"},
@@ -97,7 +97,7 @@ TEST_F(RequestsTest, MakeEveryChangeOfAResourceOnWhatIsStored) {
 
 TEST_F(RequestsTest, KeepTheCatalogSmallEnoughToBeFetched) {
   catalog_bytes_ = catalog_bytes_max - 10;
-  const auto applied = ask("POST", "/v1/apply", api::to_json(plain("site", "10.0.0.11")));
+  const auto applied = ask("POST", "/v1/apply", test::json(plain("site", "10.0.0.11")));
   ASSERT_TRUE(applied);
   EXPECT_EQ(applied->status, 409);
   EXPECT_TRUE(written_.empty());
@@ -106,7 +106,7 @@ TEST_F(RequestsTest, KeepTheCatalogSmallEnoughToBeFetched) {
 TEST_F(RequestsTest, StopTwiceIsNoMistakeAndAnUnknownNameIs) {
   store(plain("site", "10.0.0.11"));
   EXPECT_EQ(ask("POST", "/v1/resources/site/stop")->status, 200);
-  api::ApplyRequest stopped = plain("site", "10.0.0.11");
+  Declarations stopped = plain("site", "10.0.0.11");
   stopped.resources[0].ensure = Ensure::stopped;
   store(stopped);
   EXPECT_EQ(ask("POST", "/v1/resources/site/stop")->status, 200);
@@ -117,14 +117,15 @@ TEST_F(RequestsTest, StopTwiceIsNoMistakeAndAnUnknownNameIs) {
 }
 
 TEST_F(RequestsTest, ScaleKeepsTheNumberBesideTheManifests) {
-  api::ApplyRequest request = plain("site", "10.0.0.11");
+  Declarations request = plain("site", "10.0.0.11");
   auto& slots = request.resources[0].slots[RoleName{"app"}];
   slots.push_back({"10.0.0.12", "app.qcow2", 2});
   slots.push_back({"10.0.0.13", "app.qcow2", 3});
   store(request);
   const auto scale = [this](const std::string& name, const std::string& role, int number) {
-    return ask("POST", "/v1/resources/" + name + "/scale",
-               api::to_json(api::ScaleRequest{{{role, number}}}));
+    api::ScaleRequest wanted;
+    (*wanted.mutable_roles())[role] = number;
+    return ask("POST", "/v1/resources/" + name + "/scale", api::to_json(wanted));
   };
   EXPECT_EQ(scale("nothing", "app", 1)->status, 404);
   EXPECT_EQ(scale("site", "app", 4)->status, 409);
@@ -140,19 +141,19 @@ TEST_F(RequestsTest, ScaleKeepsTheNumberBesideTheManifests) {
   EXPECT_TRUE(stored->count.empty());
 
   // The same manifest again, for whatever reason: it stays, and that is said.
-  api::ApplyRequest scaled = request;
+  Declarations scaled = request;
   scaled.resources[0] = *stored;
   store(scaled);
-  const auto again = ask("POST", "/v1/apply", api::to_json(request));
+  const auto again = ask("POST", "/v1/apply", test::json(request));
   ASSERT_EQ(again->status, 200);
   EXPECT_NE(again->body.find("stays scaled to 0"), std::string::npos) << again->body;
   EXPECT_EQ(written_.size(), 1U) << "nothing has changed";
   // One that says something else of the role takes its place.
-  api::ApplyRequest other = request;
+  Declarations other = request;
   other.resources[0].count[RoleName{"app"}] = 2;
-  const auto plan = ask("POST", "/v1/plan", api::to_json(other));
+  const auto plan = ask("POST", "/v1/plan", test::json(other));
   EXPECT_NE(plan->body.find("was scaled to 0, and becomes 2"), std::string::npos) << plan->body;
-  ASSERT_EQ(ask("POST", "/v1/apply", api::to_json(other))->status, 200);
+  ASSERT_EQ(ask("POST", "/v1/apply", test::json(other))->status, 200);
   ASSERT_EQ(written_.size(), 2U);
   for (const election::CatalogChange& change : written_[1]) {
     if (change.key == resource_key(ResourceName{"site"})) {
@@ -167,8 +168,8 @@ const std::map<std::string, std::string> telling_files = {
      "roles:\n  app: {count: 1.., start: go, outputs: {port: {}, token: {secret: true}}}\n"},
     {"go", "true"}};
 
-api::ApplyRequest telling(const std::string& address) {
-  api::ApplyRequest request;
+Declarations telling(const std::string& address) {
+  Declarations request;
   Resource resource;
   resource.name = ResourceName{"site"};
   resource.type = "telling";
@@ -180,8 +181,8 @@ api::ApplyRequest telling(const std::string& address) {
 }
 
 TEST_F(RequestsTest, ASecretIsMadeUpOnceAndNeverShown) {
-  const auto apply = [this](const api::ApplyRequest& request) {
-    EXPECT_EQ(ask("POST", "/v1/apply", api::to_json(request))->status, 200);
+  const auto apply = [this](const Declarations& request) {
+    EXPECT_EQ(ask("POST", "/v1/apply", test::json(request))->status, 200);
     for (const election::CatalogChange& change : written_.back()) {
       catalog_.entries[change.key] = change.value.value();
     }
@@ -191,7 +192,7 @@ TEST_F(RequestsTest, ASecretIsMadeUpOnceAndNeverShown) {
   };
   EXPECT_EQ(apply(telling("10.0.0.11")), "secret-1");
   EXPECT_EQ(apply(telling("10.0.0.12")), "secret-1") << "another manifest, the same secret";
-  api::ApplyRequest given = telling("10.0.0.12");
+  Declarations given = telling("10.0.0.12");
   given.resources[0].secrets["key"] = "mine";
   EXPECT_EQ(apply(given), "mine");
   EXPECT_EQ(apply(telling("10.0.0.13")), "mine");
@@ -200,7 +201,7 @@ TEST_F(RequestsTest, ASecretIsMadeUpOnceAndNeverShown) {
 
 TEST_F(RequestsTest, OutputsAreShownButForSecrets) {
   EXPECT_EQ(ask("GET", "/v1/resources/site/outputs")->status, 404);
-  const api::ApplyRequest request = telling("10.0.0.11");
+  const Declarations request = telling("10.0.0.11");
   const RoleOutputs said{
       {"site"}, {{"site-app-1"}, {"app"}}, {{"port", "80"}, {"token", "hush"}, {"old", "hush"}}};
   catalog_.entries[resource_key(ResourceName{"site"})] = encode_resource(request.resources[0]);
@@ -211,21 +212,21 @@ TEST_F(RequestsTest, OutputsAreShownButForSecrets) {
   ASSERT_EQ(answer->status, 200);
   EXPECT_EQ(answer->body.find("hush"), std::string::npos);
   const auto parsed = api::from_json<api::OutputsView>(answer->body);
-  const auto& rows = std::get<api::OutputsView>(parsed).outputs;
-  ASSERT_EQ(rows.size(), 3U);
-  EXPECT_TRUE(rows[0].secret) << "what its type does not name any more";
-  EXPECT_EQ(rows[1].key + "=" + rows[1].value, "port=80");
-  EXPECT_TRUE(rows[2].secret);
+  const auto& rows = std::get<api::OutputsView>(parsed).outputs();
+  ASSERT_EQ(rows.size(), 3);
+  EXPECT_TRUE(rows[0].secret()) << "what its type does not name any more";
+  EXPECT_EQ(rows[1].key() + "=" + rows[1].value(), "port=80");
+  EXPECT_TRUE(rows[2].secret());
 }
 
 // Every user of a host may ask for these, at port 7480 unless tokens are set.
 TEST_F(RequestsTest, WhatReadersAskForHasNoSecret) {
-  api::ApplyRequest request = telling("10.0.0.11");
+  Declarations request = telling("10.0.0.11");
   for (const char* secret : {"hush-before", "hush"}) {
     request.resources[0].secrets["key"] = secret;
     request.resources[0].cloud_init.user_data = secret;
     request.resources[0].ssh.key = secret;
-    ASSERT_EQ(ask("POST", "/v1/apply", api::to_json(request))->status, 200);
+    ASSERT_EQ(ask("POST", "/v1/apply", test::json(request))->status, 200);
     for (const election::CatalogChange& change : written_.back()) {
       catalog_.entries[change.key] = change.value.value_or("");
     }
@@ -248,8 +249,7 @@ TEST_F(RequestsTest, WhatReadersAskForHasNoSecret) {
 TEST_F(RequestsTest, ResetMarksWhatIsOpen) {
   store(plain("site", "10.0.0.11"));
   const auto reset = [this](const std::string& name, const std::string& instance) {
-    return ask("POST", "/v1/resources/" + name + "/reset",
-               api::to_json(api::ResetRequest{instance}));
+    return ask("POST", "/v1/resources/" + name + "/reset", test::json<api::ResetRequest>(instance));
   };
   EXPECT_EQ(reset("nothing", "")->status, 404);
   EXPECT_EQ(reset("site", "site-app-2")->status, 404);
@@ -323,13 +323,13 @@ TEST_F(RequestsTest, FollowersOfEventsWaitAndAreForgotten) {
 TEST_F(RequestsTest, RefuseAddressesThatGuestsOfThisSiteCannotHave) {
   addresses_.networks = {{"lab", "10.0.0.0/24", "br0", "10.0.0.254", {}}};
   addresses_.hosts = {{"10.0.0.2", "node2"}};
-  api::ApplyRequest request = plain("site", "10.0.0.1");
+  Declarations request = plain("site", "10.0.0.1");
   auto& slots = request.resources.at(0).slots.at(RoleName{"app"});
   for (const char* address : {"10.0.0.0", "10.0.0.2", "10.0.0.254", "10.0.0.255", "10.0.1.1"}) {
     slots.push_back({address, "app.qcow2", static_cast<int>(slots.size()) + 1});
   }
   request.places["site"].addresses = {{"10.0.0.2", "m.yaml:4:9"}};
-  const auto refused = ask("POST", "/v1/apply", api::to_json(request));
+  const auto refused = ask("POST", "/v1/apply", test::json(request));
   ASSERT_TRUE(refused);
   EXPECT_EQ(refused->status, 409);
   const auto view = api::from_json<api::ErrorView>(refused->body);
@@ -339,35 +339,35 @@ TEST_F(RequestsTest, RefuseAddressesThatGuestsOfThisSiteCannotHave) {
       "plain.site.app: 10.0.0.254 is the gateway of the network lab",
       "plain.site.app: 10.0.0.255 is the broadcast address of the network lab",
       "plain.site.app: 10.0.1.1 is in no network of this site (lab 10.0.0.0/24)"};
-  EXPECT_EQ(std::get<api::ErrorView>(view).mistakes, expected);
+  EXPECT_EQ(test::texts(std::get<api::ErrorView>(view).mistakes()), expected);
   EXPECT_TRUE(written_.empty());
-  EXPECT_EQ(ask("POST", "/v1/plan", api::to_json(request))->status, 409);
-  EXPECT_EQ(ask("POST", "/v1/apply", api::to_json(plain("site", "10.0.0.1")))->status, 200);
+  EXPECT_EQ(ask("POST", "/v1/plan", test::json(request))->status, 409);
+  EXPECT_EQ(ask("POST", "/v1/apply", test::json(plain("site", "10.0.0.1")))->status, 200);
 }
 
 TEST_F(RequestsTest, WarnOfAPoolHostThatTheSiteDoesNotHave) {
   leader_hosts_ = hosts_;
-  api::ApplyRequest request = plain("site", "10.0.0.1");
+  Declarations request = plain("site", "10.0.0.1");
   request.resources.at(0).pool = {"node1", "nodde1"};
-  const auto accepted = ask("POST", "/v1/apply", api::to_json(request));
+  const auto accepted = ask("POST", "/v1/apply", test::json(request));
   ASSERT_TRUE(accepted);
   EXPECT_EQ(accepted->status, 200);
   const auto view = api::from_json<api::ApplyAnswer>(accepted->body);
   const std::vector<std::string> expected = {
       "plain.site.pool: 'nodde1' is no host of this site; did you mean 'node1'?"};
-  EXPECT_EQ(std::get<api::ApplyAnswer>(view).warnings, expected);
+  EXPECT_EQ(test::texts(std::get<api::ApplyAnswer>(view).warnings()), expected);
 }
 
 // Said where it is certain: of every host that may run it, and none has it.
 TEST_F(RequestsTest, WarnOfAnImageThatNobodyHas) {
   const auto warnings = [this](const std::string& image, const std::string& pool = "") {
-    api::ApplyRequest request = plain("site", "10.0.0.1");
+    Declarations request = plain("site", "10.0.0.1");
     request.resources.at(0).slots.begin()->second.at(0).image = image;
     if (!pool.empty()) request.resources.at(0).pool = {pool};
-    const auto accepted = ask("POST", "/v1/apply", api::to_json(request));
+    const auto accepted = ask("POST", "/v1/apply", test::json(request));
     EXPECT_EQ(accepted->status, 200);
     const auto view = api::from_json<api::ApplyAnswer>(accepted->body);
-    return std::get<api::ApplyAnswer>(view).warnings;
+    return test::texts(std::get<api::ApplyAnswer>(view).warnings());
   };
   const std::vector<std::string> none;
   leader_hosts_ = hosts_;
@@ -396,12 +396,12 @@ TEST_F(RequestsTest, WarnOfAnImageThatNobodyHas) {
 
 TEST_F(RequestsTest, NameWhatTheSiteHasAlready) {
   store(plain("old", "10.0.0.1"));
-  api::ApplyRequest request = plain("new", "10.0.0.1");
+  Declarations request = plain("new", "10.0.0.1");
   request.places["new"].addresses = {{"10.0.0.1", "m.yaml:4:9"}};
-  const auto refused = ask("POST", "/v1/apply", api::to_json(request));
+  const auto refused = ask("POST", "/v1/apply", test::json(request));
   ASSERT_TRUE(refused);
   const auto view = api::from_json<api::ErrorView>(refused->body);
-  EXPECT_EQ(std::get<api::ErrorView>(view).mistakes,
+  EXPECT_EQ(test::texts(std::get<api::ErrorView>(view).mistakes()),
             (std::vector<std::string>{"m.yaml:4:9: 10.0.0.1: used by old-app-1, which the site has "
                                       "already, and by new-app-1"}));
 }
@@ -412,7 +412,7 @@ TEST_F(RequestsTest, ConfirmTheLossOfHostsThatAreNotAlive) {
   hosts_.push_back({HostId{3}, "node3", "", HostState::held, {}});
   const auto confirm = [this](const std::vector<std::string>& names, bool dry_run) {
     const auto answer =
-        ask("POST", "/v1/confirm-lost", api::to_json(api::ConfirmRequest{names, dry_run}));
+        ask("POST", "/v1/confirm-lost", test::json<api::ConfirmRequest>(names, dry_run));
     return answer.value_or(api::ApiResponse{0, ""});
   };
   const auto alive = confirm({"node2", "node1"}, false);
@@ -455,7 +455,7 @@ TEST_F(RequestsTest, HoldNobodyWhoHasNotReported) {
 TEST_F(RequestsTest, DoNotConfirmAHostThatAnswersAgain) {
   hosts_.push_back({HostId{2}, "node2", "", HostState::suspect, {}});
   hosts_[1].confirmed_lost = hosts_[1].returning = true;
-  const std::string body = api::to_json(api::ConfirmRequest{{"node2"}, false});
+  const std::string body = test::json<api::ConfirmRequest>(test::Texts{"node2"}, false);
   const auto answer = ask("POST", "/v1/confirm-lost", body);
   EXPECT_EQ(answer->status, 409);
   EXPECT_NE(answer->body.find("node2: is alive"), std::string::npos) << answer->body;
@@ -480,7 +480,7 @@ TEST_F(RequestsTest, KnowWhatIsNotKnownOfAHold) {
 TEST_F(RequestsTest, DoNotSayConfirmedBeforeItIsStored) {
   hosts_.push_back({HostId{2}, "node2", "", HostState::lost, {}});
   done_ = WriteOutcome::unknown;
-  const std::string body = api::to_json(api::ConfirmRequest{{"node2"}, false});
+  const std::string body = test::json<api::ConfirmRequest>(test::Texts{"node2"}, false);
   EXPECT_EQ(ask("POST", "/v1/confirm-lost", body)->status, 504);
 }
 
@@ -488,7 +488,7 @@ TEST_F(RequestsTest, WarnOfALossThatWouldFindNoRoom) {
   hosts_.push_back({HostId{2}, "node2", "", HostState::alive, {}});
   hosts_.push_back({HostId{3}, "node3", "", HostState::alive, {}});
   leader_hosts_ = hosts_;
-  const api::ApplyRequest declared = plain("site", "10.0.0.5");
+  const Declarations declared = plain("site", "10.0.0.5");
   store(declared);
   for (const HostFacts& host : hosts_) {
     Report report;
@@ -513,14 +513,15 @@ TEST_F(RequestsTest, WarnOfALossThatWouldFindNoRoom) {
       "no room for the loss of node1: 1 instance (site-app-1) would not fit elsewhere; it needs "
       "1 GiB of memory and 1 CPU";
   const auto status = ask("GET", "/v1/status");
-  EXPECT_EQ(std::get<api::StatusView>(api::from_json<api::StatusView>(status->body)).reserve,
+  EXPECT_EQ(std::get<api::StatusView>(api::from_json<api::StatusView>(status->body)).reserve(),
             warning);
-  const auto plan = ask("POST", "/v1/plan", api::to_json(declared));
+  const auto plan = ask("POST", "/v1/plan", test::json(declared));
   const auto planned = std::get<api::PlanView>(api::from_json<api::PlanView>(plan->body));
-  EXPECT_EQ(planned.warnings, std::vector<std::string>{warning});
-  const auto apply = ask("POST", "/v1/apply", api::to_json(declared));
+  EXPECT_EQ(test::texts(planned.warnings()), std::vector<std::string>{warning});
+  const auto apply = ask("POST", "/v1/apply", test::json(declared));
   const auto applied = std::get<api::ApplyAnswer>(api::from_json<api::ApplyAnswer>(apply->body));
-  EXPECT_EQ(applied.warnings, std::vector<std::string>{warning}) << "and it is done all the same";
+  EXPECT_EQ(test::texts(applied.warnings()), std::vector<std::string>{warning})
+      << "and it is done all the same";
 }
 
 TEST_F(RequestsTest, ShowTheBrake) {
@@ -531,7 +532,7 @@ TEST_F(RequestsTest, ShowTheBrake) {
     const auto status = ask("GET", path);
     ASSERT_TRUE(status);
     const auto view = std::get<api::StatusView>(api::from_json<api::StatusView>(status->body));
-    EXPECT_EQ(view.brake,
+    EXPECT_EQ(view.brake(),
               "brake: 2 of 3 hosts lost or suspect; agentctl confirm-lost node2 node3 if they are "
               "really down");
   }

@@ -58,7 +58,7 @@ class ReplicatedLogs : public ::testing::Test, public MemberSource {
 
   std::string history(std::uint32_t id) const {
     std::string all;
-    for (const api::EventRow& row : hosts_.at(id).events->list({}).events) {
+    for (const Event& row : hosts_.at(id).events->list({})) {
       all += row.host + ": " + row.message + "\n";
     }
     return all;
@@ -94,7 +94,7 @@ TEST_F(ReplicatedLogs, NotesStayWhereTheyAre) {
   EXPECT_EQ(history(1) + history(2), "");
   EventLog::Filter wanted;
   wanted.notes = true;
-  EXPECT_EQ(hosts_[1].events->list(wanted).events.size(), 1U);
+  EXPECT_EQ(hosts_[1].events->list(wanted).size(), 1U);
   EXPECT_EQ(hosts_[1].events->own(0).size(), 1U);
   EXPECT_TRUE(hosts_[1].disk.empty());
 }
@@ -146,11 +146,11 @@ TEST(EventLog, TheRingIsBounded) {
   for (std::size_t i = 0; i < events_kept_max + 10; ++i) {
     events.take({"other", i + 1, "node2", Duration(i), "host", "", std::to_string(i)});
   }
-  const auto all = events.list({}).events;
+  const auto all = events.list({});
   ASSERT_EQ(all.size(), events_kept_max);
   EXPECT_EQ(all.front().message, "10");
   events.add("host", "", std::string(2 * event_bytes_max, 'x'));
-  EXPECT_LT(events.list({}).events.back().message.size(), event_bytes_max + 10);
+  EXPECT_LT(events.list({}).back().message.size(), event_bytes_max + 10);
 }
 
 // Whatever another host calls its process.
@@ -165,7 +165,7 @@ TEST(EventLog, ANoteThatIsForgottenTakesNoOtherEventAlong) {
 TEST(EventLog, AreAboutWhatTheyName) {
   const auto about = [](const std::string& subject, const std::string& message,
                         const std::string& name) {
-    return is_about({1, "", "", "", subject, message}, name, {"my", "my-web"});
+    return is_about({"", 1, "", {}, "", subject, message}, name, {"my", "my-web"});
   };
   EXPECT_TRUE(
       about("my-web-server-1", "my-web-server-1: booting => running (node2, 3 s)", "my-web"));

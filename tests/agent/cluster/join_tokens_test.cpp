@@ -36,7 +36,8 @@ class Joining : public test::RequestsTest {
     hooks_.members = [this] { return members_; };
     hooks_.cluster_settings = [] {
       api::JoinView view;
-      view.networks.push_back({"guests", "10.77.0.0/16", "br0", "10.77.0.1", {}});
+      *view.add_networks() =
+          test::make<api::NetworkRow>("guests", "10.77.0.0/16", "br0", "10.77.0.1");
       return view;
     };
     hooks_.write = [this](const std::vector<election::CatalogChange>& changes,
@@ -64,15 +65,14 @@ class Joining : public test::RequestsTest {
   // The public half of a new invitation.
   std::string invite(const std::string& name = "", std::uint32_t seconds = 3600) {
     const std::string key = generate_keys().public_key;
-    const auto answer =
-        post("/v1/site/invite", api::to_json(api::InviteRequest{key, name, seconds}));
+    const auto answer = post("/v1/site/invite", test::json<api::InviteRequest>(key, name, seconds));
     EXPECT_EQ(answer.status, 200) << answer.body;
     return key;
   }
 
   api::ApiResponse join(const std::string& invitation, const std::string& name,
                         const std::string& key, const std::string& address = "10.0.0.9") {
-    return post("/v1/site/join", api::to_json(api::JoinRequest{invitation, name, address, key}));
+    return post("/v1/site/join", test::json<api::JoinRequest>(invitation, name, address, key));
   }
 
   void expect_refused(const api::ApiResponse& answer, const std::string& why) {
@@ -93,11 +93,11 @@ TEST_F(Joining, a_host_with_a_token_becomes_a_member_without_a_vote_and_learns_a
   const auto answer = join(invite(), "node2", machine_);
   ASSERT_EQ(answer.status, 200) << answer.body;
   const auto view = std::get<api::JoinView>(api::from_json<api::JoinView>(answer.body));
-  EXPECT_EQ(view.id, 2U);
-  ASSERT_EQ(view.members.size(), 2U);
-  EXPECT_EQ(view.members[1].key, machine_);
-  EXPECT_FALSE(view.members[1].voter);
-  EXPECT_EQ(view.networks.at(0).bridge, "br0");
+  EXPECT_EQ(view.id(), 2U);
+  ASSERT_EQ(view.members().size(), 2);
+  EXPECT_EQ(view.members()[1].key(), machine_);
+  EXPECT_FALSE(view.members()[1].voter());
+  EXPECT_EQ(view.networks().at(0).bridge(), "br0");
   EXPECT_EQ(catalog_.entries.at(vote_key(HostId{2})), machine_) << "it waits for its vote";
 }
 
@@ -140,16 +140,15 @@ TEST_F(Joining, what_nobody_has_used_is_taken_back) {
   const std::string used = invite(), named = invite("node7"), open = invite();
   ASSERT_EQ(join(used, "node2", machine_).status, 200);
   const auto take_back = [this](const std::string& name) {
-    const auto answer =
-        post("/v1/site/invite", api::to_json(api::InviteRequest{"", name, 0, true}));
-    return std::get<api::InviteView>(api::from_json<api::InviteView>(answer.body)).revoked;
+    const auto answer = post("/v1/site/invite", test::json<api::InviteRequest>("", name, 0, true));
+    return std::get<api::InviteView>(api::from_json<api::InviteView>(answer.body)).revoked();
   };
   const auto of_node7 = take_back("node7");
-  ASSERT_EQ(of_node7.size(), 1U);
+  ASSERT_EQ(of_node7.size(), 1);
   EXPECT_TRUE(of_node7[0].starts_with("for node7, good until ")) << of_node7[0];
   const std::string other = generate_keys().public_key;
   expect_refused(join(named, "node7", other, "10.0.0.7"), "never given");
-  EXPECT_EQ(take_back("").size(), 1U);
+  EXPECT_EQ(take_back("").size(), 1);
   expect_refused(join(open, "node8", other, "10.0.0.8"), "never given");
   EXPECT_EQ(join(used, "node2", machine_).status, 200) << "it may ask again";
 }
@@ -190,7 +189,7 @@ TEST_F(Joining, what_is_not_stored_is_not_done) {
 
 TEST_F(Joining, invitations_are_bounded_and_the_old_ones_go) {
   for (std::size_t i = 0; i < invitations_most; ++i) invite("", 60);
-  const api::InviteRequest request{machine_, "", 60};
+  const auto request = test::make<api::InviteRequest>(machine_, "", 60);
   expect_refused(post("/v1/site/invite", api::to_json(request)), "invitations are open");
   now_ += 61;
   invite();
@@ -198,7 +197,7 @@ TEST_F(Joining, invitations_are_bounded_and_the_old_ones_go) {
 }
 
 TEST_F(Joining, an_invitation_is_judged) {
-  const api::InviteRequest request{"short", "node1", 0};
+  const auto request = test::make<api::InviteRequest>("short", "node1", 0);
   const auto answer = post("/v1/site/invite", api::to_json(request));
   for (const char* why : {"40 characters", "node1 already", "7 days"}) expect_refused(answer, why);
 }
@@ -227,14 +226,14 @@ TEST(Votes, wait_while_the_voters_change) {
 
 // ---- The token
 
-Token token() {
-  return {generate_keys().secret_key,
-          "node2",
-          {{0, "node1", "192.0.2.11:7400", generate_keys().public_key, false, false}}};
+api::JoinToken token() {
+  return test::make<api::JoinToken>(
+      generate_keys().secret_key, "node2",
+      test::make<api::MemberRow>(0, "node1", "192.0.2.11:7400", generate_keys().public_key));
 }
 
 TEST(JoinToken, is_one_word_and_says_the_same_when_read) {
-  const Token made = token();
+  const api::JoinToken made = token();
   const std::string text = encode_token(made);
   EXPECT_EQ(
       text.find_first_not_of("abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789-_"),
@@ -242,10 +241,10 @@ TEST(JoinToken, is_one_word_and_says_the_same_when_read) {
   std::string error;
   const auto read = decode_token("  " + text + "\n", error);
   ASSERT_TRUE(read) << error;
-  EXPECT_EQ(read->secret_key, made.secret_key);
-  EXPECT_EQ(read->name, "node2");
-  EXPECT_EQ(read->members.at(0).address, "192.0.2.11:7400");
-  EXPECT_EQ(read->members.at(0).key, made.members.at(0).key);
+  EXPECT_EQ(read->secret_key(), made.secret_key());
+  EXPECT_EQ(read->name(), "node2");
+  EXPECT_EQ(read->members().at(0).address(), "192.0.2.11:7400");
+  EXPECT_EQ(read->members().at(0).key(), made.members().at(0).key());
 }
 
 TEST(JoinToken, that_was_not_copied_whole_is_refused_and_not_quoted) {

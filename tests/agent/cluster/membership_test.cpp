@@ -6,6 +6,7 @@
 #include <map>
 
 #include "agent/config/host_keys.hpp"
+#include "tests/support/api_messages.hpp"
 
 namespace cierzo {
 namespace {
@@ -32,18 +33,18 @@ class MembershipTest : public ::testing::Test {
 
   static api::HostChange add(const std::string& name, std::uint32_t id) {
     api::HostChange change;
-    change.action = "add";
-    change.name = name;
-    change.id = id;
-    change.address = "10.0.0.9";
-    change.key = generate_keys().public_key;
+    change.set_action("add");
+    change.set_name(name);
+    change.set_id(id);
+    change.set_address("10.0.0.9");
+    change.set_key(generate_keys().public_key);
     return change;
   }
 
   static api::HostChange on(const std::string& action, const std::string& name) {
     api::HostChange change;
-    change.action = action;
-    change.name = name;
+    change.set_action(action);
+    change.set_name(name);
     return change;
   }
 
@@ -62,7 +63,7 @@ TEST_F(MembershipTest, AHostIsAddedWithoutAVote) {
 // Who votes must answer, and a host that is not let in yet cannot.
 TEST_F(MembershipTest, AHostIsNotAddedWithAVote) {
   api::HostChange change = add("node4", 4);
-  change.voter = "yes";
+  change.set_voter("yes");
   const MembersJudged judged = judge(change);
   EXPECT_EQ(judged.mistakes.size(), 1U);
   EXPECT_NE(judged.next.find("host set node4 --voter yes"), std::string::npos);
@@ -70,7 +71,7 @@ TEST_F(MembershipTest, AHostIsNotAddedWithAVote) {
 
 TEST_F(MembershipTest, AHostBecomesAWitness) {
   api::HostChange change = on("set", "node3");
-  change.witness = true;
+  change.set_witness(true);
   const MembersJudged judged = judge(change);
   EXPECT_TRUE(judged.mistakes.empty());
   EXPECT_TRUE(judged.members.back().witness);
@@ -80,7 +81,8 @@ TEST_F(MembershipTest, AHostBecomesAWitness) {
 // Nobody looks at what a witness has: its VMs would be started again elsewhere, and run twice.
 TEST_F(MembershipTest, AHostWithVmsBecomesNoWitness) {
   api::HostChange change = on("set", "node3");
-  change.witness = change.force = true;
+  change.set_witness(true);
+  change.set_force(true);
   ties_[HostId{3}] = {true, false, {"web-server-1"}, true, true};
   MembersJudged judged = judge(change);
   ASSERT_EQ(judged.mistakes, std::vector<std::string>{"it still has web-server-1"});
@@ -95,12 +97,12 @@ TEST_F(MembershipTest, AHostWithVmsBecomesNoWitness) {
 
 TEST_F(MembershipTest, AWitnessWithoutAHypervisorNeedsAWord) {
   api::HostChange change = on("set", "node3");
-  change.witness = true;
+  change.set_witness(true);
   ties_[HostId{3}] = {false, false, {}, true, true};  // It was booted without one: it has nothing.
   EXPECT_TRUE(judge(change).mistakes.empty());
   ties_[HostId{3}] = {false, false, {}, true, false};
   EXPECT_EQ(judge(change).mistakes.size(), 1U);
-  change.force = true;
+  change.set_force(true);
   EXPECT_TRUE(judge(change).mistakes.empty());
 }
 
@@ -110,7 +112,7 @@ TEST_F(MembershipTest, AWitnessWithoutAHypervisorStaysOneWithoutItsVote) {
   all.back().witness = true;
   members_ = Members(all, {}, Stamp{});
   api::HostChange change = on("set", "node3");
-  change.voter = "no";
+  change.set_voter("no");
   EXPECT_FALSE(judge(change).members.back().witness) << "its hypervisor answers";
   ties_[HostId{3}] = {};
   const MembersJudged judged = judge(change);
@@ -121,17 +123,17 @@ TEST_F(MembershipTest, AWitnessWithoutAHypervisorStaysOneWithoutItsVote) {
 
 TEST_F(MembershipTest, WhatIsTakenIsRefusedAllAtOnce) {
   api::HostChange change = add("node1", 2);
-  change.address = "10.0.0.3";
-  change.key = members_.key(HostId{3});
+  change.set_address("10.0.0.3");
+  change.set_key(members_.key(HostId{3}));
   EXPECT_EQ(judge(change).mistakes.size(), 4U) << "id, address, key, name";
-  change.key = "short";
+  change.set_key("short");
   EXPECT_FALSE(judge(change).mistakes.empty());
 }
 
 TEST_F(MembershipTest, TheLastVoterStays) {
   members_ = Members({{HostId{1}, "node1", true}, {HostId{2}, "node2", false}});
   api::HostChange change = on("set", "node1");
-  change.voter = "no";
+  change.set_voter("no");
   EXPECT_EQ(judge(change).mistakes,
             (std::vector<std::string>{"no host is a voter: at least 1 must be"}));
 }
@@ -143,7 +145,7 @@ TEST_F(MembershipTest, AHostThatRunsSomethingIsNotRemoved) {
   EXPECT_EQ(judged.mistakes[0], "it still has web-server-1");
   EXPECT_FALSE(judged.next.empty());
   api::HostChange forced = on("remove", "node2");
-  forced.force = true;
+  forced.set_force(true);
   EXPECT_FALSE(judge(forced).mistakes.empty()) << "it is not off: it answers";
 }
 
@@ -151,7 +153,7 @@ TEST_F(MembershipTest, ASilentHostIsRemovedWhenItIsLostOrSaidToBeOff) {
   ties_[HostId{2}] = {false, false, {}};
   EXPECT_FALSE(judge(on("remove", "node2")).mistakes.empty()) << "unknown is not down";
   api::HostChange forced = on("remove", "node2");
-  forced.force = true;
+  forced.set_force(true);
   EXPECT_FALSE(judge(forced).mistakes.empty()) << "no word shortens the wait for its permit's end";
   // What is left runs on when isolated, or has a shared disk: being lost proves nothing of it.
   ties_[HostId{2}] = {false, true, {"web-server-1"}};
@@ -167,23 +169,25 @@ TEST_F(MembershipTest, ASilentHostIsRemovedWhenItIsLostOrSaidToBeOff) {
 TEST_F(MembershipTest, AnotherMachineTakesTheNumberOfALostOne) {
   ties_[HostId{3}] = {false, true, {}};
   api::HostChange change = on("replace", "node3");
-  change.key = members_.key(HostId{3});
+  change.set_key(members_.key(HostId{3}));
   EXPECT_FALSE(judge(change).mistakes.empty()) << "the same key";
-  change.key = generate_keys().public_key;
+  change.set_key(generate_keys().public_key);
   const MembersJudged judged = judge(change);
   EXPECT_TRUE(judged.mistakes.empty());
-  EXPECT_EQ(judged.members.back().key, change.key);
+  EXPECT_EQ(judged.members.back().key, change.key());
   EXPECT_TRUE(judged.members.back().voter);
 }
 
 TEST_F(MembershipTest, ARecoveryNamesHostsOfTheSiteAndNotItself) {
-  api::RecoverRequest request{{"node2", "node9", "node1"}, {"node3=10.0.0.33", "x", "node8=a"}};
+  auto request = test::make<api::RecoverRequest>(test::Texts{"node2", "node9", "node1"},
+                                                 test::Texts{"node3=10.0.0.33", "x", "node8=a"});
   RecoveryJudged judged = judge_recovery(request, members_, "node1");
   EXPECT_EQ(judged.mistakes.size(), 4U);
-  request = {{"node2"}, {"node3=10.0.0.2"}};
+  request = test::make<api::RecoverRequest>(test::Texts{"node2"}, test::Texts{"node3=10.0.0.2"});
   judged = judge_recovery(request, members_, "node1");
   ASSERT_EQ(judged.mistakes.size(), 1U) << "node2's";
-  request = {{"node2"}, {"node3=10.0.0.33:7401"}};
+  request =
+      test::make<api::RecoverRequest>(test::Texts{"node2"}, test::Texts{"node3=10.0.0.33:7401"});
   judged = judge_recovery(request, members_, "node1");
   EXPECT_EQ(judged.mistakes, std::vector<std::string>{});
   EXPECT_EQ(judged.members[2].address, "10.0.0.33:7401");

@@ -14,46 +14,53 @@ class CtlChanging : public Ctl {
  protected:
   CtlChanging() {
     api::PlanView view;
-    view.changes = {changed()};
-    view.summary = "nothing to do";
+    *view.add_changes() = changed();
+    view.set_summary("nothing to do");
     script("POST /v1/plan", view);
-    script("POST /v1/apply", api::ApplyAnswer{{changed()}, {}, "accepted", 0});
+    api::ApplyAnswer answer;
+    *answer.add_changes() = changed();
+    answer.set_outcome("accepted");
+    script("POST /v1/apply", answer);
   }
   static api::ChangeRow changed() {
-    return {"mine",    "changed", {"vm_ncpu: 1 -> 2"}, {"started anew: mine-one-1"}, false,
-            "running", "7"};
+    return message<api::ChangeRow>(R"pb(name: "mine"
+                                        change: "changed"
+                                        details: "vm_ncpu: 1 -> 2"
+                                        effects: "started anew: mine-one-1"
+                                        ensure: "running"
+                                        before: "7")pb");
   }
-  api::ApplyRequest sent() {
-    const auto read = api::from_json<api::ApplyRequest>(last_request().body);
-    EXPECT_TRUE(std::holds_alternative<api::ApplyRequest>(read));
-    return std::get<api::ApplyRequest>(read);
-  }
+  Declarations sent() { return declarations_in(last_request().body); }
   int apply(const std::string& answer, bool asks, std::vector<std::string> more = {}) {
     std::vector<std::string> words = {"apply", "--no-wait", "--types", types(),
                                       file("m.yaml", manifest)};
     words.insert(words.end(), more.begin(), more.end());
     return run(words, answer, asks);
   }
-  api::BackupView backup_of_three() {
-    api::BackupView saved;
-    saved.format = api::backup_format;
+  Declarations three_resources() {
     apply("", false);
-    saved.declared = sent();
-    const Resource one = saved.declared.resources.at(0);
+    Declarations declared = sent();
+    const Resource one = declared.resources.at(0);
     for (const char* name : {"second", "third"}) {
-      saved.declared.resources.push_back(one);
-      saved.declared.resources.back().name.value = name;
+      declared.resources.push_back(one);
+      declared.resources.back().name.value = name;
     }
     script("GET /v1/status", api::StatusView{});
-    return saved;
+    return declared;
+  }
+  std::string write_backup(const Declarations& declared) {
+    api::BackupView saved;
+    saved.set_format(api::backup_format);
+    *saved.mutable_declared() = to_request(declared);
+    return file("site.backup", api::to_json(saved));
   }
   // A file of more than one request holds: two resources and one.
   std::string large_backup() {
-    api::BackupView saved = backup_of_three();
-    for (Resource& resource : saved.declared.resources) {
+    Declarations declared = three_resources();
+    for (Resource& resource : declared.resources) {
       resource.attributes["text"] = std::string(api::body_max * 3 / 10, 'x');
     }
-    return file("site.backup", api::to_json(saved));
+    return write_backup(declared);
   }
 };
 
@@ -77,7 +84,7 @@ TEST_F(CtlChanging, ApplyAsksNobodyInAScriptNorWhereNothingChanges) {
   EXPECT_EQ(apply("", true, {"--yes"}), exit_done);
   EXPECT_EQ(requests(), "POST /v1/apply\nPOST /v1/apply\n");
   api::PlanView same;
-  same.changes = {{"mine", "unchanged"}};
+  merge(same, R"pb(changes { name: "mine" change: "unchanged" })pb");
   script("POST /v1/plan", same);
   EXPECT_EQ(apply("", true), exit_done);
   EXPECT_EQ(err_, "");
@@ -85,8 +92,8 @@ TEST_F(CtlChanging, ApplyAsksNobodyInAScriptNorWhereNothingChanges) {
 
 TEST_F(CtlChanging, DisksThatGoAreNamedInTheQuestion) {
   api::PlanView view;
-  view.changes = {changed()};
-  view.changes[0].removes_disks = true;
+  *view.add_changes() = changed();
+  view.mutable_changes(0)->set_removes_disks(true);
   script("POST /v1/plan", view);
   EXPECT_EQ(apply("\n", true), exit_failed);
   EXPECT_EQ(err_, "disks are removed for good. Change this? [y/N] nothing was changed\n");
@@ -118,8 +125,19 @@ TEST_F(CtlChanging, RollbackAsksOrRefuses) {
 
 TEST_F(CtlChanging, HistoryIsATable) {
   api::HistoryView view;
-  view.revisions = {{2, "2024-05-01T10:00:00.000Z", "bob on node2", "changed", {"vm_ncpu: 1 -> 2"}},
-                    {1, "2024-05-01T09:00:00.000Z", "alice on node1", "created", {}}};
+  merge(view, R"pb(revisions {
+                     revision: 2
+                     time: "2024-05-01T10:00:00.000Z"
+                     who: "bob on node2"
+                     what: "changed"
+                     details: "vm_ncpu: 1 -> 2"
+                   }
+                   revisions {
+                     revision: 1
+                     time: "2024-05-01T09:00:00.000Z"
+                     who: "alice on node1"
+                     what: "created"
+                   })pb");
   script("GET /v1/resources/mine/history", view);
   EXPECT_EQ(run({"history", "mine"}), exit_done);
   EXPECT_EQ(out_,
@@ -131,7 +149,13 @@ TEST_F(CtlChanging, HistoryIsATable) {
 
 TEST_F(CtlChanging, ScalingDownAsksOnATerminal) {
   api::StatusView status;
-  status.resources = {{"pair", "mine", "running", "running", {}, {{"one", 4, 4, 4}}}};
+  merge(status, R"pb(resources {
+                       type: "pair"
+                       name: "mine"
+                       ensure: "running"
+                       state: running
+                       scale { role: "one" wanted: 4 declared: 4 addresses: 4 }
+                     })pb");
   script("GET /v1/status", status);
   script("POST /v1/resources/mine/scale", api::ApplyAnswer{});
   EXPECT_EQ(run({"scale", "mine", "one=2", "--no-wait"}, "n\n", true), exit_failed);
@@ -144,11 +168,18 @@ TEST_F(CtlChanging, ScalingDownAsksOnATerminal) {
 
 TEST_F(CtlChanging, ABackupIsPrivateAndIsRestoredAsAWhole) {
   api::BackupView saved;
-  saved.format = api::backup_format;
-  saved.time = "2024-05-01T10:00:00.000Z";
-  saved.hosts = {{"add", "node9", 9, "192.0.2.9", "its key", "yes"}};
+  saved.set_format(api::backup_format);
+  saved.set_time("2024-05-01T10:00:00.000Z");
+  merge(saved, R"pb(hosts {
+                      action: "add"
+                      name: "node9"
+                      id: 9
+                      address: "192.0.2.9"
+                      key: "its key"
+                      voter: "yes"
+                    })pb");
   apply("", false);
-  saved.declared = sent();
+  *saved.mutable_declared() = to_request(sent());
   script("GET /v1/backup", saved);
   const std::string kept = folder_.path + "/site.backup";
   EXPECT_EQ(run({"backup", kept}), exit_done);
@@ -158,7 +189,7 @@ TEST_F(CtlChanging, ABackupIsPrivateAndIsRestoredAsAWhole) {
   EXPECT_EQ(status.st_mode & 0777U, 0600U);
 
   api::StatusView now;
-  now.resources = {{"pair", "other", "running", "running", {}}};
+  merge(now, R"pb(resources { type: "pair" name: "other" ensure: "running" state: running })pb");
   script("GET /v1/status", now);
   EXPECT_EQ(run({"restore", kept}), exit_failed) << "nobody can be asked";
   EXPECT_NE(err_.find("restore --yes " + kept), std::string::npos) << err_;
@@ -204,9 +235,9 @@ TEST_F(CtlChanging, ARefusedPartOfABackupIsNamed) {
 
 // Most resources of a site share a few types, which travel once.
 TEST_F(CtlChanging, ATypeCountsOnceInABackup) {
-  api::BackupView saved = backup_of_three();
-  saved.declared.types.begin()->second["large"] = std::string(api::body_max * 3 / 10, 'x');
-  const std::string kept = file("site.backup", api::to_json(saved));
+  Declarations declared = three_resources();
+  declared.types.begin()->second["large"] = std::string(api::body_max * 3 / 10, 'x');
+  const std::string kept = write_backup(declared);
   EXPECT_EQ(run({"restore", kept, "--yes", "--no-wait"}), exit_done) << err_;
   EXPECT_EQ(err_.find("part 1"), std::string::npos) << err_;
   EXPECT_EQ(sent().resources.size(), 3U);

@@ -14,18 +14,39 @@ namespace {
 api::StatusView site(const std::string& state, const std::string& one, const std::string& other,
                      const std::string& reason = {}) {
   api::StatusView view;
-  view.leader = {1, "node1", 3};
-  view.hosts = {{1, "node1", "alive", true, false, "10.77.0.11", "", 4194304, 3145728, 4, 2, ""},
-                {2, "node2", "lost", true, false, "10.77.0.12", "no report for 12 s", 0, 0, 0, 0,
-                 "permit-ended"}};
-  const auto health = [](const std::string& of) { return of == "running" ? "passing" : "unknown"; };
-  view.resources = {
-      {"pair",
-       "mine",
-       state == "stopped" ? "stopped" : "running",
-       state,
-       {{"mine-one-1", {"one"}, "10.77.1.11", "node1", one, health(one), "3.1.7", ""},
-        {"mine-other-1", {"other", "spare"}, "10.77.1.12", "", other, health(other), "", reason}}}};
+  merge(view, R"pb(leader { id: 1 name: "node1" term: 3 })pb");
+  merge(view, R"pb(hosts {
+                     id: 1
+                     name: "node1"
+                     state: alive
+                     voter: true
+                     address: "10.77.0.11"
+                     memory_total_kib: 4194304
+                     memory_free_kib: 3145728
+                     cpus_total: 4
+                     cpus_free: 2
+                   }
+                   hosts {
+                     id: 2
+                     name: "node2"
+                     state: lost
+                     voter: true
+                     address: "10.77.0.12"
+                     reason: "no report for 12 s"
+                     lost_proof: "permit-ended"
+                   })pb");
+  const auto condition = [](const std::string& of) {
+    return " state: " + of + (of == "running" ? " health: passing" : " health: unknown");
+  };
+  api::ResourceRow& resource = *view.add_resources();
+  merge(resource, "type: 'pair' name: 'mine' state: " + state);
+  resource.set_ensure(state == "stopped" ? "stopped" : "running");
+  merge(*resource.add_instances(),
+        "name: 'mine-one-1' roles: 'one' address: '10.77.1.11' host: 'node1' incarnation: '3.1.7'" +
+            condition(one));
+  merge(*resource.add_instances(),
+        "name: 'mine-other-1' roles: ['other', 'spare'] address: '10.77.1.12'" + condition(other));
+  resource.mutable_instances(1)->set_reason(reason);
   return view;
 }
 
@@ -85,9 +106,9 @@ TEST_F(Ctl, StatusOfOneAndInOtherForms) {
 
 TEST_F(Ctl, WithoutALeaderShowsTheLocalViewAndSaysSo) {
   api::StatusView view = site("converging", "running", "unknown");
-  view.leader.reset();
-  view.local_view = true;
-  view.no_leader = "1 of 2 voters reachable, 2 needed; missing: node2";
+  view.clear_leader();
+  view.set_local_view(true);
+  view.set_no_leader("1 of 2 voters reachable, 2 needed; missing: node2");
   script("GET /v1/status", view);
   script("GET /v1/hosts", view);
   EXPECT_EQ(run({"status"}), exit_no_leader);
@@ -108,11 +129,11 @@ TEST_F(Ctl, HostsShowsPartsAndWhatIsFree) {
 
 TEST_F(Ctl, HostsShowsVersionsWhileTheyDiffer) {
   api::StatusView view = site("running", "running", "running");
-  for (api::HostRow& host : view.hosts) host.version = "0.2.0";
+  for (api::HostRow& host : *view.mutable_hosts()) host.set_version("0.2.0");
   script("GET /v1/hosts", view);
   EXPECT_EQ(run({"hosts"}), exit_done);
   EXPECT_EQ(out_.find("0.2.0"), std::string::npos);
-  view.hosts[1].version = "0.1.0";
+  view.mutable_hosts(1)->set_version("0.1.0");
   script("GET /v1/hosts", view);
   EXPECT_EQ(run({"hosts"}), exit_done);
   EXPECT_TRUE(out_.starts_with(
@@ -124,11 +145,12 @@ TEST_F(Ctl, HostsShowsVersionsWhileTheyDiffer) {
 
 TEST_F(Ctl, ApplySendsEverythingAndWaitsThroughALeaderChange) {
   api::ApplyAnswer answer;
-  answer.changes = {{"mine", "created"}};
+  answer.set_outcome("accepted");
+  merge(answer, R"pb(changes { name: "mine" change: "created" })pb");
   script("POST /v1/apply", answer);
   api::StatusView headless;
-  headless.local_view = true;
-  headless.no_leader = "missing: node2";
+  headless.set_local_view(true);
+  headless.set_no_leader("missing: node2");
   const auto ok = [](const api::StatusView& view) { return ApiResponse{200, api::to_json(view)}; };
   script("GET /v1/status",
          {ok(site("converging", "booting", "absent", "waits for one")), ok(headless), ok(headless),
@@ -151,11 +173,13 @@ TEST_F(Ctl, ApplySendsEverythingAndWaitsThroughALeaderChange) {
 
 TEST_F(Ctl, WithoutWaitingItSaysWhetherAnythingWasStored) {
   script("POST /v1/resources/mine/stop",
-         api::ApplyAnswer{{{"mine", "changed"}}, {}, "accepted", 0});
+         message<api::ApplyAnswer>(R"pb(changes { name: "mine" change: "changed" }
+                                        outcome: "accepted")pb"));
   EXPECT_EQ(run({"stop", "--no-wait", "mine"}), exit_done);
   EXPECT_EQ(out_, "mine: changed\nstored; look with: agentctl status\n");
   script("POST /v1/resources/mine/stop",
-         api::ApplyAnswer{{{"mine", "unchanged"}}, {}, "accepted", 0});
+         message<api::ApplyAnswer>(R"pb(changes { name: "mine" change: "unchanged" }
+                                        outcome: "accepted")pb"));
   EXPECT_EQ(run({"stop", "--no-wait", "mine"}), exit_done);
   EXPECT_EQ(out_, "mine: unchanged\nstored before; look with: agentctl status\n");
 }
@@ -163,9 +187,7 @@ TEST_F(Ctl, WithoutWaitingItSaysWhetherAnythingWasStored) {
 TEST_F(Ctl, ApplySendsResourcesWithTheTypesTheyUse) {
   script("POST /v1/apply", api::ApplyAnswer{});
   EXPECT_EQ(run({"apply", "--no-wait", "--types", types(), file("m.yaml", manifest)}), exit_done);
-  const auto sent = api::from_json<api::ApplyRequest>(last_request().body);
-  ASSERT_TRUE(std::holds_alternative<api::ApplyRequest>(sent));
-  const auto& request = std::get<api::ApplyRequest>(sent);
+  const Declarations request = declarations_in(last_request().body);
   ASSERT_EQ(request.resources.size(), 1u);
   EXPECT_EQ(request.resources[0].slots.at({"other"}).at(0).address, "10.77.1.12");
   ASSERT_EQ(request.types.size(), 1u) << "only those used";
@@ -228,10 +250,16 @@ TEST_F(Ctl, ApplyGivesUpInTime) {
 
 TEST_F(Ctl, PlanPrintsActionsInOrderAndWhatWaits) {
   api::PlanView view;
-  view.actions = {
-      {"start", "mine-one-1", "node1", "declared", "start mine-one-1 on node1: declared"}};
-  view.blocked = {{"mine-other-1", true, "waits for one"}, {"x-1", false, "no image"}};
-  view.summary = "1 action now";
+  merge(view, R"pb(actions {
+                     action: "start"
+                     instance: "mine-one-1"
+                     host: "node1"
+                     reason: "declared"
+                     text: "start mine-one-1 on node1: declared"
+                   })pb");
+  merge(view, R"pb(blocked { instance: "mine-other-1" waiting: true reason: "waits for one" }
+                   blocked { instance: "x-1" reason: "no image" })pb");
+  view.set_summary("1 action now");
   script("POST /v1/plan", view);
   const std::string expected =
       "start mine-one-1 on node1: declared\nwait mine-other-1: waits for one\n"
@@ -245,7 +273,9 @@ TEST_F(Ctl, PlanPrintsActionsInOrderAndWhatWaits) {
 }
 
 TEST_F(Ctl, DeleteAsksOrRefuses) {
-  script("DELETE /v1/resources/mine", api::ApplyAnswer{{{"mine", "removed"}}, {}, "accepted", 0});
+  script("DELETE /v1/resources/mine",
+         message<api::ApplyAnswer>(R"pb(changes { name: "mine" change: "removed" }
+                                        outcome: "accepted")pb"));
   EXPECT_EQ(run({"delete", "mine"}), exit_failed);
   EXPECT_NE(err_.find("delete --yes mine\n"), std::string::npos) << err_;
   EXPECT_EQ(run({"delete", "mine"}, "n\n", true), exit_failed);
@@ -261,7 +291,9 @@ TEST_F(Ctl, DeleteAsksOrRefuses) {
 
 // All of it is down, and its name is not free yet: whoever waits is told why.
 TEST_F(Ctl, DeleteSaysWhomItWaitsFor) {
-  script("DELETE /v1/resources/mine", api::ApplyAnswer{{{"mine", "removed"}}, {}, "accepted", 0});
+  script("DELETE /v1/resources/mine",
+         message<api::ApplyAnswer>(R"pb(changes { name: "mine" change: "removed" }
+                                        outcome: "accepted")pb"));
   script("GET /v1/status",
          {{200, api::to_json(site("stopped", "absent", "absent", "waits for node3"))},
           {200, api::to_json(api::StatusView{})}});
@@ -271,8 +303,8 @@ TEST_F(Ctl, DeleteSaysWhomItWaitsFor) {
 
 TEST_F(Ctl, TheBrakeStandsFirst) {
   api::StatusView view;
-  view.leader = api::LeaderView{1, "node1", 3};
-  view.brake = "brake: 2 of 3 hosts lost or suspect";
+  merge(view, R"pb(leader { id: 1 name: "node1" term: 3 })pb");
+  view.set_brake("brake: 2 of 3 hosts lost or suspect");
   script("GET /v1/status", view);
   script("GET /v1/hosts", view);
   for (const char* subcommand : {"status", "hosts"}) {
@@ -283,8 +315,9 @@ TEST_F(Ctl, TheBrakeStandsFirst) {
 
 TEST_F(Ctl, StatusWarnsOfTheNextLoss) {
   api::StatusView view;
-  view.leader = api::LeaderView{1, "node1", 3};
-  view.reserve = "no room for the loss of node2: 1 instance (mine-one-1) would not fit elsewhere";
+  merge(view, R"pb(leader { id: 1 name: "node1" term: 3 })pb");
+  view.set_reserve(
+      "no room for the loss of node2: 1 instance (mine-one-1) would not fit elsewhere");
   script("GET /v1/status", view);
   EXPECT_EQ(run({"status"}), exit_done) << "it is no failure";
   EXPECT_NE(out_.find("1 thing is wrong:\n- no room for the loss of node2"), out_.npos) << out_;
@@ -315,22 +348,28 @@ TEST_F(Ctl, ScaleSendsNumbersAndSaysWhatIsNone) {
   EXPECT_NE(err_.find("'other=2': other is given twice"), std::string::npos);
   EXPECT_EQ(requests(), "") << "nothing was asked";
   script("POST /v1/resources/mine/scale",
-         api::ApplyAnswer{{{"mine", "changed"}}, {}, "accepted", 0});
+         message<api::ApplyAnswer>(R"pb(changes { name: "mine" change: "changed" }
+                                        outcome: "accepted")pb"));
   EXPECT_EQ(run({"scale", "mine", "other=0", "--no-wait"}), exit_done);
-  EXPECT_EQ(last_request().body, api::to_json(api::ScaleRequest{{{"other", 0}}}));
+  EXPECT_EQ(last_request().body,
+            api::to_json(message<api::ScaleRequest>("roles { key: 'other' value: 0 }")));
 }
 
 TEST_F(Ctl, OutputsAreATable) {
-  const api::OutputRow port{"mine-one-1", "one", "port", "80", false};
-  const api::OutputRow token{"mine-one-1", "one", "token", "", true};
-  script("GET /v1/resources/mine/outputs", api::OutputsView{{port, token}});
+  script("GET /v1/resources/mine/outputs",
+         message<api::OutputsView>(
+             R"pb(outputs { instance: "mine-one-1" role: "one" key: "port" value: "80" }
+                  outputs { instance: "mine-one-1" role: "one" key: "token" secret: true })pb"));
   EXPECT_EQ(run({"outputs", "mine"}), exit_done);
   EXPECT_NE(out_.find("one   port   80\nmine-one-1  one   token  (a secret)\n"), out_.npos) << out_;
 }
 
 TEST_F(Ctl, StatusShowsWhatIsScaled) {
   api::StatusView view = site("running", "running", "running");
-  view.resources[0].scale = {{"other", 1, 3, 4}, {"spare", 2, 2, 3}, {"full", 2, 2, 2}};
+  merge(*view.mutable_resources(0),
+        R"pb(scale { role: "other" wanted: 1 declared: 3 addresses: 4 }
+             scale { role: "spare" wanted: 2 declared: 2 addresses: 3 }
+             scale { role: "full" wanted: 2 declared: 2 addresses: 2 })pb");
   script("GET /v1/status", view);
   EXPECT_EQ(run({"status"}), exit_done);
   EXPECT_NE(out_.find("other: 1 of 4, scaled; declared: 3\nspare: 2 of 3\n"), std::string::npos)
@@ -340,9 +379,11 @@ TEST_F(Ctl, StatusShowsWhatIsScaled) {
 
 TEST_F(Ctl, ResetNamesAResourceOrOneInstance) {
   script("POST /v1/resources/mine/reset",
-         api::ApplyAnswer{{{"mine-one-1 one", "reset"}}, {}, "accepted", 0});
+         message<api::ApplyAnswer>(R"pb(changes { name: "mine-one-1 one" change: "reset" }
+                                        outcome: "accepted")pb"));
   EXPECT_EQ(run({"reset", "mine/mine-one-1"}), exit_done);
-  EXPECT_EQ(last_request().body, api::to_json(api::ResetRequest{"mine-one-1"}));
+  EXPECT_EQ(last_request().body,
+            api::to_json(message<api::ResetRequest>(R"pb(instance: "mine-one-1")pb")));
   EXPECT_EQ(out_, "mine-one-1 one: reset\n");
   EXPECT_EQ(run({"reset", "mine"}), exit_done);
   EXPECT_EQ(last_request().body, api::to_json(api::ResetRequest{}));
@@ -350,27 +391,47 @@ TEST_F(Ctl, ResetNamesAResourceOrOneInstance) {
 
 TEST_F(Ctl, EventsAreLines) {
   api::EventsView view;
-  view.source = "s";
-  view.events = {{1, "2024-05-01T10:00:00.000Z", "node1", "leader", "node1", "node1 leads"},
-                 {2, "2024-05-01T10:00:01.000Z", "node1", "host", "node2", "node2: alive => lost"}};
+  view.set_source("s");
+  merge(view, R"pb(events {
+                     sequence: 1
+                     time: "2024-05-01T10:00:00.000Z"
+                     host: "node1"
+                     kind: "leader"
+                     subject: "node1"
+                     message: "node1 leads"
+                   }
+                   events {
+                     sequence: 2
+                     time: "2024-05-01T10:00:01.000Z"
+                     host: "node1"
+                     kind: "host"
+                     subject: "node2"
+                     message: "node2: alive => lost"
+                   })pb");
   script("GET /v1/events?after=0", view);
   EXPECT_EQ(run({"events"}), exit_done);
   EXPECT_EQ(out_,
             "2024-05-01T10:00:00.000Z  node1  node1 leads\n"
             "2024-05-01T10:00:01.000Z  node1  node2: alive => lost\n");
   EXPECT_EQ(run({"events", "--output", "json"}), exit_done);
-  EXPECT_EQ(out_, api::to_json(view.events[0]) + "\n" + api::to_json(view.events[1]) + "\n");
+  EXPECT_EQ(out_, api::to_json(view.events(0)) + "\n" + api::to_json(view.events(1)) + "\n");
 }
 
 TEST_F(Ctl, TypesAndVersion) {
   api::TypesView view;
-  view.types = {
-      {"web", "A site", "abc", {{"database", "1", {}}, {"server", "1..", {"database"}}}, {"port"}}};
+  merge(view, R"pb(types {
+                     name: "web"
+                     summary: "A site"
+                     digest: "abc"
+                     roles { name: "database" count: "1" }
+                     roles { name: "server" count: "1.." after: "database" }
+                     attributes: "port"
+                   })pb");
   script("GET /v1/types", view);
   EXPECT_EQ(run({"types"}), exit_done);
   EXPECT_EQ(out_,
             "TYPE  SUMMARY\nweb   A site\n  roles: database 1, server 1..\n  attributes: port\n");
-  script("GET /v1/version", api::VersionView{"0.9", "node1"});
+  script("GET /v1/version", message<api::VersionView>(R"pb(software: "0.9" host: "node1")pb"));
   EXPECT_EQ(run({"version"}), exit_done);
   EXPECT_NE(out_.find("agent 0.9 on node1\n"), std::string::npos);
 }

@@ -6,10 +6,28 @@ namespace cierzo::ctl {
 namespace {
 
 api::DisksView two_disks() {
-  const std::string at = "2030-01-01T00:00:00Z", until = "2030-01-08T00:00:00Z";
-  return {{{"aaaaaaaa", "db-data-1", "node1", "i", true, 1 << 20, at, until, "scaled in"},
-           {"bbbbbbbb", "web-app-1", "node2", "i", false, 1 << 20, at, until, "replaced"}},
-          {"node3 is offline"}};
+  return message<api::DisksView>(R"pb(disks {
+                                        id: "aaaaaaaa"
+                                        instance: "db-data-1"
+                                        host: "node1"
+                                        image: "i"
+                                        stateful: true
+                                        bytes: 1048576
+                                        retained_at: "2030-01-01T00:00:00Z"
+                                        expires_at: "2030-01-08T00:00:00Z"
+                                        reason: "scaled in"
+                                      }
+                                      disks {
+                                        id: "bbbbbbbb"
+                                        instance: "web-app-1"
+                                        host: "node2"
+                                        image: "i"
+                                        bytes: 1048576
+                                        retained_at: "2030-01-01T00:00:00Z"
+                                        expires_at: "2030-01-08T00:00:00Z"
+                                        reason: "replaced"
+                                      }
+                                      warnings: "node3 is offline")pb");
 }
 
 TEST_F(Ctl, DiskListShowsOneInstanceAndWarnsOfOfflineHosts) {
@@ -21,11 +39,14 @@ TEST_F(Ctl, DiskListShowsOneInstanceAndWarnsOfOfflineHosts) {
 }
 
 TEST_F(Ctl, DiskAbandonAsksOrRefuses) {
-  script("POST /v1/disks/abandon",
-         api::ApplyAnswer{{{"db-data-1", "abandoned", {}, {"it gives up its disk"}}}, {}, "", 0});
+  script("POST /v1/disks/abandon", message<api::ApplyAnswer>(R"pb(changes {
+                                                                    name: "db-data-1"
+                                                                    change: "abandoned"
+                                                                    effects: "it gives up its disk"
+                                                                  })pb"));
   const auto was_dry_run = [this] {
     return std::get<api::DiskRequest>(api::from_json<api::DiskRequest>(last_request().body))
-        .dry_run;
+        .dry_run();
   };
   EXPECT_EQ(run({"disk", "abandon", "db-data-1"}), exit_failed);
   EXPECT_NE(err_.find("--yes"), std::string::npos) << err_;
@@ -52,7 +73,8 @@ TEST_F(Ctl, DiskPurgeDeletesOnlyWhatIsNamedAndConfirmed) {
 
 TEST_F(Ctl, DiskRestoreFailsWhenTheLeaderHasGivenItUp) {
   script("GET /v1/disks", two_disks());
-  script("POST /v1/disks/restore", api::ApplyAnswer{{{"db-data-1", "restored"}}, {}, "", 0});
+  script("POST /v1/disks/restore",
+         message<api::ApplyAnswer>(R"pb(changes { name: "db-data-1" change: "restored" })pb"));
   EXPECT_EQ(run({"disk", "restore", "db-data-1", "--yes"}), exit_failed);
   EXPECT_NE(err_.find("disk aaaaaaaa could not be restored"), std::string::npos) << err_;
   EXPECT_EQ(run({"disk", "restore", "db-data-2", "--yes"}), exit_failed);
@@ -61,9 +83,11 @@ TEST_F(Ctl, DiskRestoreFailsWhenTheLeaderHasGivenItUp) {
 
 TEST_F(Ctl, DiskRestoreIsNotUndoneByRepeatingIt) {
   api::DisksView view = two_disks();
-  view.disks[0].reason = switched_to_disk("cccccccc");
+  view.mutable_disks(0)->set_reason_code(api::DiskReason::switched);
+  view.mutable_disks(0)->set_reason(switched_to_disk("cccccccc"));
   script("GET /v1/disks", view);
-  script("POST /v1/disks/restore", api::ApplyAnswer{{{"db-data-1", "restored"}}, {}, "", 0});
+  script("POST /v1/disks/restore",
+         message<api::ApplyAnswer>(R"pb(changes { name: "db-data-1" change: "restored" })pb"));
   EXPECT_EQ(run({"disk", "restore", "db-data-1", "--yes"}), exit_done);
   EXPECT_NE(out_.find("db-data-1 --id aaaaaaaa"), std::string::npos) << out_;
   EXPECT_EQ(last_request().method, "GET");

@@ -1,5 +1,6 @@
 // agentctl against a scripted agent, over the real socket. For ctl_*_test.cpp.
 #pragma once
+#include <google/protobuf/text_format.h>
 #include <gtest/gtest.h>
 
 #include <deque>
@@ -9,12 +10,33 @@
 #include <sstream>
 
 #include "agent/ctl/command_line.hpp"
+#include "agent/proto/api.pb.h"
+#include "agent/proto/declarations.hpp"
 #include "agent/proto/json.hpp"
 #include "tests/agent/api/api_server.hpp"
 
 namespace cierzo::ctl {
 
 using api::ApiResponse;
+
+// Adds fields in protobuf's text format to a message.
+inline void merge(google::protobuf::Message& into, const std::string& text) {
+  EXPECT_TRUE(google::protobuf::TextFormat::MergeFromString(text, &into)) << text;
+}
+
+template <class Message>
+Message message(const std::string& text) {
+  Message result;
+  merge(result, text);
+  return result;
+}
+
+// Decodes the body of a request to /v1/apply or /v1/plan.
+inline Declarations declarations_in(const std::string& body) {
+  std::string error;
+  const auto request = std::get<api::ApplyRequest>(api::from_json<api::ApplyRequest>(body));
+  return read_declarations(request, error).value();
+}
 
 class Ctl : public testing::Test {
  protected:

@@ -1,5 +1,6 @@
 // agentctl where a wrong word costs data: confirm-lost, site recover and host remove say what will
 // happen, ask on a terminal, and without one name the command that does not ask.
+#include "agent/ctl/output/format.hpp"
 #include "tests/agent/ctl/fixture.hpp"
 
 namespace cierzo::ctl {
@@ -9,14 +10,20 @@ namespace {
 // not ask, and changes nothing.
 TEST_F(Ctl, ConfirmLostAsksOrRefuses) {
   api::ConfirmView view;
-  view.hosts = {{"node2", "confirmed"}, {"node3", "unchanged"}};
-  view.actions = {{"start", "mine-one-1", "node1", "host node2 lost",
-                   "start mine-one-1 on node1: host node2 lost"}};
-  view.warnings = {"node2 is held"};
+  merge(view, R"pb(hosts { name: "node2" change: "confirmed" }
+                   hosts { name: "node3" change: "unchanged" })pb");
+  merge(view, R"pb(actions {
+                     action: "start"
+                     instance: "mine-one-1"
+                     host: "node1"
+                     reason: "host node2 lost"
+                     text: "start mine-one-1 on node1: host node2 lost"
+                   })pb");
+  merge(view, R"pb(warnings: "node2 is held")pb");
   script("POST /v1/confirm-lost", view);
   const auto dry_run = [this] {
     const auto sent = api::from_json<api::ConfirmRequest>(last_request().body);
-    return std::get<api::ConfirmRequest>(sent).dry_run;
+    return std::get<api::ConfirmRequest>(sent).dry_run();
   };
   EXPECT_EQ(run({"confirm-lost", "node2", "node3"}), exit_failed);
   EXPECT_NE(err_.find("confirm-lost --yes node2 node3\n"), std::string::npos) << err_;
@@ -40,29 +47,32 @@ TEST_F(Ctl, ConfirmLostAsksOrRefuses) {
 // It says what becomes of every host, and wants the name of this one typed.
 TEST_F(Ctl, SiteRecoverAsksForTheNameOrRefuses) {
   script("POST /v1/site/recover",
-         api::RecoverView{"node1", "change 7 of term 3 by node2", {"node2"}, {"node3"}});
+         message<api::RecoverView>(R"pb(host: "node1"
+                                        catalog: "change 7 of term 3 by node2"
+                                        lost: "node2"
+                                        others: "node3")pb"));
   const auto sent = [this] {
     return std::get<api::RecoverRequest>(api::from_json<api::RecoverRequest>(last_request().body));
   };
   EXPECT_EQ(run({"site", "recover", "--lost", "node2"}), exit_failed);
   EXPECT_NE(err_.find("site recover --yes --lost node2\n"), std::string::npos) << err_;
   EXPECT_NE(err_.find("run twice"), std::string::npos) << err_;
-  EXPECT_TRUE(sent().dry_run);
+  EXPECT_TRUE(sent().dry_run());
   EXPECT_EQ(run({"site", "recover", "--lost", "node2"}, "yes\n", true), exit_failed);
-  EXPECT_TRUE(sent().dry_run);
+  EXPECT_TRUE(sent().dry_run());
   EXPECT_NE(err_.find("what was changed after that is gone"), std::string::npos) << err_;
   EXPECT_EQ(
       run({"site", "recover", "--lost", "node2", "--lost", "node4", "--address", "node3=10.0.0.3"},
           "node1\n", true),
       exit_done);
-  EXPECT_FALSE(sent().dry_run);
-  EXPECT_EQ(sent().lost, (std::vector<std::string>{"node2", "node4"}));
-  EXPECT_EQ(sent().addresses, (std::vector<std::string>{"node3=10.0.0.3"}));
+  EXPECT_FALSE(sent().dry_run());
+  EXPECT_EQ(joined(sent().lost(), " "), "node2 node4");
+  EXPECT_EQ(joined(sent().addresses(), " "), "node3=10.0.0.3");
   EXPECT_NE(out_.find("Next:\n  agentctl hosts "), std::string::npos) << out_;
   EXPECT_EQ(run({"site", "recover", "--yes"}), exit_done);
-  EXPECT_FALSE(sent().dry_run);
+  EXPECT_FALSE(sent().dry_run());
   EXPECT_EQ(run({"site", "recover", "--yes", "--dry-run"}), exit_done) << "needs no terminal";
-  EXPECT_TRUE(sent().dry_run);
+  EXPECT_TRUE(sent().dry_run());
   EXPECT_NE(out_.find("kept: what node1 has stored, change 7 of term 3"), std::string::npos);
   EXPECT_NE(out_.find("nothing was changed"), std::string::npos) << out_;
   EXPECT_EQ(out_.find("Next:"), std::string::npos) << out_;
@@ -72,7 +82,9 @@ TEST_F(Ctl, SiteRecoverAsksForTheNameOrRefuses) {
 }
 
 TEST_F(Ctl, HostRemoveAsksOnATerminal) {
-  script("POST /v1/hosts/change", api::ApplyAnswer{{{"node4", "removed"}}, {}, "accepted", 0});
+  script("POST /v1/hosts/change",
+         message<api::ApplyAnswer>(R"pb(changes { name: "node4" change: "removed" }
+                                        outcome: "accepted")pb"));
   EXPECT_EQ(run({"host", "remove", "node4"}, "n\n", true), exit_failed);
   EXPECT_EQ(requests(), "");
   EXPECT_EQ(run({"host", "remove", "node4"}, "y\n", true), exit_done);
@@ -89,14 +101,20 @@ TEST_F(Ctl, HelpFindsWhatStandsBelowAVerb) {
   EXPECT_NE(out_.find("\n  join "), std::string::npos) << out_;
 }
 
-api::DrainView draining(std::vector<api::LeavingRow> instances) {
-  return {"node2", "all", std::move(instances), {}};
+api::DrainView draining(const std::vector<api::LeavingRow>& instances) {
+  api::DrainView view;
+  view.set_host("node2");
+  view.set_drain("all");
+  api::append(*view.mutable_instances(), instances);
+  return view;
 }
 
 // ---- What takes its time is waited for, also while nobody leads.
 
 TEST_F(Ctl, DrainWaitsUntilTheHostIsEmpty) {
-  const api::LeavingRow web{"web-1", "goes", false, ""}, next{"web-2", "waits", false, "its turn"};
+  const auto web = message<api::LeavingRow>(R"pb(instance: "web-1" way: goes)pb");
+  const auto next =
+      message<api::LeavingRow>(R"pb(instance: "web-2" way: waits reason: "its turn")pb");
   script("POST /v1/hosts/drain", {{200, api::to_json(draining({web, next}))},
                                   {200, api::to_json(draining({web, next}))},
                                   {200, api::to_json(draining({web, next}))},
@@ -112,7 +130,9 @@ TEST_F(Ctl, DrainWaitsUntilTheHostIsEmpty) {
 }
 
 TEST_F(Ctl, DrainSaysWhoseTimeWasOver) {
-  const ApiResponse first{200, api::to_json(draining({{"web-1", "goes", false, ""}}))};
+  const ApiResponse first{200,
+                          api::to_json(draining({message<api::LeavingRow>(R"pb(instance: "web-1"
+                                                                               way: goes)pb")}))};
   script("POST /v1/hosts/drain", {first, first, api::no_leader("missing: node3")});
   EXPECT_EQ(run({"drain", "node2", "--timeout", "1s"}), exit_failed);
   EXPECT_NE(err_.find("not empty within 1 s; node2 stays drained"), std::string::npos) << err_;
@@ -120,16 +140,21 @@ TEST_F(Ctl, DrainSaysWhoseTimeWasOver) {
 }
 
 TEST_F(Ctl, RebalanceMovesWhatWasAgreedToAndNoMore) {
-  const api::MoveRow one{"web-1", "node1", "node2", "node1 is fuller", false};
-  const api::MoveRow other{"web-2", "node1", "node3", "node1 is fuller", false};
-  const auto view = [](const api::RebalanceView& said) {
-    return ApiResponse{200, api::to_json(said)};
+  const auto one = message<api::MoveRow>(
+      R"pb(instance: "web-1" from: "node1" to: "node2" reason: "node1 is fuller")pb");
+  const auto other = message<api::MoveRow>(
+      R"pb(instance: "web-2" from: "node1" to: "node3" reason: "node1 is fuller")pb");
+  const auto view = [](const std::vector<api::MoveRow>& moves, const std::string& moving,
+                       const std::string& reason) {
+    api::RebalanceView body;
+    api::append(*body.mutable_moves(), moves);
+    body.set_moving(moving);
+    body.set_reason(reason);
+    return ApiResponse{200, api::to_json(body)};
   };
-  script(
-      "POST /v1/rebalance",
-      {view({{one}, "", "", false}), view({{one}, "", "", false}), view({{}, "web-1", "", false}),
-       view({{}, "web-1", "it boots", false}), api::no_leader("missing: node3"),
-       view({{}, "web-1", "it boots", false}), view({{other}, "", "", false})});
+  script("POST /v1/rebalance", {view({one}, "", ""), view({one}, "", ""), view({}, "web-1", ""),
+                                view({}, "web-1", "it boots"), api::no_leader("missing: node3"),
+                                view({}, "web-1", "it boots"), view({other}, "", "")});
   EXPECT_EQ(run({"rebalance", "--yes"}), exit_done) << err_;
   EXPECT_TRUE(
       out_.starts_with("   0 s  web-1 moves from node1 to node2\n   0 s  web-1: it boots\n"
@@ -140,11 +165,12 @@ TEST_F(Ctl, RebalanceMovesWhatWasAgreedToAndNoMore) {
 }
 
 TEST_F(Ctl, HandoverWaitsUntilThatHostLeads) {
-  script("POST /v1/leader/handover", api::ApplyAnswer{{{"node3", "is to lead"}}, {}, "", 0});
+  script("POST /v1/leader/handover",
+         message<api::ApplyAnswer>(R"pb(changes { name: "node3" change: "is to lead" })pb"));
   api::StatusView before, between, after;
-  before.leader = api::LeaderView{1, "node1", 1};
-  between.local_view = true;
-  after.leader = api::LeaderView{3, "node3", 2};
+  merge(before, R"pb(leader { id: 1 name: "node1" term: 1 })pb");
+  between.set_local_view(true);
+  merge(after, R"pb(leader { id: 3 name: "node3" term: 2 })pb");
   script("GET /v1/hosts",
          {{200, api::to_json(before)}, {200, api::to_json(between)}, {200, api::to_json(after)}});
   EXPECT_EQ(run({"leader", "handover"}), exit_done) << err_;
@@ -152,12 +178,17 @@ TEST_F(Ctl, HandoverWaitsUntilThatHostLeads) {
 }
 
 TEST_F(Ctl, TimingIsShownAndChanged) {
-  script("GET /v1/site/timing", api::TimingView{{{"permit", "2s"}, {"lease", "500ms"}}});
+  script("GET /v1/site/timing",
+         message<api::TimingView>(R"pb(settings { key: "permit" value: "2s" }
+                                       settings { key: "lease" value: "500ms" })pb"));
   EXPECT_EQ(run({"site", "timing"}), exit_done) << err_;
   EXPECT_EQ(out_, "KEY     VALUE\npermit  2s\nlease   500ms\n");
-  script("POST /v1/site/timing", api::ApplyAnswer{{{"permit", "2s => 4s"}}, {}, "", 0});
+  script("POST /v1/site/timing",
+         message<api::ApplyAnswer>(R"pb(changes { name: "permit" change: "2s => 4s" })pb"));
   EXPECT_EQ(run({"site", "timing", "permit=4s"}), exit_done) << err_;
-  EXPECT_EQ(last_request().body, api::to_json(api::TimingView{{{"permit", "4s"}}}));
+  EXPECT_EQ(
+      last_request().body,
+      api::to_json(message<api::TimingView>(R"pb(settings { key: "permit" value: "4s" })pb")));
   EXPECT_EQ(run({"site", "timing", "permit"}), exit_usage);
 }
 

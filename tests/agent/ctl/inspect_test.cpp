@@ -16,40 +16,46 @@ using namespace std::chrono_literals;
 api::HostRow host(const std::string& name, const std::string& state,
                   const std::string& reason = {}) {
   api::HostRow row;
-  row.name = name;
-  row.state = state;
-  row.reason = reason;
-  if (state == "lost") row.lost_proof = "permit-ended";
+  row.set_name(name);
+  merge(row, "state: " + state);
+  row.set_reason(reason);
+  if (state == "lost") row.set_lost_proof("permit-ended");
   return row;
 }
 
 api::InstanceRow instance(const std::string& name, const std::string& state,
                           const std::string& reason = {}, const std::string& on = "node1") {
   const std::string health = state == "running" ? "passing" : "unknown";
-  return {name, {"server"}, "10.77.1.11", state == "absent" ? "" : on, state, health, "", reason};
+  auto row = message<api::InstanceRow>("roles: 'server' address: '10.77.1.11' state: " + state +
+                                       " health: " + health);
+  row.set_name(name);
+  if (state != "absent") row.set_host(on);
+  row.set_reason(reason);
+  return row;
 }
 
 // Forty machines on four hosts, one of which is lost; one service does not start.
 api::StatusView large() {
   api::StatusView view;
-  view.leader = api::LeaderView{1, "node1", 12};
-  view.hosts = {host("node1", "alive"), host("node2", "alive"), host("node3", "alive"),
-                host("node4", "lost",
-                     "not heard for 42 s; its permit has ended: what runs on its own "
-                     "disk is paused there")};
-  api::ResourceRow web{"web", "myweb", "running", "degraded", {}};
+  merge(view, R"pb(leader { id: 1 name: "node1" term: 12 })pb");
+  for (const char* name : {"node1", "node2", "node3"}) *view.add_hosts() = host(name, "alive");
+  *view.add_hosts() = host("node4", "lost",
+                           "not heard for 42 s; its permit has ended: what runs on its own "
+                           "disk is paused there");
+  auto web = message<api::ResourceRow>(
+      R"pb(type: "web" name: "myweb" ensure: "running" state: degraded)pb");
   for (int i = 1; i <= 40; ++i) {
     const std::string name = "myweb-server-" + std::to_string(i);
     if (i == 7) {
-      web.instances.push_back(instance(
-          name, "failed", "start of server failed 4 times: exit status 1: port 80 is in use"));
+      *web.add_instances() = instance(
+          name, "failed", "start of server failed 4 times: exit status 1: port 80 is in use");
     } else if (i > 32) {
-      web.instances.push_back(instance(name, "unknown", "host node4 is suspect", "node4"));
+      *web.add_instances() = instance(name, "unknown", "host node4 is suspect", "node4");
     } else {
-      web.instances.push_back(instance(name, "running"));
+      *web.add_instances() = instance(name, "running");
     }
   }
-  view.resources = {web};
+  *view.add_resources() = web;
   return view;
 }
 
@@ -79,37 +85,41 @@ TEST(Status, AnswersAtAGlanceHoweverLargeTheSite) {
 }
 
 TEST(Status, WhatIsUnderWayIsNotWrong) {
-  api::ResourceRow web{"web", "myweb", "running", "converging", {}};
-  web.instances = {instance("myweb-server-1", "booting"),
-                   instance("myweb-server-2", "absent", "waits for database")};
+  auto web = message<api::ResourceRow>(
+      R"pb(type: "web" name: "myweb" ensure: "running" state: converging)pb");
+  *web.add_instances() = instance("myweb-server-1", "booting");
+  *web.add_instances() = instance("myweb-server-2", "absent", "waits for database");
   api::StatusView view;
-  view.leader = api::LeaderView{1, "node1", 1};
-  view.resources = {web};
+  merge(view, R"pb(leader { id: 1 name: "node1" term: 1 })pb");
+  *view.add_resources() = web;
   EXPECT_TRUE(troubles(view).empty());
-  view.resources[0].state = "degraded";
-  view.resources[0].instances[1].reason = "no host can take it: node1 has no image web.qcow2";
+  view.mutable_resources(0)->set_state(api::ResourceState::degraded);
+  api::InstanceRow& unplaced = *view.mutable_resources(0)->mutable_instances(1);
+  unplaced.set_reason("no host can take it: node1 has no image web.qcow2");
   ASSERT_EQ(troubles(view).size(), 1U);
   EXPECT_EQ(troubles(view)[0].next,
             "put it into /var/lib/cierzo/images on one host: others fetch it from there");
-  view.resources[0].instances[1].reason =
+  unplaced.set_reason(
       "no host can take it: node9 is in its pool but no host of this site; node1 is not in its "
-      "pool";
+      "pool");
   EXPECT_NE(troubles(view)[0].next.find("correct its pool"), std::string::npos);
 }
 
 // It is silent here because it leads a site of its own: confirmed lost, its VMs would run twice.
 TEST(Status, NobodyIsAdvisedToConfirmARivalLost) {
   api::StatusView view;
-  view.hosts = {host("node2", "lost",
-                     "not heard for 9 s; node2 has made another site out of this one: there stop "
-                     "its agent, and rm /var/lib/cierzo/state.db*")};
+  *view.add_hosts() =
+      host("node2", "lost",
+           "not heard for 9 s; node2 has made another site out of this one: there stop "
+           "its agent, and rm /var/lib/cierzo/state.db*");
+  view.mutable_hosts(0)->set_reason_code(api::HostReason::rival_cluster);
   ASSERT_EQ(troubles(view).size(), 1U);
   EXPECT_EQ(troubles(view)[0].next, "");
 }
 
 TEST(Status, ColumnsGoWhereATerminalIsNarrow) {
   api::StatusView view = large();
-  view.resources[0].instances.resize(3);
+  view.mutable_resources(0)->mutable_instances()->DeleteSubrange(3, 37);
   EXPECT_NE(show_status(view, {false, 80, false}).find("ROLES"), std::string::npos);
   const std::string narrow = show_status(view, {false, 50, false});
   EXPECT_EQ(narrow.find("ROLES"), std::string::npos) << narrow;
@@ -123,34 +133,37 @@ TEST(Fold, BreaksBetweenWords) {
 }
 
 TEST(WatchTest, TellsChangesAndHowFarItIs) {
-  api::ResourceRow web{"web", "myweb", "running", "converging", {}};
-  web.instances = {instance("a-1", "running"), instance("a-2", "booting"),
-                   instance("a-3", "absent", "waits for a")};
+  auto web = message<api::ResourceRow>(
+      R"pb(type: "web" name: "myweb" ensure: "running" state: converging)pb");
+  *web.add_instances() = instance("a-1", "running");
+  *web.add_instances() = instance("a-2", "booting");
+  *web.add_instances() = instance("a-3", "absent", "waits for a");
   api::StatusView view;
-  view.leader = api::LeaderView{1, "node1", 1};
-  view.hosts = {host("node1", "alive")};
-  view.resources = {web};
+  merge(view, R"pb(leader { id: 1 name: "node1" term: 1 })pb");
+  *view.add_hosts() = host("node1", "alive");
+  *view.add_resources() = web;
   Watch watch;
   EXPECT_TRUE(watch.look(view, 0s).empty()) << "the first look changes nothing";
-  view.resources[0].instances[2] = instance("a-3", "booting");
+  *view.mutable_resources(0)->mutable_instances(2) = instance("a-3", "booting");
   EXPECT_EQ(watch.look(view, 3s), std::vector<std::string>{"a-3: absent => booting (node1)"});
   EXPECT_EQ(watch.progress(view, {}),
             "[========>               ] myweb: 1 of 3 run\n"
             "  a-2 booting for more than 3 s on node1\n"
             "  a-3 booting for 0 s on node1\n");
-  view.resources[0].state = "running";
-  for (auto& one : view.resources[0].instances) one = instance(one.name, "running");
+  view.mutable_resources(0)->set_state(api::ResourceState::running);
+  for (auto& one : *view.mutable_resources(0)->mutable_instances())
+    one = instance(one.name(), "running");
   EXPECT_EQ(watch.look(view, 9s).size(), 3U);
   EXPECT_EQ(watch.progress(view, {}), "");
   api::StatusView alone;
-  alone.local_view = true;
-  alone.no_leader = "1 of 3 voters reachable";
+  alone.set_local_view(true);
+  alone.set_no_leader("1 of 3 voters reachable");
   EXPECT_EQ(watch.look(alone, 10s),
             std::vector<std::string>{"leader: node1 => none: 1 of 3 voters reachable"});
-  view.leader->name = "node2";
+  view.mutable_leader()->set_name("node2");
   EXPECT_EQ(watch.look(view, 11s), std::vector<std::string>{"leader: none => node2"})
       << "and nothing is new that was so before";
-  view.resources.clear();
+  view.clear_resources();
   EXPECT_EQ(watch.look(view, 12s).size(), 4U) << "three instances and their resource are gone";
 }
 
@@ -167,10 +180,13 @@ TEST(Since, ReadsWhatPeopleWrite) {
 
 TEST_F(Ctl, EventsAreOfOneThingAndTheLastFew) {
   api::EventsView view;
-  view.source = "s";
+  view.set_source("s");
   for (std::uint64_t i = 1; i <= 3; ++i) {
-    view.events.push_back(
-        {i, "T" + std::to_string(i), "node1", "host", "node2", "it", "s-" + std::to_string(i)});
+    api::EventRow& event = *view.add_events();
+    merge(event, "host: 'node1' kind: 'host' subject: 'node2' message: 'it'");
+    event.set_sequence(api::to_number(i));
+    event.set_time("T" + std::to_string(i));
+    event.set_id("s-" + std::to_string(i));
   }
   script("GET /v1/events?after=0&about=node2", view);
   EXPECT_EQ(run({"events", "node2", "--tail", "1"}), exit_done) << err_;
@@ -181,35 +197,47 @@ TEST_F(Ctl, EventsAreOfOneThingAndTheLastFew) {
 
 // Nobody waits for what a restart of the agent does not bring: a permission, a socket elsewhere.
 TEST_F(Ctl, FollowingBeginsOnlyWhereThereIsAnAnswer) {
-  script("GET /v1/events?after=0",
-         {{403, api::to_json(api::ErrorView{"alice may not", {}, "ask"})}});
+  script(
+      "GET /v1/events?after=0",
+      {{403, api::to_json(message<api::ErrorView>(R"pb(error: "alice may not" next: "ask")pb"))}});
   EXPECT_EQ(run({"events", "--follow"}), exit_failed);
   EXPECT_EQ(err_, "events failed: alice may not\nask\n");
   EXPECT_EQ(run_bare({"agentctl", "--socket", "/none", "events", "--follow"}), exit_unreachable);
 }
 
 TEST_F(Ctl, ExecPassesStreamsAndItsExitCode) {
-  api::ExecView view{"web-1", "node2", 7, "out\n", "err\n", false, true, false};
+  auto view = message<api::ExecView>(R"pb(instance: "web-1"
+                                          host: "node2"
+                                          exit_code: 7
+                                          output: "out\n"
+                                          errors: "err\n"
+                                          errors_cut: true)pb");
   script("POST /v1/instances/web-1/exec?wait=60", view);
   EXPECT_EQ(run({"exec", "web-1", "--stdin", "--", "ls", "-l", "--help"}, "typed"), 7) << err_;
   EXPECT_EQ(out_, "out\n");
   EXPECT_TRUE(err_.starts_with("err\nexec: its error output was longer than 256 KiB")) << err_;
-  EXPECT_EQ(last_request().body, api::to_json(api::ExecRequest{{"ls", "-l", "--help"}, "typed"}));
+  EXPECT_EQ(last_request().body, api::to_json(message<api::ExecRequest>(R"pb(command: "ls"
+                                                                             command: "-l"
+                                                                             command: "--help"
+                                                                             input: "typed")pb")));
   EXPECT_EQ(run({"exec", "web-1", "--output", "json", "--", "ls"}), 7);
   EXPECT_NE(out_.find("\"output\":\"out\\n\""), std::string::npos) << out_;
-  view.timed_out = true;
+  view.set_timed_out(true);
   script("POST /v1/instances/web-1/exec?wait=120", view);
   EXPECT_EQ(run({"exec", "--timeout", "2m", "web-1", "--", "ls"}), exit_timed_out) << err_;
   EXPECT_EQ(run({"exec", "nobody", "--", "ls"}), exit_not_run) << "not taken for the command's";
 }
 
 TEST_F(Ctl, LogsHaveHeadings) {
-  api::LogsView view{
-      "web-1", "node2", {{"console", "booted\n", 7}, {"server-start", "ready", 5}}, {}};
+  auto view =
+      message<api::LogsView>(R"pb(instance: "web-1"
+                                  host: "node2"
+                                  parts { source: "console" text: "booted\n" next: 7 }
+                                  parts { source: "server-start" text: "ready" next: 5 })pb");
   script("POST /v1/instances/web-1/logs", view);
   EXPECT_EQ(run({"logs", "web-1", "--tail", "5"}), exit_done) << err_;
   EXPECT_EQ(out_, "==> console <==\nbooted\n\n==> server-start <==\nready\n");
-  EXPECT_EQ(last_request().body, api::to_json(api::LogsRequest{"", 5, {}}));
+  EXPECT_EQ(last_request().body, api::to_json(message<api::LogsRequest>(R"pb(lines: 5)pb")));
 }
 
 TEST_F(Ctl, AConsoleWantsATerminal) {
@@ -219,16 +247,31 @@ TEST_F(Ctl, AConsoleWantsATerminal) {
 
 TEST_F(Ctl, DescribeAndGraphShowAResource) {
   api::DescribeView view;
-  view.kind = "resource";
-  view.name = "myweb";
-  api::ResourceRow web{"web", "myweb", "running", "degraded", {}};
-  web.instances = {instance("myweb-database-1", "running"), instance("myweb-server-1", "failed")};
-  web.instances[0].roles = {"database"};
-  view.resources = {web};
-  view.roles = {{"server", "1 of 1", {"database"}}, {"database", "1 of 1", {}}};
-  view.facts = {{"myweb-server-1 server", "breaker", "open: start failed 10 times"}};
-  view.next = {"when the cause is mended: agentctl reset myweb/myweb-server-1"};
-  view.events = {{1, "T1", "node1", "instance", "myweb-server-1", "it failed", "x-1"}};
+  view.set_kind("resource");
+  view.set_name("myweb");
+  auto web = message<api::ResourceRow>(
+      R"pb(type: "web" name: "myweb" ensure: "running" state: degraded)pb");
+  *web.add_instances() = instance("myweb-database-1", "running");
+  *web.add_instances() = instance("myweb-server-1", "failed");
+  web.mutable_instances(0)->set_roles(0, "database");
+  *view.add_resources() = web;
+  merge(view, R"pb(roles { name: "server" count: "1 of 1" after: "database" }
+                   roles { name: "database" count: "1 of 1" })pb");
+  merge(view, R"pb(facts {
+                     about: "myweb-server-1 server"
+                     name: "breaker"
+                     value: "open: start failed 10 times"
+                   })pb");
+  merge(view, R"pb(next: "when the cause is mended: agentctl reset myweb/myweb-server-1")pb");
+  merge(view, R"pb(events {
+                     sequence: 1
+                     time: "T1"
+                     host: "node1"
+                     kind: "instance"
+                     subject: "myweb-server-1"
+                     message: "it failed"
+                     id: "x-1"
+                   })pb");
   script("GET /v1/describe/myweb", view);
   EXPECT_EQ(run({"describe", "myweb"}), exit_done) << err_;
   for (const char* part :

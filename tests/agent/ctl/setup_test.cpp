@@ -98,11 +98,19 @@ TEST_F(CtlSetup, what_a_site_says_becomes_a_good_configuration) {
   const KeyPair keys = own_keys(key_);
   const std::string other = generate_keys().public_key;
   ConfigFile file{2, "node2", "192.0.2.12:7500", key_, {}, {}, {}};
-  file.hosts = {{1, "node1", "192.0.2.11", other, true, false},
-                {2, "node2", "192.0.2.12:7500", keys.public_key, false, false}};
-  file.networks = {{"guests", "10.77.0.0/16", "br0", "10.77.0.1", {"10.77.0.1"}}};
-  file.settings = {
-      {"timing.lease", "600ms"}, {"timing.permit", "3000ms"}, {"recovery.brake", "40%"}};
+  file.hosts = {
+      message<api::MemberRow>(R"pb(id: 1 name: "node1" address: "192.0.2.11" voter: true)pb"),
+      message<api::MemberRow>(R"pb(id: 2 name: "node2" address: "192.0.2.12:7500")pb")};
+  file.hosts[0].set_key(other);
+  file.hosts[1].set_key(keys.public_key);
+  file.networks = {message<api::NetworkRow>(R"pb(name: "guests"
+                                                 cidr: "10.77.0.0/16"
+                                                 bridge: "br0"
+                                                 gateway: "10.77.0.1"
+                                                 dns: "10.77.0.1")pb")};
+  file.settings = {message<api::SettingRow>(R"pb(key: "timing.lease" value: "600ms")pb"),
+                   message<api::SettingRow>(R"pb(key: "timing.permit" value: "3000ms")pb"),
+                   message<api::SettingRow>(R"pb(key: "recovery.brake" value: "40%")pb")};
   write_config(config_, config_text(file));
   const ConfigRead read = load_config(config_);
   ASSERT_TRUE(read.config);
@@ -114,8 +122,10 @@ TEST_F(CtlSetup, what_a_site_says_becomes_a_good_configuration) {
 }
 
 TEST_F(CtlSetup, a_token_is_printed_and_its_secret_told_to_nobody) {
-  api::InviteView view{"2030-01-01T00:00:00.000Z", {{1, "node1", "192.0.2.11", "", true, false}}};
-  view.members[0].key = generate_keys().public_key;
+  auto view = message<api::InviteView>(
+      R"pb(expires: "2030-01-01T00:00:00.000Z"
+           members { id: 1 name: "node1" address: "192.0.2.11" voter: true })pb");
+  view.mutable_members(0)->set_key(generate_keys().public_key);
   script("POST /v1/site/invite", view);
   ASSERT_EQ(run({"host", "invite", "node2", "--for", "15m"}), exit_done) << err_;
   std::string error;
@@ -123,8 +133,8 @@ TEST_F(CtlSetup, a_token_is_printed_and_its_secret_told_to_nobody) {
   ASSERT_TRUE(token) << error;
   const std::string asked = last_request().body;
   const auto request = std::get<api::InviteRequest>(api::from_json<api::InviteRequest>(asked));
-  EXPECT_EQ(request.key, public_key_of(token->secret_key));
-  EXPECT_EQ(request.seconds, 900U);
+  EXPECT_EQ(request.key(), public_key_of(token->secret_key()));
+  EXPECT_EQ(request.seconds(), 900U);
   EXPECT_EQ(err_.find(out_.substr(0, 20)), std::string::npos);
 }
 

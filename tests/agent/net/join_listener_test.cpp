@@ -7,6 +7,7 @@
 #include "agent/net/join_client.hpp"
 #include "agent/proto/json.hpp"
 #include "tests/agent/net/transport_fixture.hpp"
+#include "tests/support/api_messages.hpp"
 
 namespace cierzo {
 namespace {
@@ -36,9 +37,9 @@ class GuestsTest : public TransportTest {
     };
     transport_ = std::make_unique<Transport>(io_, std::move(config), std::move(events));
     transport_->set_invited({invitation_.public_key});
-    token_ = {invitation_.secret_key,
-              "",
-              {{1, "node1", transport_->endpoint(), keys_one_.public_key, true, false}}};
+    token_ = test::make<api::JoinToken>(
+        invitation_.secret_key, "",
+        test::make<api::MemberRow>(1, "node1", transport_->endpoint(), keys_one_.public_key, true));
   }
 
   // As `agentctl host join` does it, on a port of its own.
@@ -46,8 +47,9 @@ class GuestsTest : public TransportTest {
     std::optional<api::ApiResponse> answer;
     std::atomic<bool> done = false;
     std::thread other([&] {
-      answer = ask_to_join(token_, {{}, "node3", address, own.public_key}, where(17400), own,
-                           [](const std::string&) {});
+      answer =
+          ask_to_join(token_, test::make<api::JoinRequest>("", "node3", address, own.public_key),
+                      where(17400), own, [](const std::string&) {});
       done = true;
     });
     EXPECT_TRUE(eventually(
@@ -69,7 +71,7 @@ class GuestsTest : public TransportTest {
   }
 
   const KeyPair invitation_ = generate_keys(), machine_ = generate_keys();
-  Token token_;
+  api::JoinToken token_;
   int status_ = 200, messages_ = 0;
   std::vector<api::JoinRequest> asked_;
   std::unique_ptr<Transport> transport_;
@@ -78,8 +80,8 @@ class GuestsTest : public TransportTest {
 TEST_F(GuestsTest, a_host_with_a_token_is_heard_and_answered) {
   EXPECT_EQ(ask(machine_).status, 200);
   ASSERT_EQ(asked_.size(), 1U);
-  EXPECT_EQ(asked_[0].invitation, invitation_.public_key) << "what it has proven";
-  EXPECT_EQ(asked_[0].key, machine_.public_key);
+  EXPECT_EQ(asked_[0].invitation(), invitation_.public_key) << "what it has proven";
+  EXPECT_EQ(asked_[0].key(), machine_.public_key);
 }
 
 TEST_F(GuestsTest, without_an_open_invitation_nobody_is_heard) {
@@ -100,7 +102,8 @@ TEST_F(GuestsTest, a_host_that_is_not_where_it_says_is_not_let_in) {
 
 // Who names another's key does not get past the handshake of the way back.
 TEST_F(GuestsTest, a_host_joins_only_under_a_key_that_it_has) {
-  const api::JoinRequest request{{}, "node3", where(17400), keys_two_.public_key};
+  const auto request =
+      test::make<api::JoinRequest>("", "node3", where(17400), keys_two_.public_key);
   say_as_guest(api::to_json(request));
   EXPECT_TRUE(asked_.empty());
 }
@@ -115,7 +118,7 @@ TEST_F(GuestsTest, an_invited_key_says_nothing_else) {
 
 // Only a host that the token names can answer: anybody may connect to a port that listens.
 TEST_F(GuestsTest, a_stranger_cannot_answer_in_the_sites_place) {
-  token_.members.at(0).key = generate_keys().public_key;
+  token_.mutable_members(0)->set_key(generate_keys().public_key);
   const auto answer = ask(machine_);
   EXPECT_EQ(answer.status, 503) << answer.body;
   EXPECT_TRUE(asked_.empty());

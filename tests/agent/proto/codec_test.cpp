@@ -11,7 +11,7 @@
 #include <set>
 #include <sstream>
 
-#include "agent/proto/cierzo.pb.h"
+#include "agent/proto/peer.pb.h"
 #include "tests/agent/proto/fields.hpp"
 #include "tests/agent/proto/samples.hpp"
 

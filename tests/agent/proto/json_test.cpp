@@ -4,30 +4,23 @@
 #include <gtest/gtest.h>
 
 #include "manifests/yaml_tree.hpp"
+#include "tests/support/api_messages.hpp"
 
 namespace cierzo::api {
 namespace {
 
+using test::make;
+
 StatusView site() {
-  StatusView view;
-  view.leader = {1, "node1", 3};
-  view.hosts = {{1, "node1", "alive", true, true, "10.77.0.11", "", 4194304, 3145728, 4, -1, ""}};
-  view.resources = {{"web",
-                     "myweb",
-                     "running",
-                     "degraded",
-                     {{"myweb-server-1",
-                       {"server", "cache"},
-                       "10.77.1.11",
-                       "",
-                       "absent",
-                       "unknown",
-                       "3.1.7",
-                       "no host can take it",
-                       "server=5",
-                       {{"cache", "start failed 10 times: exit status 1"}}}},
-                     {{"server", 2, 3, 4}}}};
-  return view;
+  const auto host = make<HostRow>(1, "node1", HostState::alive, true, "10.77.0.11", "", 4194304,
+                                  3145728, 4, -1, "", true);
+  const auto instance = make<InstanceRow>(
+      "myweb-server-1", test::Texts{"server", "cache"}, "10.77.1.11", "", InstanceState::absent,
+      InstanceHealth::unknown, "3.1.7", "no host can take it", "server=5",
+      make<BreakerRow>("cache", "start failed 10 times: exit status 1"));
+  return make<StatusView>(make<LeaderView>(1, "node1", 3), host,
+                          make<ResourceRow>("web", "myweb", "running", ResourceState::degraded,
+                                            instance, make<ScaleRow>("server", 2, 3, 4)));
 }
 
 TEST(CodecApi, KeepsTheNamesAndKindsOfStatus) {
@@ -37,28 +30,30 @@ TEST(CodecApi, KeepsTheNamesAndKindsOfStatus) {
       R"("hosts":[{"id":1,"name":"node1","state":"alive","voter":true,)"
       R"("address":"10.77.0.11","reason":"","memory_total_kib":4194304,)"
       R"("memory_free_kib":3145728,"cpus_total":4,"cpus_free":-1,"lost_proof":"","witness":true,)"
-      R"("drain":"","maintenance":false,"version":"","memory_kept_kib":0,"well":false}],)"
+      R"("drain":"","maintenance":false,"version":"","memory_kept_kib":0,"well":false,)"
+      R"("reason_code":"none","reason_has_advice":false}],)"
       R"("resources":[{"type":"web","name":"myweb","ensure":"running","state":"degraded",)"
       R"("instances":[{"name":"myweb-server-1","roles":["server","cache"],)"
       R"("address":"10.77.1.11","host":"","state":"absent","health":"unknown",)"
       R"("incarnation":"3.1.7","reason":"no host can take it","load":"server=5",)"
-      R"("breakers":[{"role":"cache","reason":"start failed 10 times: exit status 1"}]}],)"
+      R"("breakers":[{"role":"cache","reason":"start failed 10 times: exit status 1"}],)"
+      R"("reason_code":"","reason_has_advice":false}],)"
       R"("scale":[{"role":"server","wanted":2,"declared":3,"addresses":4}]}],)"
-      R"("local_view":false,"no_leader":"","brake":"","maintenance":"","reserve":""})");
+      R"("local_view":false,"no_leader":"","brake":"","maintenance":"","reserve":"","reserve_code":""})");
 }
 
 TEST(CodecApi, SaysThatThereIsNoLeader) {
   StatusView view;
-  view.local_view = true;
-  view.no_leader = "1 of 3 voters reachable, 2 needed; missing: node2, node3";
+  view.set_local_view(true);
+  view.set_no_leader("1 of 3 voters reachable, 2 needed; missing: node2, node3");
   const std::string json = to_json(view);
   EXPECT_EQ(json,
             R"({"leader":null,"hosts":[],"resources":[],"local_view":true,)"
             R"("no_leader":"1 of 3 voters reachable, 2 needed; missing: node2, node3","brake":"",)"
-            R"("maintenance":"","reserve":""})");
+            R"("maintenance":"","reserve":"","reserve_code":""})");
   const auto back = from_json<StatusView>(json);
   ASSERT_TRUE(std::holds_alternative<StatusView>(back));
-  EXPECT_FALSE(std::get<StatusView>(back).leader);
+  EXPECT_FALSE(std::get<StatusView>(back).has_leader());
 }
 
 TEST(CodecApi, ReadsWhatItWrites) {
@@ -69,8 +64,9 @@ TEST(CodecApi, ReadsWhatItWrites) {
 
 TEST(CodecApi, HasTheSameFieldsInYaml) {
   PlanView view;
-  view.actions = {{"start", "myweb-server-1", "node2", "host node1 lost", "start it"}};
-  view.summary = "1 action";
+  *view.add_actions() =
+      make<ActionRow>("start", "myweb-server-1", "node2", "host node1 lost", "start it");
+  view.set_summary("1 action");
   const manifests::YamlTree tree = manifests::parse_yaml_tree(to_yaml(view), "yaml");
   ASSERT_TRUE(tree.ok());
   ASSERT_EQ(tree.root.entries.size(), 5u);
@@ -101,23 +97,37 @@ TEST(CodecApi, MakesTextValid) {
   };
   for (const auto& [text, expected] : cases) {
     ErrorView view;
-    view.error = text;
+    view.set_error(text);
     const auto back = from_json<ErrorView>(to_json(view));
     ASSERT_TRUE(std::holds_alternative<ErrorView>(back)) << expected;
-    EXPECT_EQ(std::get<ErrorView>(back).error, expected);
+    EXPECT_EQ(std::get<ErrorView>(back).error(), expected);
   }
+}
+
+TEST(CodecApi, RepairsNestedTextsButNotBytes) {
+  LogsRequest logs;
+  (*logs.mutable_marks())["a\xff"] = 1;
+  EXPECT_EQ(to_json(logs), R"({"role":"","lines":0,"marks":{"a?":1}})");
+  EXPECT_EQ(test::json<ExecRequest>(test::Texts{"\xff"}, "\xff"),
+            R"({"command":["?"],"input":"/w=="})");
+  EXPECT_NE(to_yaml(make<OutputsView>(make<OutputRow>("a\xff"))).find("a?"), std::string::npos);
+}
+
+TEST(CodecApi, ReadsTheStateOfANewerAgentAsUnknown) {
+  const auto row = std::get<HostRow>(from_json<HostRow>(R"({"state":"rebooting"})"));
+  EXPECT_EQ(word(row.state()), "unknown");
 }
 
 TEST(CodecApi, RefusesMillionsOfEmptyParts) {
   std::string json = "{\"resources\":[{}";
   for (int i = 0; i < 300'000; ++i) json += ",{}";
-  const auto read = from_json<ApplyRequest>(json + "]}");
+  const auto read = read_declarations(json + "]}");
   ASSERT_TRUE(std::holds_alternative<JsonError>(read));
   EXPECT_EQ(std::get<JsonError>(read).text, "it has too many parts");
 }
 
 TEST(CodecApi, CarriesResourcesAndTypesWhole) {
-  ApplyRequest request;
+  Declarations request;
   Resource resource;
   resource.name = {"myweb"};
   resource.type = "web";
@@ -135,20 +145,20 @@ TEST(CodecApi, CarriesResourcesAndTypesWhole) {
   request.resources = {resource};
   request.places["myweb"] = {"m.yaml:2:3", "m.yaml:9:5", {{"10.77.1.10", "ips:4:1"}}};
   request.types["web"] = {{"type.yaml", "type: web\n"}, {"start", "#!/bin/sh\n\xfe\n"}};
-  const auto back = from_json<ApplyRequest>(to_json(request));
-  ASSERT_TRUE(std::holds_alternative<ApplyRequest>(back)) << std::get<JsonError>(back).text;
-  EXPECT_EQ(std::get<ApplyRequest>(back).resources, request.resources);
-  EXPECT_EQ(std::get<ApplyRequest>(back).types, request.types);
-  const Places& places = std::get<ApplyRequest>(back).places.at("myweb");
+  const auto back = read_declarations(test::json(request));
+  ASSERT_TRUE(std::holds_alternative<Declarations>(back)) << std::get<JsonError>(back).text;
+  EXPECT_EQ(std::get<Declarations>(back).resources, request.resources);
+  EXPECT_EQ(std::get<Declarations>(back).types, request.types);
+  const Places& places = std::get<Declarations>(back).places.at("myweb");
   EXPECT_EQ(places.title, "m.yaml:2:3");
   EXPECT_EQ(places.first_mac, "m.yaml:9:5");
   EXPECT_EQ(places.addresses, request.places.at("myweb").addresses);
 }
 
 TEST(CodecApi, RefusesWhatIsNotTheRightJson) {
-  EXPECT_TRUE(std::holds_alternative<JsonError>(from_json<ApplyRequest>("")));
-  EXPECT_TRUE(std::holds_alternative<JsonError>(from_json<ApplyRequest>("{\"resources\": 3}")));
-  EXPECT_TRUE(std::holds_alternative<JsonError>(from_json<ApplyRequest>("{\"resources\": [{}]}")));
+  EXPECT_TRUE(std::holds_alternative<JsonError>(read_declarations("")));
+  EXPECT_TRUE(std::holds_alternative<JsonError>(read_declarations("{\"resources\": 3}")));
+  EXPECT_TRUE(std::holds_alternative<JsonError>(read_declarations("{\"resources\": [{}]}")));
   // A newer program's field is no mistake.
   EXPECT_TRUE(std::holds_alternative<ErrorView>(from_json<ErrorView>(R"({"error":"a","x":[1]})")));
 }

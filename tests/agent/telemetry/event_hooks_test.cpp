@@ -27,7 +27,7 @@ class HooksTest : public testing::Test {
   struct FakePrograms : HookPrograms {
     explicit FakePrograms(HooksTest& owner) : fixture(owner) {}
     std::vector<std::string> list() override { return fixture.programs_; }
-    HookEnd run(const std::string& program, const api::HookView& what) override {
+    HookEnd run(const std::string& program, const HookEvent& what) override {
       fixture.ran_.push_back(program + " " + what.event);
       return {true, ""};
     }

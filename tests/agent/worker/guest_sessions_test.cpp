@@ -3,6 +3,7 @@
 
 #include "agent/proto/json.hpp"
 #include "tests/agent/worker/fixture.hpp"
+#include "tests/support/api_messages.hpp"
 
 namespace cierzo {
 namespace {
@@ -56,25 +57,25 @@ class GuestsTest : public test::WorkerTest {
 TEST_F(GuestsTest, ACommandSaysWhatItPrintedAndHowItEnded) {
   boot();
   provider_.set_script(app1, ScriptPurpose::Kind::other, {}, {3, "hello ", 1s});
-  const auto view =
-      read<api::ExecView>(ask(api::Route::exec, api::to_json(api::ExecRequest{{"cat"}, "you"})));
-  EXPECT_EQ(view.exit_code, 3);
-  EXPECT_EQ(view.output, "hello you");
-  EXPECT_EQ(view.host, "node2");
-  EXPECT_FALSE(view.timed_out || view.output_cut);
+  const auto view = read<api::ExecView>(
+      ask(api::Route::exec, test::json<api::ExecRequest>(test::Texts{"cat"}, "you")));
+  EXPECT_EQ(view.exit_code(), 3);
+  EXPECT_EQ(view.output(), "hello you");
+  EXPECT_EQ(view.host(), "node2");
+  EXPECT_FALSE(view.timed_out() || view.output_cut());
 }
 
 TEST_F(GuestsTest, ACommandEndsAfterItsTime) {
   boot();
   provider_.set_script(app1, ScriptPurpose::Kind::other, {}, {0, "", 1h});
-  const auto view =
-      read<api::ExecView>(ask(api::Route::exec, api::to_json(api::ExecRequest{{"sleep"}, ""}), 5s));
-  EXPECT_TRUE(view.timed_out);
-  EXPECT_EQ(view.exit_code, 137);
+  const auto view = read<api::ExecView>(
+      ask(api::Route::exec, test::json<api::ExecRequest>(test::Texts{"sleep"}, ""), 5s));
+  EXPECT_TRUE(view.timed_out());
+  EXPECT_EQ(view.exit_code(), 137);
 }
 
 TEST_F(GuestsTest, AGuestThatCannotBeAskedIsToldWithTheNextStep) {
-  const std::string body = api::to_json(api::ExecRequest{{"id"}, ""});
+  const std::string body = test::json<api::ExecRequest>(test::Texts{"id"}, "");
   EXPECT_NE(ask(api::Route::exec, body).body.find("site-app-1 has no machine on this host"),
             std::string::npos);
   worker_->command(command(1, start_vm(1)));
@@ -93,20 +94,19 @@ TEST_F(GuestsTest, LogsAreTheConsoleAndTheScripts) {
   boot();
   provider_.set_script(app1, ScriptPurpose::Kind::other, {},
                        {0, "\nid-1 app-start 12\nport 80\r\n\x1b[31mis in use\n"});
-  const auto view =
-      read<api::LogsView>(ask(api::Route::logs, api::to_json(api::LogsRequest{"", 5, {}})));
-  ASSERT_EQ(view.parts.size(), 2U) << view.lacks;
-  EXPECT_EQ(view.parts[0].source, "console");
-  EXPECT_NE(view.parts[0].text.find("boot-"), std::string::npos);
-  EXPECT_EQ(view.parts[1].source, "app-start");
-  EXPECT_EQ(view.parts[1].text, "port 80\nis in use\n");
-  EXPECT_EQ(view.parts[1].next, 12U);
+  const auto view = read<api::LogsView>(ask(api::Route::logs, test::json<api::LogsRequest>("", 5)));
+  ASSERT_EQ(view.parts().size(), 2) << view.lacks();
+  EXPECT_EQ(view.parts()[0].source(), "console");
+  EXPECT_NE(view.parts()[0].text().find("boot-"), std::string::npos);
+  EXPECT_EQ(view.parts()[1].source(), "app-start");
+  EXPECT_EQ(view.parts()[1].text(), "port 80\nis in use\n");
+  EXPECT_EQ(view.parts()[1].next(), 12);
   provider_.set_guest_silent(app1, true);
   executor_.run_for(30s);
   const auto silent =
-      read<api::LogsView>(ask(api::Route::logs, api::to_json(api::LogsRequest{"", 5, {}})));
-  EXPECT_EQ(silent.parts.size(), 1U) << "the console needs no guest agent";
-  EXPECT_NE(silent.lacks.find("its guest does not answer"), std::string::npos);
+      read<api::LogsView>(ask(api::Route::logs, test::json<api::LogsRequest>("", 5)));
+  EXPECT_EQ(silent.parts().size(), 1) << "the console needs no guest agent";
+  EXPECT_NE(silent.lacks().find("its guest does not answer"), std::string::npos);
 }
 
 TEST_F(GuestsTest, AConsoleIsOnePersonsUntilAnotherTakesIt) {
@@ -115,13 +115,18 @@ TEST_F(GuestsTest, AConsoleIsOnePersonsUntilAnotherTakesIt) {
     return ask(api::Route::console, api::to_json(request));
   };
   const auto mine = read<api::ConsoleView>(say({}));
-  EXPECT_EQ(read<api::ConsoleView>(say({mine.session, "ls\r", false, false})).output, "ls\r");
+  EXPECT_EQ(read<api::ConsoleView>(
+                say(test::make<api::ConsoleRequest>(mine.session(), "ls\r", false, false)))
+                .output(),
+            "ls\r");
   const auto refused = say({});
   EXPECT_EQ(refused.status, 409);
   EXPECT_NE(refused.body.find("agentctl console --take site-app-1"), std::string::npos);
-  const auto other = read<api::ConsoleView>(say({"", "", true, false}));
-  EXPECT_EQ(say({mine.session, "x", false, false}).status, 409) << "it is somebody else's now";
-  read<api::ConsoleView>(say({other.session, "", false, true}));
+  const auto other =
+      read<api::ConsoleView>(say(test::make<api::ConsoleRequest>("", "", true, false)));
+  EXPECT_EQ(say(test::make<api::ConsoleRequest>(mine.session(), "x", false, false)).status, 409)
+      << "it is somebody else's now";
+  read<api::ConsoleView>(say(test::make<api::ConsoleRequest>(other.session(), "", false, true)));
   EXPECT_EQ(say({}).status, 200) << "it was closed";
   executor_.run_for(60s);
   EXPECT_EQ(say({}).status, 200) << "who says nothing for long has gone";

@@ -12,6 +12,7 @@
 #include "resources/model/instance.hpp"
 #include "resources/schema/resource_parser.hpp"
 #include "resources/schema/type_loader.hpp"
+#include "tests/support/api_messages.hpp"
 
 namespace cierzo::simulation {
 namespace {
@@ -27,7 +28,7 @@ Applied read(const std::string& manifest) {
   Applied made;
   const auto parsed = manifests::parse(manifest, "simulated.yaml");
   std::vector<manifests::Diagnostic> found = parsed.diagnostics;
-  api::ApplyRequest request;
+  Declarations request;
   for (const manifests::Declaration& declaration : parsed.declarations) {
     const Type& type = known_types().at(declaration.type);
     ResourceRead read =
@@ -51,7 +52,7 @@ Applied read(const std::string& manifest) {
   for (const auto& mistake : found) {
     if (mistake.severity == manifests::Severity::error) made.mistakes.push_back(to_string(mistake));
   }
-  made.body = api::to_json(request);
+  made.body = test::json(request);
   return made;
 }
 

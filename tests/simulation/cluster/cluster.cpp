@@ -33,7 +33,7 @@ class Day {
 
  private:
   ClusterOptions counting(ClusterOptions options) {
-    options.on_event = [this](Time, const api::EventRow& event) {
+    options.on_event = [this](Time, const Event& event) {
       if (event.kind == "brake" && event.message.find("released") == std::string::npos)
         ++end_.braked;
       if (event.kind == "members") ++end_.members_changed;
@@ -350,11 +350,12 @@ void draw_drains(Random& random, RandomRun& cluster) {
 // know that a host has VMs.
 void draw_settings(Random& random, RandomRun& cluster) {
   using What = Change::What;
-  static const std::vector<api::SettingRow> settings = {{"profile", "fast"},
-                                                        {"profile", "default"},
-                                                        {"permit", "4s"},
-                                                        {"lease", "300ms"},
-                                                        {"destroy_after", "9s"}};
+  static const std::vector<std::pair<std::string, std::string>> settings = {
+      {"profile", "fast"},
+      {"profile", "default"},
+      {"permit", "4s"},
+      {"lease", "300ms"},
+      {"destroy_after", "9s"}};
   std::vector<Change> changes;
   if (random.chance(0.15)) {
     for (std::uint64_t i = 1 + random.below(2); i > 0; --i) {
@@ -442,7 +443,7 @@ std::string to_string(const RandomRun& cluster) {
     if (change.what == Change::What::confirm) {
       text += "what is down";
     } else if (change.what == Change::What::timing) {
-      text += change.setting.key + "=" + change.setting.value;
+      text += change.setting.first + "=" + change.setting.second;
     } else if (change.what > Change::What::confirm) {
       text += "host " + std::to_string(change.host.value);
     } else {

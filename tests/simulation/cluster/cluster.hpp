@@ -41,8 +41,8 @@ struct Change {
   What what = What::note;
   Declared resource;  // As it is to be from then on.
   HostId host;
-  Duration before{};          // The pause before it is asked.
-  api::SettingRow setting{};  // Of timing.
+  Duration before{};                              // The pause before it is asked.
+  std::pair<std::string, std::string> setting{};  // Of timing.
 };
 
 struct RandomRun {

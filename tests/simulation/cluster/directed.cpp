@@ -7,6 +7,7 @@
 #include "agent/proto/json.hpp"
 #include "tests/simulation/cluster/declared.hpp"
 #include "tests/simulation/cluster/simulator.hpp"
+#include "tests/support/api_messages.hpp"
 
 namespace cierzo::simulation {
 namespace {
@@ -209,7 +210,7 @@ Failures arrival_is_not_heard(const RulesOff& off, const Declared& declared) {
   Calm calm(options, manifest(declared));
   calm.site.befall(fault::FailMigrations{node3, 1, true});
   api::DrainRequest drain;
-  drain.host = "node3";
+  drain.set_host("node3");
   const auto reply = calm.site.request(node1, "POST", "/v1/hosts/drain", api::to_json(drain));
   calm.await([&] { return reply->has_value() && (*reply)->status == 200; }, "drained");
   calm.await([&] { return calm.copies().empty(); }, "empty");
@@ -250,7 +251,7 @@ void part_from_node1(Calm& calm) {
 // On node 1. The answer's status; 0: none.
 int recover(Calm& calm, const std::vector<std::string>& lost) {
   api::RecoverRequest request;
-  request.lost = lost;
+  api::append(*request.mutable_lost(), lost);
   const auto reply = calm.site.request(node1, "POST", "/v1/site/recover", api::to_json(request));
   (void)calm.site.run_until([&] { return reply->has_value(); }, 10s);
   return reply->has_value() ? (*reply)->status : 0;
@@ -305,8 +306,8 @@ Failures leader_restarts_while_called(const RulesOff& off) {
   const auto* seen = std::get_if<api::StatusView>(&view);
   const bool is_there =
       seen != nullptr &&
-      std::any_of(seen->resources.begin(), seen->resources.end(),
-                  [&](const api::ResourceRow& row) { return row.name == name_of(more); });
+      std::any_of(seen->resources().begin(), seen->resources().end(),
+                  [&](const api::ResourceRow& row) { return row.name() == name_of(more); });
   if (!is_there) calm.site.checker().fail(calm.site.now(), "S3: node 3 knows nothing of it");
   return calm.site.checker().failures();
 }

@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "agent/proto/json.hpp"
+#include "tests/support/api_messages.hpp"
 
 namespace cierzo::simulation {
 namespace {
@@ -37,7 +38,7 @@ void Operator::confirm_lost() {
           const auto leads = site_.leader();
           const bool member = leads && site_.agent(*leads)->node().members().is_member(HostId{id});
           if (!member || site_.is_up(HostId{id})) continue;
-          request.hosts.push_back(node_name(HostId{id}));
+          request.add_hosts(node_name(HostId{id}));
         }
         return site_.request(at, "POST", "/v1/confirm-lost", api::to_json(request));
       },
@@ -48,9 +49,10 @@ bool Operator::is_so(const api::HostChange& change) const {
   const auto leads = site_.leader();
   if (!leads) return false;
   for (const election::Member& member : site_.agent(*leads)->node().members().all()) {
-    if (member.name == change.name) return change.action == "replace" && member.key == change.key;
+    if (member.name == change.name())
+      return change.action() == "replace" && member.key == change.key();
   }
-  return change.action == "remove";
+  return change.action() == "remove";
 }
 
 bool Operator::change(const api::HostChange& change, Duration limit) {
@@ -72,18 +74,18 @@ bool Operator::change(const api::HostChange& change, Duration limit) {
 
 void Operator::set_vote(HostId host, bool votes) {
   api::HostChange wanted;
-  wanted.action = "set";
-  wanted.name = node_name(host);
-  wanted.voter = votes ? "yes" : "no";
+  wanted.set_action("set");
+  wanted.set_name(node_name(host));
+  wanted.set_voter(votes ? "yes" : "no");
   (void)change(wanted, change_limit);
 }
 
 // Asked once: a refusal is an answer, and it may never become one without VMs.
 void Operator::make_witness(HostId host) {
   api::HostChange wanted;
-  wanted.action = "set";
-  wanted.name = node_name(host);
-  wanted.witness = true;
+  wanted.set_action("set");
+  wanted.set_name(node_name(host));
+  wanted.set_witness(true);
   (void)ask(
       [&](HostId at) {
         return site_.request(at, "POST", "/v1/hosts/change", api::to_json(wanted));
@@ -91,11 +93,11 @@ void Operator::make_witness(HostId host) {
       change_limit);
 }
 
-void Operator::set_timing(const api::SettingRow& setting) {
+void Operator::set_timing(const std::pair<std::string, std::string>& setting) {
   (void)ask(
       [&](HostId at) {
         return site_.request(at, "POST", "/v1/site/timing",
-                             api::to_json(api::TimingView{{setting}}));
+                             test::timing_json(setting.first, setting.second));
       },
       change_limit);
 }
@@ -103,16 +105,17 @@ void Operator::set_timing(const api::SettingRow& setting) {
 void Operator::add(HostId spare) {
   site_.befall(fault::Boot{spare});
   api::HostChange wanted;
-  wanted.action = "add";
-  wanted.name = wanted.address = node_name(spare);
-  wanted.id = spare.value;
-  wanted.key = site_.key(spare);
+  wanted.set_action("add");
+  wanted.set_name(node_name(spare));
+  wanted.set_address(wanted.name());
+  wanted.set_id(spare.value);
+  wanted.set_key(site_.key(spare));
   (void)change(wanted, change_limit);
 }
 
 void Operator::drain(HostId host, bool drained) {
   drained_[host] = drained;
-  const api::DrainRequest wanted{node_name(host), !drained, false, false};
+  const auto wanted = test::make<api::DrainRequest>(node_name(host), !drained, false, false);
   (void)ask(
       [&](HostId at) { return site_.request(at, "POST", "/v1/hosts/drain", api::to_json(wanted)); },
       change_limit);
@@ -171,7 +174,7 @@ void Operator::abandon_destroyed_disks() {
     const bool in_vain =
         site_.data().is_destroyed(blocked.instance) || says("was removed") || says("which is lost");
     if (!says("agentctl disk abandon") || !in_vain) continue;
-    const std::string body = api::to_json(api::DiskRequest{blocked.instance.value, {}});
+    const std::string body = test::json<api::DiskRequest>(blocked.instance.value);
     (void)ask([&](HostId at) { return site_.request(at, "POST", "/v1/disks/abandon", body); },
               change_limit);
   }
@@ -185,14 +188,14 @@ bool Operator::finish() {
 // Once the site knows that nothing of it runs any more.
 bool Operator::give_up(const Gone& gone, Duration limit) {
   api::HostChange wanted;
-  wanted.action = gone.replaced ? "replace" : "remove";
-  wanted.name = node_name(gone.host);
-  if (gone.replaced) wanted.key = site_.key(gone.host);
-  wanted.force = true;
+  wanted.set_action(gone.replaced ? "replace" : "remove");
+  wanted.set_name(node_name(gone.host));
+  if (gone.replaced) wanted.set_key(site_.key(gone.host));
+  wanted.set_force(true);
   (void)ask(
       [&](HostId at) {
         return site_.request(at, "POST", "/v1/confirm-lost",
-                             api::to_json(api::ConfirmRequest{{wanted.name}, false}));
+                             test::json<api::ConfirmRequest>(test::Texts{wanted.name()}, false));
       },
       limit);
   return change(wanted, limit);

@@ -28,7 +28,7 @@ class Operator {
   void set_vote(HostId host, bool votes);
   void add(HostId spare);          // Switches it on first: it must not matter.
   void make_witness(HostId host);  // Refused where it may have VMs.
-  void set_timing(const api::SettingRow& setting);
+  void set_timing(const std::pair<std::string, std::string>& setting);
   void drain(HostId host, bool drained);
   // What was said of each host last, where nobody may have stored it. But half of the hosts stay in
   // use: that is what everything fits on (cluster.cpp), and an administrator would see it in the

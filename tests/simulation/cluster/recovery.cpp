@@ -5,6 +5,7 @@
 
 #include "agent/proto/json.hpp"
 #include "tests/simulation/cluster/operator.hpp"
+#include "tests/support/api_messages.hpp"
 
 namespace cierzo::simulation {
 namespace {
@@ -83,7 +84,7 @@ class RecoveryRun {
   // On that one only, until it says that it is done, or has another site.
   void recover() {
     api::RecoverRequest request;
-    for (const LostVoter& lost : recovery_.lost) request.lost.push_back(node_name(lost.host));
+    for (const LostVoter& lost : recovery_.lost) request.add_lost(node_name(lost.host));
     const std::string former = site_of(recovery_.keeper);
     const Time give_up = site_.now() + recover_limit;
     std::string said = "no answer";

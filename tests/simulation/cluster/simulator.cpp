@@ -8,6 +8,7 @@
 #include "agent/proto/json.hpp"
 #include "resources/reconciler/plan.hpp"
 #include "tests/simulation/cluster/applied.hpp"
+#include "tests/support/api_messages.hpp"
 #include "tests/support/converging.hpp"
 
 namespace cierzo::simulation {
@@ -203,7 +204,7 @@ bool Simulator::is_recorded(const InstanceName& name, HostId host) const {
 void Simulator::tell(Host& host) {
   const bool heard = options_.on_event || options_.trace;
   if (!heard || !host.agent || host.agent->events().last() == host.told) return;
-  for (const api::EventRow& event : host.agent->events().own(host.told)) {
+  for (const Event& event : host.agent->events().own(host.told)) {
     trace(host.name + ": " + event.message);
     if (options_.on_event) options_.on_event(now(), event);
   }
@@ -302,7 +303,7 @@ Simulator::Reply Simulator::request(HostId at, const std::string& method, const 
   }
   if (target == "/v1/disks/abandon" || target == "/v1/disks/restore") {
     const InstanceName name{
-        std::get<api::DiskRequest>(api::from_json<api::DiskRequest>(body)).instance};
+        std::get<api::DiskRequest>(api::from_json<api::DiskRequest>(body)).instance()};
     data_.excuse(name);
     checker_.may_be_replaced(name);
     promises_.undeclared({name});  // Its last disk is not the one that it goes on with.
@@ -311,12 +312,12 @@ Simulator::Reply Simulator::request(HostId at, const std::string& method, const 
   if (target == "/v1/confirm-lost") {
     if (const auto said = api::from_json<api::ConfirmRequest>(body);
         const auto* request = std::get_if<api::ConfirmRequest>(&said))
-      note_confirmed(request->hosts);
+      note_confirmed(test::texts(request->hosts()));
   }
   if (target == "/v1/site/recover") {
     if (const auto said = api::from_json<api::RecoverRequest>(body);
         const auto* request = std::get_if<api::RecoverRequest>(&said))
-      note_confirmed(request->lost);
+      note_confirmed(test::texts(request->lost()));
   }
   timeline_.at(now(), host.index, [&host, reply, request = api::ApiRequest{method, target, body}] {
     if (!host.agent) return;
@@ -350,7 +351,7 @@ void Simulator::declare(const std::string& resource, const std::set<InstanceName
 Simulator::Reply Simulator::scale(HostId at, const std::string& resource,
                                   const api::ScaleRequest& wanted) {
   std::set<InstanceName> names = declared_[resource];
-  for (const auto& [role, number] : wanted.roles) {
+  for (const auto& [role, number] : wanted.roles()) {
     const std::string prefix = resource + "-" + role + "-";
     std::erase_if(names, [&](const InstanceName& name) { return name.value.starts_with(prefix); });
     for (int i = 1; i <= number; ++i) names.insert({prefix + std::to_string(i)});

@@ -14,6 +14,7 @@
 #include <vector>
 
 #include "agent/agent.hpp"
+#include "agent/proto/api.pb.h"
 #include "resources/providers/fake/provider.hpp"
 #include "tests/simulation/cluster/checker.hpp"
 #include "tests/simulation/cluster/data_checker.hpp"
@@ -59,7 +60,7 @@ struct ClusterOptions {
   guard::Mutations guard_mutations{};
   bool trace = false;  // Faults and events of the site, to stderr.
   // What the agents tell, as it is told.
-  std::function<void(Time now, const api::EventRow& event)> on_event{};
+  std::function<void(Time now, const Event& event)> on_event{};
   // Every message when it is sent.
   std::function<void(HostId from, HostId to, const PeerMessage& message)> on_message{};
   // How much longer than others such a message takes to another host.

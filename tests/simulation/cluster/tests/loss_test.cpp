@@ -6,6 +6,7 @@
 #include "agent/proto/json.hpp"
 #include "agent/runtime/log.hpp"
 #include "tests/simulation/cluster/simulator.hpp"
+#include "tests/support/api_messages.hpp"
 
 namespace cierzo::simulation {
 namespace {
@@ -81,17 +82,17 @@ class Loss : public testing::Test {
     return **reply;
   }
   api::ApiResponse confirm(const std::vector<std::string>& hosts) {
-    return ask("POST", "/v1/confirm-lost", api::to_json(api::ConfirmRequest{hosts, false}));
+    return ask("POST", "/v1/confirm-lost", test::json<api::ConfirmRequest>(hosts, false));
   }
   std::string brake() {
     const auto view = api::from_json<api::StatusView>(ask("GET", "/v1/hosts").body);
     const auto* status = std::get_if<api::StatusView>(&view);
-    return status != nullptr ? status->brake : "no answer";
+    return status != nullptr ? status->brake() : "no answer";
   }
   api::HostRow row(HostId host) {
     const auto view = api::from_json<api::StatusView>(ask("GET", "/v1/hosts").body);
     const auto* status = std::get_if<api::StatusView>(&view);
-    return status != nullptr ? status->hosts.at(host.value - 1) : api::HostRow{};
+    return status != nullptr ? status->hosts(static_cast<int>(host.value) - 1) : api::HostRow{};
   }
   bool marked(HostId host) {
     const auto leader = site.leader();
@@ -104,19 +105,19 @@ class Loss : public testing::Test {
            site.agent(*leader)->node().committed().entries.contains(election::held_key(host));
   }
   void hand_over(HostId to) {
-    const api::HandOverRequest request{"node" + std::to_string(to.value)};
+    const auto request = test::make<api::HandOverRequest>("node" + std::to_string(to.value));
     const api::ApiResponse answer = ask("POST", "/v1/leader/handover", api::to_json(request));
     ASSERT_TRUE(site.run_until([&] { return site.leader() == to; }, 10s)) << answer.body;
   }
   api::ApiResponse remove(const std::string& host, bool force) {
     api::HostChange change;
-    change.action = "remove";
-    change.name = host;
-    change.force = force;
+    change.set_action("remove");
+    change.set_name(host);
+    change.set_force(force);
     return ask("POST", "/v1/hosts/change", api::to_json(change));
   }
   int set_timing(const std::string& key, const std::string& value) {
-    return ask("POST", "/v1/site/timing", api::to_json(api::TimingView{{{key, value}}})).status;
+    return ask("POST", "/v1/site/timing", test::timing_json(key, value)).status;
   }
   // How many machines run there.
   std::size_t domains(HostId host) {
@@ -204,10 +205,11 @@ TEST_F(NewHost, gets_no_command_before_it_is_stored_that_nothing_is_there) {
   ASSERT_NE(site.open_plan(), "") << "the shop has room without it";
   for (const HostId host : {n2, n3}) site.befall(fault::SlowDisk{host, 200ms});
   api::HostChange add;
-  add.action = "add";
-  add.name = add.address = "node4";
-  add.id = 4;
-  add.key = site.key(n4);
+  add.set_action("add");
+  add.set_name("node4");
+  add.set_address("node4");
+  add.set_id(4);
+  add.set_key(site.key(n4));
   const auto reply = site.request(*site.leader(), "POST", "/v1/hosts/change", api::to_json(add));
   for (int ms = 0; ms < 10'000 && !reply->has_value(); ++ms) site.run_for(1ms);
   ASSERT_TRUE(reply->has_value());
@@ -234,14 +236,14 @@ TEST_F(Loss, what_runs_on_when_isolated_waits_for_a_word_that_the_next_leader_kn
   lose({n5});
   site.run_for(60s);
   EXPECT_EQ(domains(n1), before);
-  EXPECT_EQ(row(n5).lost_proof, "disks-released");
+  EXPECT_EQ(row(n5).lost_proof(), "disks-released");
   EXPECT_EQ(confirm({"node5"}).status, 200);
   EXPECT_TRUE(settles()) << site.difference(names(), {}) << site.open_plan();
   EXPECT_GT(domains(n1), before);
   const HostId first = site.leader().value_or(n1);
   site.befall(fault::KillAgent{first});
   site.run_for(10s);
-  EXPECT_EQ(row(n5).lost_proof, "confirmed");
+  EXPECT_EQ(row(n5).lost_proof(), "confirmed");
   site.befall(fault::StartAgent{first});
   // Back, it is taken back; and lost again it is as unproved as any other.
   site.befall(fault::Boot{n5});
@@ -249,7 +251,7 @@ TEST_F(Loss, what_runs_on_when_isolated_waits_for_a_word_that_the_next_leader_kn
   EXPECT_TRUE(settles()) << site.difference(names(), {}) << site.open_plan();
   lose({n5});
   site.run_for(20s);
-  EXPECT_EQ(row(n5).lost_proof, "disks-released");
+  EXPECT_EQ(row(n5).lost_proof(), "disks-released");
 }
 
 // Its stale disks wait to be removed; but what the mark proves must stay all that can be there
@@ -287,11 +289,11 @@ TEST_F(Loss, a_host_that_is_refused_for_its_version_is_lost_and_the_reason_is_sh
   site.befall(fault::Isolate{n4});
   site.agent(*site.leader())->peer_refused(n4, reason);
   ASSERT_TRUE(site.run_until([this] { return marked(n4); }, 60s));
-  EXPECT_EQ(row(n4).state, "lost");
-  EXPECT_NE(row(n4).reason.find(reason), std::string::npos) << row(n4).reason;
+  EXPECT_EQ(row(n4).state(), api::HostState::lost);
+  EXPECT_NE(row(n4).reason().find(reason), std::string::npos) << row(n4).reason();
   EXPECT_NE(ask("GET", "/v1/events").body.find(reason), std::string::npos);
   site.agent(*site.leader())->peer_refused(n4, "");
-  EXPECT_EQ(row(n4).reason.find(reason), std::string::npos);
+  EXPECT_EQ(row(n4).reason().find(reason), std::string::npos);
   site.heal();
   EXPECT_TRUE(settles()) << site.difference(names(), {}) << site.open_plan();
 }
@@ -347,7 +349,7 @@ TEST_F(Loss, removing_a_host_does_not_give_up_the_disk_that_a_vm_waits_for) {
   site.run_for(20s);
   EXPECT_EQ(domains(n4), 0U);
   EXPECT_NE(site.open_plan().find(command), std::string::npos) << site.open_plan();
-  const api::DiskRequest abandon{"archive-store-1", {}};
+  const auto abandon = test::make<api::DiskRequest>("archive-store-1");
   EXPECT_EQ(ask("POST", "/v1/disks/abandon", api::to_json(abandon)).status, 200);
   EXPECT_TRUE(site.run_until([this] { return domains(n4) == 1; }, 20s));
 }
