@@ -183,7 +183,9 @@ api::StatusView Requests::status_view(const api::Target& target) const {
   ClusterState now = leader->cluster();
   api::append(*view.mutable_resources(),
               resource_rows(cierzo::status(now, cierzo::plan(now)), hooks_.host_facts()));
-  view.set_reserve(missing_failover_capacity(std::move(now)));
+  const Reason reserve = missing_failover_capacity(std::move(now));
+  view.set_reserve(reserve.text);
+  view.set_reserve_code(to_string(reserve.code));
   return view;
 }
 

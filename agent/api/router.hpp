@@ -22,6 +22,7 @@
 #include "agent/proto/messages.hpp"
 #include "agent/proto/routes.hpp"
 #include "election/node.hpp"
+#include "monitor/status/status.hpp"
 #include "resources/common/executor.hpp"
 #include "resources/model/network.hpp"
 

@@ -25,11 +25,9 @@ std::map<RoleKey, Outputs> outputs_of(const Desired& desired) {
 }  // namespace
 
 std::string event_state(const InstanceStatus& instance, const std::string& before) {
-  const std::string state = instance.state;
-  if (instance.health == "failing" || instance.health == "flapping") {
-    return state + ", " + instance.health;
-  }
-  const bool may_be_bad = instance.health == "unknown" && before.starts_with(state + ", ");
+  const std::string state = to_string(instance.state);
+  if (is_unhealthy(instance.health)) return state + ", " + to_string(instance.health);
+  const bool may_be_bad = instance.health == Health::unknown && before.starts_with(state + ", ");
   return may_be_bad ? before : state;
 }
 
@@ -187,17 +185,17 @@ void EventRecorder::record_transitions(const std::vector<ResourceStatus>& status
       if (before != instance_states_.end())
         text += ", after " + in_tenths_of_seconds(now - changed_at_[instance.name]);
       text += ")";
-      if (!instance.reason.empty()) text += ": " + instance.reason;
+      if (!instance.reason.empty()) text += ": " + instance.reason.text;
       instance_states_[instance.name] = state;
       changed_at_[instance.name] = now;
       deps_.events.add("instance", instance.name.value, text);
     }
     std::string& before = resource_states_[resource.name];
-    if (before == resource.state) continue;
+    if (before == to_string(resource.state)) continue;
     deps_.events.add("resource", resource.name.value,
                      resource.type + " " + resource.name.value + ": " +
-                         (before.empty() ? "" : before + " => ") + resource.state);
-    before = resource.state;
+                         (before.empty() ? "" : before + " => ") + to_string(resource.state));
+    before = to_string(resource.state);
   }
   // Everything in `status` has an entry now, so any further entry belongs to something deleted.
   if (instance_states_.size() != instances || resource_states_.size() != status.size())

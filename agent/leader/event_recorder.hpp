@@ -8,6 +8,7 @@
 
 #include "agent/leader/controller.hpp"
 #include "agent/leader/leader.hpp"
+#include "monitor/status/status.hpp"
 
 namespace cierzo {
 

@@ -18,6 +18,7 @@
 #include "agent/leader/dependencies.hpp"
 #include "agent/proto/messages.hpp"
 #include "monitor/inventory/inventory.hpp"
+#include "monitor/status/status.hpp"
 #include "resources/reconciler/mass_failure.hpp"
 #include "resources/reconciler/plan.hpp"
 

@@ -11,6 +11,7 @@
 #include "agent/telemetry/event_hooks.hpp"
 #include "election/node.hpp"
 #include "monitor/metrics/registry.hpp"
+#include "monitor/status/status.hpp"
 #include "resources/common/executor.hpp"
 
 namespace cierzo {

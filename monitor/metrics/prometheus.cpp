@@ -97,12 +97,12 @@ void add_resources(Exposition& out, const std::vector<ResourceStatus>& status) {
   std::map<std::pair<std::string, std::string>, std::map<std::string, int>> instances;
   std::map<std::pair<std::string, std::string>, int> unhealthy;
   for (const ResourceStatus& resource : status) {
-    ++resources[resource.state];
+    ++resources[to_string(resource.state)];
     for (const InstanceStatus& instance : resource.instances) {
-      const bool bad = instance.health == "failing" || instance.health == "flapping";
+      const bool bad = is_unhealthy(instance.health);
       for (const RoleName& role : instance.roles) {
         const std::pair key{resource.type, role.value};
-        ++instances[key][instance.state];
+        ++instances[key][to_string(instance.state)];
         unhealthy[key] += bad ? 1 : 0;
       }
     }

@@ -47,7 +47,8 @@ void MetricsRegistry::seen(Time now, std::vector<ResourceStatus> status) {
   std::set<ResourceName> names;
   for (const ResourceStatus& resource : status) {
     names.insert(resource.name);
-    const bool settled = resource.state == "running" || resource.state == "stopped";
+    const bool settled =
+        resource.state == ResourceState::running || resource.state == ResourceState::stopped;
     const auto since = unsettled_.find(resource.name);
     if (!settled) {
       unsettled_.emplace(resource.name, now);

@@ -7,7 +7,7 @@
 #include <string>
 #include <vector>
 
-#include "resources/reconciler/plan.hpp"
+#include "monitor/status/status.hpp"
 
 namespace cierzo {
 

@@ -31,7 +31,7 @@ class Rehearsal {
   // Everything to where it is, or will be. False: so much is missing that it takes too long to say.
   bool settle();
   // The first loss of so many hosts for which there is no room.
-  std::string first_without_capacity(std::size_t number);
+  Reason first_without_capacity(std::size_t number);
 
  private:
   using OnHosts = std::map<HostId, int>;
@@ -42,9 +42,9 @@ class Rehearsal {
   [[nodiscard]] bool has_choice(const Instance& instance) const;
   [[nodiscard]] bool is_sent(const Instance& instance) const;
   Placement find(const Tenant& tenant);
-  std::string lose(const std::vector<HostView*>& hosts);
-  std::string told(const std::vector<HostView*>& hosts, const std::vector<Tenant>& homeless,
-                   const std::string& reason) const;
+  Reason lose(const std::vector<HostView*>& hosts);
+  Reason told(const std::vector<HostView*>& hosts, const std::vector<Tenant>& homeless,
+              const Reason& reason) const;
 
   ClusterState& cluster_;
   StateIndex index_;
@@ -144,7 +144,7 @@ bool Rehearsal::settle() {
   return true;
 }
 
-std::string Rehearsal::first_without_capacity(std::size_t number) {
+Reason Rehearsal::first_without_capacity(std::size_t number) {
   std::vector<std::pair<std::uint64_t, HostView*>> fullest;
   for (HostView& host : cluster_.hosts) {
     if (host.state != HostState::alive || host.maintenance || !tenants_.contains(host.id)) continue;
@@ -161,13 +161,13 @@ std::string Rehearsal::first_without_capacity(std::size_t number) {
   for (std::size_t i = 0; i < always; ++i) lost.push_back(fullest[i].second);
   for (std::size_t i = always; i < fullest.size() && looks_ <= looks_max; ++i) {
     lost.push_back(fullest[i].second);
-    if (std::string without = lose(lost); !without.empty()) return without;
+    if (Reason without = lose(lost); !without.empty()) return without;
     lost.pop_back();
   }
   return {};
 }
 
-std::string Rehearsal::lose(const std::vector<HostView*>& hosts) {
+Reason Rehearsal::lose(const std::vector<HostView*>& hosts) {
   std::vector<Tenant> moving, homeless;
   for (HostView* host : hosts) {
     host->state = HostState::lost;
@@ -180,7 +180,7 @@ std::string Rehearsal::lose(const std::vector<HostView*>& hosts) {
   std::stable_sort(moving.begin(), moving.end(),
                    [&](const Tenant& a, const Tenant& b) { return priority(a) > priority(b); });
   std::vector<std::pair<Tenant, HostId>> moved;
-  std::string reason;
+  Reason reason;
   for (const Tenant& tenant : moving) {
     // Until every host has said whether it has the image nothing is known of this one.
     if (!has_choice(*tenant.instance) || !awaited(*tenant.instance, rooms_).empty()) continue;
@@ -194,13 +194,13 @@ std::string Rehearsal::lose(const std::vector<HostView*>& hosts) {
       homeless.push_back(tenant);
     }
   }
-  const std::string text = homeless.empty() ? std::string() : told(hosts, homeless, reason);
+  const Reason lack = homeless.empty() ? Reason{} : told(hosts, homeless, reason);
   for (const auto& [tenant, on] : moved) {
     rooms_.give_back(on, *tenant.instance);
     put(tenant, on, -1);
   }
   for (HostView* host : hosts) host->state = HostState::alive;
-  return text;
+  return lack;
 }
 
 std::string memory_in_words(std::uint64_t kib) {
@@ -211,8 +211,8 @@ std::string memory_in_words(std::uint64_t kib) {
          " GiB";
 }
 
-std::string Rehearsal::told(const std::vector<HostView*>& hosts,
-                            const std::vector<Tenant>& homeless, const std::string& reason) const {
+Reason Rehearsal::told(const std::vector<HostView*>& hosts, const std::vector<Tenant>& homeless,
+                       const Reason& reason) const {
   std::string names, lost;
   std::uint64_t memory = 0;
   int cpus = 0;
@@ -231,18 +231,19 @@ std::string Rehearsal::told(const std::vector<HostView*>& hosts,
   }
   if (homeless.size() > named_max) names += ", ...";
   for (const HostView* host : hosts) lost += (lost.empty() ? "" : " and ") + host->name;
-  return "no room for the loss of " + lost + ": " + std::to_string(homeless.size()) +
-         (homeless.size() == 1 ? " instance (" : " instances (") + names +
-         ") would not fit elsewhere; " +
-         (only_room
-              ? (homeless.size() == 1 ? "it needs " : "they need ") + memory_in_words(memory) +
-                    " of memory and " + std::to_string(cpus) + (cpus == 1 ? " CPU" : " CPUs")
-              : brief(reason));
+  std::string text =
+      "no room for the loss of " + lost + ": " + std::to_string(homeless.size()) +
+      (homeless.size() == 1 ? " instance (" : " instances (") + names +
+      ") would not fit elsewhere; " +
+      (only_room ? (homeless.size() == 1 ? "it needs " : "they need ") + memory_in_words(memory) +
+                       " of memory and " + std::to_string(cpus) + (cpus == 1 ? " CPU" : " CPUs")
+                 : brief(reason.text));
+  return {only_room ? ReasonCode::insufficient_capacity : reason.code, std::move(text)};
 }
 
 }  // namespace
 
-std::string missing_failover_capacity(ClusterState cluster) {
+Reason missing_failover_capacity(ClusterState cluster) {
   const int usual = cluster.hosts.size() >= hosts_with_reserve ? 1 : 0;
   const int number = cluster.reserve.value_or(usual);
   if (number <= 0 || brake(cluster.hosts, cluster.brake_share).on) return {};

@@ -5,9 +5,8 @@
 // asks, not for every plan: the fullest hosts come first, and of a large site only these are tried.
 #pragma once
 
-#include <string>
-
 #include "resources/model/cluster_state.hpp"
+#include "resources/model/reason.hpp"
 
 namespace cierzo {
 
@@ -15,9 +14,11 @@ namespace cierzo {
 // need 3 GiB of memory and 3 CPUs". Empty: there is room for the loss of any ClusterState::reserve
 // hosts, or it cannot be told now: hosts have yet to report, or the brake holds.
 //
+// The code is insufficient_capacity, or the placement failure if they lack more than capacity.
+//
 // Takes what is desired as done: what does not run yet has its room already. Not counted is what
 // would wait for its host to return, or may run nowhere else by its pool or a rule of its role. The
 // world is used up.
-[[nodiscard]] std::string missing_failover_capacity(ClusterState cluster);
+[[nodiscard]] Reason missing_failover_capacity(ClusterState cluster);
 
 }  // namespace cierzo

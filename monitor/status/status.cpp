@@ -1,5 +1,7 @@
-// What people are told, from the same world and plan: no second opinion on what is true.
+#include "monitor/status/status.hpp"
+
 #include <algorithm>
+#include <cstdlib>
 #include <string_view>
 #include <unordered_map>
 #include <unordered_set>
@@ -31,6 +33,7 @@ class Reporter {
       status.instances.push_back(report(resource, which, index_.copies(resource, which)));
     }
     status.state = state_of(*desired.type, status);
+    status.reason_code = reason_code_of(status);
     add_scale_in(desired, status);
     status.scale = scale_of(*desired.resource, *desired.type);
     return status;
@@ -71,37 +74,37 @@ class Reporter {
     for (const auto& [name, idle] : desired.idle) {
       const Observed* copy = index_.may_run(name);
       if (!copy) continue;
-      InstanceStatus row{name, idle.roles, idle.address, copy->host, "draining", "unknown", {}, {}};
+      InstanceStatus row{name, idle.roles, idle.address, copy->host, InstanceState::draining};
       row.incarnation = copy->incarnation;
       const InFlight* command = index_.in_flight(name);
       const bool stops = command && std::holds_alternative<StopVm>(command->action.work);
       if (copy->presence == Presence::unknown) {
-        row.state = "unknown";
+        row.state = InstanceState::unknown;
       } else if (stops || copy->run == RunState::stopping) {
-        row.state = "stopping";
+        row.state = InstanceState::stopping;
       } else if (copy->run == RunState::paused) {
-        row.state = "paused";
+        row.state = InstanceState::paused;
       }
       row.reason = planned_for(name);
-      if (row.reason.empty()) row.reason = why_idle(desired, idle);
+      if (row.reason.empty()) row.reason = {ReasonCode::scale_in, why_idle(desired, idle)};
       status.instances.push_back(std::move(row));
     }
   }
 
   // What the plan says of it: why it waits, or what is done.
-  [[nodiscard]] std::string planned_for(const InstanceName& name) const {
+  [[nodiscard]] Reason planned_for(const InstanceName& name) const {
     if (const auto blocked = blocked_.find(name.value); blocked != blocked_.end()) {
       return blocked->second->reason;
     }
     const auto planned = planned_.find(name.value);
-    return planned == planned_.end() ? "" : planned->second->reason;
+    if (planned == planned_.end()) return {};
+    return {ReasonCode::action_planned, planned->second->reason};
   }
 
   InstanceStatus report(std::size_t resource, std::size_t which, const Copies& copies) {
     const DesiredResource& desired = cluster_.desired[resource];
     const Instance& instance = desired.instances[which];
-    InstanceStatus status{
-        instance.name, instance.roles, instance.address, {}, {}, "unknown", {}, {}};
+    InstanceStatus status{instance.name, instance.roles, instance.address};
     const Observed* copy = copies.right();
     if (copy) {
       status.host = copy->host;
@@ -109,28 +112,32 @@ class Reporter {
       const auto leaves = leaving_.find(instance.name.value);
       const bool goes = leaves != leaving_.end() && leaves->second->way == Leaving::Way::goes &&
                         !leaves->second->live;  // That one serves on.
-      status.state = goes ? "draining" : state_of(desired, which, *copy);
-      status.health = status.state == "unknown" ? "unknown" : health_of(desired, instance, *copy);
+      status.state = goes ? InstanceState::draining : state_of(desired, which, *copy);
+      status.health = status.state == InstanceState::unknown ? Health::unknown
+                                                             : health_of(desired, instance, *copy);
     } else if (!copies.arrivals.empty() && copies.unknown.empty()) {
       status.host = copies.arrivals.front()->host;
-      status.state = "paused";
+      status.state = InstanceState::paused;
     } else {
-      status.state = copies.unknown.empty() ? state_of_absent(copies) : "unknown";
+      status.state = copies.unknown.empty() ? state_of_absent(copies) : InstanceState::unknown;
     }
     if (const InFlight* command = index_.in_flight(instance.name)) {
       if (std::holds_alternative<StartVm>(command->action.work)) {
-        status.state = "starting";
+        status.state = InstanceState::starting;
         status.host = command->action.on;
       } else if (std::holds_alternative<StopVm>(command->action.work) && copy &&
                  command->action.on == copy->host) {  // Not what else there is of it.
-        status.state = "stopping";
+        status.state = InstanceState::stopping;
       }
     }
     status.reason = reason_of(desired, which, copy);
-    if (status.state == "absent" && status.reason.empty() &&
+    if (status.state == InstanceState::absent && status.reason.empty() &&
         desired.resource->ensure == Ensure::absent) {
       const HostView* host = copies.lost ? copies.lost : unheard(cluster_);
-      if (host) status.reason = "waits for " + host->name + ", which may still have its disk";
+      if (host) {
+        status.reason = {ReasonCode::host_unreachable,
+                         "waits for " + host->name + ", which may still have its disk"};
+      }
     }
     if (copy && !restart_reason(cluster_, desired, instance, *copy).empty())
       outdated_.insert(instance.name.value);
@@ -144,93 +151,99 @@ class Reporter {
                                                 desired.wanted[which].start_digests[i]);
       if (open) status.breakers.push_back(*open);
     }
-    const Instance* deaf =
-        status.state == "running" ? not_told(index_, desired, resource, which, *copy) : nullptr;
+    const Instance* deaf = status.state == InstanceState::running
+                               ? not_told(index_, desired, resource, which, *copy)
+                               : nullptr;
     if (deaf) {
-      status.state = "configuring";
-      status.reason += (status.reason.empty() ? "" : "; ") + std::string("waits for ") +
-                       deaf->name.value + " to take it in";
+      status.state = InstanceState::configuring;
+      append(status.reason, {ReasonCode::waiting_for_dependency,
+                             "waits for " + deaf->name.value + " to take it in"});
     }
     return status;
   }
 
-  static std::string state_of_absent(const Copies& copies) {
+  static InstanceState state_of_absent(const Copies& copies) {
     const auto failed = [](const Observed* seen) {
       return seen->start.count >= failures_before_failed;
     };
-    return std::any_of(copies.tried.begin(), copies.tried.end(), failed) ? "failed" : "absent";
+    return std::any_of(copies.tried.begin(), copies.tried.end(), failed) ? InstanceState::failed
+                                                                         : InstanceState::absent;
   }
 
-  [[nodiscard]] std::string state_of(const DesiredResource& desired, std::size_t which,
-                                     const Observed& copy) const {
+  [[nodiscard]] InstanceState state_of(const DesiredResource& desired, std::size_t which,
+                                       const Observed& copy) const {
     switch (copy.run) {
       case RunState::paused:
-        return "paused";
+        return InstanceState::paused;
       case RunState::stopping:
-        return "stopping";
+        return InstanceState::stopping;
       case RunState::shut_off:
       case RunState::crashed:
-        return "failed";
+        return InstanceState::failed;
       case RunState::running:
         break;
     }
     const Instance& instance = desired.instances[which];
     const DesiredDigests& wanted = desired.wanted[which];
-    if (desired.resource->ensure != Ensure::running) return "stopping";
+    if (desired.resource->ensure != Ensure::running) return InstanceState::stopping;
     if (!copy.guest_answers) {
-      if (!needs_guest(desired, instance)) return "running";
-      return copy.network_digest.empty() ? "booting" : "unknown";
+      if (!needs_guest(desired, instance)) return InstanceState::running;
+      return copy.network_digest.empty() ? InstanceState::booting : InstanceState::unknown;
     }
     if (is_taken_down(copy) && !restart_reason(cluster_, desired, instance, copy).empty())
-      return "draining";
+      return InstanceState::draining;
     bool started = copy.network_digest == wanted.network_digest;
-    if (!started && copy.configure.count >= failures_before_failed) return "failed";
+    if (!started && copy.configure.count >= failures_before_failed) return InstanceState::failed;
     // Where nobody waits for the guest, that it has booted at last makes nothing less ready.
-    if (!needs_guest(desired, instance)) return "running";
+    if (!needs_guest(desired, instance)) return InstanceState::running;
     for (std::size_t i = 0; i < instance.roles.size(); ++i) {
       const RoleType& role = *desired.type->role(instance.roles[i]);
       if (is_started(role, copy, wanted.start_digests[i])) continue;
       started = false;
       // Also where the host has forgotten what it counted.
       if (open_breaker(cluster_, instance.name, role.name, copy, wanted.start_digests[i])) {
-        return "failed";
+        return InstanceState::failed;
       }
-      if (role_of(copy, role.name).start.count >= failures_before_failed) return "failed";
+      if (role_of(copy, role.name).start.count >= failures_before_failed)
+        return InstanceState::failed;
     }
-    return started ? "running" : "configuring";
+    return started ? InstanceState::running : InstanceState::configuring;
   }
 
-  static std::string health_of(const DesiredResource& desired, const Instance& instance,
-                               const Observed& copy) {
+  static Health health_of(const DesiredResource& desired, const Instance& instance,
+                          const Observed& copy) {
     bool passing = false, unknown = false, flapping = false;
     for (const RoleName& name : instance.roles) {
       if (!desired.type->role(name)->check) continue;
       const Health health = role_of(copy, name).health;
-      if (health == Health::failing) return "failing";
+      if (health == Health::failing) return Health::failing;
       if (health == Health::flapping) flapping = true;
       (health == Health::passing ? passing : unknown) = true;
     }
-    if (flapping) return "flapping";
-    return passing && !unknown ? "passing" : "unknown";
+    if (flapping) return Health::flapping;
+    return passing && !unknown ? Health::passing : Health::unknown;
   }
 
-  std::string reason_of(const DesiredResource& desired, std::size_t which, const Observed* copy) {
+  Reason reason_of(const DesiredResource& desired, std::size_t which, const Observed* copy) {
     const Instance& instance = desired.instances[which];
-    std::string text;
-    const auto add = [&](const std::string& more) {
-      if (!more.empty()) text += (text.empty() ? "" : "; ") + more;
+    Reason reason = planned_for(instance.name);
+    if (!copy) return reason;
+    const auto add = [&](ReasonCode code, std::string text) {
+      append(reason, {code, std::move(text)});
     };
-    add(planned_for(instance.name));
-    if (!copy) return text;
+    // The plan may have quoted an error or a difference already, which is not repeated.
+    const auto quotes = [&](const std::string& part) {
+      return reason.text.find(part) != std::string::npos;
+    };
     const auto leaves = leaving_.find(instance.name.value);
     if (leaves != leaving_.end() && leaves->second->way == Leaving::Way::stays) {
-      add("stays on " + index_.host_name(copy->host) +
-          ", which is drained: " + leaves->second->reason);
+      add(leaves->second->code, "stays on " + index_.host_name(copy->host) +
+                                    ", which is drained: " + leaves->second->reason);
     }
     const auto add_failure = [&](const std::string& what, const Failure& failure) {
       const std::string error = brief(failure.error);
-      if (failure.count == 0 || text.find(error) != std::string::npos) return false;
-      add(what + " failed " + times(failure.count) + ": " + error);
+      if (failure.count == 0 || quotes(error)) return false;
+      add(ReasonCode::start_failed, what + " failed " + times(failure.count) + ": " + error);
       return true;
     };
     // What failed and has come about all the same, by the guest's own doing, is no news.
@@ -243,29 +256,32 @@ class Reporter {
       const RoleObserved& seen = role_of(*copy, name);
       const bool well = is_started(*desired.type->role(name), *copy, wanted.start_digests[i]) &&
                         seen.health != Health::failing;
-      if (well && text.empty() && is_check_overdue(*desired.type->role(name), *copy)) {
-        add("the health check of " + name.value + " has not passed yet" +
-            (seen.error.empty() ? "" : ": " + brief(seen.error)));
+      if (well && reason.empty() && is_check_overdue(*desired.type->role(name), *copy)) {
+        add(ReasonCode::health_check_pending,
+            "the health check of " + name.value + " has not passed yet" +
+                (seen.error.empty() ? "" : ": " + brief(seen.error)));
       }
       if (well) continue;
       if (!add_failure("start of " + name.value, seen.start) && seen.health == Health::failing &&
-          text.find("check of " + name.value) == std::string::npos) {
-        add("check of " + name.value + " fails: " + brief(seen.error));
+          !quotes(check_of(name))) {
+        add(ReasonCode::health_check_failed, check_of(name) + " fails: " + brief(seen.error));
       }
     }
     const std::string differs = spec_difference(copy->spec_digest, instance.spec_digest);
     const bool manual = restart_reason(cluster_, desired, instance, *copy).empty();
-    if (!differs.empty() && text.find(differs) == std::string::npos) {
-      add("outdated: " + differs + (manual ? " (takes a stop and a start)" : ""));
+    if (!differs.empty() && !quotes(differs)) {
+      add(ReasonCode::outdated,
+          "outdated: " + differs + (manual ? " (takes a stop and a start)" : ""));
     }
     if (const HostView* host = index_.host(copy->host); host && !pool_rank(instance, *host)) {
-      add("runs outside its pool until it is stopped or replaced");
+      add(ReasonCode::outdated, "runs outside its pool until it is stopped or replaced");
     }
     if (const std::string why = neighbours_.against(instance, copy->host); !why.empty()) {
-      add(index_.host_name(copy->host) + " " + why + ": agentctl rebalance");
+      add(ReasonCode::affinity_violated,
+          index_.host_name(copy->host) + " " + why + ": agentctl rebalance");
     }
-    if (copy->fresh_disk) add("fresh disk");
-    return text;
+    if (copy->fresh_disk) add(ReasonCode::new_disk, "fresh disk");
+    return reason;
   }
 
   // A first health check normally passes within seconds, which needs no explanation.
@@ -276,34 +292,54 @@ class Reporter {
 
   // Of the whole: `failed` where nothing serves and something is wrong, `degraded` where the rest
   // serves.
-  std::string state_of(const Type& type, const ResourceStatus& status) const {
+  ResourceState state_of(const Type& type, const ResourceStatus& status) const {
     if (status.ensure != Ensure::running) {
-      const bool down = std::all_of(status.instances.begin(), status.instances.end(),
-                                    [](const InstanceStatus& i) { return i.state == "absent"; });
-      return down ? "stopped" : "converging";
+      const bool down =
+          std::all_of(status.instances.begin(), status.instances.end(),
+                      [](const InstanceStatus& i) { return i.state == InstanceState::absent; });
+      return down ? ResourceState::stopped : ResourceState::converging;
     }
     std::size_t serving = 0, wrong = 0, unknown = 0, outdated = 0;
     for (const InstanceStatus& instance : status.instances) {
-      const auto blocked = blocked_.find(instance.name.value);
-      const bool lacks = blocked != blocked_.end() && !blocked->second->waiting;
-      if (instance.state == "unknown") {
+      if (instance.state == InstanceState::unknown) {
         ++unknown;
-      } else if (instance.state == "failed" || instance.health == "failing" ||
-                 instance.health == "flapping" || lacks) {
+      } else if (is_faulty(instance)) {
         ++wrong;
-      } else if (instance.state == "running" && !to_be_checked(type, instance)) {
+      } else if (instance.state == InstanceState::running && !to_be_checked(type, instance)) {
         ++serving;
         outdated += outdated_.count(instance.name.value);
       }
     }
-    if (serving == status.instances.size()) return outdated > 0 ? "converging" : "running";
-    if (wrong > 0 && serving == 0 && unknown == 0) return "failed";
-    return wrong + unknown > 0 ? "degraded" : "converging";
+    if (serving == status.instances.size())
+      return outdated > 0 ? ResourceState::converging : ResourceState::running;
+    if (wrong > 0 && serving == 0 && unknown == 0) return ResourceState::failed;
+    return wrong + unknown > 0 ? ResourceState::degraded : ResourceState::converging;
+  }
+
+  // True when the instance has failed, is unhealthy, or lacks something that waiting does not
+  // bring.
+  [[nodiscard]] bool is_faulty(const InstanceStatus& instance) const {
+    const auto blocked = blocked_.find(instance.name.value);
+    return instance.state == InstanceState::failed || is_unhealthy(instance.health) ||
+           (blocked != blocked_.end() && !blocked->second->waiting);
+  }
+
+  [[nodiscard]] ReasonCode reason_code_of(const ResourceStatus& status) const {
+    ReasonCode first = ReasonCode::none;
+    if (status.state == ResourceState::running || status.state == ResourceState::stopped)
+      return first;
+    for (const InstanceStatus& instance : status.instances) {
+      const ReasonCode code = instance.reason.code;
+      if (code == ReasonCode::none || code == ReasonCode::new_disk) continue;
+      if (instance.state == InstanceState::unknown || is_faulty(instance)) return code;
+      if (first == ReasonCode::none) first = code;
+    }
+    return first;
   }
 
   // Does it run with checks that have not passed yet?
   static bool to_be_checked(const Type& type, const InstanceStatus& instance) {
-    return instance.health == "unknown" &&
+    return instance.health == Health::unknown &&
            std::any_of(instance.roles.begin(), instance.roles.end(),
                        [&](const RoleName& role) { return type.role(role)->check.has_value(); });
   }
@@ -318,6 +354,62 @@ class Reporter {
 };
 
 }  // namespace
+
+std::string to_string(InstanceState state) {
+  switch (state) {
+    case InstanceState::absent:
+      return "absent";
+    case InstanceState::starting:
+      return "starting";
+    case InstanceState::booting:
+      return "booting";
+    case InstanceState::configuring:
+      return "configuring";
+    case InstanceState::running:
+      return "running";
+    case InstanceState::draining:
+      return "draining";
+    case InstanceState::paused:
+      return "paused";
+    case InstanceState::stopping:
+      return "stopping";
+    case InstanceState::failed:
+      return "failed";
+    case InstanceState::unknown:
+      return "unknown";
+  }
+  std::abort();
+}
+
+std::string to_string(ResourceState state) {
+  switch (state) {
+    case ResourceState::running:
+      return "running";
+    case ResourceState::converging:
+      return "converging";
+    case ResourceState::degraded:
+      return "degraded";
+    case ResourceState::stopped:
+      return "stopped";
+    case ResourceState::failed:
+      return "failed";
+  }
+  std::abort();
+}
+
+std::string to_string(Health health) {
+  switch (health) {
+    case Health::unknown:
+      return "unknown";
+    case Health::passing:
+      return "passing";
+    case Health::failing:
+      return "failing";
+    case Health::flapping:
+      return "flapping";
+  }
+  std::abort();
+}
 
 std::vector<ResourceStatus> status(const ClusterState& cluster, const Plan& plan) {
   Reporter reporter(cluster, plan);

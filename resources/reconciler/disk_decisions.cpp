@@ -164,12 +164,13 @@ DiskDecision request_restore(const ClusterState& cluster, const InstanceName& na
   const Observed* vm = index.copies(instance).right();
   const bool needs_capacity =
       found.desired->resource->ensure == Ensure::running && (!vm || vm->host != host->id);
-  std::string problem = rooms.storage_problem(instance, *host);
+  Reason problem = rooms.storage_problem(instance, *host);
   if (problem.empty() && needs_capacity) {
     problem = cannot_take(for_return(*rooms.of(host->id)), instance);
   }
   if (!problem.empty()) {
-    return {Verdict::refused, on_host + problem, "fix that on " + host->name + ", then try again"};
+    return {Verdict::refused, on_host + problem.text,
+            "fix that on " + host->name + ", then try again"};
   }
   DiskRecord record = rooms.records().of(instance);
   if (!record.restore.empty() && record.restore != id) {

@@ -116,7 +116,7 @@ void Planner::count_starting() {
 
 bool Planner::too_many_starting(const InstanceName& instance) {
   if (cluster_.starts_max <= 0 || starting_ < cluster_.starts_max) return false;
-  block(instance, true,
+  block(instance, true, ReasonCode::concurrency_limit,
         std::to_string(starting_) + (starting_ == 1 ? " VM is" : " VMs are") +
             " starting already, and recovery.starts allows " + std::to_string(cluster_.starts_max));
   return true;
@@ -138,7 +138,8 @@ void Planner::decide(std::size_t resource) {
     if (run && !s.copies.right()) request_fencing(s);
     if (const InFlight* command = index_.in_flight(name)) {
       const auto* migrate = std::get_if<MigrateVm>(&command->action.work);
-      block(name, true, migrate ? how_far(s, *migrate) : under_way(command->action));
+      block(name, true, migrate ? ReasonCode::live_migration : ReasonCode::action_in_progress,
+            migrate ? how_far(s, *migrate) : under_way(command->action));
       note_move(s, command->action);
       continue;
     }
@@ -192,11 +193,12 @@ void Planner::act(const InstanceName& instance, HostId on, ActionSpec work, std:
                   bool always) {
   FreeCapacity* room = rooms_.of(on);
   if (!room || !StateIndex::answers(*room->host)) {
-    block(instance, true, "host " + index_.host_name(on) + " does not answer");
+    block(instance, true, ReasonCode::host_unreachable,
+          "host " + index_.host_name(on) + " does not answer");
     return;
   }
   if (loads_host(work) && room->actions >= actions_per_host_max) {
-    block(instance, true,
+    block(instance, true, ReasonCode::concurrency_limit,
           room->host->name + " has " + std::to_string(room->actions) + " commands under way");
     return;
   }
@@ -205,7 +207,8 @@ void Planner::act(const InstanceName& instance, HostId on, ActionSpec work, std:
   const bool ends_pause = always || (resume && resume->generation != 0);
   if (!ends_pause && (cluster_.maintenance || room->host->maintenance)) {
     const std::string what = cluster_.maintenance ? "the site" : "host " + room->host->name;
-    block(instance, true, what + " is in maintenance: nothing is done there");
+    block(instance, true, ReasonCode::maintenance,
+          what + " is in maintenance: nothing is done there");
     return;
   }
   if (const auto& failures = cluster_.action_failures; !failures.empty()) {
@@ -213,7 +216,7 @@ void Planner::act(const InstanceName& instance, HostId on, ActionSpec work, std:
     if (failure != failures.end() && retry_at(failure->second) > cluster_.now) {
       const Time next = retry_at(failure->second);
       look_again(next);
-      block(instance, true,
+      block(instance, true, ReasonCode::backoff,
             to_string({instance, on, std::move(work), {}}, room->host->name) + " failed " +
                 times(failure->second.count) + ", next try in " + in_words(next - cluster_.now) +
                 ": " + brief(failure->second.error));
@@ -234,20 +237,15 @@ void Planner::act(const InstanceName& instance, HostId on, ActionSpec work, std:
 }
 
 std::string Planner::under_way(const Action& action) const {
-  const char* const verbs[] = {
-      "its start",  "its stop",          "removing its disk", "its reset",
-      "its resume", "configuring it",    "a script in it",    "setting up its checks",
-      "its reset",  "copying its image", "its migration",     "restoring its disk"};
-  static_assert(std::size(verbs) == std::variant_size_v<ActionSpec>);
   const HostView* on = index_.host(action.on);
   // Until its hypervisor answers, a host cannot see that a command has ended. (rule 17)
   const bool is_stuck = on && on->state == HostState::alive && !on->hypervisor_answers;
-  return verbs[action.work.index()] + std::string(" on ") + index_.host_name(action.on) +
+  return std::string(progress_of(action.work)) + " on " + index_.host_name(action.on) +
          " is under way" + (is_stuck ? "; " + why_silent(*on) : "");
 }
 
-void Planner::block(const InstanceName& instance, bool waiting, std::string reason) {
-  plan_.blocked.push_back({instance, waiting, std::move(reason)});
+void Planner::block(const InstanceName& instance, bool waiting, ReasonCode code, std::string text) {
+  plan_.blocked.push_back({instance, waiting, {code, std::move(text)}});
 }
 
 void Planner::look_again(Time at) {
@@ -265,7 +263,7 @@ bool Planner::backs_off(const InstanceName& instance, const std::string& what,
                         const Failure& failure) {
   std::string why = why_later(what, failure);
   if (why.empty()) return false;
-  block(instance, true, std::move(why));
+  block(instance, true, ReasonCode::backoff, std::move(why));
   return true;
 }
 
@@ -276,7 +274,7 @@ bool Planner::destroy_duplicate(const Subject& s) {
   if (live.size() < 2 || !s.copies.newest_is_live) return false;
   const Observed& wrong = *live.back();
   if (wrong.incarnation == live.front()->incarnation) {
-    block(s.instance.name, false,
+    block(s.instance.name, false, ReasonCode::duplicate_vm,
           "runs on " + index_.host_name(live.front()->host) + " and on " +
               index_.host_name(wrong.host) + " with the same incarnation: stop one by hand");
     return true;

@@ -7,6 +7,7 @@
 #include <vector>
 
 #include "resources/model/cluster_state.hpp"
+#include "resources/model/reason.hpp"
 
 namespace cierzo {
 
@@ -14,7 +15,7 @@ struct Blocked {
   InstanceName instance;
   bool waiting = false;  // True: an earlier step is under way. False: the world lacks something.
   // "waits for database", "no host can take it: node1 has no image web.qcow2; ..."
-  std::string reason;
+  Reason reason;
 };
 
 // A copy, or a disk, that is left as it is: it was made before the site was recovered, and nobody
@@ -38,6 +39,7 @@ struct Leaving {
   bool loses_disk = false;  // It begins on a fresh one, elsewhere.
   std::string reason;       // What it waits for, or why it stays; where it goes at most a remark.
   bool live = false;        // While it runs, with its disk.
+  ReasonCode code = ReasonCode::evacuation;  // The code of `reason`.
 };
 
 struct Plan {
@@ -77,42 +79,6 @@ struct Plan {
 [[nodiscard]] std::vector<CircuitBreaker> breakers_to_reset(const ClusterState& cluster,
                                                             const ResourceName& resource,
                                                             const InstanceName& only);
-
-// ---- What to tell people, from the same world and plan.
-
-struct InstanceStatus {
-  InstanceName name;
-  std::vector<RoleName> roles;
-  std::string address;
-  std::optional<HostId> host;
-  std::string state;   // absent starting booting configuring running draining paused
-                       // stopping failed unknown
-  std::string health;  // passing failing flapping unknown
-  std::optional<Incarnation> incarnation;
-  std::string reason;  // Why it is not simply running; "fresh disk"; "outdated: memory ..."; empty
-                       // if nothing.
-  std::string load{};  // How busy its roles say they are: "node=5 web=0"; empty: none says it.
-  std::vector<CircuitBreaker> breakers{};  // Those that are open, by the order of its roles.
-};
-
-// Of a role with several slots, or with other than all of them wanted.
-struct RoleScale {
-  RoleName role;
-  int wanted = 0;    // Instances.
-  int declared = 0;  // By the manifest; another number than `wanted` where it was scaled.
-  int slots = 0;     // Addresses.
-};
-
-struct ResourceStatus {
-  std::string type;
-  ResourceName name;
-  Ensure ensure = Ensure::running;
-  std::string state;  // running converging degraded stopped failed
-  std::vector<InstanceStatus> instances;
-  std::vector<RoleScale> scale;
-};
-
-[[nodiscard]] std::vector<ResourceStatus> status(const ClusterState& cluster, const Plan& plan);
 
 // True when the instance may be restarted on an empty disk: it is stateless and its disk is local.
 [[nodiscard]] bool may_be_replaced(const Instance& instance);

@@ -70,7 +70,7 @@ class Planner {
   // `always`: also where an administrator works on that host.
   void act(const InstanceName& instance, HostId on, ActionSpec work, std::string reason,
            bool always = false);
-  void block(const InstanceName& instance, bool waiting, std::string reason);
+  void block(const InstanceName& instance, bool waiting, ReasonCode code, std::string text);
   [[nodiscard]] std::string under_way(const Action& action) const;
   void look_again(Time at);
   // Why a failure must not be tried again yet; empty: it may be.
@@ -169,7 +169,7 @@ class Planner {
   const HostView& sender(const Supply& supply);
   std::optional<Delay> why_not_copied(const std::string& image, const HostView& to);
   void copy_image(const Subject& s, const HostView& to, std::string reason);
-  bool fetch_image(const Subject& s, const PlacementRequest& wish, const std::string& why_nowhere);
+  bool fetch_image(const Subject& s, const PlacementRequest& wish, const Reason& why_nowhere);
   bool lacks_image(const Subject& s, const Observed& copy);
   bool renew_image(const Subject& s, const Observed& copy);
   bool send_image_ahead(const Subject& s, const PlacementRequest& wish, Leaving& leaving);
@@ -283,7 +283,7 @@ class Planner {
 [[nodiscard]] Disposal retention_of(const Instance& instance);
 
 // The ways out, as sentences to append, when `refusal` is about other storage; otherwise empty.
-[[nodiscard]] std::string storage_advice(const InstanceName& instance, const std::string& refusal);
+[[nodiscard]] std::string storage_advice(const InstanceName& instance, const Reason& refusal);
 
 // Why a VM that runs is to be started anew on purpose; empty: it is not.
 [[nodiscard]] std::string restart_reason(const ClusterState& cluster,
@@ -352,6 +352,9 @@ class Planner {
 [[nodiscard]] const CircuitBreaker* open_breaker(const ClusterState& cluster,
                                                  const InstanceName& instance, const RoleName& role,
                                                  const Observed& copy, const std::string& inputs);
+
+// Names a role's health check in a reason. Status uses it to avoid reporting a check twice.
+[[nodiscard]] inline std::string check_of(const RoleName& role) { return "check of " + role.value; }
 
 // What is known of a role of a copy; an empty value where nothing is.
 [[nodiscard]] const RoleObserved& role_of(const Observed& copy, const RoleName& role);

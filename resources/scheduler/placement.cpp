@@ -14,6 +14,11 @@ constexpr std::size_t reasons_max = 32;  // hosts that one reason names; the res
 
 std::string mebibytes(std::uint64_t kib) { return std::to_string(kib / 1024) + " MiB"; }
 
+// A refusal that has no code of its own. An empty text is no refusal.
+Reason ineligible(std::string text) {
+  return {text.empty() ? ReasonCode::none : ReasonCode::no_eligible_host, std::move(text)};
+}
+
 std::string state_problem(const HostView& host) {
   switch (host.state) {
     case HostState::lost:
@@ -45,10 +50,13 @@ bool has_answered(const HostView& host, const std::string& image) {
          std::binary_search(asked.begin(), asked.end(), image);
 }
 
-std::string image_problem(const HostView& host, const std::string& image) {
+Reason image_problem(const HostView& host, const std::string& image) {
   if (host.images.contains(image)) return {};
-  if (!has_answered(host, image)) return "has not said yet whether it has " + image;
-  return "has no image " + image;
+  if (!has_answered(host, image)) {
+    return {ReasonCode::waiting_for_report, "has not said yet whether it has " + image};
+  }
+  return {image.starts_with('/') ? ReasonCode::image_path_missing : ReasonCode::image_missing,
+          "has no image " + image};
 }
 
 std::string network_problem(const HostView& host, const Instance& instance) {
@@ -59,19 +67,21 @@ std::string network_problem(const HostView& host, const Instance& instance) {
   return "has no network that holds " + instance.address;
 }
 
-std::string capacity_problem(const FreeCapacity& room, const Instance& instance, bool beside_kept) {
+Reason capacity_problem(const FreeCapacity& room, const Instance& instance, bool beside_kept) {
   const std::uint64_t memory_kept = beside_kept ? room.memory_kept_kib : 0;
   const std::uint64_t memory = room.memory_free_kib - std::min(room.memory_free_kib, memory_kept);
   if (memory < instance.memory_kib) {
     // What it keeps for itself is told where it makes the difference.
-    return "has " + mebibytes(memory) + " of memory free, not " + mebibytes(instance.memory_kib) +
-           (room.memory_returning_kib < memory_kept + instance.memory_kib
-                ? ""
-                : ", and keeps " + mebibytes(room.host->memory_kept_kib) + " for itself");
+    return {ReasonCode::insufficient_capacity,
+            "has " + mebibytes(memory) + " of memory free, not " + mebibytes(instance.memory_kib) +
+                (room.memory_returning_kib < memory_kept + instance.memory_kib
+                     ? ""
+                     : ", and keeps " + mebibytes(room.host->memory_kept_kib) + " for itself")};
   }
   const int cpus = std::max(room.cpus_free - (beside_kept ? room.cpus_kept : 0), 0);
   if (cpus < instance.vcpus) {
-    return "has " + std::to_string(cpus) + " CPUs free, not " + std::to_string(instance.vcpus);
+    return {ReasonCode::insufficient_capacity,
+            "has " + std::to_string(cpus) + " CPUs free, not " + std::to_string(instance.vcpus)};
   }
   return {};
 }
@@ -119,9 +129,17 @@ std::string other_image(const PlacementRequest& wish, const HostView& host) {
 // One sentence that names every host and what it lacks.
 class Refusals {
  public:
-  void add(const std::string& host, const std::string& why) {
+  void add(const std::string& host, const Reason& why) {
     if (++count_ > reasons_max) return;
-    text_ += (text_.empty() ? "" : "; ") + host + " " + why;
+    text_ += (text_.empty() ? "" : "; ") + host + " " + why.text;
+    code_ = std::max(code_, why.code);
+    lacks_capacity_ = lacks_capacity_ || why.code == ReasonCode::insufficient_capacity;
+  }
+  // The most specific code. A missing image is not the cause while a host that has it is full.
+  [[nodiscard]] ReasonCode code() const {
+    const bool lacks_image =
+        code_ == ReasonCode::image_missing || code_ == ReasonCode::image_path_missing;
+    return lacks_image && lacks_capacity_ ? ReasonCode::insufficient_capacity : code_;
   }
   [[nodiscard]] std::string text() const {
     if (count_ == 0) return "no host can take it: the site has none";
@@ -133,6 +151,8 @@ class Refusals {
  private:
   std::string text_;
   std::size_t count_ = 0;
+  ReasonCode code_ = ReasonCode::no_eligible_host;
+  bool lacks_capacity_ = false;
 };
 
 bool is_of_cluster(const std::string& name, const CapacityLedger& rooms) {
@@ -199,8 +219,8 @@ FreeCapacity* CapacityLedger::of(HostId id) {
   return found == by_id_.end() ? nullptr : &rooms_[found->second];
 }
 
-std::string CapacityLedger::storage_problem(const Instance& instance, const HostView& host,
-                                            bool live) const {
+Reason CapacityLedger::storage_problem(const Instance& instance, const HostView& host,
+                                       bool live) const {
   if (instance.external_disks.empty()) return {};
   return cierzo::storage_problem(instance, records_.of(instance), host, live);
 }
@@ -211,7 +231,7 @@ std::string CapacityLedger::why_storage_binds(const Instance& instance, HostId h
   for (const FreeCapacity& room : rooms_) {
     const HostView& host = *room.host;
     if (host.id == home || !StateIndex::answers(host) || !pool_rank(instance, host)) continue;
-    const std::string problem = storage_problem(instance, host);
+    const std::string problem = storage_problem(instance, host).text;
     if (problem.empty() || find_unreported(instance, host)) return {};
     if (why.empty()) why = host.name + " " + problem;
   }
@@ -249,22 +269,19 @@ void CapacityLedger::forget_kept() {
   }
 }
 
-std::string cannot_take(const FreeCapacity& room, const Instance& instance, bool beside_kept) {
+Reason cannot_take(const FreeCapacity& room, const Instance& instance, bool beside_kept) {
   const HostView& host = *room.host;
-  if (const std::string problem = state_problem(host); !problem.empty()) return problem;
-  if (const std::string problem = image_problem(host, instance.image); !problem.empty()) {
-    return problem;
-  }
+  if (Reason problem = ineligible(state_problem(host)); !problem.empty()) return problem;
+  if (Reason problem = image_problem(host, instance.image); !problem.empty()) return problem;
   return cannot_take_with_image(room, instance, beside_kept);
 }
 
-std::string cannot_take_with_image(const FreeCapacity& room, const Instance& instance,
-                                   bool beside_kept) {
+Reason cannot_take_with_image(const FreeCapacity& room, const Instance& instance,
+                              bool beside_kept) {
   const HostView& host = *room.host;
-  if (const std::string problem = state_problem(host); !problem.empty()) return problem;
-  if (const std::string problem = network_problem(host, instance); !problem.empty()) {
+  if (Reason problem = ineligible(state_problem(host)); !problem.empty()) return problem;
+  if (Reason problem = ineligible(network_problem(host, instance)); !problem.empty())
     return problem;
-  }
   return capacity_problem(room, instance, beside_kept);
 }
 
@@ -290,9 +307,9 @@ const Failure* failed_start(const std::vector<const Observed*>& tried, HostId ho
   return nullptr;
 }
 
-std::string refusal(const PlacementRequest& wish, const CapacityLedger& rooms,
-                    const FreeCapacity& room) {
-  std::string why = closed(*room.host, &wish);
+Reason refusal(const PlacementRequest& wish, const CapacityLedger& rooms,
+               const FreeCapacity& room) {
+  Reason why = ineligible(closed(*room.host, &wish));
   // Storage comes before a missing base image or a lack of memory: fixing those would not help.
   const Instance& instance = *wish.instance;
   const bool lacks_shared_image =
@@ -300,13 +317,15 @@ std::string refusal(const PlacementRequest& wish, const CapacityLedger& rooms,
   if (why.empty() && state_problem(*room.host).empty() && !lacks_shared_image) {
     why = rooms.storage_problem(instance, *room.host, wish.live_from != nullptr);
   }
-  if (why.empty()) why = live_problem(wish, *room.host);
+  if (why.empty()) why = ineligible(live_problem(wish, *room.host));
   const bool returns = wish.home == room.host->id && !wish.live_from;
   if (why.empty()) {
     why = cannot_take(returns ? for_return(room) : room, *wish.instance, wish.beside_kept);
   }
-  if (why.empty()) why = other_image(wish, *room.host);
-  if (why.empty()) why = rooms.neighbours().against(*wish.instance, room.host->id);
+  if (why.empty()) why = ineligible(other_image(wish, *room.host));
+  if (!why.empty()) return why;
+  why.text = rooms.neighbours().against(*wish.instance, room.host->id);
+  if (!why.empty()) why.code = ReasonCode::affinity_unsatisfied;
   return why;
 }
 
@@ -314,14 +333,15 @@ Placement place(const PlacementRequest& wish, const CapacityLedger& rooms) {
   const Instance& instance = *wish.instance;
   Refusals refusals;
   for (const std::string& name : instance.pool) {
-    if (!is_of_cluster(name, rooms)) refusals.add(name, "is in its pool but no host of this site");
+    if (is_of_cluster(name, rooms)) continue;
+    refusals.add(name, {ReasonCode::unknown_pool_host, "is in its pool but no host of this site"});
   }
   const FreeCapacity* best = nullptr;
   Preference best_preference;
   for (const FreeCapacity& room : rooms.all()) {
     const auto rank = pool_rank(instance, *room.host);
     if (!rank) continue;
-    const std::string why = refusal(wish, rooms, room);
+    const Reason why = refusal(wish, rooms, room);
     if (!why.empty()) {
       refusals.add(room.host->name, why);
       continue;
@@ -333,13 +353,13 @@ Placement place(const PlacementRequest& wish, const CapacityLedger& rooms) {
   }
   Placement placement;
   if (!best) {
-    placement.reason = refusals.text();
+    placement.reason = {refusals.code(), refusals.text()};
     return placement;
   }
   placement.host = best->host;
   if (const Failure* failure = failed_start(*wish.tried, best->host->id)) {
     placement.not_before = due(*failure);
-    placement.reason = failure->error;
+    placement.reason = {ReasonCode::backoff, failure->error};
   }
   return placement;
 }

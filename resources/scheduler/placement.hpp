@@ -6,6 +6,7 @@
 #include <string>
 #include <vector>
 
+#include "resources/model/reason.hpp"
 #include "resources/model/restart_policy.hpp"
 #include "resources/model/state_index.hpp"
 #include "resources/scheduler/affinity.hpp"
@@ -43,8 +44,8 @@ class CapacityLedger {
   [[nodiscard]] const DiskRecords& records() const { return records_; }
   [[nodiscard]] DiskRecords& records() { return records_; }
   // Why the host's storage rules the instance out; empty when it does not (same_storage.hpp).
-  [[nodiscard]] std::string storage_problem(const Instance& instance, const HostView& host,
-                                            bool live = false) const;
+  [[nodiscard]] Reason storage_problem(const Instance& instance, const HostView& host,
+                                       bool live = false) const;
   // Why storage keeps the instance on this host: "node2 has other storage at ...". Empty when
   // another host in its pool may have the same storage, or when there is no other host.
   [[nodiscard]] std::string why_storage_binds(const Instance& instance, HostId home) const;
@@ -78,7 +79,7 @@ struct PlacementRequest {
 struct Placement {
   const HostView* host = nullptr;  // none: nothing can take it
   std::optional<Time> not_before;  // the host is backing off after failed starts
-  std::string reason;              // why this one, or why each of the others not
+  Reason reason;                   // why this one, or why each of the others not
 };
 
 // Hosts that a rule of its role forbids are not taken. Where it failed repeatedly comes last; then
@@ -88,8 +89,8 @@ struct Placement {
 [[nodiscard]] Placement place(const PlacementRequest& wish, const CapacityLedger& rooms);
 
 // Why this host of its pool is not taken now, a rule of its role included; empty: it may be.
-[[nodiscard]] std::string refusal(const PlacementRequest& wish, const CapacityLedger& rooms,
-                                  const FreeCapacity& room);
+[[nodiscard]] Reason refusal(const PlacementRequest& wish, const CapacityLedger& rooms,
+                             const FreeCapacity& room);
 
 // The one host on which room is worth keeping for an instance that cannot start now: of those that
 // could take it if they were empty and had its image, one that has the image, then one that has the
@@ -106,12 +107,12 @@ struct Placement {
 [[nodiscard]] bool could_ever_take(const HostView& host, const Instance& instance);
 
 // Why this host cannot take the instance now; empty: it can. Its pool is not looked at.
-[[nodiscard]] std::string cannot_take(const FreeCapacity& room, const Instance& instance,
-                                      bool beside_kept = false);
+[[nodiscard]] Reason cannot_take(const FreeCapacity& room, const Instance& instance,
+                                 bool beside_kept = false);
 
 // Likewise, if it had the image.
-[[nodiscard]] std::string cannot_take_with_image(const FreeCapacity& room, const Instance& instance,
-                                                 bool beside_kept = false);
+[[nodiscard]] Reason cannot_take_with_image(const FreeCapacity& room, const Instance& instance,
+                                            bool beside_kept = false);
 
 // Hosts of its pool that would take the instance but have not said yet whether they have its image.
 [[nodiscard]] std::vector<std::string> awaited(const Instance& instance,

@@ -48,21 +48,25 @@ void update_identities(const Instance& instance, const HostView& host, bool in_u
   if (in_use) recorded = std::move(declared);
 }
 
-std::string storage_problem(const Instance& instance, const DiskRecord& record,
-                            const HostView& host, bool live) {
+Reason storage_problem(const Instance& instance, const DiskRecord& record, const HostView& host,
+                       bool live) {
   for (const ExternalDisk& disk : instance.external_disks) {
     const auto recorded = record.storage.find(disk.source);
     const bool is_bound = recorded != record.storage.end();
     const bool is_home = is_bound && recorded->second.starts_with(local_to(host));
     const std::string* there = identity_on(host, disk.source);
-    if (there == nullptr) return "has not reported its storage at " + disk.source + " yet";
-    if (there->empty()) return "has no disk " + disk.source;
+    if (there == nullptr) {
+      return {ReasonCode::waiting_for_report,
+              "has not reported its storage at " + disk.source + " yet"};
+    }
+    if (there->empty()) return {ReasonCode::no_eligible_host, "has no disk " + disk.source};
     // A declaration covers only the hosts that make it.
     const bool declared = is_bound && recorded->second.starts_with(declared_identity) &&
                           there->starts_with(declared_identity);
     if (declared || is_home) continue;
     if (is_bound ? recorded->second == *there : !live) continue;
-    return "has other storage at " + disk.source + " than the VM has written to";
+    return {ReasonCode::storage_mismatch,
+            "has other storage at " + disk.source + " than the VM has written to"};
   }
   return {};
 }

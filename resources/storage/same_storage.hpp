@@ -4,6 +4,7 @@
 #include <string>
 
 #include "resources/model/cluster_state.hpp"
+#include "resources/model/reason.hpp"
 
 namespace cierzo {
 
@@ -23,8 +24,8 @@ void update_identities(const Instance& instance, const HostView& host, bool in_u
 // Why the instance must not run on the host, as the end of a sentence that starts with the host's
 // name: "has other storage at /dev/vg/data ...". Empty when it may. `live` is true for the target
 // of a live migration.
-[[nodiscard]] std::string storage_problem(const Instance& instance, const DiskRecord& record,
-                                          const HostView& host, bool live);
+[[nodiscard]] Reason storage_problem(const Instance& instance, const DiskRecord& record,
+                                     const HostView& host, bool live);
 
 // The first external disk of the instance that the host is yet to report on, or nullptr.
 [[nodiscard]] const ExternalDisk* find_unreported(const Instance& instance, const HostView& host);

@@ -10,6 +10,7 @@
 #include <cstdio>
 #include <cstdlib>
 
+#include "monitor/status/status.hpp"
 #include "resources/desired/desired.hpp"
 #include "resources/reconciler/plan.hpp"
 #include "resources/reconciler/rebalance.hpp"

@@ -82,7 +82,7 @@ void warn_of_cluster(const Leader& leader, Declared& made) {
   for (const std::string& broken : broken_rules(cluster)) {
     made.warnings.push_back(broken + "; to mend it: agentctl rebalance");
   }
-  std::string lacking = missing_failover_capacity(std::move(cluster));
+  std::string lacking = missing_failover_capacity(std::move(cluster)).text;
   if (!lacking.empty()) made.warnings.push_back(std::move(lacking));
 }
 

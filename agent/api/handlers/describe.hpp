@@ -6,6 +6,7 @@
 #include <vector>
 
 #include "agent/proto/api.pb.h"
+#include "monitor/status/status.hpp"
 #include "resources/reconciler/plan.hpp"
 
 namespace cierzo {

@@ -59,7 +59,7 @@ api::LeavingRow row_of(const ClusterState& cluster, const Plan& plan, const Obse
     return row;
   }
   for (const Blocked& blocked : plan.blocked) {
-    if (blocked.instance == seen.name) row.set_reason(blocked.reason);
+    if (blocked.instance == seen.name) row.set_reason(blocked.reason.text);
   }
   for (const Action& action : plan.actions) {
     if (action.instance == seen.name) row.set_reason(action.reason);
@@ -151,7 +151,7 @@ api::RebalanceView rebalance_view(const ClusterState& cluster, const Plan& plan,
   view.clear_moves();  // Until it has come nobody knows what is best then.
   for (const Blocked& blocked : plan.blocked) {
     if (blocked.instance != cluster.move->instance) continue;
-    view.set_reason(blocked.reason);
+    view.set_reason(blocked.reason.text);
     view.set_failed(!blocked.waiting);
   }
   return view;

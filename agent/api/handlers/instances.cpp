@@ -62,13 +62,15 @@ void Requests::guest(Leader& leader, const api::ApiRequest& request, const api::
         "there is no instance " + name,
         near ? "did you mean '" + *near + "'?" : "see their names with: agentctl status"));
   }
-  const std::string state = found.instance->state;
+  const InstanceState state = found.instance->state;
   const bool must_run = target.route != api::Route::logs;
   const auto where = host_of(*found.instance, leader.cluster());
-  if (!where || (must_run && (state == "absent" || state == "paused" || state == "unknown"))) {
-    const std::string& reason = found.instance->reason;
-    return answer(api::refused(name + " is " + state + (reason.empty() ? "" : ": " + reason), {},
-                               "see: agentctl describe " + name));
+  if (!where || (must_run && (state == InstanceState::absent || state == InstanceState::paused ||
+                              state == InstanceState::unknown))) {
+    const std::string& reason = found.instance->reason.text;
+    return answer(
+        api::refused(name + " is " + to_string(state) + (reason.empty() ? "" : ": " + reason), {},
+                     "see: agentctl describe " + name));
   }
   for (const HostFacts& host : hooks_.host_facts()) {
     if (host.id == *where) return ask_host(host, request, target, answer);

@@ -202,17 +202,19 @@ std::vector<api::ResourceRow> resource_rows(const std::vector<ResourceStatus>& s
     row.set_type(resource.type);
     row.set_name(resource.name.value);
     row.set_ensure(to_string(resource.ensure));
-    row.set_state(from_word(api::ResourceState::Value_Parse, resource.state));
+    row.set_state(from_word(api::ResourceState::Value_Parse, to_string(resource.state)));
     for (const InstanceStatus& instance : resource.instances) {
       api::InstanceRow& made = *row.add_instances();
       made.set_name(instance.name.value);
       for (const RoleName& role : instance.roles) made.add_roles(role.value);
       made.set_address(instance.address);
       if (instance.host) made.set_host(name_of(*instance.host, hosts));
-      made.set_state(from_word(api::InstanceState::Value_Parse, instance.state));
-      made.set_health(from_word(api::InstanceHealth::Value_Parse, instance.health));
+      made.set_state(from_word(api::InstanceState::Value_Parse, to_string(instance.state)));
+      made.set_health(from_word(api::InstanceHealth::Value_Parse, to_string(instance.health)));
       if (instance.incarnation) made.set_incarnation(to_string(*instance.incarnation));
-      made.set_reason(instance.reason);
+      made.set_reason(instance.reason.text);
+      made.set_reason_code(to_string(instance.reason.code));
+      made.set_reason_has_advice(includes_advice(instance.reason.code));
       made.set_load(instance.load);
       for (const CircuitBreaker& open : instance.breakers) {
         api::BreakerRow& breaker = *made.add_breakers();
@@ -264,7 +266,8 @@ api::PlanView plan_view(const Plan& plan, const std::vector<HostFacts>& hosts) {
     api::BlockedRow& row = *view.add_blocked();
     row.set_instance(blocked.instance.value);
     row.set_waiting(blocked.waiting);
-    row.set_reason(blocked.reason);
+    row.set_reason(blocked.reason.text);
+    row.set_reason_code(to_string(blocked.reason.code));
   }
   view.set_summary(count_of(plan.actions.size(), "action") + " now, " +
                    count_of(plan.blocked.size(), "instance") + " wait" +

@@ -6,6 +6,7 @@
 
 #include "agent/proto/api.pb.h"
 #include "monitor/inventory/inventory.hpp"
+#include "monitor/status/status.hpp"
 #include "resources/reconciler/plan.hpp"
 
 namespace cierzo {

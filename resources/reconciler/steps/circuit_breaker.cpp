@@ -136,7 +136,8 @@ bool Planner::waits_to_close(const Subject& s, const Observed& copy, std::size_t
   }
   const bool started = is_started(*s.desired.type->role(name), copy, s.wanted.start_digests[role]);
   if (started && seen.health != Health::failing) return false;
-  block(s.instance.name, true, "the breaker of " + name.value + " is being closed");
+  block(s.instance.name, true, ReasonCode::action_in_progress,
+        "the breaker of " + name.value + " is being closed");
   return true;
 }
 
@@ -179,7 +180,7 @@ void Planner::open(const Subject& s, const Observed& copy, std::size_t role, std
 }
 
 void Planner::report_open_breaker(const Subject& s, const CircuitBreaker& breaker) {
-  block(s.instance.name, false,
+  block(s.instance.name, false, ReasonCode::circuit_breaker_open,
         "the breaker of " + breaker.role.value + " is open: " + breaker.reason +
             "; nothing more is tried before agentctl reset " + s.instance.resource.value + "/" +
             s.instance.name.value);

@@ -17,8 +17,8 @@ Disposal retention_of(const Instance& instance) {
   return instance.stateful ? Disposal::retain_stateful : Disposal::retain;
 }
 
-std::string storage_advice(const InstanceName& instance, const std::string& refusal) {
-  if (refusal.find("other storage") == std::string::npos) return {};
+std::string storage_advice(const InstanceName& instance, const Reason& refusal) {
+  if (refusal.code != ReasonCode::storage_mismatch) return {};
   return ". If it is the same storage, list it under storage.shared on all hosts. To continue on "
          "other storage: " +
          abandon_command(instance);
@@ -33,7 +33,7 @@ bool Planner::await_disk(const Subject& s) {
     act(s.instance.name, awaited->host, RestoreDisk{awaited->retained->id, {}},
         "the instance is stateful, and its data is on that disk");
   } else {
-    block(s.instance.name, false,
+    block(s.instance.name, false, ReasonCode::disk_unavailable,
           awaited->where +
               "; it is stateful and waits for that disk. Bring it back, or give up the data: " +
               abandon_command(s.instance.name));
@@ -50,14 +50,14 @@ bool Planner::restore_disk(const Subject& s) {
   const Observed* vm = s.copies.right();
   if (!StateIndex::answers(host) || !s.copies.unknown.empty()) {
     if (vm) return false;  // It serves until the restore can be finished.
-    block(s.instance.name, true,
+    block(s.instance.name, true, ReasonCode::host_unreachable,
           why + "; " + (s.copies.unknown.empty() ? why_silent(host) : s.copies.unknown));
   } else if (!vm) {
     act(s.instance.name, host.id, RestoreDisk{record.restore, {}}, why);
   } else if (vm->run == RunState::running) {
     take_down(s, *vm, why);
   } else if (vm->run == RunState::stopping) {
-    block(s.instance.name, true, "is stopping; " + why);
+    block(s.instance.name, true, ReasonCode::action_in_progress, "is stopping; " + why);
   } else {
     act(s.instance.name, vm->host, StopVm{vm->incarnation, Duration::zero(), false}, why);
   }
@@ -74,7 +74,8 @@ bool Planner::await_storage_reports(const Subject& s) {
     const auto until = cluster_.storage_awaited.find(disk->source);
     if (until == cluster_.storage_awaited.end() || until->second <= cluster_.now) continue;
     look_again(until->second);
-    block(s.instance.name, true, host.name + " has not reported on " + disk->source + " yet");
+    block(s.instance.name, true, ReasonCode::waiting_for_report,
+          host.name + " has not reported on " + disk->source + " yet");
     return true;
   }
   return false;
@@ -88,7 +89,8 @@ void Planner::act_to_run(const Subject& s, HostId on, ActionSpec work, std::stri
   const bool is_start = std::holds_alternative<StartVm>(work);
   if (is_start) {
     std::string conflict = rooms_.records().find_other_writer(s.instance, host);
-    if (!conflict.empty()) return block(s.instance.name, false, std::move(conflict));
+    if (!conflict.empty())
+      return block(s.instance.name, false, ReasonCode::disk_conflict, std::move(conflict));
   }
   const std::size_t before = plan_.actions.size();
   act(s.instance.name, on, std::move(work), std::move(reason), always);

@@ -115,19 +115,23 @@ bool Planner::moves_away(const Subject& s, const Observed& copy) {
   if (leaving.reason.empty() && !room_for_.contains(s.instance.name)) {
     const Placement there = place(placement_request(s), rooms_);
     if (!there.host) {
-      leaving.reason = there.reason;
+      leaving.reason = there.reason.text;
+      // The advice that belongs to a storage mismatch is given only to a VM that does not run.
+      if (!includes_advice(there.reason.code)) leaving.code = there.reason.code;
       if (send_image_ahead(s, placement_request(s), leaving)) {
         plan_.leaving.push_back(std::move(leaving));
         return true;
       }
     } else if (refuses(s, there)) {
-      leaving.reason = "starting it on " + there.host->name + " failed: " + brief(there.reason) +
+      leaving.reason = "starting it on " + there.host->name +
+                       " failed: " + brief(there.reason.text) +
                        "; mend that and restart agentd there, or wait: it is tried again a day "
                        "after the last time";
     } else if (there.not_before.value_or(Time{}) > cluster_.now) {
       look_again(*there.not_before);
       leaving.way = Leaving::Way::waits;
-      leaving.reason = "starting it on " + there.host->name + " failed: " + brief(there.reason);
+      leaving.reason =
+          "starting it on " + there.host->name + " failed: " + brief(there.reason.text);
     } else if (leaving.reason = why_not_yet(s, copy); !leaving.reason.empty()) {
       leaving.way = Leaving::Way::waits;
     } else {
@@ -193,7 +197,7 @@ bool Planner::waits_to_leave(const Subject& s) const {
 void Planner::report_move(const Subject& s) {
   if (!waits_to_leave(s)) return;
   const Leaving& leaving = plan_.leaving.back();
-  block(s.instance.name, true,
+  block(s.instance.name, true, ReasonCode::evacuation,
         "is to leave " + index_.host_name(leaving.host) + ", which is drained: " + leaving.reason);
 }
 

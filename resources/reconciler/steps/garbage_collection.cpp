@@ -68,12 +68,13 @@ void Planner::collect_garbage() {
     if (!stop && !remove) continue;
     if (const InFlight* command = index_.in_flight(seen.name)) {
       last = &seen.name;
-      block(seen.name, true, under_way(command->action));
+      block(seen.name, true, ReasonCode::action_in_progress, under_way(command->action));
       continue;
     }
     if (is_from_before(seen, cluster_.recovered)) {
       plan_.kept.push_back({seen.name, seen.host, seen.resource});
-      block(seen.name, false, "on " + on->name + " " + why_kept(plan_.kept.back()));
+      block(seen.name, false, ReasonCode::kept_after_recovery,
+            "on " + on->name + " " + why_kept(plan_.kept.back()));
       continue;
     }
     last = &seen.name;
@@ -91,7 +92,7 @@ void Planner::collect_garbage() {
       act(seen.name, seen.host, StopVm{seen.incarnation, grace, removable && !reader, disposal},
           why);
     } else if (reader) {
-      block(seen.name, false, why_data_stays(*reader));
+      block(seen.name, false, ReasonCode::data_in_use, why_data_stays(*reader));
     } else {
       act(seen.name, seen.host, RemoveDisk{disposal}, why);
     }

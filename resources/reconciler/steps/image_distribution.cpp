@@ -153,20 +153,21 @@ void Planner::copy_image(const Subject& s, const HostView& to, std::string reaso
 // True: it is copied to a host that could take the instance, or it is said why not yet. Where it is
 // on its way, that host's room is the instance's own from now on.
 bool Planner::fetch_image(const Subject& s, const PlacementRequest& wish,
-                          const std::string& why_nowhere) {
+                          const Reason& why_nowhere) {
   const std::string& image = s.instance.image;
   const HostView* to = may_be_copied(s.instance) ? place_copy(wish, rooms_) : nullptr;
   if (!to) return false;
   if (const auto delay = why_not_copied(image, *to)) {
     if (delay->why.empty()) return false;  // Nobody who answers has it.
     block(s.instance.name, delay->waiting,
-          (delay->no_source ? why_nowhere + "; " : std::string()) + delay->why);
+          delay->no_source ? why_nowhere.code : ReasonCode::image_transfer,
+          (delay->no_source ? why_nowhere.text + "; " : std::string()) + delay->why);
   } else {
     std::string why;
     for (const HostView* host : supply(image).hosts) {
       const std::string lacks =
           pool_rank(s.instance, *host)
-              ? cannot_take(*rooms_.of(host->id), s.instance, wish.beside_kept)
+              ? cannot_take(*rooms_.of(host->id), s.instance, wish.beside_kept).text
               : "is not in its pool";
       why += (why.empty() ? "" : "; ") + host->name + " " + lacks;
       if (why.size() > brief_line_bytes) break;

@@ -119,7 +119,7 @@ std::optional<bool> Planner::migrates_away(const Subject& s, const Observed& cop
     const bool sent = send_image_ahead(s, wish, leaving);
     if (leaving.reason.empty()) leaving.reason = still_read(s, *wish.live_from);
     if (leaving.reason.empty()) {
-      why_not = there.reason;
+      why_not = there.reason.text;
       return std::nullopt;
     }
     plan_.leaving.push_back(std::move(leaving));
@@ -160,7 +160,7 @@ bool Planner::tend_arrival(const Subject& s) {
   const std::string where = index_.host_name(arrival.host);
   if (!copies.unknown.empty()) {
     if (copies.right()) return false;  // It is served where it runs.
-    block(name, true, "has come to " + where + "; " + copies.unknown);
+    block(name, true, ReasonCode::host_unreachable, "has come to " + where + "; " + copies.unknown);
     return true;
   }
   const auto give_up = [&](const std::string& why) {
@@ -200,7 +200,7 @@ bool Planner::tend_arrival(const Subject& s) {
       arrival.arrival == Arrival::whole && arrival.disk == Disk::local && copies.disks.empty();
   if (!alone) return give_up("nobody says that it has come whole");
   if (brake_.on && copies.lost_unconfirmed) {
-    block(name, false, brake_.reason);
+    block(name, false, ReasonCode::mass_failure, brake_.reason);
     return true;
   }
   if (await_disk(s)) return true;
@@ -218,7 +218,8 @@ bool Planner::awaits_arrival(const Subject& s) {
   const Time until = left->since + arrival_patience;
   if (!to || to->state == HostState::lost || until <= cluster_.now) return false;
   look_again(until);
-  block(s.instance.name, true, "has left for " + to->name + ", which has yet to report it");
+  block(s.instance.name, true, ReasonCode::live_migration,
+        "has left for " + to->name + ", which has yet to report it");
   return true;
 }
 

@@ -135,7 +135,7 @@ void Planner::tell_joins_ahead(const Subject& s, const Observed& copy) {
       if (!checked || role_of(copy, edge.on).health != Health::unknown) continue;
       for (std::size_t which = 0; which < s.desired.instances.size(); ++which) {
         if (!untold(s, copy, edge.on, role, which)) continue;
-        return block(s.instance.name, true,
+        return block(s.instance.name, true, ReasonCode::health_check_pending,
                      "takes " + s.desired.instances[which].name.value + " in once its check of " +
                          edge.on.value + " has passed");
       }

@@ -71,7 +71,7 @@ bool Planner::report_missing_outputs(const Subject& s, const Observed& copy) {
     const Outputs& said = role_of(copy, name).outputs;
     for (const auto& [key, secret] : role.outputs) {
       if (said.count(key) != 0) continue;
-      block(s.instance.name, true,
+      block(s.instance.name, true, ReasonCode::start_failed,
             "start of " + name.value + " has worked, but has not said its output " + key);
       return true;
     }

@@ -7,12 +7,13 @@ bool Planner::apply_restart_policy(const Subject& s, const Observed& copy, std::
   const RoleType& role = *s.desired.type->role(s.instance.roles[which_role]);
   const RoleObserved& seen = role_of(copy, role.name);
   const std::string detail = brief(seen.error);
-  const std::string failing = "check of " + role.name.value + " failed " + times(seen.failures) +
+  const std::string failing = check_of(role.name) + " failed " + times(seen.failures) +
                               (detail.empty() ? "" : ": " + detail);
   // Nothing holds back a service that its guest starts, so it may fail for lack of a dependency.
   for (const RoleName& before : role.start ? std::set<RoleName>{} : role.after) {
     if (const auto not_ready = first_not_ready(s.desired, before)) {
-      block(s.instance.name, true, "waits for " + before.value + " (" + not_ready->value + ")");
+      block(s.instance.name, true, ReasonCode::waiting_for_dependency,
+            "waits for " + before.value + " (" + not_ready->value + ")");
       return true;
     }
   }
@@ -32,7 +33,8 @@ bool Planner::apply_restart_policy(const Subject& s, const Observed& copy, std::
     return true;
   }
   if (!role.start) {
-    block(s.instance.name, false, failing + "; it has no start to be run again");
+    block(s.instance.name, false, ReasonCode::health_check_failed,
+          failing + "; it has no start to be run again");
     return true;
   }
   if (!restarts_left && seen.restarts >= role.tries) {
@@ -44,7 +46,7 @@ bool Planner::apply_restart_policy(const Subject& s, const Observed& copy, std::
   const Time next = seen.last_restart + backoff(seen.restarts);
   if (seen.restarts > 0 && next > cluster_.now) {
     look_again(next);
-    block(s.instance.name, true,
+    block(s.instance.name, true, ReasonCode::health_check_failed,
           failing + "; restarted " + times(seen.restarts) + " already" +
               (copy.resets > 0 ? " and reset" : "") +
               (copy.fresh_disk ? ", also on a fresh disk" : "") + ", next try in " +
@@ -62,8 +64,8 @@ bool Planner::apply_restart_policy(const Subject& s, const Observed& copy, std::
 void Planner::report_flapping(const Subject& s, const Observed& copy, const RoleType& role) {
   const RoleObserved& seen = role_of(copy, role.name);
   const std::string detail = brief(seen.error);
-  block(s.instance.name, false,
-        "check of " + role.name.value + " flaps: it passes and fails in turn" +
+  block(s.instance.name, false, ReasonCode::health_check_flapping,
+        check_of(role.name) + " flaps: it passes and fails in turn" +
             (seen.restarts > 0 ? "; restarted " + times(seen.restarts) : "") +
             (detail.empty() ? "" : "; it last failed with: " + detail));
 }

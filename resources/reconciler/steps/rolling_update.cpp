@@ -60,8 +60,8 @@ FreeCapacity Planner::capacity_without(const Observed& copy) {
 // What its host lacks to start it anew, beside the image, which can be copied; empty: nothing.
 std::string Planner::lacks_beside_image(const Subject& s, const Observed& copy) {
   const HostView& home = *index_.host(copy.host);
-  std::string why = cannot_take_with_image(capacity_without(copy), s.instance);
-  if (why.empty()) why = rooms_.storage_problem(s.instance, home);
+  std::string why = cannot_take_with_image(capacity_without(copy), s.instance).text;
+  if (why.empty()) why = rooms_.storage_problem(s.instance, home).text;
   if (why.empty()) {
     std::string conflict = rooms_.records().find_other_writer(s.instance, home);
     if (!conflict.empty()) return conflict;
@@ -75,7 +75,7 @@ std::string Planner::lacks_beside_image(const Subject& s, const Observed& copy) 
 std::string Planner::lacks(const Subject& s, const Observed& copy) {
   std::string why = lacks_beside_image(s, copy);
   if (!why.empty()) return why;
-  why = cannot_take(capacity_without(copy), s.instance);
+  why = cannot_take(capacity_without(copy), s.instance).text;
   return why.empty() ? why : index_.host_name(copy.host) + " " + why;
 }
 
@@ -107,7 +107,7 @@ std::string Planner::why_unhealthy(const Subject& s) {
     }
     if (!role.check) continue;
     if (seen.health != Health::passing) {
-      return "check of " + role.name.value + " does not pass" +
+      return check_of(role.name) + " does not pass" +
              (seen.error.empty() ? "" : ": " + brief(seen.error));
     }
     well_since = std::max(well_since, seen.passing_since);
@@ -183,12 +183,13 @@ void Planner::report_rolling_update(const Subject& s, const Observed& copy) {
     if (delay && !delay->why.empty()) why = delay->why;
     const bool waiting = delay ? delay->waiting : home.maintenance;
     block(s.instance.name, waiting,
+          waiting ? ReasonCode::rolling_update : ReasonCode::update_blocked,
           (waiting ? "waits to be started anew: " : "cannot be started anew: ") + why);
     return;
   }
   const Turn& now = turn(s.desired);
   const std::string before = now.whose ? s.desired.instances[*now.whose].name.value : now.waits_for;
-  block(s.instance.name, true, "will be started anew after " + before);
+  block(s.instance.name, true, ReasonCode::rolling_update, "will be started anew after " + before);
 }
 
 }  // namespace cierzo

@@ -139,9 +139,9 @@ bool Planner::resumes_its_work(std::size_t resource, const Instance& idle, const
   if (standing.let_go || was_replaced(copies, copy)) return false;
   look_again(*until);
   if (!copies.unknown.empty()) {
-    block(idle.name, true, "is paused; " + copies.unknown);
+    block(idle.name, true, ReasonCode::host_unreachable, "is paused; " + copies.unknown);
   } else if (standing.awaited) {
-    block(idle.name, true,
+    block(idle.name, true, ReasonCode::waiting_for_dependency,
           "is paused; goes on with its work if " + standing.awaited->name.value +
               " has not let it go");
   } else if (!back_off_resume(copy)) {
@@ -181,13 +181,13 @@ bool Planner::is_read(std::size_t resource, const Instance& idle, const Observed
       if (copy && is_started(role, *copy, inputs)) continue;
       const std::string waits = "waits for " + reader.name.value + " to be started without it";
       if (!copy && !copies.unknown.empty() && may_wait) {
-        block(idle.name, true, waits + "; " + copies.unknown);
+        block(idle.name, true, ReasonCode::waiting_for_dependency, waits + "; " + copies.unknown);
         return true;
       }
       if (copy && !copy->guest_answers && cluster_.now < copy->since + reader_patience &&
           may_wait) {
         look_again(copy->since + reader_patience);
-        block(idle.name, true, waits);
+        block(idle.name, true, ReasonCode::waiting_for_dependency, waits);
         return true;
       }
       // It may be this one's room that they lack.
@@ -197,7 +197,8 @@ bool Planner::is_read(std::size_t resource, const Instance& idle, const Observed
       const bool fails = role_of(*copy, role.name).start.count >= failures_before_failed ||
                          cierzo::open_breaker(cluster_, reader.name, role.name, *copy, inputs);
       if (!needed && (!serves_it || copy->configure.count > 0 || fails)) continue;
-      block(idle.name, !fails, fails ? why_data_stays(reader) : waits);
+      block(idle.name, !fails, fails ? ReasonCode::data_in_use : ReasonCode::waiting_for_dependency,
+            fails ? why_data_stays(reader) : waits);
       return true;
     }
   }
@@ -247,7 +248,7 @@ bool Planner::drains(const DesiredResource& desired, const Instance& instance, c
     const RoleObserved& seen = role_of(copy, *name);
     const std::string left = "; it is stopped at the latest in " + in_words(*until - cluster_.now);
     if (!copy.guest_answers) {
-      block(instance.name, true,
+      block(instance.name, true, ReasonCode::draining,
             "is to be drained, but its guest agent has not answered for " +
                 in_words(cluster_.now - copy.since) + left);
       return true;
@@ -256,7 +257,7 @@ bool Planner::drains(const DesiredResource& desired, const Instance& instance, c
     const Time next = seen.drain.last + role.drain->every;
     if (asked && next > cluster_.now) {
       look_again(next);
-      block(instance.name, true, "drains: " + brief(seen.drain.error) + left);
+      block(instance.name, true, ReasonCode::draining, "drains: " + brief(seen.drain.error) + left);
       return true;
     }
     act(instance.name, copy.host,
@@ -279,7 +280,8 @@ bool Planner::leaves(std::size_t resource, const Instance& idle) {
       const bool runs = could_let_go(desired, *copy, known.on);
       const bool hopeless = known.failure.count >= stops_max || copy->configure.count > 0;
       if (known.member.name != idle.name || !runs || hopeless) continue;
-      block(idle.name, true, "waits for " + told.name.value + " to let it go");
+      block(idle.name, true, ReasonCode::waiting_for_dependency,
+            "waits for " + told.name.value + " to let it go");
       return true;
     }
   }

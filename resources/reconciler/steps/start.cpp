@@ -66,7 +66,8 @@ void Planner::keep_running(const Subject& s) {
   if (!copy) {
     if (!s.copies.unknown.empty()) {
       const HostView* unproven = s.copies.unproven;
-      block(s.instance.name, true, s.copies.unknown + ": unknown, not absent");
+      block(s.instance.name, true, ReasonCode::host_unreachable,
+            s.copies.unknown + ": unknown, not absent");
       const bool lost = unproven && unproven->state == HostState::lost;
       const bool moves = s.instance.disk == Disk::shared || may_be_replaced(s.instance);
       const bool starts_later = moves && (lost || s.copies.suspect);
@@ -99,7 +100,8 @@ void Planner::keep_running(const Subject& s) {
     case RunState::paused:
       // A permit resumes nothing: this is given like a start, so nothing may be unknown. (rule 16)
       if (!s.copies.unknown.empty()) {
-        block(s.instance.name, true, "is paused; " + s.copies.unknown);
+        block(s.instance.name, true, ReasonCode::host_unreachable,
+              "is paused; " + s.copies.unknown);
       } else if (const Observed* newer = newer_disk(s.copies, *copy)) {
         act(s.instance.name, copy->host,
             StopVm{copy->incarnation, Duration::zero(), copy->disk == Disk::local,
@@ -110,7 +112,8 @@ void Planner::keep_running(const Subject& s) {
       }
       return;
     case RunState::stopping:
-      block(s.instance.name, true, "is stopping; will be started again");
+      block(s.instance.name, true, ReasonCode::action_in_progress,
+            "is stopping; will be started again");
       return;
     case RunState::shut_off:
     case RunState::crashed:
@@ -147,7 +150,8 @@ bool Planner::gives_up(const Subject& s, const Observed& disk) const {
 // is lost or its restart policy is exhausted. (STORAGE.md)
 void Planner::start(const Subject& s) {
   if (await_disk(s) || await_storage_reports(s)) return;
-  if (brake_.on && s.copies.lost_unconfirmed) return block(s.instance.name, false, brake_.reason);
+  if (brake_.on && s.copies.lost_unconfirmed)
+    return block(s.instance.name, false, ReasonCode::mass_failure, brake_.reason);
   const auto& disks = s.copies.disks;
   const bool has_breaker = knows_breaker(s.instance.name);
   const Observed* disk = disks.empty() ? nullptr : disks.front();
@@ -164,7 +168,7 @@ void Planner::start(const Subject& s) {
   // decides.
   const Observed* rival = may_be_newer(disks);
   if (rival && !may_be_replaced(s.instance)) {
-    block(s.instance.name, false,
+    block(s.instance.name, false, ReasonCode::disk_conflict,
           "it has a disk on " + index_.host_name(disk->host) + " and on " +
               index_.host_name(rival->host) +
               ", and nothing says which is newer: remove one by hand");
@@ -177,7 +181,7 @@ void Planner::start(const Subject& s) {
   if (const HostView* late = may_boot_with(s)) {
     const Time until = cluster_.blackout->until;
     look_again(until);
-    block(s.instance.name, true,
+    block(s.instance.name, true, ReasonCode::boot_grace_period,
           at_host(*late) + " has not been heard since the site was down, and may have its disk: " +
               "waits " + in_words(until - cluster_.now) +
               " for it to boot (if it will not: agentctl confirm-lost " + late->name + ")");
@@ -327,18 +331,19 @@ const Instance* Planner::comes_after_kept(const Subject& s) const {
 void Planner::start_on_its_disk(const Subject& s, const Observed& disk) {
   const FreeCapacity room = for_return(*rooms_.of(disk.host));
   const std::string& host = room.host->name;
-  std::string why = cannot_take(room, s.instance);
+  Reason why = cannot_take(room, s.instance);
   const Instance* kept = comes_after_kept(s);
   if (kept && why.empty() && !cannot_take(room, s.instance, true).empty()) {
-    block(s.instance.name, true,
+    block(s.instance.name, true, ReasonCode::capacity_reserved,
           "what is free on " + host + " is kept for " + kept->name.value + ", which comes first");
     return;
   }
   if (why.empty()) why = rooms_.storage_problem(s.instance, *room.host);
-  if (!pool_rank(s.instance, *room.host)) why = "is not in its pool";
+  if (!pool_rank(s.instance, *room.host))
+    why = {ReasonCode::no_eligible_host, "is not in its pool"};
   if (!why.empty()) {
-    block(s.instance.name, false,
-          "its disk is on " + host + ", which " + why + kept_for_others() +
+    block(s.instance.name, false, why.code,
+          "its disk is on " + host + ", which " + why.text + kept_for_others() +
               storage_advice(s.instance.name, why));
     return;
   }
@@ -364,7 +369,7 @@ bool Planner::waits_for_answers(const Subject& s) {
   if (names.empty()) return false;
   look_again(until->second);
   const std::string more = std::to_string(names.size() - 1);
-  block(s.instance.name, true,
+  block(s.instance.name, true, ReasonCode::waiting_for_report,
         names.front() + (names.size() > 1 ? " and " + more + " more have" : " has") +
             " not answered yet about " + s.instance.image);
   return true;
@@ -382,15 +387,15 @@ void Planner::start_somewhere(const Subject& s, const Observed* worn) {
     wish.beside_kept = false;
     placement = place(wish, rooms_);
     if (placement.host) {
-      block(s.instance.name, true,
+      block(s.instance.name, true, ReasonCode::capacity_reserved,
             "what is free is kept for " + kept->name.value + ", which comes first");
       return;
     }
   }
   if (!placement.host) {
-    const std::string why =
-        placement.reason + kept_for_others() + storage_advice(s.instance.name, placement.reason);
-    if (!fetch_image(s, wish, why)) block(s.instance.name, false, why);
+    Reason why = placement.reason;
+    why.text += kept_for_others() + storage_advice(s.instance.name, why);
+    if (!fetch_image(s, wish, why)) block(s.instance.name, false, why.code, why.text);
     return;
   }
   const HostId on = placement.host->id;
@@ -491,18 +496,19 @@ void Planner::wait_for_guest(const Subject& s, const Observed& copy) {
       "virsh console " + s.instance.name.value + " on " + index_.host_name(copy.host);
   const bool by_ssh = !s.instance.ssh.user.empty();
   if (!copy.guest_error.empty()) {
-    block(s.instance.name, false, copy.guest_error);
+    block(s.instance.name, false, ReasonCode::guest_unresponsive, copy.guest_error);
   } else if (!copy.network_digest.empty()) {
-    block(s.instance.name, true,
+    block(s.instance.name, true, ReasonCode::guest_unresponsive,
           (by_ssh ? "its sshd" : "its guest agent") + std::string(" has not answered for ") +
               in_words(silent) +
               ": its services may be well, so nothing is done; if it hangs, look with " + console +
               " and end it with virsh reset");
   } else if (silent < patience) {
     look_again(copy.since + patience);
-    block(s.instance.name, true, "its guest is booting, for " + in_words(silent));
+    block(s.instance.name, true, ReasonCode::guest_booting,
+          "its guest is booting, for " + in_words(silent));
   } else {
-    block(s.instance.name, false,
+    block(s.instance.name, false, ReasonCode::guest_unresponsive,
           "its guest has not answered for " + in_words(silent) + ": does it boot, and " +
               (by_ssh ? "does its sshd listen at " + s.instance.address
                       : std::string("is the QEMU guest agent in its image")) +
@@ -523,7 +529,8 @@ bool Planner::start_role(const Subject& s, const Observed& copy, std::size_t whi
   if (backs_off(s.instance.name, "start of " + role.name.value, seen.start)) return true;
   for (const RoleName& before : role.after) {
     if (const auto not_ready = first_not_ready(s.desired, before)) {
-      block(s.instance.name, true, "waits for " + before.value + " (" + not_ready->value + ")");
+      block(s.instance.name, true, ReasonCode::waiting_for_dependency,
+            "waits for " + before.value + " (" + not_ready->value + ")");
       return true;
     }
   }

@@ -16,7 +16,8 @@ void Planner::keep_stopped(const Subject& s) {
   const Observed* copy = s.copies.right();
   if (!copy) {
     if (!s.copies.unknown.empty()) {
-      block(s.instance.name, true, s.copies.unknown + ": unknown, not stopped");
+      block(s.instance.name, true, ReasonCode::host_unreachable,
+            s.copies.unknown + ": unknown, not stopped");
     } else if (absent && !s.copies.disks.empty()) {
       act(s.instance.name, s.copies.disks.front()->host, RemoveDisk{Disposal::erase},
           "its resource is absent");
@@ -24,13 +25,14 @@ void Planner::keep_stopped(const Subject& s) {
     return;
   }
   if (copy->run == RunState::stopping) {
-    block(s.instance.name, true, "is stopping");
+    block(s.instance.name, true, ReasonCode::action_in_progress, "is stopping");
     return;
   }
   const bool runs = copy->run == RunState::running;
   if (runs && copy->guest_answers && stop_roles(s, *copy)) return;
   if (depth(s.desired, s.instance) < deepest_live(s.desired)) {
-    block(s.instance.name, true, "waits for the VMs that depend on it to stop");
+    block(s.instance.name, true, ReasonCode::waiting_for_dependency,
+          "waits for the VMs that depend on it to stop");
     return;
   }
   const bool remove_disk = absent && copy->disk == Disk::local;
@@ -66,7 +68,8 @@ bool Planner::stop_role(const DesiredResource& desired, const Instance& instance
   const RoleObserved& seen = role_of(copy, role.name);
   if (backs_off(instance.name, "stop of " + role.name.value, seen.stop)) return true;
   if (!wait_for.empty()) {
-    block(instance.name, true, "waits for " + wait_for + " to stop");
+    block(instance.name, true, ReasonCode::waiting_for_dependency,
+          "waits for " + wait_for + " to stop");
     return true;
   }
   act(instance.name, copy.host,

@@ -498,19 +498,19 @@ TEST_F(DesiredTest, RefusesAnEntryUnderAnotherName) {
 
 TEST(Telling, NamesBadHealthUntilACheckPassesAgain) {
   InstanceStatus status;
-  status.state = "running";
-  status.health = "unknown";
+  status.state = InstanceState::running;
+  status.health = Health::unknown;
   EXPECT_EQ(event_state(status, "configuring"), "running");
-  status.health = "failing";
+  status.health = Health::failing;
   EXPECT_EQ(event_state(status, "running"), "running, failing");
-  status.health = "unknown";  // `start` was run again; nothing was checked since.
+  status.health = Health::unknown;  // `start` was run again; nothing was checked since.
   EXPECT_EQ(event_state(status, "running, failing"), "running, failing");
-  status.health = "flapping";
+  status.health = Health::flapping;
   EXPECT_EQ(event_state(status, "running, failing"), "running, flapping");
-  status.health = "passing";
+  status.health = Health::passing;
   EXPECT_EQ(event_state(status, "running, flapping"), "running");
-  status.state = "unknown";
-  status.health = "unknown";
+  status.state = InstanceState::unknown;
+  status.health = Health::unknown;
   EXPECT_EQ(event_state(status, "running, failing"), "unknown");
 }
 

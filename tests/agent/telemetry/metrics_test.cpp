@@ -8,7 +8,7 @@ namespace {
 
 using namespace std::chrono_literals;
 
-ResourceStatus web(const std::string& state) {
+ResourceStatus web(ResourceState state) {
   ResourceStatus status;
   status.type = "web";
   status.name = ResourceName{"myweb"};
@@ -16,8 +16,8 @@ ResourceStatus web(const std::string& state) {
   InstanceStatus instance;
   instance.name = InstanceName{"myweb-server-1"};
   instance.roles = {RoleName{"server"}};
-  instance.state = "running";
-  instance.health = "failing";
+  instance.state = InstanceState::running;
+  instance.health = Health::failing;
   status.instances = {instance, instance};
   return status;
 }
@@ -52,7 +52,7 @@ TEST(Metrics, AHistogramCountsWhatIsAtMostEachBound) {
 // However many instances there are, the lines are as many as roles and states.
 TEST(Metrics, CountInstancesByRoleAndState) {
   Exposition out;
-  add_resources(out, {web("degraded")});
+  add_resources(out, {web(ResourceState::degraded)});
   EXPECT_TRUE(has(out.text(), R"(cierzo_instances{type="web",role="server",state="running"} 2)"));
   EXPECT_TRUE(has(out.text(), R"(cierzo_instances{type="web",role="server",state="failed"} 0)"));
   EXPECT_TRUE(has(out.text(), R"(cierzo_instances_unhealthy{type="web",role="server"} 2)"));
@@ -62,15 +62,15 @@ TEST(Metrics, CountInstancesByRoleAndState) {
 
 TEST(Metrics, TimeAResourceFromItsFirstStepAwayToBeingSettled) {
   MetricsRegistry meter;
-  meter.seen(10s, {web("running")});
-  meter.seen(20s, {web("converging")});
-  meter.seen(25s, {web("degraded")});
-  meter.seen(32s, {web("running")});
+  meter.seen(10s, {web(ResourceState::running)});
+  meter.seen(20s, {web(ResourceState::converging)});
+  meter.seen(25s, {web(ResourceState::degraded)});
+  meter.seen(32s, {web(ResourceState::running)});
   EXPECT_EQ(meter.convergence.count, 1U);
   EXPECT_DOUBLE_EQ(meter.convergence.sum, 12);
-  meter.seen(40s, {web("converging")});
+  meter.seen(40s, {web(ResourceState::converging)});
   meter.seen(50s, {});  // It was deleted.
-  meter.seen(60s, {web("running")});
+  meter.seen(60s, {web(ResourceState::running)});
   EXPECT_EQ(meter.convergence.count, 1U);
 }
 

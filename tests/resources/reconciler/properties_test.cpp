@@ -5,6 +5,7 @@
 
 #include <algorithm>
 
+#include "monitor/status/status.hpp"
 #include "resources/model/restart_policy.hpp"
 #include "resources/reconciler/plan.hpp"
 #include "tests/resources/reconciler/fake_cluster.hpp"
@@ -43,11 +44,13 @@ std::string printed(const ClusterState& cluster, const Plan& plan) {
     text += to_string(action, std::to_string(action.on.value)) + "\n";
   }
   for (const Blocked& blocked : plan.blocked) {
-    text += blocked.instance.value + " " + blocked.reason + "\n";
+    text += blocked.instance.value + " " + blocked.reason.text + "\n";
   }
   for (const ResourceStatus& resource : status(cluster, plan)) {
-    text += resource.state;
-    for (const InstanceStatus& i : resource.instances) text += " " + i.state + " " + i.reason;
+    text += to_string(resource.state);
+    for (const InstanceStatus& i : resource.instances) {
+      text += " " + to_string(i.state) + " " + i.reason.text;
+    }
   }
   return text;
 }

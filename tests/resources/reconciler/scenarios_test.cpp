@@ -5,6 +5,7 @@
 #include <sstream>
 
 #include "monitor/status/failover_capacity.hpp"
+#include "monitor/status/status.hpp"
 #include "resources/model/restart_policy.hpp"
 #include "resources/reconciler/disk_decisions.hpp"
 #include "resources/reconciler/plan.hpp"
@@ -238,7 +239,7 @@ class Story {
     if (!plan.brake.empty()) text += "told: " + plan.brake + "\n";
     for (const Blocked& blocked : plan.blocked) {
       text += (blocked.waiting ? "wait " : "blocked ") + blocked.instance.value + ": " +
-              blocked.reason + "\n";
+              blocked.reason.text + "\n";
     }
     for (const Leaving& one : plan.leaving) {
       if (one.way == Leaving::Way::goes) continue;
@@ -259,7 +260,7 @@ class Story {
   }
 
   std::string reserve() {
-    const std::string lacking = missing_failover_capacity(site_.cluster());
+    const std::string lacking = missing_failover_capacity(site_.cluster()).text;
     return (lacking.empty() ? "nothing to warn of" : lacking) + "\n";
   }
 
@@ -317,13 +318,13 @@ class Story {
     const ClusterState cluster = site_.cluster();
     std::string text;
     for (const ResourceStatus& resource : status(cluster, plan(cluster))) {
-      text += resource.type + " " + resource.name.value + " " + resource.state + "\n";
+      text += resource.type + " " + resource.name.value + " " + to_string(resource.state) + "\n";
       for (const InstanceStatus& i : resource.instances) {
-        text += "  " + i.name.value + " " + i.state + " " + i.health +
+        text += "  " + i.name.value + " " + to_string(i.state) + " " + to_string(i.health) +
                 (i.host ? " on " + site_.host_name(*i.host) : "") +
                 (i.load.empty() ? "" : " " + i.load);
         for (const CircuitBreaker& open : i.breakers) text += " breaker=" + open.role.value;
-        text += (i.reason.empty() ? "" : " # " + i.reason) + "\n";
+        text += (i.reason.empty() ? "" : " # " + i.reason.text) + "\n";
       }
     }
     return text;

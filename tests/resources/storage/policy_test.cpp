@@ -195,10 +195,10 @@ TEST(SameStorage, a_declaration_on_the_target_alone_proves_nothing) {
   target.storage["/dev/vg/data"] = "declared:/dev/vg/data";
   DiskRecord record;
   update_identities(instance, source, true, record.storage);
-  EXPECT_NE(storage_problem(instance, record, target, true), "");
+  EXPECT_NE(storage_problem(instance, record, target, true).text, "");
   source.storage = target.storage;
   update_identities(instance, source, false, record.storage);
-  EXPECT_EQ(storage_problem(instance, record, target, true), "");
+  EXPECT_EQ(storage_problem(instance, record, target, true).text, "");
 }
 
 TEST(Stateful, a_change_that_renames_a_vm_with_data_is_found) {

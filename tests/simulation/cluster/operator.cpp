@@ -169,7 +169,7 @@ void Operator::abandon_destroyed_disks() {
   if (leader == nullptr) return;
   for (const Blocked& blocked : plan(leader->cluster()).blocked) {
     const auto says = [&](const char* text) {
-      return blocked.reason.find(text) != std::string::npos;
+      return blocked.reason.text.find(text) != std::string::npos;
     };
     const bool in_vain =
         site_.data().is_destroyed(blocked.instance) || says("was removed") || says("which is lost");

@@ -392,7 +392,7 @@ std::string Simulator::open_plan() const {
     text += to_string(action, hosts_[action.on.value - 1]->name) + "; ";
   }
   for (const Blocked& blocked : open.blocked) {
-    text += blocked.instance.value + " waits: " + blocked.reason + "; ";
+    text += blocked.instance.value + " waits: " + blocked.reason.text + "; ";
   }
   return text;
 }

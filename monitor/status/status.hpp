@@ -1,0 +1,76 @@
+// The status of resources and instances, as `agentctl status`, events and metrics show it. It is
+// derived from the same cluster state and plan that the leader acts on. Pure.
+#pragma once
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "resources/model/cluster_state.hpp"
+#include "resources/model/reason.hpp"
+#include "resources/reconciler/plan.hpp"
+
+namespace cierzo {
+
+enum class InstanceState {
+  absent,
+  starting,
+  booting,
+  configuring,
+  running,
+  draining,
+  paused,
+  stopping,
+  failed,
+  unknown
+};
+
+// `failed`: something is wrong and no instance serves. `degraded`: the other instances serve.
+enum class ResourceState { running, converging, degraded, stopped, failed };
+
+// These return the enumerator's name, which is also the word in JSON and in metrics.
+[[nodiscard]] std::string to_string(InstanceState state);
+[[nodiscard]] std::string to_string(ResourceState state);
+[[nodiscard]] std::string to_string(Health health);
+
+// True when a health check fails or flaps.
+[[nodiscard]] constexpr bool is_unhealthy(Health health) {
+  return health == Health::failing || health == Health::flapping;
+}
+
+struct InstanceStatus {
+  InstanceName name;
+  std::vector<RoleName> roles;
+  std::string address;
+  std::optional<HostId> host{};
+  InstanceState state = InstanceState::absent;
+  Health health = Health::unknown;
+  std::optional<Incarnation> incarnation{};
+  Reason reason{};     // Why it is not simply running, or a remark. It may be empty.
+  std::string load{};  // The load that its roles report, as "node=5 web=0". It may be empty.
+  std::vector<CircuitBreaker> breakers{};  // The open ones, in the order of its roles.
+};
+
+// The size of a role that has several slots or does not use all of its slots.
+struct RoleScale {
+  RoleName role;
+  int wanted = 0;    // The number of instances.
+  int declared = 0;  // The manifest's number, which differs from `wanted` after scaling.
+  int slots = 0;     // The number of addresses.
+};
+
+struct ResourceStatus {
+  std::string type;
+  ResourceName name;
+  Ensure ensure = Ensure::running;
+  ResourceState state = ResourceState::converging;
+  // Why the resource is neither running nor stopped: the code of its first faulty instance, or else
+  // of the first instance that has a reason.
+  ReasonCode reason_code = ReasonCode::none;
+  std::vector<InstanceStatus> instances;
+  std::vector<RoleScale> scale;
+};
+
+// Returns the status of every desired resource, in order. `plan` must be plan(cluster).
+[[nodiscard]] std::vector<ResourceStatus> status(const ClusterState& cluster, const Plan& plan);
+
+}  // namespace cierzo

@@ -1,0 +1,90 @@
+// Why an instance is in its state: a code for programs and a text for people. Programs
+// never search the text, so it can be reworded freely. Pure.
+#pragma once
+#include <string>
+#include <string_view>
+
+namespace cierzo {
+
+// The order matters: includes_advice() and append() rely on the groups, and within the group of
+// placement failures a later code is more specific than an earlier one.
+// clang-format off
+enum class ReasonCode {
+  none,
+
+  // Work is in progress, or waits for something that ends by itself.
+  action_planned,  // The text is the reason of the action that the plan has for the instance.
+  action_in_progress,  // A command for the instance has not finished, or its VM is shutting down.
+  backoff,  // An action has failed and is retried later.
+  concurrency_limit,  // The host or the cluster already runs as many actions as it may.
+  capacity_reserved,  // The free capacity is reserved for an instance that must start first.
+  waiting_for_dependency,  // Another instance must first start, stop, or run a join or leave.
+  waiting_for_report,  // A host has yet to report on an image or on its storage.
+  guest_booting,
+  health_check_pending,
+  image_transfer,
+  live_migration,
+  rolling_update,
+  evacuation,  // The instance is to leave a drained host.
+  draining,  // The guest is finishing its work before it is stopped.
+  scale_in,
+  maintenance,
+
+  // Something has failed.
+  host_unreachable,  // The host does not answer, or the VM may run on such a host. (rule 18)
+  guest_unresponsive,
+  start_failed,  // Configuring the guest or starting a role failed, or an output is missing.
+  health_check_failed,
+  health_check_flapping,
+  duplicate_vm,  // Two VMs of the instance have the same incarnation.
+  disk_conflict,  // Another VM has one of its disks, or its newest disk cannot be determined.
+  update_blocked,  // The host could not start the VM with its new settings.
+
+  // No host can take the instance.
+  no_eligible_host,  // None of the following codes applies.
+  insufficient_capacity,  // A host lacks memory or CPUs.
+  image_missing,  // The hosts lack an image of the images directory, and none lacks capacity.
+  image_path_missing,  // The same for an image with an absolute path, which is never copied.
+  affinity_unsatisfied,  // An affinity or anti-affinity rule excludes a host.
+  unknown_pool_host,  // The pool names a host that is not in the cluster.
+
+  // The text ends with what the administrator can do: see includes_advice().
+  storage_mismatch,  // A host has other storage than the instance has written to.
+  disk_unavailable,  // A stateful instance waits for the disk that has its data.
+  data_in_use,  // A surplus instance keeps its disk, because another one may need the data.
+  circuit_breaker_open,
+  mass_failure,  // Mass-failure protection prevents the failover. (rule 19)
+  boot_grace_period,  // After a full-cluster outage, a host that may have the disk is awaited.
+  kept_after_recovery,  // An undeclared VM or disk predates the cluster's recovery. (rule 22)
+  affinity_violated,  // The VM runs on a host that one of its rules excludes.
+
+  // Remarks on a VM that runs.
+  outdated,  // Its settings or its host differ from what is declared now.
+  new_disk,
+
+  count  // The number of codes.
+};
+// clang-format on
+
+struct Reason {
+  ReasonCode code = ReasonCode::none;
+  std::string text{};
+  [[nodiscard]] bool empty() const { return text.empty(); }
+};
+
+// Returns the code's stable name for JSON, which is the enumerator's name; empty for `none`.
+[[nodiscard]] std::string to_string(ReasonCode code);
+
+// The inverse of to_string(). An unknown name gives `none`.
+[[nodiscard]] ReasonCode parse_reason_code(std::string_view name);
+
+// True when a text with this code already says what to do, so that a client adds no advice.
+[[nodiscard]] constexpr bool includes_advice(ReasonCode code) {
+  return code >= ReasonCode::storage_mismatch && code <= ReasonCode::affinity_violated;
+}
+
+// Appends `more` after a semicolon. The first code stays, unless `more` has a code that helps more:
+// one that includes advice, or else a specific placement failure.
+void append(Reason& reason, const Reason& more);
+
+}  // namespace cierzo
