@@ -5,50 +5,163 @@
 namespace cierzo {
 namespace {
 
-template <class... Ts>
-struct Overloaded : Ts... {
-  using Ts::operator()...;
-};
-template <class... Ts>
-Overloaded(Ts...) -> Overloaded<Ts...>;
+// Everything that generic code knows about a kind of action. Each alternative of ActionSpec needs a
+// specialization with all of these members, or this file does not compile:
+//
+//   loads_host  see loads_host()
+//   progress    see progress_of()
+//   verb()      see verb_of()
+//   label()     the sentence of to_string(); it never has a script's inputs, which hold secrets
+//   key()       see ActionKey::detail
+template <class Kind>
+struct ActionTraits;
 
-// Verb, instance and preposition. Inputs of scripts are never part of it: they hold secrets.
-std::string sentence(const Action& action) {
-  const std::string& name = action.instance.value;
-  return std::visit(
-      Overloaded{
-          [&](const StartVm& w) {
-            return "start " + name + (w.fresh_disk ? " with a fresh disk on " : " on ");
-          },
-          [&](const StopVm& w) {
-            const std::string verb = w.grace == Duration::zero() ? "destroy " : "stop ";
-            if (!w.remove_disk) return verb + name + " on ";
-            const bool erases = w.disposal == Disposal::erase;
-            return verb + name + (erases ? " with its disk on " : " and retain its disk on ");
-          },
-          [&](const RemoveDisk& w) {
-            const bool erases = w.disposal == Disposal::erase;
-            return (erases ? "remove the disk of " : "retain the disk of ") + name + " on ";
-          },
-          [&](const RestoreDisk& w) { return "restore disk " + w.id + " of " + name + " on "; },
-          [&](const ResetVm&) { return "reset " + name + " on "; },
-          [&](const Resume&) { return "resume " + name + " on "; },
-          [&](const Configure&) { return "configure " + name + " on "; },
-          [&](const RunScript& w) {
-            const bool about = !w.member.name.value.empty();
-            return "run " + std::string(to_string(w.kind)) + " of " +
-                   (about ? w.member.role.value + " for " + w.member.name.value : w.role.value) +
-                   " in " + name + " on ";
-          },
-          [&](const SetHealthChecks&) { return "check " + name + " on "; },
-          [&](const ForgetFailures& w) {
-            return "forget failures of " + w.role.value + " in " + name + " on ";
-          },
-          [&](const CopyImage& w) { return "copy " + w.image + " to "; },
-          [&](const MigrateVm& w) { return "migrate " + name + " to " + w.to_name + " from "; },
-      },
-      action.work);
-}
+// The base of the kinds whose repeats on one instance and host all share one backoff.
+struct WithoutKey {
+  static std::string key(const auto&) { return {}; }
+};
+
+template <>
+struct ActionTraits<StartVm> {
+  static constexpr bool loads_host = true;
+  static constexpr std::string_view progress = "its start";
+  static std::string verb(const StartVm&) { return "start"; }
+  static std::string label(const StartVm& start, const std::string& vm, const std::string& host) {
+    return "start " + vm + (start.fresh_disk ? " with a fresh disk on " : " on ") + host;
+  }
+  static std::string key(const StartVm& start) { return start.instance.spec_digest; }
+};
+
+template <>
+struct ActionTraits<StopVm> : WithoutKey {
+  static constexpr bool loads_host = true;
+  static constexpr std::string_view progress = "its stop";
+  static std::string verb(const StopVm&) { return "stop"; }
+  static std::string label(const StopVm& stop, const std::string& vm, const std::string& host) {
+    const std::string what = (stop.grace == Duration::zero() ? "destroy " : "stop ") + vm;
+    if (!stop.remove_disk) return what + " on " + host;
+    const bool erases = stop.disposal == Disposal::erase;
+    return what + (erases ? " with its disk on " : " and retain its disk on ") + host;
+  }
+};
+
+template <>
+struct ActionTraits<RemoveDisk> : WithoutKey {
+  static constexpr bool loads_host = true;
+  static constexpr std::string_view progress = "removing its disk";
+  static std::string verb(const RemoveDisk&) { return "remove-disk"; }
+  static std::string label(const RemoveDisk& remove, const std::string& vm,
+                           const std::string& host) {
+    const bool erases = remove.disposal == Disposal::erase;
+    return (erases ? "remove the disk of " : "retain the disk of ") + vm + " on " + host;
+  }
+};
+
+template <>
+struct ActionTraits<RestoreDisk> {
+  static constexpr bool loads_host = true;
+  static constexpr std::string_view progress = "restoring its disk";
+  static std::string verb(const RestoreDisk&) { return "restore-disk"; }
+  static std::string label(const RestoreDisk& restore, const std::string& vm,
+                           const std::string& host) {
+    return "restore disk " + restore.id + " of " + vm + " on " + host;
+  }
+  static std::string key(const RestoreDisk& restore) { return restore.id; }
+};
+
+template <>
+struct ActionTraits<ResetVm> : WithoutKey {
+  static constexpr bool loads_host = true;
+  static constexpr std::string_view progress = "its reset";
+  static std::string verb(const ResetVm&) { return "reset"; }
+  static std::string label(const ResetVm&, const std::string& vm, const std::string& host) {
+    return "reset " + vm + " on " + host;
+  }
+};
+
+template <>
+struct ActionTraits<Resume> : WithoutKey {
+  static constexpr bool loads_host = true;
+  static constexpr std::string_view progress = "its resume";
+  static std::string verb(const Resume&) { return "resume"; }
+  static std::string label(const Resume&, const std::string& vm, const std::string& host) {
+    return "resume " + vm + " on " + host;
+  }
+};
+
+template <>
+struct ActionTraits<Configure> : WithoutKey {
+  static constexpr bool loads_host = false;
+  static constexpr std::string_view progress = "configuring it";
+  static std::string verb(const Configure&) { return "configure"; }
+  static std::string label(const Configure&, const std::string& vm, const std::string& host) {
+    return "configure " + vm + " on " + host;
+  }
+};
+
+template <>
+struct ActionTraits<SetHealthChecks> : WithoutKey {
+  static constexpr bool loads_host = false;
+  static constexpr std::string_view progress = "setting up its checks";
+  static std::string verb(const SetHealthChecks&) { return "attend"; }
+  static std::string label(const SetHealthChecks&, const std::string& vm, const std::string& host) {
+    return "check " + vm + " on " + host;
+  }
+};
+
+template <>
+struct ActionTraits<RunScript> {
+  static constexpr bool loads_host = false;
+  static constexpr std::string_view progress = "a script in it";
+  static std::string verb(const RunScript& run) {
+    return std::string(to_string(run.kind)) + (run.member.name.value.empty() ? "-role" : "");
+  }
+  static std::string label(const RunScript& run, const std::string& vm, const std::string& host) {
+    const std::string& member = run.member.name.value;
+    return "run " + std::string(to_string(run.kind)) + " of " +
+           (member.empty() ? run.role.value : run.member.role.value + " for " + member) + " in " +
+           vm + " on " + host;
+  }
+  // The key includes the inputs, so a corrected manifest does not wait for the faulty one's
+  // backoff.
+  static std::string key(const RunScript& run) {
+    return std::string(to_string(run.kind)) + " " + run.role.value + " " + run.member.name.value +
+           " " + run.input.digest;
+  }
+};
+
+template <>
+struct ActionTraits<ForgetFailures> : WithoutKey {
+  static constexpr bool loads_host = false;
+  static constexpr std::string_view progress = "its reset";
+  static std::string verb(const ForgetFailures&) { return "forget-failures"; }
+  static std::string label(const ForgetFailures& forget, const std::string& vm,
+                           const std::string& host) {
+    return "forget failures of " + forget.role.value + " in " + vm + " on " + host;
+  }
+};
+
+template <>
+struct ActionTraits<CopyImage> {
+  static constexpr bool loads_host = false;
+  static constexpr std::string_view progress = "copying its image";
+  static std::string verb(const CopyImage&) { return "copy-image"; }
+  static std::string label(const CopyImage& copy, const std::string&, const std::string& host) {
+    return "copy " + copy.image + " to " + host + " from " + copy.from_name;
+  }
+  static std::string key(const CopyImage& copy) { return copy.image; }
+};
+
+template <>
+struct ActionTraits<MigrateVm> : WithoutKey {
+  static constexpr bool loads_host = true;
+  static constexpr std::string_view progress = "its migration";
+  static std::string verb(const MigrateVm&) { return "migrate"; }
+  static std::string label(const MigrateVm& migrate, const std::string& vm,
+                           const std::string& host) {
+    return "migrate " + vm + " to " + migrate.to_name + " from " + host;
+  }
+};
 
 }  // namespace
 
@@ -69,56 +182,28 @@ std::string_view to_string(ScriptKind kind) {
 }
 
 bool loads_host(const ActionSpec& work) {
-  return !std::holds_alternative<Configure>(work) && !std::holds_alternative<RunScript>(work) &&
-         !std::holds_alternative<SetHealthChecks>(work) &&
-         !std::holds_alternative<ForgetFailures>(work) && !std::holds_alternative<CopyImage>(work);
+  return std::visit([]<class Kind>(const Kind&) { return ActionTraits<Kind>::loads_host; }, work);
+}
+
+std::string_view progress_of(const ActionSpec& work) {
+  return std::visit([]<class Kind>(const Kind&) { return ActionTraits<Kind>::progress; }, work);
+}
+
+std::string verb_of(const ActionSpec& work) {
+  return std::visit([]<class Kind>(const Kind& one) { return ActionTraits<Kind>::verb(one); },
+                    work);
 }
 
 ActionKey action_key(const InstanceName& instance, HostId on, const ActionSpec& work) {
-  ActionKey key{instance, on, work.index(), {}};
-  if (const auto* script = std::get_if<RunScript>(&work)) {
-    // Other inputs are another action: a corrected manifest does not wait for the faulty one.
-    key.detail = std::string(to_string(script->kind)) + " " + script->role.value + " " +
-                 script->member.name.value + " " + script->input.digest;
-  } else if (const auto* start = std::get_if<StartVm>(&work)) {
-    key.detail = start->instance.spec_digest;
-  } else if (const auto* image = std::get_if<CopyImage>(&work)) {
-    key.detail = image->image;
-  } else if (const auto* restore = std::get_if<RestoreDisk>(&work)) {
-    key.detail = restore->id;
-  }
-  return key;
+  const auto key = []<class Kind>(const Kind& one) { return ActionTraits<Kind>::key(one); };
+  return {instance, on, work.index(), std::visit(key, work)};
 }
 
 std::string to_string(const Action& action, const std::string& host) {
-  std::string text = sentence(action) + host;
-  if (const auto* copy = std::get_if<CopyImage>(&action.work)) text += " from " + copy->from_name;
-  if (!action.reason.empty()) text += ": " + action.reason;
-  return text;
+  const auto label = [&]<class Kind>(const Kind& one) {
+    return ActionTraits<Kind>::label(one, action.instance.value, host);
+  };
+  return std::visit(label, action.work) + (action.reason.empty() ? "" : ": " + action.reason);
 }
-
-namespace {
-
-struct Word {
-  std::string operator()(const StartVm&) const { return "start"; }
-  std::string operator()(const StopVm&) const { return "stop"; }
-  std::string operator()(const RemoveDisk&) const { return "remove-disk"; }
-  std::string operator()(const RestoreDisk&) const { return "restore-disk"; }
-  std::string operator()(const ResetVm&) const { return "reset"; }
-  std::string operator()(const Resume&) const { return "resume"; }
-  std::string operator()(const Configure&) const { return "configure"; }
-  std::string operator()(const RunScript& run) const {
-    const bool about = !run.member.name.value.empty();
-    return std::string(to_string(run.kind)) + (about ? "" : "-role");
-  }
-  std::string operator()(const SetHealthChecks&) const { return "attend"; }
-  std::string operator()(const ForgetFailures&) const { return "forget-failures"; }
-  std::string operator()(const CopyImage&) const { return "copy-image"; }
-  std::string operator()(const MigrateVm&) const { return "migrate"; }
-};
-
-}  // namespace
-
-std::string verb_of(const ActionSpec& work) { return std::visit(Word{}, work); }
 
 }  // namespace cierzo

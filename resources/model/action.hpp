@@ -126,11 +126,13 @@ struct MigrateVm {
   std::string to_name;  // For people.
 };
 
+// Each alternative has its ActionTraits in action.cpp.
 using ActionSpec = std::variant<StartVm, StopVm, RemoveDisk, ResetVm, Resume, Configure, RunScript,
                                 SetHealthChecks, ForgetFailures, CopyImage, MigrateVm, RestoreDisk>;
 
-// Does the host's hypervisor carry it out? The others are done by the guest itself, and may take as
-// long as a script does, or by the agent, at once.
+// True when the hypervisor carries the action out, so that it counts against the limit per host.
+// The other actions run in the guest, for as long as a script takes, or complete at once in the
+// agent.
 [[nodiscard]] bool loads_host(const ActionSpec& work);
 
 struct Action {
@@ -153,7 +155,10 @@ struct ActionKey {
 // "start myweb-server-1 on node2: host node1 lost". `host` is the name of action.on.
 [[nodiscard]] std::string to_string(const Action& action, const std::string& host);
 
-// One word for a script, or a metric, to look at: start, stop, start-role, ...
+// Names the action as the subject of "... is under way": "its start", "removing its disk".
+[[nodiscard]] std::string_view progress_of(const ActionSpec& work);
+
+// Returns the action's stable name for JSON and metrics: start, stop, start-role, ...
 [[nodiscard]] std::string verb_of(const ActionSpec& work);
 
 }  // namespace cierzo
