@@ -1,48 +1,53 @@
-"""A site is upgraded one host at a time from the previous release, with machines running: old and new
-agents lead one another, whatever dies meanwhile is started again, and the upgrade itself stops nothing.
+"""Rolling upgrade between two builds with the same protocol version.
+
+The cluster starts with the programs that tests/upgrade/previous has provided. The hosts are upgraded
+one at a time, and then one host is downgraded. The VMs must keep their processes and their data, the
+catalog must survive, and each version must be able to lead the other. The tests run in order.
 """
 
+import json
 import os
 import shutil
 import signal
-import subprocess
 
 import pytest
 
 from harness import enclosure
+from harness.cluster import PREVIOUS, Cluster
+from harness.samples import BOOT_SECONDS, TYPES, Declared, instances, manifest, settled, write
 from harness.vms import Watch, hypervisors, hypervisors_of
-from harness.cluster import PREVIOUS, CommandFailed, Cluster
-from harness.samples import BOOT_SECONDS, TYPES, instances, manifest, settled, write
 
 HOSTS = 3
-CHAIN = {"first": "10.77.9.1", "second": "10.77.9.2"}
-NODES = "10.77.9.11-10.77.9.13"
+MANIFESTS = {
+    "web": manifest("chain", "web", {"first": "10.77.9.1", "second": "10.77.9.2"}),
+    "idle": manifest("bare", "idle", {"node": "10.77.9.11-10.77.9.13"}),
+    "safe": manifest("vault", "safe", {"store": "10.77.9.21"}),
+}
+VMS = 6
+STATEFUL_VM = "safe-store-1"
+DATA = "written before the upgrade"
 
 
 @pytest.fixture(scope="module", name="site")
-def cluster():
-    """A cluster with only two of the test types. The previous release rejects `stateful` in others."""
+def cluster_with_basic_types():
+    """A cluster without the other test types, which may use features that the old build lacks."""
     types = enclosure.scratch() / "types"
-    for name in ("bare", "chain"):
+    for name in ("bare", "chain", "vault"):
         shutil.copytree(TYPES / name, types / name)
     with Cluster(hosts=HOSTS, types=[types]) as made:
         yield made
 
 
-def apply(site, host, text):
-    """Applies a manifest with the cluster's types only, and waits until it has converged."""
-    site.agentctl(host, "--output", "json", "apply", write(site, "upgrade.yaml", text),
-                  seconds=BOOT_SECONDS)
-
-
-@pytest.fixture(scope="module", name="old")
-def old_site(site):
-    """Three hosts of the previous release, which run services and machines without any."""
+@pytest.fixture(scope="module", name="cluster")
+def running_cluster(site):
+    """Three hosts with the old build, which run VMs with services, without services and with data."""
     assert (PREVIOUS / "build" / "bin" / "agentd").exists(), "run tests/upgrade/previous first"
     site.previous = {host.name for host in site.hosts}
     site.start_agents()
-    apply(site, site.leader(), manifest("chain", "web", CHAIN))
-    apply(site, site.leader(), manifest("bare", "idle", {"node": NODES}))
+    for name in MANIFESTS:
+        apply(site, site.leader(), name)
+    assert stateful_guest(site).shell(f"echo {DATA} >/data/mark && sync") == (0, "")
+    site.revisions = revisions(site)
     site.killed = 0
     with Watch() as watch:
         site.watch = watch
@@ -50,97 +55,123 @@ def old_site(site):
 
 
 @pytest.fixture(autouse=True)
-def nothing_twice_or_for_nothing(old):
-    """Whatever a test did: no machine ran twice, and none was started but for one that was killed."""
+def check_invariants(cluster):
+    """After each test: no VM ran twice, only killed VMs were restarted, and nothing was lost."""
     yield
-    assert old.watch.doubles == []
-    assert len(old.watch.runs) == 5 + old.killed, old.watch.runs
+    assert cluster.watch.doubles == []
+    assert len(cluster.watch.runs) == VMS + cluster.killed, cluster.watch.runs
+    assert revisions(cluster) == cluster.revisions
+    assert stateful_guest(cluster).shell("cat /data/mark") == (0, f"{DATA}\n")
 
 
-def exchange(site, host, previous):
-    """Installs the other release on a host, as the package does it: agent/package/postinst."""
+def apply(cluster, host, name):
+    """Applies one of MANIFESTS with the cluster's own types, and waits until it has converged."""
+    cluster.agentctl(host, "--output", "json", "apply",
+                     write(cluster, "upgrade.yaml", MANIFESTS[name]), seconds=BOOT_SECONDS)
+
+
+def revisions(cluster):
+    """Maps each resource to the numbers and times of its revisions in the catalog."""
+    leader = cluster.leader()
+    found = {}
+    for name in MANIFESTS:
+        history = json.loads(cluster.agentctl(leader, "--output", "json", "history", name))
+        found[name] = [(row["revision"], row["time"]) for row in history["revisions"]]
+    return found
+
+
+def stateful_guest(cluster):
+    """Returns the guest of the stateful VM, once its guest agent answers."""
+    host = next(host for host in cluster.hosts if STATEFUL_VM in hypervisors_of(host))
+    guest = Declared(host, STATEFUL_VM)
+    cluster.wait_until(guest.answers, BOOT_SECONDS, f"{STATEFUL_VM} answers")
+    return guest
+
+
+def install(cluster, host, previous):
+    """Installs the old or the new build on a host, in the order of agent/package/postinst."""
     before = hypervisors()
     host.stop("agentd")
-    (site.previous.add if previous else site.previous.discard)(host.name)
+    (cluster.previous.add if previous else cluster.previous.discard)(host.name)
     host.stop("guard", signal.SIGKILL)
-    site.start_agent(host)
-    all_alive(site)
-    assert hypervisors() == before, "they have run on"
+    cluster.start_agent(host)
+    wait_until_online(cluster)
+    assert hypervisors() == before, "every VM keeps its process"
 
 
-def all_alive(site):
-    """Waits until somebody leads and all hosts are alive, as every host's agentctl says it."""
-    for host in site.hosts:
-        def alive(host=host):
-            status = site.status(host)
+def wait_until_online(cluster):
+    """Waits until every host sees a leader and all hosts online."""
+    for host in cluster.hosts:
+        def online(host=host):
+            status = cluster.status(host)
             return status.get("leader") and {row["state"] for row in status["hosts"]} == {"alive"}
-        site.wait_until(alive, 30, f"{host.name} sees all hosts alive")
+        cluster.wait_until(online, 30, f"{host.name} sees all hosts online")
 
 
-def node1_leads(site):
-    """Restarts the agents of whoever else leads, as they are. Of those that may lead the first does; one
-    that has just started may not (rule 7), so it can take a few.
+def make_node1_leader(cluster):
+    """Restarts the leader's agent until node1 leads.
+
+    The first eligible host wins an election. A host that has just started is not eligible (rule 7),
+    so this can take several rounds.
     """
     for _ in range(6):
-        if site.leader() is site.host(1):
+        if cluster.leader() is cluster.host(1):
             return
-        site.restart_agent(site.leader())
-        all_alive(site)
+        cluster.restart_agent(cluster.leader())
+        wait_until_online(cluster)
     pytest.fail("node1 never leads")
 
 
-def works(site):
-    """Every host does what the leader wants: what is killed there runs again, and changes arrive."""
-    for host in site.hosts:
-        names = hypervisors_of(host)
-        if not names:
-            continue
-        name = min(names)
-        os.kill(names[name], signal.SIGKILL)
-        site.killed += 1
-        site.wait_until(lambda name=name, pid=names[name]: hypervisors().get(name, pid) != pid, 60,
-                        f"{name}, killed on {host.name}, runs again")
-    for name in ("web", "idle"):
-        settled(site, name, "running")
+def kill_and_wait_for_restart(cluster, name):
+    """Kills the process of a VM, and waits until the VM has another one."""
+    pid = hypervisors()[name]
+    os.kill(pid, signal.SIGKILL)
+    cluster.killed += 1
+    cluster.wait_until(lambda: hypervisors().get(name, pid) != pid, 60, f"{name} is restarted")
+
+
+def check_leader_manages_all_hosts(cluster):
+    """A killed VM is restarted on every host, and an unchanged manifest restarts nothing."""
+    for host in cluster.hosts:
+        if names := hypervisors_of(host):
+            kill_and_wait_for_restart(cluster, min(names))
+    for name in MANIFESTS:
+        settled(cluster, name, "running")
     before = hypervisors()
-    for host in site.hosts:  # Whoever leads does with it what it did with the same before.
-        apply(site, host, manifest("bare", "idle", {"node": NODES}))
-        assert {row["state"] for row in instances(site, "web", host).values()} == {"running"}
+    for host in cluster.hosts:
+        apply(cluster, host, "idle")
+        assert {row["state"] for row in instances(cluster, "web", host).values()} == {"running"}
     assert hypervisors() == before
 
 
-def test_an_old_leader_works_with_an_upgraded_host(old):
-    exchange(old, old.host(1), previous=False)
-    if old.leader() is old.host(1):
-        old.restart_agent(old.host(1))
-        all_alive(old)
-    assert old.leader() is not old.host(1)
-    works(old)
+def test_an_old_leader_manages_an_upgraded_host(cluster):
+    install(cluster, cluster.host(1), previous=False)
+    if cluster.leader() is cluster.host(1):
+        cluster.restart_agent(cluster.host(1))
+        wait_until_online(cluster)
+    assert cluster.leader() is not cluster.host(1)
+    check_leader_manages_all_hosts(cluster)
 
 
-def test_what_an_old_leader_does_not_know_is_refused_in_words(old):
-    with pytest.raises(CommandFailed, match="which leads, is of an earlier release"):
-        old.agentctl(old.host(1), "drain", "node2", "--dry-run")
+def test_an_upgraded_leader_manages_old_hosts(cluster):
+    make_node1_leader(cluster)
+    check_leader_manages_all_hosts(cluster)
 
 
-def test_an_upgraded_leader_works_with_old_hosts(old):
-    node1_leads(old)
-    works(old)
-    hosts = old.agentctl(old.host(1), "hosts")
-    assert "VERSION" in hosts and hosts.count("its agent is of an earlier release") == 2
-    said = subprocess.run(old.agentctl_command(old.host(1), "drain", "node2", "--dry-run"),
-                          capture_output=True, text=True, timeout=60, check=True)
-    assert said.stderr.count("warning: the agent of node") == 2
+def test_the_other_hosts_are_upgraded_one_at_a_time(cluster):
+    install(cluster, cluster.host(2), previous=False)
+    install(cluster, cluster.host(3), previous=False)
+    check_leader_manages_all_hosts(cluster)
+    assert "VERSION" not in cluster.agentctl(cluster.host(1), "hosts"), "all versions are equal"
 
 
-def test_all_are_upgraded(old):
-    exchange(old, old.host(2), previous=False)
-    exchange(old, old.host(3), previous=False)
-    works(old)
-    assert "VERSION" not in old.agentctl(old.host(1), "hosts")
+def test_a_stateful_vm_restarts_on_the_disk_that_the_old_build_created(cluster):
+    kill_and_wait_for_restart(cluster, STATEFUL_VM)
+    settled(cluster, "safe", "running")
+    assert stateful_guest(cluster).shell("cat /data/mark") == (0, f"{DATA}\n")
 
 
-def test_and_one_goes_back(old):
-    exchange(old, old.host(1), previous=True)
-    node1_leads(old)
-    works(old)
+def test_a_downgraded_host_leads_the_upgraded_ones(cluster):
+    install(cluster, cluster.host(1), previous=True)
+    make_node1_leader(cluster)
+    check_leader_manages_all_hosts(cluster)

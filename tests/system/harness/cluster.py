@@ -21,7 +21,7 @@ from .waiting import wait_until
 
 REPOSITORY = enclosure.REPOSITORY
 BUILD = REPOSITORY / "build"
-PREVIOUS = BUILD / "previous"  # The release before this one, where tests/upgrade/previous built it.
+PREVIOUS = BUILD / "previous"  # The old build that tests/upgrade/previous provides.
 IMAGES = BUILD / "images"
 CACHE = BUILD / "cache"
 AGENT_PORT = 7400
@@ -77,7 +77,7 @@ class Cluster:
         self.hosts = [Host(number, self.folder / f"node{number}", self.switch, own)
                       for number in range(1, hosts + 1)]
         self._keys = {}
-        self.previous = set()  # The names of hosts whose agents are of the release before this one.
+        self.previous = set()  # The names of hosts that run the old build in PREVIOUS.
         try:
             for host in self.hosts:
                 host.power_on()
