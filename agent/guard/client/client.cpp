@@ -154,9 +154,9 @@ void GuardClient::replace_guard(Time now) {
   start_guard();
 }
 
-// The guard that runs is of the release before: its unit, or this agent, starts the installed one,
-// which takes its page over. Killed, not told to end: then it would kill what is paused. Once: if
-// the same one comes back an administrator has to look.
+// Kills a guard that uses an older layout of the shared memory. Its unit, or this agent, then
+// starts the installed guard, which takes the shared memory over. SIGTERM would make it kill paused
+// VMs. This is done only once: if the old guard comes back, an administrator has to look.
 void GuardClient::replace_older(const guard::OlderGuard& older) {
   if (replaced_older_) return;
   const int pidfd = guard::open_process(older.pid, older.started);
