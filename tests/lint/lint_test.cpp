@@ -54,6 +54,14 @@ TEST(Lint, pure_libraries_are_pure) { expect_kept(purity); }
 TEST(Lint, known_traps_are_avoided) { expect_kept(traps); }
 TEST(Lint, form) { expect_kept(form); }
 
+TEST(Lint, a_class_is_defined_in_one_source_file) {
+  for (const std::string& breach : split_classes(files())) ADD_FAILURE() << breach;
+}
+
+TEST(Lint, no_directory_has_too_many_files) {
+  for (const std::string& breach : crowded_directories(files())) ADD_FAILURE() << breach;
+}
+
 TEST(Lint, scripts_pass_shellcheck) {
   ASSERT_EQ(std::system("command -v shellcheck >/dev/null"), 0)
       << "shellcheck is missing: tests/install installs it";
@@ -96,6 +104,64 @@ TEST(LintRules, let_the_right_thing_pass) {
   EXPECT_TRUE(purity({"agent/runtime/clock.cpp", "clock_gettime(which, &at);\n"}).empty());
   EXPECT_TRUE(purity({"election/node.cpp", "// never reads steady_clock::now() itself\n"}).empty());
   EXPECT_TRUE(traps({"agent/a.cpp", "co_await work(list[0]);\n"}).empty());
+}
+
+// The number of breaches when the text is in a second file beside one that defines Link::send().
+std::size_t splits(const std::string& path, const std::string& text) {
+  return split_classes({{"agent/api/link.cpp", "void Link::send() {\n}\n"}, {path, text}}).size();
+}
+
+TEST(LintRules, catch_a_class_that_is_spread_over_files) {
+  for (const char* definition : {
+           "void Link::close() {}\n",
+           "Link::Link(int id)\n    : id_(id) {}\n",
+           "Link::~Link() { close(); }\n",
+           "const Peer& Link::peer() const { return peer_; }\n",
+           "std::function<void()> Link::closer(int a,\n    int b) const {\n}\n",
+           "Link::State Link::state() const {\n}\n",
+           "bool Link::operator==(const Link& other) const {\n}\n",
+       }) {
+    EXPECT_EQ(splits("agent/api/more.cpp", definition), 1U) << definition;
+  }
+  EXPECT_EQ(splits("agent/api/handlers/more.cpp", "void Link::close() {}\n"), 1U);
+  const std::string other = "void Members::add() {}\n";
+  EXPECT_EQ(split_classes({{"election/a.cpp", other}, {"election/b.cpp", other}}).size(), 1U);
+}
+
+TEST(LintRules, let_the_use_of_a_class_in_another_file_pass) {
+  for (const char* use : {
+           "void run() {\n  if (Link::is_up()) {\n  }\n}\n",
+           "bool is_up() { return Link::is_up(); }\n",
+           "// See Link::send() {\n",
+           "const auto link = Link::make({});\n",
+           "static_assert(true && Link::fits());\nvoid run() {}\n",
+           "Link::State state_of(const Link& link) {\n}\n",
+           "void Link::Queue::push() {}\n",
+       }) {
+    EXPECT_EQ(splits("agent/api/more.cpp", use), 0U) << use;
+  }
+  for (const char* path : {"agent/api/link.hpp", "agent/net/link.cpp", "tests/agent/link.cpp"}) {
+    EXPECT_EQ(splits(path, "void Link::close() {}\n"), 0U) << path;
+  }
+  const std::string state = "void Node::State::tick() {}\n";
+  EXPECT_TRUE(split_classes({{"election/a.cpp", state}, {"election/bully/b.cpp", state}}).empty());
+}
+
+TEST(LintRules, count_the_files_of_production_directories) {
+  const auto breaches = [](const std::string& directory, int count, const std::string& suffix) {
+    std::vector<File> all;
+    for (int i = 0; i < count; ++i) {
+      all.push_back({directory + "/" + std::to_string(i) + suffix, ""});
+    }
+    return crowded_directories(all).size();
+  };
+  EXPECT_EQ(breaches("agent/net", 27, ".cpp"), 1U);
+  EXPECT_EQ(breaches("agent/net", 27, ".hpp"), 1U);
+  EXPECT_EQ(breaches("agent/net", 26, ".cpp"), 0U);
+  EXPECT_EQ(breaches("agent/net", 27, ".md"), 0U);
+  EXPECT_EQ(breaches("agent/ctl/commands", 27, ".cpp"), 0U);
+  EXPECT_EQ(breaches("resources/reconciler/steps", 27, ".cpp"), 0U);
+  EXPECT_EQ(breaches("tests/agent", 27, ".cpp"), 0U);
 }
 
 }  // namespace

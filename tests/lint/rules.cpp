@@ -1,13 +1,16 @@
 #include "tests/lint/rules.hpp"
 
 #include <algorithm>
+#include <map>
 #include <regex>
+#include <set>
 #include <sstream>
 
 namespace cierzo::lint {
 namespace {
 
 constexpr std::size_t line_characters_max = 100;
+constexpr std::size_t directory_files_max = 26;
 
 // The libraries, lowest first. A file may include headers of its own library and of earlier ones. A
 // directory without a row must be listed under `parts` of the library that it belongs to.
@@ -63,9 +66,11 @@ const std::vector<Library>& libraries() {
   return table;
 }
 
+std::string directory_of(const std::string& path) { return path.substr(0, path.rfind('/')); }
+
 // Returns the library that a file belongs to, or null.
 const Library* library_of(const std::string& path) {
-  const std::string directory = path.substr(0, path.rfind('/'));
+  const std::string directory = directory_of(path);
   for (const Library& library : libraries()) {
     if (directory == library.directory) return &library;
     for (const std::string& part : library.parts) {
@@ -168,6 +173,24 @@ void ban(const File& file, const char* pattern, const char* why, std::vector<std
   }
 }
 
+// The classes that have a member function defined in the file: `Name::method(...) {` in a line that
+// starts at column 0. A nested class counts by itself, as "Outer::Inner".
+std::set<std::string> classes_defined_in(const File& file) {
+  static const std::regex member(
+      R"(^(?:[\w\[][^={]*?[ *&])?([A-Z]\w*(?:::[A-Z]\w*)*)::(?:operator[^(]*|~?\w+)\()");
+  std::set<std::string> found;
+  std::size_t next = 0;
+  for (const Line& line : lines_of(file.text)) {
+    const std::size_t begin = next;
+    next += line.text.size() + 1;
+    std::smatch match;
+    if (line.text.starts_with(' ') || !std::regex_search(line.text, match, member)) continue;
+    const std::size_t end = file.text.find_first_of("{;", begin);
+    if (end != std::string::npos && file.text[end] == '{') found.insert(match[1]);
+  }
+  return found;
+}
+
 }  // namespace
 
 bool is_cpp(std::string_view path) { return path.ends_with(".cpp") || path.ends_with(".hpp"); }
@@ -257,6 +280,42 @@ std::vector<std::string> form(const File& file) {
     if (!file.path.starts_with("tests/lint/") && std::regex_search(line.text, unfinished)) {
       found.push_back(at(file, line.number, "a note of what is to be done belongs into an issue"));
     }
+  }
+  return found;
+}
+
+std::vector<std::string> split_classes(const std::vector<File>& files) {
+  std::map<std::pair<std::string, std::string>, std::vector<std::string>> paths;
+  for (const File& file : files) {
+    const Library* library = library_of(file.path);
+    if (library == nullptr || !file.path.ends_with(".cpp")) continue;
+    for (const std::string& name : classes_defined_in(file)) {
+      if (library->directory == "election" && name == "Node::State") continue;
+      paths[{library->directory, name}].push_back(file.path);
+    }
+  }
+  std::vector<std::string> found;
+  for (const auto& [key, sources] : paths) {
+    if (sources.size() == 1) continue;
+    std::string text = key.second + " is defined in more than one source file:";
+    for (const std::string& source : sources) text += " " + source;
+    found.push_back(text + "; merge the files, or split the class by responsibility");
+  }
+  return found;
+}
+
+std::vector<std::string> crowded_directories(const std::vector<File>& files) {
+  std::map<std::string, std::size_t> counts;
+  for (const File& file : files) {
+    if (is_cpp(file.path) && !file.path.starts_with("tests/")) ++counts[directory_of(file.path)];
+  }
+  counts.erase("agent/ctl/commands");
+  counts.erase("resources/reconciler/steps");
+  std::vector<std::string> found;
+  for (const auto& [directory, count] : counts) {
+    if (count <= directory_files_max) continue;
+    found.push_back(directory + " has " + std::to_string(count) + " C++ files, more than " +
+                    std::to_string(directory_files_max) + "; move some to a new directory");
   }
   return found;
 }

@@ -32,6 +32,15 @@ struct File {
 // Lengths, headers, and notes of what is still to be done.
 [[nodiscard]] std::vector<std::string> form(const File& file);
 
+// The following rules look at all files together, and only at production code.
+
+// The member functions of a class are defined in one source file of its library. The election's
+// Node::State is the only exception.
+[[nodiscard]] std::vector<std::string> split_classes(const std::vector<File>& files);
+
+// No directory has more than 26 C++ files, except for the lists of subcommands and planner steps.
+[[nodiscard]] std::vector<std::string> crowded_directories(const std::vector<File>& files);
+
 [[nodiscard]] bool is_cpp(std::string_view path);
 [[nodiscard]] bool is_shell(const File& file);  // By its first line.
 
