@@ -2,10 +2,14 @@
 //
 // One handler per kind of message; each entry point of Node is: expire what has ended, handle the
 // event, advance everything that time or the event has made due. Output is collected on the way.
-//   node.cpp       entry points, queries        voter.cpp   promises, grants, stores (4, 7-9, 12,
-//   20) candidate.cpp  rounds, candidacy (1-6)      leader.cpp  authority, heartbeats, permits
-//   (8-10, 12, 15) reconfiguration.cpp  (23) replication.cpp  recovery, writes (5, 20)  site.cpp
-//   starting a site, lost state (22)  recovery.cpp  a site made anew from one voter (22)
+//   node.cpp                        entry points, queries
+//   bully/candidate.cpp             rounds, candidacy (rules 1-6)
+//   bully/voter.cpp                 promises, leader lease grants, stores (rules 4, 7-9, 12, 20)
+//   bully/leader.cpp                leader lease, heartbeats, host leases (rules 8-10, 12, 15)
+//   catalog/replication.cpp         catalog recovery, writes (rules 5, 20)
+//   membership/bootstrap.cpp        starting a cluster, lost state (rule 22)
+//   membership/recovery.cpp         recovering a cluster from one voter (rule 22)
+//   membership/reconfiguration.cpp  membership changes (rule 23)
 #pragma once
 #include <algorithm>
 #include <deque>
@@ -202,7 +206,7 @@ struct Node::State {
   void on(Time now, HostId from, const FetchReply& message);
   void propose(Time now, WriteId write, std::vector<CatalogChange> changes);
 
-  // site.cpp
+  // bootstrap.cpp
   void ask_for_state(Time now);
   void ask_for_members(Time now);
   Time ask_members_at() const;

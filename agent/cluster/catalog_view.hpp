@@ -2,7 +2,7 @@
 // become resources and types again, each decoded once.
 //
 //   resource/NAME       a Resource          type/DIGEST   the files of a type
-//   breaker/INSTANCE/ROLE   a Breaker       outputs/INSTANCE/ROLE   what it said about itself
+//   breaker/INSTANCE/ROLE   a CircuitBreaker   outputs/INSTANCE/ROLE   what it said about itself
 //   held/ID             rule 14             held-instances/ID   what ran there, if it is held
 //   drained/ID          a HostDrain         maintenance/ID, 0: the site   a MaintenanceRecord
 //   disk/INSTANCE       a DiskRecord

@@ -2,7 +2,7 @@
 // leader. Pure.
 //
 // A token holds the secret half of a key pair; the public half is in the catalog, as an invitation.
-// Whoever has the secret may say one thing to any voter: let this host in (net/guests.hpp). The
+// Whoever has the secret may say one thing to any voter: let this host in (join_listener.hpp). The
 // first machine that does takes the invitation for itself; that is stored before anything else is
 // done, so a second one is refused whatever happens meanwhile, and the first may ask again and
 // again until it has heard the answer.

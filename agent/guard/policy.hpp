@@ -1,6 +1,6 @@
 // What the guard does, as a pure state machine: rules 13 and 14 of LEADERSHIP.md. The guard process
 // (main.cpp) drives it with the shared page and real signals, the simulated site
-// (tests/simulation/site) with virtual ones.
+// (tests/simulation/cluster) with virtual ones.
 //
 // The guard lets this host's hypervisor processes run until a deadline, and stops them there. It
 // trusts nobody for that: neither the agent nor libvirtd has to answer. It continues one only on a

@@ -1,5 +1,5 @@
-// The other side of guests.hpp: a host that has a token and no agent yet asks the site to let it
-// in. Blocks; for agentctl.
+// The other side of join_listener.hpp: a host that has a token and no agent yet asks the site to
+// let it in. Blocks; for agentctl.
 #pragma once
 #include <functional>
 #include <string>

@@ -240,7 +240,7 @@ void Transport::Impl::on_frames(Endpoint::Frames frames) {
   events_.message(from, std::move(*message));
 }
 
-// Its connection stays one of a stranger: it is hung up on after some seconds. (Door)
+// Its connection stays one of a stranger: it is hung up on after some seconds. (ConnectionLimiter)
 void Transport::Impl::on_guest(const std::string& key, int connection,
                                const Endpoint::Frames& frames) {
   const bool proper = guests_.said(key, frames, instant_now());

@@ -74,7 +74,7 @@ struct Link {
   std::string software, process;  // Of its last Hello.
   std::uint64_t sent = 0, unsent = 0;  // Unsent: not connected, its queue was full, or too long.
   std::uint64_t received = 0, rubbish = 0;  // Rubbish: decode() refused it.
-  std::uint64_t unread = 0;                 // Beyond its Budget.
+  std::uint64_t unread = 0;                 // Beyond its RateLimit.
 };
 
 class Transport {
@@ -114,7 +114,7 @@ class Transport {
   void set_peers(std::vector<Peer> peers);
 
   // Replaces the list of those who are no peers but may ask to be let in, by their public keys.
-  // Nothing else that they say is read. (guests.hpp)
+  // Nothing else that they say is read. (join_listener.hpp)
   void set_invited(std::set<std::string> public_keys);
 
   [[nodiscard]] std::vector<Link> links() const;  // By id.

@@ -225,7 +225,7 @@ using CircuitBreakerKey = RoleKey;
 // more often than resources change.
 struct DesiredDigests {
   std::string network_digest;              // Of its Configure.
-  std::string checks_digest;               // Of its Attend; empty: nothing is attended.
+  std::string checks_digest;               // Of its SetHealthChecks; empty: nothing is attended.
   std::vector<std::string> start_digests;  // Of the inputs of each role, beside Instance::roles.
   // Of what `join` of a role says to another, without the copy: by (its role, the other).
   std::map<std::pair<RoleName, RoleName>, std::string> join_digests;

@@ -1,4 +1,4 @@
-// The agent's side of the guard (rules 12 to 17): the seam. link.hpp is the one of a real host,
+// The agent's side of the guard (rules 12 to 17): the seam. client.hpp is the one of a real host,
 // where the guard is a process of its own; the simulated site has another.
 #pragma once
 #include <cstdint>

@@ -1,5 +1,5 @@
-// What the tests of the guard stand on: processes in the place of hypervisors, a Keeper that goes
-// round on a thread, and the agent's link, with a page in a temporary folder.
+// What the tests of the guard stand on: processes in the place of hypervisors, an Enforcer that
+// goes round on a thread, and the agent's link, with a page in a temporary folder.
 #pragma once
 #include <gtest/gtest.h>
 #include <sys/wait.h>

@@ -21,7 +21,7 @@ class GuardRules : public ::testing::Test {
   }
 
   Look at(Time now) { return look(wishes_, now, memory_, processes_); }
-  // As the agent does it. (link.cpp)
+  // As the agent does it. (agent/guard/client/client.cpp)
   void extend(Time deadline, Time now) {
     if (wishes_.deadline <= now) ++wishes_.late;
     wishes_.deadline = deadline;

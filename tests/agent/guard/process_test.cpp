@@ -1,4 +1,4 @@
-// The guard with real processes: a Keeper goes round on a thread, as in cierzo-guard, and the
+// The guard with real processes: an Enforcer goes round on a thread, as in cierzo-guard, and the
 // agent's link talks to it over a page in a temporary folder.
 #include <gtest/gtest.h>
 

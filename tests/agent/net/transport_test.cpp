@@ -92,7 +92,8 @@ TEST_F(TransportTest, parts_of_images_travel_beside_everything_else) {
   EXPECT_TRUE(eventually(io_, [&] { return second.has("beside"); }));
 }
 
-// More than is read of a peer at other times (Budget), each once and in order, or it would be over.
+// More than is read of a peer at other times (RateLimit), each once and in order, or it would be
+// over.
 TEST_F(TransportTest, a_domain_that_moves_has_room_while_it_does) {
   Host first(io_, one, keys_one_, {peer(two, keys_two_)});
   Host second(io_, two, keys_two_, {peer(one, keys_one_, first.transport->endpoint())});

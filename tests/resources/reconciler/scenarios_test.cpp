@@ -1,5 +1,5 @@
 // The stories in tests/resources/reconciler/scenarios: what plan() does in each situation that has
-// a name. The commands are explained in plans/README.md.
+// a name. The commands are explained in scenarios/README.md.
 #include <gtest/gtest.h>
 
 #include <sstream>

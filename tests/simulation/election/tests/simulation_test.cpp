@@ -41,7 +41,7 @@ TEST_P(DirectedSchedule, BreaksWithoutTheRule) {
 INSTANTIATE_TEST_SUITE_P(Every, DirectedSchedule, testing::ValuesIn(directed_schedules()),
                          test_name);
 
-// Those of the site's recovery have theirs on whole sites. (site/directed_sites.hpp)
+// Those of the site's recovery have theirs on whole sites. (cluster/directed.hpp)
 TEST(DirectedSchedules, CoverEveryMutation) {
   const auto all = election::all_mutations();
   const auto on_sites = std::count_if(all.begin(), all.end(), [](election::Mutation mutation) {
