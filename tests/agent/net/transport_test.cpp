@@ -161,7 +161,7 @@ TEST_F(TransportTest, a_peer_of_another_protocol_version_is_refused_with_a_reaso
   const auto send_until_dropped = [&] {
     say(other, encode_as(newer, Hello{newer, "9.9.9", "process", true}));
     say(other, encode_as(newer, result("newer")));
-    return host.link().rubbish >= 3;
+    return host.link().rubbish >= 3 && !host.refusals.empty();
   };
   ASSERT_TRUE(eventually(io_, send_until_dropped));
   const std::string reason = "the agent on node2 is refused: it uses protocol version " +
