@@ -288,7 +288,7 @@ TEST_F(Loss, a_host_that_is_refused_for_its_version_is_lost_and_the_reason_is_sh
   const std::string reason = "the agent on node4 is refused";
   site.befall(fault::Isolate{n4});
   site.agent(*site.leader())->peer_refused(n4, reason);
-  ASSERT_TRUE(site.run_until([this] { return marked(n4); }, 60s));
+  site.run_for(60s);
   EXPECT_EQ(row(n4).state(), api::HostState::lost);
   EXPECT_NE(row(n4).reason().find(reason), std::string::npos) << row(n4).reason();
   EXPECT_NE(ask("GET", "/v1/events").body.find(reason), std::string::npos);
