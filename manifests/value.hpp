@@ -1,5 +1,5 @@
 // What a manifest says, before anybody asks whether it makes sense: values with the place each was
-// written at. Pure data: nothing here knows types, reads files or fails. Both syntaxes (puppet.cpp,
+// written at. Pure data: nothing here knows types, reads files or fails. Both syntaxes (puppet/,
 // yaml.cpp) end in these structures, so nothing behind them can tell which one an operator chose.
 #pragma once
 

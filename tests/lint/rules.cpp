@@ -22,7 +22,7 @@ struct Library {
 
 const std::vector<Library>& libraries() {
   static const std::vector<Library> table = {
-      {"manifests", true},
+      {"manifests", true, {"puppet"}},
       {"resources/common", true},
       {"resources/model", true},
       {"resources/guest", true},
@@ -103,7 +103,7 @@ constexpr Gate gate_table[] = {
      "agent/.*\\.cpp|agent/(api/handlers|ctl)/.*|agent/api/router\\.hpp|tests/.*"},
     {"yaml-cpp/.*", "manifests/yaml_tree\\.cpp"},
     {"utf8(\\.h|/.*)", "manifests/utf8\\.cpp"},
-    {"tao/.*", "manifests/puppet[a-z_]*\\.(hpp|cpp)"},
+    {"tao/.*", "manifests/puppet/.*"},
     {"pugixml\\.hpp", "resources/domain_xml/.*\\.cpp"},
     {"openssl/.*", "resources/common/(base64|digest)\\.cpp"},
     {"nlohmann/.*", "resources/guest/qemu_agent_protocol\\.cpp"},

@@ -1,4 +1,4 @@
-#include "manifests/puppet_model.hpp"
+#include "manifests/puppet/model.hpp"
 
 #include <algorithm>
 

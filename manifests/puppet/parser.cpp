@@ -11,9 +11,9 @@
 #include <utility>
 
 #include "manifests/number.hpp"
-#include "manifests/puppet_advice.hpp"
-#include "manifests/puppet_grammar.hpp"
-#include "manifests/puppet_model.hpp"
+#include "manifests/puppet/advice.hpp"
+#include "manifests/puppet/grammar.hpp"
+#include "manifests/puppet/model.hpp"
 #include "manifests/scalar.hpp"
 #include "manifests/utf8.hpp"
 

@@ -1,4 +1,4 @@
-#include "manifests/puppet_advice.hpp"
+#include "manifests/puppet/advice.hpp"
 
 #include <algorithm>
 #include <utility>

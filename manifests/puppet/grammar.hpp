@@ -1,4 +1,4 @@
-// The grammar of the Puppet subset, in PEGTL. Included by puppet.cpp alone, which says what the
+// The grammar of the Puppet subset, in PEGTL. Included by parser.cpp alone, which says what the
 // rules do; no other file includes PEGTL.
 //
 // A rule that
@@ -8,7 +8,7 @@
 
 #include <tao/pegtl.hpp>
 
-#include "manifests/puppet_advice.hpp"
+#include "manifests/puppet/advice.hpp"
 
 namespace cierzo::manifests::grammar {
 

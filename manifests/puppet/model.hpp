@@ -1,5 +1,5 @@
 // What a Puppet text means: variables, defaults, bodies with several titles. The grammar
-// (puppet.cpp) calls it in the order of the text and knows nothing of meaning; this knows nothing
+// (parser.cpp) calls it in the order of the text and knows nothing of meaning; this knows nothing
 // of PEGTL.
 //
 // Values under construction stand on a stack; `Mark` remembers its height, so that a piece of text
