@@ -14,7 +14,7 @@ int exit_of(int status) {
   return exit_failed;
 }
 
-// The package is installed, and nothing else was done yet: the agent's unit is passed over.
+// Returns true if the package is installed but not configured, so that its agent never started.
 bool has_no_cluster(const Context& context) {
   std::error_code error;
   return context.socket == default_socket &&
@@ -75,7 +75,7 @@ int fail(Context& context, const Refusal& refusal) {
   error.set_error(refusal.message);
   error.set_next(refusal.next);
   api::append(*error.mutable_mistakes(), refusal.details);
-  for (const std::string& mistake : error.mistakes()) context.err << mistake << "\n";
+  for (const std::string& problem : error.mistakes()) context.err << problem << "\n";
   context.err << context.subcommand << " failed: " << error.error() << "\n";
   if (!error.next().empty()) context.err << error.next() << "\n";
   print(context, error, {});
@@ -96,7 +96,7 @@ std::string quote_argument(const std::string& text) {
   return text;
 }
 
-bool agreed(Context& context, const std::string& question) {
+bool ask_confirmation(Context& context, const std::string& question) {
   context.err << question << " [y/N] " << std::flush;
   std::string answer;
   std::getline(context.in, answer);
@@ -105,9 +105,11 @@ bool agreed(Context& context, const std::string& question) {
   return false;
 }
 
-std::string resource_path(const std::string& name) { return "/v1/resources/" + in_path(name); }
+std::string resource_path(const std::string& name) {
+  return "/v1/resources/" + encode_path_segment(name);
+}
 
-std::string in_path(const std::string& name) {
+std::string encode_path_segment(const std::string& name) {
   constexpr char digits[] = "0123456789ABCDEF";
   std::string out;
   for (const char c : name) {

@@ -1,4 +1,4 @@
-// Asking the agent: one question, an answer of the right kind or why there is none, as values.
+// Sends requests to the agent on the control socket, and prints their results and failures.
 #pragma once
 
 #include <algorithm>
@@ -13,6 +13,7 @@
 
 namespace cierzo::ctl {
 
+// A failure of a subcommand, for fail().
 struct Refusal {
   int exit = exit_failed;
   std::string message{};               // One line that names the object and its state.
@@ -23,10 +24,10 @@ struct Refusal {
 // Converts the error response of an agent.
 [[nodiscard]] Refusal to_refusal(int exit, const api::ErrorView& error);
 
-// For the leader to be asked, and for a majority to store what was applied.
+// Long enough to forward a request to the leader and for a quorum to store a change.
 inline constexpr Duration answer_deadline = std::chrono::seconds(30);
 
-// The body of a 200, or a refusal with the exit code that its status means.
+// Returns the body of a 200 response. Any other outcome is a Refusal with the matching exit code.
 [[nodiscard]] std::variant<std::string, Refusal> ask_text(const Context& context,
                                                           const std::string& method,
                                                           const std::string& target,
@@ -48,11 +49,11 @@ template <class View>
                  "compare the versions with: agentctl version"};
 }
 
-// `VERB failed: ...`, the mistakes and the next step to stderr; with --output json or yaml the same
-// as an object to stdout. Returns the exit code.
+// Prints the details, "SUBCOMMAND failed: ..." and the next step to stderr. With --output json or
+// yaml it also prints them to stdout as an object. Returns the exit code.
 int fail(Context& context, const Refusal& refusal);
 
-// To stdout: the object in JSON or YAML, or for --output table the text.
+// Prints `view` to stdout as JSON or YAML, or `text` for the other output formats.
 void print(Context& context, const google::protobuf::Message& view, const std::string& text);
 
 // Prints an answer with `format`, or reports the refusal. Returns the exit code.
@@ -71,15 +72,15 @@ void erase_rows(Rows& rows, Predicate predicate) {
   rows.erase(std::remove_if(rows.begin(), rows.end(), predicate), rows.end());
 }
 
-// As a shell wants it: in quotes where it needs any.
+// Quotes an argument for the shell if it contains special characters.
 [[nodiscard]] std::string quote_argument(const std::string& text);
 
-// Asks on the terminal. Only "y" and "yes" are yes.
-[[nodiscard]] bool agreed(Context& context, const std::string& question);
+// Asks a yes-or-no question. Only "y" and "yes" confirm.
+[[nodiscard]] bool ask_confirmation(Context& context, const std::string& question);
 
-// "my%20web"
-[[nodiscard]] std::string in_path(const std::string& name);
-// "/v1/resources/my%20web"
+// Percent-encodes a name: "my%20web".
+[[nodiscard]] std::string encode_path_segment(const std::string& name);
+// Returns the API path of a resource: "/v1/resources/my%20web".
 [[nodiscard]] std::string resource_path(const std::string& name);
 
 }  // namespace cierzo::ctl

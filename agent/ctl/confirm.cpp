@@ -19,7 +19,7 @@ namespace {
 Goals goals_of(const Changes& changes, const Declarations& request) {
   Goals goals;
   for (const Resource& resource : request.resources) goals[resource.name.value] = resource.ensure;
-  // What is rolled back is not in the request.
+  // Resources that are rolled back are not in `request.resources`.
   for (const api::ChangeRow& row : changes) {
     goals.emplace(row.name(), row.ensure() == "stopped"  ? Ensure::stopped
                               : row.ensure() == "absent" ? Ensure::absent
@@ -35,12 +35,12 @@ Option new_disks_option(bool& new_disks) {
           "let stateful VMs restart on new, empty disks; the old disks are retained"};
 }
 
-std::variant<Stored, int> store_declared(Context& context, const ChangeOptions& options,
-                                         Declarations request, Unasked unasked,
-                                         const std::string& command) {
+std::variant<Stored, int> store_declarations(Context& context, const ChangeOptions& options,
+                                             Declarations request, WithoutTerminal unasked,
+                                             const std::string& command) {
   const bool asks = context.interactive && !options.yes;
   bool shown = false;
-  if (!asks && !options.yes && unasked == Unasked::refuses) {
+  if (!asks && !options.yes && unasked == WithoutTerminal::refuse) {
     return fail(context, {exit_failed,
                           "it asks before it changes anything, and there is no terminal to ask on",
                           "to do it without a question: agentctl --socket " +
@@ -53,14 +53,15 @@ std::variant<Stored, int> store_declared(Context& context, const ChangeOptions& 
       return fail(context, *refusal);
     }
     const auto& view = std::get<api::PlanView>(answer);
-    // What was asked is stored, or nothing: not what somebody else has made of it meanwhile.
+    // The agent refuses the request if somebody else changes these resources in the meantime.
     for (const api::ChangeRow& row : view.changes()) request.planned[row.name()] = row.before();
     if (!changes_nothing(view.changes())) {
       context.messages() << show_plan(view) << std::flush;
       shown = true;
       const bool removes = std::any_of(view.changes().begin(), view.changes().end(),
                                        [](const auto& row) { return row.removes_disks(); });
-      if (!agreed(context, removes ? "disks are removed for good. Change this?" : "change this?"))
+      if (!ask_confirmation(context,
+                            removes ? "disks are removed for good. Change this?" : "change this?"))
         return exit_failed;
     }
   }
@@ -73,9 +74,9 @@ std::variant<Stored, int> store_declared(Context& context, const ChangeOptions& 
   return Stored{std::move(accepted), std::move(goals)};
 }
 
-int change_declared(Context& context, const ChangeOptions& options, Declarations request,
-                    Unasked unasked, const std::string& command) {
-  auto stored = store_declared(context, options, std::move(request), unasked, command);
+int apply_declarations(Context& context, const ChangeOptions& options, Declarations request,
+                       WithoutTerminal unasked, const std::string& command) {
+  auto stored = store_declarations(context, options, std::move(request), unasked, command);
   if (const int* code = std::get_if<int>(&stored)) return *code;
   auto& [answer, goals] = std::get<Stored>(stored);
   return finish_change(context, options, std::move(answer), goals, true);

@@ -1,5 +1,6 @@
-// What apply, rollback and restore have in common: what is to change is shown and, where somebody
-// can answer, asked about; then it is stored as a whole, unless it has changed since it was shown.
+// The shared steps of apply, rollback and restore. On a terminal, the changes are shown and
+// confirmed first. They are then stored atomically, unless a resource has changed since it was
+// shown.
 #pragma once
 
 #include <string>
@@ -19,28 +20,31 @@ struct ChangeOptions : WaitOptions {
 
 [[nodiscard]] Option new_disks_option(bool& new_disks);
 
-enum class Unasked {
-  goes_on,  // Without a terminal: as it stands in the manifest, which is word enough.
-  refuses,  // Without one nothing is done unless --yes is given.
+enum class WithoutTerminal {
+  proceed,  // The manifest is consent enough.
+  refuse,   // Nothing is changed unless --yes is given.
 };
 
-// `command` is what to type, without `agentctl`, for the refusal: "rollback --yes myweb". Returns
-// the exit code.
-int change_declared(Context& context, const ChangeOptions& options, Declarations request,
-                    Unasked unasked, const std::string& command);
+// Stores the declarations and waits until they have converged. `command` is the command line that a
+// refusal suggests, without "agentctl": "rollback --yes myweb". Returns the exit code.
+int apply_declarations(Context& context, const ChangeOptions& options, Declarations request,
+                       WithoutTerminal unasked, const std::string& command);
 
-// The same without the waiting: what was stored, and what is to come of it; or the exit code.
+// What was stored, and the states to wait for.
 struct Stored {
   api::ApplyAnswer answer;
   Goals goals;
 };
-[[nodiscard]] std::variant<Stored, int> store_declared(Context& context,
-                                                       const ChangeOptions& options,
-                                                       Declarations request, Unasked unasked,
-                                                       const std::string& command);
 
-// A file with secrets in it: mode 0600 from the first byte on, beside `file` and renamed when it is
-// whole. Empty: it is written; otherwise why not.
+// The same as apply_declarations() without the waiting. Returns the exit code after a failure.
+[[nodiscard]] std::variant<Stored, int> store_declarations(Context& context,
+                                                           const ChangeOptions& options,
+                                                           Declarations request,
+                                                           WithoutTerminal unasked,
+                                                           const std::string& command);
+
+// Replaces a file atomically. The file has mode 0600 from the start, because it may contain
+// secrets. Returns the error, or an empty string.
 [[nodiscard]] std::string write_private(const std::string& file, const std::string& text);
 
 }  // namespace cierzo::ctl

@@ -1,4 +1,4 @@
-// What this machine is called and how it is connected: the guesses of `site init` and `host join`.
+// Detects this host's name and network, for the defaults of `site init` and `host join`.
 #pragma once
 #include <cstdint>
 #include <optional>
@@ -20,27 +20,28 @@ struct DefaultRoute {
 };
 
 struct Guess {
-  std::string address;  // Where other hosts reach this one; empty: no guess.
-  std::string bridge;   // For guests; empty: none, or several without a reason to choose.
-  std::string cidr;     // Of the network on that bridge; empty: it has no address.
-  std::string gateway;  // Of that network; empty: none is known.
+  std::string address;  // The address for other hosts. Empty if unknown.
+  std::string bridge;   // The bridge for VMs. Empty if there is no clear choice.
+  std::string cidr;     // The network on that bridge. Empty if it has no address.
+  std::string gateway;  // The gateway of that network. Empty if unknown.
 };
 
-// Pure. The address is that of the default route; where there is none, the only one there is. A
-// bridge is for guests where the default route goes over it, or where it is the only one that is
-// not of a program for itself (virbr0, docker0): those do not join the guests of several hosts.
+// Chooses the address of the default route or, without one, the only address. Chooses the bridge
+// that carries the default route, or else the only bridge. Bridges of local programs (virbr0,
+// docker0) are ignored, because they do not connect VMs on different hosts. Pure.
 [[nodiscard]] Guess guess(const std::vector<Interface>& interfaces,
                           const std::optional<DefaultRoute>& route);
 
-// The text of /proc/net/route. None: there is no default route.
+// Parses /proc/net/route. Returns nothing if there is no default route.
 [[nodiscard]] std::optional<DefaultRoute> read_default_route(std::string_view text);
 
-// Of this machine, now.
+// These query the operating system.
 [[nodiscard]] std::string host_name();  // Without its domain.
 [[nodiscard]] std::vector<Interface> interfaces();
 [[nodiscard]] std::optional<DefaultRoute> default_route();
 [[nodiscard]] bool has_interface(const std::string& name);
-// Of this machine, on the way to there ("tcp://node1:7400"); empty: there is no way, or it is IPv6.
+// Returns the local address on the route to an endpoint such as "tcp://node1:7400". Returns an
+// empty string if there is no IPv4 route.
 [[nodiscard]] std::string address_towards(const std::string& endpoint);
 
 }  // namespace cierzo::ctl

@@ -1,4 +1,4 @@
-// agentctl: the command. What it does is in command_line.cpp and one file per verb.
+// The entry point of agentctl. It detects the terminal and calls run() of command_line.hpp.
 #include <sys/ioctl.h>
 #include <unistd.h>
 
@@ -20,7 +20,7 @@ void measure(cierzo::ctl::Terminal& terminal) {
 }  // namespace
 
 int main(int argc, char** argv) {
-  std::signal(SIGPIPE, SIG_IGN);  // An agent that goes away is an error to report, not to die of.
+  std::signal(SIGPIPE, SIG_IGN);  // A closed socket is reported as an error.
   const bool out_is_terminal = ::isatty(STDOUT_FILENO) == 1;
   const char* no_color = std::getenv("NO_COLOR");  // https://no-color.org: set and not empty.
   const bool plain = no_color != nullptr && *no_color != '\0';

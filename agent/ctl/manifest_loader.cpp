@@ -27,15 +27,15 @@ namespace fs = std::filesystem;
 using manifests::Declaration;
 using manifests::Diagnostic;
 
-void sort_into(const std::vector<Diagnostic>& diagnostics, Declared& out) {
+void sort_into(const std::vector<Diagnostic>& diagnostics, LoadedManifests& out) {
   for (const Diagnostic& diagnostic : diagnostics) {
     const bool warns = diagnostic.severity == manifests::Severity::warning;
-    (warns ? out.warnings : out.mistakes).push_back(to_string(diagnostic));
+    (warns ? out.warnings : out.errors).push_back(to_string(diagnostic));
   }
 }
 
-// A folder stands for the manifests in it, by name; folders within it do not count.
-std::vector<std::string> manifests_of(const std::string& argument, Declared& out) {
+// Expands a directory to its manifests, sorted by name. Subdirectories are ignored.
+std::vector<std::string> manifests_of(const std::string& argument, LoadedManifests& out) {
   std::error_code error;
   if (argument == "-" || !fs::is_directory(argument, error)) return {argument};
   std::vector<std::string> found;
@@ -45,22 +45,21 @@ std::vector<std::string> manifests_of(const std::string& argument, Declared& out
     if (entry.is_regular_file(error)) found.push_back(entry.path().string());
   }
   std::sort(found.begin(), found.end());
-  if (found.empty())
-    out.mistakes.push_back(argument + ": no manifests in this folder (.pp, .yaml)");
+  if (found.empty()) out.errors.push_back(argument + ": no manifests in this folder (.pp, .yaml)");
   return found;
 }
 
-// A path in a manifest is meant from where the manifest is.
+// A path in a manifest is relative to the directory of the manifest.
 FileReader reader_beside(const std::string& manifest) {
-  const fs::path folder = manifest == "-" ? fs::path() : fs::path(manifest).parent_path();
-  return [folder](const std::string& path, std::string& error) -> std::optional<std::string> {
+  const fs::path directory = manifest == "-" ? fs::path() : fs::path(manifest).parent_path();
+  return [directory](const std::string& path, std::string& error) -> std::optional<std::string> {
     std::ifstream none;
-    const std::string file = (folder / path).string();  // An absolute `path` stays as it is.
+    const std::string file = (directory / path).string();  // An absolute `path` stays as it is.
     return read_text(file == "-" ? "./-" : file, none, manifests::text_max, error);
   };
 }
 
-// What the resources of one apply are compared by.
+// A resource with the data that the conflict checks need.
 struct Compared {
   Resource resource;
   Places places;
@@ -68,7 +67,7 @@ struct Compared {
 };
 
 void read_one(const Declaration& declaration, const TypesRead& types, const FileReader& reader,
-              Declared& out, std::vector<Compared>& compared) {
+              LoadedManifests& out, std::vector<Compared>& compared) {
   const auto type = types.types.find(declaration.type);
   if (type == types.types.end()) {
     if (types.unusable.contains(declaration.type)) {
@@ -145,8 +144,8 @@ std::string named(const std::vector<std::string>& files) {
   return files.size() == 1 ? files.front() : counted(files.size(), "file");
 }
 
-Declared read_declared(const Context& context, const std::vector<std::string>& files) {
-  Declared out;
+LoadedManifests load_manifests(const Context& context, const std::vector<std::string>& files) {
+  LoadedManifests out;
   const TypesRead types = load_types(type_roots(context));
   std::vector<Compared> compared;
   std::set<std::string> used;  // types
@@ -156,7 +155,7 @@ Declared read_declared(const Context& context, const std::vector<std::string>& f
       std::string error;
       const auto text = read_text(file, context.in, manifests::text_max, error);
       if (!text) {
-        out.mistakes.push_back(file + ": cannot be read: " + error);
+        out.errors.push_back(file + ": cannot be read: " + error);
         continue;
       }
       const manifests::Parsed parsed = manifests::parse(*text, file);
@@ -169,35 +168,35 @@ Declared read_declared(const Context& context, const std::vector<std::string>& f
   }
   std::vector<Claimant> claimants;
   for (const Compared& each : compared) claimants.push_back({&each.resource, &each.places});
-  for (std::string& conflict : conflicts(claimants)) out.mistakes.push_back(std::move(conflict));
+  for (std::string& conflict : conflicts(claimants)) out.errors.push_back(std::move(conflict));
   std::vector<DiskClaimant> writers;
   for (const Compared& each : compared) {
     if (each.expanded) writers.push_back({&*each.expanded, &each.places});
   }
   for (std::string& conflict : find_disk_conflicts(writers, {})) {
-    out.mistakes.push_back(std::move(conflict));
+    out.errors.push_back(std::move(conflict));
   }
-  // A type that nothing here uses may be broken; that is said, and stops nobody.
-  for (const auto& [name, mistakes] : types.unusable) {
-    for (Diagnostic diagnostic : mistakes) {
+  // The errors of a type that no manifest uses are only warnings.
+  for (const auto& [name, errors] : types.unusable) {
+    for (Diagnostic diagnostic : errors) {
       if (!used.contains(name)) diagnostic.severity = manifests::Severity::warning;
       sort_into({diagnostic}, out);
     }
   }
-  if (out.mistakes.empty() && out.request.resources.empty()) {
-    out.mistakes.push_back(named(out.files) + ": no resource is declared");
+  if (out.errors.empty() && out.request.resources.empty()) {
+    out.errors.push_back(named(out.files) + ": no resource is declared");
   }
   return out;
 }
 
-int report(Context& context, const Declared& declared) {
+int report_diagnostics(Context& context, const LoadedManifests& declared) {
   for (const std::string& warning : declared.warnings) context.err << warning << "\n";
-  if (declared.mistakes.empty()) return exit_done;
+  if (declared.errors.empty()) return exit_done;
   return fail(context, {exit_failed,
-                        counted(declared.mistakes.size(), "mistake") + " in " +
+                        counted(declared.errors.size(), "mistake") + " in " +
                             named(declared.files) + "; nothing was changed",
                         {},
-                        declared.mistakes});
+                        declared.errors});
 }
 
 }  // namespace cierzo::ctl

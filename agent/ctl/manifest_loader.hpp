@@ -1,5 +1,5 @@
-// Manifests as agentctl reads them: everything that FILE... names, with the files that these name,
-// read and checked here, so that what goes to the agent needs nothing of this machine any more.
+// Reads and validates manifests and the files that they refer to. The resulting request needs no
+// file of this host.
 #pragma once
 
 #include <iosfwd>
@@ -14,29 +14,32 @@
 
 namespace cierzo::ctl {
 
-struct Declared {
-  Declarations request;  // Of use only where there are no mistakes.
-  // All of all files, in the order of the files; `mistakes` is empty where there is nothing wrong.
-  std::vector<std::string> mistakes, warnings;
-  std::vector<std::string> files;  // Those that were read.
+struct LoadedManifests {
+  Declarations request;  // Valid only if `errors` is empty.
+  // The diagnostics of all files, in the order of the files.
+  std::vector<std::string> errors, warnings;
+  std::vector<std::string> files;  // The manifests that were read.
 };
 
 [[nodiscard]] Option manifests_argument(std::vector<std::string>& files);
 
-// The folders that types are read from, a later one's types replacing an earlier one's of the same
-// name: the built-in ones, /etc/cierzo/types, and each of --types.
+// Returns the type directories: the built-in one, /etc/cierzo/types and each --types. A type in a
+// later directory replaces one of the same name.
 [[nodiscard]] std::vector<std::string> type_roots(const Context& context);
 
-// "web.yaml", "3 files"
+// Returns "web.yaml" or "3 files".
 [[nodiscard]] std::string named(const std::vector<std::string>& files);
 
-[[nodiscard]] Declared read_declared(const Context& context, const std::vector<std::string>& files);
+// Each of `files` is a manifest, a directory of manifests, or "-" for standard input.
+[[nodiscard]] LoadedManifests load_manifests(const Context& context,
+                                             const std::vector<std::string>& files);
 
-// Prints mistakes and warnings to stderr; `VERB failed: 3 mistakes in web.yaml; nothing was
-// changed` and exit_failed where there are mistakes, else exit_done.
-[[nodiscard]] int report(Context& context, const Declared& declared);
+// Prints the warnings and errors to stderr. Returns exit_failed if there are errors, otherwise
+// exit_done.
+[[nodiscard]] int report_diagnostics(Context& context, const LoadedManifests& declared);
 
-// Text of a file, "-" being `in`. None: `error` says why.
+// Returns the content of a file of at most `most` bytes. "-" reads from `in`. After a failure it
+// returns nothing and sets `error`.
 [[nodiscard]] std::optional<std::string> read_text(const std::string& file, std::istream& in,
                                                    std::size_t most, std::string& error);
 

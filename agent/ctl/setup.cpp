@@ -26,7 +26,7 @@ constexpr const char* heads = R"(# The agent of this host. man agentd.yaml expla
 # agentd --check && systemctl restart agentd
 )";
 
-// In double quotes, as YAML and our keys need it: '#', ':' and brackets are digits of a key.
+// Quotes a YAML string. Keys need this, because they may contain '#', ':' and brackets.
 std::string text(const std::string& value) {
   std::string out = "\"";
   for (const char c : value) {
@@ -54,7 +54,7 @@ std::string network_line(const api::NetworkRow& network) {
   return out + (servers.empty() ? "" : ", dns: [" + servers + "]") + "}\n";
 }
 
-// "timing.permit" and its kin, each section once.
+// Groups settings such as "timing.permit" into YAML sections.
 std::string sections(const std::vector<api::SettingRow>& settings) {
   std::string out, open;
   for (const api::SettingRow& setting : settings) {
@@ -106,7 +106,7 @@ std::string config_text(const ConfigFile& file) {
   return out + sections(file.settings);
 }
 
-KeyPair own_keys(const std::string& file) {
+KeyPair load_or_create_keys(const std::string& file) {
   try {
     std::error_code ignored;
     if (fs::exists(fs::symlink_status(file, ignored))) {
@@ -137,7 +137,7 @@ void write_config(const std::string& path, const std::string& text) {
   const bool written = fd >= 0 && write_all(fd, text) && ::fchmod(fd, 0644) == 0;
   std::string why = written ? "" : reason();
   if (fd >= 0) ::close(fd);
-  // A link never replaces what is there.
+  // Unlike rename(), link() never replaces an existing file.
   if (written && ::link(draft.c_str(), path.c_str()) != 0) why = reason();
   ::unlink(draft.c_str());
   if (!why.empty()) throw SetupError{path + " cannot be made: " + why, "run this as root"};
@@ -158,7 +158,7 @@ bool start_units(const SetupOptions& setup, Warnings& warnings) {
                  start_command);
     return false;
   }
-  // Nothing in it comes from outside.
+  // The command contains no outside input.
   if (std::system((std::string(start_command) + " >&2").c_str()) == 0) return true;
   warnings.Add(
       "the agent was not started; see: systemctl status agentd; journalctl -u "

@@ -1,4 +1,5 @@
-// What `site init` and `host join` have in common: this host's key, its configuration, its units.
+// The shared steps of `site init` and `host join`: this host's keys, configuration and systemd
+// units.
 #pragma once
 #include <string>
 #include <vector>
@@ -20,7 +21,7 @@ struct SetupOptions {
 
 using Warnings = google::protobuf::RepeatedPtrField<std::string>;
 
-// What a new configuration says.
+// The content of a new agentd.yaml.
 struct ConfigFile {
   std::uint32_t id = 1;
   std::string name, address, key_file;
@@ -29,26 +30,26 @@ struct ConfigFile {
   std::vector<api::SettingRow> settings;
 };
 
-// As YAML, with the comments that its next reader needs. Pure.
+// Returns the configuration as commented YAML. Pure.
 [[nodiscard]] std::string config_text(const ConfigFile& file);
 
-// A sentence for fail(), with the next step.
+// An error message and the next step, for fail().
 struct SetupError {
   std::string text, next;
 };
 
-// This host's keys: those of the file, or new ones that it then holds. Throws SetupError.
-[[nodiscard]] KeyPair own_keys(const std::string& file);
+// Returns the host's keys from `file`, which is created if it is missing. Throws SetupError.
+[[nodiscard]] KeyPair load_or_create_keys(const std::string& file);
 
-// Checks the text as agentd would, and makes the file with it, whole or not at all; never
-// overwrites one. Throws SetupError.
+// Validates the text as agentd would and creates the file atomically. It never overwrites a file.
+// Throws SetupError.
 void write_config(const std::string& path, const std::string& text);
 
-// Starts guard and agent and has them started at each boot. False: they do not run; a warning says
-// why, and what to do.
+// Enables and starts the guard and the agent. Returns false if they were not started, and then adds
+// a warning unless --no-start was given.
 [[nodiscard]] bool start_units(const SetupOptions& setup, Warnings& warnings);
 
-// Of what `site init` and `host join` have done.
+// Returns the line that reports the result.
 [[nodiscard]] std::string show_setup(const api::SetupView& view);
 
 }  // namespace cierzo::ctl

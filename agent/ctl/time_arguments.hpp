@@ -1,4 +1,4 @@
-// Points in time as people write them. Pure.
+// Parses the value of --since.
 #pragma once
 #include <chrono>
 #include <optional>
@@ -6,9 +6,9 @@
 
 namespace cierzo::ctl {
 
-// "90s", "10m", "2h", "3d": so long before `now`; "2024-05-01", "2024-05-01T10:00",
-// "2024-05-01 10:00:30": by the clock of this machine, with a Z behind it in UTC, as events are
-// printed. None: it is none of these.
+// Accepts a time before `now` ("90s", "10m", "2h", "3d") or a date ("2024-05-01",
+// "2024-05-01T10:00", "2024-05-01 10:00:30"). A date is in local time, or in UTC with the suffix Z.
+// Returns nothing for any other text.
 [[nodiscard]] std::optional<std::chrono::sys_seconds> read_since(const std::string& text,
                                                                  std::chrono::sys_seconds now);
 

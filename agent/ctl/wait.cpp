@@ -11,8 +11,8 @@
 namespace cierzo::ctl {
 namespace {
 
-constexpr Duration looks_within = std::chrono::seconds(10);
-constexpr Duration looks_at_least = std::chrono::seconds(1);  // When the time is nearly over.
+constexpr Duration poll_timeout_max = std::chrono::seconds(10);
+constexpr Duration poll_timeout_min = std::chrono::seconds(1);
 constexpr std::size_t live_columns = 79;
 
 enum class Outcome { converged, failed, timed_out };
@@ -22,12 +22,13 @@ Outcome wait_for(Context& context, const WaitOptions& options, Progress& progres
   do {
     const auto answer = waiting.ask<api::StatusView>("GET", "/v1/status");
     if (const auto* refusal = std::get_if<Refusal>(&answer)) {
-      waiting.trouble(refusal->message + "; waiting");
+      waiting.report_problem(refusal->message + "; waiting");
     } else if (const auto& view = std::get<api::StatusView>(answer); view.local_view()) {
-      waiting.trouble("no leader now, waiting: " + view.no_leader());
+      waiting.report_problem("no leader now, waiting: " + view.no_leader());
     } else {
-      waiting.trouble({});
-      for (const std::string& line : progress.look(view, waiting.elapsed())) waiting.say(line);
+      waiting.report_problem({});
+      for (const std::string& line : progress.update(view, waiting.elapsed()))
+        waiting.print_line(line);
       if (progress.reached()) return Outcome::converged;
       if (progress.failed()) return Outcome::failed;
       waiting.overwrite(progress.summary());
@@ -71,7 +72,7 @@ void Waiting::clear() {
   overwritten_ = false;
 }
 
-void Waiting::say(const std::string& text) {
+void Waiting::print_line(const std::string& text) {
   clear();
   char time[32];
   const auto s = std::chrono::duration_cast<std::chrono::seconds>(elapsed()).count();
@@ -86,19 +87,19 @@ void Waiting::overwrite(const std::string& text) {
   overwritten_ = true;
 }
 
-void Waiting::trouble(const std::string& text) {
-  if (text != trouble_ && !text.empty()) say(text);
-  trouble_ = text;
+void Waiting::report_problem(const std::string& text) {
+  if (text != last_problem_ && !text.empty()) print_line(text);
+  last_problem_ = text;
 }
 
-Duration Waiting::look_deadline() const {
-  if (limit_ == Duration::zero()) return looks_within;
-  return std::clamp(limit_ - elapsed(), looks_at_least, looks_within);
+Duration Waiting::poll_deadline() const {
+  if (limit_ == Duration::zero()) return poll_timeout_max;
+  return std::clamp(limit_ - elapsed(), poll_timeout_min, poll_timeout_max);
 }
 
 bool Waiting::again() {
   if (limit_ > Duration::zero() && elapsed() >= limit_) return false;
-  std::this_thread::sleep_for(context_.poll);  // A poll: the site tells nobody by itself.
+  std::this_thread::sleep_for(context_.poll);
   return true;
 }
 

@@ -1,4 +1,4 @@
-// Waiting for the site: how every verb does it; and for resources to be as declared, with progress.
+// Polls the agent until the cluster has reached a state, and prints the progress.
 #pragma once
 
 #include <chrono>
@@ -28,62 +28,60 @@ struct ResourceOptions : WaitOptions {
 // Declares the argument NAME, --no-wait and --timeout.
 [[nodiscard]] std::vector<Option> declare_resource_options(ResourceOptions& options);
 
-// A verb asks, says what is new, and does it again; until it has what it waits for, or the time is
-// over:
+// The state of a polling loop with a timeout:
 //
-//     Waiting waiting(options, terminal, options.timeout);
+//     Waiting waiting(context, options.timeout);
 //     do {
 //       const auto answer = waiting.ask<View>("GET", ...);
 //       ...
 //     } while (waiting.again());
 class Waiting {
  public:
-  // `limit` 0: for ever.
+  // A `limit` of zero waits forever.
   Waiting(const Context& context, Duration limit)
       : context_(context), out_(context.messages()), limit_(limit) {}
   ~Waiting() { clear(); }
   Waiting(const Waiting&) = delete;
   Waiting& operator=(const Waiting&) = delete;
 
-  // An agent that hangs takes no more time than there is.
+  // Sends a request. Its deadline is the remaining time, but between 1 s and 10 s.
   template <class View>
   [[nodiscard]] std::variant<View, Refusal> ask(const std::string& method,
                                                 const std::string& target,
                                                 const std::string& body = {}) const {
-    return ask_view<View>(context_, method, target, body, look_deadline());
+    return ask_view<View>(context_, method, target, body, poll_deadline());
   }
 
-  // A line that stays, with the seconds since it began. With JSON on stdout it goes to stderr.
-  void say(const std::string& text);
-  // One below it that the next one takes the place of. On a terminal only.
+  // Prints a line with the elapsed seconds to Context::messages().
+  void print_line(const std::string& text);
+  // Prints a status line that the next output replaces. Does nothing without a terminal.
   void overwrite(const std::string& text);
-  // Why nothing can be seen now: said once, until it is another or over (empty).
-  void trouble(const std::string& text);
+  // Prints why there is no progress, unless it repeats the last text. An empty text resets it.
+  void report_problem(const std::string& text);
 
   [[nodiscard]] Duration elapsed() const { return std::chrono::steady_clock::now() - begin_; }
-  // Pauses until the next look. False: the time is over.
+  // Sleeps until the next poll. Returns false if the time is over.
   [[nodiscard]] bool again();
 
  private:
-  [[nodiscard]] Duration look_deadline() const;
+  [[nodiscard]] Duration poll_deadline() const;
   void clear();
 
   const Context& context_;
   std::ostream& out_;
   const Duration limit_;
   const std::chrono::steady_clock::time_point begin_ = std::chrono::steady_clock::now();
-  std::string trouble_;
+  std::string last_problem_;
   bool overwritten_ = false;
 };
 
-// Prints what was stored, unless it was `shown` before a question. Then, but for --no-wait, looks
-// again and again until every goal is reached, the time-out has passed or a resource has failed for
-// good. A site without a leader, or an agent that is restarted, is waited for as well. Returns the
-// exit code.
+// Prints the stored changes unless they were already `shown`. Unless --no-wait is given, it then
+// waits until every goal is reached, the timeout expires or a resource has failed permanently. It
+// also waits through leader changes and restarts of the agent. Returns the exit code.
 int finish_change(Context& context, const WaitOptions& options, api::ApplyAnswer answer,
                   const Goals& goals, bool shown = false);
 
-// stop, start and delete: asks the leader, then finish_change.
+// Sends a request to the path of a resource plus `suffix`, and calls finish_change().
 int change_resource(Context& context, const ResourceOptions& options, const std::string& method,
                     const std::string& suffix, Ensure goal);
 

@@ -19,7 +19,7 @@ struct ApplyOptions : ChangeOptions {
   bool dry_run = false;
 };
 
-constexpr std::size_t plan_file_max = 16 * 1024 * 1024;  // Base64 of what an agent takes at most.
+constexpr std::size_t plan_file_max = 16 * 1024 * 1024;  // Enough for the largest request.
 
 int apply_plan(Context& context, const ApplyOptions& options) {
   std::string error;
@@ -37,16 +37,17 @@ int apply_plan(Context& context, const ApplyOptions& options) {
     return fail(context, {exit_failed, options.plan_file + ": is no plan; nothing was changed",
                           "make one with: agentctl plan --out FILE MANIFEST"});
   }
-  return change_declared(context, options, std::move(*request), Unasked::goes_on, "");
+  return apply_declarations(context, options, std::move(*request), WithoutTerminal::proceed, "");
 }
 
 int run_apply(Context& context, const ApplyOptions& options) {
   if (options.dry_run) return run_plan(context, {options.files, {}, options.new_disks});
   if (!options.plan_file.empty()) return apply_plan(context, options);
-  Declared declared = read_declared(context, options.files);
-  if (const int mistakes = report(context, declared)) return mistakes;
+  LoadedManifests declared = load_manifests(context, options.files);
+  if (const int errors = report_diagnostics(context, declared)) return errors;
   declared.request.new_disks = options.new_disks;
-  return change_declared(context, options, std::move(declared.request), Unasked::goes_on, "");
+  return apply_declarations(context, options, std::move(declared.request), WithoutTerminal::proceed,
+                            "");
 }
 
 std::vector<Option> declare_apply(ApplyOptions& options) {

@@ -30,7 +30,8 @@ std::string held_in(const api::BackupView& view) {
          counted(view.hosts().size(), "host");
 }
 
-// Hosts are not changed by a restore: each has to be reachable, and to have its key.
+// A restore does not add hosts, because each must be reachable and have its key. This prints the
+// commands that add them.
 void report_hosts(Context& context, const api::BackupView& view, const api::StatusView& now) {
   std::set<std::string> known;
   for (const api::HostRow& host : now.hosts()) known.insert(host.name());
@@ -43,7 +44,8 @@ void report_hosts(Context& context, const api::BackupView& view, const api::Stat
   }
 }
 
-void tell_others(Context& context, const Declarations& declared, const api::StatusView& now) {
+void report_other_resources(Context& context, const Declarations& declared,
+                            const api::StatusView& now) {
   std::set<std::string> named;
   for (const Resource& one : declared.resources) named.insert(one.name.value);
   for (const api::ResourceRow& resource : now.resources()) {
@@ -52,7 +54,7 @@ void tell_others(Context& context, const Declarations& declared, const api::Stat
   }
 }
 
-// A resource, and the types it needs that are not among `known`.
+// Returns a resource with those of its types that are not in `known`.
 Declarations with_types(const Resource& resource, const Declarations& whole,
                         const Declarations& known) {
   Declarations more;
@@ -64,7 +66,7 @@ Declarations with_types(const Resource& resource, const Declarations& whole,
   return more;
 }
 
-// A request holds less than a catalog: what is too much for one is declared in several.
+// Splits the catalog into parts that each fit into one request.
 std::vector<Declarations> parts_of(const Declarations& whole) {
   std::vector<Declarations> parts(1);
   std::size_t bytes = 0;
@@ -126,8 +128,8 @@ int run_restore(Context& context, const BackupOptions& options) {
   if (const auto* refusal = std::get_if<Refusal>(&status)) return fail(context, *refusal);
   context.err << options.file << ": of " << view.time() << ": " << held_in(view) << "\n";
   report_hosts(context, view, std::get<api::StatusView>(status));
-  tell_others(context, *declared, std::get<api::StatusView>(status));
-  // All are declared before any is waited for: one VM that cannot start must not keep the rest out.
+  report_other_resources(context, *declared, std::get<api::StatusView>(status));
+  // All parts are stored before waiting, so that a VM that cannot start does not block the others.
   std::vector<Declarations> parts = parts_of(*declared);
   Stored all;
   all.answer.set_outcome("accepted");
@@ -137,8 +139,8 @@ int run_restore(Context& context, const BackupOptions& options) {
                   << counted(parts[i].resources.size(), "resource") << "\n";
     }
     parts[i].new_disks = options.new_disks;
-    auto stored = store_declared(context, options, std::move(parts[i]), Unasked::refuses,
-                                 "restore --yes " + quote_argument(options.file));
+    auto stored = store_declarations(context, options, std::move(parts[i]), WithoutTerminal::refuse,
+                                     "restore --yes " + quote_argument(options.file));
     if (const int* code = std::get_if<int>(&stored)) {
       if (parts.size() > 1) {
         context.err << "part " << i + 1 << " and what comes after it was not restored; "

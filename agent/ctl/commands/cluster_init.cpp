@@ -34,7 +34,7 @@ api::SetupView view_of(const Config& config, const std::string& file) {
   return view;
 }
 
-// What is asked for and is otherwise in the file: an existing site is not changed by this.
+// Lists the options that contradict the existing configuration, which is never changed.
 std::vector<std::string> differences(const InitOptions& options, const Config& config,
                                      const api::SetupView& view) {
   std::vector<std::string> found;
@@ -54,12 +54,12 @@ std::vector<std::string> differences(const InitOptions& options, const Config& c
   return found;
 }
 
-int once_more(Context& context, const InitOptions& options) {
+int check_existing_config(Context& context, const InitOptions& options) {
   const ConfigRead read = load_config(options.config);
   Refusal refusal{exit_failed, options.config + " exists; nothing was changed"};
   if (!read.config) {
-    for (const auto& mistake : read.diagnostics) {
-      refusal.details.push_back(to_string(mistake));
+    for (const auto& problem : read.diagnostics) {
+      refusal.details.push_back(to_string(problem));
     }
     refusal.next = "mend it, or move it away";
     return fail(context, refusal);
@@ -76,7 +76,6 @@ int once_more(Context& context, const InitOptions& options) {
   return exit_done;
 }
 
-// What is given, else what was found.
 std::string either(const std::string& given, const std::string& found) {
   return given.empty() ? found : given;
 }
@@ -123,12 +122,12 @@ ConfigFile filled(const InitOptions& options, Warnings& warnings) {
 int run_cluster_init(Context& context, const InitOptions& options) {
   std::error_code ignored;
   if (std::filesystem::exists(std::filesystem::symlink_status(options.config, ignored))) {
-    return once_more(context, options);
+    return check_existing_config(context, options);
   }
   api::SetupView view;
   try {
     ConfigFile file = filled(options, *view.mutable_warnings());
-    view.set_key(own_keys(options.key_file).public_key);
+    view.set_key(load_or_create_keys(options.key_file).public_key);
     api::MemberRow& self = file.hosts.emplace_back();
     self.set_id(file.id);
     self.set_name(file.name);

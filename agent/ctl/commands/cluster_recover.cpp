@@ -27,7 +27,7 @@ constexpr const char* compare_advice =
     "This was a dry run: nothing was changed. Try it on every voter that is left, and recover on "
     "the one that keeps the newest: the higher term, and in one term the higher change.\n";
 
-// What is to be done now, in this order.
+// Returns the next steps for the administrator, in order.
 std::string next_steps(const api::RecoverView& view) {
   std::string out = "Next:\n";
   if (!view.others().empty()) {

@@ -30,12 +30,12 @@ Refusal needs_yes(const Context& context, const ConfirmLostOptions& options,
   std::string command =
       "agentctl --socket " + quote_argument(context.socket) + " confirm-lost --yes";
   for (const std::string& host : options.hosts) command += " " + quote_argument(host);
-  std::vector<std::string> said(view.warnings().begin(), view.warnings().end());
-  for (const api::ActionRow& action : view.actions()) said.push_back("would " + action.text());
+  std::vector<std::string> details(view.warnings().begin(), view.warnings().end());
+  for (const api::ActionRow& action : view.actions()) details.push_back("would " + action.text());
   return {exit_failed,
           "it has VMs started that must run nowhere else, and there is no terminal to ask on",
           std::string(confirm_lost_warning) + " To do it without a question: " + command,
-          std::move(said)};
+          std::move(details)};
 }
 
 int run_confirm_lost(Context& context, const ConfirmLostOptions& options) {
@@ -55,7 +55,7 @@ int run_confirm_lost(Context& context, const ConfirmLostOptions& options) {
     const std::string names = joined(options.hosts, ", ");
     context.err << "confirm-lost " << names << ":\n"
                 << starts(view) << confirm_lost_warning << "\n";
-    if (!agreed(context, "Is the power of " + names + " off?")) return exit_failed;
+    if (!ask_confirmation(context, "Is the power of " + names + " off?")) return exit_failed;
     request.set_dry_run(false);
     answer = ask();
     if (const auto* refusal = std::get_if<Refusal>(&answer)) {

@@ -21,11 +21,11 @@ struct ConsoleOptions {
 };
 
 constexpr char leave_key = 0x1d;                            // Ctrl-]
-constexpr auto console_timeout = std::chrono::seconds(15);  // Without a leader, or an answer.
+constexpr auto console_timeout = std::chrono::seconds(15);  // For failing requests.
 
 termios usual_mode;
 
-// The terminal hands over every key as it is; and back, however this ends.
+// Keeps the terminal in raw mode while it exists. A fatal signal also restores the mode.
 class RawKeys {
  public:
   RawKeys() {
@@ -46,7 +46,7 @@ class RawKeys {
   }
 };
 
-// The keys that wait to be read. False: there will be none any more.
+// Appends the pending input to `keys`. Returns false at the end of the input.
 bool read_keys(std::string& keys) {
   pollfd in{STDIN_FILENO, POLLIN, 0};
   while (::poll(&in, 1, 0) > 0) {
@@ -63,7 +63,7 @@ class Session {
   Session(Context& context, const ConsoleOptions& options)
       : context_(context),
         options_(options),
-        path_("/v1/instances/" + in_path(options.name) + "/console") {}
+        path_("/v1/instances/" + encode_path_segment(options.name) + "/console") {}
 
   std::optional<Refusal> open() {
     api::ConsoleRequest request;
@@ -77,11 +77,11 @@ class Session {
     return std::nullopt;
   }
 
-  // Until the leaving key, or a refusal that is not about the leader.
+  // Relays input and output until Ctrl-] is pressed or a request fails permanently.
   std::optional<Refusal> run() {
     const RawKeys raw;
     std::string keys;
-    auto heard = std::chrono::steady_clock::now();
+    auto last_answer = std::chrono::steady_clock::now();
     while (true) {
       const bool more = read_keys(keys);
       const std::size_t leave = keys.find(leave_key);
@@ -92,15 +92,15 @@ class Session {
       auto refusal = talk(keys, false);
       const auto now = std::chrono::steady_clock::now();
       if (!refusal) {
-        heard = now;
+        last_answer = now;
         keys.clear();
         continue;
       }
-      // Refused for want of a leader nothing was typed; otherwise it may have been.
+      // Input is sent again only after "no leader". After other failures it may have arrived.
       const bool may_come = refusal->exit == exit_no_leader || refusal->exit == exit_unreachable;
-      if (!may_come || now - heard > console_timeout) return refusal;
+      if (!may_come || now - last_answer > console_timeout) return refusal;
       if (refusal->exit != exit_no_leader) keys.clear();
-      std::this_thread::sleep_for(context_.poll);  // Nobody answers, so nothing could wake us.
+      std::this_thread::sleep_for(context_.poll);
     }
   }
 

@@ -23,17 +23,17 @@ int run_convert(Context& context, const ConvertOptions& options) {
   const auto text = read_text(file, context.in, manifests::text_max, error);
   if (!text) return fail(context, {exit_failed, file + ": cannot be read: " + error});
   const manifests::Parsed parsed = manifests::parse(*text, file);
-  std::vector<std::string> mistakes;
+  std::vector<std::string> errors;
   for (const manifests::Diagnostic& diagnostic : parsed.diagnostics) {
     if (diagnostic.severity == manifests::Severity::warning) {
       context.err << to_string(diagnostic) << "\n";
     } else {
-      mistakes.push_back(to_string(diagnostic));
+      errors.push_back(to_string(diagnostic));
     }
   }
   if (!parsed.ok()) {
-    const std::string count = counted(mistakes.size(), "mistake");
-    return fail(context, {exit_failed, count + " in " + file, {}, mistakes});
+    const std::string count = counted(errors.size(), "mistake");
+    return fail(context, {exit_failed, count + " in " + file, {}, errors});
   }
   for (const manifests::Declaration& declaration : parsed.declarations) {
     for (const manifests::Entry& entry : declaration.attributes) {

@@ -25,7 +25,7 @@ int run_delete(Context& context, const DeleteOptions& options) {
   if (!options.yes) {
     const std::string question = "delete " + options.name +
                                  ": its VMs are stopped and their disks removed for good. Delete?";
-    if (!agreed(context, question)) return exit_failed;
+    if (!ask_confirmation(context, question)) return exit_failed;
   }
   return change_resource(context, options, "DELETE", "", Ensure::absent);
 }

@@ -10,45 +10,45 @@
 namespace cierzo::ctl {
 namespace {
 
-std::string line(std::string name, const std::string& value, const Look& look) {
+std::string line(std::string name, const std::string& value, const Style& style) {
   constexpr std::size_t values_begin = 16;
   name += ":";
   name.resize(std::max(name.size() + 1, values_begin), ' ');
-  return folded("  " + name, value, look.columns);
+  return wrap_text("  " + name, value, style.columns);
 }
 
-std::string show_host(const api::HostRow& host, bool itself, const Look& look) {
+std::string show_host(const api::HostRow& host, bool itself, const Style& style) {
   std::string out = itself ? "" : "\nhost " + host.name() + "\n";
   out += line("state",
-              painted(state_cell(host.state()), look.color) +
+              painted(state_cell(host.state()), style.color) +
                   (host.reason().empty() ? "" : ": " + host.reason()),
-              look);
+              style);
   if (!itself) return out;
-  out += line("address", host.address(), look);
-  out += line("part", host.witness() ? "witness" : host.voter() ? "votes" : "does not vote", look);
+  out += line("address", host.address(), style);
+  out += line("part", host.witness() ? "witness" : host.voter() ? "votes" : "does not vote", style);
   if (host.memory_total_kib() == 0) return out;
   const auto mib = [](double kib) { return std::to_string(api::to_integer(kib) / 1024); };
   out += line("free",
               mib(host.memory_free_kib()) + " of " + mib(host.memory_total_kib()) + " MiB, " +
                   std::to_string(host.cpus_free()) + " of " + std::to_string(host.cpus_total()) +
                   " CPUs",
-              look);
+              style);
   if (host.memory_kept_kib() == 0) return out;
-  return out + line("kept", mib(host.memory_kept_kib()) + " MiB for the host itself", look);
+  return out + line("kept", mib(host.memory_kept_kib()) + " MiB for the host itself", style);
 }
 
-std::string show_instance(const api::InstanceRow& instance, const Look& look) {
+std::string show_instance(const api::InstanceRow& instance, const Style& style) {
   std::string out = line("state",
-                         painted(state_cell(instance.state()), look.color) +
+                         painted(state_cell(instance.state()), style.color) +
                              (instance.reason().empty() ? "" : ": " + instance.reason()),
-                         look);
-  out += line("health", painted(state_cell(instance.health()), look.color), look);
-  out += line("roles", joined(instance.roles(), ", "), look);
-  out += line("address", instance.address(), look);
-  return out + line("host", instance.host().empty() ? "none" : instance.host(), look);
+                         style);
+  out += line("health", painted(state_cell(instance.health()), style.color), style);
+  out += line("roles", joined(instance.roles(), ", "), style);
+  out += line("address", instance.address(), style);
+  return out + line("host", instance.host().empty() ? "none" : instance.host(), style);
 }
 
-std::string show_instances(const api::ResourceRow& resource, const Look& look) {
+std::string show_instances(const api::ResourceRow& resource, const Style& style) {
   std::vector<Row> rows;
   for (const api::InstanceRow& one : resource.instances()) {
     rows.push_back({{one.name()},
@@ -59,62 +59,63 @@ std::string show_instances(const api::ResourceRow& resource, const Look& look) {
   }
   if (rows.empty()) return {};
   return "\n" + resource.type() + " " + resource.name() + "\n" +
-         table({{"INSTANCE"}, {"ADDRESS"}, {"HOST"}, {"STATE"}, {"HEALTH"}}, rows, look.color);
+         table({{"INSTANCE"}, {"ADDRESS"}, {"HOST"}, {"STATE"}, {"HEALTH"}}, rows, style.color);
 }
 
-std::string show_facts(const api::DescribeView& view, const Look& look) {
+std::string show_facts(const api::DescribeView& view, const Style& style) {
   std::string out, about;
   for (const api::FactRow& fact : view.facts()) {
     if (fact.about() != about) out += "\n" + fact.about() + "\n";
     about = fact.about();
-    out += line(fact.name(), fact.value(), look);
+    out += line(fact.name(), fact.value(), style);
   }
   return out;
 }
 
-std::string show_described(const api::DescribeView& view, const Look& look) {
+std::string show_described(const api::DescribeView& view, const Style& style) {
   const bool host = view.kind() == "host", instance = view.kind() == "instance";
   std::string out = view.kind() + " " + view.name();
   if (instance && !view.resources().empty()) {
     out += " of " + view.resources(0).type() + " " + view.resources(0).name();
   }
   out += "\n";
-  if (host && !view.hosts().empty()) out += show_host(view.hosts(0), true, look);
+  if (host && !view.hosts().empty()) out += show_host(view.hosts(0), true, style);
   if (instance && !view.resources().empty() && !view.resources(0).instances().empty()) {
-    out += show_instance(view.resources(0).instances(0), look);
+    out += show_instance(view.resources(0).instances(0), style);
   }
   if (view.kind() == "resource" && !view.resources().empty()) {
-    out += line("state", painted(state_cell(view.resources(0).state()), look.color), look);
-    out += line("ensure", view.resources(0).ensure(), look);
+    out += line("state", painted(state_cell(view.resources(0).state()), style.color), style);
+    out += line("ensure", view.resources(0).ensure(), style);
   }
-  out += show_facts(view, look);
+  out += show_facts(view, style);
   if (!view.roles().empty()) out += "\n";
   for (const api::RoleRow& role : view.roles()) {
     out += line("role " + role.name(),
                 role.count() + " in use" +
                     (role.after().empty() ? "" : ", after " + joined(role.after(), ", ")),
-                look);
+                style);
   }
   for (const api::ResourceRow& resource : view.resources()) {
-    if (!instance) out += show_instances(resource, look);
+    if (!instance) out += show_instances(resource, style);
   }
   if (instance) {
     for (const api::HostRow& one : view.hosts()) {
       if (one.state() != api::HostState::alive || !one.reason().empty())
-        out += show_host(one, false, look);
+        out += show_host(one, false, style);
     }
   }
   if (!view.next().empty()) out += "\nwhat to do\n";
-  for (const std::string& next : view.next()) out += folded("  ", next, look.columns);
+  for (const std::string& next : view.next()) out += wrap_text("  ", next, style.columns);
   if (!view.events().empty()) out += "\nlast events\n";
   for (const api::EventRow& event : view.events()) {
-    out += folded("  " + event.time() + "  ", event.message(), look.columns);
+    out += wrap_text("  " + event.time() + "  ", event.message(), style.columns);
   }
   return out;
 }
 
 int run_describe(Context& context, const std::string& name) {
-  auto answer = ask_view<api::DescribeView>(context, "GET", "/v1/describe/" + in_path(name));
+  auto answer =
+      ask_view<api::DescribeView>(context, "GET", "/v1/describe/" + encode_path_segment(name));
   if (const auto* refusal = std::get_if<Refusal>(&answer)) return fail(context, *refusal);
   const auto& view = std::get<api::DescribeView>(answer);
   print(context, view, show_described(view, {context.color, context.columns, true}));

@@ -102,7 +102,7 @@ std::optional<int> confirm(Context& context, const DiskOptions& options,
                           "to confirm, run it again with --yes", effects_of(preview)});
   }
   for (const std::string& effect : effects_of(preview)) context.err << effect << "\n";
-  return agreed(context, question) ? std::nullopt : std::optional<int>(exit_failed);
+  return ask_confirmation(context, question) ? std::nullopt : std::optional<int>(exit_failed);
 }
 
 // Previews, confirms and stores a restore or an abandon. Returns the answer, or the exit code.
@@ -125,11 +125,11 @@ std::optional<Refusal> await_restore(Context& context, const DiskOptions& option
                                      const api::DiskRow& disk) {
   const std::string see = "see: agentctl describe " + disk.instance();
   Waiting waiting(context, options.timeout);
-  waiting.say(disk.instance() + ": restoring disk " + disk.id() + " on " + disk.host());
+  waiting.print_line(disk.instance() + ": restoring disk " + disk.id() + " on " + disk.host());
   do {
     const auto answer = waiting.ask<api::DisksView>("GET", "/v1/disks");
     const auto* view = std::get_if<api::DisksView>(&answer);
-    waiting.trouble(view ? "" : std::get<Refusal>(answer).message + "; waiting");
+    waiting.report_problem(view ? "" : std::get<Refusal>(answer).message + "; waiting");
     if (!view) continue;
     const auto listed =
         std::find_if(view->disks().begin(), view->disks().end(),

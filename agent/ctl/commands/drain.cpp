@@ -17,8 +17,8 @@ struct DrainOptions : WaitOptions {
   bool keep_disks = false, dry_run = false, yes = false;
 };
 
-// What cannot leave now may as soon as there is room: so long it is looked at.
-constexpr Duration stuck_patience = std::chrono::seconds(5);
+// How long to wait for free capacity when none of the remaining VMs can be evacuated.
+constexpr Duration stuck_timeout = std::chrono::seconds(5);
 
 std::string body_of(const DrainOptions& options, bool dry_run) {
   api::DrainRequest request;
@@ -41,29 +41,29 @@ bool is_live(const api::LeavingRow& row) { return row.live(); }
 Refusal needs_yes(const Context& context, const DrainOptions& options, const api::DrainView& view) {
   std::string command = "agentctl --socket " + quote_argument(context.socket) + " drain ";
   command += quote_argument(options.host);
-  std::vector<std::string> said;
+  std::vector<std::string> details;
   for (const api::LeavingRow& row : view.instances()) {
     if (loses(row))
-      said.push_back(row.instance() +
-                     ": would restart on an empty disk; its old disk would be retained");
+      details.push_back(row.instance() +
+                        ": would restart on an empty disk; its old disk would be retained");
   }
   return {exit_failed, "VMs would lose their disks, and there is no terminal to ask on",
           "To do it without a question: " + command +
               " --yes; to leave these where they are: " + command + " --keep-disks",
-          std::move(said)};
+          std::move(details)};
 }
 
-// Says what has changed since the last look: `known` is how each was leaving then.
+// Prints the changes since the last poll. `known` holds the last state of each instance.
 void report_changes(Waiting& waiting, const api::DrainView& view,
                     std::map<std::string, api::Evacuation::Value>& known) {
   std::map<std::string, api::Evacuation::Value> now;
   for (const api::LeavingRow& row : view.instances()) {
     now[row.instance()] = row.way();
     if (known[row.instance()] != row.way())
-      waiting.say(row.instance() + " " + describe_evacuation(row));
+      waiting.print_line(row.instance() + " " + describe_evacuation(row));
   }
   for (const auto& [name, way] : known) {
-    if (!now.contains(name)) waiting.say(name + " has left " + view.host());
+    if (!now.contains(name)) waiting.print_line(name + " has left " + view.host());
   }
   known = std::move(now);
 }
@@ -87,15 +87,15 @@ int end(Context& context, const api::DrainView& view, const std::string& why) {
 int wait_until_empty(Context& context, const DrainOptions& options, api::DrainView view) {
   Waiting waiting(context, options.timeout);
   std::map<std::string, api::Evacuation::Value> known;
-  Duration moved{};  // When something could leave, last.
+  Duration moved{};  // The last time at which an evacuation was possible.
   do {
     auto answer = waiting.ask<api::DrainView>("POST", "/v1/hosts/drain", body_of(options, true));
     if (const auto* refusal = std::get_if<Refusal>(&answer)) {
-      waiting.trouble(refusal->message + "; waiting");
+      waiting.report_problem(refusal->message + "; waiting");
       moved = waiting.elapsed();
       continue;
     }
-    waiting.trouble({});
+    waiting.report_problem({});
     view = std::move(std::get<api::DrainView>(answer));
     report_changes(waiting, view, known);
     const auto& rows = view.instances();
@@ -105,7 +105,7 @@ int wait_until_empty(Context& context, const DrainOptions& options, api::DrainVi
     }
     const auto leaves = [](const auto& row) { return is_on_host(row) && !stays(row); };
     if (std::any_of(rows.begin(), rows.end(), leaves)) moved = waiting.elapsed();
-    if (waiting.elapsed() - moved >= stuck_patience) {
+    if (waiting.elapsed() - moved >= stuck_timeout) {
       return end(context, view, "some VMs cannot leave " + view.host());
     }
   } while (waiting.again());
@@ -127,7 +127,7 @@ int run_drain(Context& context, const DrainOptions& wanted) {
     context.err << show_drain(preview)
                 << "The old disks are retained (agentctl disk list), but not used. To leave these "
                    "VMs on the host: --keep-disks\n";
-    if (!agreed(context, "Drain " + preview.host() + "?")) return exit_failed;
+    if (!ask_confirmation(context, "Drain " + preview.host() + "?")) return exit_failed;
   } else if (!options.yes && std::any_of(rows.begin(), rows.end(), is_live)) {
     options.keep_disks = true;
   }

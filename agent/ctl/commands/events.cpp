@@ -20,9 +20,9 @@ struct EventsOptions {
   std::uint64_t after = 0;
 };
 
-// Short enough to notice soon that another leader answers.
+// The duration of a long poll. It is short so that a leader change is noticed soon.
 constexpr auto follow_wait = std::chrono::seconds(5);
-constexpr std::size_t followed_from = 10;  // The last so many come first, as `tail -f` has it.
+constexpr std::size_t followed_from = 10;  // --follow starts with this many events, like tail -f.
 
 void print_event(Context& context, const api::EventRow& event) {
   if (context.output == Output::yaml) context.out << "---\n";
@@ -39,7 +39,7 @@ struct EventFilter {
     std::string text = "/v1/events?after=" + std::to_string(after);
     if (wait) text += "&wait=" + std::to_string(follow_wait.count());
     if (since) text += "&since=" + std::to_string(since->time_since_epoch().count());
-    if (!name.empty()) text += "&about=" + in_path(name);
+    if (!name.empty()) text += "&about=" + encode_path_segment(name);
     return text;
   }
 };
@@ -51,24 +51,24 @@ void keep_last(google::protobuf::RepeatedPtrField<api::EventRow>& events, std::s
 
 int follow(Context& context, const EventsOptions& options, const EventFilter& filter,
            bool from_given) {
-  std::set<std::string> seen;  // Ids.
-  std::string source, trouble;
+  std::set<std::string> seen;  // Event IDs.
+  std::string source, problem;
   std::uint64_t after = options.after;
-  while (context.out.good()) {  // Until interrupted, or nobody reads any more.
+  while (context.out.good()) {  // Until interrupted or the pipe is closed.
     auto answer = ask_view<api::EventsView>(context, "GET", filter.target(after, !source.empty()),
                                             {}, follow_wait + answer_deadline);
     if (const auto* refusal = std::get_if<Refusal>(&answer)) {
-      // Once it has begun it goes on through changes of leader, and restarts of the agent.
+      // After the first response, leader changes and restarts of the agent are tolerated.
       if (source.empty()) return fail(context, *refusal);
-      if (refusal->message != trouble) context.err << refusal->message << "; waiting\n";
-      trouble = refusal->message;
-      std::this_thread::sleep_for(context.poll);  // Nobody answers, so nothing could wake us.
+      if (refusal->message != problem) context.err << refusal->message << "; waiting\n";
+      problem = refusal->message;
+      std::this_thread::sleep_for(context.poll);
       continue;
     }
     auto& view = std::get<api::EventsView>(answer);
-    trouble.clear();
+    problem.clear();
     if (!source.empty() && view.source() != source) {
-      source = view.source();  // Its events are asked for anew, from its own beginning on.
+      source = view.source();  // The new source has its own sequence numbers.
       after = 0;
       continue;
     }

@@ -15,7 +15,7 @@ struct ExecOptions {
   bool input = false;
 };
 
-constexpr std::size_t input_max = 100 * 1024;  // bytes: what a guest agent takes at once
+constexpr std::size_t input_max = 100 * 1024;  // The guest agent's limit, in bytes.
 
 api::ExecShown as_text(const api::ExecView& view) {
   api::ExecShown shown;
@@ -46,20 +46,20 @@ int run_exec(Context& context, const ExecOptions& options) {
   }
   const std::string wait = std::to_string(options.timeout.count());
   auto answer = ask_view<api::ExecView>(
-      context, "POST", "/v1/instances/" + in_path(options.name) + "/exec?wait=" + wait,
+      context, "POST", "/v1/instances/" + encode_path_segment(options.name) + "/exec?wait=" + wait,
       api::to_json(request), options.timeout + 2 * answer_deadline);
   if (const auto* refusal = std::get_if<Refusal>(&answer)) return refuse(*refusal);
   const auto& view = std::get<api::ExecView>(answer);
   print(context, as_text(view), view.output());
   context.out.flush();
   if (context.output == Output::table) context.err << view.errors();
-  const auto tell = [&context](bool cut, const char* what) {
+  const auto report_truncation = [&context](bool cut, const char* what) {
     if (!cut) return;
     context.err << "exec: its " << what
                 << " was longer than 256 KiB, and the rest is gone: have it written to a file\n";
   };
-  tell(view.output_cut(), "output");
-  tell(view.errors_cut(), "error output");
+  report_truncation(view.output_cut(), "output");
+  report_truncation(view.errors_cut(), "error output");
   if (!view.timed_out()) return view.exit_code();
   context.err << "exec: it was ended after " << wait << " s; --timeout gives it more\n";
   return exit_timed_out;

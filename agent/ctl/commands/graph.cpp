@@ -7,7 +7,8 @@ namespace cierzo::ctl {
 namespace {
 
 int run_graph(Context& context, const std::string& name) {
-  auto answer = ask_view<api::DescribeView>(context, "GET", "/v1/describe/" + in_path(name));
+  auto answer =
+      ask_view<api::DescribeView>(context, "GET", "/v1/describe/" + encode_path_segment(name));
   if (const auto* refusal = std::get_if<Refusal>(&answer)) return fail(context, *refusal);
   const auto& view = std::get<api::DescribeView>(answer);
   if (view.kind() != "resource") {

@@ -14,14 +14,14 @@ struct HostOptions {
   bool witness = false, force = false, yes = false;
 };
 
-// Asked only on a terminal: a script that says so has decided, and what must not be taken out is
-// refused by the leader.
+// Confirmation is asked only on a terminal. The leader refuses an unsafe removal in any case.
 int run_host_change(Context& context, const HostOptions& options) {
   const bool takes_out = options.action == "remove" || options.action == "replace";
   if (takes_out && !options.yes && context.interactive &&
-      !agreed(context, options.action == "remove"
-                           ? "Take " + options.name + " out of the site?"
-                           : "Take " + options.name + " out and put a new machine there?"))
+      !ask_confirmation(context,
+                        options.action == "remove"
+                            ? "Take " + options.name + " out of the site?"
+                            : "Take " + options.name + " out and put a new machine there?"))
     return exit_failed;
   api::HostChange change;
   change.set_action(options.action);

@@ -15,7 +15,7 @@ struct InviteOptions {
   bool revoke = false;
 };
 
-int take_back(Context& context, const InviteOptions& options) {
+int revoke_tokens(Context& context, const InviteOptions& options) {
   api::InviteRequest request;
   request.set_name(options.name);
   request.set_revoke(true);
@@ -30,7 +30,7 @@ int take_back(Context& context, const InviteOptions& options) {
 }
 
 int run_host_invite(Context& context, const InviteOptions& options) {
-  if (options.revoke) return take_back(context, options);
+  if (options.revoke) return revoke_tokens(context, options);
   const KeyPair keys = generate_keys();
   api::InviteRequest request;
   request.set_key(keys.public_key);

@@ -23,28 +23,28 @@ struct JoinOptions : SetupOptions {
   std::string token;  // "-" reads it from standard input. If it is empty, the user is asked.
 };
 
-constexpr Duration alive_within = std::chrono::seconds(20);
+constexpr Duration online_timeout = std::chrono::seconds(20);
 
-// A terminal that does not show what is typed, while this lives.
-class Unseen {
+// Turns off the echo of the terminal while it exists.
+class EchoOff {
  public:
-  Unseen() : known_(::tcgetattr(STDIN_FILENO, &before_) == 0) {
-    termios unseen = before_;
-    unseen.c_lflag &= ~static_cast<tcflag_t>(ECHO);
-    if (known_) ::tcsetattr(STDIN_FILENO, TCSAFLUSH, &unseen);
+  EchoOff() : known_(::tcgetattr(STDIN_FILENO, &before_) == 0) {
+    termios hidden = before_;
+    hidden.c_lflag &= ~static_cast<tcflag_t>(ECHO);
+    if (known_) ::tcsetattr(STDIN_FILENO, TCSAFLUSH, &hidden);
   }
-  ~Unseen() {
+  ~EchoOff() {
     if (known_) ::tcsetattr(STDIN_FILENO, TCSAFLUSH, &before_);
   }
-  Unseen(const Unseen&) = delete;
-  Unseen& operator=(const Unseen&) = delete;
+  EchoOff(const EchoOff&) = delete;
+  EchoOff& operator=(const EchoOff&) = delete;
 
  private:
   termios before_{};
   bool known_;
 };
 
-// Arguments are seen by every user of the machine: better from a pipe or the terminal.
+// Prefer a pipe or the terminal, because every user of the host can read the arguments.
 std::string read_token(Context& context, const JoinOptions& options) {
   if (!options.token.empty() && options.token != "-") return options.token;
   std::string line;
@@ -57,7 +57,7 @@ std::string read_token(Context& context, const JoinOptions& options) {
                      "agentctl host join - < FILE, with what agentctl host invite has printed"};
   }
   {
-    const Unseen unseen;  // Before the question: what was typed until then is thrown away.
+    const EchoOff hidden;  // This discards pending input, so it precedes the prompt.
     context.err << "The token, from agentctl host invite: " << std::flush;
     std::getline(context.in, line);
   }
@@ -65,8 +65,9 @@ std::string read_token(Context& context, const JoinOptions& options) {
   return line;
 }
 
-// Mostly somebody has typed `site init` on each host. Where VMs were declared since, their disks
-// must not be found by the other site, which would clear them away.
+// Returns the advice for a host that already belongs to a cluster, usually because `site init` was
+// run on every host. The disks of its VMs must be moved away, or the new cluster would delete them
+// as orphans.
 std::string way_out(const std::string& config) {
   const ConfigRead read = load_config(config);
   const std::string state = read.config ? read.config->state : "/var/lib/cierzo";
@@ -84,7 +85,7 @@ Refusal refusal_of(const api::ApiResponse& response) {
   return {exit, "the site's answer is not understood", "are all of one version?"};
 }
 
-// The others' networks, on this host's bridge.
+// Adapts the cluster's networks to the bridge of this host.
 void fit_networks(const SetupOptions& options, ConfigFile& file, Warnings& warnings) {
   for (api::NetworkRow& network : file.networks) {
     if (!options.bridge.empty()) network.set_bridge(options.bridge);
@@ -95,9 +96,9 @@ void fit_networks(const SetupOptions& options, ConfigFile& file, Warnings& warni
   }
 }
 
-// Waits for the leader to have heard the new agent.
-void wait_until_alive(Context& context, api::SetupView& view) {
-  Waiting waiting(context, alive_within);
+// Waits until the leader reports the new host as online.
+void wait_until_online(Context& context, api::SetupView& view) {
+  Waiting waiting(context, online_timeout);
   do {
     const auto answer = waiting.ask<api::StatusView>("GET", "/v1/hosts");
     const auto* status = std::get_if<api::StatusView>(&answer);
@@ -111,7 +112,7 @@ void wait_until_alive(Context& context, api::SetupView& view) {
       "journalctl -u agentd");
 }
 
-// What becomes of votes, since an administrator would ask.
+// Explains how many hosts will vote.
 std::string about_votes(std::size_t hosts) {
   const std::size_t wanted = voters_wanted(hosts);
   return std::to_string(hosts) + " hosts now, " + std::to_string(wanted) +
@@ -129,7 +130,7 @@ int run_host_join(Context& context, const JoinOptions& options) {
         {exit_failed, options.config + " exists: this host belongs to a site; nothing was changed",
          way_out(options.config)});
   }
-  api::JoinView site;
+  api::JoinView cluster;
   try {
     std::string error;
     const auto token = decode_token(read_token(context, options), error);
@@ -144,7 +145,7 @@ int run_host_join(Context& context, const JoinOptions& options) {
       throw SetupError{"where other hosts reach this one is not clear",
                        "say it: agentctl host join --address ADDRESS"};
     }
-    const KeyPair keys = own_keys(options.key_file);
+    const KeyPair keys = load_or_create_keys(options.key_file);
     view.set_key(keys.public_key);
     const std::string listen = "*" + endpoint->substr(endpoint->rfind(':'));
     api::JoinRequest request;
@@ -159,14 +160,14 @@ int run_host_join(Context& context, const JoinOptions& options) {
     if (!std::holds_alternative<api::JoinView>(parsed)) {
       throw SetupError{"the site's answer is not understood", "are all of one version?"};
     }
-    site = std::move(std::get<api::JoinView>(parsed));
-    ConfigFile file{site.id(),
+    cluster = std::move(std::get<api::JoinView>(parsed));
+    ConfigFile file{cluster.id(),
                     view.name(),
                     view.address(),
                     options.key_file,
-                    {site.members().begin(), site.members().end()},
-                    {site.networks().begin(), site.networks().end()},
-                    {site.settings().begin(), site.settings().end()}};
+                    {cluster.members().begin(), cluster.members().end()},
+                    {cluster.networks().begin(), cluster.networks().end()},
+                    {cluster.settings().begin(), cluster.settings().end()}};
     fit_networks(options, file, *view.mutable_warnings());
     write_config(options.config, config_text(file));
   } catch (const SetupError& error) {
@@ -175,12 +176,12 @@ int run_host_join(Context& context, const JoinOptions& options) {
     return fail(context, {exit_failed, error.what()});
   }
   view.set_change("created");
-  view.set_id(site.id());
+  view.set_id(cluster.id());
   view.set_started(start_units(options, *view.mutable_warnings()));
-  if (view.started()) wait_until_alive(context, view);
+  if (view.started()) wait_until_online(context, view);
   for (const std::string& warning : view.warnings()) context.err << "warning: " << warning << "\n";
   print(context, view, show_setup(view));
-  context.err << about_votes(static_cast<std::size_t>(site.members_size()));
+  context.err << about_votes(static_cast<std::size_t>(cluster.members_size()));
   return exit_done;
 }
 

@@ -25,7 +25,7 @@ int run_keygen(Context& context, const KeygenOptions& options) {
                           "to make this host another one: agentctl keygen --force " + file});
   }
   const KeyPair keys = generate_keys();
-  // Written beside it and renamed: a full disk must not cost the old key.
+  // The new key is renamed into place, so that a full disk cannot destroy the old one.
   const std::string target = exists ? file + ".new" : file;
   try {
     write_secret_key(target, keys);

@@ -20,8 +20,8 @@ int run_leader_handover(Context& context, const std::string& host) {
   std::string leads;
   Waiting waiting(context, hand_over_timeout);
   do {
-    const auto look = waiting.ask<api::StatusView>("GET", "/v1/hosts");
-    const auto* view = std::get_if<api::StatusView>(&look);
+    const auto status = waiting.ask<api::StatusView>("GET", "/v1/hosts");
+    const auto* view = std::get_if<api::StatusView>(&status);
     leads =
         view != nullptr && !view->local_view() && view->has_leader() ? view->leader().name() : "";
     if (leads == wanted) {

@@ -16,7 +16,7 @@ struct LogsOptions {
 
 constexpr std::size_t lines_usual = 40;
 
-// With a heading where it is another one than the last: there may be several at once.
+// Prints a part, with a heading if it is from another log than the `last` one.
 void print_part(Context& context, const api::LogPart& part, std::string& last) {
   if (part.text().empty()) return;
   std::string text;
@@ -36,10 +36,11 @@ int run_logs(Context& context, const LogsOptions& options) {
   std::string last, lacked;
   while (true) {
     auto answer = ask_view<api::LogsView>(
-        context, "POST", "/v1/instances/" + in_path(options.name) + "/logs", api::to_json(request));
+        context, "POST", "/v1/instances/" + encode_path_segment(options.name) + "/logs",
+        api::to_json(request));
     std::string lacks;
     if (const auto* refusal = std::get_if<Refusal>(&answer)) {
-      // Once it has begun it goes on through changes of leader and host.
+      // After the first response, --follow tolerates changes of the leader and the host.
       if (!options.follow || request.marks().empty()) return fail(context, *refusal);
       lacks = refusal->message;
     } else {
@@ -53,7 +54,7 @@ int run_logs(Context& context, const LogsOptions& options) {
     if (lacks != lacked && !lacks.empty()) context.err << "logs: " << lacks << "\n";
     lacked = lacks;
     if (!options.follow || !context.out.good()) return exit_done;
-    std::this_thread::sleep_for(2 * context.poll);  // Nothing tells that a file has grown.
+    std::this_thread::sleep_for(2 * context.poll);
   }
 }
 

@@ -12,8 +12,8 @@ namespace cierzo::ctl {
 int run_plan(Context& context, const PlanOptions& options) {
   Declarations request;
   if (!options.files.empty()) {
-    Declared declared = read_declared(context, options.files);
-    if (const int mistakes = report(context, declared)) return mistakes;
+    LoadedManifests declared = load_manifests(context, options.files);
+    if (const int errors = report_diagnostics(context, declared)) return errors;
     request = std::move(declared.request);
     request.new_disks = options.new_disks;
   }

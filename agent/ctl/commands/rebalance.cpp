@@ -34,20 +34,20 @@ Refusal needs_yes(const Context& context, const api::RebalanceView& view) {
               quote_argument(context.socket) + " rebalance --yes"};
 }
 
-// Moves what was agreed to, and nothing that only came up since.
+// Performs the moves that the user approved, and none that were proposed later.
 class Mover {
  public:
-  Mover(Context& context, const RebalanceOptions& options, const api::RebalanceView& agreed)
+  Mover(Context& context, const RebalanceOptions& options, const api::RebalanceView& approved)
       : context_(context), timeout_(options.timeout), waiting_(context, options.timeout) {
-    for (const api::MoveRow& row : agreed.moves()) agreed_.insert(row.instance());
+    for (const api::MoveRow& row : approved.moves()) approved_.insert(row.instance());
   }
 
   int run() {
     do {
       const auto answer = waiting_.ask<api::RebalanceView>("POST", "/v1/rebalance", body_of());
       if (const auto* refusal = std::get_if<Refusal>(&answer)) {
-        waiting_.trouble(refusal->message + "; waiting");
-      } else if (const auto done = look(std::get<api::RebalanceView>(answer))) {
+        waiting_.report_problem(refusal->message + "; waiting");
+      } else if (const auto done = handle_poll(std::get<api::RebalanceView>(answer))) {
         return *done;
       }
     } while (waiting_.again());
@@ -55,14 +55,14 @@ class Mover {
   }
 
  private:
-  // The exit code, once there is nothing more to wait for.
-  std::optional<int> look(const api::RebalanceView& view) {
+  // Returns the exit code when there is nothing more to wait for.
+  std::optional<int> handle_poll(const api::RebalanceView& view) {
     if (view.failed()) return stop(view.moving() + " does not get well: " + view.reason());
     if (!view.moving().empty()) {
-      if (!view.reason().empty()) waiting_.trouble(view.moving() + ": " + view.reason());
+      if (!view.reason().empty()) waiting_.report_problem(view.moving() + ": " + view.reason());
       return std::nullopt;
     }
-    if (view.moves().empty() || !agreed_.contains(view.moves(0).instance())) {
+    if (view.moves().empty() || !approved_.contains(view.moves(0).instance())) {
       print(context_, view, show_rebalance(view));
       return exit_done;
     }
@@ -74,10 +74,10 @@ class Mover {
     }
     const auto& begun = std::get<api::RebalanceView>(answer);
     if (begun.moving() == next.instance()) {
-      agreed_.erase(next.instance());
-      waiting_.say(next.instance() + " moves from " + next.from() + " to " + next.to());
+      approved_.erase(next.instance());
+      waiting_.print_line(next.instance() + " moves from " + next.from() + " to " + next.to());
     } else if (!begun.reason().empty()) {
-      waiting_.trouble(next.instance() + " will move: " + begun.reason());
+      waiting_.report_problem(next.instance() + " will move: " + begun.reason());
     }
     return std::nullopt;
   }
@@ -90,7 +90,7 @@ class Mover {
 
   Context& context_;
   const std::chrono::seconds timeout_;
-  std::set<std::string> agreed_;  // And not begun yet.
+  std::set<std::string> approved_;  // The approved moves that have not started.
   Waiting waiting_;
 };
 
@@ -105,7 +105,8 @@ int run_rebalance(Context& context, const RebalanceOptions& options) {
   if (!options.yes && !view.moves().empty()) {
     if (!context.interactive) return fail(context, needs_yes(context, view));
     context.err << show_rebalance(view);
-    if (!agreed(context, "Move " + counted(view.moves().size(), "VM") + "?")) return exit_failed;
+    if (!ask_confirmation(context, "Move " + counted(view.moves().size(), "VM") + "?"))
+      return exit_failed;
   }
   return Mover(context, options, view).run();
 }

@@ -19,7 +19,7 @@ int run_rollback(Context& context, const RollbackOptions& options) {
   std::string command = "rollback --yes " + quote_argument(options.name);
   if (options.revision != 0) command += " --to " + std::to_string(options.revision);
   if (options.new_disks) command += " --new-disks";
-  return change_declared(context, options, std::move(request), Unasked::refuses, command);
+  return apply_declarations(context, options, std::move(request), WithoutTerminal::refuse, command);
 }
 
 std::vector<Option> declare_rollback(RollbackOptions& options) {

@@ -15,7 +15,7 @@ struct ScaleOptions : ResourceOptions {
   bool yes = false;
 };
 
-// "server=4"; none where it is something else.
+// Parses "server=4". Returns nothing for any other form.
 std::optional<std::pair<std::string, std::int32_t>> count_of(const std::string& text) {
   const std::size_t equals = text.find('=');
   if (equals == std::string::npos || equals == 0) return std::nullopt;
@@ -27,7 +27,7 @@ std::optional<std::pair<std::string, std::int32_t>> count_of(const std::string& 
   return std::pair{text.substr(0, equals), number};
 }
 
-// "server: 4 -> 2" for each role that gets smaller: its surplus VMs are stopped.
+// Returns "server: 4 -> 2" for each role that is scaled in.
 std::string shrinks(const api::StatusView& status, const std::string& name,
                     const api::ScaleRequest& request) {
   std::string text;
@@ -46,17 +46,17 @@ std::string shrinks(const api::StatusView& status, const std::string& name,
 
 int run_scale(Context& context, const ScaleOptions& options) {
   api::ScaleRequest request;
-  std::vector<std::string> mistakes;
+  std::vector<std::string> errors;
   for (const std::string& word : options.counts) {
     const auto count = count_of(word);
     if (!count) {
-      mistakes.push_back("'" + word + "': must be ROLE=N, N being 0 or more");
+      errors.push_back("'" + word + "': must be ROLE=N, N being 0 or more");
     } else if (!request.mutable_roles()->insert({count->first, count->second}).second) {
-      mistakes.push_back("'" + word + "': " + count->first + " is given twice");
+      errors.push_back("'" + word + "': " + count->first + " is given twice");
     }
   }
-  if (!mistakes.empty()) {
-    return fail(context, {exit_usage, "nothing was changed", {}, mistakes});
+  if (!errors.empty()) {
+    return fail(context, {exit_usage, "nothing was changed", {}, errors});
   }
   if (context.interactive && !options.yes) {
     auto status = ask_view<api::StatusView>(context, "GET", "/v1/status");
@@ -64,7 +64,7 @@ int run_scale(Context& context, const ScaleOptions& options) {
     const std::string less = shrinks(std::get<api::StatusView>(status), options.name, request);
     const std::string question =
         less + ": the surplus VMs are stopped and their disks retained. Scale?";
-    if (!less.empty() && !agreed(context, question)) return exit_failed;
+    if (!less.empty() && !ask_confirmation(context, question)) return exit_failed;
   }
   auto answer = ask_view<api::ApplyAnswer>(context, "POST", resource_path(options.name) + "/scale",
                                            api::to_json(request));

@@ -21,7 +21,7 @@ struct StatusOptions {
   bool watch = false;
 };
 
-constexpr Duration look_deadline = std::chrono::seconds(10);
+constexpr Duration status_deadline = std::chrono::seconds(10);
 
 Refusal unknown_name(const std::string& name, const api::StatusView& view) {
   std::vector<std::string> known;
@@ -31,8 +31,9 @@ Refusal unknown_name(const std::string& name, const api::StatusView& view) {
           near ? "did you mean '" + *near + "'?" : "see all with: agentctl status"};
 }
 
-std::variant<api::StatusView, Refusal> look(const Context& context, const StatusOptions& options) {
-  auto answer = ask_view<api::StatusView>(context, "GET", "/v1/status", {}, look_deadline);
+std::variant<api::StatusView, Refusal> fetch_status(const Context& context,
+                                                    const StatusOptions& options) {
+  auto answer = ask_view<api::StatusView>(context, "GET", "/v1/status", {}, status_deadline);
   if (options.name.empty() || std::holds_alternative<Refusal>(answer)) return answer;
   auto& view = std::get<api::StatusView>(answer);
   const auto named = [&](const api::ResourceRow& r) { return r.name() == options.name; };
@@ -43,13 +44,13 @@ std::variant<api::StatusView, Refusal> look(const Context& context, const Status
   return answer;
 }
 
-// Interrupting is how a watch ends, so it ends well; the prompt gets a line of its own.
-void end_well(int /*number*/) {
+// An interrupt is the normal end of --watch. The newline puts the prompt on its own line.
+void exit_on_signal(int /*number*/) {
   [[maybe_unused]] const ssize_t written = ::write(STDOUT_FILENO, "\n", 1);
   ::_exit(exit_done);
 }
 
-// As many lines as the terminal has, each written over what was there.
+// Overwrites the screen with as many lines as fit.
 void redraw(Context& context, const std::string& text) {
   std::string out = "\x1b[H";
   std::size_t at = 0, lines = 1;
@@ -64,53 +65,53 @@ void redraw(Context& context, const std::string& text) {
 
 int watch(Context& context, const StatusOptions& options) {
   const bool draws = context.live && context.output == Output::table;
-  for (const int number : {SIGINT, SIGTERM}) std::signal(number, end_well);
+  for (const int number : {SIGINT, SIGTERM}) std::signal(number, exit_on_signal);
   Watch watch;
-  std::string shown, trouble;
+  std::string shown, problem;
   bool begun = false;
   const auto began = std::chrono::steady_clock::now();
   if (draws) context.out << "\x1b[2J";
-  while (context.out.good()) {  // Until interrupted, or nobody reads any more.
-    auto answer = look(context, options);
+  while (context.out.good()) {  // Until interrupted or the pipe is closed.
+    auto answer = fetch_status(context, options);
     const auto elapsed = std::chrono::steady_clock::now() - began;
     std::string now;
     if (const auto* refusal = std::get_if<Refusal>(&answer)) {
-      // A name that is not there at the beginning is a mistake; later it was deleted.
+      // An unknown name is an error at the start. Later it means that the resource was deleted.
       if (!begun) return fail(context, *refusal);
       now = refusal->message;
     }
     if (context.measure != nullptr) context.measure(context);
     if (const auto* view = std::get_if<api::StatusView>(&answer)) {
-      const auto lines = watch.look(*view, elapsed);
-      const Look as{context.color, context.columns, !options.name.empty()};
+      const auto lines = watch.update(*view, elapsed);
+      const Style style{context.color, context.columns, !options.name.empty()};
       if (draws) {
-        const std::string under_way = watch.progress(*view, as);
-        shown = under_way + (under_way.empty() ? "" : "\n") + show_status(*view, as);
+        const std::string under_way = watch.progress(*view, style);
+        shown = under_way + (under_way.empty() ? "" : "\n") + show_status(*view, style);
       } else if (context.output != Output::table) {
         const std::string json = api::to_json(*view);
         if (json != shown) print(context, *view, {});
         shown = json;
       } else {
-        if (!begun) context.out << show_status(*view, as);
+        if (!begun) context.out << show_status(*view, style);
         for (const std::string& line : lines) context.out << line << "\n";
       }
       begun = true;
     }
     if (draws) {
       redraw(context, (now.empty() ? "" : now + "; waiting\n\n") + shown);
-    } else if (now != trouble && !now.empty()) {
+    } else if (now != problem && !now.empty()) {
       context.err << now << "; waiting\n";
     }
-    trouble = now;
+    problem = now;
     context.out.flush();
-    std::this_thread::sleep_for(context.poll);  // A poll: the site tells nobody by itself.
+    std::this_thread::sleep_for(context.poll);
   }
   return exit_done;
 }
 
 int run_status(Context& context, const StatusOptions& options) {
   if (options.watch) return watch(context, options);
-  auto answer = look(context, options);
+  auto answer = fetch_status(context, options);
   if (const auto* refusal = std::get_if<Refusal>(&answer)) return fail(context, *refusal);
   const auto& view = std::get<api::StatusView>(answer);
   print(context, view, show_status(view, {context.color, context.columns, !options.name.empty()}));

@@ -8,10 +8,10 @@ namespace cierzo::ctl {
 namespace {
 
 int run_validate(Context& context, const std::vector<std::string>& files) {
-  const Declared declared = read_declared(context, files);
+  const LoadedManifests declared = load_manifests(context, files);
   api::ValidateView view;
-  view.set_valid(declared.mistakes.empty());
-  api::append(*view.mutable_mistakes(), declared.mistakes);
+  view.set_valid(declared.errors.empty());
+  api::append(*view.mutable_mistakes(), declared.errors);
   api::append(*view.mutable_warnings(), declared.warnings);
   for (const Resource& resource : declared.request.resources) {
     view.add_resources(resource.type + " " + resource.name.value);

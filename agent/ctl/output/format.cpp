@@ -12,13 +12,13 @@
 namespace cierzo::ctl {
 namespace {
 
-// 3145728 -> "3.0 GiB"; people compare these, scripts read KiB.
+// Formats 3145728 KiB as "3.0 GiB".
 std::string gib(double kib) {
   const std::uint64_t tenths = api::to_integer(kib) * 10 / (1024 * 1024);
   return std::to_string(tenths / 10) + "." + std::to_string(tenths % 10) + " GiB";
 }
 
-// Each resource, and below it what of it changes and what that does to VMs.
+// Shows each resource with its changes and their effects on VMs.
 std::string show_rows(const Changes& changes) {
   std::string out;
   for (const api::ChangeRow& change : changes) {
@@ -77,7 +77,7 @@ bool changes_nothing(const Changes& changes) {
 }
 
 std::string show_hosts(const api::StatusView& view, bool color) {
-  // While they are upgraded; otherwise it is the same in every line.
+  // Versions are shown only while they differ, as during an upgrade.
   std::set<std::string> versions;
   for (const api::HostRow& host : view.hosts()) {
     if (!host.version().empty()) versions.insert(host.version());
@@ -149,7 +149,7 @@ std::string show_recovery(const api::RecoverView& view) {
          ": if there are any, do not recover on it\n";
 }
 
-// Of a digest what tells two images apart; --output json has it whole.
+// The table abbreviates the digests. --output json has them in full.
 std::string show_images(const api::ImagesView& view) {
   if (view.images().empty()) return "no host has an image in its images folder\n";
   std::vector<Row> rows;

@@ -1,4 +1,4 @@
-// The views as text for people. Pure; every function ends its text with a newline.
+// Formats API messages as text. Pure. The results of the show_ functions end with a newline.
 #pragma once
 
 #include <optional>
@@ -9,15 +9,15 @@
 
 namespace cierzo::ctl {
 
-struct Look {
+struct Style {
   bool color = false;
-  std::size_t columns = 0;  // Of the terminal; 0: lines are as long as they are.
-  bool whole = false;       // Every instance, however many there are.
+  std::size_t columns = 0;  // The width of the terminal. Zero turns off wrapping.
+  bool whole = false;       // List healthy instances even in a large cluster.
 };
 
-// Who leads, what is wrong and what to do about it, then each resource with its instances.
-[[nodiscard]] std::string show_status(const api::StatusView& view, const Look& look);
-// What an administrator must decide upon; stands first. Empty: nothing.
+// Shows the leader, the problems with their advice, and each resource with its instances.
+[[nodiscard]] std::string show_status(const api::StatusView& view, const Style& style);
+// Returns the notices about mass-failure protection and maintenance, or an empty string.
 [[nodiscard]] std::string banner(const api::StatusView& view);
 [[nodiscard]] std::string leader_line(const api::StatusView& view);
 [[nodiscard]] std::string show_hosts(const api::StatusView& view, bool color);
@@ -48,7 +48,7 @@ using Changes = google::protobuf::RepeatedPtrField<api::ChangeRow>;
 // Returns how an instance leaves a drained host, as a phrase without a newline: "will leave: ...".
 [[nodiscard]] std::string describe_evacuation(const api::LeavingRow& row);
 
-// "1 mistake", "3 mistakes"
+// Returns "1 host" or "3 hosts".
 [[nodiscard]] std::string counted(std::size_t count, const std::string& thing);
 
 template <class Texts>

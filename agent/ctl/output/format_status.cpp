@@ -1,4 +1,4 @@
-// `agentctl status` as text: what is wrong and what to do first, then what there is.
+// Formats `agentctl status`: the problems first, then the resources.
 #include <algorithm>
 #include <map>
 #include <utility>
@@ -12,7 +12,7 @@
 namespace cierzo::ctl {
 namespace {
 
-// Of the whole site: with more, only those that are not simply running have a line.
+// In a cluster with more instances, the healthy ones are not listed.
 constexpr int instances_shown_max = 20;
 
 std::string hosts_line(const api::StatusView& view) {
@@ -23,28 +23,28 @@ std::string hosts_line(const api::StatusView& view) {
   return "hosts:  " + (parts.empty() ? "not known" : joined(parts, ", ")) + "\n";
 }
 
-// What is told of hosts and is as it should be.
-std::string wanted_lines(const api::StatusView& view, const Look& look) {
+// Shows the intended conditions of hosts, such as maintenance.
+std::string wanted_lines(const api::StatusView& view, const Style& style) {
   std::string out;
   for (const api::HostRow& host : view.hosts()) {
     if (host.well() && !host.reason().empty()) {
-      out += folded("  ", host.name() + ": " + host.reason(), look.columns);
+      out += wrap_text("  ", host.name() + ": " + host.reason(), style.columns);
     }
   }
   return out;
 }
 
-std::string show_troubles(const std::vector<Problem>& found, const Look& look) {
+std::string show_problems(const std::vector<Problem>& found, const Style& style) {
   if (found.empty()) return {};
   std::string out =
       "\n" +
       painted({counted(found.size(), "thing") + (found.size() == 1 ? " is" : " are") + " wrong:",
                Paint::bad},
-              look.color) +
+              style.color) +
       "\n";
-  for (const Problem& trouble : found) {
-    out += folded("- ", trouble.what, look.columns);
-    if (!trouble.next.empty()) out += folded("    => ", trouble.next, look.columns);
+  for (const Problem& problem : found) {
+    out += wrap_text("- ", problem.what, style.columns);
+    if (!problem.next.empty()) out += wrap_text("    => ", problem.next, style.columns);
   }
   return out;
 }
@@ -66,26 +66,26 @@ std::string scaled(const api::ResourceRow& resource) {
   return out;
 }
 
-// Columns that are least missed go where the terminal is too narrow for all.
-std::string fitting(const std::vector<Row>& rows, const Look& look) {
+// Drops the columns ROLES and ADDRESS if the terminal is too narrow.
+std::string fitting(const std::vector<Row>& rows, const Style& style) {
   Row heads = {{"INSTANCE"}, {"ROLES"}, {"ADDRESS"}, {"HOST"}, {"STATE"}, {"HEALTH"}};
   std::vector<Row> left = rows;
   for (int dropped = 0; dropped < 2; ++dropped) {
-    if (look.columns == 0 || table_width(heads, left) <= look.columns) break;
+    if (style.columns == 0 || table_width(heads, left) <= style.columns) break;
     heads.erase(heads.begin() + 1);
     for (Row& row : left) {
       if (row.size() > 1) row.erase(row.begin() + 1);
     }
   }
-  return table(heads, left, look.color);
+  return table(heads, left, style.color);
 }
 
-std::string show_resource(const api::ResourceRow& resource, bool whole, const Look& look) {
+std::string show_resource(const api::ResourceRow& resource, bool whole, const Style& style) {
   const auto running = std::count_if(
       resource.instances().begin(), resource.instances().end(),
       [](const api::InstanceRow& one) { return one.state() == api::InstanceState::running; });
   std::string out = "\n" + resource.type() + " " + resource.name() + ": " +
-                    painted(state_cell(resource.state()), look.color);
+                    painted(state_cell(resource.state()), style.color);
   if (resource.ensure() != "running" && resource.ensure() != api::word(resource.state()))
     out += ", to be " + resource.ensure();
   if (!resource.instances().empty()) {
@@ -94,10 +94,10 @@ std::string show_resource(const api::ResourceRow& resource, bool whole, const Lo
   }
   out += "\n" + scaled(resource);
   std::vector<Row> rows;
-  std::size_t passed_over = 0;
+  std::size_t skipped = 0;
   for (const api::InstanceRow& instance : resource.instances()) {
     if (!whole && is_healthy(instance)) {
-      ++passed_over;
+      ++skipped;
       continue;
     }
     rows.push_back({{instance.name()},
@@ -106,19 +106,20 @@ std::string show_resource(const api::ResourceRow& resource, bool whole, const Lo
                     {instance.host().empty() ? "-" : instance.host()},
                     state_cell(instance.state()),
                     state_cell(instance.health())});
-    // What is wrong stands above.
-    if (instance.reason().empty() || is_wrong(instance, resource)) continue;
-    std::string remark = folded("", instance.reason(), look.columns > 4 ? look.columns - 2 : 0);
+    // The reason of a problem is already shown above.
+    if (instance.reason().empty() || has_problem(instance, resource)) continue;
+    std::string remark =
+        wrap_text("", instance.reason(), style.columns > 4 ? style.columns - 2 : 0);
     remark.pop_back();
     for (std::size_t at = remark.find('\n'); at != remark.npos; at = remark.find('\n', at + 1)) {
       remark.insert(at + 1, "  ");
     }
     rows.push_back({{remark}});
   }
-  if (!rows.empty()) out += fitting(rows, look);
-  if (passed_over > 0 && !rows.empty()) {
-    out += "and " + std::to_string(passed_over) + " that run: agentctl status " + resource.name() +
-           "\n";
+  if (!rows.empty()) out += fitting(rows, style);
+  if (skipped > 0 && !rows.empty()) {
+    out +=
+        "and " + std::to_string(skipped) + " that run: agentctl status " + resource.name() + "\n";
   }
   return out;
 }
@@ -141,18 +142,18 @@ std::string banner(const api::StatusView& view) {
   return out;
 }
 
-std::string show_status(const api::StatusView& view, const Look& look) {
-  std::string out = banner(view) + leader_line(view) + hosts_line(view) + wanted_lines(view, look) +
-                    show_troubles(troubles(view), look);
+std::string show_status(const api::StatusView& view, const Style& style) {
+  std::string out = banner(view) + leader_line(view) + hosts_line(view) +
+                    wanted_lines(view, style) + show_problems(find_problems(view), style);
   if (view.resources().empty()) {
     return out + "\nno resources; declare one with: agentctl apply FILE\n";
   }
   int instances = 0;
   for (const api::ResourceRow& resource : view.resources())
     instances += resource.instances().size();
-  const bool whole = look.whole || instances <= instances_shown_max;
+  const bool whole = style.whole || instances <= instances_shown_max;
   for (const api::ResourceRow& resource : view.resources()) {
-    out += show_resource(resource, whole, look);
+    out += show_resource(resource, whole, style);
   }
   return out;
 }

@@ -67,11 +67,11 @@ const char* dot_color(const api::InstanceRow& one) {
 
 }  // namespace
 
-std::string draw(const api::DescribeView& view, const Look& look) {
+std::string draw(const api::DescribeView& view, const Style& style) {
   std::string out = view.name();
   if (!view.resources().empty()) {
     out = view.resources(0).type() + " " + view.name() + ": " +
-          painted(state_cell(view.resources(0).state()), look.color);
+          painted(state_cell(view.resources(0).state()), style.color);
   }
   out += "\n";
   const auto levels = dependency_levels(view.roles());
@@ -91,7 +91,7 @@ std::string draw(const api::DescribeView& view, const Look& look) {
       out += "\n";
       for (const api::InstanceRow* one : in_role(view, role.name())) {
         out += "      " + one->name() + std::string(names - width(one->name()) + 2, ' ') +
-               painted(condition_of(*one), look.color) +
+               painted(condition_of(*one), style.color) +
                (one->host().empty() ? "" : " on " + one->host()) + "\n";
       }
     }

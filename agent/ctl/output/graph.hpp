@@ -1,5 +1,4 @@
-// A resource as a picture: its roles in the order in which they start, their instances, where these
-// are and how they are. Pure.
+// Draws a resource: its roles in start order, and their instances with host and state. Pure.
 #pragma once
 #include <string>
 
@@ -8,10 +7,10 @@
 
 namespace cierzo::ctl {
 
-// For a terminal: a level for each step of the start.
-[[nodiscard]] std::string draw(const api::DescribeView& view, const Look& look);
+// Returns a drawing for the terminal, with one row per level of start dependencies.
+[[nodiscard]] std::string draw(const api::DescribeView& view, const Style& style);
 
-// For graphviz: agentctl graph myweb --output dot | dot -Tsvg >myweb.svg
+// Returns a graph in the DOT language of Graphviz.
 [[nodiscard]] std::string to_dot(const api::DescribeView& view);
 
 }  // namespace cierzo::ctl

@@ -10,8 +10,8 @@
 namespace cierzo::ctl {
 namespace {
 
-constexpr std::size_t named_max = 5;       // Of many with the same trouble.
-constexpr std::size_t told_apart_max = 3;  // Hosts in the same state that are each told why.
+constexpr std::size_t named_max = 5;         // Names in a problem that affects many objects.
+constexpr std::size_t listed_hosts_max = 3;  // More hosts in one state form a single problem.
 
 std::string some_of(const std::vector<std::string>& names) {
   if (names.size() <= named_max) return joined(names, ", ");
@@ -19,10 +19,10 @@ std::string some_of(const std::vector<std::string>& names) {
   return joined(first, ", ") + " and " + std::to_string(names.size() - named_max) + " more";
 }
 
-std::string next_of(const api::HostRow& host) {
+std::string host_advice(const api::HostRow& host) {
   if (host.reason_has_advice()) return {};
-  // One that leads a site of its own is silent here and runs all the same: whoever took it for off
-  // would have its VMs twice. Its reason says what to do. (status_view.cpp, rival_cluster)
+  // A host that leads a rival cluster is silent but still runs its VMs. Confirming it lost would
+  // run them twice. (status_view.cpp, rival_cluster)
   if (host.reason_code() == api::HostReason::rival_cluster) return {};
   if (host.state() == api::HostState::held) {
     return "start its agent there: systemctl start agentd; or if it is off for good: agentctl "
@@ -46,7 +46,7 @@ void add_hosts(const api::StatusView& view, std::vector<Problem>& found) {
     }
   }
   for (const auto& [state, hosts] : away) {
-    if (hosts.size() > told_apart_max) {
+    if (hosts.size() > listed_hosts_max) {
       std::vector<std::string> names;
       for (const api::HostRow* host : hosts) names.push_back(host->name());
       found.push_back({counted(hosts.size(), "host") + " are " + state + ": " + some_of(names),
@@ -56,7 +56,7 @@ void add_hosts(const api::StatusView& view, std::vector<Problem>& found) {
     for (const api::HostRow* host : hosts) {
       found.push_back(
           {host->name() + " is " + state + (host->reason().empty() ? "" : ": ") + host->reason(),
-           next_of(*host)});
+           host_advice(*host)});
     }
   }
 }
@@ -72,8 +72,8 @@ std::string is(const api::InstanceRow& instance, bool many) {
   return (many ? " are " : " is ") + state_of(instance);
 }
 
-// What helps where no host can take an instance. (placement.cpp)
-std::string next_of_unplaced(const std::string& reason) {
+// Returns the advice for an instance that no host can take.
+std::string placement_advice(const std::string& reason) {
   const auto says = [&](const char* words) { return reason.find(words) != reason.npos; };
   if (says("is in its pool but no host of this site")) {
     return "correct its pool in the manifest, or leave it out: then any host may take it";
@@ -89,70 +89,71 @@ std::string next_of_unplaced(const std::string& reason) {
              : "put it into /var/lib/cierzo/images on one host: others fetch it from there";
 }
 
-// One with its name, its host and what helps; several by what they have in common.
-Problem told(const std::string& resource, const std::vector<const api::InstanceRow*>& instances) {
+// Describes one instance, or several with the same state and reason.
+Problem instance_problem(const std::string& resource,
+                         const std::vector<const api::InstanceRow*>& instances) {
   const api::InstanceRow& first = *instances.front();
   const std::string& reason = first.reason();
   const std::string why = reason.empty() ? "" : ": " + reason;
-  Problem trouble;
+  Problem problem;
   if (instances.size() == 1) {
-    trouble.what =
+    problem.what =
         first.name() + is(first, false) + (first.host().empty() ? "" : " on " + first.host()) + why;
   } else {
     std::vector<std::string> names;
     for (const api::InstanceRow* one : instances) names.push_back(one->name());
-    trouble.what = counted(instances.size(), "instance") + " of " + resource + is(first, true) +
+    problem.what = counted(instances.size(), "instance") + " of " + resource + is(first, true) +
                    why + " (" + some_of(names) + ")";
   }
   if (reason.find("agentctl ") != reason.npos || first.state() == api::InstanceState::unknown)
-    return trouble;
-  trouble.next = next_of_unplaced(reason);
-  if (!trouble.next.empty()) return trouble;
+    return problem;
+  problem.next = placement_advice(reason);
+  if (!problem.next.empty()) return problem;
   const bool runs = !first.host().empty() && first.state() != api::InstanceState::absent;
-  trouble.next = std::string(runs ? "what it says: agentctl logs " : "more: agentctl describe ") +
+  problem.next = std::string(runs ? "what it says: agentctl logs " : "more: agentctl describe ") +
                  first.name();
-  return trouble;
+  return problem;
 }
 
-// More memory helps only those that lack nothing else. (failover_capacity.cpp)
-std::string next_of_reserve(const std::string& reserve) {
+// More memory helps only if nothing else prevents the placement.
+std::string failover_capacity_advice(const std::string& reserve) {
   const std::string without = "; to do without: recovery.reserve: 0 in agentd.yaml";
-  const std::string other = next_of_unplaced(reserve);
+  const std::string other = placement_advice(reserve);
   return (other.empty() ? "add a host or memory, or declare less" : other) + without;
 }
 
 }  // namespace
 
-bool is_wrong(const api::InstanceRow& instance, const api::ResourceRow& resource) {
+bool has_problem(const api::InstanceRow& instance, const api::ResourceRow& resource) {
   if (instance.state() == api::InstanceState::failed ||
       instance.state() == api::InstanceState::unknown)
     return true;
   if (is_unhealthy(instance)) return true;
   // The world lacks something for it: what only waits for others says so.
-  const bool ill = resource.state() == api::ResourceState::degraded ||
-                   resource.state() == api::ResourceState::failed;
-  return ill && instance.state() == api::InstanceState::absent && !instance.reason().empty() &&
+  const bool degraded = resource.state() == api::ResourceState::degraded ||
+                        resource.state() == api::ResourceState::failed;
+  return degraded && instance.state() == api::InstanceState::absent && !instance.reason().empty() &&
          !instance.reason().starts_with("waits for ");
 }
 
-std::vector<Problem> troubles(const api::StatusView& view) {
+std::vector<Problem> find_problems(const api::StatusView& view) {
   std::vector<Problem> found;
   add_hosts(view, found);
   for (const api::ResourceRow& resource : view.resources()) {
     std::vector<std::pair<std::string, std::string>> order;  // State and reason, as they come.
     std::map<std::pair<std::string, std::string>, std::vector<const api::InstanceRow*>> alike;
     for (const api::InstanceRow& instance : resource.instances()) {
-      if (!is_wrong(instance, resource)) continue;
+      if (!has_problem(instance, resource)) continue;
       const std::pair key{state_of(instance), instance.reason()};
       if (alike[key].empty()) order.push_back(key);
       alike[key].push_back(&instance);
     }
     for (const auto& key : order) {
-      found.push_back(told(resource.name(), alike[key]));
+      found.push_back(instance_problem(resource.name(), alike[key]));
     }
   }
   if (!view.reserve().empty()) {
-    found.push_back({view.reserve(), next_of_reserve(view.reserve())});
+    found.push_back({view.reserve(), failover_capacity_advice(view.reserve())});
   }
   return found;
 }

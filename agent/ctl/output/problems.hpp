@@ -1,5 +1,4 @@
-// What is wrong with a site, and what to do about it: the first thing that an administrator wants
-// to know. Pure.
+// Finds the problems of a cluster and the advice for each. Pure.
 #pragma once
 #include <string>
 #include <vector>
@@ -10,12 +9,13 @@ namespace cierzo::ctl {
 
 struct Problem {
   std::string what;  // "myweb-server-1 failed on node2: start failed 3 times: ..."
-  std::string next;  // What to do; empty: nothing, or `what` says it.
+  std::string next;  // The advice. Empty if there is none or if `what` includes it.
 };
 
-// Hosts first. What has the same reason is one trouble. What is merely under way is none.
-[[nodiscard]] std::vector<Problem> troubles(const api::StatusView& view);
+// Returns the problems of hosts first. Instances with the same state and reason form one problem.
+// Work in progress is not a problem.
+[[nodiscard]] std::vector<Problem> find_problems(const api::StatusView& view);
 
-[[nodiscard]] bool is_wrong(const api::InstanceRow& instance, const api::ResourceRow& resource);
+[[nodiscard]] bool has_problem(const api::InstanceRow& instance, const api::ResourceRow& resource);
 
 }  // namespace cierzo::ctl

@@ -14,7 +14,7 @@ bool has_reached(const api::ResourceRow& resource, Ensure goal) {
 }
 
 bool there(const api::InstanceRow& instance, Ensure goal) {
-  // What is deleted may wait for a host to say that it has nothing of it.
+  // A deleted instance may still wait for a host to report that its disk is gone.
   if (goal == Ensure::absent && !instance.reason().empty()) return false;
   if (goal != Ensure::running) return instance.state() == api::InstanceState::absent;
   return instance.state() == api::InstanceState::running && !is_unhealthy(instance);
@@ -29,8 +29,8 @@ std::string described(const api::InstanceRow& instance) {
 
 }  // namespace
 
-void Progress::look_at(const api::ResourceRow& resource, Duration elapsed,
-                       std::vector<std::string>& lines) {
+void Progress::update_resource(const api::ResourceRow& resource, Duration elapsed,
+                               std::vector<std::string>& lines) {
   const Ensure goal = goals_.at(resource.name());
   for (const api::InstanceRow& instance : resource.instances()) {
     std::string& last = states_[instance.name()];
@@ -42,7 +42,7 @@ void Progress::look_at(const api::ResourceRow& resource, Duration elapsed,
     ++all_;
     there_ += there(instance, goal) ? 1 : 0;
   }
-  // The resource's own state decides: it knows of checks, drains and copies that no instance shows.
+  // The resource's state decides, because it also covers health checks, drains and stray VMs.
   if (has_reached(resource, goal)) return;
   open_[resource.name()] = {api::word(resource.state()), resource.instances()};
   if (resource.state() != api::ResourceState::failed) {
@@ -50,10 +50,10 @@ void Progress::look_at(const api::ResourceRow& resource, Duration elapsed,
     return;
   }
   const auto [since, first] = failed_since_.emplace(resource.name(), elapsed);
-  if (elapsed - since->second >= failed_patience) failed_ = true;
+  if (elapsed - since->second >= failure_timeout) failed_ = true;
 }
 
-std::vector<std::string> Progress::look(const api::StatusView& status, Duration elapsed) {
+std::vector<std::string> Progress::update(const api::StatusView& status, Duration elapsed) {
   std::vector<std::string> lines;
   std::map<std::string, const api::ResourceRow*> rows;
   for (const api::ResourceRow& resource : status.resources()) rows[resource.name()] = &resource;
@@ -62,8 +62,8 @@ std::vector<std::string> Progress::look(const api::StatusView& status, Duration 
   for (const auto& [name, goal] : goals_) {
     const auto row = rows.find(name);
     if (row != rows.end()) {
-      look_at(*row->second, elapsed, lines);
-    } else if (goal == Ensure::running) {  // What is not in the catalog is stopped, and gone.
+      update_resource(*row->second, elapsed, lines);
+    } else if (goal == Ensure::running) {  // A missing resource counts as stopped and as deleted.
       open_[name] = {"not in the catalog"};
     }
   }

@@ -1,5 +1,5 @@
-// Rows as people read them: columns as wide as their widest cell, two spaces between, nothing after
-// the last one. Pure.
+// Formats tables. Each column is as wide as its widest cell, and columns are two spaces apart.
+// Pure.
 #pragma once
 
 #include <string>
@@ -15,16 +15,16 @@ struct Cell {
   Paint paint = Paint::plain;
 };
 
-// A row of one cell is a remark: it stands indented on a line of its own and widens no column.
+// A row of one cell is a remark. It is indented on its own line and widens no column.
 using Row = std::vector<Cell>;
 
-// Characters, as a terminal counts them.
+// Returns the number of characters in UTF-8 text.
 [[nodiscard]] std::size_t width(std::string_view text);
 
-// Of the longest line of table(), remarks left out.
+// Returns the width of the longest line of table(), ignoring remarks.
 [[nodiscard]] std::size_t table_width(const Row& heads, const std::vector<Row>& rows);
 
-// With `colour`, by ANSI sequences that take no width.
+// With `color`, cells are painted with ANSI escape sequences.
 [[nodiscard]] std::string table(const Row& heads, const std::vector<Row>& rows, bool color);
 
 [[nodiscard]] std::string painted(const Cell& cell, bool color);

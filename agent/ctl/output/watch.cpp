@@ -11,7 +11,7 @@ namespace cierzo::ctl {
 namespace {
 
 constexpr std::size_t bar_characters = 26;
-constexpr std::size_t moving_shown_max = 8;  // Machines; the others are counted.
+constexpr std::size_t moving_shown_max = 8;  // Further VMs are only counted.
 
 bool is_there(const api::InstanceRow& one, const api::ResourceRow& resource) {
   if (resource.ensure() != "running") return one.state() == api::InstanceState::absent;
@@ -50,13 +50,13 @@ void Watch::note(const std::string& what, const std::string& state, const std::s
   seen = {state, now_, first_};
 }
 
-std::vector<std::string> Watch::look(const api::StatusView& view, Duration elapsed) {
+std::vector<std::string> Watch::update(const api::StatusView& view, Duration elapsed) {
   now_ = elapsed;
   std::vector<std::string> lines;
   std::set<std::string> there = {"leader"};
   note("leader", view.has_leader() ? view.leader().name() : "none",
        view.has_leader() ? "" : ": " + view.no_leader(), lines);
-  // What a host without a leader knows by itself is no news of the others.
+  // The local view of a host says nothing new about the other hosts.
   if (view.local_view()) return lines;
   const auto why = [](const std::string& reason) { return reason.empty() ? "" : ": " + reason; };
   for (const api::HostRow& host : view.hosts()) {
@@ -85,7 +85,7 @@ std::vector<std::string> Watch::look(const api::StatusView& view, Duration elaps
   return lines;
 }
 
-std::string Watch::progress(const api::StatusView& view, const Look& look) const {
+std::string Watch::progress(const api::StatusView& view, const Style& style) const {
   std::string out;
   for (const api::ResourceRow& resource : view.resources()) {
     const auto done = static_cast<std::size_t>(
@@ -95,7 +95,7 @@ std::string Watch::progress(const api::StatusView& view, const Look& look) const
     const bool on_its_way = done < all || (resource.state() != api::ResourceState::running &&
                                            resource.state() != api::ResourceState::stopped);
     if (!on_its_way) continue;
-    out += painted({bar(done, all, bar_characters), Paint::busy}, look.color) + " " +
+    out += painted({bar(done, all, bar_characters), Paint::busy}, style.color) + " " +
            resource.name() + ": " + std::to_string(done) + " of " + std::to_string(all) +
            (resource.ensure() == "running" ? " run" : " stopped") + "\n";
     std::size_t shown = 0, more = 0;
@@ -114,7 +114,7 @@ std::string Watch::progress(const api::StatusView& view, const Look& look) const
       if (!one.host().empty()) text += " on " + one.host();
       if (!one.load().empty()) text += ", busy: " + one.load();
       if (!one.reason().empty()) text += ": " + one.reason();
-      out += folded("  " + one.name() + " ", text, look.columns);
+      out += wrap_text("  " + one.name() + " ", text, style.columns);
     }
     if (more > 0) out += "  and " + std::to_string(more) + " more\n";
   }

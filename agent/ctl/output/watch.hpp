@@ -1,5 +1,4 @@
-// `status --watch`: what has changed since the last look, and how far what is under way has come.
-// Pure: fed with one status after the other.
+// Tracks successive status responses for `status --watch`. Pure.
 #pragma once
 #include <map>
 #include <string>
@@ -13,19 +12,19 @@ namespace cierzo::ctl {
 
 class Watch {
  public:
-  // One line for each host and instance whose state is another than at the last look, and for
-  // another leader. `elapsed` is since the watching began. The first look changes nothing.
-  [[nodiscard]] std::vector<std::string> look(const api::StatusView& view, Duration elapsed);
+  // Returns one line for each leader, host, resource or instance that has changed since the last
+  // call. The first call returns none. `elapsed` is the time since watching began.
+  [[nodiscard]] std::vector<std::string> update(const api::StatusView& view, Duration elapsed);
 
-  // A bar for each resource that is on its way, and a line for each machine that boots, is
-  // configured, drains or stops, with how long it has been seen doing that. Empty: nothing is.
-  [[nodiscard]] std::string progress(const api::StatusView& view, const Look& look) const;
+  // Returns a progress bar for each converging resource, and a line for each VM in a transitional
+  // state with the time that it has spent there. Returns an empty string if nothing is in progress.
+  [[nodiscard]] std::string progress(const api::StatusView& view, const Style& style) const;
 
  private:
   struct Seen {
     std::string state;
     Duration since{};
-    bool from_begin = true;  // It may have been so for longer.
+    bool from_begin = true;  // It already had this state when watching began.
   };
   void note(const std::string& what, const std::string& state, const std::string& more,
             std::vector<std::string>& lines);
@@ -35,7 +34,7 @@ class Watch {
   bool first_ = true;
 };
 
-// "[=====>    ]" of so many characters, its brackets included.
+// Returns a bar such as "[=====>    ]". `characters` includes the brackets.
 [[nodiscard]] std::string bar(std::size_t done, std::size_t all, std::size_t characters);
 
 }  // namespace cierzo::ctl

@@ -4,7 +4,7 @@
 
 namespace cierzo::ctl {
 
-std::string folded(std::string_view first, std::string_view text, std::size_t columns) {
+std::string wrap_text(std::string_view first, std::string_view text, std::size_t columns) {
   std::string out(first);
   if (columns == 0) return out + std::string(text) + "\n";
   const std::string indent(width(first) + 2, ' ');

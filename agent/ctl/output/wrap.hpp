@@ -1,4 +1,4 @@
-// Long texts on a narrow terminal. Pure.
+// Wraps long text for a narrow terminal. Pure.
 #pragma once
 #include <cstddef>
 #include <string>
@@ -6,10 +6,10 @@
 
 namespace cierzo::ctl {
 
-// Broken between words so that no line is longer than `columns`, but for single words that are; 0:
-// not broken at all. The first line begins with `first`, the others with as many spaces and two
-// more. Ends with a newline.
-[[nodiscard]] std::string folded(std::string_view first, std::string_view text,
-                                 std::size_t columns);
+// Breaks `text` between words into lines of at most `columns`, or not at all if that is zero. Long
+// words are not split. The first line starts with `first`, and the others are indented by its width
+// plus two. The result ends with a newline.
+[[nodiscard]] std::string wrap_text(std::string_view first, std::string_view text,
+                                    std::size_t columns);
 
 }  // namespace cierzo::ctl

@@ -92,17 +92,17 @@ TEST(Status, WhatIsUnderWayIsNotWrong) {
   api::StatusView view;
   merge(view, R"pb(leader { id: 1 name: "node1" term: 1 })pb");
   *view.add_resources() = web;
-  EXPECT_TRUE(troubles(view).empty());
+  EXPECT_TRUE(find_problems(view).empty());
   view.mutable_resources(0)->set_state(api::ResourceState::degraded);
   api::InstanceRow& unplaced = *view.mutable_resources(0)->mutable_instances(1);
   unplaced.set_reason("no host can take it: node1 has no image web.qcow2");
-  ASSERT_EQ(troubles(view).size(), 1U);
-  EXPECT_EQ(troubles(view)[0].next,
+  ASSERT_EQ(find_problems(view).size(), 1U);
+  EXPECT_EQ(find_problems(view)[0].next,
             "put it into /var/lib/cierzo/images on one host: others fetch it from there");
   unplaced.set_reason(
       "no host can take it: node9 is in its pool but no host of this site; node1 is not in its "
       "pool");
-  EXPECT_NE(troubles(view)[0].next.find("correct its pool"), std::string::npos);
+  EXPECT_NE(find_problems(view)[0].next.find("correct its pool"), std::string::npos);
 }
 
 // It is silent here because it leads a site of its own: confirmed lost, its VMs would run twice.
@@ -113,8 +113,8 @@ TEST(Status, NobodyIsAdvisedToConfirmARivalLost) {
            "not heard for 9 s; node2 has made another site out of this one: there stop "
            "its agent, and rm /var/lib/cierzo/state.db*");
   view.mutable_hosts(0)->set_reason_code(api::HostReason::rival_cluster);
-  ASSERT_EQ(troubles(view).size(), 1U);
-  EXPECT_EQ(troubles(view)[0].next, "");
+  ASSERT_EQ(find_problems(view).size(), 1U);
+  EXPECT_EQ(find_problems(view)[0].next, "");
 }
 
 TEST(Status, ColumnsGoWhereATerminalIsNarrow) {
@@ -127,9 +127,9 @@ TEST(Status, ColumnsGoWhereATerminalIsNarrow) {
 }
 
 TEST(Fold, BreaksBetweenWords) {
-  EXPECT_EQ(folded("- ", "one two three", 0), "- one two three\n");
-  EXPECT_EQ(folded("- ", "one two three", 9), "- one two\n    three\n");
-  EXPECT_EQ(folded("", "extraordinarily long", 5), "extraordinarily\n  long\n");
+  EXPECT_EQ(wrap_text("- ", "one two three", 0), "- one two three\n");
+  EXPECT_EQ(wrap_text("- ", "one two three", 9), "- one two\n    three\n");
+  EXPECT_EQ(wrap_text("", "extraordinarily long", 5), "extraordinarily\n  long\n");
 }
 
 TEST(WatchTest, TellsChangesAndHowFarItIs) {
@@ -143,9 +143,9 @@ TEST(WatchTest, TellsChangesAndHowFarItIs) {
   *view.add_hosts() = host("node1", "alive");
   *view.add_resources() = web;
   Watch watch;
-  EXPECT_TRUE(watch.look(view, 0s).empty()) << "the first look changes nothing";
+  EXPECT_TRUE(watch.update(view, 0s).empty()) << "the first look changes nothing";
   *view.mutable_resources(0)->mutable_instances(2) = instance("a-3", "booting");
-  EXPECT_EQ(watch.look(view, 3s), std::vector<std::string>{"a-3: absent => booting (node1)"});
+  EXPECT_EQ(watch.update(view, 3s), std::vector<std::string>{"a-3: absent => booting (node1)"});
   EXPECT_EQ(watch.progress(view, {}),
             "[========>               ] myweb: 1 of 3 run\n"
             "  a-2 booting for more than 3 s on node1\n"
@@ -153,18 +153,18 @@ TEST(WatchTest, TellsChangesAndHowFarItIs) {
   view.mutable_resources(0)->set_state(api::ResourceState::running);
   for (auto& one : *view.mutable_resources(0)->mutable_instances())
     one = instance(one.name(), "running");
-  EXPECT_EQ(watch.look(view, 9s).size(), 3U);
+  EXPECT_EQ(watch.update(view, 9s).size(), 3U);
   EXPECT_EQ(watch.progress(view, {}), "");
   api::StatusView alone;
   alone.set_local_view(true);
   alone.set_no_leader("1 of 3 voters reachable");
-  EXPECT_EQ(watch.look(alone, 10s),
+  EXPECT_EQ(watch.update(alone, 10s),
             std::vector<std::string>{"leader: node1 => none: 1 of 3 voters reachable"});
   view.mutable_leader()->set_name("node2");
-  EXPECT_EQ(watch.look(view, 11s), std::vector<std::string>{"leader: none => node2"})
+  EXPECT_EQ(watch.update(view, 11s), std::vector<std::string>{"leader: none => node2"})
       << "and nothing is new that was so before";
   view.clear_resources();
-  EXPECT_EQ(watch.look(view, 12s).size(), 4U) << "three instances and their resource are gone";
+  EXPECT_EQ(watch.update(view, 12s).size(), 4U) << "three instances and their resource are gone";
 }
 
 TEST(Since, ReadsWhatPeopleWrite) {

@@ -95,7 +95,7 @@ TEST_F(CtlSetup, nothing_is_half_made) {
 }
 
 TEST_F(CtlSetup, what_a_site_says_becomes_a_good_configuration) {
-  const KeyPair keys = own_keys(key_);
+  const KeyPair keys = load_or_create_keys(key_);
   const std::string other = generate_keys().public_key;
   ConfigFile file{2, "node2", "192.0.2.12:7500", key_, {}, {}, {}};
   file.hosts = {
