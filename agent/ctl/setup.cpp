@@ -1,6 +1,7 @@
 #include "agent/ctl/setup.hpp"
 
 #include <fcntl.h>
+#include <fmt/core.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
@@ -37,10 +38,9 @@ std::string text(const std::string& value) {
 }
 
 std::string host_line(const api::MemberRow& host) {
-  std::string out = "  - {id: " + std::to_string(host.id()) + ", name: " + text(host.name()) +
-                    ", address: " + text(host.address()) + ", key: " + text(host.key());
-  out += std::string(", voter: ") + (host.voter() ? "true" : "false");
-  return out + (host.witness() ? ", witness: true" : "") + "}\n";
+  return fmt::format("  - {{id: {}, name: {}, address: {}, key: {}, voter: {}{}}}\n", host.id(),
+                     text(host.name()), text(host.address()), text(host.key()), host.voter(),
+                     host.witness() ? ", witness: true" : "");
 }
 
 std::string network_line(const api::NetworkRow& network) {
@@ -167,9 +167,9 @@ bool start_units(const SetupOptions& setup, Warnings& warnings) {
 }
 
 std::string show_setup(const api::SetupView& view) {
-  return view.file() + " " + view.change() + ": this host is " + view.name() + " (" +
-         std::to_string(view.id()) + ") at " + view.address() +
-         (view.started() ? "; its agent runs" : "") + "\n";
+  return fmt::format("{} {}: this host is {} ({}) at {}{}\n", view.file(), view.change(),
+                     view.name(), view.id(), view.address(),
+                     view.started() ? "; its agent runs" : "");
 }
 
 }  // namespace cierzo::ctl

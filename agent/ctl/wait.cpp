@@ -1,9 +1,10 @@
 #include "agent/ctl/wait.hpp"
 
+#include <fmt/core.h>
+
 #include <algorithm>
 #include <chrono>
 #include <climits>
-#include <cstdio>
 #include <thread>
 
 #include "agent/ctl/output/format.hpp"
@@ -74,10 +75,9 @@ void Waiting::clear() {
 
 void Waiting::print_line(const std::string& text) {
   clear();
-  char time[32];
+
   const auto s = std::chrono::duration_cast<std::chrono::seconds>(elapsed()).count();
-  std::snprintf(time, sizeof time, "%4lld s  ", static_cast<long long>(s));
-  out_ << time << text << std::endl;
+  out_ << fmt::format("{:4} s  {}", s, text) << std::endl;
 }
 
 void Waiting::overwrite(const std::string& text) {

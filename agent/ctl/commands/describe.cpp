@@ -1,4 +1,6 @@
 // agentctl describe NAME: shows the details and recent events of a resource, an instance or a host.
+#include <fmt/core.h>
+
 #include <algorithm>
 
 #include "agent/ctl/api_client.hpp"
@@ -27,14 +29,14 @@ std::string show_host(const api::HostRow& host, bool itself, const Style& style)
   out += line("address", host.address(), style);
   out += line("part", host.witness() ? "witness" : host.voter() ? "votes" : "does not vote", style);
   if (host.memory_total_kib() == 0) return out;
-  const auto mib = [](double kib) { return std::to_string(api::to_integer(kib) / 1024); };
+  const auto mib = [](double kib) { return api::to_integer(kib) / 1024; };
   out += line("free",
-              mib(host.memory_free_kib()) + " of " + mib(host.memory_total_kib()) + " MiB, " +
-                  std::to_string(host.cpus_free()) + " of " + std::to_string(host.cpus_total()) +
-                  " CPUs",
+              fmt::format("{} of {} MiB, {} of {} CPUs", mib(host.memory_free_kib()),
+                          mib(host.memory_total_kib()), host.cpus_free(), host.cpus_total()),
               style);
   if (host.memory_kept_kib() == 0) return out;
-  return out + line("kept", mib(host.memory_kept_kib()) + " MiB for the host itself", style);
+  return out + line("kept", fmt::format("{} MiB for the host itself", mib(host.memory_kept_kib())),
+                    style);
 }
 
 std::string show_instance(const api::InstanceRow& instance, const Style& style) {

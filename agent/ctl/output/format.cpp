@@ -1,3 +1,5 @@
+#include <fmt/core.h>
+
 #include "agent/ctl/output/format.hpp"
 #include "agent/proto/json.hpp"
 
@@ -15,7 +17,7 @@ namespace {
 // Formats 3145728 KiB as "3.0 GiB".
 std::string gib(double kib) {
   const std::uint64_t tenths = api::to_integer(kib) * 10 / (1024 * 1024);
-  return std::to_string(tenths / 10) + "." + std::to_string(tenths % 10) + " GiB";
+  return fmt::format("{}.{} GiB", tenths / 10, tenths % 10);
 }
 
 // Shows each resource with its changes and their effects on VMs.
@@ -98,8 +100,7 @@ std::string show_hosts(const api::StatusView& view, bool color) {
                            : "-"},
          {host.address()},
          {known ? gib(host.memory_free_kib()) + " of " + gib(host.memory_total_kib()) : "-"},
-         {known ? std::to_string(host.cpus_free()) + " of " + std::to_string(host.cpus_total())
-                : "-"}});
+         {known ? fmt::format("{} of {}", host.cpus_free(), host.cpus_total()) : "-"}});
     if (versions.size() > 1) rows.back().push_back({host.version().empty() ? "-" : host.version()});
     if (!host.reason().empty()) rows.push_back({{host.reason()}});
   }

@@ -1,4 +1,6 @@
 // Formats `agentctl status`: the problems first, then the resources.
+#include <fmt/core.h>
+
 #include <algorithm>
 #include <map>
 #include <utility>
@@ -59,8 +61,7 @@ std::string scaled(const api::ResourceRow& resource) {
   for (const api::ScaleRow& scale : resource.scale()) {
     if (scale.wanted() == scale.addresses()) continue;
     const bool declared = scale.wanted() == scale.declared();
-    out += scale.role() + ": " + std::to_string(scale.wanted()) + " of " +
-           std::to_string(scale.addresses()) +
+    out += fmt::format("{}: {} of {}", scale.role(), scale.wanted(), scale.addresses()) +
            (declared ? "" : ", scaled; declared: " + std::to_string(scale.declared())) + "\n";
   }
   return out;
@@ -89,8 +90,7 @@ std::string show_resource(const api::ResourceRow& resource, bool whole, const St
   if (resource.ensure() != "running" && resource.ensure() != api::word(resource.state()))
     out += ", to be " + resource.ensure();
   if (!resource.instances().empty()) {
-    out += ", " + std::to_string(running) + " of " + std::to_string(resource.instances().size()) +
-           " run";
+    out += fmt::format(", {} of {} run", running, resource.instances().size());
   }
   out += "\n" + scaled(resource);
   std::vector<Row> rows;
@@ -118,8 +118,7 @@ std::string show_resource(const api::ResourceRow& resource, bool whole, const St
   }
   if (!rows.empty()) out += fitting(rows, style);
   if (skipped > 0 && !rows.empty()) {
-    out +=
-        "and " + std::to_string(skipped) + " that run: agentctl status " + resource.name() + "\n";
+    out += fmt::format("and {} that run: agentctl status {}\n", skipped, resource.name());
   }
   return out;
 }
@@ -130,8 +129,8 @@ std::string leader_line(const api::StatusView& view) {
   if (!view.has_leader()) {
     return "no leader: " + view.no_leader() + "\nthis is what the asked host knows by itself\n";
   }
-  return "leader: " + view.leader().name() + " (id " + std::to_string(view.leader().id()) +
-         ", term " + std::to_string(api::to_integer(view.leader().term())) + ")\n";
+  return fmt::format("leader: {} (id {}, term {})\n", view.leader().name(), view.leader().id(),
+                     api::to_integer(view.leader().term()));
 }
 
 std::string banner(const api::StatusView& view) {
