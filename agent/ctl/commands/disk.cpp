@@ -135,9 +135,8 @@ std::optional<Refusal> await_restore(Context& context, const DiskOptions& option
         std::find_if(view->disks().begin(), view->disks().end(),
                      [&](const api::DiskRow& row) { return row.id() == disk.id(); });
     // A host that has not reported to a new leader lists nothing.
-    const bool host_known =
-        std::none_of(view->warnings().begin(), view->warnings().end(),
-                     [&](const std::string& text) { return text.starts_with(disk.host() + " "); });
+    const auto& offline = view->offline_hosts();
+    const bool host_known = std::find(offline.begin(), offline.end(), disk.host()) == offline.end();
     if (listed == view->disks().end() && host_known) return std::nullopt;
     if (listed != view->disks().end() && !listed->restoring()) {
       return Refusal{exit_failed, "disk " + disk.id() + " could not be restored", see};
