@@ -33,10 +33,6 @@ std::string show_rows(const Changes& changes) {
 
 }  // namespace
 
-std::string counted(std::size_t count, const std::string& thing) {
-  return std::to_string(count) + " " + thing + (count == 1 ? "" : "s");
-}
-
 Cell state_cell(api::HostState::Value state) {
   return {api::word(state), state == api::HostState::alive  ? Paint::good
                             : state == api::HostState::lost ? Paint::bad

@@ -49,7 +49,10 @@ using Changes = google::protobuf::RepeatedPtrField<api::ChangeRow>;
 [[nodiscard]] std::string describe_evacuation(const api::LeavingRow& row);
 
 // Returns "1 host" or "3 hosts".
-[[nodiscard]] std::string counted(std::size_t count, const std::string& thing);
+template <class Integer>
+[[nodiscard]] std::string counted(Integer count, const std::string& thing) {
+  return std::to_string(count) + " " + thing + (count == 1 ? "" : "s");
+}
 
 template <class Texts>
 [[nodiscard]] std::string joined(const Texts& texts, const std::string& between) {
