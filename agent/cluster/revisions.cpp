@@ -9,6 +9,7 @@
 #include "agent/cluster/catalog_view.hpp"
 #include "agent/proto/api.pb.h"
 #include "agent/proto/json.hpp"
+#include "resources/model/attribute_table.hpp"
 
 namespace cierzo {
 namespace {
@@ -97,9 +98,7 @@ std::vector<election::CatalogChange> revise(const election::Catalog& catalog,
     }
     one.number = one.resource.revision = newest + 1;
     changes.push_back({resource_key(name), encode_resource(one.resource)});
-    one.resource.secrets.clear();
-    one.resource.cloud_init.user_data.clear();  // It may hold some.
-    one.resource.ssh.key.clear();
+    copy_secrets(Resource{}, one.resource);  // A revision keeps no secrets.
     changes.push_back({key_of(name, one.number), encode_revision(one)});
     const std::size_t bytes = changes.back().key.size() + changes.back().value->size();
     all.push_back(

@@ -157,16 +157,8 @@ wire::Instance put(const Instance& from) {
   to.set_address(from.address);
   to.set_mac(from.mac);
   to.set_image(from.image);
-  to.set_domain_template(from.domain_template);
-  to.set_memory_kib(from.memory_kib);
-  to.set_vcpus(from.vcpus);
-  for (const std::string& host : from.pool) to.add_pool(host);
-  to.set_on_isolation(codec::put(from.on_isolation));
-  to.set_disk(codec::put(from.disk));
+  codec::put_vm_settings(from, to);
   to.set_spec_digest(from.spec_digest);
-  to.set_network(codec::put(from.network));
-  if (from.cloud_init != CloudInit{}) *to.mutable_cloud_init() = codec::put(from.cloud_init);
-  if (from.ssh != Ssh{}) *to.mutable_ssh() = codec::put(from.ssh);
   to.set_stateful(from.stateful);
   for (const ExternalDisk& disk : from.external_disks) {
     wire::ExternalDisk& added = *to.add_external_disks();
@@ -191,16 +183,8 @@ Instance get(const wire::Instance& from, Checker& check) {
   to.address = check.name(from.address(), "instance: address too long");
   to.mac = check.name(from.mac(), "instance: mac too long");
   to.image = from.image();
-  to.domain_template = from.domain_template();
-  to.memory_kib = from.memory_kib();
-  to.vcpus = from.vcpus();
-  to.pool = get_names(from.pool(), check, "instance: a host of the pool is too long");
-  to.on_isolation = codec::get(from.on_isolation(), check);
-  to.disk = codec::get(from.disk(), check);
+  codec::get_vm_settings(from, to, check, "instance: a host of the pool is too long");
   to.spec_digest = check.name(from.spec_digest(), "instance: digest too long");
-  to.network = codec::get(from.network(), check);
-  to.cloud_init = codec::get(from.cloud_init());
-  to.ssh = codec::get(from.ssh());
   to.stateful = from.stateful();
   for (const wire::ExternalDisk& disk : from.external_disks()) {
     to.external_disks.push_back({disk.source(), disk.shareable()});

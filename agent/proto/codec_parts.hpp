@@ -132,4 +132,32 @@ inline std::vector<std::string> get_names(const Strings& from, Checker& check, c
   return to;
 }
 
+// wire::Instance and wire::ResourceRecord have the fields of VmSettings under the same names.
+template <class Message>
+void put_vm_settings(const VmSettings& from, Message& to) {
+  to.set_memory_kib(from.memory_kib);
+  to.set_vcpus(from.vcpus);
+  to.set_domain_template(from.domain_template);
+  for (const std::string& host : from.pool) to.add_pool(host);
+  to.set_disk(put(from.disk));
+  to.set_on_isolation(put(from.on_isolation));
+  to.set_network(put(from.network));
+  if (from.cloud_init != CloudInit{}) *to.mutable_cloud_init() = put(from.cloud_init);
+  if (from.ssh != Ssh{}) *to.mutable_ssh() = put(from.ssh);
+}
+
+// `pool_error` is the error for a host name that is too long.
+template <class Message>
+void get_vm_settings(const Message& from, VmSettings& to, Checker& check, const char* pool_error) {
+  to.memory_kib = from.memory_kib();
+  to.vcpus = from.vcpus();
+  to.domain_template = from.domain_template();
+  to.pool = get_names(from.pool(), check, pool_error);
+  to.on_isolation = get(from.on_isolation(), check);
+  to.disk = get(from.disk(), check);
+  to.network = get(from.network(), check);
+  to.cloud_init = get(from.cloud_init());
+  to.ssh = get(from.ssh());
+}
+
 }  // namespace cierzo::codec

@@ -141,23 +141,13 @@ wire::ResourceRecord put(const Resource& resource) {
   to.set_type_digest(resource.type_digest);
   to.set_ensure(put(resource.ensure));
   put_roles(resource, to);
-  to.set_domain_template(resource.domain_template);
-  for (const std::string& host : resource.pool) to.add_pool(host);
-  to.set_memory_kib(resource.memory_kib);
-  to.set_vcpus(resource.vcpus);
+  codec::put_vm_settings(resource, to);
   to.set_first_mac(resource.first_mac);
-  to.set_on_isolation(codec::put(resource.on_isolation));
-  to.set_disk(codec::put(resource.disk));
   to.set_update_manually(resource.update == Update::manual);
   to.set_revision(resource.revision);
   if (resource.priority != 0) to.set_priority(resource.priority);
   codec::put_pairs(resource.attributes, *to.mutable_attributes());
   codec::put_pairs(resource.secrets, *to.mutable_secrets());
-  to.set_network(codec::put(resource.network));
-  if (resource.cloud_init != CloudInit{}) {
-    *to.mutable_cloud_init() = codec::put(resource.cloud_init);
-  }
-  if (resource.ssh != Ssh{}) *to.mutable_ssh() = codec::put(resource.ssh);
   return to;
 }
 
@@ -170,21 +160,13 @@ Resource get(const wire::ResourceRecord& from, Checker& check) {
   to.type_digest = check.name(from.type_digest(), "resource: digest too long");
   to.ensure = get(from.ensure(), check);
   get_roles(from, to, check);
-  to.domain_template = from.domain_template();
-  to.pool = codec::get_names(from.pool(), check, "resource: a host of the pool is too long");
-  to.memory_kib = from.memory_kib();
-  to.vcpus = from.vcpus();
+  codec::get_vm_settings(from, to, check, "resource: a host of the pool is too long");
   to.first_mac = check.name(from.first_mac(), "resource: mac too long");
-  to.on_isolation = codec::get(from.on_isolation(), check);
-  to.disk = codec::get(from.disk(), check);
   to.update = from.update_manually() ? Update::manual : Update::rolling;
   to.revision = from.revision();
   to.priority = from.priority();
   to.attributes = codec::get_pairs(from.attributes(), check);
   to.secrets = codec::get_pairs(from.secrets(), check);
-  to.network = codec::get(from.network(), check);
-  to.cloud_init = codec::get(from.cloud_init());
-  to.ssh = codec::get(from.ssh());
   return to;
 }
 

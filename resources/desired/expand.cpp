@@ -4,10 +4,10 @@
 #include <set>
 
 #include "resources/common/ipv4.hpp"
+#include "resources/desired/role_overrides.hpp"
 #include "resources/domain_xml/disks.hpp"
 #include "resources/model/instance.hpp"
 #include "resources/model/spec.hpp"
-#include "resources/model/vm_attributes.hpp"
 
 namespace cierzo {
 namespace {
@@ -134,16 +134,7 @@ std::vector<Instance> expand(const Resource& resource, const Type& type) {
     instance.address = address;
     instance.mac = mac_of(resource, address, machine.slot);
     instance.image = machine.image;
-    instance.domain_template = resource.domain_template;
-    instance.memory_kib = resource.memory_kib;
-    instance.vcpus = resource.vcpus;
-    instance.pool = resource.pool;
-    instance.on_isolation = resource.on_isolation;
-    instance.disk = resource.disk;
-    instance.network = resource.network;
-    instance.cloud_init = resource.cloud_init;
-    instance.ssh = resource.ssh;
-    set_vms_of(machine.roles, resource, type, instance);
+    static_cast<VmSettings&>(instance) = vm_settings_of(machine.roles, resource, type);
     instance.spec_digest = spec_digest(instance);
     instance.stateful = is_stateful(machine.roles, instance.roles, resource, type);
     instance.external_disks = find_external_disks(instance);

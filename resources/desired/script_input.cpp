@@ -7,8 +7,8 @@
 #include "resources/common/ipv4.hpp"
 #include "resources/common/json.hpp"
 #include "resources/desired/desired.hpp"
+#include "resources/desired/role_overrides.hpp"
 #include "resources/model/instance.hpp"
-#include "resources/model/vm_attributes.hpp"
 
 namespace cierzo {
 namespace {
@@ -44,7 +44,7 @@ std::string json_object(const std::map<std::string, std::string>& values) {
 std::map<std::string, std::string> attributes_of(const Resource& resource, const Type& type) {
   std::map<std::string, std::string> all = resource.attributes;
   all.insert(resource.secrets.begin(), resource.secrets.end());
-  std::erase_if(all, [&](const auto& entry) { return is_of_vms(type, entry.first); });
+  std::erase_if(all, [&](const auto& entry) { return is_role_override(type, entry.first); });
   return all;
 }
 

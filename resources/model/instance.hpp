@@ -1,6 +1,5 @@
 // A desired VM, by value. Resources expand into these; everything below knows only these.
 #pragma once
-#include <cstdint>
 #include <map>
 #include <string>
 #include <utility>
@@ -12,24 +11,18 @@
 
 namespace cierzo {
 
-struct Instance {
+// Its settings are those of the resource, with the overrides of its roles applied.
+struct Instance : VmSettings {
+  Instance() { memory_kib = 0; }  // The codec refuses an instance whose memory was never set.
+
   InstanceName name;  // `<resource>-<first role>-<position>`; the domain's and the guest's name.
   ResourceName resource;
   // In the order of the type; the first names the instance. Never empty.
   std::vector<RoleName> roles;
   std::vector<int> positions;  // For each role, the position of this instance in it (from 1).
-  std::string address, mac, image, domain_template;
-  std::uint64_t memory_kib = 0;
-  int vcpus = 1;
-  std::vector<std::string> pool;
-  OnIsolation on_isolation = OnIsolation::pause;
-  Disk disk = Disk::local;
-  NetworkBy network = NetworkBy::agent;
-  CloudInit cloud_init{};
-  Ssh ssh{};
-  // Of what a running VM cannot take: image, memory, vcpus, template, disk, network, channel.
-  std::string spec_digest;
-  bool stateful = false;  // Its disk holds data that exists nowhere else.
+  std::string address, mac, image;
+  std::string spec_digest;  // The settings that only a restart can change (spec.hpp).
+  bool stateful = false;    // Its disk holds data that exists nowhere else.
   std::vector<ExternalDisk> external_disks{};
   bool operator==(const Instance&) const = default;
 };

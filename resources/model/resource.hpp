@@ -64,7 +64,22 @@ struct RoleRules {
   bool operator==(const RoleRules&) const = default;
 };
 
-struct Resource {
+// The settings that a resource makes for all of its VMs and that a role can override. Each member
+// has a row in attribute_table.cpp, and its initializer is the default of that attribute.
+struct VmSettings {
+  std::uint64_t memory_kib = 1048576;
+  int vcpus = 1;
+  std::string domain_template{};    // Text of the libvirt XML. Empty means the built-in template.
+  std::vector<std::string> pool{};  // Host names or addresses, preferred first. Empty means all.
+  Disk disk = Disk::local;
+  OnIsolation on_isolation = OnIsolation::pause;
+  NetworkBy network = NetworkBy::agent;
+  CloudInit cloud_init{};
+  Ssh ssh{};
+  bool operator==(const VmSettings&) const = default;
+};
+
+struct Resource : VmSettings {
   ResourceName name;
   std::string type, type_digest;
   Ensure ensure = Ensure::running;
@@ -79,22 +94,13 @@ struct Resource {
   // What an earlier manifest declared and this one does not: what runs of it drains and is let go
   // like what is scaled away; then the leader takes it out of here (scaling.hpp).
   std::map<RoleName, std::vector<Slot>> leaving;
-  std::string domain_template;    // Text of the libvirt XML; empty: the built-in one.
-  std::vector<std::string> pool;  // Names or addresses in order of preference; empty: all hosts.
-  std::uint64_t memory_kib = 1048576;
-  int vcpus = 1;
   std::string first_mac;  // Empty: derived from each address.
-  OnIsolation on_isolation = OnIsolation::pause;
-  Disk disk = Disk::local;
   Update update = Update::rolling;
   std::map<RoleName, RoleRules> rules;  // Only of roles that have any.
   int priority = 0;  // Of its instances where room is short: the higher is placed first.
   // Counts the changes that people have made of it, since it is in the catalog
   // (agent/cluster/revisions.hpp).
   std::uint32_t revision = 0;
-  NetworkBy network = NetworkBy::agent;
-  CloudInit cloud_init;
-  Ssh ssh;
   std::map<std::string, std::string> attributes;  // Of the type, with defaults filled in, as text.
   std::map<std::string, std::string>
       secrets;  // Never in logs, status, events, plans or process arguments.

@@ -1,106 +1,116 @@
 #include "resources/model/spec.hpp"
 
+#include <fmt/core.h>
+
+#include <algorithm>
 #include <charconv>
-#include <cstdlib>
+#include <optional>
+#include <vector>
 
 #include "resources/common/digest.hpp"
 #include "resources/common/units.hpp"
+#include "resources/model/attribute_table.hpp"
 
 namespace cierzo {
 namespace {
 
-// The image is last and takes the rest: it is the only part that an operator wrote.
-constexpr const char* fields[] = {
-    "memory=", "|vcpus=", "|disk=", "|template=", "|network=", "|channel=", "|image="};
-constexpr const char* names[] = {"memory",  "vcpus",   "disk", "template",
-                                 "network", "channel", "image"};
-constexpr std::size_t field_count = 7;
-constexpr std::size_t memory_field = 0, disk_field = 2, template_field = 3, network_field = 4,
-                      channel_field = 5;
+// Every digest starts with these keys, in this order.
+constexpr std::string_view mandatory_keys[] = {"memory", "vcpus", "disk", "template"};
 
-// Left out where they are `agent`: they are younger than the others.
-bool is_young(std::size_t which) { return which == network_field || which == channel_field; }
+struct DigestField {
+  std::string_view key;
+  const BuiltInAttribute* attribute = nullptr;
+  // The value at which the field is left out. A new attribute therefore changes no existing digest.
+  std::optional<std::string> omitted{};
+};
 
-std::string_view field(std::string_view digest, std::size_t which) {
-  const std::string_view begin = fields[which];
-  const std::size_t at = digest.find(begin);
-  if (at == std::string_view::npos) return is_young(which) ? "agent" : "";
-  digest.remove_prefix(at + begin.size());
-  return which + 1 < field_count ? digest.substr(0, digest.find('|')) : digest;
+std::string digest_value(const BuiltInAttribute& attribute, const VmSettings& vm) {
+  if (attribute.restart_key == "memory") return std::to_string(vm.memory_kib);
+  const std::string text = attribute.vm.print(vm);
+  if (text.empty()) return std::string(attribute.if_empty);
+  const bool hashed = attribute.secret || attribute.shown_as == ShownAs::changed;
+  return hashed ? sha256(text).substr(0, 16) : text;
 }
 
-std::string in_words(std::string_view digest, std::size_t which) {
-  if (which == memory_field) return print_memory(size_of(digest).memory_kib);
-  return std::string(field(digest, which));
+// All fields before the image, in order.
+const std::vector<DigestField>& digest_fields() {
+  static const std::vector<DigestField> table = [] {
+    std::vector<DigestField> fields;
+    for (const std::string_view key : mandatory_keys) fields.push_back({key});
+    for (const BuiltInAttribute& attribute : built_in_attributes()) {
+      if (attribute.restart_key.empty()) continue;
+      const auto mandatory = std::ranges::find(fields, attribute.restart_key, &DigestField::key);
+      if (mandatory != fields.end()) {
+        mandatory->attribute = &attribute;
+      } else {
+        fields.push_back({attribute.restart_key, &attribute, digest_value(attribute, {})});
+      }
+    }
+    return fields;
+  }();
+  return table;
+}
+
+std::string field_prefix(std::string_view key) {
+  return std::string(key == mandatory_keys[0] ? "" : "|").append(key).append("=");
+}
+
+// The image is the last field and takes the rest of the digest, because its name may contain '|'.
+std::string_view field_value(std::string_view digest, std::string_view key,
+                             std::string_view if_missing = {}) {
+  const std::string prefix = field_prefix(key);
+  const std::size_t at = digest.find(prefix);
+  if (at == digest.npos) return if_missing;
+  digest.remove_prefix(at + prefix.size());
+  return key == "image" ? digest : digest.substr(0, digest.find('|'));
 }
 
 }  // namespace
 
-std::string network_name(NetworkBy network) {
-  switch (network) {
-    case NetworkBy::agent:
-      return "agent";
-    case NetworkBy::cloud_init:
-      return "cloud-init";
-    case NetworkBy::image:
-      return "image";
-  }
-  std::abort();
-}
-
-std::string channel_name(const Ssh& ssh) {
-  return ssh.user.empty() ? "agent" : "ssh as " + ssh.user;
-}
-
 std::string spec_digest(const Instance& instance) {
-  const std::string parts[field_count] = {std::to_string(instance.memory_kib),
-                                          std::to_string(instance.vcpus),
-                                          instance.disk == Disk::local ? "local" : "shared",
-                                          instance.domain_template.empty()
-                                              ? "built-in"
-                                              : sha256(instance.domain_template).substr(0, 16),
-                                          network_name(instance.network),
-                                          channel_name(instance.ssh),
-                                          instance.image};
   std::string digest;
-  for (std::size_t i = 0; i < field_count; ++i) {
-    if (!is_young(i) || parts[i] != "agent") digest += fields[i] + parts[i];
+  for (const DigestField& field : digest_fields()) {
+    const std::string value = digest_value(*field.attribute, instance);
+    if (value != field.omitted) digest += field_prefix(field.key) + value;
   }
-  return digest;
+  return digest + field_prefix("image") + instance.image;
 }
 
 Size size_of(std::string_view digest) {
   Size size;
-  const std::string_view memory = field(digest, 0), vcpus = field(digest, 1);
+  const auto memory = field_value(digest, "memory"), vcpus = field_value(digest, "vcpus");
   std::from_chars(memory.data(), memory.data() + memory.size(), size.memory_kib);
   std::from_chars(vcpus.data(), vcpus.data() + vcpus.size(), size.vcpus);
   return size;
 }
 
-std::string image_of(std::string_view digest) {
-  return std::string(field(digest, field_count - 1));
-}
+std::string image_of(std::string_view digest) { return std::string(field_value(digest, "image")); }
 
 bool has_same_disks(std::string_view running, std::string_view wanted) {
-  const auto same = [&](std::size_t which) {
-    return field(running, which) == field(wanted, which);
+  const auto same = [&](std::string_view key) {
+    return field_value(running, key) == field_value(wanted, key);
   };
-  return same(disk_field) && same(template_field) &&
-         (field(wanted, disk_field) == "local" || same(field_count - 1));
+  // The image of an unmanaged disk is that external disk itself.
+  const bool managed = std::ranges::any_of(disk_kinds, [&](Disk disk) {
+    return storage_traits(disk).managed && storage_traits(disk).name == field_value(wanted, "disk");
+  });
+  return same("disk") && same("template") && (managed || same("image"));
 }
 
 std::string spec_difference(std::string_view running, std::string_view wanted) {
   if (running.empty() || running == wanted) return {};
   std::string text;
-  for (std::size_t i = 0; i < field_count; ++i) {
-    if (field(running, i) == field(wanted, i)) continue;
+  const auto compare = [&](std::string_view key, std::string_view omitted) {
+    if (field_value(running, key, omitted) == field_value(wanted, key, omitted)) return;
+    const auto shown = [&](std::string_view digest) {
+      return key == "memory" ? print_memory(size_of(digest).memory_kib)
+                             : std::string(field_value(digest, key, omitted));
+    };
     if (!text.empty()) text += ", ";
-    text += names[i];
-    text += ' ';
-    text += in_words(running, i);
-    text += " -> ";
-    text += in_words(wanted, i);
-  }
+    text += fmt::format("{} {} -> {}", key, shown(running), shown(wanted));
+  };
+  for (const DigestField& field : digest_fields()) compare(field.key, field.omitted.value_or(""));
+  compare("image", "");
   return text;
 }
 

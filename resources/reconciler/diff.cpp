@@ -6,6 +6,7 @@
 #include <set>
 
 #include "resources/common/units.hpp"
+#include "resources/model/attribute_table.hpp"
 #include "resources/model/spec.hpp"
 #include "resources/reconciler/planner.hpp"
 
@@ -24,10 +25,6 @@ std::string listed(const Texts& texts) {
   }
   if (count > named_max) out += " and " + std::to_string(count - named_max) + " more";
   return out.empty() ? "none" : out;
-}
-
-std::string word(Ensure ensure) {
-  return ensure == Ensure::running ? "running" : ensure == Ensure::stopped ? "stopped" : "absent";
 }
 
 std::string many(std::size_t number, const std::string& one) {
@@ -58,6 +55,21 @@ class Details {
  public:
   void compare(const std::string& what, const std::string& before, const std::string& after) {
     if (before != after) lines.push_back(what + ": " + before + " -> " + after);
+  }
+  // Does nothing if the attribute has already been compared.
+  void compare_built_in(std::string_view name, const Resource& before, const Resource& after) {
+    const BuiltInAttribute& attribute = *find_built_in(name);
+    if (!compared_.insert(name).second || attribute.shown_as == ShownAs::nothing) return;
+    const std::string was = attribute.print(before), is = attribute.print(after);
+    if (attribute.secret || attribute.shown_as == ShownAs::changed) {
+      if (was != is) lines.push_back(std::string(name) + ": changed");
+      return;
+    }
+    const auto shown = [&](const std::string& text) {
+      if (text.empty()) return std::string(attribute.if_empty);
+      return attribute.shown_as == ShownAs::list ? listed(list_elements(text)) : text;
+    };
+    compare(std::string(name), shown(was), shown(is));
   }
   void compare_role(const std::string& role, const std::vector<Slot>& before,
                     const std::vector<Slot>& after) {
@@ -96,6 +108,9 @@ class Details {
   }
 
   std::vector<std::string> lines;
+
+ private:
+  std::set<std::string_view> compared_;
 };
 
 std::vector<std::string> details_of_new(const Resource& resource) {
@@ -113,7 +128,7 @@ std::vector<std::string> details_of_new(const Resource& resource) {
 std::vector<std::string> details_of(const DesiredResource& from, const DesiredResource& to) {
   const Resource &before = *from.resource, &after = *to.resource;
   Details details;
-  details.compare("ensure", word(before.ensure), word(after.ensure));
+  details.compare_built_in("ensure", before, after);
   static const std::vector<Slot> none;
   std::set<RoleName> roles;
   for (const Resource* one : {&before, &after}) {
@@ -130,35 +145,12 @@ std::vector<std::string> details_of(const DesiredResource& from, const DesiredRe
                       (before.count != after.count || before.scaled != after.scaled);
     if (told) details.compare(role.value, count(before), count(after));
   }
-  details.compare("vm_mem", print_memory(before.memory_kib), print_memory(after.memory_kib));
-  details.compare("vm_ncpu", std::to_string(before.vcpus), std::to_string(after.vcpus));
-  details.compare("network", network_name(before.network), network_name(after.network));
-  if (before.cloud_init.user_data != after.cloud_init.user_data)
-    details.lines.push_back("user_data: changed");
-  if (before.cloud_init.ssh_keys != after.cloud_init.ssh_keys)
-    details.lines.push_back("ssh_authorized_keys: changed");
-  details.compare("channel", channel_name(before.ssh), channel_name(after.ssh));
-  if (before.ssh.key != after.ssh.key) details.lines.push_back("ssh_key: changed");
-  if (before.domain_template != after.domain_template)
-    details.lines.push_back("vm_domain: changed");
-  details.compare("pool", before.pool.empty() ? "all hosts" : listed(before.pool),
-                  after.pool.empty() ? "all hosts" : listed(after.pool));
-  const auto mac = [](const Resource& one) {
-    return one.first_mac.empty() ? "derived" : one.first_mac;
-  };
-  details.compare("starting_mac_address", mac(before), mac(after));
-  const auto isolation = [](const Resource& one) {
-    return one.on_isolation == OnIsolation::pause ? "pause" : "ignore";
-  };
-  details.compare("on_isolation", isolation(before), isolation(after));
-  const auto disk = [](const Resource& one) {
-    return one.disk == Disk::local ? "local" : "shared";
-  };
-  details.compare("disk", disk(before), disk(after));
-  const auto update = [](const Resource& one) {
-    return one.update == Update::rolling ? "rolling" : "manual";
-  };
-  details.compare("update", update(before), update(after));
+  // This list only sets the order. The other built-in attributes follow the placement rules.
+  for (const char* name :
+       {"vm_mem", "vm_ncpu", "network", "user_data", "ssh_authorized_keys", "channel", "ssh_key",
+        "vm_domain", "pool", "starting_mac_address", "on_isolation", "disk", "update"}) {
+    details.compare_built_in(name, before, after);
+  }
   for (const RoleName& role : roles) {
     const auto rules = [&](const Resource& one) {
       const auto found = one.rules.find(role);
@@ -175,7 +167,9 @@ std::vector<std::string> details_of(const DesiredResource& from, const DesiredRe
     details.compare(role.value + ".apart_from", listed(old.apart_from), listed(now.apart_from));
     details.compare(role.value + ".with", with(old), with(now));
   }
-  details.compare("priority", std::to_string(before.priority), std::to_string(after.priority));
+  for (const BuiltInAttribute& attribute : built_in_attributes()) {
+    details.compare_built_in(attribute.name, before, after);
+  }
   details.compare_all(before.attributes, after.attributes, false);
   details.compare_all(before.secrets, after.secrets, true);
   if (before.type_digest != after.type_digest) {
@@ -200,7 +194,7 @@ bool begins_to_renew(const DesiredResource& before, const DesiredResource& after
 // What happens to the VMs of `before`.
 void add_effects(const DesiredResource& before, const DesiredResource& after, Difference& to) {
   if (before.resource->ensure == Ensure::absent) return;
-  const bool shared = before.resource->disk == Disk::shared;
+  const bool shared = !storage_traits(before.resource->disk).managed;
   if (after.resource->ensure == Ensure::absent) {
     const std::string all = many(before.instances.size(), "VM");
     to.effects.push_back(shared ? all + " stopped; shared disks stay"

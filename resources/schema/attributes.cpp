@@ -1,39 +1,12 @@
 #include "resources/schema/attributes.hpp"
 
 #include <algorithm>
-#include <iterator>
 
 #include "manifests/number.hpp"
 
 namespace cierzo {
 
 using manifests::Value;
-
-const std::vector<std::string>& common_attributes() {
-  static const std::vector<std::string> names = {
-      "ensure",        "name",         "vm_domain",
-      "pool",          "vm_mem",       "vm_ncpu",
-      "disk",          "on_isolation", "starting_mac_address",
-      "network",       "user_data",    "ssh_authorized_keys",
-      "vm_user",       "pm_user",      "pm_password",
-      "root_password", "update",       "priority",
-      "channel",       "ssh_user",     "ssh_key"};
-  return names;
-}
-
-bool is_common_attribute(std::string_view name) {
-  const auto& names = common_attributes();
-  return std::find(names.begin(), names.end(), name) != names.end();
-}
-
-bool is_reserved(std::string_view name) {
-  constexpr std::string_view names[] = {"ensure",       "name",         "vm_domain",
-                                        "pool",         "vm_mem",       "vm_ncpu",
-                                        "disk",         "on_isolation", "starting_mac_address",
-                                        "vm_user",      "pm_user",      "pm_password",
-                                        "root_password"};
-  return std::find(std::begin(names), std::end(names), name) != std::end(names);
-}
 
 std::string expected_of(const AttributeType& attribute) {
   switch (attribute.kind) {

@@ -1,24 +1,13 @@
-// The attributes that every type has, and how a value of a manifest becomes the text of an
-// attribute.
+// Converts a value of a manifest to the text of a type's attribute. Pure.
 #pragma once
 
 #include <optional>
 #include <string>
-#include <string_view>
-#include <vector>
 
 #include "manifests/value.hpp"
 #include "resources/model/type.hpp"
 
 namespace cierzo {
-
-// Those of the table in docs/manifests.md.
-[[nodiscard]] const std::vector<std::string>& common_attributes();
-[[nodiscard]] bool is_common_attribute(std::string_view name);
-
-// Common ones whose names no type may use for its own attributes and roles. None is ever added:
-// types that are stored already may have it. What a type has of its own goes before the others.
-[[nodiscard]] bool is_reserved(std::string_view name);
 
 // What a value must be, for messages: "a string", "a whole number from 1 to 65535".
 [[nodiscard]] std::string expected_of(const AttributeType& attribute);

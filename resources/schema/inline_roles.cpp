@@ -10,7 +10,8 @@
 #include <utility>
 
 #include "resources/common/ipv4.hpp"
-#include "resources/model/vm_attributes.hpp"
+#include "resources/desired/role_overrides.hpp"
+#include "resources/model/attribute_table.hpp"
 #include "resources/schema/affinity_rules.hpp"
 #include "resources/schema/attributes.hpp"
 #include "resources/schema/type_fields.hpp"
@@ -66,7 +67,7 @@ std::string pair(std::string_view key, const std::string& value) {
 bool is_known(std::string_view field) {
   return contains(slot_keys, field) || contains(commands, field) || contains(list_keys, field) ||
          contains(word_keys, field) || contains(other_keys, field) || is_rule_field(field) ||
-         is_vm_field(field);
+         is_vm_attribute(field);
 }
 
 class Opener {
@@ -110,7 +111,7 @@ class Opener {
 
   // "store: 10.0.0.5": a role, as somebody might think it is written.
   [[nodiscard]] bool is_bare_address(const Entry& entry) const {
-    if (is_common_attribute(entry.key) || type_.attributes.count(entry.key) != 0) return false;
+    if (find_built_in(entry.key) || type_.attributes.count(entry.key) != 0) return false;
     const auto text = scalar_text(entry.value);
     return text && parse_range(*text).has_value();
   }
@@ -120,7 +121,7 @@ class Opener {
   [[nodiscard]] bool is_role(const Entry& entry) const {
     if (is_reserved(entry.key) || type_.attributes.count(entry.key) != 0) return false;
     if (const auto* hash = std::get_if<Hash>(&entry.value.data)) {
-      return !is_common_attribute(entry.key) || manifests::find_entry(*hash, "ip") != nullptr ||
+      return !find_built_in(entry.key) || manifests::find_entry(*hash, "ip") != nullptr ||
              manifests::find_entry(*hash, "ips") != nullptr;
     }
     return std::holds_alternative<Array>(entry.value.data) && entry.key != "ssh_authorized_keys";
@@ -154,7 +155,8 @@ class Opener {
     if (!hash) rest.value = entry.value;
     for (const Entry& field : hash ? *hash : Hash{}) {
       if (std::holds_alternative<std::monostate>(field.value.data) && is_known(field.key)) continue;
-      if (contains(slot_keys, field.key) || is_rule_field(field.key) || is_vm_field(field.key)) {
+      if (contains(slot_keys, field.key) || is_rule_field(field.key) ||
+          is_vm_attribute(field.key)) {
         std::get<Hash>(rest.value.data).push_back(field);
       } else if (contains(commands, field.key)) {
         fields += command(entry.key + "-" + field.key, prefix_ + entry.key, field);
@@ -174,7 +176,7 @@ class Opener {
         known.insert(known.end(), word_keys.begin(), word_keys.end());
         known.insert(known.end(), other_keys.begin(), other_keys.end());
         known.insert(known.end(), rule_fields.begin(), rule_fields.end());
-        known.insert(known.end(), std::begin(vm_fields), std::end(vm_fields));
+        for (const std::string& name : vm_attribute_names()) known.push_back(name);
         diagnostics_.push_back(
             unknown_field(field.at, prefix_ + entry.key + "." + field.key, field.key, known));
       }

@@ -3,10 +3,11 @@
 #include <algorithm>
 #include <set>
 
-#include "resources/common/ipv4.hpp"
+#include "resources/desired/expand.hpp"
+#include "resources/desired/role_overrides.hpp"
 #include "resources/domain_xml/template.hpp"
+#include "resources/model/attribute_table.hpp"
 #include "resources/model/instance.hpp"
-#include "resources/model/vm_attributes.hpp"
 #include "resources/schema/affinity_rules.hpp"
 #include "resources/schema/attributes.hpp"
 #include "resources/schema/cloud_init.hpp"
@@ -23,9 +24,6 @@ using manifests::Position;
 using manifests::Value;
 
 constexpr std::size_t name_max = 40;  // with role and position a host name of at most 63
-constexpr int vcpus_max = 512;
-constexpr int priority_max = 1000;                   // and as much below 0
-constexpr std::uint64_t memory_kib_min = 16 * 1024;  // no system that we start runs in less
 
 bool holds_undef(const Value& value) {
   if (const auto* array = std::get_if<manifests::Array>(&value.data)) {
@@ -78,10 +76,10 @@ class ResourceReader {
     check_cardinality();
     check_most_of();
     check_rules(resource_, type_, role_at_, prefix_, diagnostics_);
-    read_vms();
+    read_overrides();
     warn_of_colocated_roles(resource_, type_, role_at_, prefix_, diagnostics_);
     warn_of_images(resource_, type_, role_at_, prefix_, diagnostics_);
-    warn_of_vms(resource_, type_, role_at_, prefix_, diagnostics_);
+    warn_of_overrides(resource_, type_, role_at_, prefix_, diagnostics_);
     places_.title = to_string(declaration_.at);
     if (places_.first_mac.empty()) places_.first_mac = places_.title;
     ResourceRead result{{}, std::move(diagnostics_), std::move(resource_), std::move(places_), {}};
@@ -105,8 +103,7 @@ class ResourceReader {
   }
 
   [[nodiscard]] bool is_known(const std::string& name) const {
-    return type_.role(RoleName{name}) || type_.attributes.contains(name) ||
-           is_common_attribute(name);
+    return type_.role(RoleName{name}) || type_.attributes.contains(name) || find_built_in(name);
   }
 
   void read_entry(const Entry& entry) {
@@ -125,15 +122,15 @@ class ResourceReader {
         resource_.attributes[entry.key + "." + stateful_field] =
             *values.stateful ? "true" : "false";
       }
-      if (!values.vm.empty()) vms_of_[role_name] = std::move(values.vm);
+      if (!values.vm.empty()) overrides_[role_name] = std::move(values.vm);
       for (auto& [name, text] : values.attributes) {
         store(entry.key + "." + name, role->attributes.at(name), std::move(text));
       }
     } else if (const auto found = type_.attributes.find(entry.key);
                found != type_.attributes.end()) {
       read_attribute(entry, found->second);
-    } else if (is_common_attribute(entry.key)) {
-      read_common(entry);
+    } else if (find_built_in(entry.key)) {
+      read_built_in(entry);
     } else if (entry.key == stateful_field) {
       error(entry.at, prefix_ + entry.key,
             "is a setting of a role; write it beside the ip and the image of that role");
@@ -141,7 +138,7 @@ class ResourceReader {
       std::vector<std::string> known;
       for (const RoleType& other : type_.roles) known.push_back(other.name.value);
       for (const auto& [name, attribute] : type_.attributes) known.push_back(name);
-      known.insert(known.end(), common_attributes().begin(), common_attributes().end());
+      for (const BuiltInAttribute& other : built_in_attributes()) known.emplace_back(other.name);
       diagnostics_.push_back(
           manifests::unknown_name(entry.at, prefix_ + entry.key, entry.key, std::move(known),
                                   type_.roles_in_manifest ? "no attribute, and no role: that is "
@@ -172,7 +169,8 @@ class ResourceReader {
     store(entry.key, attribute, std::move(*text));
   }
 
-  void read_common(const Entry& entry) {
+  // The attribute table parses every attribute that is one scalar and is independent of the others.
+  void read_built_in(const Entry& entry) {
     const std::string& key = entry.key;
     if (key == "pool") return read_pool(entry);
     if (key == "user_data" || key == "ssh_authorized_keys") return read_cloud_init(entry);
@@ -188,69 +186,21 @@ class ResourceReader {
       return;
     }
     if (!text) return refuse(entry, "must be a string");
-    if (key == "name")
-      resource_.name = ResourceName{*text};
-    else if (key == "vm_domain")
-      read_template(entry, *text);
-    else if (key == "ensure") {
-      choose(
-          entry, *text, resource_.ensure,
-          {{"running", Ensure::running}, {"stopped", Ensure::stopped}, {"absent", Ensure::absent}});
-    } else if (key == "on_isolation") {
-      choose(entry, *text, resource_.on_isolation,
-             {{"pause", OnIsolation::pause}, {"ignore", OnIsolation::ignore}});
-    } else if (key == "update") {
-      choose(entry, *text, resource_.update,
-             {{"rolling", Update::rolling}, {"manual", Update::manual}});
-    } else if (key == "priority") {
-      AttributeType whole;
-      whole.kind = AttributeKind::integer;
-      whole.least = -priority_max;
-      whole.most = priority_max;
-      const auto number = attribute_text(entry.value, whole);
-      if (!number) return refuse(entry, "must be " + expected_of(whole));
-      resource_.priority = std::stoi(*number);
-    } else if (key == "disk") {
-      choose(entry, *text, resource_.disk, {{"local", Disk::local}, {"shared", Disk::shared}});
-    } else if (key == "network") {
-      choose(entry, *text, resource_.network,
-             {{"agent", NetworkBy::agent},
-              {"cloud-init", NetworkBy::cloud_init},
-              {"image", NetworkBy::image}});
-    } else if (key == "vm_mem") {
-      const auto memory = parse_memory_kib(*text);
-      if (!memory) return refuse(entry, "must be memory such as 1048576 (KiB), 160 MiB or 1 GiB");
-      if (*memory < memory_kib_min) {
-        return refuse(entry, "must be at least 16 MiB; a number without a unit counts KiB");
-      }
-      resource_.memory_kib = *memory;
-    } else if (key == "vm_ncpu") {
-      const auto count = parse_memory_kib(*text);  // a number without a unit
-      const bool plain = text->find_first_not_of("0123456789") == std::string::npos;
-      if (!plain || !count || *count > vcpus_max) return refuse(entry, "must be from 1 to 512");
-      resource_.vcpus = static_cast<int>(*count);
-    } else if (key == "starting_mac_address") {
-      const auto mac = parse_mac(*text);
-      if (!mac) return refuse(entry, "must be the MAC of one interface, as 52:54:00:01:00:00");
-      resource_.first_mac = print_mac(*mac);
-      places_.first_mac = to_string(entry.value.at);
+    if (key == "vm_domain") return read_template(entry, *text);
+    if (!check_choice(entry, *text)) return;
+    if (const ValueError expected = find_built_in(key)->parse(resource_, *text)) {
+      return refuse(entry, *expected);
     }
+    if (key == "starting_mac_address") places_.first_mac = to_string(entry.value.at);
   }
 
-  template <class T>
-  void choose(const Entry& entry, const std::string& text, T& value,
-              const std::vector<std::pair<std::string, T>>& choices) {
-    std::vector<std::string> accepted;
-    for (const auto& [name, choice] : choices) {
-      if (name == text) {
-        value = choice;
-        return;
-      }
-      accepted.push_back(name);
-    }
+  // Reports an error and returns false if the attribute has choices and `text` is not one of them.
+  bool check_choice(const Entry& entry, const std::string& text) {
+    const std::vector<std::string>& choices = find_built_in(entry.key)->choices();
+    if (choices.empty() || std::ranges::count(choices, text) > 0) return true;
     diagnostics_.push_back(manifests::unknown_name(entry.value.at, prefix_ + entry.key, text,
-                                                   std::move(accepted),
-                                                   "unknown value '" + text + "'"));
+                                                   choices, "unknown value '" + text + "'"));
+    return false;
   }
 
   void read_pool(const Entry& entry) {
@@ -298,17 +248,17 @@ class ResourceReader {
     }
   }
 
-  // A role's own VMs are read as if all were like them, on top of what is said of all.
-  void read_vms() {
+  // Reads each role's overrides into a copy of the resource, so that the same checks apply to them.
+  void read_overrides() {
     std::map<RoleName, ResourceReader> readers;
     bool cloud_init = false, ssh = false;  // Does a role ask for it?
-    for (const auto& [role, entries] : vms_of_) {
+    for (const auto& [role, entries] : overrides_) {
       ResourceReader& own =
           readers.emplace(role, ResourceReader(declaration_, type_, read_file_)).first->second;
       own.prefix_ = prefix_ + role.value + ".";
       own.resource_ = resource_;
       own.channel_ = channel_;
-      for (const Entry& entry : entries) own.read_common(entry);
+      for (const Entry& entry : entries) own.read_built_in(entry);
       cloud_init = cloud_init || own.resource_.network == NetworkBy::cloud_init;
       ssh = ssh || own.channel_ != nullptr;
       own.check_cloud_init(false);
@@ -317,14 +267,14 @@ class ResourceReader {
     }
     check_cloud_init(cloud_init);
     const bool none_is_so = std::all_of(role_at_.begin(), role_at_.end(), [&](const auto& role) {
-      const auto own = vms_of_.find(role.first);
-      return own != vms_of_.end() && manifests::find(own->second, "network");
+      const auto own = overrides_.find(role.first);
+      return own != overrides_.end() && manifests::find(own->second, "network");
     });
     if (!channel_ || !none_is_so) check_channel(ssh);
     for (const auto& [role, own] : readers) {
       std::set<std::string> said;
-      for (const Entry& entry : vms_of_.at(role)) said.insert(entry.key);
-      keep_vms_of(role, own.resource_, said, resource_);
+      for (const Entry& entry : overrides_.at(role)) said.insert(entry.key);
+      store_role_overrides(role, own.resource_, said, resource_);
     }
   }
 
@@ -342,9 +292,7 @@ class ResourceReader {
   void read_channel(const Entry& entry) {
     const std::string text = scalar_text(entry.value).value_or("");
     if (entry.key == "channel") {
-      bool by_ssh = false;
-      choose(entry, text, by_ssh, {{"agent", false}, {"ssh", true}});
-      channel_ = by_ssh ? &entry : nullptr;
+      channel_ = check_choice(entry, text) && text == "ssh" ? &entry : nullptr;
       return;
     }
     for_ssh_.push_back(&entry);
@@ -528,7 +476,7 @@ class ResourceReader {
   // Of the declaration:
   std::vector<const Entry*> for_cloud_init_, for_ssh_;
   const Entry* channel_ = nullptr;  // where it says ssh
-  std::map<RoleName, std::vector<Entry>> vms_of_;
+  std::map<RoleName, std::vector<Entry>> overrides_;
 };
 
 }  // namespace

@@ -4,7 +4,8 @@
 
 #include "manifests/source.hpp"
 #include "resources/common/ipv4.hpp"
-#include "resources/model/vm_attributes.hpp"
+#include "resources/desired/role_overrides.hpp"
+#include "resources/model/attribute_table.hpp"
 #include "resources/schema/affinity_rules.hpp"
 #include "resources/schema/attributes.hpp"
 
@@ -106,8 +107,8 @@ class Reader {
         read_rule(entry, where_, values.rules, diagnostics_);
       } else if (entry.key == stateful_field && !role_.attributes.contains(entry.key)) {
         read_stateful(entry);
-      } else if (is_vm_field(entry.key) && !role_.attributes.contains(entry.key)) {
-        keep_vm_field(entry);
+      } else if (is_vm_attribute(entry.key) && !role_.attributes.contains(entry.key)) {
+        keep_override(entry);
       } else {
         read_attribute(entry);
       }
@@ -120,7 +121,7 @@ class Reader {
 
   [[nodiscard]] bool is_known(const std::string& field) const {
     const bool is_slot = field == "ip" || field == "ips" || field == "image" || field == "images";
-    return is_slot || field == "count" || is_rule_field(field) || is_vm_field(field) ||
+    return is_slot || field == "count" || is_rule_field(field) || is_vm_attribute(field) ||
            field == stateful_field || role_.attributes.contains(field);
   }
 
@@ -174,7 +175,7 @@ class Reader {
     }
   }
 
-  void keep_vm_field(const Entry& entry) {
+  void keep_override(const Entry& entry) {
     if (manifests::find_entry(values.vm, entry.key)) {
       return error(entry.at, where_ + "." + entry.key,
                    "is said twice: it is for all machines of the role");
@@ -190,7 +191,7 @@ class Reader {
       accepted.insert(accepted.end(), rule_fields.begin(), rule_fields.end());
       for (const auto& [name, attribute] : role_.attributes) accepted.push_back(name);
       std::vector<std::string> all = accepted;
-      all.insert(all.end(), std::begin(vm_fields), std::end(vm_fields));
+      for (const std::string& name : vm_attribute_names()) all.push_back(name);
       Diagnostic unknown =
           manifests::unknown_name(entry.at, at, entry.key, std::move(all), "unknown field");
       accepted.emplace_back("vm_mem, ...");

@@ -19,7 +19,7 @@ struct RoleValues {
   std::map<std::string, std::string> attributes;  // of the role itself
   RoleRules rules;
   std::optional<bool> stateful;
-  std::vector<manifests::Entry> vm;  // what is said of its own VMs (vm_attributes.hpp)
+  std::vector<manifests::Entry> vm;  // Its overrides of VM attributes, not yet parsed.
 };
 
 // The forms:
@@ -30,7 +30,7 @@ struct RoleValues {
 //   {ip: , image: }                 one VM
 //   {ips: , image: | images: , count: }   ips: a range, a list of addresses and ranges, or a file;
 //                                   images: a list or a file; count: how many of them are wanted
-// A hash may have the fields of affinity_rules.hpp and vm_attributes.hpp, too.
+// A hash may have the fields of affinity_rules.hpp and role_overrides.hpp, too.
 // A file is text of at most text_max bytes; a mistake in one is reported with its own name and
 // line. `where` names the role in messages: "web.myweb.server".
 [[nodiscard]] RoleValues read_role_values(const manifests::Value& value, const RoleType& role,

@@ -5,6 +5,7 @@
 
 #include "manifests/yaml_tree.hpp"
 #include "resources/common/digest.hpp"
+#include "resources/model/attribute_table.hpp"
 #include "resources/schema/attributes.hpp"
 #include "resources/schema/type_fields.hpp"
 

@@ -13,7 +13,7 @@
 #include <sstream>
 
 #include "agent/ctl/command_line.hpp"
-#include "resources/schema/attributes.hpp"
+#include "resources/model/attribute_table.hpp"
 #include "tests/agent/api/api_server.hpp"
 
 namespace cierzo::ctl {
@@ -216,7 +216,8 @@ TEST(Documents, the_reference_is_whole) {
 
 TEST(Documents, every_common_attribute_is_explained) {
   const std::string page = text_of(root / "docs/manifests.md");
-  for (const std::string& name : common_attributes()) {
+  for (const BuiltInAttribute& attribute : built_in_attributes()) {
+    const std::string name(attribute.name);
     EXPECT_TRUE(std::regex_search(page, std::regex("\n\\|[^|\n]*`" + name + "`"))) << name;
   }
 }

@@ -101,6 +101,7 @@ TEST(Messages, OfReadingAreAllInGoldenFiles) {
                            "resources/schema/cloud_init.cpp",
                            "resources/schema/conflicts.cpp",
                            "resources/domain_xml/template.cpp",
+                           "resources/model/attribute_table.cpp",
                            "resources/model/network.cpp",
                            "resources/schema/inline_roles.cpp",
                            "resources/schema/resource_parser.cpp",
@@ -117,6 +118,8 @@ TEST(Messages, OfReadingAreAllInGoldenFiles) {
           literal.starts_with("-----BEGIN")) {
         continue;
       }
+      // `plan` shows these two values of attributes; they are no messages of the parser.
+      if (literal == "all hosts" || literal == "ssh as ") continue;
       ++messages;
       EXPECT_NE(golden.find(literal), std::string::npos)
           << file << ": no golden file has: " << literal;

@@ -1,0 +1,117 @@
+#include "resources/desired/role_overrides.hpp"
+
+#include <algorithm>
+
+#include "resources/model/attribute_table.hpp"
+
+namespace cierzo {
+namespace {
+
+std::string override_key(const RoleName& role, const BuiltInAttribute& attribute) {
+  return role.value + "." + std::string(attribute.name);
+}
+
+// Returns null if the role does not override the attribute.
+const std::string* find_override(const Resource& resource, const Type& type, const RoleName& role,
+                                 const BuiltInAttribute& attribute) {
+  if (!attribute.vm.parse) return nullptr;
+  const auto& all = attribute.secret ? resource.secrets : resource.attributes;
+  const auto found = all.find(override_key(role, attribute));
+  return found == all.end() || !is_role_override(type, found->first) ? nullptr : &found->second;
+}
+
+}  // namespace
+
+bool is_role_override(const Type& type, std::string_view key) {
+  const std::size_t point = key.rfind('.');
+  if (point == key.npos) return false;
+  const std::string_view field = key.substr(point + 1);
+  if (!is_vm_attribute(field) && field != stateful_field) return false;
+  const RoleType* role = type.role(RoleName{std::string(key.substr(0, point))});
+  return role && !role->attributes.contains(std::string(field));
+}
+
+bool is_stateful(const std::vector<RoleName>& declared, const std::vector<RoleName>& roles,
+                 const Resource& resource, const Type& type) {
+  const auto says = [&](const RoleName& role, const char* value) {
+    const auto found = resource.attributes.find(role.value + "." + stateful_field);
+    return found != resource.attributes.end() && is_role_override(type, found->first) &&
+           found->second == value;
+  };
+  const auto says_true = [&](const RoleName& role) { return says(role, "true"); };
+  const auto says_false = [&](const RoleName& role) { return says(role, "false"); };
+  if (std::any_of(declared.begin(), declared.end(), says_true)) return true;
+  if (std::all_of(declared.begin(), declared.end(), says_false)) return false;
+  return std::any_of(roles.begin(), roles.end(), [&](const RoleName& role) {
+    return type.role(role)->stateful && !says_false(role);
+  });
+}
+
+void store_role_overrides(const RoleName& role, const VmSettings& settings,
+                          const std::set<std::string>& given, Resource& to) {
+  for (const BuiltInAttribute& attribute : built_in_attributes()) {
+    if (!attribute.vm.parse) continue;
+    std::string text = attribute.vm.print(settings);
+    if (!given.contains(std::string(attribute.name)) && text == attribute.vm.print(to)) continue;
+    (attribute.secret ? to.secrets : to.attributes)[override_key(role, attribute)] =
+        std::move(text);
+  }
+}
+
+VmSettings vm_settings_of(const std::vector<RoleName>& roles, const Resource& resource,
+                          const Type& type) {
+  VmSettings settings = resource;
+  for (const RoleName& role : roles) {
+    for (const BuiltInAttribute& attribute : built_in_attributes()) {
+      const std::string* text = find_override(resource, type, role, attribute);
+      if (text) attribute.vm.parse(settings, *text);
+    }
+  }
+  // A rollback can leave secrets that the settings do not use.
+  if (settings.network != NetworkBy::cloud_init) settings.cloud_init = {};
+  if (settings.ssh.user.empty()) settings.ssh = {};
+  return settings;
+}
+
+void warn_of_images(const Resource& resource, const Type& type,
+                    const std::map<RoleName, manifests::Position>& role_at,
+                    const std::string& prefix, std::vector<manifests::Diagnostic>& diagnostics) {
+  std::map<std::string, std::string> images;
+  for (const RoleType& role : type.roles) {
+    const auto slots = resource.slots.find(role.name);
+    if (slots == resource.slots.end()) continue;
+    for (const Slot& slot : slots->second) {
+      const auto [known, added] = images.emplace(slot.address, slot.image);
+      if (added || known->second == slot.image) continue;
+      diagnostics.push_back(manifests::warning(role_at.at(role.name), prefix + role.name.value,
+                                               slot.address + " has other roles with the image " +
+                                                   known->second + ": " + slot.image + " is used"));
+      known->second = slot.image;
+    }
+  }
+}
+
+void warn_of_overrides(const Resource& resource, const Type& type,
+                       const std::map<RoleName, manifests::Position>& role_at,
+                       const std::string& prefix, std::vector<manifests::Diagnostic>& diagnostics) {
+  for (const BuiltInAttribute& attribute : built_in_attributes()) {
+    std::map<std::string, std::pair<RoleName, std::string>> known;  // by address
+    for (const RoleType& role : type.roles) {
+      const auto slots = resource.slots.find(role.name);
+      const std::string* text = find_override(resource, type, role.name, attribute);
+      if (slots == resource.slots.end() || !text) continue;
+      for (const Slot& slot : slots->second) {
+        const std::pair said{role.name, *text};
+        const auto [before, added] = known.emplace(slot.address, said);
+        if (added || before->second.second == *text) continue;
+        diagnostics.push_back(manifests::warning(
+            role_at.at(role.name), prefix + override_key(role.name, attribute),
+            slot.address + " has the role " + before->second.first.value +
+                ", too, which says otherwise: what " + role.name.value + " says is used"));
+        before->second = said;
+      }
+    }
+  }
+}
+
+}  // namespace cierzo

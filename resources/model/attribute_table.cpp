@@ -1,0 +1,225 @@
+#include "resources/model/attribute_table.hpp"
+
+#include <algorithm>
+#include <utility>
+
+#include "manifests/join.hpp"
+#include "manifests/number.hpp"
+#include "resources/common/ipv4.hpp"
+#include "resources/common/units.hpp"
+
+namespace cierzo {
+namespace {
+
+// One of a fixed set of words.
+template <class Owner, class Enum>
+AttributeAccess<Owner> choice_of(Enum Owner::*member,
+                                 const std::vector<std::pair<std::string, Enum>>& words) {
+  AttributeAccess<Owner> access;
+  for (const auto& word : words) access.choices.push_back(word.first);
+  access.print = [=](const Owner& from) {
+    return std::ranges::find(words, from.*member, &std::pair<std::string, Enum>::second)->first;
+  };
+  access.parse = [=](Owner& to, const std::string& text) -> ValueError {
+    const auto found = std::ranges::find(words, text, &std::pair<std::string, Enum>::first);
+    if (found == words.end()) return "unknown value";
+    to.*member = found->second;
+    return {};
+  };
+  return access;
+}
+
+// Any text. `member` returns a reference to the string.
+template <class Member>
+AttributeAccess<VmSettings> any_text(Member member) {
+  return {[=](const VmSettings& from) { return member(from); },
+          [=](VmSettings& to, const std::string& text) {
+            member(to) = text;
+            return ValueError{};
+          }};
+}
+
+// A list, as a text with one element per line. `member` returns a reference to the vector.
+template <class Member>
+AttributeAccess<VmSettings> any_list(Member member) {
+  return {[=](const VmSettings& from) { return manifests::join(member(from), "\n"); },
+          [=](VmSettings& to, const std::string& text) {
+            member(to) = list_elements(text);
+            return ValueError{};
+          }};
+}
+
+std::vector<std::pair<std::string, Disk>> disk_words() {
+  std::vector<std::pair<std::string, Disk>> words;
+  for (const Disk disk : disk_kinds) words.emplace_back(storage_traits(disk).name, disk);
+  return words;
+}
+
+ValueError parse_resource_name(Resource& to, const std::string& text) {
+  to.name.value = text;  // The parser validates it, because it can also come from the title.
+  return {};
+}
+
+ValueError parse_vm_mem(VmSettings& to, const std::string& text) {
+  const auto kib = parse_memory_kib(text);
+  if (!kib) return "must be memory such as 1048576 (KiB), 160 MiB or 1 GiB";
+  if (*kib < 16 * 1024) return "must be at least 16 MiB; a number without a unit counts KiB";
+  to.memory_kib = *kib;
+  return {};
+}
+
+ValueError parse_vm_ncpu(VmSettings& to, const std::string& text) {
+  const auto count = parse_memory_kib(text);
+  const bool has_unit = text.find_first_not_of("0123456789") != text.npos;
+  if (has_unit || !count || *count > 512) return "must be from 1 to 512";
+  to.vcpus = static_cast<int>(*count);
+  return {};
+}
+
+ValueError parse_first_mac(Resource& to, const std::string& text) {
+  const auto mac = parse_mac(text);
+  if (!mac) return "must be the MAC of one interface, as 52:54:00:01:00:00";
+  to.first_mac = print_mac(*mac);
+  return {};
+}
+
+ValueError parse_priority(Resource& to, const std::string& text) {
+  const bool negative = text.starts_with('-');
+  const auto number = manifests::parse_integer(text.substr(negative ? 1 : 0), 10, negative);
+  if (!number || *number < -1000 || *number > 1000) {
+    return "must be a whole number from -1000 to 1000";
+  }
+  to.priority = static_cast<int>(*number);
+  return {};
+}
+
+// The channel has no member of its own: it is SSH exactly if there is an SSH user.
+std::string print_channel(const VmSettings& from) {
+  return from.ssh.user.empty() ? "agent" : "ssh as " + from.ssh.user;
+}
+
+}  // namespace
+
+// Add new rows at the end, because the order of the restart keys is part of the spec digest.
+// ResourceReader::read_built_in reads the attributes that name files or depend on each other.
+const std::vector<BuiltInAttribute>& built_in_attributes() {
+  // clang-format off
+  static const std::vector<BuiltInAttribute> table = {
+      {.name = "ensure",
+       .resource = choice_of(&Resource::ensure, {{"running", Ensure::running},
+                                                 {"stopped", Ensure::stopped},
+                                                 {"absent", Ensure::absent}}),
+       .reserved = true},
+      {.name = "name", .resource = {.parse = parse_resource_name}, .reserved = true},
+      {.name = "vm_mem",
+       .vm = {[](const VmSettings& vm) { return print_memory(vm.memory_kib); }, parse_vm_mem},
+       .reserved = true, .restart_key = "memory"},
+      {.name = "vm_ncpu",
+       .vm = {[](const VmSettings& vm) { return std::to_string(vm.vcpus); }, parse_vm_ncpu},
+       .reserved = true, .restart_key = "vcpus"},
+      {.name = "vm_domain",
+       .vm = any_text([](auto& vm) -> auto& { return vm.domain_template; }),
+       .reserved = true, .shown_as = ShownAs::changed, .if_empty = "built-in",
+       .restart_key = "template"},
+      {.name = "pool",
+       .vm = any_list([](auto& vm) -> auto& { return vm.pool; }),
+       .reserved = true, .shown_as = ShownAs::list, .if_empty = "all hosts"},
+      {.name = "disk",
+       .vm = choice_of(&VmSettings::disk, disk_words()),
+       .reserved = true, .restart_key = "disk"},
+      {.name = "on_isolation",
+       .vm = choice_of(&VmSettings::on_isolation, {{"pause", OnIsolation::pause},
+                                                   {"ignore", OnIsolation::ignore}}),
+       .reserved = true},
+      {.name = "starting_mac_address",
+       .resource = {[](const Resource& resource) { return resource.first_mac; }, parse_first_mac},
+       .reserved = true, .if_empty = "derived"},
+      {.name = "network",
+       .vm = choice_of(&VmSettings::network, {{"agent", NetworkBy::agent},
+                                              {"cloud-init", NetworkBy::cloud_init},
+                                              {"image", NetworkBy::image}}),
+       .restart_key = "network"},
+      {.name = "user_data",
+       .vm = any_text([](auto& vm) -> auto& { return vm.cloud_init.user_data; }),
+       .secret = true},
+      {.name = "ssh_authorized_keys",
+       .vm = any_list([](auto& vm) -> auto& { return vm.cloud_init.ssh_keys; }),
+       .shown_as = ShownAs::changed},
+      {.name = "vm_user", .reserved = true},
+      {.name = "pm_user", .reserved = true},
+      {.name = "pm_password", .reserved = true},
+      {.name = "root_password", .reserved = true},
+      {.name = "update",
+       .resource = choice_of(&Resource::update, {{"rolling", Update::rolling},
+                                                 {"manual", Update::manual}})},
+      {.name = "priority",
+       .resource = {[](const Resource& resource) { return std::to_string(resource.priority); },
+                    parse_priority}},
+      {.name = "channel",
+       .vm = {.print = print_channel, .choices = {"agent", "ssh"}},
+       .restart_key = "channel"},
+      {.name = "ssh_user",
+       .vm = any_text([](auto& vm) -> auto& { return vm.ssh.user; }),
+       .shown_as = ShownAs::nothing},
+      {.name = "ssh_key",
+       .vm = any_text([](auto& vm) -> auto& { return vm.ssh.key; }),
+       .secret = true},
+  };
+  // clang-format on
+  return table;
+}
+
+std::string BuiltInAttribute::print(const Resource& from) const {
+  return vm.print ? vm.print(from) : resource.print ? resource.print(from) : "";
+}
+
+ValueError BuiltInAttribute::parse(Resource& to, const std::string& text) const {
+  return vm.parse ? vm.parse(to, text) : resource.parse ? resource.parse(to, text) : ValueError{};
+}
+
+const std::vector<std::string>& BuiltInAttribute::choices() const {
+  return is_vm_attribute() ? vm.choices : resource.choices;
+}
+
+const BuiltInAttribute* find_built_in(std::string_view name) {
+  const auto found = std::ranges::find(built_in_attributes(), name, &BuiltInAttribute::name);
+  return found == built_in_attributes().end() ? nullptr : &*found;
+}
+
+bool is_vm_attribute(std::string_view name) {
+  const BuiltInAttribute* attribute = find_built_in(name);
+  return attribute && attribute->is_vm_attribute();
+}
+
+bool is_reserved(std::string_view name) {
+  const BuiltInAttribute* attribute = find_built_in(name);
+  return attribute && attribute->reserved;
+}
+
+std::vector<std::string> vm_attribute_names() {
+  std::vector<std::string> names;
+  for (const BuiltInAttribute& attribute : built_in_attributes()) {
+    if (attribute.is_vm_attribute()) names.emplace_back(attribute.name);
+  }
+  return names;
+}
+
+std::vector<std::string> list_elements(std::string_view text) {
+  std::vector<std::string> lines;
+  while (!text.empty()) {
+    const std::size_t end = std::min(text.find('\n'), text.size());
+    lines.emplace_back(text.substr(0, end));
+    text.remove_prefix(std::min(end + 1, text.size()));
+  }
+  return lines;
+}
+
+void copy_secrets(const Resource& from, Resource& to) {
+  to.secrets = from.secrets;
+  for (const BuiltInAttribute& attribute : built_in_attributes()) {
+    if (attribute.secret) attribute.vm.parse(to, attribute.vm.print(from));
+  }
+  if (to.ssh.user.empty()) to.ssh.key.clear();  // Only the SSH channel has a key.
+}
+
+}  // namespace cierzo

@@ -1,0 +1,75 @@
+// The table of built-in attributes, which every type has. It drives the manifest parser, the role
+// overrides, the diff of `plan`, the spec digest and the removal of secrets. docs/manifests.md
+// explains each attribute, and a test checks that. Pure.
+#pragma once
+
+#include <functional>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "resources/model/resource.hpp"
+
+namespace cierzo {
+
+// What a refused value should have been: "must be from 1 to 512". None means success.
+using ValueError = std::optional<std::string>;
+
+// Converts between one member of `Owner` and its text.
+template <class Owner>
+struct AttributeAccess {
+  std::function<std::string(const Owner&)> print{};
+  // Accepts every text that `print` returns for a value from a manifest. It changes nothing when
+  // it fails.
+  std::function<ValueError(Owner&, const std::string&)> parse{};
+  std::vector<std::string> choices{};  // The accepted values, if they are a fixed set.
+};
+
+// How `plan` shows that an attribute changes.
+enum class ShownAs {
+  value,    // "vm_ncpu: 1 -> 2"
+  list,     // Like `value`, for a text with one element per line.
+  changed,  // "vm_domain: changed", for a long text. The spec digest has its hash.
+  nothing,
+};
+
+struct BuiltInAttribute {
+  std::string_view name;
+  // The scope is the one of these two that is set. An attribute with neither is ignored.
+  AttributeAccess<VmSettings> vm{};      // A resource sets it, and a role can override it.
+  AttributeAccess<Resource> resource{};  // Only a resource sets it.
+  // No type may use the name for an attribute or a role. A new attribute is never reserved,
+  // because a stored type may already use its name. The type's meaning then takes precedence.
+  bool reserved = false;
+  bool secret = false;  // It is never shown and not kept in revisions. Only for VM attributes.
+  ShownAs shown_as = ShownAs::value;
+  std::string_view if_empty{};  // Stands for the empty text in `plan` and in the spec digest.
+  // If set, a change restarts the VM, and this is the attribute's key in the spec digest. The
+  // digest is limited to 255 bytes, so the value must be short, and it must not contain '|'.
+  std::string_view restart_key{};
+
+  [[nodiscard]] bool is_vm_attribute() const { return vm.print != nullptr; }
+  // These three use whichever of `vm` and `resource` is set.
+  [[nodiscard]] std::string print(const Resource& from) const;
+  [[nodiscard]] ValueError parse(Resource& to, const std::string& text) const;
+  [[nodiscard]] const std::vector<std::string>& choices() const;
+};
+
+[[nodiscard]] const std::vector<BuiltInAttribute>& built_in_attributes();
+
+// Returns null if no built-in attribute has the name.
+[[nodiscard]] const BuiltInAttribute* find_built_in(std::string_view name);
+[[nodiscard]] bool is_vm_attribute(std::string_view name);
+[[nodiscard]] bool is_reserved(std::string_view name);
+
+// The names of the attributes that a role can override, for suggestions.
+[[nodiscard]] std::vector<std::string> vm_attribute_names();
+
+// Splits the text of a list attribute into its elements.
+[[nodiscard]] std::vector<std::string> list_elements(std::string_view text);
+
+// Replaces all secrets of `to`, including those of its type and its roles, with those of `from`.
+void copy_secrets(const Resource& from, Resource& to);
+
+}  // namespace cierzo

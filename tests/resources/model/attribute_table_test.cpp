@@ -1,0 +1,106 @@
+// The attribute table, and the stored and displayed texts that are derived from it.
+#include "resources/model/attribute_table.hpp"
+
+#include <gtest/gtest.h>
+
+#include <memory>
+
+#include "resources/common/digest.hpp"
+#include "resources/model/spec.hpp"
+#include "resources/reconciler/diff.hpp"
+
+namespace cierzo::test {
+namespace {
+
+Resource resource_without_defaults() {
+  Resource resource;
+  resource.ensure = Ensure::stopped;
+  resource.memory_kib = 2097152;
+  resource.vcpus = 4;
+  resource.domain_template = "<domain/>";
+  resource.pool = {"node1", "node2"};
+  resource.disk = Disk::shared;
+  resource.on_isolation = OnIsolation::ignore;
+  resource.network = NetworkBy::cloud_init;
+  resource.cloud_init = {"#cloud-config\n", {"ssh-ed25519 AAAA"}};
+  resource.ssh = {"admin", "private"};
+  resource.first_mac = "52:54:00:01:00:00";
+  resource.update = Update::manual;
+  resource.priority = -5;
+  return resource;
+}
+
+std::string digest_with(const VmSettings& settings) {
+  Instance instance;
+  static_cast<VmSettings&>(instance) = settings;
+  instance.image = "a|b.qcow2";
+  return spec_digest(instance);
+}
+
+TEST(AttributeTable, ParsesWhatItPrints) {
+  const Resource from = resource_without_defaults();
+  Resource to;
+  for (const BuiltInAttribute& attribute : built_in_attributes()) {
+    EXPECT_EQ(attribute.parse(to, attribute.print(from)), std::nullopt) << attribute.name;
+  }
+  EXPECT_EQ(to, from);
+}
+
+TEST(AttributeTable, OnlyVmAttributesAreSecretOrRestart) {
+  for (const BuiltInAttribute& attribute : built_in_attributes()) {
+    const bool restarts = !attribute.restart_key.empty();
+    EXPECT_TRUE(!attribute.secret || attribute.vm.parse) << attribute.name;
+    EXPECT_TRUE(!restarts || attribute.is_vm_attribute()) << attribute.name;
+  }
+}
+
+// A change of these digests would restart running VMs.
+TEST(AttributeTable, KeepsTheFormatOfTheSpecDigest) {
+  const std::string plain = digest_with({}), full = digest_with(resource_without_defaults());
+  const std::string hash = sha256("<domain/>").substr(0, 16);
+  EXPECT_EQ(plain, "memory=1048576|vcpus=1|disk=local|template=built-in|image=a|b.qcow2");
+  EXPECT_EQ(full, "memory=2097152|vcpus=4|disk=shared|template=" + hash +
+                      "|network=cloud-init|channel=ssh as admin|image=a|b.qcow2");
+  EXPECT_EQ(image_of(full), "a|b.qcow2");
+  EXPECT_EQ(spec_difference(plain, full),
+            "memory 1 GiB -> 2 GiB, vcpus 1 -> 4, disk local -> shared, template built-in -> " +
+                hash + ", network agent -> cloud-init, channel agent -> ssh as admin");
+}
+
+TEST(AttributeTable, ShowsEveryChangeButNoSecret) {
+  DesiredResource before, after;
+  before.resource = std::make_shared<Resource>();
+  after.resource = std::make_shared<Resource>(resource_without_defaults());
+  const std::vector<std::string> expected = {"ensure: running -> stopped",
+                                             "vm_mem: 1 GiB -> 2 GiB",
+                                             "vm_ncpu: 1 -> 4",
+                                             "network: agent -> cloud-init",
+                                             "user_data: changed",
+                                             "ssh_authorized_keys: changed",
+                                             "channel: agent -> ssh as admin",
+                                             "ssh_key: changed",
+                                             "vm_domain: changed",
+                                             "pool: all hosts -> node1, node2",
+                                             "starting_mac_address: derived -> 52:54:00:01:00:00",
+                                             "on_isolation: pause -> ignore",
+                                             "disk: local -> shared",
+                                             "update: rolling -> manual",
+                                             "priority: 0 -> -5"};
+  EXPECT_EQ(difference(&before, after).details, expected);
+}
+
+TEST(AttributeTable, CopiesAllSecretsAndNothingElse) {
+  Resource full = resource_without_defaults();
+  full.secrets["password"] = "x";
+  Resource bare = full, copy = full;
+  bare.secrets.clear();
+  bare.cloud_init.user_data.clear();
+  bare.ssh.key.clear();
+  copy_secrets(Resource{}, copy);
+  EXPECT_EQ(copy, bare);
+  copy_secrets(full, copy);
+  EXPECT_EQ(copy, full);
+}
+
+}  // namespace
+}  // namespace cierzo::test
