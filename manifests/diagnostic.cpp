@@ -1,8 +1,11 @@
 #include "manifests/diagnostic.hpp"
 
+#include <fmt/core.h>
+
 #include <algorithm>
 #include <tuple>
 
+#include "manifests/join.hpp"
 #include "manifests/nearest.hpp"
 
 namespace cierzo::manifests {
@@ -29,14 +32,7 @@ std::string to_string(const Diagnostic& diagnostic) {
   text += diagnostic.what;
   if (!diagnostic.expected.empty()) text += ": " + diagnostic.expected;
   if (!diagnostic.nearest.empty()) text += "; did you mean '" + diagnostic.nearest + "'?";
-  if (!diagnostic.accepted.empty()) {
-    text += " (accepted: ";
-    for (std::size_t i = 0; i < diagnostic.accepted.size(); ++i) {
-      if (i > 0) text += ", ";
-      text += diagnostic.accepted[i];
-    }
-    text += ')';
-  }
+  if (!diagnostic.accepted.empty()) text += " (accepted: " + join(diagnostic.accepted, ", ") + ")";
   return text;
 }
 
@@ -83,7 +79,7 @@ void put_in_order(std::vector<Diagnostic>& diagnostics) {
   const bool errors = has_errors(diagnostics);
   const Position at = diagnostics[diagnostics_max].at;
   diagnostics.resize(diagnostics_max);
-  diagnostics.push_back(mistake(at, "and " + std::to_string(cut) + " more from here on"));
+  diagnostics.push_back(mistake(at, fmt::format("and {} more from here on", cut)));
   if (!errors) diagnostics.back().severity = Severity::warning;
 }
 

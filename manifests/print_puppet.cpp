@@ -1,6 +1,7 @@
 #include <algorithm>
 #include <cstdio>
 
+#include "manifests/join.hpp"
 #include "manifests/number.hpp"
 #include "manifests/print.hpp"
 
@@ -63,20 +64,14 @@ struct OneLine {
   std::string operator()(double value) const { return print_double(value); }
   std::string operator()(const std::string& value) const { return puppet_string(value); }
   std::string operator()(const Array& value) const {
-    std::string text = "[";
-    for (const Value& item : value) {
-      if (text.size() > 1) text += ", ";
-      text += std::visit(*this, item.data);
-    }
-    return text + "]";
+    const auto print = [this](const Value& item) { return std::visit(*this, item.data); };
+    return "[" + join(value, ", ", print) + "]";
   }
   std::string operator()(const Hash& value) const {
-    std::string text = "{";
-    for (const Entry& entry : value) {
-      if (text.size() > 1) text += ", ";
-      text += key_text(entry.key) + " => " + std::visit(*this, entry.value.data);
-    }
-    return text + "}";
+    const auto print = [this](const Entry& entry) {
+      return key_text(entry.key) + " => " + std::visit(*this, entry.value.data);
+    };
+    return "{" + join(value, ", ", print) + "}";
   }
 };
 

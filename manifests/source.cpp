@@ -1,5 +1,7 @@
 #include "manifests/source.hpp"
 
+#include <fmt/core.h>
+
 #include <algorithm>
 
 #include "manifests/utf8.hpp"
@@ -52,9 +54,8 @@ Position Source::at(std::size_t offset) const {
 
 std::optional<Diagnostic> Source::defect() const {
   if (text_.size() > text_max) {
-    return mistake(
-        whole_file(), "too long",
-        "at most " + std::to_string(text_max) + " bytes, got " + std::to_string(text_.size()));
+    return mistake(whole_file(), "too long",
+                   fmt::format("at most {} bytes, got {}", text_max, text_.size()));
   }
   const std::size_t invalid = find_invalid_utf8(text_), nul = text_.find('\0');
   if (nul < invalid) return mistake(at(nul), "a NUL byte", "only text can be read");

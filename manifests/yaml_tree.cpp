@@ -1,5 +1,6 @@
 #include "manifests/yaml_tree.hpp"
 
+#include <fmt/core.h>
 #include <yaml-cpp/eventhandler.h>
 #include <yaml-cpp/exceptions.h>
 #include <yaml-cpp/parser.h>
@@ -96,7 +97,7 @@ class TreeBuilder : public YAML::EventHandler {
     if (aliased_ > aliased_max) {
       diagnostics_.push_back(
           mistake(place(mark), "an alias (*)",
-                  "all of them stand for more than " + std::to_string(aliased_max) + " values"));
+                  fmt::format("all of them stand for more than {} values", aliased_max)));
       throw Stop{};
     }
     add(found->second);
@@ -184,7 +185,7 @@ class TreeBuilder : public YAML::EventHandler {
   void check_depth(std::size_t levels, const Position& at) {
     if (levels <= static_cast<std::size_t>(nesting_max)) return;
     diagnostics_.push_back(
-        mistake(at, "nested too deep", "at most " + std::to_string(nesting_max) + " levels"));
+        mistake(at, "nested too deep", fmt::format("at most {} levels", nesting_max)));
     throw Stop{};
   }
 
@@ -242,8 +243,7 @@ class TreeBuilder : public YAML::EventHandler {
     if (key.kind != YamlNode::Kind::scalar) {
       diagnostics_.push_back(mistake(key.at, "a key that is no text", "write a name, or quote it"));
     } else if (key.text.size() > name_max) {
-      diagnostics_.push_back(mistake(key.at,
-                                     "a key of " + std::to_string(key.text.size()) + " bytes",
+      diagnostics_.push_back(mistake(key.at, fmt::format("a key of {} bytes", key.text.size()),
                                      "at most " + std::to_string(name_max)));
     } else if (!parent.keys.insert(key.text).second) {
       const Position first = first_place(parent.node, key.text);

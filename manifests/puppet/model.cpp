@@ -1,5 +1,7 @@
 #include "manifests/puppet/model.hpp"
 
+#include <fmt/core.h>
+
 #include <algorithm>
 
 #include "manifests/number.hpp"
@@ -105,7 +107,7 @@ void PuppetModel::close_hash() {
     }
     std::string text = std::visit(Interpolated{}, key.data);
     if (text.size() > name_max) {
-      report(mistake(key.at, "a key of " + std::to_string(text.size()) + " bytes",
+      report(mistake(key.at, fmt::format("a key of {} bytes", text.size()),
                      "at most " + std::to_string(name_max)));
     }
     const auto [first, added] = line_of.emplace(text, key.at.line);
@@ -152,7 +154,7 @@ void PuppetModel::push_variable(std::string_view name, std::size_t offset) {
   const int depth = static_cast<int>(collections_.size()) + variable->depth;
   if (depth > value_nesting_max) {
     report(mistake(at, "$" + std::string(name),
-                   "nested too deep: at most " + std::to_string(value_nesting_max) + " levels"));
+                   fmt::format("nested too deep: at most {} levels", value_nesting_max)));
     push(Value{{}, at});
     return;
   }
@@ -176,7 +178,7 @@ bool PuppetModel::charge(std::size_t weight, const Position& at) {
   if (copied_ <= copied_max) return true;
   copied_too_much_ = true;
   report(mistake(at, "variables, defaults and lists of titles",
-                 "together they expand to more than " + std::to_string(copied_max) + " bytes"));
+                 fmt::format("together they expand to more than {} bytes", copied_max)));
   return false;
 }
 
@@ -237,7 +239,7 @@ void PuppetModel::add_title(const Value& title) {
   } else if (text->empty()) {
     report(mistake(title.at, type_, "a title must not be empty"));
   } else if (text->size() > name_max) {
-    report(mistake(title.at, "a title of " + std::to_string(text->size()) + " bytes",
+    report(mistake(title.at, fmt::format("a title of {} bytes", text->size()),
                    "at most " + std::to_string(name_max)));
   } else {
     body_.titles.emplace_back(*text, title.at);
@@ -273,7 +275,7 @@ void PuppetModel::end_attribute() {
 
 void PuppetModel::add_attribute(Entry attribute) {
   if (attribute.key.size() > name_max) {
-    report(mistake(attribute.at, "a name of " + std::to_string(attribute.key.size()) + " bytes",
+    report(mistake(attribute.at, fmt::format("a name of {} bytes", attribute.key.size()),
                    "at most " + std::to_string(name_max)));
     return;
   }

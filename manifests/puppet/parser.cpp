@@ -4,6 +4,8 @@
 // Where a rule must match and does not, `need` throws a Stop, which the innermost `recovering` rule
 // around it catches: of an attribute, a body or a statement. That one reports it and skips to its
 // own end.
+#include <fmt/core.h>
+
 #include <algorithm>
 #include <array>
 #include <set>
@@ -70,9 +72,8 @@ struct Reader {
     if (between.find_first_not_of(" \t\r\n") != std::string_view::npos) return;
     const std::size_t begin = std::exchange(string_at, nowhere);
     throw Stop{begin, "a string",
-               std::string("its closing quote (") + source.text()[begin] +
-                   ") seems to be missing: it goes on to line " +
-                   std::to_string(source.at(string_end).line),
+               fmt::format("its closing quote ({}) seems to be missing: it goes on to line {}",
+                           source.text()[begin], source.at(string_end).line),
                source.text().find('\n', begin)};
   }
 
@@ -350,8 +351,7 @@ void on_variable(std::string_view text, std::size_t offset, Reader& reader) {
 
 void on_collection_open(std::string_view text, std::size_t offset, Reader& reader) {
   if (!reader.model.open_collection(offset)) {
-    throw Stop{offset, "nested too deep",
-               "at most " + std::to_string(value_nesting_max) + " levels"};
+    throw Stop{offset, "nested too deep", fmt::format("at most {} levels", value_nesting_max)};
   }
   reader.brackets += text;
 }
@@ -378,7 +378,7 @@ void on_type(std::string_view text, std::size_t offset, Reader& reader) {
   }
   if (!is_type_name(name)) throw Stop{offset, what, "is no name of a type"};
   if (name.size() > name_max) {
-    throw Stop{offset, "a type of " + std::to_string(name.size()) + " bytes",
+    throw Stop{offset, fmt::format("a type of {} bytes", name.size()),
                "at most " + std::to_string(name_max)};
   }
   reader.model.begin_resource(name, offset);

@@ -1,10 +1,13 @@
 #include "resources/desired/scaling.hpp"
 
+#include <fmt/core.h>
+
 #include <algorithm>
 #include <limits>
 #include <optional>
 #include <tuple>
 
+#include "manifests/join.hpp"
 #include "manifests/nearest.hpp"
 #include "resources/desired/desired.hpp"
 #include "resources/model/state_index.hpp"
@@ -35,19 +38,18 @@ std::string error_of(const Resource& resource, const Type& type, const RoleName&
       if (!declared.empty()) names.push_back(name.value);
     }
     const auto near = manifests::nearest(role.value, names);
-    std::string all;
-    for (const std::string& name : names) all += (all.empty() ? "" : ", ") + name;
     return what + ": no role that is declared" +
-           (near ? "; did you mean '" + *near + "'?" : " (declared: " + all + ")");
+           (near ? "; did you mean '" + *near + "'?"
+                 : " (declared: " + manifests::join(names, ", ") + ")");
   }
   if (wanted > slots) {
-    return what + ": " + std::to_string(wanted) + " wanted, but " + std::to_string(slots) +
-           (slots == 1 ? " address is" : " addresses are") +
-           " declared; add addresses to its manifest and apply it";
+    return fmt::format(
+        "{}: {} wanted, but {} {} declared; add addresses to its manifest and apply it", what,
+        wanted, slots, slots == 1 ? "address is" : "addresses are");
   }
   if (wanted >= known->never_below) return {};
-  return what + ": never below " + std::to_string(known->never_below) + ", got " +
-         std::to_string(wanted) + "; to stop the whole: agentctl stop " + resource.name.value;
+  return fmt::format("{}: never below {}, got {}; to stop the whole: agentctl stop {}", what,
+                     known->never_below, wanted, resource.name.value);
 }
 
 // Has the role `number` of its machines in use from now on: of those that are, the emptiest go.
@@ -146,19 +148,19 @@ std::vector<std::string> keep_scaled(const Resource& before, Resource& declared,
     const int as_declared = count.value_or(slots);
     const bool same = count == declared_count(before, role);
     const bool fits = error_of(declared, type, role, number).empty();
-    const std::string manifest = count ? "its manifest says " + std::to_string(as_declared)
-                                       : "its manifest has " + std::to_string(slots) +
-                                             (slots == 1 ? " address" : " addresses");
+    const std::string manifest =
+        count ? fmt::format("its manifest says {}", as_declared)
+              : fmt::format("its manifest has {} address{}", slots, slots == 1 ? "" : "es");
     if (number == as_declared) continue;  // Nothing becomes of it: that many are declared now.
     if (same && fits) {
       declared.scaled[role] = number;
-      said.push_back(what + ": stays scaled to " + std::to_string(number) + ", though " + manifest +
-                     "; to have these: agentctl scale " + declared.name.value + " " + role.value +
-                     "=" + std::to_string(as_declared));
+      said.push_back(
+          fmt::format("{}: stays scaled to {}, though {}; to have these: agentctl scale {} {}={}",
+                      what, number, manifest, declared.name.value, role.value, as_declared));
     } else {
-      said.push_back(what + ": was scaled to " + std::to_string(number) + ", and becomes " +
-                     std::to_string(as_declared) + ": " + manifest +
-                     (fits ? "; to keep it: count: " + std::to_string(number) + " there" : ""));
+      said.push_back(fmt::format("{}: was scaled to {}, and becomes {}: {}{}", what, number,
+                                 as_declared, manifest,
+                                 fits ? fmt::format("; to keep it: count: {} there", number) : ""));
     }
   }
   return said;

@@ -1,8 +1,11 @@
 #include "resources/desired/script_input.hpp"
 
+#include <fmt/core.h>
+
 #include <algorithm>
 #include <cctype>
 
+#include "manifests/join.hpp"
 #include "resources/common/digest.hpp"
 #include "resources/common/ipv4.hpp"
 #include "resources/common/json.hpp"
@@ -32,13 +35,12 @@ void append(std::string& list, const std::string& word) {
   list += word;
 }
 
+// The JSON is formatted here and not by a library, because guests may depend on its exact layout.
 std::string json_object(const std::map<std::string, std::string>& values) {
-  std::string json = "{";
-  for (const auto& [name, text] : values) {
-    if (json.size() > 1) json += ", ";
-    json += json_string(name) + ": " + json_string(text);
-  }
-  return json + "}";
+  const auto member = [](const auto& entry) {
+    return json_string(entry.first) + ": " + json_string(entry.second);
+  };
+  return "{" + manifests::join(values, ", ", member) + "}";
 }
 
 std::map<std::string, std::string> attributes_of(const Resource& resource, const Type& type) {
@@ -51,30 +53,35 @@ std::map<std::string, std::string> attributes_of(const Resource& resource, const
 std::string json_text(const Resource& resource, const Type& type, const std::vector<Instance>& all,
                       const Instance& instance, const RoleName& role,
                       const std::map<RoleKey, Outputs>& outputs) {
-  std::string roles;
+  std::vector<std::string> roles;
   for (const RoleType& other : type.roles) {
-    std::string list;
-    for (const Instance* member : members(all, other.name)) {
-      if (!list.empty()) list += ", ";
-      list += "{\"name\": " + json_string(member->name.value) +
-              ", \"address\": " + json_string(member->address) +
-              ", \"index\": " + std::to_string(position_in(*member, other.name));
-      const auto said = outputs.find({member->name, other.name});
-      if (said != outputs.end()) list += ", \"outputs\": " + json_object(said->second);
-      list += "}";
-    }
-    if (list.empty()) continue;
-    if (!roles.empty()) roles += ",\n    ";
-    roles += json_string(other.name.value) + ": [" + list + "]";
+    const std::string list =
+        manifests::join(members(all, other.name), ", ", [&](const Instance* member) {
+          const auto said = outputs.find({member->name, other.name});
+          return fmt::format(
+              R"({{"name": {}, "address": {}, "index": {}{}}})", json_string(member->name.value),
+              json_string(member->address), position_in(*member, other.name),
+              said == outputs.end() ? "" : ", \"outputs\": " + json_object(said->second));
+        });
+    if (!list.empty()) roles.push_back(json_string(other.name.value) + ": [" + list + "]");
   }
-  return "{\n  \"resource\": " + json_string(resource.name.value) +
-         ",\n  \"type\": " + json_string(type.name) +
-         ",\n  \"name\": " + json_string(instance.name.value) +
-         ",\n  \"role\": " + json_string(role.value) +
-         ",\n  \"index\": " + std::to_string(position_in(instance, role)) +
-         ",\n  \"address\": " + json_string(instance.address) +
-         ",\n  \"attributes\": " + json_object(attributes_of(resource, type)) +
-         ",\n  \"roles\": {\n    " + roles + "\n  }\n}\n";
+  constexpr std::string_view layout = R"({{
+  "resource": {},
+  "type": {},
+  "name": {},
+  "role": {},
+  "index": {},
+  "address": {},
+  "attributes": {},
+  "roles": {{
+    {}
+  }}
+}}
+)";
+  return fmt::format(layout, json_string(resource.name.value), json_string(type.name),
+                     json_string(instance.name.value), json_string(role.value),
+                     position_in(instance, role), json_string(instance.address),
+                     json_object(attributes_of(resource, type)), manifests::join(roles, ",\n    "));
 }
 
 }  // namespace

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "manifests/join.hpp"
 #include "manifests/number.hpp"
 
 namespace cierzo {
@@ -10,13 +11,9 @@ using manifests::Value;
 
 std::string expected_of(const AttributeType& attribute) {
   switch (attribute.kind) {
-    case AttributeKind::string: {
-      std::string text;
-      for (const std::string& choice : attribute.choices) {
-        text += (text.empty() ? "one of " : ", ") + choice;
-      }
-      return text.empty() ? "a string" : text;
-    }
+    case AttributeKind::string:
+      if (attribute.choices.empty()) return "a string";
+      return "one of " + manifests::join(attribute.choices, ", ");
     case AttributeKind::integer: {
       std::string text = "a whole number";
       if (attribute.least) text += " from " + std::to_string(*attribute.least);

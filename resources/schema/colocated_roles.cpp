@@ -1,11 +1,13 @@
 #include "resources/schema/colocated_roles.hpp"
 
+#include <fmt/core.h>
+
+#include "manifests/join.hpp"
+
 namespace cierzo {
 
 std::string names_of(const std::set<RoleName>& roles) {
-  std::string text;
-  for (const RoleName& role : roles) text += (text.empty() ? "" : ", ") + role.value;
-  return text;
+  return manifests::join(roles, ", ", &RoleName::value);
 }
 
 void check_anti_affinity(const Resource& resource, const Type& type,
@@ -47,7 +49,7 @@ void warn_of_colocated_roles(const Resource& resource, const Type& type,
     }
     for (const auto& [other, addresses] : shared) {
       const std::string more =
-          addresses.size() > 1 ? " and " + std::to_string(addresses.size() - 1) + " more" : "";
+          addresses.size() > 1 ? fmt::format(" and {} more", addresses.size() - 1) : "";
       diagnostics.push_back(manifests::warning(
           role_at.at(role.name), prefix + role.name.value,
           *addresses.begin() + more + " is in the role " + other +

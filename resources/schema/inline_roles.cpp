@@ -9,6 +9,7 @@
 #include <string_view>
 #include <utility>
 
+#include "manifests/join.hpp"
 #include "resources/common/ipv4.hpp"
 #include "resources/desired/role_overrides.hpp"
 #include "resources/model/attribute_table.hpp"
@@ -262,12 +263,11 @@ class Opener {
 
   // One name is a list of one.
   std::string list(const Value& value) {
-    std::string names;
     const auto* array = std::get_if<Array>(&value.data);
-    for (const Value& element : array ? *array : Array{value}) {
-      names += (names.empty() ? "" : ", ") + yaml_quote(scalar_text(element).value_or(""));
-    }
-    return "[" + names + "]";
+    const auto quoted = [](const Value& name) {
+      return yaml_quote(scalar_text(name).value_or(""));
+    };
+    return "[" + manifests::join(array ? *array : Array{value}, ", ", quoted) + "]";
   }
 
   std::string scalar(const Value& value, const std::string& where) {

@@ -1,5 +1,7 @@
 #include "resources/schema/resource_parser.hpp"
 
+#include <fmt/core.h>
+
 #include <algorithm>
 #include <set>
 
@@ -342,7 +344,7 @@ class ResourceReader {
             rule + (given ? ", got " + manifests::shown(*given) : std::string()));
     };
     if (name.empty() || name.size() > name_max || !std::all_of(name.begin(), name.end(), good)) {
-      refuse_name("a name is at most " + std::to_string(name_max) + " letters, digits and hyphens");
+      refuse_name(fmt::format("a name is at most {} letters, digits and hyphens", name_max));
     } else if (name.front() == '-') {
       refuse_name("a name does not begin with a hyphen");
     }
@@ -411,8 +413,8 @@ class ResourceReader {
       if (std::stoll(given->second) <= count) continue;
       const Value* said = manifests::find(declaration_.attributes, name);
       error(said ? said->at : declaration_.at, prefix_ + name,
-            "at most " + std::to_string(count) + ", as many as there are machines in the role " +
-                counted.value + ", got " + given->second);
+            fmt::format("at most {}, as many as there are machines in the role {}, got {}", count,
+                        counted.value, given->second));
     }
   }
 
@@ -449,17 +451,15 @@ class ResourceReader {
       const int slots = static_cast<int>(resource_.slots.at(role.name).size());
       if (role.most && slots > *role.most) {
         error(declared->second, what,
-              *role.most == 0
-                  ? "cannot be declared: other roles bring it along"
-                  : "at most " + std::to_string(*role.most) + " address" +
-                        (*role.most == 1 ? "" : "es") + ", got " + std::to_string(slots));
+              *role.most == 0 ? "cannot be declared: other roles bring it along"
+                              : fmt::format("at most {} address{}, got {}", *role.most,
+                                            *role.most == 1 ? "" : "es", slots));
       }
       // Of those that are declared some, or all, may be idle.
       const int wanted = wanted_count(resource_, role.name);
       const int least = slots < role.least ? role.least : role.never_below;
       if (slots > 0 && wanted < least) {
-        error(declared->second, what,
-              "at least " + std::to_string(least) + ", got " + std::to_string(wanted));
+        error(declared->second, what, fmt::format("at least {}, got {}", least, wanted));
       }
     }
   }

@@ -1,5 +1,7 @@
 #include "resources/schema/role_addresses.hpp"
 
+#include <fmt/core.h>
+
 #include <iterator>
 
 #include "manifests/source.hpp"
@@ -258,7 +260,7 @@ class Reader {
       }
       if (addresses.size() + range->size() > addresses_max) {
         error(word.at, where_,
-              "has more than " + std::to_string(addresses_max) + " addresses from here on");
+              fmt::format("has more than {} addresses from here on", addresses_max));
         return addresses;
       }
       for (const std::string& address : *range) addresses.push_back({address, word.at});
@@ -300,7 +302,7 @@ class Reader {
       values.slots.push_back({address.text, image.text, position});
     }
     if (values.slots.size() > addresses_max) {
-      error(images_at, where_, "has more than " + std::to_string(addresses_max) + " addresses");
+      error(images_at, where_, fmt::format("has more than {} addresses", addresses_max));
       values.slots.resize(addresses_max);
     }
   }
@@ -310,8 +312,7 @@ class Reader {
     const int slots = static_cast<int>(values.slots.size());
     if (values.count && slots > 0 && *values.count > slots) {
       error(count_at_, where_ + ".count",
-            "is " + std::to_string(*values.count) + " but there are " + std::to_string(slots) +
-                " addresses");
+            fmt::format("is {} but there are {} addresses", *values.count, slots));
     }
   }
 

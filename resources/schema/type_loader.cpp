@@ -1,5 +1,7 @@
 #include "resources/schema/type_loader.hpp"
 
+#include <fmt/core.h>
+
 #include <filesystem>
 #include <fstream>
 #include <iterator>
@@ -22,8 +24,8 @@ std::map<std::string, std::string> read_type_directory(const std::string& folder
     bytes += static_cast<std::size_t>(entries->file_size(failed));
     if (failed) break;
     if (files.size() == type_files_max || bytes > type_bytes_max) {
-      error = folder + ": more than " + std::to_string(type_files_max) + " files or " +
-              std::to_string(type_bytes_max / 1024) + " KiB";
+      error = fmt::format("{}: more than {} files or {} KiB", folder, type_files_max,
+                          type_bytes_max / 1024);
       return {};
     }
     std::ifstream file(entries->path(), std::ios::binary);

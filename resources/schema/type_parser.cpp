@@ -1,8 +1,11 @@
 #include "resources/schema/type_parser.hpp"
 
+#include <fmt/core.h>
+
 #include <algorithm>
 #include <functional>
 
+#include "manifests/join.hpp"
 #include "manifests/yaml_tree.hpp"
 #include "resources/common/digest.hpp"
 #include "resources/model/attribute_table.hpp"
@@ -224,11 +227,10 @@ void read_never_below(const YamlNode& node, const std::string& where, RoleType& 
                       TypeFields& fields) {
   const auto number = small_number(node.text);
   if (!number || *number > role.least) {
-    fields.error(node.at, where + ".never_below",
-                 "must be a number of at most " + std::to_string(role.least) +
-                     ", as many as count "
-                     "wants at least, got '" +
-                     node.text + "'");
+    fields.error(
+        node.at, where + ".never_below",
+        fmt::format("must be a number of at most {}, as many as count wants at least, got '{}'",
+                    role.least, node.text));
     return;
   }
   role.never_below = *number;
@@ -384,8 +386,7 @@ void refuse_cycles(const Type& type, const YamlNode& roles, TypeFields& fields) 
   for (const YamlEntry& entry : roles.entries) {
     const RoleType* role = type.role(RoleName{entry.key});
     if (role && cyclic(*role)) {
-      std::string chain;
-      for (const RoleName& name : path) chain += (chain.empty() ? "" : " after ") + name.value;
+      const std::string chain = manifests::join(path, " after ", &RoleName::value);
       const auto first =
           std::find_if(roles.entries.begin(), roles.entries.end(),
                        [&](const YamlEntry& one) { return one.key == path.front().value; });

@@ -6,6 +6,7 @@
 #include <filesystem>
 #include <fstream>
 #include <iterator>
+#include <sstream>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -20,10 +21,14 @@ std::string text_of(const fs::path& path) {
   return {std::istreambuf_iterator<char>(file), {}};
 }
 
+// Stands for a `{}` of a format string.
+constexpr char placeholder = '\x01';
+
 // The string literals of C++, neighbours joined, comments and #include left out.
 std::vector<std::string> literals_of(std::string_view code) {
   std::vector<std::string> found;
   bool joins = false;  // nothing but blanks since the last literal
+  bool is_format = false;
   for (std::size_t i = 0; i < code.size(); ++i) {
     const std::string_view rest = code.substr(i);
     if (rest.starts_with("//") || rest.starts_with("#include")) {
@@ -37,8 +42,15 @@ std::vector<std::string> literals_of(std::string_view code) {
       i = end + 1;
       joins = false;
     } else if (rest[0] == '"') {
+      const std::string_view before = code.substr(0, code.find_last_not_of(" \n", i - 1) + 1);
+      if (!joins) is_format = before.ends_with("fmt::format(");
       std::string text;
       for (++i; i < code.size() && code[i] != '"'; ++i) {
+        if (is_format && code.substr(i).starts_with("{}")) {
+          text += placeholder;
+          ++i;
+          continue;
+        }
         const std::size_t blank = std::string_view("tnrvf").find(code[i + 1]);
         if (code[i] == '\\') ++i;
         text += code[i - 1] == '\\' && blank != std::string_view::npos ? ' ' : code[i];
@@ -60,6 +72,22 @@ bool looks_like_words(std::string_view text) {
   const std::size_t blank = text.find(' ');
   if (blank == std::string_view::npos || text.size() < 6) return false;
   return text.find_first_of("abcdefghijklmnopqrstuvwxyz") != std::string_view::npos;
+}
+
+// True if one line of `golden` has all parts of the literal between its placeholders, in order.
+bool occurs_in(const std::string& golden, const std::string& literal) {
+  if (literal.find(placeholder) == literal.npos) return golden.find(literal) != golden.npos;
+  std::istringstream lines(golden);
+  for (std::string line; std::getline(lines, line);) {
+    std::istringstream parts(literal);
+    std::size_t at = 0;
+    for (std::string part; at != line.npos && std::getline(parts, part, placeholder);) {
+      at = line.find(part, at);
+      if (at != line.npos) at += part.size();
+    }
+    if (at != line.npos) return true;
+  }
+  return false;
 }
 
 std::string all_golden() {
@@ -121,8 +149,7 @@ TEST(Messages, OfReadingAreAllInGoldenFiles) {
       // `plan` shows these two values of attributes; they are no messages of the parser.
       if (literal == "all hosts" || literal == "ssh as ") continue;
       ++messages;
-      EXPECT_NE(golden.find(literal), std::string::npos)
-          << file << ": no golden file has: " << literal;
+      EXPECT_TRUE(occurs_in(golden, literal)) << file << ": no golden file has: " << literal;
     }
   }
   EXPECT_GT(messages, 150U) << "the search finds less than there is";
