@@ -15,6 +15,7 @@
 #include "monitor/status/failover_capacity.hpp"
 #include "resources/desired/desired.hpp"
 #include "resources/desired/expand.hpp"
+#include "resources/model/attribute_table.hpp"
 #include "resources/reconciler/diff.hpp"
 #include "resources/reconciler/rebalance.hpp"
 
@@ -55,11 +56,7 @@ std::vector<std::string> go_back(Declarations& request, const election::Catalog&
     }
     number = found->number;
     Resource resource = found->resource;
-    if (known) {
-      resource.secrets = now->second.resource->secrets;
-      resource.cloud_init.user_data = now->second.resource->cloud_init.user_data;
-      if (!resource.ssh.user.empty()) resource.ssh.key = now->second.resource->ssh.key;
-    }
+    if (known) copy_secrets(*now->second.resource, resource);
     const auto type = desired.type(resource.type_digest);
     if (type && lacks_ssh_key(resource, *type)) {
       mistakes.push_back(name + ": its ssh_key is not kept: apply its manifest");
