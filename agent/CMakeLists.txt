@@ -6,7 +6,7 @@ target_compile_definitions(cierzo_options INTERFACE CIERZO_VERSION="${PROJECT_VE
 include(proto/wire.cmake)
 cierzo_library(config config DEPENDS election storage LINKS PkgConfig::ZMQ)
 target_compile_definitions(cierzo_config PRIVATE CIERZO_TYPES="${CMAKE_SOURCE_DIR}/resources/types")
-cierzo_library(proto proto DEPENDS config inventory wire)
+cierzo_library(proto proto DEPENDS config events inventory wire)
 
 if(CIERZO_PURE_ONLY)
   return()

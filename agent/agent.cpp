@@ -12,6 +12,12 @@ namespace {
 
 constexpr Duration agent_tick_every = std::chrono::milliseconds(500);
 
+Duration time_since_1970() { return std::chrono::system_clock::now().time_since_epoch(); }
+
+void log_event(const Event& event) {
+  log::info(event.message, {{"kind", event.kind}, {"subject", event.subject}});
+}
+
 }  // namespace
 
 // ---- Wiring
@@ -23,7 +29,7 @@ Agent::Agent(Config config, std::string boot, AgentDependencies dependencies,
       mutations_(mutations),
       boot_(std::move(boot)),
       process_(deps_.process.random_id()),
-      events_(process_, config_.name),
+      events_(process_, config_.name, time_since_1970, log_event),
       election_(deps_.executor, deps_.store, deps_.guard, deps_.network, *this, election_config()),
       node_(election_.node()),
       catalog_(deps_.executor, election_, events_, config_.name),

@@ -17,7 +17,6 @@
 #include "agent/api/router.hpp"
 #include "agent/cluster/catalog_writer.hpp"
 #include "agent/cluster/election_driver.hpp"
-#include "agent/cluster/event_log.hpp"
 #include "agent/cluster/event_replication.hpp"
 #include "agent/cluster/host_table.hpp"
 #include "agent/config/config.hpp"
@@ -31,6 +30,7 @@
 #include "agent/worker/guest_sessions.hpp"
 #include "agent/worker/worker.hpp"
 #include "election/node.hpp"
+#include "monitor/events/event_log.hpp"
 
 namespace cierzo {
 

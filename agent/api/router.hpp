@@ -16,12 +16,12 @@
 
 #include "agent/cluster/catalog_view.hpp"
 #include "agent/cluster/catalog_writer.hpp"
-#include "agent/cluster/event_log.hpp"
 #include "agent/leader/leader.hpp"
 #include "agent/proto/api.pb.h"
 #include "agent/proto/messages.hpp"
 #include "agent/proto/routes.hpp"
 #include "election/node.hpp"
+#include "monitor/events/event_log.hpp"
 #include "monitor/status/status.hpp"
 #include "resources/common/executor.hpp"
 #include "resources/model/network.hpp"

@@ -5,7 +5,7 @@
 
 #include "agent/cluster/catalog_view.hpp"
 #include "agent/cluster/election_driver.hpp"
-#include "agent/runtime/event_sink.hpp"
+#include "monitor/events/event_sink.hpp"
 
 namespace cierzo {
 namespace {

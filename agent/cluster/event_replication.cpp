@@ -44,7 +44,7 @@ bool EventReplication::is_other_voter(HostId host) const {
 
 void EventReplication::flush() {
   const std::uint64_t from = std::exchange(flushed_, events_.last());
-  std::vector<Event> own = events_.heard(from, true);
+  std::vector<Event> own = events_.replicable(from, true);
   keep_newest(own);
   if (!own.empty()) {
     const PeerMessage message = ReplicatedEvents{std::move(own), {}, false};
@@ -53,7 +53,7 @@ void EventReplication::flush() {
     }
   }
   if (archive_ != nullptr) {
-    if (std::vector<Event> all = events_.heard(from, false); !all.empty()) {
+    if (std::vector<Event> all = events_.replicable(from, false); !all.empty()) {
       archive_->keep(std::move(all));
     }
   }
@@ -86,7 +86,7 @@ void EventReplication::request_missing(HostId from, bool ask_back) {
 void EventReplication::send_missing(HostId to, const std::vector<EventsKnown>& known) {
   std::map<std::string, std::uint64_t> up_to;
   for (const EventsKnown& one : known) up_to[one.process] = one.up_to;
-  std::vector<Event> missing = events_.heard(0, false);
+  std::vector<Event> missing = events_.replicable(0, false);
   std::erase_if(missing, [&](const Event& event) {
     const auto found = up_to.find(event.process);
     return found != up_to.end() && event.number <= found->second;

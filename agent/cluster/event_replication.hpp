@@ -11,10 +11,10 @@
 #include <cstdint>
 #include <vector>
 
-#include "agent/cluster/event_log.hpp"
 #include "agent/cluster/member_source.hpp"
 #include "agent/proto/peer_sender.hpp"
 #include "agent/store/store.hpp"
+#include "monitor/events/event_log.hpp"
 #include "resources/common/executor.hpp"
 
 namespace cierzo {

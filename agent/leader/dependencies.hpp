@@ -6,7 +6,7 @@
 #include "agent/cluster/catalog_writer.hpp"
 #include "agent/cluster/host_table.hpp"
 #include "agent/proto/peer_sender.hpp"
-#include "agent/runtime/event_sink.hpp"
+#include "monitor/events/event_sink.hpp"
 #include "monitor/status/status.hpp"
 #include "resources/common/executor.hpp"
 #include "resources/reconciler/plan.hpp"

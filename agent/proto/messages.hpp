@@ -6,6 +6,7 @@
 #include <vector>
 
 #include "election/message.hpp"
+#include "monitor/events/event.hpp"
 #include "monitor/inventory/report.hpp"
 #include "resources/model/action.hpp"
 
@@ -103,22 +104,6 @@ struct VmExpected {
   InstanceName instance;
   std::string error;  // Why it will not be taken; empty: it is expected.
   std::string there;
-};
-
-// Something that happened, as an agent tells people. Its process and number are its name: no two
-// have the same.
-struct Event {
-  std::string process;
-  std::uint64_t number = 0;
-  std::string host;  // Its name.
-  Duration at{};     // Since 1970, by the wall clock of that host.
-  std::string kind, subject, message;
-};
-
-// Nothing that this process has told is missing up to there.
-struct EventsKnown {
-  std::string process;
-  std::uint64_t up_to = 0;
 };
 
 // Voter -> voter: what happened, so that whoever leads next knows it as well

@@ -41,6 +41,7 @@ const std::vector<Library>& libraries() {
       {"election", true, {"bully", "catalog", "leases", "membership"}},
       {"monitor/inventory", true},
       {"monitor/health", true},
+      {"monitor/events", true},
       {"monitor/status", true},
       {"monitor/metrics", true},
       {"agent/runtime"},

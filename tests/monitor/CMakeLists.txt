@@ -1,1 +1,1 @@
-cierzo_test(monitor_test . DEPENDS health inventory)
+cierzo_test(monitor_test . DEPENDS events health inventory)

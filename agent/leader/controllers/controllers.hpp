@@ -7,8 +7,8 @@
 #include "agent/cluster/catalog_writer.hpp"
 #include "agent/config/config.hpp"
 #include "agent/leader/controller.hpp"
-#include "agent/runtime/event_sink.hpp"
 #include "election/node.hpp"
+#include "monitor/events/event_sink.hpp"
 #include "resources/common/executor.hpp"
 
 namespace cierzo {

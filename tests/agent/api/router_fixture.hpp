@@ -23,7 +23,8 @@ inline const std::map<std::string, std::string> type_files = {
 class RequestsTest : public ::testing::Test {
  protected:
   RequestsTest()
-      : events_("source", "node1"), requests_(executor_, events_, "1", "node1", hooks()) {
+      : events_("source", "node1", [this] { return executor_.now(); }),
+        requests_(executor_, events_, "1", "node1", hooks()) {
     leader_ =
         std::make_unique<Leader>(term, LeaderConfig{30s}, leader_cluster_.dependencies(executor_));
     leader_->start(catalog_);

@@ -40,7 +40,8 @@ class ReplicatedLogs : public ::testing::Test, public MemberSource {
   void start(std::uint32_t id) {
     Host& host = hosts_[id];
     const std::string name = "node" + std::to_string(id);
-    host.events = std::make_unique<EventLog>(name + "-run" + std::to_string(++host.runs), name);
+    host.events = std::make_unique<EventLog>(name + "-run" + std::to_string(++host.runs), name,
+                                             [this] { return ++wall_time_; });
     host.network = this;
     host.id = HostId{id};
     host.history =
@@ -69,6 +70,7 @@ class ReplicatedLogs : public ::testing::Test, public MemberSource {
                                     {HostId{3}, "node3", true, false, "10.0.0.3", "key-3"},
                                     {HostId{4}, "node4", false, false, "10.0.0.4", "key-4"}}};
   VirtualExecutor executor_;
+  Duration wall_time_{};
   std::map<std::uint32_t, Host> hosts_;
   int sent_ = 0;
 };
@@ -139,41 +141,6 @@ TEST_F(ReplicatedLogs, AHostWithoutAVoteSpeaksForItselfAlone) {
   hosts_[2].history->receive(HostId{4}, {{forged, own}, {}, false});
   EXPECT_EQ(history(1), "node4: hello\n");
   EXPECT_EQ(history(2), "node4: hello\n");
-}
-
-TEST(EventLog, TheRingIsBounded) {
-  EventLog events("run", "node1");
-  for (std::size_t i = 0; i < events_kept_max + 10; ++i) {
-    events.take({"other", i + 1, "node2", Duration(i), "host", "", std::to_string(i)});
-  }
-  const auto all = events.list({});
-  ASSERT_EQ(all.size(), events_kept_max);
-  EXPECT_EQ(all.front().message, "10");
-  events.add("host", "", std::string(2 * event_bytes_max, 'x'));
-  EXPECT_LT(events.list({}).back().message.size(), event_bytes_max + 10);
-}
-
-// Whatever another host calls its process.
-TEST(EventLog, ANoteThatIsForgottenTakesNoOtherEventAlong) {
-  EventLog events("a", "node1");
-  events.note("kind", "subject", "a note");
-  EXPECT_TRUE(events.take({"a-note", 1, "node2", {}, "kind", "subject", "of node2"}));
-  for (std::size_t i = 1; i < events_kept_max; ++i) events.add("kind", "subject", "later");
-  EXPECT_EQ(events.known().size(), 2U);
-}
-
-TEST(EventLog, AreAboutWhatTheyName) {
-  const auto about = [](const std::string& subject, const std::string& message,
-                        const std::string& name) {
-    return is_about({"", 1, "", {}, "", subject, message}, name, {"my", "my-web"});
-  };
-  EXPECT_TRUE(
-      about("my-web-server-1", "my-web-server-1: booting => running (node2, 3 s)", "my-web"));
-  EXPECT_FALSE(about("my-web-server-1", "my-web-server-1: booting", "my")) << "of another resource";
-  EXPECT_TRUE(about("my-web-server-1", "start my-web-server-1 on node2: declared", "node2"));
-  EXPECT_FALSE(about("my-web-server-1", "start my-web-server-1 on node21: declared", "node2"));
-  EXPECT_TRUE(about("node2", "anything", "node2"));
-  EXPECT_TRUE(about("", "nothing is replaced: look at node2.", "node2"));
 }
 
 }  // namespace

@@ -1,17 +1,13 @@
-#include "agent/cluster/event_log.hpp"
+#include "monitor/events/event_log.hpp"
 
 #include <algorithm>
 #include <string_view>
 #include <utility>
 
-#include "agent/runtime/log.hpp"
-
 namespace cierzo {
 namespace {
 
-constexpr std::size_t processes_told_max = 256;  // Of known(): the newest.
-
-Duration since_1970() { return std::chrono::system_clock::now().time_since_epoch(); }
+constexpr std::size_t processes_known_max = 256;
 
 bool in_name(char c) {
   return (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z') || (c >= '0' && c <= '9') || c == '-' ||
@@ -32,26 +28,30 @@ bool names(std::string_view text, std::string_view word) {
 
 }  // namespace
 
-EventLog::EventLog(std::string source, std::string host)
-    : source_(std::move(source)), host_(std::move(host)) {}
+EventLog::EventLog(std::string source, std::string host, std::function<Duration()> clock,
+                   std::function<void(const Event&)> logger)
+    : source_(std::move(source)),
+      host_(std::move(host)),
+      clock_(std::move(clock)),
+      logger_(std::move(logger)) {}
 
 void EventLog::add(const std::string& kind, const std::string& subject,
                    const std::string& message) {
-  tell(kind, subject, message, false);
+  emit(kind, subject, message, false);
 }
 
 void EventLog::note(const std::string& kind, const std::string& subject,
                     const std::string& message) {
-  tell(kind, subject, message, true);
+  emit(kind, subject, message, true);
 }
 
-void EventLog::tell(const std::string& kind, const std::string& subject, const std::string& message,
+void EventLog::emit(const std::string& kind, const std::string& subject, const std::string& message,
                     bool note) {
-  log::info(message, {{"kind", kind}, {"subject", subject}});
-  // Notes have numbers of their own: others would wait for them in vain.
+  // Notes are numbered separately, because other agents would wait for the missing numbers.
   const std::uint64_t number = note ? ++notes_ : ++own_;
-  push({note ? source_ + "-note" : source_, number, host_, since_1970(), kind, subject, message},
-       note);
+  Event event{note ? source_ + "-note" : source_, number, host_, clock_(), kind, subject, message};
+  if (logger_) logger_(event);
+  push(std::move(event), note);
 }
 
 bool EventLog::take(Event event) {
@@ -108,7 +108,7 @@ std::vector<Event> EventLog::own(std::uint64_t after) const {
   return found;
 }
 
-std::vector<Event> EventLog::heard(std::uint64_t after, bool own_only) const {
+std::vector<Event> EventLog::replicable(std::uint64_t after, bool own_only) const {
   std::vector<Event> found;
   for (auto row = rows_.rbegin(); row != rows_.rend() && row->sequence > after; ++row) {
     const bool wanted = !row->note && (!own_only || row->event.process == source_);
@@ -118,11 +118,11 @@ std::vector<Event> EventLog::heard(std::uint64_t after, bool own_only) const {
   return found;
 }
 
-// From the first one on that is here: older ones may have been forgotten by everybody.
+// Gaps count only after the oldest event in the log, because all agents may have dropped the rest.
 std::vector<EventsKnown> EventLog::known() const {
   std::vector<EventsKnown> all;
   std::set<std::string> seen;
-  for (auto row = rows_.rbegin(); row != rows_.rend() && all.size() < processes_told_max; ++row) {
+  for (auto row = rows_.rbegin(); row != rows_.rend() && all.size() < processes_known_max; ++row) {
     if (row->note || !seen.insert(row->event.process).second) continue;
     const std::set<std::uint64_t>& numbers = numbers_.at(row->event.process);
     std::uint64_t up_to = *numbers.begin();
