@@ -44,8 +44,10 @@ Agent::Agent(Config config, std::string boot, AgentDependencies dependencies,
       leadership_({deps_.executor, hosts_, deps_.network, catalog_, events_, telemetry_},
                   {deps_.executor, config_, node_, catalog_, events_, boot_, process_},
                   deps_.run_fence_agent),
-      requests_(deps_.executor, events_, software_version, config_.name, request_hooks()),
-      stop_(deps_.executor, election_, worker_, requests_, deps_.process) {}
+      api_backend_({config_, deps_, mutations_, process_, election_, hosts_, leadership_, worker_,
+                    guests_, guard_, telemetry_, &router_, &stop_, &refused_peers_}),
+      router_({deps_.executor, api_backend_, catalog_, api_backend_, events_}, deps_.network),
+      stop_(deps_.executor, election_, worker_, router_, deps_.process) {}
 
 // The compute driver outlives the agent, and its threads keep reporting events.
 Agent::~Agent() { deps_.drivers.compute.listen({}); }
@@ -198,9 +200,9 @@ void Agent::received(HostId from, PeerMessage message) {
   } else if (const auto* expected = std::get_if<VmExpected>(&message)) {
     worker_.migrator().received(from, *expected);
   } else if (const auto* forward = std::get_if<Forward>(&message)) {
-    requests_.forwarded(from, *forward);
+    router_.forwarded(from, *forward);
   } else if (const auto* answer = std::get_if<ForwardAnswer>(&message)) {
-    requests_.forward_answered(from, *answer);
+    router_.forward_answered(from, *answer);
   } else if (const auto* replicated = std::get_if<ReplicatedEvents>(&message)) {
     event_replication_.receive(from, *replicated);
   }
@@ -216,7 +218,7 @@ void Agent::peer_refused(HostId peer, const std::string& reason) {
 }
 
 void Agent::request(const api::ApiRequest& request, const api::Answer& answer) {
-  requests_.handle(request, answer);
+  router_.handle(request, answer);
 }
 
 // ---- Facts of the election
@@ -248,7 +250,7 @@ void Agent::handle(const election::LeaderChanged& fact) {
     }
     reports_.publish();
   }
-  requests_.leader_changed();
+  router_.leader_changed();
 }
 
 void Agent::handle(const election::LeadershipReady& fact) {

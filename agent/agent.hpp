@@ -5,7 +5,7 @@
 //   election messages -> ElectionDriver -> Store, Guard, network; facts come back to the Agent
 //   commands          -> Worker -> drivers;   Worker -> ReportPublisher -> leader
 //   reports, results  -> Leader (while this host leads) -> commands, CatalogWriter
-//   API requests      -> Requests -> Leader, CatalogWriter, or the leader's host
+//   API requests      -> Router -> Leader, CatalogWriter, or the leader's host
 //   events            -> EventLog <-> EventReplication
 #pragma once
 #include <map>
@@ -15,6 +15,7 @@
 #include <vector>
 
 #include "agent/api/router.hpp"
+#include "agent/api_backend.hpp"
 #include "agent/cluster/catalog_writer.hpp"
 #include "agent/cluster/election_driver.hpp"
 #include "agent/cluster/event_replication.hpp"
@@ -24,7 +25,7 @@
 #include "agent/graceful_stop.hpp"
 #include "agent/guard_supervisor.hpp"
 #include "agent/leader/leadership.hpp"
-#include "agent/proto/routes.hpp"
+#include "agent/proto/request.hpp"
 #include "agent/report_publisher.hpp"
 #include "agent/telemetry/collector.hpp"
 #include "agent/worker/guest_sessions.hpp"
@@ -100,16 +101,6 @@ class Agent final : private ElectionListener {
   [[nodiscard]] GuestSessionsHooks guests_hooks();
   [[nodiscard]] Time now() const { return deps_.executor.now(); }
 
-  // agent_views.cpp
-  [[nodiscard]] RequestHooks request_hooks();
-  [[nodiscard]] std::vector<api::HostRow> host_rows() const;
-  [[nodiscard]] std::vector<ResourceStatus> local_status() const;
-  [[nodiscard]] ClusterAddresses cluster_addresses() const;
-  [[nodiscard]] api::JoinView cluster_settings() const;
-  [[nodiscard]] HostProblem ailment() const;
-  [[nodiscard]] std::string who_is_missing() const;
-  [[nodiscard]] std::string taken_out() const;
-
   const Config config_;
   const AgentDependencies deps_;
   const election::Mutations mutations_;
@@ -127,7 +118,8 @@ class Agent final : private ElectionListener {
   GuardSupervisor guard_;
   ReportPublisher reports_;
   Leadership leadership_;
-  Requests requests_;
+  ApiBackend api_backend_;
+  api::Router router_;
   GracefulStop stop_;
 
   std::set<std::string> invited_;                // The keys that the network was last given.

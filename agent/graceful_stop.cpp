@@ -24,10 +24,10 @@ void GracefulStop::begin() {
 // may have been stored. The VMs are not failed over then, but the guard still pauses them.
 void GracefulStop::request_record(Time give_up) {
   outcome_unknown_ = true;
-  requests_.hold_self([this, give_up](Requests::Hold outcome) {
+  router_.hold_self([this, give_up](api::Router::Hold outcome) {
     if (finished_) return;
-    if (outcome == Requests::Hold::held) return finish(true);
-    outcome_unknown_ = outcome == Requests::Hold::unknown;
+    if (outcome == api::Router::Hold::held) return finish(true);
+    outcome_unknown_ = outcome == api::Router::Hold::unknown;
     if (executor_.now() >= give_up) return finish(false);
     executor_.after(stop_record_retry, [this, give_up] { request_record(give_up); });
   });

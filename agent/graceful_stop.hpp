@@ -12,12 +12,12 @@ namespace cierzo {
 
 class GracefulStop {
  public:
-  GracefulStop(Executor& executor, ElectionDriver& election, Worker& worker, Requests& requests,
+  GracefulStop(Executor& executor, ElectionDriver& election, Worker& worker, api::Router& router,
                AgentProcess& process)
       : executor_(executor),
         election_(election),
         worker_(worker),
-        requests_(requests),
+        router_(router),
         process_(process) {}
 
   // Begins the stop, which ends with AgentProcess::agent_stopped(). Further calls do nothing.
@@ -32,7 +32,7 @@ class GracefulStop {
   Executor& executor_;
   ElectionDriver& election_;
   Worker& worker_;
-  Requests& requests_;
+  api::Router& router_;
   AgentProcess& process_;
   bool begun_ = false, finished_ = false;
   bool outcome_unknown_ = false;  // The last request may have been stored.

@@ -94,33 +94,6 @@ Role role_of(const Caller& caller, const Access& access) {
   return in_any(caller, access.readers) ? Role::reader : Role::none;
 }
 
-// What is not known to change nothing is an operator's.
-Role needed_for(Route route) {
-  switch (route) {
-    case Route::status:
-    case Route::hosts:
-    case Route::events:
-    case Route::types:
-    case Route::version:
-    case Route::health:
-    case Route::images:
-    case Route::disks:
-    case Route::timing:
-    case Route::page:
-    case Route::metrics:
-    case Route::live:
-    case Route::plan:
-    case Route::describe:
-    case Route::history:
-      return Role::reader;
-    case Route::recover:
-    case Route::backup:  // It has all secrets in clear.
-      return Role::owner;
-    default:
-      return Role::operating;
-  }
-}
-
 ApiResponse forbidden(const Caller& caller, const Access& access, const std::string& what,
                       Role needed) {
   const std::string user = user_name(caller.uid);

@@ -13,12 +13,9 @@
 #include <string>
 #include <vector>
 
-#include "agent/proto/routes.hpp"
+#include "agent/api/route.hpp"
 
 namespace cierzo::api {
-
-// Each may what those before it may. `owner`: root, and the user that the agent runs as.
-enum class Role { none, reader, operating, owner };
 
 // The process at the other end.
 struct Caller {
@@ -57,7 +54,6 @@ struct SocketOwner {
 [[nodiscard]] Caller caller_of(int socket);
 
 [[nodiscard]] Role role_of(const Caller& caller, const Access& access);
-[[nodiscard]] Role needed_for(Route route);
 
 // 403: "alice may not stop: this needs the role operator, alice is a reader", and who can help.
 [[nodiscard]] ApiResponse forbidden(const Caller& caller, const Access& access,

@@ -67,8 +67,9 @@ std::optional<ApiResponse> refusal(const WebAccess& access, const WebRequest& re
 
   const auto parsed = parse_target(request.method, request.target);
   const auto* target = std::get_if<Target>(&parsed);
-  if (target != nullptr && target->route == Route::page) return std::nullopt;  // Nothing is in it.
-  Role needed = target != nullptr ? needed_for(target->route) : Role::reader;
+  if (target != nullptr && target->route->path == page_path)
+    return std::nullopt;  // Nothing is in it.
+  Role needed = target != nullptr ? target->route->role : Role::reader;
   const Role role = role_of(access, request.authorization);
   const bool anonymous = request.authorization.empty();
   // Whatever a reader may: without a token only what is a GET, which browsers know to be harmless.

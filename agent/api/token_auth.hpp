@@ -11,7 +11,7 @@
 #include <vector>
 
 #include "agent/api/authorization.hpp"
-#include "agent/proto/routes.hpp"
+#include "agent/proto/request.hpp"
 
 namespace cierzo::api {
 

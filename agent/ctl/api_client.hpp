@@ -9,7 +9,7 @@
 #include "agent/ctl/context.hpp"
 #include "agent/proto/api.pb.h"
 #include "agent/proto/json.hpp"
-#include "agent/proto/routes.hpp"
+#include "agent/proto/request.hpp"
 
 namespace cierzo::ctl {
 

@@ -5,7 +5,7 @@
 #include <string>
 
 #include "agent/config/host_keys.hpp"
-#include "agent/proto/routes.hpp"
+#include "agent/proto/request.hpp"
 #include "agent/proto/token.hpp"
 
 namespace cierzo {

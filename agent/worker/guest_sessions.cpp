@@ -2,7 +2,6 @@
 
 #include <algorithm>
 #include <utility>
-#include <variant>
 
 #include "agent/proto/api.pb.h"
 #include "agent/proto/json.hpp"
@@ -68,15 +67,6 @@ api::ApiResponse console_response(const std::string& session, const std::string&
   return ok(api::to_json(view));
 }
 
-template <class Request, class Then>
-void with(const std::string& body, const api::Answer& answer, Then then) {
-  auto parsed = api::from_json<Request>(body.empty() ? "{}" : body);
-  if (const auto* error = std::get_if<api::JsonError>(&parsed)) {
-    return answer(api::usage("the request cannot be read: " + error->text));
-  }
-  then(std::get<Request>(parsed));
-}
-
 const Outcome no_consoles{FailureKind::other, "this hypervisor has no consoles"};
 
 }  // namespace
@@ -85,25 +75,8 @@ GuestSessions::GuestSessions(Executor& executor, Console* consoles, std::string 
                              GuestSessionsHooks hooks)
     : executor_(executor), consoles_(consoles), host_(std::move(host)), hooks_(std::move(hooks)) {}
 
-void GuestSessions::handle(const api::Target& target, const std::string& body,
-                           const api::Answer& answer) {
-  if (target.route == api::Route::exec) {
-    return with<api::ExecRequest>(
-        body, answer, [&](const api::ExecRequest& request) { exec(target, request, answer); });
-  }
-  if (target.route == api::Route::logs) {
-    return with<api::LogsRequest>(body, answer, [&](const api::LogsRequest& request) {
-      logs(target.instance, request, answer);
-    });
-  }
-  with<api::ConsoleRequest>(body, answer, [&](const api::ConsoleRequest& request) {
-    console(target.instance, request, answer);
-  });
-}
-
-void GuestSessions::exec(const api::Target& target, const api::ExecRequest& request,
-                         const api::Answer& answer) {
-  const InstanceName& name = target.instance;
+void GuestSessions::exec(const InstanceName& name, const api::ExecRequest& request,
+                         Duration timeout, const api::Answer& answer) {
   if (request.command().empty()) return answer(api::usage("no command is named"));
   std::string why;
   const auto guest = hooks_.guest(name, why);
@@ -112,7 +85,7 @@ void GuestSessions::exec(const api::Target& target, const api::ExecRequest& requ
   if (commands_ >= commands_max) {
     return answer(api::refused("too many commands run in guests of " + host_, {}, "try again"));
   }
-  const Duration limit = target.wait > Duration::zero() ? target.wait : exec_usual;
+  const Duration limit = timeout > Duration::zero() ? timeout : exec_usual;
   GuestCommand command;
   command.script = exec_script({request.command().begin(), request.command().end()}, limit);
   command.timeout = limit;

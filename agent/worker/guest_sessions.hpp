@@ -6,7 +6,7 @@
 #include <memory>
 #include <string>
 
-#include "agent/proto/routes.hpp"
+#include "agent/proto/request.hpp"
 #include "monitor/health/guest_monitor.hpp"
 #include "resources/common/executor.hpp"
 #include "resources/providers/console.hpp"
@@ -31,8 +31,13 @@ class GuestSessions {
   // `consoles` is null when the compute driver has none.
   GuestSessions(Executor& executor, Console* consoles, std::string host, GuestSessionsHooks hooks);
 
-  // exec, logs or console. The answer comes within the request's limit and some seconds.
-  void handle(const api::Target& target, const std::string& body, const api::Answer& answer);
+  // Each of these answers within the request's time limit plus a few seconds.
+  // `timeout` limits the command; zero means 60 s.
+  void exec(const InstanceName& name, const api::ExecRequest& request, Duration timeout,
+            const api::Answer& answer);
+  void logs(const InstanceName& name, const api::LogsRequest& request, const api::Answer& answer);
+  void console(const InstanceName& name, const api::ConsoleRequest& request,
+               const api::Answer& answer);
 
  private:
   // One person at a console. Each question is answered as soon as there is something to show.
@@ -41,11 +46,7 @@ class GuestSessions {
     Time heard{};
   };
 
-  void exec(const api::Target& target, const api::ExecRequest& request, const api::Answer& answer);
-  void logs(const InstanceName& name, const api::LogsRequest& request, const api::Answer& answer);
   void script_logs(const api::LogsRequest& request, api::LogsView view, const api::Answer& answer);
-  void console(const InstanceName& name, const api::ConsoleRequest& request,
-               const api::Answer& answer);
   void open_console(const InstanceName& name, bool take, const api::Answer& answer);
   void talk(const InstanceName& name, const std::string& session, const std::string& input,
             Time until, const api::Answer& answer);

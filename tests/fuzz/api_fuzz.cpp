@@ -7,10 +7,10 @@
 #include <string>
 #include <string_view>
 
+#include "agent/api/route.hpp"
 #include "agent/proto/api.pb.h"
 #include "agent/proto/declarations.hpp"
 #include "agent/proto/json.hpp"
-#include "agent/proto/routes.hpp"
 
 namespace {
 
@@ -48,13 +48,26 @@ void check_body(std::string_view body, const char* what) {
   check(same(std::get<View>(again), std::get<View>(read)), what, sent);
 }
 
+// The real table would link the whole agent. These rows have every kind of path and query.
+constexpr Route row(std::string_view method, std::string_view path, Query query = Query::none) {
+  return {method, path, Role::reader, ServedBy::leader, Mutates::no, nullptr, query};
+}
+constexpr Route routes[] = {row("GET", "/v1/status"),
+                            row("POST", "/v1/apply"),
+                            row("GET", "/v1/events", Query::events),
+                            row("GET", "/v1/describe/{name}"),
+                            row("DELETE", "/v1/resources/{resource}"),
+                            row("POST", "/v1/resources/{resource}/stop"),
+                            row("POST", "/v1/instances/{instance}/exec", Query::wait)};
+
 void check_target(std::string_view line) {
   const std::size_t space = std::min(line.find(' '), line.size());
   const std::string method(line.substr(0, space));
   const std::string target(line.substr(std::min(space + 1, line.size())));
-  const auto parsed = parse_target(method, target);
+  const auto parsed = match_route(routes, method, target);
   if (const auto* found = std::get_if<Target>(&parsed)) {
-    check(found->wait >= found->wait.zero() && found->wait <= events_wait_max, "wait", target);
+    const auto most = found->route->query == Query::wait ? exec_wait_max : events_wait_max;
+    check(found->wait >= found->wait.zero() && found->wait <= most, "wait", target);
     return;
   }
   const auto& refusal = std::get<ApiResponse>(parsed);

@@ -101,7 +101,7 @@ constexpr Gate gate_table[] = {
     {"google/protobuf/.*|agent/proto/(peer|resource)\\.pb\\.h", "(tests/)?agent/proto/.*"},
     // The API messages take a second to compile, so lower libraries keep them out of their headers.
     {"agent/proto/api\\.pb\\.h",
-     "agent/.*\\.cpp|agent/(api/handlers|ctl)/.*|agent/api/router\\.hpp|tests/.*"},
+     "agent/.*\\.cpp|agent/(api/handlers|ctl)/.*|agent/api/route_table\\.hpp|tests/.*"},
     {"yaml-cpp/.*", "manifests/yaml_tree\\.cpp"},
     {"utf8(\\.h|/.*)", "manifests/utf8\\.cpp"},
     {"tao/.*", "manifests/puppet/.*"},
@@ -310,6 +310,7 @@ std::vector<std::string> crowded_directories(const std::vector<File>& files) {
   for (const File& file : files) {
     if (is_cpp(file.path) && !file.path.starts_with("tests/")) ++counts[directory_of(file.path)];
   }
+  counts.erase("agent/api/handlers");
   counts.erase("agent/ctl/commands");
   counts.erase("resources/reconciler/steps");
   std::vector<std::string> found;

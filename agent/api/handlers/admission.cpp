@@ -4,6 +4,7 @@
 #include <set>
 #include <utility>
 
+#include "agent/api/handlers/changes.hpp"
 #include "agent/api/handlers/status_view.hpp"
 #include "agent/proto/json.hpp"
 #include "manifests/nearest.hpp"
@@ -125,7 +126,7 @@ void image_warnings(const DesiredResource& desired, const std::vector<HostView>&
 
 // What becomes of one, where `before` is what the catalog has of that name or null.
 api::ChangeRow change_of(const DesiredResource* before, const DesiredResource& after) {
-  api::ChangeRow row = change_row(after.resource->name.value, before ? "changed" : "created");
+  api::ChangeRow row = api::change_row(after.resource->name.value, before ? "changed" : "created");
   row.set_ensure(to_string(after.resource->ensure));
   if (before) row.set_before(std::to_string(before->resource->revision));
   if (before && *before->resource == *after.resource) {

@@ -1,17 +1,35 @@
-#include "agent/api/handlers/describe.hpp"
-
+// Everything that the leader knows about one resource, instance or host.
 #include <algorithm>
 #include <functional>
 #include <set>
 #include <utility>
+#include <variant>
 
+#include "agent/api/handlers/events.hpp"
 #include "agent/api/handlers/status_view.hpp"
+#include "agent/api/route_table.hpp"
 #include "manifests/nearest.hpp"
+#include "monitor/status/status.hpp"
 #include "resources/common/text.hpp"
 #include "resources/model/resource.hpp"
+#include "resources/reconciler/plan.hpp"
 
 namespace cierzo {
 namespace {
+
+constexpr int events_described = 10;  // The latest ones.
+
+struct Subject {
+  const std::string& name;
+  const ClusterState& cluster;
+  const std::vector<ResourceStatus>& status;
+  const std::vector<api::ResourceRow>& resources;  // Of `status`.
+  const std::vector<api::HostRow>& hosts;
+};
+
+struct UnknownSubject {
+  std::string next;  // What may have been meant.
+};
 
 std::string join(const std::vector<std::string>& texts) {
   std::string out;
@@ -301,8 +319,22 @@ class Describer {
 
 }  // namespace
 
-std::variant<api::DescribeView, UnknownSubject> describe(const Subject& subject) {
-  return Describer(subject).describe();
+// A name that is both a resource and a host means the resource.
+void api::describe_object(const Call& call, Leader& leader) {
+  const std::vector<HostFacts> hosts = call.cluster.hosts();
+  const std::vector<ResourceStatus> status = leader.status();
+  const ClusterState cluster = leader.cluster();
+  const std::vector<ResourceRow> resources = resource_rows(status, hosts);
+  const std::vector<HostRow> rows = call.cluster.host_rows();
+  auto described = Describer({call.target.name, cluster, status, resources, rows}).describe();
+  if (const auto* unknown = std::get_if<UnknownSubject>(&described)) {
+    return call.answer(not_found("nothing here is called " + call.target.name, unknown->next));
+  }
+  auto& view = std::get<DescribeView>(described);
+  auto& latest = *view.mutable_events();
+  latest = list_events(call, call.target.name).events();
+  latest.DeleteSubrange(0, std::max(0, latest.size() - events_described));
+  call.reply(view);
 }
 
 }  // namespace cierzo

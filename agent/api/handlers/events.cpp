@@ -1,46 +1,37 @@
-// The requests that only look: what happened, and all that is known of one thing.
+#include "agent/api/handlers/events.hpp"
+
 #include <algorithm>
 #include <utility>
 
-#include "agent/api/handlers/describe.hpp"
-#include "agent/api/handlers/status_view.hpp"
-#include "agent/api/router.hpp"
-#include "agent/proto/json.hpp"
+#include "agent/api/route_table.hpp"
 #include "agent/runtime/clock.hpp"
 
-namespace cierzo {
-namespace {
+namespace cierzo::api {
 
-constexpr int events_described = 10;  // The last ones.
-
-api::ApiResponse events_response(std::string body) { return {200, std::move(body)}; }
-
-}  // namespace
-
-api::EventsView Requests::events_view(const api::Target& target) const {
-  const Leader* leader = hooks_.leader();
+EventsView list_events(const Call& call, const std::string& about) {
+  const Leader* leader = call.cluster.active_leader();
   EventLog::Filter wanted;
-  wanted.after = target.after;
-  wanted.since = target.since;
+  wanted.after = call.target.after;
+  wanted.since = call.target.since;
   wanted.notes = leader == nullptr;
-  if (!target.about.empty()) {
+  if (!about.empty()) {
     std::vector<std::string> resources;
     if (leader != nullptr) {
       for (const auto& [name, resource] : leader->desired().resources()) {
         resources.push_back(name.value);
       }
     }
-    wanted.only = [about = target.about, resources](const Event& event) {
+    wanted.only = [about, resources](const Event& event) {
       return is_about(event, about, resources);
     };
   }
-  api::EventsView view;
-  view.set_source(events_.source());
-  view.set_last(api::to_number(events_.last()));
-  for (const LoggedEvent& event : events_.list(wanted)) {
+  EventsView view;
+  view.set_source(call.events.source());
+  view.set_last(to_number(call.events.last()));
+  for (const LoggedEvent& event : call.events.list(wanted)) {
     using Clock = std::chrono::system_clock;
-    api::EventRow& row = *view.add_events();
-    row.set_sequence(api::to_number(event.sequence));
+    EventRow& row = *view.add_events();
+    row.set_sequence(to_number(event.sequence));
     row.set_time(
         wall_clock(Clock::time_point(std::chrono::duration_cast<Clock::duration>(event.at))));
     row.set_host(event.host);
@@ -52,40 +43,21 @@ api::EventsView Requests::events_view(const api::Target& target) const {
   return view;
 }
 
-void Requests::events(const api::Target& target, const api::Answer& answer) {
-  api::EventsView view = events_view(target);
-  if (!view.events().empty() || target.wait <= Duration::zero())
-    return answer(events_response(api::to_json(view)));
-  // What there is was looked through and is none of it. Anybody may wait, and all who do look again
-  // at the same moment: they must not go through everything once more.
-  api::Target fresh = target;
-  fresh.after = std::max(target.after, api::to_integer(view.last()));
-  // Whichever comes first: the answer may be given twice, the second does nothing.
-  const auto now = [this, fresh, answer] {
-    answer(events_response(api::to_json(events_view(fresh))));
-  };
-  const std::uint64_t waiting = events_.on_next(now);
-  executor_.after(target.wait, [this, waiting, now] {
-    events_.forget(waiting);
+void get_events(const Call& call) {
+  const EventsView view = list_events(call, call.target.about);
+  const bool may_wait =
+      call.target.wait > Duration::zero() && call.cluster.active_leader() != nullptr;
+  if (!view.events().empty() || !may_wait) return call.reply(view);
+  // All waiting clients wake at once, so they must not search the old events again.
+  Call later = call;
+  later.target.after = std::max(call.target.after, to_integer(view.last()));
+  // The next event and the timeout both answer, and the second answer is ignored.
+  const auto now = [later] { later.reply(list_events(later, later.target.about)); };
+  const std::uint64_t waiting = call.events.on_next(now);
+  call.executor.after(call.target.wait, [call, waiting, now] {
+    call.events.forget(waiting);
     now();
   });
 }
 
-void Requests::describe(Leader& leader, const api::Target& target, const api::Answer& answer) {
-  const std::vector<HostFacts> hosts = hooks_.host_facts();
-  const std::vector<ResourceStatus> status = leader.status();
-  const ClusterState cluster = leader.cluster();
-  const std::vector<api::ResourceRow> resources = resource_rows(status, hosts);
-  const std::vector<api::HostRow> rows = hooks_.hosts();
-  auto described = cierzo::describe({target.about, cluster, status, resources, rows});
-  if (const auto* unknown = std::get_if<UnknownSubject>(&described)) {
-    return answer(api::not_found("nothing here is called " + target.about, unknown->next));
-  }
-  auto& view = std::get<api::DescribeView>(described);
-  auto& latest = *view.mutable_events();
-  latest = events_view(target).events();
-  latest.DeleteSubrange(0, std::max(0, latest.size() - events_described));
-  answer(events_response(api::to_json(view)));
-}
-
-}  // namespace cierzo
+}  // namespace cierzo::api

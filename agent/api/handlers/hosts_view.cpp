@@ -71,7 +71,7 @@ api::LeavingRow row_of(const ClusterState& cluster, const Plan& plan, const Obse
 
 }  // namespace
 
-void add_upkeep(api::HostRow& row, const HostMaintenance& upkeep, Duration left) {
+void add_maintenance(api::HostRow& row, const HostMaintenance& upkeep, Duration left) {
   const HostId host{row.id()};
 
   const auto drained = upkeep.drained.find(host);

@@ -1,18 +1,16 @@
-// agentctl images: which host has which image, and what is on its way.
+// Lists the images of all hosts, and the copies in progress.
 #include <algorithm>
 
 #include "agent/api/handlers/status_view.hpp"
-#include "agent/api/router.hpp"
+#include "agent/api/route_table.hpp"
 #include "agent/leader/leader.hpp"
-#include "agent/proto/json.hpp"
 #include "resources/scheduler/placement.hpp"
 
-namespace cierzo {
+namespace cierzo::api {
 namespace {
 
-api::ImageRow row_of(const std::string& image, const HostView& host,
-                     const std::string& difference) {
-  api::ImageRow row;
+ImageRow row_of(const std::string& image, const HostView& host, const std::string& difference) {
+  ImageRow row;
   row.set_image(image);
   row.set_host(host.name);
   const auto content = host.contents.find(image);
@@ -20,7 +18,7 @@ api::ImageRow row_of(const std::string& image, const HostView& host,
     row.set_reason("not read yet");
     return row;
   }
-  row.set_bytes(api::to_number(bytes_of(content->second)));
+  row.set_bytes(to_number(bytes_of(content->second)));
   if (!content->second.files.empty()) row.set_sha256(content->second.files.front().sha256);
   row.set_reason(content->second.problem.empty() ? difference
                                                  : "cannot be copied: " + content->second.problem);
@@ -29,9 +27,9 @@ api::ImageRow row_of(const std::string& image, const HostView& host,
 
 }  // namespace
 
-void Requests::images(Leader& leader, const api::Answer& answer) {
+void list_images(const Call& call, Leader& leader) {
   const ClusterState cluster = leader.cluster();
-  api::ImagesView view;
+  ImagesView view;
   std::map<std::string, std::string> differences;
   for (const HostView& host : cluster.hosts) {
     for (const auto& [image, digest] : host.images) {
@@ -42,16 +40,16 @@ void Requests::images(Leader& leader, const api::Answer& answer) {
     }
     for (const ImageCopy& copy : host.copies) {
       if (host.images.contains(copy.image)) continue;
-      api::ImageRow& row = *view.add_images();
+      ImageRow& row = *view.add_images();
       row.set_image(copy.image);
       row.set_host(host.name);
-      row.set_bytes(api::to_number(copy.bytes));
+      row.set_bytes(to_number(copy.bytes));
       row.set_reason(copying(copy, leader.host_name(copy.from)));
     }
   }
   std::stable_sort(view.mutable_images()->begin(), view.mutable_images()->end(),
                    [](const auto& a, const auto& b) { return a.image() < b.image(); });
-  answer({200, api::to_json(view)});
+  call.reply(view);
 }
 
-}  // namespace cierzo
+}  // namespace cierzo::api

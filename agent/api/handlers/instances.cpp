@@ -1,27 +1,18 @@
-// The way of a request to the host that has an instance, and back: any agent -> leader -> that
-// host. The leader alone knows where it is, and hosts let nobody else into their guests.
-//
-// What is asked is begun at most once. A host that is asked late, after its leader was told that it
-// does not answer, may still begin it: "it may have been done" is what was said.
+// Requests for the guest of an instance. The leader finds its host, and the handlers run there.
 #include <algorithm>
 #include <utility>
 
 #include "agent/api/handlers/status_view.hpp"
-#include "agent/api/router.hpp"
-#include "agent/proto/json.hpp"
+#include "agent/api/route_table.hpp"
 #include "manifests/nearest.hpp"
+#include "monitor/status/status.hpp"
 
-namespace cierzo {
+namespace cierzo::api {
 namespace {
-
-using namespace std::chrono_literals;
-
-constexpr Duration host_patience = 8s;  // Beyond the time that a command may take: for the way.
-constexpr std::size_t asked_max = 256;  // At once.
 
 struct Found {
   std::optional<InstanceStatus> instance;
-  std::vector<std::string> names;  // Of all.
+  std::vector<std::string> names;  // The names of all instances.
 };
 
 Found find_instance(const std::vector<ResourceStatus>& status, const InstanceName& name) {
@@ -35,7 +26,7 @@ Found find_instance(const std::vector<ResourceStatus>& status, const InstanceNam
   return found;
 }
 
-// Where it runs, or else where its disk and its console have stayed.
+// Returns the host that runs the instance, or else the one that has its newest disk and console.
 std::optional<HostId> host_of(const InstanceStatus& instance, const ClusterState& cluster) {
   if (instance.host) return instance.host;
   std::optional<HostId> found;
@@ -50,56 +41,54 @@ std::optional<HostId> host_of(const InstanceStatus& instance, const ClusterState
   return found;
 }
 
-}  // namespace
-
-void Requests::guest(Leader& leader, const api::ApiRequest& request, const api::Target& target,
-                     const api::Answer& answer) {
-  const Found found = find_instance(leader.status(), target.instance);
-  const std::string& name = target.instance.value;
+std::optional<InstanceHost> locate(const Call& call, const Leader& leader, bool must_run) {
+  const auto refuse = [&call](const ApiResponse& response) {
+    call.answer(response);
+    return std::nullopt;
+  };
+  const Found found = find_instance(leader.status(), {call.target.name});
+  const std::string& name = call.target.name;
   if (!found.instance) {
     const auto near = manifests::nearest(name, found.names);
-    return answer(api::not_found(
-        "there is no instance " + name,
-        near ? "did you mean '" + *near + "'?" : "see their names with: agentctl status"));
+    return refuse(
+        not_found("there is no instance " + name, near ? "did you mean '" + *near + "'?"
+                                                       : "see their names with: agentctl status"));
   }
-  const InstanceState state = found.instance->state;
-  const bool must_run = target.route != api::Route::logs;
+  using State = cierzo::InstanceState;
+  const State state = found.instance->state;
   const auto where = host_of(*found.instance, leader.cluster());
-  if (!where || (must_run && (state == InstanceState::absent || state == InstanceState::paused ||
-                              state == InstanceState::unknown))) {
+  if (!where ||
+      (must_run && (state == State::absent || state == State::paused || state == State::unknown))) {
     const std::string& reason = found.instance->reason.text;
-    return answer(
-        api::refused(name + " is " + to_string(state) + (reason.empty() ? "" : ": " + reason), {},
-                     "see: agentctl describe " + name));
+    return refuse(refused(name + " is " + to_string(state) + (reason.empty() ? "" : ": " + reason),
+                          {}, "see: agentctl describe " + name));
   }
-  for (const HostFacts& host : hooks_.host_facts()) {
-    if (host.id == *where) return ask_host(host, request, target, answer);
+  for (const HostFacts& host : call.cluster.hosts()) {
+    if (host.id == *where) return InstanceHost{name, host};
   }
-  answer(api::refused("the host of " + name + " is none of this site's any more", {}));
+  return refuse(refused("the host of " + name + " is none of this site's any more", {}));
 }
 
-void Requests::ask_host(const HostFacts& host, const api::ApiRequest& request,
-                        const api::Target& target, const api::Answer& answer) {
-  const auto leads = hooks_.leader_view();
-  if (leads && leads->id() == host.id.value) return hooks_.guest(target, request.body, answer);
-  const std::string who = target.instance.value + " is on " + host.name + ", which ";
-  if (host.state != HostState::alive) {
-    return answer(api::refused(who + "is " + to_string(host.state), {},
-                               "see: agentctl describe " + host.name));
-  }
-  const std::string id = hooks_.fresh_id();
-  const Forward message{id, request.method, request.target, request.body, {}, {}, {}};
-  if (asked_.size() >= asked_max || !hooks_.send(host.id, message)) {
-    return answer(api::refused(who + "cannot be reached now", {}, "try again"));
-  }
-  asked_[id] = {host.id, answer};
-  executor_.after(host_patience + target.wait, [this, id, who] {
-    const auto found = asked_.find(id);
-    if (found == asked_.end()) return;
-    const api::Answer late = std::move(found->second.answer);
-    asked_.erase(found);
-    late(api::outcome_unknown(who + "has not answered"));
-  });
+}  // namespace
+
+std::optional<InstanceHost> locate_running_vm(const Call& call, Leader& leader) {
+  return locate(call, leader, true);
 }
 
-}  // namespace cierzo
+std::optional<InstanceHost> locate_vm_or_disk(const Call& call, Leader& leader) {
+  return locate(call, leader, false);
+}
+
+void exec_in_guest(const Call& call, const ExecRequest& request) {
+  call.host.exec({call.target.name}, request, call.target.wait, call.answer);
+}
+
+void read_guest_logs(const Call& call, const LogsRequest& request) {
+  call.host.logs({call.target.name}, request, call.answer);
+}
+
+void use_console(const Call& call, const ConsoleRequest& request) {
+  call.host.console({call.target.name}, request, call.answer);
+}
+
+}  // namespace cierzo::api

@@ -1,28 +1,27 @@
-// Letting hosts in by a token, on the leader: `agentctl host invite` and what `agentctl host join`
-// leads to. What may be done is in join_tokens.hpp.
+// Invites and admits hosts by join tokens. The rules are in agent/cluster/join_tokens.hpp.
 #include <utility>
 
-#include "agent/api/router.hpp"
+#include "agent/api/route_table.hpp"
 #include "agent/cluster/join_tokens.hpp"
 #include "agent/cluster/membership.hpp"
+#include "agent/cluster/timing.hpp"
 #include "agent/config/config.hpp"
 #include "agent/config/host_keys.hpp"
-#include "agent/proto/json.hpp"
+#include "agent/config/keys.hpp"
 #include "agent/runtime/clock.hpp"
 
-namespace cierzo {
+namespace cierzo::api {
 namespace {
 
 using namespace std::chrono_literals;
 
-constexpr Duration join_poll_interval =
-    50ms;  // Between two looks whether another change has been stored.
+constexpr Duration join_poll_interval = 50ms;  // While another write is pending.
 
-std::vector<api::MemberRow> rows(const election::Members& members) {
-  std::vector<api::MemberRow> all;
+std::vector<MemberRow> rows(const election::Members& members) {
+  std::vector<MemberRow> all;
   for (const election::Member& member : members.all()) {
     if (member.leaving) continue;
-    api::MemberRow& row = all.emplace_back();
+    MemberRow& row = all.emplace_back();
     row.set_id(member.id.value);
     row.set_name(member.name);
     row.set_address(member.address);
@@ -37,21 +36,69 @@ std::string expiry(std::int64_t seconds) {
   return wall_clock(std::chrono::system_clock::time_point(std::chrono::seconds(seconds)));
 }
 
-// What ended a step before its time; nothing of the step may be taken for done.
-api::ApiResponse unfinished(WriteOutcome outcome, const std::string& why) {
-  if (outcome == WriteOutcome::unknown) return api::outcome_unknown(why);
-  return api::no_leader(why);
+// Returns the error for a write that was not committed.
+ApiResponse unfinished(WriteOutcome outcome, const std::string& why) {
+  if (outcome == WriteOutcome::unknown) return outcome_unknown(why);
+  return no_leader(why);
+}
+
+// An invitation that a host has used stays, because that host may be a member by now.
+void revoke_invitations(const Call& call, const std::string& name) {
+  const election::Catalog& catalog = call.cluster.committed();
+  InviteView view;
+  std::vector<election::CatalogChange> changes;
+  for (const std::string& key : invitations(catalog, call.host.wall_seconds()).open) {
+    const auto open = decode_invitation(catalog.entries.at(invitation_key(key)));
+    if (!open || !open->key.empty() || (!name.empty() && open->name != name)) continue;
+    view.add_revoked("for " + (open->name.empty() ? "any host" : open->name) + ", good until " +
+                     expiry(open->expires));
+    changes.push_back({invitation_key(key), std::nullopt});
+  }
+  const std::string text = to_json(view);
+  if (changes.empty()) return call.answer({200, text});
+  call.catalog.write(std::move(changes),
+                     [text, call](WriteOutcome outcome, const std::string& why) {
+                       if (outcome != WriteOutcome::committed)
+                         return call.answer(unfinished(outcome, why));
+                       call.answer({200, text});
+                     });
+}
+
+// Returns the settings that a joining host copies to its configuration file, without defaults.
+JoinView cluster_settings(const Config& own, const election::Timing& timing) {
+  JoinView view;
+  for (const NetworkConfig& network : own.networks) {
+    NetworkRow& row = *view.add_networks();
+    row.set_name(network.name);
+    row.set_cidr(network.cidr);
+    row.set_bridge(network.bridge);
+    row.set_gateway(network.gateway);
+    append(*row.mutable_dns(), network.dns);
+  }
+  const auto in_force = timing_rows(timing), usual = timing_rows(election::default_timing());
+  for (std::size_t i = 0; i < in_force.size(); ++i) {
+    if (in_force[i].value() == usual[i].value()) continue;
+    *view.add_settings() = setting_row("timing." + in_force[i].key(), in_force[i].value());
+  }
+  if (own.brake_share != Config().brake_share) {
+    *view.add_settings() = setting_row("recovery.brake", config::percent(own.brake_share));
+  }
+  if (own.starts_max != 0) {
+    *view.add_settings() = setting_row("recovery.starts", std::to_string(own.starts_max));
+  }
+  if (own.reserve) {
+    *view.add_settings() = setting_row("recovery.reserve", std::to_string(*own.reserve));
+  }
+  if (own.boot_wait != Config().boot_wait) {
+    *view.add_settings() = setting_row("recovery.boot_wait", config::length(own.boot_wait));
+  }
+  return view;
 }
 
 }  // namespace
 
-void Requests::invite(const std::string& body, const api::Answer& answer) {
-  auto parsed = api::from_json<api::InviteRequest>(body);
-  if (const auto* error = std::get_if<api::JsonError>(&parsed)) {
-    return answer(api::usage("the request cannot be read: " + error->text));
-  }
-  const auto& request = std::get<api::InviteRequest>(parsed);
-  if (request.revoke()) return take_back(request.name(), answer);
+void invite_host(const Call& call, const InviteRequest& request) {
+  if (request.revoke()) return revoke_invitations(call, request.name());
   std::vector<std::string> mistakes;
   if (const auto mistake = key_error(request.key())) mistakes.push_back("key: " + *mistake);
   if (!request.name().empty() && !is_name(request.name())) {
@@ -60,101 +107,73 @@ void Requests::invite(const std::string& body, const api::Answer& answer) {
   if (request.seconds() == 0 || request.seconds() > invitation_seconds_most) {
     mistakes.emplace_back("how long it is good for: must be from 1 second to 7 days");
   }
-  const election::Members members = hooks_.members();
+  const election::Members members = call.cluster.members();
   for (const election::Member& member : members.all()) {
     if (!request.name().empty() && member.name == request.name()) {
       mistakes.push_back("there is a host " + request.name() + " already");
     }
   }
-  const std::int64_t now = hooks_.wall_seconds();
-  const Invitations known = invitations(hooks_.committed(), now);
+  const std::int64_t now = call.host.wall_seconds();
+  const Invitations known = invitations(call.cluster.committed(), now);
   if (known.open.size() >= invitations_most) {
     mistakes.push_back(std::to_string(invitations_most) +
                        " invitations are open: wait until one has expired");
   }
-  if (!mistakes.empty()) return answer(api::refused("nobody was invited", std::move(mistakes)));
-  api::InviteView view;
+  if (!mistakes.empty()) return call.answer(refused("nobody was invited", std::move(mistakes)));
+  InviteView view;
   const Invitation invitation{now + request.seconds(), request.name(), {}, false};
   view.set_expires(expiry(invitation.expires));
-  // Voters keep the catalog, so they know whom to let in.
-  for (api::MemberRow& row : rows(members)) {
+  // Only voters store the catalog, so only they know the invitation.
+  for (MemberRow& row : rows(members)) {
     if (row.voter()) *view.add_members() = std::move(row);
   }
   std::vector<election::CatalogChange> changes = {
       {invitation_key(request.key()), encode_invitation(invitation)}};
   for (const std::string& key : known.over) changes.push_back({invitation_key(key), std::nullopt});
-  hooks_.write(std::move(changes),
-               [text = api::to_json(view), answer](WriteOutcome outcome, const std::string& why) {
-                 if (outcome != WriteOutcome::committed) return answer(unfinished(outcome, why));
-                 answer({200, text});
-               });
+  call.catalog.write(std::move(changes),
+                     [text = to_json(view), call](WriteOutcome outcome, const std::string& why) {
+                       if (outcome != WriteOutcome::committed)
+                         return call.answer(unfinished(outcome, why));
+                       call.answer({200, text});
+                     });
 }
 
-// One that a machine has taken is left: it may be a host by now.
-void Requests::take_back(const std::string& name, const api::Answer& answer) {
-  const election::Catalog& catalog = hooks_.committed();
-  api::InviteView view;
-  std::vector<election::CatalogChange> changes;
-  for (const std::string& key : invitations(catalog, hooks_.wall_seconds()).open) {
-    const auto open = decode_invitation(catalog.entries.at(invitation_key(key)));
-    if (!open || !open->key.empty() || (!name.empty() && open->name != name)) continue;
-    view.add_revoked("for " + (open->name.empty() ? "any host" : open->name) + ", good until " +
-                     expiry(open->expires));
-    changes.push_back({invitation_key(key), std::nullopt});
+// Takes one step of the admission, and calls itself again when that is stored.
+void admit_host(const Call& call, const JoinRequest& request) {
+  if (call.cluster.active_leader() == nullptr) return call.refuse_without_leader();
+  if (call.catalog.is_writing()) {
+    return call.executor.after(join_poll_interval, [call, request] { admit_host(call, request); });
   }
-  const std::string text = api::to_json(view);
-  if (changes.empty()) return answer({200, text});
-  hooks_.write(std::move(changes), [text, answer](WriteOutcome outcome, const std::string& why) {
-    if (outcome != WriteOutcome::committed) return answer(unfinished(outcome, why));
-    answer({200, text});
-  });
-}
-
-void Requests::join(const std::string& body, const api::Answer& answer) {
-  auto parsed = api::from_json<api::JoinRequest>(body);
-  if (const auto* error = std::get_if<api::JsonError>(&parsed)) {
-    return answer(api::usage("the request cannot be read: " + error->text));
-  }
-  let_in(std::get<api::JoinRequest>(parsed), answer);
-}
-
-// One step at a time, each judged on what is stored.
-void Requests::let_in(const api::JoinRequest& request, const api::Answer& answer) {
-  if (hooks_.leader() == nullptr) return answer(api::no_leader(hooks_.who_is_missing()));
-  if (hooks_.writing()) {
-    return executor_.after(join_poll_interval,
-                           [this, request, answer] { let_in(request, answer); });
-  }
-  JoinJudged judged =
-      judge_join(request, hooks_.committed(), hooks_.members(), hooks_.wall_seconds());
-  const WriteDone next = [this, request, answer](WriteOutcome outcome, const std::string& why) {
-    if (outcome != WriteOutcome::committed) return answer(unfinished(outcome, why));
-    let_in(request, answer);
+  JoinJudged judged = judge_join(request, call.cluster.committed(), call.cluster.members(),
+                                 call.host.wall_seconds());
+  const WriteDone next = [call, request](WriteOutcome outcome, const std::string& why) {
+    if (outcome != WriteOutcome::committed) return call.answer(unfinished(outcome, why));
+    admit_host(call, request);
   };
   std::vector<election::CatalogChange> changes = {
       {invitation_key(request.invitation()), encode_invitation(judged.invitation)}};
   switch (judged.step) {
     case JoinJudged::Step::refuse:
-      return answer(
-          api::refused("this host was not let in", std::move(judged.mistakes), judged.next));
+      return call.answer(
+          refused("this host was not let in", std::move(judged.mistakes), judged.next));
     case JoinJudged::Step::take:
-      return hooks_.write(std::move(changes), next);
+      return call.catalog.write(std::move(changes), next);
     case JoinJudged::Step::add: {
-      std::vector<election::Member> members = hooks_.members().all();
+      std::vector<election::Member> members = call.cluster.members().all();
       members.push_back(
           {judged.id, request.name(), false, false, request.address(), request.key()});
-      return hooks_.change_members(std::move(members), HostId{}, next);
+      return call.catalog.change_members(std::move(members), HostId{}, next);
     }
     case JoinJudged::Step::finish:
       changes.push_back({vote_key(judged.id), request.key()});
-      return hooks_.write(std::move(changes), next);
+      return call.catalog.write(std::move(changes), next);
     case JoinJudged::Step::answer: {
-      api::JoinView view = hooks_.cluster_settings();
+      JoinView view = cluster_settings(call.host.config(), call.cluster.timing());
       view.set_id(judged.id.value);
-      api::append(*view.mutable_members(), rows(hooks_.members()));
-      return answer({200, api::to_json(view)});
+      append(*view.mutable_members(), rows(call.cluster.members()));
+      return call.reply(view);
     }
   }
 }
 
-}  // namespace cierzo
+}  // namespace cierzo::api

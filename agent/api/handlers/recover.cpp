@@ -1,20 +1,19 @@
-// agentctl site recover: makes the site anew from this host's state, where no majority of voters
-// with state is left. (rule 22)
+// Rebuilds the cluster from this host's state when no quorum of voters with state is left. (rule
+// 22)
 #include <algorithm>
 
-#include "agent/api/router.hpp"
+#include "agent/api/route_table.hpp"
 #include "agent/cluster/membership.hpp"
-#include "agent/proto/json.hpp"
 
-namespace cierzo {
+namespace cierzo::api {
 namespace {
 
 using namespace std::chrono_literals;
 
-constexpr Duration leads_within = 5s;  // It votes alone: it has only to write that down.
+constexpr Duration leads_within = 5s;  // As the only voter it just needs to store its term.
 constexpr Duration recovery_poll_interval = 20ms;
 
-std::string refusal(election::RecoveryRefusal why, const std::vector<std::string>& others) {
+std::string explain_refusal(election::RecoveryRefusal why, const std::vector<std::string>& others) {
   std::string names;
   for (const std::string& name : others) names += (names.empty() ? "" : ", ") + name;
   switch (why) {
@@ -42,49 +41,43 @@ std::string described(const Stamp& stamp, const election::Members& members) {
          std::to_string(stamp.term.counter) + " by " + members.name(stamp.term.owner);
 }
 
+// Once this host leads, the recovered state is on its disk.
+void answer_when_leading(const Call& call, std::string text, Time give_up) {
+  if (call.cluster.active_leader() != nullptr) return call.answer({200, std::move(text)});
+  if (call.executor.now() >= give_up) {
+    return call.answer(outcome_unknown("this host does not lead yet"));
+  }
+  call.executor.after(recovery_poll_interval, [call, text = std::move(text), give_up]() mutable {
+    answer_when_leading(call, std::move(text), give_up);
+  });
+}
+
 }  // namespace
 
-void Requests::recover(const std::string& body, const api::Answer& answer) {
-  auto parsed = api::from_json<api::RecoverRequest>(body);
-  if (const auto* error = std::get_if<api::JsonError>(&parsed)) {
-    return answer(api::usage("the request cannot be read: " + error->text));
-  }
-  const auto& request = std::get<api::RecoverRequest>(parsed);
-  const election::Members members = hooks_.members();
-  RecoveryJudged judged = judge_recovery(request, members, host_);
-  const std::string failed = "recover on " + host_ + ": nothing was changed";
+void recover_from_this_host(const Call& call, const RecoverRequest& request) {
+  const election::Members members = call.cluster.members();
+  RecoveryJudged judged = judge_recovery(request, members, call.host.config().name);
+  const std::string failed = "recover on " + call.host.config().name + ": nothing was changed";
   if (!judged.mistakes.empty()) {
-    return answer(api::refused(failed, std::move(judged.mistakes), "see: agentctl hosts"));
+    return call.answer(refused(failed, std::move(judged.mistakes), "see: agentctl hosts"));
   }
-  if (const auto why = hooks_.recovery_refused(judged.lost)) {
+  if (const auto why = call.host.check_recovery(judged.lost)) {
     std::vector<std::string> voters;
     for (const HostId id : members.voters()) {
       const std::string name = members.name(id);
-      if (name != host_ && !judged.lost.contains(id)) voters.push_back(name);
+      if (name != call.host.config().name && !judged.lost.contains(id)) voters.push_back(name);
     }
-    return answer(api::refused(failed, {refusal(*why, voters)}));
+    return call.answer(refused(failed, {explain_refusal(*why, voters)}));
   }
-  api::RecoverView view;
-  view.set_host(host_);
-  view.set_catalog(described(hooks_.stored(), members));
-  api::append(*view.mutable_lost(), judged.names_lost);
-  api::append(*view.mutable_others(), judged.names_others);
-  std::string text = api::to_json(view);
-  if (request.dry_run()) return answer({200, std::move(text)});
-  hooks_.recover({hooks_.fresh_id(), std::move(judged.members), std::move(judged.lost)});
-  recovered(std::move(text), answer, executor_.now() + leads_within);
+  RecoverView view;
+  view.set_host(call.host.config().name);
+  view.set_catalog(described(call.host.stored_stamp(), members));
+  append(*view.mutable_lost(), judged.names_lost);
+  append(*view.mutable_others(), judged.names_others);
+  std::string text = to_json(view);
+  if (request.dry_run()) return call.answer({200, std::move(text)});
+  call.host.recover({call.host.random_id(), std::move(judged.members), std::move(judged.lost)});
+  answer_when_leading(call, std::move(text), call.executor.now() + leads_within);
 }
 
-// Answered when it leads: then what it has become is on disk.
-void Requests::recovered(std::string text, const api::Answer& answer, Time give_up) {
-  if (hooks_.leader() != nullptr) return answer({200, std::move(text)});
-  if (executor_.now() >= give_up) {
-    return answer(api::outcome_unknown("this host does not lead yet"));
-  }
-  executor_.after(recovery_poll_interval,
-                  [this, text = std::move(text), answer, give_up]() mutable {
-                    recovered(std::move(text), answer, give_up);
-                  });
-}
-
-}  // namespace cierzo
+}  // namespace cierzo::api

@@ -1,68 +1,76 @@
-// The requests about one resource that the catalog has: stop, start, delete, scale, reset, outputs.
+// Requests about one resource of the catalog.
 #include <algorithm>
+#include <iterator>
 #include <utility>
 
+#include "agent/api/handlers/changes.hpp"
 #include "agent/api/handlers/hosts_view.hpp"
-#include "agent/api/handlers/status_view.hpp"
-#include "agent/api/router.hpp"
+#include "agent/api/route_table.hpp"
+#include "agent/cluster/revisions.hpp"
 #include "agent/proto/codec.hpp"
-#include "agent/proto/json.hpp"
+#include "agent/runtime/clock.hpp"
 #include "resources/desired/desired.hpp"
 #include "resources/desired/scaling.hpp"
 #include "resources/reconciler/diff.hpp"
 
-namespace cierzo {
+namespace cierzo::api {
 namespace {
 
-api::ApiResponse ok(const api::ApplyAnswer& accepted) { return {200, api::to_json(accepted)}; }
-
-api::ApiResponse no_resource(const Desired& desired, const ResourceName& name) {
+ApiResponse no_resource(const Desired& desired, const ResourceName& name) {
   std::string known;
   for (const auto& [other, resource] : desired.resources())
     known += (known.empty() ? "" : ", ") + other.value;
-  return api::not_found(
+  return not_found(
       "there is no resource " + name.value,
       known.empty() ? "nothing was applied yet: agentctl apply FILE" : "the catalog has: " + known);
 }
 
-// Not declared, but there is something of it that the site's recovery has left alone. (rule 22)
+// Returns whether an undeclared resource has VMs or disks from before a recovery. (rule 22)
 bool is_kept(const Leader& leader, const ResourceName& name) {
   const auto& kept = leader.kept();
   return std::any_of(kept.begin(), kept.end(),
                      [&](const Kept& one) { return one.resource == name; });
 }
 
-}  // namespace
+// Writes a changed resource and a revision for its history, together with `changes`.
+void write_resource(const Call& call, const DesiredResource& before, Resource changed,
+                    const std::string& what, std::vector<election::CatalogChange> changes,
+                    const ApplyAnswer& accepted) {
+  const DesiredResource after =
+      make_desired(std::make_shared<const Resource>(changed), before.type, before.outputs);
+  auto noted =
+      revise(call.cluster.committed(), {{0, wall_clock(), call.request.user, what,
+                                         difference(&before, after).details, std::move(changed)}});
+  changes.insert(changes.end(), std::make_move_iterator(noted.begin()),
+                 std::make_move_iterator(noted.end()));
+  write_changes(call, std::move(changes), accepted);
+}
 
-// stop, start and delete: one word of the resource changes.
-void Requests::ensure(Leader& leader, const api::ApiRequest& request, const api::Target& target,
-                      const api::Answer& answer) {
+void set_ensure(const Call& call, Leader& leader, Ensure wanted) {
+  const ResourceName name{call.target.name};
   const auto& resources = leader.desired().resources();
-  const auto found = resources.find(target.name);
+  const auto found = resources.find(name);
   std::vector<election::CatalogChange> changes;
-  if (target.route == api::Route::remove) changes = leader.desired().settling(target.name);
+  if (wanted == Ensure::absent) changes = leader.desired().settling(name);
   if (found == resources.end()) {
-    if (changes.empty() || !is_kept(leader, target.name)) {
-      return answer(no_resource(leader.desired(), target.name));
+    if (changes.empty() || !is_kept(leader, name)) {
+      return call.answer(no_resource(leader.desired(), name));
     }
-    return write(std::move(changes), accepted_answer(target.name.value, "removed"), answer);
+    return write_changes(call, std::move(changes), accepted_answer(name.value, "removed"));
   }
   Resource resource = *found->second.resource;
-  Ensure wanted = Ensure::running;
-  if (target.route == api::Route::stop) wanted = Ensure::stopped;
-  if (target.route == api::Route::remove) wanted = Ensure::absent;
   if (resource.ensure == Ensure::absent && wanted != Ensure::absent) {
-    return answer(api::refused(resource.name.value + " is being deleted", {},
+    return call.answer(refused(resource.name.value + " is being deleted", {},
                                "wait until it is gone, then apply its manifest"));
   }
-  api::ApplyAnswer accepted = accepted_answer();
+  ApplyAnswer accepted = accepted_answer();
   if (resource.ensure == wanted) {
     *accepted.add_changes() = change_row(resource.name.value, "unchanged");
-    return answer(ok(accepted));
+    return call.reply(accepted);
   }
   if (wanted == Ensure::running && !leader.desired().upkeep().drained.empty()) {
     const auto left = left_on_drained(leader.cluster(), resource.name);
-    if (!left.empty()) return answer(would_lose_disks(left));
+    if (!left.empty()) return call.answer(would_lose_disks(left));
   }
   resource.ensure = wanted;
   *accepted.add_changes() =
@@ -70,55 +78,52 @@ void Requests::ensure(Leader& leader, const api::ApiRequest& request, const api:
   const std::string what = wanted == Ensure::stopped   ? "stopped"
                            : wanted == Ensure::running ? "started"
                                                        : "deleted";
-  write_changed(found->second, std::move(resource), request.user, what, std::move(changes),
-                std::move(accepted), answer);
+  write_resource(call, found->second, std::move(resource), what, std::move(changes), accepted);
 }
 
-void Requests::scale(Leader& leader, const api::ApiRequest& request, const api::Target& target,
-                     const api::Answer& answer) {
-  auto parsed = api::from_json<api::ScaleRequest>(request.body);
-  if (const auto* error = std::get_if<api::JsonError>(&parsed)) {
-    return answer(api::usage("the request cannot be read: " + error->text));
-  }
+}  // namespace
+
+void stop_resource(const Call& call, Leader& leader) { set_ensure(call, leader, Ensure::stopped); }
+void start_resource(const Call& call, Leader& leader) { set_ensure(call, leader, Ensure::running); }
+void delete_resource(const Call& call, Leader& leader) { set_ensure(call, leader, Ensure::absent); }
+
+void scale_resource(const Call& call, Leader& leader, const ScaleRequest& request) {
+  const ResourceName name{call.target.name};
   const auto& resources = leader.desired().resources();
-  const auto found = resources.find(target.name);
-  if (found == resources.end()) return answer(no_resource(leader.desired(), target.name));
+  const auto found = resources.find(name);
+  if (found == resources.end()) return call.answer(no_resource(leader.desired(), name));
   const Resource& before = *found->second.resource;
   Resource resource = before;
-  const auto& roles = std::get<api::ScaleRequest>(parsed).roles();
+  const auto& roles = request.roles();
   std::vector<std::string> mistakes =
       cierzo::scale(resource, *found->second.type, {roles.begin(), roles.end()},
-                    loads_of(leader.cluster(), target.name));
+                    loads_of(leader.cluster(), name));
   if (before.ensure == Ensure::absent) mistakes = {before.name.value + " is being deleted"};
-  if (!mistakes.empty()) return answer(api::refused("nothing was changed", std::move(mistakes)));
+  if (!mistakes.empty()) return call.answer(refused("nothing was changed", std::move(mistakes)));
   const DesiredResource scaled =
       make_desired(std::make_shared<const Resource>(resource), found->second.type);
   if (auto renamed = find_renamed_stateful(found->second, scaled, leader.cluster());
       !renamed.empty()) {
-    return answer(
-        api::refused("nothing was changed", std::move(renamed),
-                     "to do it anyway, set count in the manifest: agentctl apply --new-disks"));
+    return call.answer(
+        refused("nothing was changed", std::move(renamed),
+                "to do it anyway, set count in the manifest: agentctl apply --new-disks"));
   }
-  api::ApplyAnswer accepted = accepted_answer();
+  ApplyAnswer accepted = accepted_answer();
   const bool same = resource == before;
   *accepted.add_changes() = change_row(resource.name.value, same ? "unchanged" : "changed");
-  if (same) return answer(ok(accepted));
-  write_changed(found->second, std::move(resource), request.user, "scaled",
-                leader.desired().settling(target.name), std::move(accepted), answer);
+  if (same) return call.reply(accepted);
+  write_resource(call, found->second, std::move(resource), "scaled",
+                 leader.desired().settling(name), accepted);
 }
 
-// What was counted against its roles is forgotten, so that each is tried again at once. The plan
-// does it: what is written here outlives this leader.
-void Requests::reset(Leader& leader, const api::Target& target, const std::string& body,
-                     const api::Answer& answer) {
-  auto parsed = api::from_json<api::ResetRequest>(body);
-  if (const auto* error = std::get_if<api::JsonError>(&parsed)) {
-    return answer(api::usage("the request cannot be read: " + error->text));
-  }
-  const InstanceName only{std::get<api::ResetRequest>(parsed).instance()};
+// Resets the circuit breakers. The request is stored and the planner acts on it, so that it
+// survives a change of leader.
+void reset_resource(const Call& call, Leader& leader, const ResetRequest& request) {
+  const ResourceName name{call.target.name};
+  const InstanceName only{request.instance()};
   const auto& resources = leader.desired().resources();
-  const auto found = resources.find(target.name);
-  if (found == resources.end()) return answer(no_resource(leader.desired(), target.name));
+  const auto found = resources.find(name);
+  if (found == resources.end()) return call.answer(no_resource(leader.desired(), name));
   const auto& instances = found->second.instances;
   const bool known =
       only.value.empty() || std::any_of(instances.begin(), instances.end(),
@@ -126,45 +131,55 @@ void Requests::reset(Leader& leader, const api::Target& target, const std::strin
   if (!known) {
     std::string names;
     for (const Instance& one : instances) names += (names.empty() ? "" : ", ") + one.name.value;
-    return answer(
-        api::not_found(target.name.value + " has no instance " + only.value, "it has: " + names));
+    return call.answer(
+        not_found(name.value + " has no instance " + only.value, "it has: " + names));
   }
-  api::ApplyAnswer accepted = accepted_answer();
+  ApplyAnswer accepted = accepted_answer();
   std::vector<election::CatalogChange> changes;
-  for (const CircuitBreaker& breaker : breakers_to_reset(leader.cluster(), target.name, only)) {
+  for (const CircuitBreaker& breaker : breakers_to_reset(leader.cluster(), name, only)) {
     *accepted.add_changes() =
         change_row(breaker.instance.value + " " + breaker.role.value, "reset");
     changes.push_back({breaker_key({breaker.instance, breaker.role}), encode_breaker(breaker)});
   }
   if (changes.empty()) {
-    *accepted.add_changes() =
-        change_row(only.value.empty() ? target.name.value : only.value, "unchanged");
+    *accepted.add_changes() = change_row(only.value.empty() ? name.value : only.value, "unchanged");
   }
-  write(std::move(changes), std::move(accepted), answer);
+  write_changes(call, std::move(changes), accepted);
 }
 
-// What its roles have said about themselves; of secrets, that there is one.
-void Requests::outputs(Leader& leader, const api::Target& target, const api::Answer& answer) {
+// The values of secret outputs are left out.
+void get_outputs(const Call& call, Leader& leader) {
+  const ResourceName name{call.target.name};
   const auto& resources = leader.desired().resources();
-  const auto found = resources.find(target.name);
-  if (found == resources.end()) return answer(no_resource(leader.desired(), target.name));
-  api::OutputsView view;
+  const auto found = resources.find(name);
+  if (found == resources.end()) return call.answer(no_resource(leader.desired(), name));
+  OutputsView view;
   for (const auto& [key, outputs] : found->second.outputs) {
     const RoleType* role = found->second.type->role(key.second);
-    for (const auto& [name, value] : outputs) {
-      // What the type does not name any more may have been a secret.
+    for (const auto& [output, value] : outputs) {
+      // An output that the type no longer declares may have been a secret.
       const auto declared =
-          role ? role->outputs.find(name) : std::map<std::string, bool>::const_iterator{};
+          role ? role->outputs.find(output) : std::map<std::string, bool>::const_iterator{};
       const bool shown = role && declared != role->outputs.end() && !declared->second;
-      api::OutputRow& row = *view.add_outputs();
+      OutputRow& row = *view.add_outputs();
       row.set_instance(key.first.value);
       row.set_role(key.second.value);
-      row.set_key(name);
+      row.set_key(output);
       row.set_value(shown ? value : "");
       row.set_secret(!shown);
     }
   }
-  answer({200, api::to_json(view)});
+  call.reply(view);
 }
 
-}  // namespace cierzo
+void get_history(const Call& call) {
+  const ResourceName name{call.target.name};
+  const std::vector<Revision> revisions = history_of(call.cluster.committed(), name);
+  if (revisions.empty()) {
+    return call.answer(not_found("nothing is known of how " + name.value + " was changed",
+                                 "see what there is: agentctl status"));
+  }
+  call.reply(history_view(revisions));
+}
+
+}  // namespace cierzo::api

@@ -233,25 +233,6 @@ std::vector<api::ResourceRow> resource_rows(const std::vector<ResourceStatus>& s
   return rows;
 }
 
-api::ApplyAnswer accepted_answer() {
-  api::ApplyAnswer answer;
-  answer.set_outcome("accepted");
-  return answer;
-}
-
-api::ChangeRow change_row(const std::string& name, const std::string& change) {
-  api::ChangeRow row;
-  row.set_name(name);
-  row.set_change(change);
-  return row;
-}
-
-api::ApplyAnswer accepted_answer(const std::string& name, const std::string& change) {
-  api::ApplyAnswer answer = accepted_answer();
-  *answer.add_changes() = change_row(name, change);
-  return answer;
-}
-
 api::PlanView plan_view(const Plan& plan, const std::vector<HostFacts>& hosts) {
   api::PlanView view;
   for (const Action& action : plan.actions) {

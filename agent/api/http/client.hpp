@@ -5,7 +5,7 @@
 #include <string>
 #include <variant>
 
-#include "agent/proto/routes.hpp"
+#include "agent/proto/request.hpp"
 
 namespace cierzo::api {
 

@@ -131,7 +131,8 @@ void Connection::hand_over() {
   stream_.expires_never();  // It is the handler's time now.
   const auto target = parse_target(asked.method, asked.target);
   const auto* known = std::get_if<Target>(&target);
-  if (known != nullptr && known->route == Route::live && service->feed) return live(*service->feed);
+  if (known != nullptr && known->route->path == live_path && service->feed)
+    return live(*service->feed);
   waiting_ = true;
   // Weak: an answer that never comes, or comes after everything here is gone, keeps nothing alive.
   service->handler({asked.method, asked.target, std::move(request.body()), caller_.uid, caller_.gid,

@@ -15,7 +15,7 @@
 #include "agent/api/authorization.hpp"
 #include "agent/api/http/event_stream.hpp"
 #include "agent/api/token_auth.hpp"
-#include "agent/proto/routes.hpp"
+#include "agent/proto/request.hpp"
 #include "agent/runtime/asio_web.hpp"
 
 namespace cierzo::api {

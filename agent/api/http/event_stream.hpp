@@ -16,7 +16,7 @@
 #include <memory>
 #include <string>
 
-#include "agent/proto/routes.hpp"
+#include "agent/proto/request.hpp"
 
 namespace cierzo::api {
 

@@ -122,7 +122,7 @@ std::optional<ApiResponse> not_allowed(const Access& access, const Caller& calle
                                        const WebRequest& request) {
   const auto target = parse_target(request.method, request.target);
   const auto* known = std::get_if<Target>(&target);
-  const Role needed = known != nullptr ? needed_for(known->route) : Role::reader;
+  const Role needed = known != nullptr ? known->route->role : Role::reader;
   if (role_of(caller, access) >= needed) return std::nullopt;
   return forbidden(caller, access, request.method + " " + request.target, needed);
 }

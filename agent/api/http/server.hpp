@@ -13,7 +13,7 @@
 
 #include "agent/api/authorization.hpp"
 #include "agent/api/token_auth.hpp"
-#include "agent/proto/routes.hpp"
+#include "agent/proto/request.hpp"
 
 namespace boost::asio {
 class io_context;

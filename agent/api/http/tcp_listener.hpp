@@ -5,7 +5,7 @@
 #include <memory>
 
 #include "agent/config/config.hpp"
-#include "agent/proto/routes.hpp"
+#include "agent/proto/request.hpp"
 
 namespace boost::asio {
 class io_context;

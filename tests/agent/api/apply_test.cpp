@@ -13,14 +13,14 @@
 namespace cierzo {
 namespace {
 
-class ChangeTest : public test::RequestsTest {
+class ChangeTest : public test::RouterTest {
  protected:
   // Asked over the control socket by this user; what is written is in the catalog then.
   api::ApiResponse change(const std::string& method, const std::string& target,
                           const std::string& body = "", const std::string& user = "alice") {
     std::optional<api::ApiResponse> answer;
-    requests_.handle({method, target, body, 0, 0, user},
-                     [&answer](const api::ApiResponse& response) { answer = response; });
+    router_.handle({method, target, body, 0, 0, user},
+                   [&answer](const api::ApiResponse& response) { answer = response; });
     executor_.run_until([&answer] { return answer.has_value(); }, std::chrono::seconds(5));
     for (const auto& changes : written_) {
       for (const election::CatalogChange& one : changes) {

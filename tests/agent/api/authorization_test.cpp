@@ -42,13 +42,20 @@ TEST(Access, groups_give_roles_and_root_needs_none) {
 }
 
 TEST(Access, whatever_changes_something_needs_an_operator) {
-  for (const Route route : {Route::status, Route::hosts, Route::events, Route::types,
-                            Route::version, Route::health, Route::plan}) {
-    EXPECT_EQ(needed_for(route), Role::reader);
+  const auto role = [](const std::string& method, const std::string& path) {
+    return std::get<Target>(parse_target(method, path)).route->role;
+  };
+  for (const char* path :
+       {"/v1/status", "/v1/hosts", "/v1/events", "/v1/types", "/v1/version", "/v1/health"}) {
+    EXPECT_EQ(role("GET", path), Role::reader);
   }
-  for (const Route route : {Route::apply, Route::stop, Route::start, Route::remove}) {
-    EXPECT_EQ(needed_for(route), Role::operating);
+  EXPECT_EQ(role("POST", "/v1/plan"), Role::reader);
+  for (const char* path : {"/v1/apply", "/v1/resources/a/stop", "/v1/resources/a/start"}) {
+    EXPECT_EQ(role("POST", path), Role::operating);
   }
+  EXPECT_EQ(role("DELETE", "/v1/resources/a"), Role::operating);
+  EXPECT_EQ(role("GET", "/v1/backup"), Role::owner);
+  EXPECT_EQ(role("POST", "/v1/site/recover"), Role::owner);
 }
 
 // With one group the kernel keeps everybody else out. One file has one group: with more the roles

@@ -3,6 +3,7 @@
 
 #include <gtest/gtest.h>
 
+#include "agent/api/route.hpp"
 #include "agent/proto/json.hpp"
 #include "tests/support/api_messages.hpp"
 #include "tests/support/virtual_executor.hpp"
@@ -18,8 +19,9 @@ class FeedTest : public testing::Test {
   void ask(const ApiRequest& request, const Answer& answer) {
     asked_.push_back(request.target);
     const auto target = std::get<Target>(parse_target(request.method, request.target));
-    if (target.route == Route::version) return answer({200, R"({"software":"1","host":"node1"})"});
-    if (target.route == Route::status) {
+    if (target.route->path == "/v1/version")
+      return answer({200, R"({"software":"1","host":"node1"})"});
+    if (target.route->path == "/v1/status") {
       if (silent_) return;
       return answer({200, to_json(status_)});
     }

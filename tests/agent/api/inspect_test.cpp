@@ -8,11 +8,11 @@ namespace cierzo {
 namespace {
 
 using namespace std::chrono_literals;
-using test::RequestsTest;
+using test::RouterTest;
 using test::term;
 
 // site-app-1 runs on node2, and the leader is node1.
-class LookTest : public RequestsTest {
+class LookTest : public RouterTest {
  protected:
   LookTest() {
     hosts_ = {{HostId{1}, "node1", "", HostState::alive, {}},
@@ -52,14 +52,14 @@ class LookTest : public RequestsTest {
 TEST_F(LookTest, AnExecGoesToTheHostOfItsInstanceAndBack) {
   std::optional<api::ApiResponse> got;
   const std::string body = test::json<api::ExecRequest>(test::Texts{"id"}, "input");
-  requests_.handle({"POST", "/v1/instances/site-app-1/exec?wait=60", body, 0, 0},
-                   [&](const api::ApiResponse& response) { got = response; });
+  router_.handle({"POST", "/v1/instances/site-app-1/exec?wait=60", body, 0, 0},
+                 [&](const api::ApiResponse& response) { got = response; });
   ASSERT_EQ(forwards().size(), 1U);
   EXPECT_EQ(sent_[0].first, HostId{2});
   EXPECT_EQ(forwards()[0].body, body);
-  requests_.forward_answered(HostId{1}, {forwards()[0].id, 200, "forged"});
+  router_.forward_answered(HostId{1}, {forwards()[0].id, 200, "forged"});
   EXPECT_FALSE(got) << "only that host may answer";
-  requests_.forward_answered(HostId{2}, {forwards()[0].id, 200, "done"});
+  router_.forward_answered(HostId{2}, {forwards()[0].id, 200, "done"});
   ASSERT_TRUE(got);
   EXPECT_EQ(got->body, "done");
 }
@@ -85,12 +85,12 @@ TEST_F(LookTest, AHostLetsItsLeaderIntoItsGuestsAlone) {
   leads_ = false;
   elsewhere_ = HostId{3};
   Forward forward{"id", "POST", "/v1/instances/x-app-1/exec", "{}", {}, {}, {}};
-  requests_.forwarded(HostId{2}, forward);
+  router_.forwarded(HostId{2}, forward);
   EXPECT_TRUE(asked_guests_.empty());
   EXPECT_EQ(std::get<ForwardAnswer>(sent_.back().second).status, 503);
   forward.id = "other";
-  requests_.forwarded(HostId{3}, forward);
-  requests_.forwarded(HostId{3}, forward);
+  router_.forwarded(HostId{3}, forward);
+  router_.forwarded(HostId{3}, forward);
   EXPECT_EQ(asked_guests_, std::vector<std::string>{"x-app-1"});
 }
 
@@ -130,7 +130,7 @@ TEST_F(LookTest, EventsAreAskedForByNameAndTime) {
   EXPECT_TRUE(error(ask("GET", "/v1/events?about=%zz")).starts_with("400"));
 }
 
-TEST_F(RequestsTest, TimingIsChangedByItsKeysAndKeptByTheSite) {
+TEST_F(RouterTest, TimingIsChangedByItsKeysAndKeptByTheSite) {
   const auto set = [this](const std::string& key, const std::string& value) {
     return *ask("POST", "/v1/site/timing", test::timing_json(key, value));
   };
@@ -159,7 +159,7 @@ TEST_F(RequestsTest, TimingIsChangedByItsKeysAndKeptByTheSite) {
   EXPECT_EQ(set("answer", "1ms").status, 409) << "nobody could be elected, nor change it back";
 }
 
-TEST_F(RequestsTest, TimingGetsNoShorterThanTheDisksAllow) {
+TEST_F(RouterTest, TimingGetsNoShorterThanTheDisksAllow) {
   const std::string shorter = test::timing_json("profile", "fast");
   slow_store_ = 60ms;
   const auto slow = ask("POST", "/v1/site/timing", shorter);

@@ -5,10 +5,10 @@ namespace cierzo {
 namespace {
 
 using namespace std::chrono_literals;
-using test::RequestsTest;
+using test::RouterTest;
 using test::term;
 
-TEST_F(RequestsTest, GoToTheLeaderWhereverItIs) {
+TEST_F(RouterTest, GoToTheLeaderWhereverItIs) {
   leads_ = false;
   elsewhere_ = HostId{2};
   EXPECT_FALSE(ask("GET", "/v1/status", "", 100ms));
@@ -16,100 +16,100 @@ TEST_F(RequestsTest, GoToTheLeaderWhereverItIs) {
   EXPECT_EQ(forwards()[0].target, "/v1/status");
 }
 
-TEST_F(RequestsTest, BelieveOnlyTheLeaderThatWasAsked) {
+TEST_F(RouterTest, BelieveOnlyTheLeaderThatWasAsked) {
   leads_ = false;
   elsewhere_ = HostId{2};
   std::optional<api::ApiResponse> answer;
-  requests_.handle({"GET", "/v1/status", "", 0, 0},
-                   [&answer](const api::ApiResponse& response) { answer = response; });
-  requests_.forward_answered(HostId{3}, {forwards().at(0).id, 200, "forged"});
+  router_.handle({"GET", "/v1/status", "", 0, 0},
+                 [&answer](const api::ApiResponse& response) { answer = response; });
+  router_.forward_answered(HostId{3}, {forwards().at(0).id, 200, "forged"});
   EXPECT_FALSE(answer);
-  requests_.forward_answered(HostId{2}, {forwards().at(0).id, 200, "real"});
+  router_.forward_answered(HostId{2}, {forwards().at(0).id, 200, "real"});
   ASSERT_TRUE(answer);
   EXPECT_EQ(answer->body, "real");
 }
 
 // All that a catalog holds is more than a message does, as JSON.
-TEST_F(RequestsTest, CarryAnAnswerThatIsLongerThanAMessage) {
+TEST_F(RouterTest, CarryAnAnswerThatIsLongerThanAMessage) {
   const std::string whole = std::string(answer_part_bytes, 'a') + std::string(5, 'b');
   leads_ = false;
   elsewhere_ = HostId{2};
   std::optional<api::ApiResponse> answer;
   const auto ask_again = [&] {
     answer.reset();
-    requests_.handle({"GET", "/v1/backup", "", 0, 0},
-                     [&answer](const api::ApiResponse& response) { answer = response; });
+    router_.handle({"GET", "/v1/backup", "", 0, 0},
+                   [&answer](const api::ApiResponse& response) { answer = response; });
     return forwards().back().id;
   };
   std::string id = ask_again();
-  requests_.forward_answered(HostId{2}, {id, 200, whole.substr(0, answer_part_bytes), 0, true});
+  router_.forward_answered(HostId{2}, {id, 200, whole.substr(0, answer_part_bytes), 0, true});
   EXPECT_FALSE(answer);
-  requests_.forward_answered(HostId{2}, {id, 200, whole.substr(answer_part_bytes), 1, false});
+  router_.forward_answered(HostId{2}, {id, 200, whole.substr(answer_part_bytes), 1, false});
   ASSERT_TRUE(answer);
   EXPECT_TRUE(answer->body == whole);
   id = ask_again();
-  requests_.forward_answered(HostId{2}, {id, 200, "the end", 1, false});
+  router_.forward_answered(HostId{2}, {id, 200, "the end", 1, false});
   EXPECT_FALSE(answer) << "its beginning is lost";
 }
 
 // A leader that still recovers its catalog says that it does not lead: that is no answer yet.
-TEST_F(RequestsTest, AskAgainWhereNobodyLeadsYet) {
+TEST_F(RouterTest, AskAgainWhereNobodyLeadsYet) {
   leads_ = false;
   elsewhere_ = HostId{2};
   std::optional<api::ApiResponse> answer;
-  requests_.handle({"GET", "/v1/status", "", 0, 0},
-                   [&answer](const api::ApiResponse& response) { answer = response; });
-  requests_.forward_answered(HostId{2}, {forwards().at(0).id, 503, ""});
+  router_.handle({"GET", "/v1/status", "", 0, 0},
+                 [&answer](const api::ApiResponse& response) { answer = response; });
+  router_.forward_answered(HostId{2}, {forwards().at(0).id, 503, ""});
   executor_.run_for(500ms);
   EXPECT_FALSE(answer);
   ASSERT_EQ(forwards().size(), 2U);
-  requests_.forward_answered(HostId{2}, {forwards().at(1).id, 200, "now"});
+  router_.forward_answered(HostId{2}, {forwards().at(1).id, 200, "now"});
   ASSERT_TRUE(answer);
   EXPECT_EQ(answer->body, "now");
 }
 
 // Rule 10: what was asked of a leader that is gone is unknown, never "refused" nor "done".
-TEST_F(RequestsTest, DoNotKnowWhatALostLeaderDid) {
+TEST_F(RouterTest, DoNotKnowWhatALostLeaderDid) {
   leads_ = false;
   elsewhere_ = HostId{2};
   std::optional<api::ApiResponse> answer;
-  requests_.handle({"POST", "/v1/resources/site/stop", "", 0, 0},
-                   [&answer](const api::ApiResponse& response) { answer = response; });
+  router_.handle({"POST", "/v1/resources/site/stop", "", 0, 0},
+                 [&answer](const api::ApiResponse& response) { answer = response; });
   elsewhere_ = HostId{3};
   elsewhere_term_ = 10;
-  requests_.leader_changed();
+  router_.leader_changed();
   ASSERT_TRUE(answer);
   EXPECT_EQ(answer->status, 504);
 }
 
 // Rule 10: who does not hear the leader any more knows nothing of its end: it may still carry out
 // what it was asked. Only the next one's term is proof, the same host's too, or that it is too old.
-TEST_F(RequestsTest, DoNotSayUnknownWhileItMayStillBeBegun) {
+TEST_F(RouterTest, DoNotSayUnknownWhileItMayStillBeBegun) {
   leads_ = false;
   elsewhere_ = HostId{2};
   std::optional<api::ApiResponse> answer;
   const auto stop = [&] {
     answer.reset();
-    requests_.handle({"POST", "/v1/resources/site/stop", "", 0, 0},
-                     [&answer](const api::ApiResponse& response) { answer = response; });
+    router_.handle({"POST", "/v1/resources/site/stop", "", 0, 0},
+                   [&answer](const api::ApiResponse& response) { answer = response; });
   };
   stop();
   elsewhere_.reset();
-  requests_.leader_changed();
+  router_.leader_changed();
   executor_.run_for(4s);
   EXPECT_FALSE(answer);
   elsewhere_ = HostId{2};
-  requests_.leader_changed();
+  router_.leader_changed();
   EXPECT_FALSE(answer) << "the same one, in the same term";
   elsewhere_term_ = 10;
-  requests_.leader_changed();
+  router_.leader_changed();
   ASSERT_TRUE(answer);
   EXPECT_EQ(answer->status, 504);
 
   stop();
   const Forward sent = forwards().back();
   elsewhere_.reset();
-  requests_.leader_changed();
+  router_.leader_changed();
   executor_.run_for(sent.valid);
   EXPECT_FALSE(answer);
   executor_.run_for(15s);
@@ -118,7 +118,7 @@ TEST_F(RequestsTest, DoNotSayUnknownWhileItMayStillBeBegun) {
 }
 
 // Rule 10: the leader reckons from a heartbeat of its own, by its own clock.
-TEST_F(RequestsTest, NameTheLeadersNewestHeartbeatBesideARequest) {
+TEST_F(RouterTest, NameTheLeadersNewestHeartbeatBesideARequest) {
   leads_ = false;
   elsewhere_ = HostId{2};
   EXPECT_FALSE(ask("POST", "/v1/resources/site/stop", "", 100ms));
@@ -129,11 +129,11 @@ TEST_F(RequestsTest, NameTheLeadersNewestHeartbeatBesideARequest) {
 }
 
 // What has been on its way for too long is refused, and nothing is begun; its sender asks anew.
-TEST_F(RequestsTest, RefuseWhatIsLate) {
+TEST_F(RouterTest, RefuseWhatIsLate) {
   store(plain("site", "10.0.0.11"));
   in_time_ = false;
   for (const std::string method : {"POST", "HOLD"}) {
-    requests_.forwarded(HostId{2}, {method, method, "/v1/resources/site/stop", "", term});
+    router_.forwarded(HostId{2}, {method, method, "/v1/resources/site/stop", "", term});
     const auto* refused = std::get_if<ForwardAnswer>(&sent_.back().second);
     ASSERT_NE(refused, nullptr);
     EXPECT_EQ(refused->status, 503);
@@ -141,16 +141,16 @@ TEST_F(RequestsTest, RefuseWhatIsLate) {
   }
   EXPECT_TRUE(written_.empty());
   sent_.clear();
-  requests_.forwarded(HostId{2}, {"read", "GET", "/v1/status", ""});
+  router_.forwarded(HostId{2}, {"read", "GET", "/v1/status", ""});
   ASSERT_EQ(sent_.size(), 1U) << "reading does no harm";
   EXPECT_EQ(std::get<ForwardAnswer>(sent_[0].second).status, 200);
 }
 
 // It may become too late while another change is being stored.
-TEST_F(RequestsTest, RefuseWhatBecomesLateWhileItWaits) {
+TEST_F(RouterTest, RefuseWhatBecomesLateWhileItWaits) {
   store(plain("site", "10.0.0.11"));
   writing_ = true;
-  requests_.forwarded(HostId{2}, {"one", "POST", "/v1/resources/site/stop", ""});
+  router_.forwarded(HostId{2}, {"one", "POST", "/v1/resources/site/stop", ""});
   executor_.run_for(1s);
   EXPECT_TRUE(sent_.empty());
   in_time_ = false;
@@ -162,10 +162,10 @@ TEST_F(RequestsTest, RefuseWhatBecomesLateWhileItWaits) {
 }
 
 // Its sender told its client what it knew when another began to lead: nobody may take it there.
-TEST_F(RequestsTest, SendNothingOnToTheNextLeader) {
+TEST_F(RouterTest, SendNothingOnToTheNextLeader) {
   store(plain("site", "10.0.0.11"));
   writing_ = true;
-  requests_.forwarded(HostId{2}, {"one", "POST", "/v1/resources/site/stop", ""});
+  router_.forwarded(HostId{2}, {"one", "POST", "/v1/resources/site/stop", ""});
   leads_ = false;
   elsewhere_ = HostId{3};
   executor_.run_for(5s);
@@ -175,55 +175,55 @@ TEST_F(RequestsTest, SendNothingOnToTheNextLeader) {
 }
 
 // A leader that is asked too late leaves it to the sender, which asks again while it may.
-TEST_F(RequestsTest, AskAnewWhatWasTooLate) {
+TEST_F(RouterTest, AskAnewWhatWasTooLate) {
   leads_ = false;
   elsewhere_ = HostId{2};
   std::optional<api::ApiResponse> answer;
-  requests_.handle({"POST", "/v1/resources/site/stop", "", 0, 0},
-                   [&answer](const api::ApiResponse& response) { answer = response; });
-  requests_.forward_answered(HostId{2}, {forwards().at(0).id, 503, "late"});
+  router_.handle({"POST", "/v1/resources/site/stop", "", 0, 0},
+                 [&answer](const api::ApiResponse& response) { answer = response; });
+  router_.forward_answered(HostId{2}, {forwards().at(0).id, 503, "late"});
   executor_.run_for(1s);
   ASSERT_EQ(forwards().size(), 2U);
   EXPECT_NE(forwards()[0].id, forwards()[1].id);
   executor_.run_for(1500ms);
-  requests_.forward_answered(HostId{2}, {forwards().at(1).id, 503, "late"});
+  router_.forward_answered(HostId{2}, {forwards().at(1).id, 503, "late"});
   ASSERT_TRUE(answer);
   EXPECT_EQ(answer->body, "late");
 }
 
 // An agent that was started again since must not be held by the word of the one before.
-TEST_F(RequestsTest, HoldOnlyTheRunThatAsked) {
+TEST_F(RouterTest, HoldOnlyTheRunThatAsked) {
   reported(HostId{2});
-  requests_.forwarded(HostId{2}, {"one", "HOLD", "/v1/hosts/self", "another"});
+  router_.forwarded(HostId{2}, {"one", "HOLD", "/v1/hosts/self", "another"});
   EXPECT_TRUE(written_.empty());
   EXPECT_EQ(std::get<ForwardAnswer>(sent_.back().second).status, 409);
-  requests_.forwarded(HostId{2}, {"two", "HOLD", "/v1/hosts/self", "run"});
+  router_.forwarded(HostId{2}, {"two", "HOLD", "/v1/hosts/self", "run"});
   EXPECT_EQ(written_.size(), 1U);
 }
 
 // A network may deliver a message twice: a repeated delete must not end what was applied since.
-TEST_F(RequestsTest, TakeAForwardedChangeOnce) {
+TEST_F(RouterTest, TakeAForwardedChangeOnce) {
   store(plain("site", "10.0.0.11"));
-  requests_.forwarded(HostId{2}, {"one", "POST", "/v1/resources/site/stop", ""});
+  router_.forwarded(HostId{2}, {"one", "POST", "/v1/resources/site/stop", ""});
   ASSERT_EQ(written_.size(), 1U);
-  requests_.forwarded(HostId{2}, {"one", "POST", "/v1/resources/site/stop", ""});
+  router_.forwarded(HostId{2}, {"one", "POST", "/v1/resources/site/stop", ""});
   EXPECT_EQ(written_.size(), 1U);
-  requests_.forwarded(HostId{3}, {"one", "POST", "/v1/resources/site/stop", ""});
+  router_.forwarded(HostId{3}, {"one", "POST", "/v1/resources/site/stop", ""});
   EXPECT_EQ(written_.size(), 2U) << "another host's, though it calls it the same";
-  requests_.forwarded(HostId{2}, {"two", "POST", "/v1/resources/site/stop", ""});
+  router_.forwarded(HostId{2}, {"two", "POST", "/v1/resources/site/stop", ""});
   EXPECT_EQ(written_.size(), 3U) << "asked anew";
 }
 
 // Who did not lead has refused it, and its sender may have asked anew: a copy of it that comes
 // later is not taken any more.
-TEST_F(RequestsTest, TakeNothingThatWasRefusedBefore) {
+TEST_F(RouterTest, TakeNothingThatWasRefusedBefore) {
   store(plain("site", "10.0.0.11"));
   leads_ = false;
-  requests_.forwarded(HostId{2}, {"one", "POST", "/v1/resources/site/stop", ""});
+  router_.forwarded(HostId{2}, {"one", "POST", "/v1/resources/site/stop", ""});
   leads_ = true;
-  requests_.forwarded(HostId{2}, {"one", "POST", "/v1/resources/site/stop", ""});
+  router_.forwarded(HostId{2}, {"one", "POST", "/v1/resources/site/stop", ""});
   EXPECT_TRUE(written_.empty());
-  requests_.forwarded(HostId{2}, {"two", "POST", "/v1/resources/site/stop", ""});
+  router_.forwarded(HostId{2}, {"two", "POST", "/v1/resources/site/stop", ""});
   EXPECT_EQ(written_.size(), 1U);
 }
 

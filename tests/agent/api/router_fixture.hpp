@@ -1,5 +1,4 @@
-// An agent's answers to requests, with everything that they ask for made up: no socket, no network,
-// virtual time.
+// A Router in virtual time. The fixture itself fakes everything that the Router depends on.
 #pragma once
 #include <gtest/gtest.h>
 
@@ -20,74 +19,95 @@ inline const std::map<std::string, std::string> type_files = {
     {"type.yaml",
      "type: plain\nsummary: One role without services\nroles:\n  app: {count: 1..}\n"}};
 
-class RequestsTest : public ::testing::Test {
+class RouterTest : public ::testing::Test,
+                   protected api::ClusterView,
+                   protected api::LocalHost,
+                   protected CatalogWriter,
+                   protected PeerSender {
  protected:
-  RequestsTest()
+  RouterTest()
       : events_("source", "node1", [this] { return executor_.now(); }),
-        requests_(executor_, events_, "1", "node1", hooks()) {
+        router_({executor_, *this, *this, *this, events_}, *this) {
+    config_.self = HostId{1};
+    config_.name = "node1";
     leader_ =
         std::make_unique<Leader>(term, LeaderConfig{30s}, leader_cluster_.dependencies(executor_));
     leader_->start(catalog_);
   }
 
-  RequestHooks hooks() {
-    RequestHooks hooks;
-    hooks.leader = [this] { return leads_ ? leader_.get() : nullptr; };
-    hooks.leader_elsewhere = [this] { return elsewhere_; };
-    hooks.leader_term = [this]() -> std::optional<Term> {
-      if (elsewhere_) return Term{elsewhere_term_, *elsewhere_};
-      return leads_ ? std::optional(term) : std::nullopt;
-    };
-    hooks.newest_beat = [this]() -> std::optional<election::Beat> {
-      if (!elsewhere_) return std::nullopt;
-      return election::Beat{{elsewhere_term_, *elsewhere_}, 77s};
-    };
-    hooks.timing = [] { return election::default_timing(); };
-    hooks.in_time = [this](const Forward&) { return in_time_; };
-    hooks.own_run = [] { return std::string("run"); };
-    hooks.fresh_secret = [this] { return "secret-" + std::to_string(++secrets_made_); };
-    hooks.fresh_id = [this] { return "request-" + std::to_string(++requests_made_); };
-    hooks.who_is_missing = [] {
-      return "1 of 3 voters reachable, 2 needed; missing: node2, node3";
-    };
-    hooks.send = [this](HostId to, const PeerMessage& message) {
-      sent_.push_back({to, message});
-      return link_;
-    };
-    hooks.write = [this](std::vector<election::CatalogChange> changes, WriteDone done) {
-      written_.push_back(std::move(changes));
-      if (!done_) return;
-      if (slow_store_ == 0ms) return done(*done_, "why");
-      executor_.after(slow_store_, [this, done = std::move(done)] { done(*done_, "why"); });
-    };
-    hooks.writing = [this] { return writing_; };
-    hooks.catalog = [this]() -> const election::Catalog& { return catalog_; };
-    hooks.members = [] {
-      return election::Members({{HostId{1}, "node1", true, false, "10.0.0.251", "key-1"}});
-    };
-    hooks.catalog_bytes = [this] { return catalog_bytes_; };
-    hooks.hosts = [] { return std::vector<api::HostRow>{}; };
-    hooks.host_facts = [this] { return hosts_; };
-    hooks.confirm_lost = [this](const std::vector<HostId>& hosts, const WriteDone& done) {
-      confirmed_.push_back(hosts);
-      if (done_) done(*done_, "why");
-    };
-    hooks.leader_view = [] { return make<api::LeaderView>(1, "node1", 5); };
-    hooks.local_status = [] { return std::vector<ResourceStatus>{}; };
-    hooks.types = [] { return api::TypesView{}; };
-    hooks.addresses = [this] { return addresses_; };
-    hooks.guest = [this](const api::Target& target, const std::string&, const api::Answer& answer) {
-      asked_guests_.push_back(target.instance.value);
-      answer({200, "{}"});
-    };
-    hooks.held_run = [](HostId) { return std::string("run"); };
-    return hooks;
+  Leader* active_leader() const override { return leads_ ? leader_.get() : nullptr; }
+  std::optional<Term> leader_term() const override {
+    if (elsewhere_) return Term{elsewhere_term_, *elsewhere_};
+    return leads_ ? std::optional(term) : std::nullopt;
+  }
+  std::optional<election::Beat> newest_beat() const override {
+    if (!elsewhere_) return std::nullopt;
+    return election::Beat{{elsewhere_term_, *elsewhere_}, 77s};
+  }
+  bool is_in_time(const Forward&) const override { return in_time_; }
+  std::string explain_no_leader() const override {
+    return "1 of 3 voters reachable, 2 needed; missing: node2, node3";
+  }
+  const election::Catalog& committed() const override { return catalog_; }
+  std::size_t catalog_bytes() const override { return catalog_bytes_; }
+  election::Timing timing() const override { return election::default_timing(); }
+  const election::Members& members() const override { return members_; }
+  std::vector<HostFacts> hosts() const override { return hosts_; }
+  std::vector<api::HostRow> host_rows() const override { return {}; }
+  std::string agent_run(HostId) const override { return "run"; }
+  ClusterAddresses addresses() const override { return addresses_; }
+  std::vector<ResourceStatus> local_status() const override { return {}; }
+
+  const Config& config() const override { return config_; }
+  api::HostProblem problem() const override { return {}; }
+  std::string metrics() const override { return {}; }
+  std::int64_t wall_seconds() const override { return wall_seconds_; }
+  std::string random_id() override { return "request-" + std::to_string(++requests_made_); }
+  std::string random_secret() override { return "secret-" + std::to_string(++secrets_made_); }
+  void hand_over(HostId) override {}
+  Stamp stored_stamp() const override { return {}; }
+  std::optional<election::RecoveryRefusal> check_recovery(const std::set<HostId>&) const override {
+    return election::RecoveryRefusal::led;
+  }
+  void recover(const election::Recovery&) override {}
+  void exec(const InstanceName& instance, const api::ExecRequest&, Duration,
+            const api::Answer& answer) override {
+    asked_guests_.push_back(instance.value);
+    answer({200, "{}"});
+  }
+  void logs(const InstanceName& instance, const api::LogsRequest&,
+            const api::Answer& answer) override {
+    exec(instance, {}, {}, answer);
+  }
+  void console(const InstanceName& instance, const api::ConsoleRequest&,
+               const api::Answer& answer) override {
+    exec(instance, {}, {}, answer);
+  }
+  void purge_disk(const InstanceName&, const std::string&,
+                  std::function<void(const Outcome&)>) override {}
+
+  void write(std::vector<election::CatalogChange> changes, WriteDone done) override {
+    written_.push_back(std::move(changes));
+    if (!done_) return;
+    if (slow_store_ == 0ms) return done(*done_, "why");
+    executor_.after(slow_store_, [this, done = std::move(done)] { done(*done_, "why"); });
+  }
+  void change_members(std::vector<election::Member>, HostId, WriteDone) override {}
+  void confirm_lost(const std::vector<HostId>& lost, bool, WriteDone done) override {
+    confirmed_.push_back(lost);
+    if (done_) done(*done_, "why");
+  }
+  bool is_writing() const override { return writing_; }
+
+  bool send(HostId to, const PeerMessage& message) override {
+    sent_.push_back({to, message});
+    return link_;
   }
 
   std::optional<api::ApiResponse> ask(const std::string& method, const std::string& target,
                                       const std::string& body = "", Duration patience = 5s) {
     auto answer = std::make_shared<std::optional<api::ApiResponse>>();
-    requests_.handle({method, target, body, 0, 0}, [answer](const api::ApiResponse& response) {
+    router_.handle({method, target, body, 0, 0}, [answer](const api::ApiResponse& response) {
       if (!*answer) *answer = response;
     });
     executor_.run_until([answer] { return answer->has_value(); }, patience);
@@ -133,6 +153,9 @@ class RequestsTest : public ::testing::Test {
   }
 
   VirtualExecutor executor_;
+  Config config_;
+  election::Members members_{{{HostId{1}, "node1", true, false, "10.0.0.251", "key-1"}}};
+  std::int64_t wall_seconds_ = 0;
   int requests_made_ = 0, secrets_made_ = 0;
   election::Catalog catalog_;
   EventLog events_;
@@ -151,7 +174,7 @@ class RequestsTest : public ::testing::Test {
   std::vector<std::vector<HostId>> confirmed_;
   std::vector<std::string> asked_guests_;  // Of this host.
   std::unique_ptr<Leader> leader_;
-  Requests requests_;
+  api::Router router_;
 };
 
 }  // namespace cierzo::test

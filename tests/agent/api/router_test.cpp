@@ -15,11 +15,11 @@ namespace cierzo {
 namespace {
 
 using namespace std::chrono_literals;
-using test::RequestsTest;
+using test::RouterTest;
 using test::term;
 
 // Rule 21: without a leader changes are refused, with who is missing, and reads are labelled.
-TEST_F(RequestsTest, RefuseChangesWithoutALeaderAndLabelReads) {
+TEST_F(RouterTest, RefuseChangesWithoutALeaderAndLabelReads) {
   leads_ = false;
   const auto stop = ask("POST", "/v1/resources/site/stop");
   ASSERT_TRUE(stop);
@@ -33,7 +33,7 @@ TEST_F(RequestsTest, RefuseChangesWithoutALeaderAndLabelReads) {
   EXPECT_NE(status->body.find("\"leader\":null"), std::string::npos);
 }
 
-TEST_F(RequestsTest, WaitAMomentForALeader) {
+TEST_F(RouterTest, WaitAMomentForALeader) {
   leads_ = false;
   executor_.after(1s, [this] { leads_ = true; });
   const auto status = ask("GET", "/v1/status");
@@ -41,7 +41,7 @@ TEST_F(RequestsTest, WaitAMomentForALeader) {
   EXPECT_NE(status->body.find("\"local_view\":false"), std::string::npos);
 }
 
-TEST_F(RequestsTest, StoreWhatIsAppliedWithItsType) {
+TEST_F(RouterTest, StoreWhatIsAppliedWithItsType) {
   const auto applied = ask("POST", "/v1/apply", test::json(plain("site", "10.0.0.11")));
   ASSERT_TRUE(applied);
   EXPECT_EQ(applied->status, 200) << applied->body;
@@ -52,7 +52,7 @@ TEST_F(RequestsTest, StoreWhatIsAppliedWithItsType) {
   EXPECT_TRUE(written_[0][2].key.starts_with("type/"));
 }
 
-TEST_F(RequestsTest, StoreNothingWhereNothingChanges) {
+TEST_F(RouterTest, StoreNothingWhereNothingChanges) {
   store(plain("site", "10.0.0.11"));
   const auto again = ask("POST", "/v1/apply", test::json(plain("site", "10.0.0.11")));
   ASSERT_TRUE(again);
@@ -60,7 +60,7 @@ TEST_F(RequestsTest, StoreNothingWhereNothingChanges) {
   EXPECT_TRUE(written_.empty());
 }
 
-TEST_F(RequestsTest, RefuseAnAddressThatAnotherResourceHas) {
+TEST_F(RouterTest, RefuseAnAddressThatAnotherResourceHas) {
   store(plain("site", "10.0.0.11"));
   const auto other = ask("POST", "/v1/apply", test::json(plain("other", "10.0.0.11")));
   ASSERT_TRUE(other);
@@ -69,7 +69,7 @@ TEST_F(RequestsTest, RefuseAnAddressThatAnotherResourceHas) {
   EXPECT_TRUE(written_.empty());
 }
 
-TEST_F(RequestsTest, DecideChangesOnWhatIsStoredNotOnWhatWas) {
+TEST_F(RouterTest, DecideChangesOnWhatIsStoredNotOnWhatWas) {
   store(plain("site", "10.0.0.11"));
   writing_ = true;
   EXPECT_FALSE(ask("POST", "/v1/resources/site/stop", "", 500ms));
@@ -81,7 +81,7 @@ TEST_F(RequestsTest, DecideChangesOnWhatIsStoredNotOnWhatWas) {
 
 // Each of them writes the whole resource: made from what is about to change, the later of two that
 // come at once would undo the earlier one.
-TEST_F(RequestsTest, MakeEveryChangeOfAResourceOnWhatIsStored) {
+TEST_F(RouterTest, MakeEveryChangeOfAResourceOnWhatIsStored) {
   store(plain("site", "10.0.0.11"));
   writing_ = true;
   const std::vector<std::pair<std::string, std::string>> changes = {
@@ -95,7 +95,7 @@ TEST_F(RequestsTest, MakeEveryChangeOfAResourceOnWhatIsStored) {
   EXPECT_TRUE(written_.empty());
 }
 
-TEST_F(RequestsTest, KeepTheCatalogSmallEnoughToBeFetched) {
+TEST_F(RouterTest, KeepTheCatalogSmallEnoughToBeFetched) {
   catalog_bytes_ = catalog_bytes_max - 10;
   const auto applied = ask("POST", "/v1/apply", test::json(plain("site", "10.0.0.11")));
   ASSERT_TRUE(applied);
@@ -103,7 +103,7 @@ TEST_F(RequestsTest, KeepTheCatalogSmallEnoughToBeFetched) {
   EXPECT_TRUE(written_.empty());
 }
 
-TEST_F(RequestsTest, StopTwiceIsNoMistakeAndAnUnknownNameIs) {
+TEST_F(RouterTest, StopTwiceIsNoMistakeAndAnUnknownNameIs) {
   store(plain("site", "10.0.0.11"));
   EXPECT_EQ(ask("POST", "/v1/resources/site/stop")->status, 200);
   Declarations stopped = plain("site", "10.0.0.11");
@@ -116,7 +116,7 @@ TEST_F(RequestsTest, StopTwiceIsNoMistakeAndAnUnknownNameIs) {
   EXPECT_NE(unknown->body.find("site"), std::string::npos) << "it names what there is";
 }
 
-TEST_F(RequestsTest, ScaleKeepsTheNumberBesideTheManifests) {
+TEST_F(RouterTest, ScaleKeepsTheNumberBesideTheManifests) {
   Declarations request = plain("site", "10.0.0.11");
   auto& slots = request.resources[0].slots[RoleName{"app"}];
   slots.push_back({"10.0.0.12", "app.qcow2", 2});
@@ -180,7 +180,7 @@ Declarations telling(const std::string& address) {
   return request;
 }
 
-TEST_F(RequestsTest, ASecretIsMadeUpOnceAndNeverShown) {
+TEST_F(RouterTest, ASecretIsMadeUpOnceAndNeverShown) {
   const auto apply = [this](const Declarations& request) {
     EXPECT_EQ(ask("POST", "/v1/apply", test::json(request))->status, 200);
     for (const election::CatalogChange& change : written_.back()) {
@@ -199,7 +199,7 @@ TEST_F(RequestsTest, ASecretIsMadeUpOnceAndNeverShown) {
   EXPECT_EQ(ask("GET", "/v1/status")->body.find("mine"), std::string::npos);
 }
 
-TEST_F(RequestsTest, OutputsAreShownButForSecrets) {
+TEST_F(RouterTest, OutputsAreShownButForSecrets) {
   EXPECT_EQ(ask("GET", "/v1/resources/site/outputs")->status, 404);
   const Declarations request = telling("10.0.0.11");
   const RoleOutputs said{
@@ -220,7 +220,7 @@ TEST_F(RequestsTest, OutputsAreShownButForSecrets) {
 }
 
 // Every user of a host may ask for these, at port 7480 unless tokens are set.
-TEST_F(RequestsTest, WhatReadersAskForHasNoSecret) {
+TEST_F(RouterTest, WhatReadersAskForHasNoSecret) {
   Declarations request = telling("10.0.0.11");
   for (const char* secret : {"hush-before", "hush"}) {
     request.resources[0].secrets["key"] = secret;
@@ -238,15 +238,14 @@ TEST_F(RequestsTest, WhatReadersAskForHasNoSecret) {
   for (const char* path :
        {"/v1/status", "/v1/hosts", "/v1/events", "/v1/types", "/v1/images", "/v1/describe/site",
         "/v1/describe/site-app-1", "/v1/resources/site/history"}) {
-    ASSERT_EQ(api::needed_for(std::get<api::Target>(api::parse_target("GET", path)).route),
-              api::Role::reader);
+    ASSERT_EQ(std::get<api::Target>(api::parse_target("GET", path)).route->role, api::Role::reader);
     const auto answer = ask("GET", path);
     ASSERT_EQ(answer->status, 200) << path;
     EXPECT_EQ(answer->body.find("hush"), std::string::npos) << path << answer->body;
   }
 }
 
-TEST_F(RequestsTest, ResetMarksWhatIsOpen) {
+TEST_F(RouterTest, ResetMarksWhatIsOpen) {
   store(plain("site", "10.0.0.11"));
   const auto reset = [this](const std::string& name, const std::string& instance) {
     return ask("POST", "/v1/resources/" + name + "/reset", test::json<api::ResetRequest>(instance));
@@ -269,7 +268,7 @@ TEST_F(RequestsTest, ResetMarksWhatIsOpen) {
   EXPECT_TRUE(stored->reset);
 }
 
-TEST_F(RequestsTest, SayUnknownWhereTheOutcomeIs) {
+TEST_F(RouterTest, SayUnknownWhereTheOutcomeIs) {
   store(plain("site", "10.0.0.11"));
   done_ = WriteOutcome::unknown;
   EXPECT_EQ(ask("POST", "/v1/resources/site/stop")->status, 504);
@@ -277,7 +276,7 @@ TEST_F(RequestsTest, SayUnknownWhereTheOutcomeIs) {
 
 // Rule 14: the mark names the run, and the record lists what may run there, starts under way
 // included.
-TEST_F(RequestsTest, HoldAHostWithAllThatItMayRun) {
+TEST_F(RouterTest, HoldAHostWithAllThatItMayRun) {
   Report report;
   report.host = HostId{2};
   report.term = term;
@@ -296,7 +295,7 @@ TEST_F(RequestsTest, HoldAHostWithAllThatItMayRun) {
   starting.action.work = StartVm{};
   report.unfinished.push_back(starting);
   leader_->report(report);
-  requests_.forwarded(HostId{2}, {"id", "HOLD", "/v1/hosts/self", "run"});
+  router_.forwarded(HostId{2}, {"id", "HOLD", "/v1/hosts/self", "run"});
   ASSERT_EQ(written_.size(), 1U);
   EXPECT_EQ(written_[0][0].key, election::held_key(HostId{2}));
   EXPECT_EQ(written_[0][0].value, "run");
@@ -308,7 +307,7 @@ TEST_F(RequestsTest, HoldAHostWithAllThatItMayRun) {
   EXPECT_FALSE(written_[0][2].value) << "it speaks: proof of its loss must not end what is held";
 }
 
-TEST_F(RequestsTest, FollowersOfEventsWaitAndAreForgotten) {
+TEST_F(RouterTest, FollowersOfEventsWaitAndAreForgotten) {
   EXPECT_FALSE(ask("GET", "/v1/events?after=0&wait=5", "", 1s));
   events_.add("host", "node2", "host node2: alive");
   executor_.run_for(1ms);
@@ -320,7 +319,7 @@ TEST_F(RequestsTest, FollowersOfEventsWaitAndAreForgotten) {
 }
 
 // What only the site knows is refused by the leader with the places that came with the request.
-TEST_F(RequestsTest, RefuseAddressesThatGuestsOfThisSiteCannotHave) {
+TEST_F(RouterTest, RefuseAddressesThatGuestsOfThisSiteCannotHave) {
   addresses_.networks = {{"lab", "10.0.0.0/24", "br0", "10.0.0.254", {}}};
   addresses_.hosts = {{"10.0.0.2", "node2"}};
   Declarations request = plain("site", "10.0.0.1");
@@ -345,7 +344,7 @@ TEST_F(RequestsTest, RefuseAddressesThatGuestsOfThisSiteCannotHave) {
   EXPECT_EQ(ask("POST", "/v1/apply", test::json(plain("site", "10.0.0.1")))->status, 200);
 }
 
-TEST_F(RequestsTest, WarnOfAPoolHostThatTheSiteDoesNotHave) {
+TEST_F(RouterTest, WarnOfAPoolHostThatTheSiteDoesNotHave) {
   leader_hosts_ = hosts_;
   Declarations request = plain("site", "10.0.0.1");
   request.resources.at(0).pool = {"node1", "nodde1"};
@@ -359,7 +358,7 @@ TEST_F(RequestsTest, WarnOfAPoolHostThatTheSiteDoesNotHave) {
 }
 
 // Said where it is certain: of every host that may run it, and none has it.
-TEST_F(RequestsTest, WarnOfAnImageThatNobodyHas) {
+TEST_F(RouterTest, WarnOfAnImageThatNobodyHas) {
   const auto warnings = [this](const std::string& image, const std::string& pool = "") {
     Declarations request = plain("site", "10.0.0.1");
     request.resources.at(0).slots.begin()->second.at(0).image = image;
@@ -394,7 +393,7 @@ TEST_F(RequestsTest, WarnOfAnImageThatNobodyHas) {
   EXPECT_EQ(warnings("/srv/other.img"), none) << "nobody was asked for it yet";
 }
 
-TEST_F(RequestsTest, NameWhatTheSiteHasAlready) {
+TEST_F(RouterTest, NameWhatTheSiteHasAlready) {
   store(plain("old", "10.0.0.1"));
   Declarations request = plain("new", "10.0.0.1");
   request.places["new"].addresses = {{"10.0.0.1", "m.yaml:4:9"}};
@@ -407,7 +406,7 @@ TEST_F(RequestsTest, NameWhatTheSiteHasAlready) {
 }
 
 // Rule 14: an administrator's word; all of the hosts that were named are noted, or none.
-TEST_F(RequestsTest, ConfirmTheLossOfHostsThatAreNotAlive) {
+TEST_F(RouterTest, ConfirmTheLossOfHostsThatAreNotAlive) {
   hosts_.push_back({HostId{2}, "node2", "", HostState::lost, {}});
   hosts_.push_back({HostId{3}, "node3", "", HostState::held, {}});
   const auto confirm = [this](const std::vector<std::string>& names, bool dry_run) {
@@ -442,17 +441,17 @@ TEST_F(RequestsTest, ConfirmTheLossOfHostsThatAreNotAlive) {
 
 // Rule 14: a request that reaches the next leader before the host's report does. With an empty list
 // all that runs there would be started elsewhere, too.
-TEST_F(RequestsTest, HoldNobodyWhoHasNotReported) {
-  requests_.forwarded(HostId{2}, {"one", "HOLD", "/v1/hosts/self", "run"});
+TEST_F(RouterTest, HoldNobodyWhoHasNotReported) {
+  router_.forwarded(HostId{2}, {"one", "HOLD", "/v1/hosts/self", "run"});
   EXPECT_TRUE(written_.empty());
   EXPECT_EQ(std::get<ForwardAnswer>(sent_.back().second).status, 409);
   reported(HostId{2});
-  requests_.forwarded(HostId{2}, {"two", "HOLD", "/v1/hosts/self", "run"});
+  router_.forwarded(HostId{2}, {"two", "HOLD", "/v1/hosts/self", "run"});
   EXPECT_EQ(written_.size(), 1U);
 }
 
 // It is back; the mark of its loss is only not yet taken off: no word makes it lost.
-TEST_F(RequestsTest, DoNotConfirmAHostThatAnswersAgain) {
+TEST_F(RouterTest, DoNotConfirmAHostThatAnswersAgain) {
   hosts_.push_back({HostId{2}, "node2", "", HostState::suspect, {}});
   hosts_[1].confirmed_lost = hosts_[1].returning = true;
   const std::string body = test::json<api::ConfirmRequest>(test::Texts{"node2"}, false);
@@ -462,29 +461,29 @@ TEST_F(RequestsTest, DoNotConfirmAHostThatAnswersAgain) {
 }
 
 // Rule 14: what may have been stored is not said to have been refused.
-TEST_F(RequestsTest, KnowWhatIsNotKnownOfAHold) {
+TEST_F(RouterTest, KnowWhatIsNotKnownOfAHold) {
   reported(HostId{1});
-  std::optional<Requests::Hold> outcome;
+  std::optional<api::Router::Hold> outcome;
   const auto hold = [&](WriteOutcome stored) {
     done_ = stored;
-    requests_.hold_self([&](Requests::Hold held) { outcome = held; });
+    router_.hold_self([&](api::Router::Hold held) { outcome = held; });
     executor_.run_for(1s);
     return outcome;
   };
-  EXPECT_EQ(hold(WriteOutcome::committed), Requests::Hold::held);
-  EXPECT_EQ(hold(WriteOutcome::unknown), Requests::Hold::unknown);
-  EXPECT_EQ(hold(WriteOutcome::refused), Requests::Hold::refused);
+  EXPECT_EQ(hold(WriteOutcome::committed), api::Router::Hold::held);
+  EXPECT_EQ(hold(WriteOutcome::unknown), api::Router::Hold::unknown);
+  EXPECT_EQ(hold(WriteOutcome::refused), api::Router::Hold::refused);
 }
 
 // Rule 10: what was not stored for certain is not said to be.
-TEST_F(RequestsTest, DoNotSayConfirmedBeforeItIsStored) {
+TEST_F(RouterTest, DoNotSayConfirmedBeforeItIsStored) {
   hosts_.push_back({HostId{2}, "node2", "", HostState::lost, {}});
   done_ = WriteOutcome::unknown;
   const std::string body = test::json<api::ConfirmRequest>(test::Texts{"node2"}, false);
   EXPECT_EQ(ask("POST", "/v1/confirm-lost", body)->status, 504);
 }
 
-TEST_F(RequestsTest, WarnOfALossThatWouldFindNoRoom) {
+TEST_F(RouterTest, WarnOfALossThatWouldFindNoRoom) {
   hosts_.push_back({HostId{2}, "node2", "", HostState::alive, {}});
   hosts_.push_back({HostId{3}, "node3", "", HostState::alive, {}});
   leader_hosts_ = hosts_;
@@ -524,7 +523,7 @@ TEST_F(RequestsTest, WarnOfALossThatWouldFindNoRoom) {
       << "and it is done all the same";
 }
 
-TEST_F(RequestsTest, ShowTheBrake) {
+TEST_F(RouterTest, ShowTheBrake) {
   hosts_.push_back({HostId{2}, "node2", "", HostState::lost, {}});
   hosts_.push_back({HostId{3}, "node3", "", HostState::lost, {}});
   leader_hosts_ = hosts_;

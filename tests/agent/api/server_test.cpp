@@ -13,6 +13,7 @@
 
 #include "agent/api/http/client.hpp"
 #include "agent/api/http/server.hpp"
+#include "agent/api/route.hpp"
 #include "agent/net/transport.hpp"
 #include "agent/proto/codec.hpp"
 #include "tests/agent/api/api_server.hpp"
@@ -240,17 +241,11 @@ std::string shown(const std::variant<Target, ApiResponse>& parsed) {
   if (const auto* refusal = std::get_if<ApiResponse>(&parsed)) {
     return std::to_string(refusal->status);
   }
-  static const std::map<Route, std::string> names = {
-      {Route::status, "status"}, {Route::hosts, "hosts"},     {Route::events, "events"},
-      {Route::types, "types"},   {Route::version, "version"}, {Route::health, "health"},
-      {Route::plan, "plan"},     {Route::apply, "apply"},     {Route::stop, "stop"},
-      {Route::start, "start"},   {Route::remove, "remove"},   {Route::confirm_lost, "confirm-lost"},
-      {Route::scale, "scale"},   {Route::reset, "reset"},     {Route::outputs, "outputs"},
-      {Route::page, "page"},     {Route::metrics, "metrics"}, {Route::live, "live"},
-      {Route::images, "images"}};
+
   const auto& target = std::get<Target>(parsed);
-  std::string out = names.at(target.route);
-  if (!target.name.value.empty()) out += " " + target.name.value;
+  // The last segment of the route's path identifies it.
+  std::string out(target.route->path.substr(target.route->path.rfind('/') + 1));
+  if (!target.name.empty()) out += " " + target.name;
   if (target.after != 0) out += " after " + std::to_string(target.after);
   if (target.wait.count() != 0) out += " wait " + std::to_string(target.wait / 1s);
   return out;
@@ -281,13 +276,13 @@ TEST(Api, KnowsItsPaths) {
       {"GET /v1/resources/myweb/outputs", "outputs myweb"},
       {"GET /v1/images", "images"},
       {"POST /v1/resources/myweb/outputs", "405"},
-      {"DELETE /v1/resources/myweb", "remove myweb"},
+      {"DELETE /v1/resources/myweb", "{resource} myweb"},
       {"GET /v1/resources/myweb", "405"},
       {"GET /v1/resources/myweb/stop", "405"},
       {"POST /v1/resources/myweb/explode", "404"},
       {"POST /v1/resources/my%2/stop", "400"},
       {"DELETE /v1/resources/", "400"},
-      {"GET /", "page"},
+      {"GET /", ""},
       {"POST /", "405"},
       {"GET /health", "health"},
       {"GET /metrics", "metrics"},

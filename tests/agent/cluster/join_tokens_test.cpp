@@ -28,34 +28,28 @@ Members site(std::size_t hosts, std::size_t voters) {
 
 // ---- What the leader answers, step by step
 
-class Joining : public test::RequestsTest {
+class Joining : public test::RouterTest {
  protected:
   Joining() {
-    hooks_.committed = [this]() -> const election::Catalog& { return catalog_; };
-    hooks_.wall_seconds = [this] { return now_; };
-    hooks_.members = [this] { return members_; };
-    hooks_.cluster_settings = [] {
-      api::JoinView view;
-      *view.add_networks() =
-          test::make<api::NetworkRow>("guests", "10.77.0.0/16", "br0", "10.77.0.1");
-      return view;
-    };
-    hooks_.write = [this](const std::vector<election::CatalogChange>& changes,
-                          const WriteDone& done) {
-      if (outcome_ == WriteOutcome::committed) apply(catalog_, {false, {}, {}, changes});
-      executor_.post([done, outcome = outcome_] { done(outcome, "why"); });
-    };
-    hooks_.change_members = [this](std::vector<Member> members, HostId, const WriteDone& done) {
-      members_ = Members(std::move(members), {}, Stamp{});
-      ++changes_of_members_;
-      executor_.post([done] { done(WriteOutcome::committed, ""); });
-    };
-    site_ = std::make_unique<Requests>(executor_, events_, "1", "node1", hooks_);
+    members_ = site(1, 1);
+    wall_seconds_ = today;
+    config_.networks = {{"guests", "10.77.0.0/16", "br0", "10.77.0.1", {}}};
+  }
+
+  void write(std::vector<election::CatalogChange> changes, WriteDone done) override {
+    if (outcome_ == WriteOutcome::committed) apply(catalog_, {false, {}, {}, changes});
+    executor_.post([done, outcome = outcome_] { done(outcome, "why"); });
+  }
+
+  void change_members(std::vector<Member> changed, HostId, WriteDone done) override {
+    members_ = Members(std::move(changed), {}, Stamp{});
+    ++changes_of_members_;
+    executor_.post([done] { done(WriteOutcome::committed, ""); });
   }
 
   api::ApiResponse post(const std::string& target, const std::string& body) {
     std::optional<api::ApiResponse> answer;
-    site_->handle({"POST", target, body, 0, 0}, [&answer](const api::ApiResponse& response) {
+    router_.handle({"POST", target, body, 0, 0}, [&answer](const api::ApiResponse& response) {
       if (!answer) answer = response;
     });
     executor_.run_until([&answer] { return answer.has_value(); }, 20s);
@@ -80,12 +74,9 @@ class Joining : public test::RequestsTest {
     EXPECT_NE(answer.body.find(why), std::string::npos) << answer.body;
   }
 
-  RequestHooks hooks_ = hooks();
-  Members members_ = site(1, 1);
-  std::int64_t now_ = today;
   int changes_of_members_ = 0;
   WriteOutcome outcome_ = WriteOutcome::committed;
-  std::unique_ptr<Requests> site_;
+
   const std::string machine_ = generate_keys().public_key;
 };
 
@@ -130,7 +121,7 @@ TEST_F(Joining, a_token_that_was_taken_stays_taken) {
 
 TEST_F(Joining, an_expired_and_a_guessed_token_are_nothing) {
   const std::string invitation = invite("", 60);
-  now_ += 60;
+  wall_seconds_ += 60;
   expect_refused(join(invitation, "node2", machine_), "expired");
   expect_refused(join(generate_keys().public_key, "node2", machine_), "never given");
   EXPECT_EQ(members_.all().size(), 1U);
@@ -191,7 +182,7 @@ TEST_F(Joining, invitations_are_bounded_and_the_old_ones_go) {
   for (std::size_t i = 0; i < invitations_most; ++i) invite("", 60);
   const auto request = test::make<api::InviteRequest>(machine_, "", 60);
   expect_refused(post("/v1/site/invite", api::to_json(request)), "invitations are open");
-  now_ += 61;
+  wall_seconds_ += 61;
   invite();
   EXPECT_EQ(catalog_.entries.size(), 1U);
 }

@@ -84,12 +84,12 @@ class Ctl : public testing::Test {
   std::string requests() {
     const std::lock_guard lock(mutex_);
     std::string all;
-    for (const auto& request : requests_) all += request.method + " " + request.target + "\n";
+    for (const auto& request : router_) all += request.method + " " + request.target + "\n";
     return all;
   }
   api::ApiRequest last_request() {
     const std::lock_guard lock(mutex_);
-    return requests_.back();
+    return router_.back();
   }
 
   std::string out_, err_;
@@ -99,7 +99,7 @@ class Ctl : public testing::Test {
  private:
   ApiResponse next(const api::ApiRequest& request) {
     const std::lock_guard lock(mutex_);
-    requests_.push_back(request);
+    router_.push_back(request);
     const auto found = answers_.find(request.method + " " + request.target);
     if (found == answers_.end()) return api::not_found("not in the script: " + request.target);
     const ApiResponse answer = found->second.front();
@@ -109,7 +109,7 @@ class Ctl : public testing::Test {
 
   std::mutex mutex_;
   std::map<std::string, std::deque<ApiResponse>> answers_;
-  std::vector<api::ApiRequest> requests_;
+  std::vector<api::ApiRequest> router_;
   test::ApiServer server_{
       [this](const api::ApiRequest& request, const api::Answer& answer) { answer(next(request)); }};
 };

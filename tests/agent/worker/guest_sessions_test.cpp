@@ -33,13 +33,17 @@ class GuestsTest : public test::WorkerTest {
     ASSERT_TRUE(executor_.run_until(answers, 30s));
   }
 
-  api::ApiResponse ask(api::Route route, const std::string& body, Duration wait = {}) {
-    api::Target target;
-    target.route = route;
-    target.instance = app1;
-    target.wait = wait;
+  template <class Request>
+  api::ApiResponse ask(const Request& request, [[maybe_unused]] Duration wait = {}) {
     std::optional<api::ApiResponse> got;
-    guests_->handle(target, body, [&](const api::ApiResponse& response) { got = response; });
+    const auto answer = [&got](const api::ApiResponse& response) { got = response; };
+    if constexpr (std::is_same_v<Request, api::ExecRequest>) {
+      guests_->exec(app1, request, wait, answer);
+    } else if constexpr (std::is_same_v<Request, api::LogsRequest>) {
+      guests_->logs(app1, request, answer);
+    } else {
+      guests_->console(app1, request, answer);
+    }
     executor_.run_until([&] { return got.has_value(); }, 60s);
     return got.value_or(api::ApiResponse{0, "no answer"});
   }
@@ -57,8 +61,8 @@ class GuestsTest : public test::WorkerTest {
 TEST_F(GuestsTest, ACommandSaysWhatItPrintedAndHowItEnded) {
   boot();
   provider_.set_script(app1, ScriptPurpose::Kind::other, {}, {3, "hello ", 1s});
-  const auto view = read<api::ExecView>(
-      ask(api::Route::exec, test::json<api::ExecRequest>(test::Texts{"cat"}, "you")));
+  const auto view =
+      read<api::ExecView>(ask(test::make<api::ExecRequest>(test::Texts{"cat"}, "you")));
   EXPECT_EQ(view.exit_code(), 3);
   EXPECT_EQ(view.output(), "hello you");
   EXPECT_EQ(view.host(), "node2");
@@ -68,33 +72,32 @@ TEST_F(GuestsTest, ACommandSaysWhatItPrintedAndHowItEnded) {
 TEST_F(GuestsTest, ACommandEndsAfterItsTime) {
   boot();
   provider_.set_script(app1, ScriptPurpose::Kind::other, {}, {0, "", 1h});
-  const auto view = read<api::ExecView>(
-      ask(api::Route::exec, test::json<api::ExecRequest>(test::Texts{"sleep"}, ""), 5s));
+  const auto view =
+      read<api::ExecView>(ask(test::make<api::ExecRequest>(test::Texts{"sleep"}, ""), 5s));
   EXPECT_TRUE(view.timed_out());
   EXPECT_EQ(view.exit_code(), 137);
 }
 
 TEST_F(GuestsTest, AGuestThatCannotBeAskedIsToldWithTheNextStep) {
-  const std::string body = test::json<api::ExecRequest>(test::Texts{"id"}, "");
-  EXPECT_NE(ask(api::Route::exec, body).body.find("site-app-1 has no machine on this host"),
-            std::string::npos);
+  const auto body = test::make<api::ExecRequest>(test::Texts{"id"}, "");
+  EXPECT_NE(ask(body).body.find("site-app-1 has no machine on this host"), std::string::npos);
   worker_->command(command(1, start_vm(1)));
   executor_.run_for(500ms);
-  const std::string booting = ask(api::Route::exec, body).body;
+  const std::string booting = ask(body).body;
   EXPECT_NE(booting.find("the guest site-app-1 does not answer"), std::string::npos);
   EXPECT_NE(booting.find("agentctl logs site-app-1"), std::string::npos) << booting;
   executor_.run_for(10s);
   provider_.pause(app1);
   executor_.run_for(1s);
-  EXPECT_NE(ask(api::Route::exec, body).body.find("is paused"), std::string::npos);
-  EXPECT_EQ(ask(api::Route::exec, "{}").status, 400) << "no command";
+  EXPECT_NE(ask(body).body.find("is paused"), std::string::npos);
+  EXPECT_EQ(ask(api::ExecRequest()).status, 400) << "no command";
 }
 
 TEST_F(GuestsTest, LogsAreTheConsoleAndTheScripts) {
   boot();
   provider_.set_script(app1, ScriptPurpose::Kind::other, {},
                        {0, "\nid-1 app-start 12\nport 80\r\n\x1b[31mis in use\n"});
-  const auto view = read<api::LogsView>(ask(api::Route::logs, test::json<api::LogsRequest>("", 5)));
+  const auto view = read<api::LogsView>(ask(test::make<api::LogsRequest>("", 5)));
   ASSERT_EQ(view.parts().size(), 2) << view.lacks();
   EXPECT_EQ(view.parts()[0].source(), "console");
   EXPECT_NE(view.parts()[0].text().find("boot-"), std::string::npos);
@@ -103,17 +106,14 @@ TEST_F(GuestsTest, LogsAreTheConsoleAndTheScripts) {
   EXPECT_EQ(view.parts()[1].next(), 12);
   provider_.set_guest_silent(app1, true);
   executor_.run_for(30s);
-  const auto silent =
-      read<api::LogsView>(ask(api::Route::logs, test::json<api::LogsRequest>("", 5)));
+  const auto silent = read<api::LogsView>(ask(test::make<api::LogsRequest>("", 5)));
   EXPECT_EQ(silent.parts().size(), 1) << "the console needs no guest agent";
   EXPECT_NE(silent.lacks().find("its guest does not answer"), std::string::npos);
 }
 
 TEST_F(GuestsTest, AConsoleIsOnePersonsUntilAnotherTakesIt) {
   boot();
-  const auto say = [&](const api::ConsoleRequest& request) {
-    return ask(api::Route::console, api::to_json(request));
-  };
+  const auto say = [&](const api::ConsoleRequest& request) { return ask(request); };
   const auto mine = read<api::ConsoleView>(say({}));
   EXPECT_EQ(read<api::ConsoleView>(
                 say(test::make<api::ConsoleRequest>(mine.session(), "ls\r", false, false)))

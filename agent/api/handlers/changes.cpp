@@ -1,0 +1,68 @@
+#include "agent/api/handlers/changes.hpp"
+
+#include <utility>
+
+#include "agent/cluster/revisions.hpp"
+#include "agent/net/transport.hpp"
+
+namespace cierzo::api {
+
+ApplyAnswer accepted_answer() {
+  ApplyAnswer answer;
+  answer.set_outcome("accepted");
+  return answer;
+}
+
+ChangeRow change_row(const std::string& name, const std::string& change) {
+  ChangeRow row;
+  row.set_name(name);
+  row.set_change(change);
+  return row;
+}
+
+ApplyAnswer accepted_answer(const std::string& name, const std::string& change) {
+  ApplyAnswer answer = accepted_answer();
+  *answer.add_changes() = change_row(name, change);
+  return answer;
+}
+
+WriteDone answer_when_stored(std::string body, const Answer& answer) {
+  return [body = std::move(body), answer](WriteOutcome outcome, const std::string& why) {
+    switch (outcome) {
+      case WriteOutcome::committed:
+        return answer({200, body});
+      case WriteOutcome::unknown:
+        return answer(outcome_unknown(why));
+      case WriteOutcome::refused:
+        return answer(no_leader(why));
+      case WriteOutcome::busy:
+        return answer(refused("too many changes are being stored", {}, "try again"));
+      case WriteOutcome::rejected:
+        return answer(refused(why, {}, "see who answers with: agentctl hosts"));
+    }
+  };
+}
+
+void write_changes(const Call& call, std::vector<election::CatalogChange> changes,
+                   const ApplyAnswer& accepted) {
+  if (changes.empty()) return call.reply(accepted);
+  // A whole catalog must fit into one message, or no new leader could ever recover it. (rule 5)
+  std::size_t bytes = call.cluster.catalog_bytes();
+  for (const election::CatalogChange& change : changes) {
+    bytes += change.key.size() + change.value.value_or("").size();
+  }
+  if (bytes > catalog_bytes_max) bytes -= forget_history(call.cluster.committed(), changes);
+  if (bytes > catalog_bytes_max) {
+    return call.answer(refused("the catalog would grow beyond " +
+                                   std::to_string(catalog_bytes_max / (1024 * 1024)) + " MiB",
+                               {}, "delete resources that are not needed: agentctl delete NAME"));
+  }
+  store_changes(call, std::move(changes), to_json(accepted));
+}
+
+void store_changes(const Call& call, std::vector<election::CatalogChange> changes,
+                   std::string body) {
+  call.catalog.write(std::move(changes), answer_when_stored(std::move(body), call.answer));
+}
+
+}  // namespace cierzo::api

@@ -1,0 +1,30 @@
+// What the handlers that change the catalog have in common. Main loop only.
+#pragma once
+
+#include <string>
+#include <vector>
+
+#include "agent/api/call.hpp"
+#include "agent/proto/api.pb.h"
+
+namespace cierzo::api {
+
+[[nodiscard]] ChangeRow change_row(const std::string& name, const std::string& change);
+
+// These return a response with the outcome "accepted", without rows or with one.
+[[nodiscard]] ApplyAnswer accepted_answer();
+[[nodiscard]] ApplyAnswer accepted_answer(const std::string& name, const std::string& change);
+
+// Returns a callback that answers with `body` once a write is committed, or else with an error.
+[[nodiscard]] WriteDone answer_when_stored(std::string body, const Answer& answer);
+
+// Writes the changes and then answers with `body`.
+void store_changes(const Call& call, std::vector<election::CatalogChange> changes,
+                   std::string body);
+
+// The same for changes that may enlarge the catalog. If it would exceed its limit, the history is
+// dropped, and if that is not enough the call is refused. Without changes it answers at once.
+void write_changes(const Call& call, std::vector<election::CatalogChange> changes,
+                   const ApplyAnswer& accepted);
+
+}  // namespace cierzo::api

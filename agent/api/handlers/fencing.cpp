@@ -1,0 +1,93 @@
+// Requests that change what is assumed about a silent host: that it is off, or only stopped.
+#include <algorithm>
+#include <set>
+#include <utility>
+
+#include "agent/api/handlers/changes.hpp"
+#include "agent/api/handlers/status_view.hpp"
+#include "agent/api/route_table.hpp"
+#include "agent/proto/codec.hpp"
+#include "manifests/nearest.hpp"
+
+namespace cierzo::api {
+namespace {
+
+// The hosts that the administrator confirms to be off. Naming an online host is an error, because
+// the administrator has probably confused two hosts.
+struct Confirmed {
+  std::vector<HostId> all, fresh;  // `fresh` are those that were not confirmed before.
+  ConfirmView view;
+  std::vector<std::string> mistakes;
+};
+
+Confirmed to_confirm(const std::set<std::string>& names, const std::vector<HostFacts>& hosts) {
+  Confirmed made;
+  std::vector<std::string> known;
+  for (const HostFacts& host : hosts) known.push_back(host.name);
+  if (names.empty()) made.mistakes.push_back("no host is named");
+  for (const std::string& name : names) {
+    const auto host = std::find_if(hosts.begin(), hosts.end(),
+                                   [&](const HostFacts& one) { return one.name == name; });
+    if (host == hosts.end()) {
+      const auto near = manifests::nearest(name, known);
+      made.mistakes.push_back(name + ": is no host of this site" +
+                              (near ? "; did you mean '" + *near + "'?" : "; see: agentctl hosts"));
+      continue;
+    }
+    if (host->state == cierzo::HostState::alive || host->returning) {
+      made.mistakes.push_back(name + ": is alive: it answers. To take it out of service stop its " +
+                              "agent (systemctl stop agentd), which holds it");
+      continue;
+    }
+    made.all.push_back(host->id);
+    if (!host->confirmed_lost) made.fresh.push_back(host->id);
+    *made.view.add_hosts() = change_row(name, host->confirmed_lost ? "unchanged" : "confirmed");
+    if (host->state == cierzo::HostState::held) {
+      made.view.add_warnings(name + " is held: its agent was stopped while its VMs ran, and no " +
+                             "guard stops them");
+    }
+  }
+  return made;
+}
+
+}  // namespace
+
+// Either all of the hosts are recorded as lost, or none. (rule 14)
+void confirm_hosts_lost(const Call& call, Leader& leader, const ConfirmRequest& request) {
+  const std::vector<HostFacts> hosts = call.cluster.hosts();
+  Confirmed confirmed = to_confirm({request.hosts().begin(), request.hosts().end()}, hosts);
+  if (!confirmed.mistakes.empty()) {
+    return call.answer(refused("nothing was changed", std::move(confirmed.mistakes)));
+  }
+  const PlanView then = plan_view(leader.plan_without(confirmed.all), hosts);
+  for (const ActionRow& row : then.actions()) {
+    if (row.action() == "start") *confirmed.view.add_actions() = row;
+  }
+  std::string text = to_json(confirmed.view);
+  if (request.dry_run() || confirmed.fresh.empty()) return call.answer({200, std::move(text)});
+  call.catalog.confirm_lost(confirmed.fresh, leader.brake().on,
+                            answer_when_stored(std::move(text), call.answer));
+}
+
+// The record names the agent's run, so that only a later start of the agent ends it. (rule 14)
+void record_stopped_host(const Call& call, HostId host, const std::string& run) {
+  const std::string current = call.cluster.agent_run(host);
+  if (current.empty()) return call.answer(refused("this host has not reported to this leader", {}));
+  if (run != current) {
+    return call.answer(refused("the agent of this host was started again since", {}));
+  }
+  // A new leader does not know the host's VMs yet. Any VM missing from the record would fail over.
+  const Leader* leader = call.cluster.active_leader();
+  if (leader == nullptr || leader->report_of(host) == nullptr) {
+    return call.answer(refused("what runs on this host is not known to this leader yet", {}));
+  }
+  const HeldRecord held{leader->may_hold(host)};
+  // The host is reachable, so its fencing record is void. If it stayed, it would cancel this one.
+  write_changes(call,
+                {{election::held_key(host), run},
+                 {held_instances_key(host), encode_held(held)},
+                 {election::lost_key(host), std::nullopt}},
+                accepted_answer());
+}
+
+}  // namespace cierzo::api

@@ -1,0 +1,33 @@
+// Requests that every host answers about itself.
+#include "agent/api/route_table.hpp"
+#include "agent/api/type_list.hpp"
+#include "agent/ui/page.hpp"
+#include "monitor/metrics/prometheus.hpp"
+
+namespace cierzo::api {
+
+void list_types(const Call& call) { call.reply(types_view(call.host.config().types)); }
+
+void get_version(const Call& call) {
+  VersionView view;
+  view.set_software(CIERZO_VERSION);
+  view.set_host(call.host.config().name);
+  call.reply(view);
+}
+
+void get_health(const Call& call) {
+  const HostProblem problem = call.host.problem();
+  if (problem.what.empty()) return get_version(call);
+  call.answer(unwell(problem.what, problem.next));
+}
+
+void get_metrics(const Call& call) { call.answer({200, call.host.metrics(), metrics_type}); }
+
+void get_page(const Call& call) { call.answer({200, page(), page_type}); }
+
+// The TCP listener serves the live view itself, so the request has come from the control socket.
+void refuse_live_view(const Call& call) {
+  call.answer(not_found("/v1/live: not on this socket", "use http.listen of agentd.yaml"));
+}
+
+}  // namespace cierzo::api

@@ -1,0 +1,107 @@
+// Adds, removes, replaces and changes hosts. The rules are in agent/cluster/membership.hpp.
+#include <algorithm>
+#include <set>
+#include <utility>
+
+#include "agent/api/handlers/changes.hpp"
+#include "agent/api/route_table.hpp"
+#include "agent/cluster/join_tokens.hpp"
+#include "agent/cluster/membership.hpp"
+#include "resources/model/state_index.hpp"
+#include "resources/reconciler/disk_decisions.hpp"
+
+namespace cierzo::api {
+namespace {
+
+// Returns the instances that a lost host may still run: those that it reported, and those that it
+// was told to start since. Without a report that includes every declared instance that fencing does
+// not stop. (rule 14)
+std::set<std::string> unproven_on(const ClusterState& cluster, const HostView& lost) {
+  std::set<std::string> names;
+  for (const Observed& observed : cluster.observed) {
+    const bool ran = observed.host == lost.id && observed.presence != Presence::absent;
+    if (ran && may_run_on(lost, observed)) {
+      names.insert(observed.name.value);
+    }
+  }
+  for (const InFlight& sent : cluster.in_flight) {
+    const auto* start =
+        sent.action.on == lost.id ? std::get_if<StartVm>(&sent.action.work) : nullptr;
+    if (start != nullptr && may_run_on(lost, start->instance)) {
+      names.insert(sent.action.instance.value);
+    }
+  }
+  if (lost.inventory_known) return names;
+  for (const DesiredResource& desired : cluster.desired) {
+    for (const Instance& instance : desired.instances) {
+      if (may_run_on(lost, instance)) names.insert(instance.name.value);
+    }
+  }
+  return names;
+}
+
+HostTies ties_of(const Leader& leader, const std::vector<HostFacts>& hosts, HostId host) {
+  const ClusterState cluster = leader.cluster();
+  HostTies ties;
+  // A witness is not in the ClusterState, so the defaults come from its report.
+  const Report* report = leader.report_of(host);
+  ties.heard = std::any_of(hosts.begin(), hosts.end(), [&](const HostFacts& one) {
+    return one.id == host && one.state == cierzo::HostState::alive;
+  });
+  ties.alive = ties.heard && report != nullptr && report->surveyed && report->hypervisor_answers;
+  std::set<std::string> names;
+  for (const HostView& view : cluster.hosts) {
+    if (view.id != host) continue;
+    ties.lost = view.state == cierzo::HostState::lost;
+    ties.known = ties.heard && view.inventory_known;
+    ties.alive = ties.known && view.hypervisor_answers;
+    if (!ties.lost) continue;
+    ties.disks = instances_awaiting(cluster, host);
+    names = unproven_on(cluster, view);
+    ties.instances.assign(names.begin(), names.end());
+    return ties;
+  }
+  for (const Observed& observed : cluster.observed) {
+    const bool there = observed.presence != Presence::absent || observed.overlay;
+    if (observed.host == host && there) names.insert(observed.name.value);
+  }
+  for (const InFlight& sent : cluster.in_flight) {
+    if (sent.action.on == host) names.insert(sent.action.instance.value);
+  }
+  ties.instances.assign(names.begin(), names.end());
+  return ties;
+}
+
+}  // namespace
+
+void change_host(const Call& call, Leader& leader, const HostChange& change) {
+  // A pending promotion would give the host a vote against this request, so it is deleted first.
+  const election::Members known = call.cluster.members();
+  for (const election::Member& member : known.all()) {
+    const std::string waits = vote_key(member.id);
+    const bool never =
+        change.action() == "set" && change.voter() == "no" && member.name == change.name();
+    if (!never || !call.cluster.committed().entries.contains(waits)) continue;
+    return call.catalog.write({{waits, std::nullopt}},
+                              [call, change](WriteOutcome outcome, const std::string& why) {
+                                Leader* still = call.cluster.active_leader();
+                                const bool stored = outcome == WriteOutcome::committed && still;
+                                if (stored) return change_host(call, *still, change);
+                                call.answer(outcome_unknown(why));
+                              });
+  }
+  MembersJudged judged = judge_change(change, call.cluster.members(), [&](HostId host) {
+    return ties_of(leader, call.cluster.hosts(), host);
+  });
+  if (!judged.mistakes.empty()) {
+    return call.answer(refused(change.action() + " " + change.name() + ": nothing was changed",
+                               std::move(judged.mistakes), judged.next));
+  }
+  ApplyAnswer accepted = accepted_answer(change.name(), judged.done);
+  append(*accepted.mutable_warnings(), judged.warnings);
+  if (judged.done == "unchanged") return call.reply(accepted);
+  call.catalog.change_members(std::move(judged.members), judged.leaves,
+                              answer_when_stored(to_json(accepted), call.answer));
+}
+
+}  // namespace cierzo::api

@@ -1,0 +1,56 @@
+// The status of the cluster and of its hosts.
+#include <utility>
+
+#include "agent/api/handlers/hosts_view.hpp"
+#include "agent/api/handlers/status_view.hpp"
+#include "agent/api/route_table.hpp"
+#include "monitor/status/failover_capacity.hpp"
+#include "monitor/status/status.hpp"
+
+namespace cierzo::api {
+namespace {
+
+// Without a leader the view shows what this host knows, and says so. (rule 21)
+StatusView status_without_resources(const Call& call, const Leader* leader) {
+  StatusView view;
+  append(*view.mutable_hosts(), call.cluster.host_rows());
+  if (leader != nullptr) {
+    const Term term = call.cluster.leader_term().value_or(Term{});
+    view.mutable_leader()->set_id(term.owner.value);
+    view.mutable_leader()->set_name(call.cluster.members().name(term.owner));
+    view.mutable_leader()->set_term(to_number(term.counter));
+    view.set_brake(leader->brake().reason);
+    if (leader->desired().upkeep().maintenance.contains(HostId{})) {
+      view.set_maintenance(cluster_in_maintenance(leader->maintenance_left(HostId{})));
+    }
+  } else {
+    view.set_local_view(true);
+    view.set_no_leader(call.cluster.explain_no_leader());
+  }
+  return view;
+}
+
+}  // namespace
+
+void get_hosts(const Call& call) {
+  call.reply(status_without_resources(call, call.cluster.active_leader()));
+}
+
+void get_status(const Call& call) {
+  const Leader* leader = call.cluster.active_leader();
+  StatusView view = status_without_resources(call, leader);
+  if (leader == nullptr) {
+    append(*view.mutable_resources(),
+           resource_rows(call.cluster.local_status(), call.cluster.hosts()));
+    return call.reply(view);
+  }
+  ClusterState now = leader->cluster();
+  append(*view.mutable_resources(),
+         resource_rows(cierzo::status(now, cierzo::plan(now)), call.cluster.hosts()));
+  const Reason reserve = missing_failover_capacity(std::move(now));
+  view.set_reserve(reserve.text);
+  view.set_reserve_code(to_string(reserve.code));
+  call.reply(view);
+}
+
+}  // namespace cierzo::api

@@ -1,0 +1,67 @@
+// Shows and changes the timing of the cluster. The rules are in agent/cluster/timing.hpp.
+#include <utility>
+
+#include "agent/api/handlers/changes.hpp"
+#include "agent/api/route_table.hpp"
+#include "agent/cluster/timing.hpp"
+#include "agent/config/keys.hpp"
+
+namespace cierzo::api {
+namespace {
+
+// Within one leader lease a candidate must store twice and receive the answers of the voters.
+constexpr int stores_in_a_lease = 3;
+
+}  // namespace
+
+void get_timing(const Call& call) {
+  TimingView view;
+  append(*view.mutable_settings(), timing_rows(call.cluster.timing()));
+  call.reply(view);
+}
+
+void set_timing(const Call& call, const TimingView& request) {
+  const election::Timing before = call.cluster.timing();
+  TimingJudged judged = judge_timing(request, before);
+  if (!judged.mistakes.empty()) {
+    return call.answer(refused("the site's timing was not changed", std::move(judged.mistakes),
+                               "see what is in force: agentctl site timing"));
+  }
+  ApplyAnswer accepted = accepted_answer();
+  const auto old = timing_rows(before), wanted = timing_rows(judged.timing);
+  for (std::size_t i = 0; i < old.size(); ++i) {
+    if (old[i].value() == wanted[i].value()) continue;
+    *accepted.add_changes() = change_row(old[i].key(), old[i].value() + " => " + wanted[i].value());
+  }
+  if (judged.timing.permit < before.permit) {
+    accepted.add_warnings(
+        "after a change of leader a silent host is waited for as before: as long as the longest "
+        "permit that was ever in force here");
+  }
+  if (accepted.changes().empty()) *accepted.add_changes() = change_row("timing", "unchanged");
+  if (judged.timing == before) return call.reply(accepted);
+  std::vector<election::CatalogChange> change = {{election::timing_key, encode(judged.timing)}};
+  if (judged.timing.lease >= before.lease) {
+    return write_changes(call, std::move(change), accepted);
+  }
+  // With a leader lease that is too short for the disks no leader could be elected to undo the
+  // change. So the current timing is stored once more, to measure how long a write takes.
+  call.catalog.write(
+      {{election::timing_key, encode(before)}},
+      [call, asked = call.executor.now(), lease = judged.timing.lease, change = std::move(change),
+       accepted = std::move(accepted)](WriteOutcome outcome, const std::string& why) {
+        constexpr const char* as_before = "the site's timing was not changed";
+        if (outcome != WriteOutcome::committed) {
+          return call.answer(refused(as_before, {why}, "try again"));
+        }
+        const Duration took = call.executor.now() - asked;
+        if (took * stores_in_a_lease <= lease) return write_changes(call, change, accepted);
+        call.answer(refused(as_before,
+                            {"lease: this site needs " + config::length(took) +
+                             " to store a change, and a lease must be " +
+                             std::to_string(stores_in_a_lease) + " times as long"},
+                            "put the agents' state on faster disks, or choose a longer lease"));
+      });
+}
+
+}  // namespace cierzo::api

@@ -1,0 +1,127 @@
+#include "agent/api/route.hpp"
+
+#include <algorithm>
+#include <charconv>
+
+namespace cierzo::api {
+namespace {
+
+std::optional<unsigned> hex(char c) {
+  if (c >= '0' && c <= '9') return static_cast<unsigned>(c - '0');
+  if (c >= 'a' && c <= 'f') return static_cast<unsigned>(c - 'a' + 10);
+  if (c >= 'A' && c <= 'F') return static_cast<unsigned>(c - 'A' + 10);
+  return std::nullopt;
+}
+
+// "my%20web" -> "my web"; none where a percent sign is not followed by two hexadecimal digits.
+std::optional<std::string> decode_percent(std::string_view text) {
+  std::string out;
+  for (std::size_t i = 0; i < text.size(); ++i) {
+    if (text[i] != '%') {
+      out += text[i];
+      continue;
+    }
+    if (i + 2 >= text.size()) return std::nullopt;
+    const auto high = hex(text[i + 1]), low = hex(text[i + 2]);
+    if (!high || !low) return std::nullopt;
+    out += static_cast<char>(*high * 16 + *low);
+    i += 2;
+  }
+  return out;
+}
+
+std::optional<std::uint64_t> number(std::string_view text) {
+  std::uint64_t value = 0;
+  const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), value);
+  if (error != std::errc{} || end != text.data() + text.size()) return std::nullopt;
+  return value;
+}
+
+Duration seconds_up_to(std::uint64_t value, Duration most) {
+  const auto seconds = std::chrono::duration_cast<std::chrono::seconds>(most).count();
+  return std::chrono::seconds(std::min(value, static_cast<std::uint64_t>(seconds)));
+}
+
+// after=3&wait=10&since=1714557600&about=myweb
+std::optional<ApiResponse> read_query(std::string_view query, Target& target) {
+  while (!query.empty()) {
+    const std::string_view part = query.substr(0, query.find('&'));
+    query.remove_prefix(std::min(query.size(), part.size() + 1));
+    const std::size_t equals = std::min(part.find('='), part.size());
+    const std::string_view key = part.substr(0, equals);
+    const std::string_view text = part.substr(std::min(equals + 1, part.size()));
+    const bool of_events = target.route->query == Query::events;
+    const bool known = (key == "wait" && (of_events || target.route->query == Query::wait)) ||
+                       (of_events && (key == "after" || key == "since" || key == "about"));
+    if (!known) return usage("unknown parameter '" + std::string(key) + "'");
+    if (key == "about") {
+      const auto about = decode_percent(text);
+      if (!about) return usage("parameter 'about': a percent sign without two hexadecimal digits");
+      target.about = *about;
+      continue;
+    }
+    const auto value = number(text);
+    if (!value) return usage("parameter '" + std::string(key) + "': must be a whole number");
+    if (key == "after") target.after = *value;
+    if (key == "since") target.since = seconds_up_to(*value, Duration::max());
+    if (key == "wait") {
+      target.wait = seconds_up_to(*value, of_events ? events_wait_max : exec_wait_max);
+    }
+  }
+  return std::nullopt;
+}
+
+// A route's path around its parameter, such as "/v1/resources/", "{resource}" and "/stop".
+struct Pattern {
+  std::string_view prefix, parameter{}, suffix{};
+};
+
+Pattern pattern_of(std::string_view path) {
+  const std::size_t open = path.find('{'), end = path.find('}') + 1;
+  if (open == path.npos) return {path};
+  return {path.substr(0, open), path.substr(open, end - open), path.substr(end)};
+}
+
+const char* missing_name(std::string_view parameter) {
+  if (parameter == "{resource}") return "no name of a resource";
+  return parameter == "{instance}" ? "no name of an instance" : "nothing is named";
+}
+
+}  // namespace
+
+std::variant<Target, ApiResponse> match_route(std::span<const Route> routes,
+                                              const std::string& method,
+                                              const std::string& target) {
+  const std::string path = target.substr(0, target.find('?'));
+  std::string allowed_method, other_suffixes;
+  for (const Route& route : routes) {
+    const Pattern pattern = pattern_of(route.path);
+    if (!path.starts_with(pattern.prefix)) continue;
+    std::string_view rest = std::string_view(path).substr(pattern.prefix.size());
+    Target found{&route};
+    if (!pattern.parameter.empty()) {
+      const auto encoded = pattern.parameter == "{name}" ? rest : rest.substr(0, rest.find('/'));
+      found.name = decode_percent(encoded).value_or("");
+      if (found.name.empty()) return usage(path + ": " + missing_name(pattern.parameter));
+      rest.remove_prefix(encoded.size());
+    }
+    if (rest != pattern.suffix) {
+      if (pattern.suffix.empty()) continue;
+      other_suffixes.append(other_suffixes.empty() ? "" : ", ").append(pattern.suffix.substr(1));
+    } else if (route.method != method) {
+      allowed_method = route.method;
+    } else {
+      const auto query = std::string_view(target).substr(std::min(path.size() + 1, target.size()));
+      if (auto error = read_query(query, found)) return *error;
+      return found;
+    }
+  }
+  if (!allowed_method.empty()) {
+    return failure(405, method + " " + path + ": not allowed", "use " + allowed_method);
+  }
+  return not_found(path + ": no such path", other_suffixes.empty()
+                                                ? "see docs/agentctl.md for the paths"
+                                                : "accepted: " + other_suffixes);
+}
+
+}  // namespace cierzo::api

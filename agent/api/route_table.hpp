@@ -1,0 +1,158 @@
+// All routes of the API, and their handlers. To add a route, add its messages to api.proto, define
+// its handler in handlers/, and declare it and add its row here. route.hpp explains the columns,
+// and call.hpp has the forms of a handler.
+#pragma once
+
+#include "agent/api/call.hpp"
+#include "agent/proto/api.pb.h"
+
+namespace cierzo::api {
+
+// ---- The handlers, by their file in handlers/
+
+// status.cpp
+void get_status(const Call&);
+void get_hosts(const Call&);
+
+// events.cpp
+void get_events(const Call&);
+
+// describe.cpp
+void describe_object(const Call&, Leader&);
+
+// images.cpp
+void list_images(const Call&, Leader&);
+
+// local.cpp
+void list_types(const Call&);
+void get_version(const Call&);
+void get_health(const Call&);
+void get_metrics(const Call&);
+void get_page(const Call&);
+void refuse_live_view(const Call&);
+
+// apply.cpp
+void plan_changes(const Call&, Leader&, const Declarations&);
+void apply_changes(const Call&, Leader&, const Declarations&);
+void export_catalog(const Call&, Leader&);
+bool probe_external_disks(const Call&, Leader&);
+
+// resources.cpp
+void delete_resource(const Call&, Leader&);
+void stop_resource(const Call&, Leader&);
+void start_resource(const Call&, Leader&);
+void scale_resource(const Call&, Leader&, const ScaleRequest&);
+void reset_resource(const Call&, Leader&, const ResetRequest&);
+void get_outputs(const Call&, Leader&);
+void get_history(const Call&);
+
+// instances.cpp
+void exec_in_guest(const Call&, const ExecRequest&);
+void read_guest_logs(const Call&, const LogsRequest&);
+void use_console(const Call&, const ConsoleRequest&);
+std::optional<InstanceHost> locate_running_vm(const Call&, Leader&);
+std::optional<InstanceHost> locate_vm_or_disk(const Call&, Leader&);
+
+// disks.cpp
+void list_disks(const Call&, Leader&);
+void restore_retained_disk(const Call&, Leader&, const DiskRequest&);
+void abandon_missing_disk(const Call&, Leader&, const DiskRequest&);
+void purge_retained_disk(const Call&, const DiskRequest&);
+std::optional<InstanceHost> locate_retained_disk(const Call&, Leader&);
+
+// hosts.cpp
+void drain_host(const Call&, Leader&, const DrainRequest&);
+void rebalance_cluster(const Call&, Leader&, const RebalanceRequest&);
+void set_maintenance(const Call&, Leader&, const MaintenanceRequest&);
+void hand_over_leadership(const Call&, Leader&, const HandOverRequest&);
+
+// members.cpp
+void change_host(const Call&, Leader&, const HostChange&);
+
+// fencing.cpp
+void confirm_hosts_lost(const Call&, Leader&, const ConfirmRequest&);
+// Serves the internal request of Router::hold_self(). `run` is the ID of the stopping agent's run.
+void record_stopped_host(const Call&, HostId host, const std::string& run);
+
+// timing.cpp
+void get_timing(const Call&);
+void set_timing(const Call&, const TimingView&);
+
+// join.cpp
+void invite_host(const Call&, const InviteRequest&);
+void admit_host(const Call&, const JoinRequest&);
+
+// recover.cpp
+void recover_from_this_host(const Call&, const RecoverRequest&);
+
+// ---- The routes
+
+inline constexpr Route route_table[] = {
+    {"GET", "/v1/status", Role::reader, ServedBy::leader_or_local, Mutates::no, adapt<get_status>},
+    {"GET", "/v1/hosts", Role::reader, ServedBy::leader_or_local, Mutates::no, adapt<get_hosts>},
+    {"GET", "/v1/events", Role::reader, ServedBy::leader_or_local, Mutates::no, adapt<get_events>,
+     Query::events},
+    {"GET", "/v1/describe/{name}", Role::reader, ServedBy::leader, Mutates::no,
+     adapt<describe_object>},
+    {"GET", "/v1/images", Role::reader, ServedBy::leader, Mutates::no, adapt<list_images>},
+    {"GET", "/v1/types", Role::reader, ServedBy::any_host, Mutates::no, adapt<list_types>},
+    {"GET", "/v1/version", Role::reader, ServedBy::any_host, Mutates::no, adapt<get_version>},
+    {"GET", "/v1/health", Role::reader, ServedBy::any_host, Mutates::no, adapt<get_health>},
+    {"GET", "/health", Role::reader, ServedBy::any_host, Mutates::no, adapt<get_health>},
+    {"GET", "/metrics", Role::reader, ServedBy::any_host, Mutates::no, adapt<get_metrics>},
+    {"GET", page_path, Role::reader, ServedBy::any_host, Mutates::no, adapt<get_page>},
+    {"GET", live_path, Role::reader, ServedBy::any_host, Mutates::no, adapt<refuse_live_view>},
+    {"POST", "/v1/plan", Role::reader, ServedBy::leader, Mutates::no,
+     adapt<plan_changes, Body::optional>, Query::none, nullptr, probe_external_disks},
+    {"POST", "/v1/apply", Role::operating, ServedBy::leader, Mutates::yes, adapt<apply_changes>,
+     Query::none, nullptr, probe_external_disks},
+    // The export contains all secrets.
+    {"GET", "/v1/backup", Role::owner, ServedBy::leader, Mutates::no, adapt<export_catalog>},
+    {"DELETE", "/v1/resources/{resource}", Role::operating, ServedBy::leader, Mutates::yes,
+     adapt<delete_resource>},
+    {"POST", "/v1/resources/{resource}/stop", Role::operating, ServedBy::leader, Mutates::yes,
+     adapt<stop_resource>},
+    {"POST", "/v1/resources/{resource}/start", Role::operating, ServedBy::leader, Mutates::yes,
+     adapt<start_resource>},
+    {"POST", "/v1/resources/{resource}/scale", Role::operating, ServedBy::leader, Mutates::yes,
+     adapt<scale_resource>},
+    {"POST", "/v1/resources/{resource}/reset", Role::operating, ServedBy::leader, Mutates::yes,
+     adapt<reset_resource>},
+    {"GET", "/v1/resources/{resource}/outputs", Role::operating, ServedBy::leader, Mutates::no,
+     adapt<get_outputs>},
+    {"GET", "/v1/resources/{resource}/history", Role::reader, ServedBy::leader, Mutates::no,
+     adapt<get_history>},
+    {"POST", "/v1/instances/{instance}/exec", Role::operating, ServedBy::instance_host,
+     Mutates::yes, adapt<exec_in_guest, Body::optional>, Query::wait, locate_running_vm},
+    {"POST", "/v1/instances/{instance}/logs", Role::operating, ServedBy::instance_host, Mutates::no,
+     adapt<read_guest_logs, Body::optional>, Query::none, locate_vm_or_disk},
+    {"POST", "/v1/instances/{instance}/console", Role::operating, ServedBy::instance_host,
+     Mutates::yes, adapt<use_console, Body::optional>, Query::none, locate_running_vm},
+    {"GET", "/v1/disks", Role::reader, ServedBy::leader, Mutates::no, adapt<list_disks>},
+    {"POST", "/v1/disks/restore", Role::operating, ServedBy::leader, Mutates::yes,
+     adapt<restore_retained_disk>},
+    {"POST", "/v1/disks/abandon", Role::operating, ServedBy::leader, Mutates::yes,
+     adapt<abandon_missing_disk>},
+    {"POST", "/v1/disks/purge", Role::operating, ServedBy::instance_host, Mutates::yes,
+     adapt<purge_retained_disk>, Query::none, locate_retained_disk},
+    {"POST", "/v1/hosts/drain", Role::operating, ServedBy::leader, Mutates::yes, adapt<drain_host>},
+    {"POST", "/v1/rebalance", Role::operating, ServedBy::leader, Mutates::yes,
+     adapt<rebalance_cluster>},
+    {"POST", "/v1/maintenance", Role::operating, ServedBy::leader, Mutates::yes,
+     adapt<set_maintenance>},
+    {"POST", "/v1/leader/handover", Role::operating, ServedBy::leader, Mutates::yes,
+     adapt<hand_over_leadership>},
+    {"POST", "/v1/hosts/change", Role::operating, ServedBy::leader, Mutates::yes,
+     adapt<change_host>},
+    {"POST", "/v1/confirm-lost", Role::operating, ServedBy::leader, Mutates::yes,
+     adapt<confirm_hosts_lost>},
+    {"GET", "/v1/site/timing", Role::reader, ServedBy::any_host, Mutates::no, adapt<get_timing>},
+    {"POST", "/v1/site/timing", Role::operating, ServedBy::leader, Mutates::yes, adapt<set_timing>},
+    {"POST", "/v1/site/invite", Role::operating, ServedBy::leader, Mutates::yes,
+     adapt<invite_host>},
+    {"POST", "/v1/site/join", Role::operating, ServedBy::leader, Mutates::yes, adapt<admit_host>},
+    {"POST", "/v1/site/recover", Role::owner, ServedBy::any_host, Mutates::yes,
+     adapt<recover_from_this_host>},
+};
+
+}  // namespace cierzo::api

@@ -1,0 +1,173 @@
+#include "agent/api_backend.hpp"
+
+#include <algorithm>
+
+#include "agent/api/handlers/hosts_view.hpp"
+#include "agent/api/handlers/status_view.hpp"
+#include "agent/config/address.hpp"
+#include "agent/proto/api.pb.h"
+#include "agent/runtime/clock.hpp"
+
+namespace cierzo {
+namespace {
+
+constexpr Duration forward_valid_max = std::chrono::minutes(1);  // Limits what a sender asks for.
+
+// Warns that the leader of a recovered cluster has the only copy of the catalog. (rule 22)
+std::string votes_alone(const election::Members& members, const election::Catalog& committed) {
+  const bool alone = members.voters().size() < 2 && members.all().size() > 1;
+  if (!alone || !election::first_term(committed)) return {};
+  return "votes alone since the site was recovered: when others have joined, agentctl host set "
+         "NAME --voter yes";
+}
+
+}  // namespace
+
+std::vector<api::HostRow> ApiBackend::host_rows() const {
+  const Leader* leader = parts_.leadership.leader();
+  std::map<HostId, Time> last_seen;
+  for (const election::HostStatus& host : node_.hosts(now())) {
+    if (host.heard) last_seen[host.id] = host.last_heard;
+  }
+  std::vector<api::HostRow> rows;
+  const HostMaintenance upkeep =
+      leader ? leader->desired().upkeep() : maintenance_of(node_.local_view());
+  for (const HostFacts& facts : parts_.hosts.all_hosts()) {
+    const election::Member* member = node_.members().find(facts.id);
+    const Report* report = leader ? leader->report_of(facts.id) : nullptr;
+    const auto last = last_seen.find(facts.id);
+    const Duration silent = last == last_seen.end() ? Duration::zero() : now() - last->second;
+    const std::string error = leader ? leader->hypervisor_error(facts.id) : std::string();
+    api::HostRow& row = rows.emplace_back(
+        host_row(facts, node_.members().is_voter(facts.id), report, error, silent));
+    row.set_witness(member != nullptr && member->witness);
+    row.set_well(facts.state == HostState::alive && row.reason().empty());
+    if (report != nullptr) row.set_version(report->software);
+    add_maintenance(row, upkeep, leader ? leader->maintenance_left(facts.id) : Duration::zero());
+    const auto add = [&row](api::HostReason::Value code, const std::string& text) {
+      add_reason(row, code, text);
+      if (!text.empty() && code != api::HostReason::image_copy) row.set_well(false);
+    };
+    const bool witness = row.witness() && facts.state == HostState::alive;
+    if (witness) clear_reason(row);  // A witness needs no hypervisor.
+    if (witness) continue;
+    if (parts_.refused_peers->contains(facts.id))
+      add(api::HostReason::incompatible_version, parts_.refused_peers->at(facts.id));
+    if (leader) add(api::HostReason::undeclared_vms, kept_on(facts.id, leader->kept()));
+    if (report != nullptr && facts.state == HostState::alive) {
+      for (const ImageCopy& copy : report->copies) {
+        if (report->images.contains(copy.image)) continue;  // The copy has finished.
+        add(copy.under_way ? api::HostReason::image_copy : api::HostReason::image_copy_failed,
+            copying(copy, node_.members().name(copy.from)));
+      }
+    }
+    add(api::HostReason::fencing, parts_.leadership.fencing_progress(facts.id));
+    if (node_.is_rival(facts.id, now()))
+      add(api::HostReason::rival_cluster, rival_cluster(facts.name));
+    if (leader && facts.id == config_.self)
+      add(api::HostReason::sole_voter, votes_alone(node_.members(), node_.committed()));
+    if (leader == nullptr && facts.id == config_.self) {
+      const Report own = parts_.worker.report();
+      clear_reason(row);
+      if (!own.hypervisor_answers) add_hypervisor_error(row, own.hypervisor_error);
+      row.set_well(own.hypervisor_answers);
+    }
+  }
+  return rows;
+}
+
+std::vector<ResourceStatus> ApiBackend::local_status() const {
+  Desired desired;
+  desired.update(node_.local_view());
+  Inventory inventory;
+  inventory.take(parts_.worker.report(), now());
+  const auto facts = parts_.hosts.all_hosts();
+  ClusterState cluster;
+  cluster.now = now();
+  cluster.desired = desired.list();
+  cluster.unreadable = desired.unreadable();
+  cluster.recovered = desired.recovered();
+  cluster.hosts = inventory.views(facts);
+  cluster.observed = inventory.observed(facts);
+  return status(cluster, plan(cluster));
+}
+
+// The networks may differ between hosts, so those that the others report count too.
+ClusterAddresses ApiBackend::addresses() const {
+  const Leader* leader = parts_.leadership.leader();
+  ClusterAddresses known;
+  known.networks = config_.networks;
+  for (const election::Member& host : node_.members().all()) {
+    const auto endpoint = endpoint_of(host.address);
+    if (endpoint && read_ipv4(host_of(*endpoint))) known.hosts[host_of(*endpoint)] = host.name;
+    const Report* report = leader ? leader->report_of(host.id) : nullptr;
+    if (!report) continue;
+    known.cidrs.insert(known.cidrs.end(), report->networks.begin(), report->networks.end());
+  }
+  return known;
+}
+
+std::string ApiBackend::explain_removal() const {
+  std::string key;
+  for (const HostConfig& host : config_.hosts)
+    if (host.id == config_.self) key = host.key;
+
+  const bool replaced = members().is_member(config_.self);
+  if (replaced && members().key(config_.self) == key) return {};
+  return std::string(replaced ? "another machine has this host's number now"
+                              : "this host was removed from the site") +
+         "; to bring it back stop its agent, rm " + config_.state +
+         "/state.db*, add it on a host of the site (agentctl host add" +
+         (replaced ? ", under another number" : " " + config_.name) + "), and start it";
+}
+
+std::string ApiBackend::explain_no_leader() const {
+  if (const std::string out = explain_removal(); !out.empty()) return out;
+  const auto state = node_.state_status(now());
+  const election::Shortage shortage = node_.shortage(now());
+  std::string text = election::to_string(shortage, node_.members());
+  if (!state.has_state && !state.silent.empty()) {
+    text +=
+        "; this host has no state, and a new site starts only when every voter answers; silent:";
+    for (const HostId host : state.silent) text += " " + node_.members().name(host);
+  }
+  return text;
+}
+
+api::HostProblem ApiBackend::problem() const {
+  if (parts_.stop->in_progress())
+    return {"the agent is being stopped", "start it: systemctl start agentd"};
+  if (!node_.leader()) {
+    return {"no leader: " + explain_no_leader(), "see who answers with: agentctl hosts"};
+  }
+  const election::Member* self = node_.members().find(config_.self);
+  if (self != nullptr && self->witness) return {};
+  if (!parts_.guard.error().empty()) {
+    return {"no VM may run on this host: " + parts_.guard.error(), "systemctl status cierzo-guard"};
+  }
+  const Report own = parts_.worker.report();
+  if (own.hypervisor_answers) return {};
+  return {"its hypervisor does not answer: " + own.hypervisor_error, "systemctl status libvirtd"};
+}
+
+bool ApiBackend::is_in_time(const Forward& forward) const {
+  const auto age = node_.age_of({forward.term, forward.heard}, now());
+  const Duration valid = std::min(forward.valid, forward_valid_max);
+  return (age && *age <= node_.timing().at_least(valid)) ||
+         has(parts_.mutations, election::Mutation::rule_10_late);
+}
+
+std::size_t ApiBackend::catalog_bytes() const {
+  std::size_t bytes = 0;
+  for (const auto& [key, value] : node_.committed().entries) bytes += key.size() + value.size();
+  return bytes;
+}
+
+std::string ApiBackend::metrics() const {
+  return parts_.telemetry.render_metrics(active_leader(), parts_.router->waiting(),
+                                         parts_.guard.is_alive());
+}
+
+std::int64_t ApiBackend::wall_seconds() const { return cierzo::wall_seconds(); }
+
+}  // namespace cierzo

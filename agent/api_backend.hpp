@@ -1,0 +1,100 @@
+// Implements the API's view of the cluster and of this host from the parts of an Agent.
+// Main loop only.
+#pragma once
+#include <map>
+#include <string>
+
+#include "agent/api/router.hpp"
+#include "agent/cluster/election_driver.hpp"
+#include "agent/cluster/host_table.hpp"
+#include "agent/dependencies.hpp"
+#include "agent/graceful_stop.hpp"
+#include "agent/guard_supervisor.hpp"
+#include "agent/leader/leadership.hpp"
+#include "agent/telemetry/collector.hpp"
+#include "agent/worker/guest_sessions.hpp"
+#include "agent/worker/worker.hpp"
+
+namespace cierzo {
+
+class ApiBackend final : public api::ClusterView, public api::LocalHost {
+ public:
+  // All of these outlive the backend. Those given by pointer are constructed after it.
+  struct Parts {
+    const Config& config;
+    const AgentDependencies& dependencies;
+    election::Mutations mutations;
+    const std::string& run;  // The ID of this run of the agent.
+    ElectionDriver& election;
+    const HostTable& hosts;
+    const Leadership& leadership;
+    Worker& worker;
+    GuestSessions& guests;
+    const GuardSupervisor& guard;
+    TelemetryCollector& telemetry;
+    const api::Router* router;
+    const GracefulStop* stop;
+    const std::map<HostId, std::string>* refused_peers;  // With the reason.
+  };
+
+  explicit ApiBackend(const Parts& parts)
+      : parts_(parts), config_(parts.config), node_(parts.election.node()) {}
+
+  Leader* active_leader() const override { return parts_.leadership.active_leader(); }
+  std::optional<Term> leader_term() const override { return node_.leader(); }
+  std::optional<election::Beat> newest_beat() const override { return node_.newest_beat(); }
+  bool is_in_time(const Forward& forward) const override;
+  std::string explain_no_leader() const override;
+  const election::Catalog& committed() const override { return node_.committed(); }
+  std::size_t catalog_bytes() const override;
+  election::Timing timing() const override { return node_.timing(); }
+  const election::Members& members() const override { return node_.members(); }
+  std::vector<HostFacts> hosts() const override { return parts_.hosts.all_hosts(); }
+  std::vector<api::HostRow> host_rows() const override;
+  std::string agent_run(HostId host) const override {
+    return host == config_.self ? parts_.run : node_.host(host, now()).run;
+  }
+  ClusterAddresses addresses() const override;
+  std::vector<ResourceStatus> local_status() const override;
+
+  const Config& config() const override { return config_; }
+  api::HostProblem problem() const override;
+  std::string metrics() const override;
+  std::int64_t wall_seconds() const override;
+  std::string random_id() override { return parts_.dependencies.process.random_id(); }
+  std::string random_secret() override { return random_id() + random_id(); }
+  void hand_over(HostId successor) override { parts_.election.hand_over(successor); }
+  Stamp stored_stamp() const override { return node_.local_view().stamp; }
+  std::optional<election::RecoveryRefusal> check_recovery(
+      const std::set<HostId>& lost) const override {
+    return node_.recovery_refused(now(), lost);
+  }
+  void recover(const election::Recovery& recovery) override { parts_.election.recover(recovery); }
+  void exec(const InstanceName& instance, const api::ExecRequest& request, Duration limit,
+            const api::Answer& answer) override {
+    parts_.guests.exec(instance, request, limit, answer);
+  }
+  void logs(const InstanceName& instance, const api::LogsRequest& request,
+            const api::Answer& answer) override {
+    parts_.guests.logs(instance, request, answer);
+  }
+  void console(const InstanceName& instance, const api::ConsoleRequest& request,
+               const api::Answer& answer) override {
+    parts_.guests.console(instance, request, answer);
+  }
+  void purge_disk(const InstanceName& instance, const std::string& id,
+                  std::function<void(const Outcome&)> done) override {
+    parts_.worker.storage().purge(instance, id, std::move(done));
+  }
+
+ private:
+  // Returns what to do if this host is no longer a member, or else an empty string.
+  [[nodiscard]] std::string explain_removal() const;
+  [[nodiscard]] Time now() const { return parts_.dependencies.executor.now(); }
+
+  const Parts parts_;
+  const Config& config_;
+  const election::Node& node_;
+};
+
+}  // namespace cierzo

@@ -1,0 +1,46 @@
+#include "agent/proto/request.hpp"
+
+#include <utility>
+
+#include "agent/proto/api.pb.h"
+#include "agent/proto/json.hpp"
+
+namespace cierzo::api {
+
+ApiResponse failure(int status, const std::string& error, const std::string& next,
+                    const std::vector<std::string>& mistakes) {
+  ErrorView view;
+  view.set_error(error);
+  append(*view.mutable_mistakes(), mistakes);
+  view.set_next(next);
+  return {status, to_json(view)};
+}
+
+ApiResponse usage(const std::string& error, const std::string& next) {
+  return failure(400, error, next);
+}
+
+ApiResponse not_found(const std::string& error, const std::string& next) {
+  return failure(404, error, next);
+}
+
+ApiResponse refused(const std::string& error, std::vector<std::string> mistakes,
+                    const std::string& next) {
+  return failure(409, error, next, std::move(mistakes));
+}
+
+ApiResponse unwell(const std::string& error, const std::string& next) {
+  return failure(status_unavailable, error, next);
+}
+
+ApiResponse no_leader(const std::string& who_is_missing) {
+  return failure(status_unavailable, "no leader: " + who_is_missing,
+                 "wait for a leader and try again; see who is missing with: agentctl hosts");
+}
+
+ApiResponse outcome_unknown(const std::string& why) {
+  return failure(status_outcome_unknown, why + "; it may have been done",
+                 "look with: agentctl status");
+}
+
+}  // namespace cierzo::api

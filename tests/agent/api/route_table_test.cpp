@@ -1,0 +1,47 @@
+// Rules that every row of the route table must follow.
+#include "agent/api/route_table.hpp"
+
+#include <gtest/gtest.h>
+
+namespace cierzo::api {
+namespace {
+
+TEST(RouteTable, IsConsistent) {
+  for (const Route& route : route_table) {
+    SCOPED_TRACE(route.path);
+    const bool mutates = route.mutates == Mutates::yes;
+    EXPECT_GE(route.role, mutates ? Role::operating : Role::reader);
+    EXPECT_FALSE(mutates && route.method == "GET");
+    EXPECT_FALSE(mutates && route.served_by == ServedBy::leader_or_local);
+    EXPECT_EQ(route.locate != nullptr, route.served_by == ServedBy::instance_host);
+    // A parameter in braces is itself a valid name.
+    const auto found = parse_target(std::string(route.method), std::string(route.path));
+    EXPECT_EQ(std::get<Target>(found).route, &route) << "an earlier row hides it";
+  }
+}
+
+// A change that counted as a read would be repeated after a change of leader. (rule 10)
+TEST(RouteTable, OnlyKnownPostsAreReads) {
+  for (const Route& route : route_table) {
+    if (route.method == "GET" || route.mutates == Mutates::yes) continue;
+    EXPECT_TRUE(route.path == "/v1/plan" || route.path.ends_with("/logs")) << route.path;
+  }
+}
+
+TEST(RouteTable, SaysWhatElseIsAccepted) {
+  const auto refusal = [](const std::string& method, const std::string& path) {
+    const auto view = from_json<ErrorView>(std::get<ApiResponse>(parse_target(method, path)).body);
+    return std::get<ErrorView>(view).error() + "|" + std::get<ErrorView>(view).next();
+  };
+  EXPECT_EQ(
+      refusal("POST", "/v1/resources/a/b"),
+      "/v1/resources/a/b: no such path|accepted: stop, start, scale, reset, outputs, history");
+  EXPECT_EQ(refusal("POST", "/v1/instances/a"),
+            "/v1/instances/a: no such path|accepted: exec, logs, console");
+  EXPECT_EQ(refusal("GET", "/v1/resources/a"), "GET /v1/resources/a: not allowed|use DELETE");
+  EXPECT_EQ(refusal("POST", "/v1/instances//exec"), "/v1/instances//exec: no name of an instance|");
+  EXPECT_EQ(refusal("GET", "/v1/describe/"), "/v1/describe/: nothing is named|");
+}
+
+}  // namespace
+}  // namespace cierzo::api
