@@ -1,0 +1,36 @@
+// The reason codes of the status rows, on which agentctl bases its advice.
+#include "agent/api/handlers/status_view.hpp"
+
+#include <gtest/gtest.h>
+
+namespace cierzo {
+namespace {
+
+api::HostRow row_in(HostState state, const Report* report = nullptr) {
+  return host_row({HostId{2}, "node2", "10.0.0.2", state, {}}, true, report, "", {});
+}
+
+TEST(HostRow, HasTheCodeOfItsState) {
+  EXPECT_EQ(row_in(HostState::alive).reason_code(), api::HostReason::no_report);
+  EXPECT_EQ(row_in(HostState::held).reason_code(), api::HostReason::agent_stopped);
+  EXPECT_EQ(row_in(HostState::lost).reason_code(), api::HostReason::unreachable);
+  EXPECT_FALSE(row_in(HostState::lost).reason_has_advice());
+  Report report;
+  report.hypervisor_answers = true;
+  EXPECT_EQ(row_in(HostState::alive, &report).reason_code(), api::HostReason::none);
+  report.guard_error = "no guard";
+  EXPECT_EQ(row_in(HostState::alive, &report).reason_code(), api::HostReason::guard_unavailable);
+  EXPECT_TRUE(row_in(HostState::suspect, &report).reason_has_advice());
+}
+
+// Such a host is silent but runs VMs. Advice to confirm it as lost would start them twice.
+TEST(HostRow, ARivalClusterOutranksEveryOtherReason) {
+  api::HostRow row = row_in(HostState::lost);
+  add_reason(row, api::HostReason::rival_cluster, rival_cluster("node2"));
+  add_reason(row, api::HostReason::fencing, "fence_ipmilan is cutting its power");
+  EXPECT_EQ(row.reason_code(), api::HostReason::rival_cluster);
+  EXPECT_TRUE(row.reason_has_advice());
+}
+
+}  // namespace
+}  // namespace cierzo
