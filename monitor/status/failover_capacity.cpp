@@ -3,7 +3,10 @@
 #include <algorithm>
 #include <map>
 
-#include "resources/reconciler/planner.hpp"
+#include "resources/common/text.hpp"
+#include "resources/reconciler/mass_failure.hpp"
+#include "resources/reconciler/predicates.hpp"
+#include "resources/scheduler/reservations.hpp"
 
 namespace cierzo {
 namespace {
@@ -38,7 +41,6 @@ class Rehearsal {
 
   void see(std::size_t resource, const Instance& instance, std::vector<Tenant>& missing);
   void put(const Tenant& tenant, HostId on, int count);
-  [[nodiscard]] bool would_move(const Tenant& tenant) const;
   [[nodiscard]] bool has_choice(const Instance& instance) const;
   [[nodiscard]] bool is_sent(const Instance& instance) const;
   Placement find(const Tenant& tenant);
@@ -58,12 +60,6 @@ void Rehearsal::put(const Tenant& tenant, HostId on, int count) {
   for (const RoleName& role : tenant.instance->roles) siblings_[tenant.resource][role][on] += count;
 }
 
-// What waits for its host (start() in resources/reconciler/steps/start.cpp) needs no room
-// elsewhere.
-bool Rehearsal::would_move(const Tenant& tenant) const {
-  return tenant.instance->disk == Disk::shared || may_be_replaced(*tenant.instance);
-}
-
 // Do its pool and the rules of its role leave any host that is not lost? If not, its manifest wants
 // it to wait for those that are.
 bool Rehearsal::has_choice(const Instance& instance) const {
@@ -80,7 +76,7 @@ bool Rehearsal::has_choice(const Instance& instance) const {
 
 // Is there a host left that its image can be copied from?
 bool Rehearsal::is_sent(const Instance& instance) const {
-  return may_be_copied(instance) &&
+  return may_copy_image(instance) &&
          std::any_of(cluster_.hosts.begin(), cluster_.hosts.end(), [&](const HostView& host) {
            const auto content = host.contents.find(instance.image);
            return host.state == HostState::alive && content != host.contents.end() &&
@@ -116,12 +112,12 @@ void Rehearsal::see(std::size_t resource, const Instance& instance, std::vector<
     on = command->action.on;
   } else if (const Observed* copy = copies.right()) {
     on = copy->host;
-  } else if (copies.unknown.empty() && (!copies.lost || would_move(tenant))) {
+  } else if (copies.unknown.empty() && (!copies.lost || fails_over(*tenant.instance))) {
     missing.push_back(tenant);
   }
   if (!on) return;
   put(tenant, *on, 1);
-  if (would_move(tenant)) tenants_[*on].push_back(tenant);
+  if (fails_over(*tenant.instance)) tenants_[*on].push_back(tenant);
 }
 
 bool Rehearsal::settle() {
@@ -139,7 +135,7 @@ bool Rehearsal::settle() {
     if (!host) continue;  // It is told of already.
     rooms_.take(host->id, *tenant.instance);
     put(tenant, host->id, 1);
-    if (would_move(tenant)) tenants_[host->id].push_back(tenant);
+    if (fails_over(*tenant.instance)) tenants_[host->id].push_back(tenant);
   }
   return true;
 }

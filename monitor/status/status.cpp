@@ -6,10 +6,15 @@
 #include <unordered_map>
 #include <unordered_set>
 
+#include "resources/common/text.hpp"
+#include "resources/model/restart_policy.hpp"
 #include "resources/model/spec.hpp"
 #include "resources/model/unreachable_hosts.hpp"
 #include "resources/reconciler/plan.hpp"
-#include "resources/reconciler/planner.hpp"
+#include "resources/reconciler/predicates.hpp"
+#include "resources/reconciler/steps/member_hooks.hpp"
+#include "resources/reconciler/steps/scale_in.hpp"
+#include "resources/scheduler/affinity.hpp"
 
 namespace cierzo {
 namespace {
@@ -86,7 +91,8 @@ class Reporter {
         row.state = InstanceState::paused;
       }
       row.reason = planned_for(name);
-      if (row.reason.empty()) row.reason = {ReasonCode::scale_in, why_idle(desired, idle)};
+      if (row.reason.empty())
+        row.reason = {ReasonCode::scale_in, reconciler::surplus_reason(desired, idle)};
       status.instances.push_back(std::move(row));
     }
   }
@@ -151,13 +157,14 @@ class Reporter {
                                                 desired.wanted[which].start_digests[i]);
       if (open) status.breakers.push_back(*open);
     }
-    const Instance* deaf = status.state == InstanceState::running
-                               ? not_told(index_, desired, resource, which, *copy)
-                               : nullptr;
-    if (deaf) {
+    const Instance* joiner =
+        status.state == InstanceState::running
+            ? reconciler::find_pending_joiner(index_, desired, resource, which, *copy)
+            : nullptr;
+    if (joiner) {
       status.state = InstanceState::configuring;
       append(status.reason, {ReasonCode::waiting_for_dependency,
-                             "waits for " + deaf->name.value + " to take it in"});
+                             "waits for " + joiner->name.value + " to take it in"});
     }
     return status;
   }

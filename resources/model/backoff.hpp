@@ -1,5 +1,5 @@
 // The backoff that applies to every failed action, whatever its kind. The leader counts failures
-// from command results, and Planner::act() enforces the delay. The restart policy
+// from command results, and Context::emit() enforces the delay. The restart policy
 // (restart_policy.hpp) adds longer delays for the failures that hosts count themselves. Pure.
 #pragma once
 #include <algorithm>

@@ -8,7 +8,8 @@
 #include "resources/common/units.hpp"
 #include "resources/model/attribute_table.hpp"
 #include "resources/model/spec.hpp"
-#include "resources/reconciler/planner.hpp"
+#include "resources/reconciler/predicates.hpp"
+#include "resources/storage/records.hpp"
 
 namespace cierzo {
 namespace {

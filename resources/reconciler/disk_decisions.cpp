@@ -152,10 +152,11 @@ DiskDecision request_restore(const ClusterState& cluster, const InstanceName& na
     return {Verdict::refused, on_host + "is not in the instance's pool",
             "add the host to `pool` in the manifest first"};
   }
-  if (instance.disk != Disk::local || !is_based_on(disk, instance.image)) {
+  const bool managed = storage_traits(instance.disk).managed;
+  if (!managed || !is_based_on(disk, instance.image)) {
     return {Verdict::refused,
             subject + " is a local disk based on " + disk.image + ", but the manifest now " +
-                (instance.disk == Disk::local ? "names " + instance.image : "says disk: shared"),
+                (managed ? "names " + instance.image : "says disk: shared"),
             "go back to that image: agentctl rollback " + instance.resource.value};
   }
   const StateIndex index(cluster);

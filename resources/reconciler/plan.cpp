@@ -1,313 +1,173 @@
 #include "resources/reconciler/plan.hpp"
 
-#include <algorithm>
 #include <cstdio>
 #include <cstdlib>
-#include <numeric>
-#include <set>
 
-#include "resources/model/backoff.hpp"
-#include "resources/model/unreachable_hosts.hpp"
-#include "resources/reconciler/planner.hpp"
+#include "resources/reconciler/context.hpp"
+#include "resources/reconciler/steps/circuit_breaker.hpp"
+#include "resources/reconciler/steps/data_protection.hpp"
+#include "resources/reconciler/steps/dependencies.hpp"
+#include "resources/reconciler/steps/evacuation.hpp"
+#include "resources/reconciler/steps/fencing.hpp"
+#include "resources/reconciler/steps/garbage_collection.hpp"
+#include "resources/reconciler/steps/image_distribution.hpp"
+#include "resources/reconciler/steps/live_migration.hpp"
+#include "resources/reconciler/steps/member_hooks.hpp"
+#include "resources/reconciler/steps/outputs.hpp"
+#include "resources/reconciler/steps/provision.hpp"
+#include "resources/reconciler/steps/remediation.hpp"
+#include "resources/reconciler/steps/resume.hpp"
+#include "resources/reconciler/steps/rolling_update.hpp"
+#include "resources/reconciler/steps/start.hpp"
+#include "resources/reconciler/steps/stop.hpp"
 
-namespace cierzo {
+namespace cierzo::reconciler {
+namespace {
 
-Plan plan(const ClusterState& cluster) { return Planner(cluster).make(); }
+// The state of the steps while one resource is planned. The references last for the whole plan.
+struct Steps {
+  Context& ctx;
+  ImageDistribution& images;
+  LiveMigration& migrations;
+  int& evacuating;
+  Dependencies dependencies{ctx};
+  Shutdown shutdown{ctx, dependencies};
+  RollingUpdate update{ctx, images};
+  Evacuation evacuation{ctx, images, migrations, update, evacuating};
+};
 
-Plan Planner::make() {
-  plan_.brake = brake_.reason;
-  await_fencing();
-  count_starting();
-  for (const Observed& seen : cluster_.observed) {
-    const bool was_there = seen.overlay || seen.disk == Disk::shared;
-    if (seen.presence == Presence::absent && was_there) returning_.insert(seen.name.value);
-  }
-  keep_places({});  // From those that move, too.
-  count_moves();
-  while (!places_.empty()) give_up_place(places_.begin()->first);
-  tend_breakers();
-  collect_garbage();  // first: it makes room
-  const std::vector<std::size_t> order = by_priority(cluster_.desired);
-  const auto priority = [&](std::size_t at) {
-    return cluster_.desired[order[at]].resource->priority;
+// The situations of an instance, as bits. An instance is in exactly one of the first seven.
+struct When {
+  enum Bits : unsigned {
+    unwanted = 1,  // Its resource is to be stopped or absent. In all others it is to run.
+    unknown = 2,   // It may run on a host that does not answer.
+    absent = 4,    // It has no VM.
+    paused = 8,
+    halted = 16,     // Its VM is shutting down, is shut off or has crashed.
+    silent = 32,     // Its VM runs, but the guest does not answer.
+    answering = 64,  // Its VM runs, and the guest answers.
+    no_vm = unknown | absent,
+    running = silent | answering,
+    always = unwanted | no_vm | paused | halted | running,
   };
-  if (!order.empty()) lowest_priority_ = priority(order.size() - 1);
-  for (std::size_t i = 0; i < order.size(); ++i) {
-    if (i > 0 && priority(i) < priority(i - 1)) keep_from_lower();
-    if (i == 0 || priority(i) < priority(i - 1)) keep_places(priority(i));
-    keep_outputs(order[i]);
-    decide(order[i]);
-  }
-  tend_move();
-  plan_.disk_records = rooms_.records().changes();
-  return std::move(plan_);
+};
+
+When::Bits situation_of(const Subject& s) {
+  if (s.desired.resource->ensure != Ensure::running) return When::unwanted;
+  if (!s.vm) return s.copies.unknown.empty() ? When::absent : When::unknown;
+  if (s.vm->run == RunState::running) return s.vm->guest_answers ? When::answering : When::silent;
+  return s.vm->run == RunState::paused ? When::paused : When::halted;
 }
 
-std::vector<std::size_t> by_priority(const std::vector<DesiredResource>& desired) {
-  std::vector<std::size_t> order(desired.size());
-  std::iota(order.begin(), order.end(), std::size_t{0});
-  std::stable_sort(order.begin(), order.end(), [&](std::size_t a, std::size_t b) {
-    return desired[a].resource->priority > desired[b].resource->priority;
-  });
-  return order;
+Decision await_command(Context& ctx, const Subject& s) {
+  const InFlight* command = ctx.index.in_flight(s.name);
+  if (!command) return Decision::pass();
+  note_evacuation(ctx, s, command->action);
+  if (const auto* migrate = std::get_if<MigrateVm>(&command->action.work)) {
+    return ctx.wait(s.name, ReasonCode::live_migration, describe_migration(ctx, s, *migrate));
+  }
+  return ctx.wait(s.name, ReasonCode::action_in_progress, ctx.describe_progress(command->action));
 }
 
-// One that has to wait (its host has commands enough, the last start failed, its shared disk is not
-// free yet) must not find its room taken by a lower one then. Where there is none for it now,
-// nothing is kept: that would only leave the host empty.
-void Planner::keep_from_lower() {
-  for (const Claim& claim : claims_) {
-    const Instance& instance = *claim.instance;
-    const FreeCapacity& room = *rooms_.of(claim.on);
-    const bool has_image = room.host->images.contains(instance.image) ||
-                           (may_be_copied(instance) && !supply(instance.image).hosts.empty());
-    const FreeCapacity free = claim.returns ? for_return(room) : room;
-    if (!has_image || !cannot_take_with_image(free, instance).empty()) continue;
-    rooms_.take(claim.on, instance);
-    kept_from_lower_ = "; room is kept for " + instance.name.value + ", which has priority";
-  }
-  claims_.clear();
+struct Step {
+  When::Bits when;
+  Decision (*decide)(Steps&, const Subject&);
+};
+
+// Adapts a step that needs nothing but the context.
+template <Decision (*decide)(Context&, const Subject&)>
+Decision stateless(Steps& steps, const Subject& s) {
+  return decide(steps.ctx, s);
 }
 
-// Time alone frees shared disks, and makes proof wanted; nothing else tells when. (rule 14)
-void Planner::await_fencing() {
-  for (const HostView& host : cluster_.hosts) {
-    if (host.proof_due > cluster_.now) look_again(host.proof_due);
-    const bool later = host.disks_released_at > cluster_.now;
-    if (host.state == HostState::lost && host.lost_proof == FencingStatus::permit_ended && later) {
-      look_again(host.disks_released_at);
-    }
-  }
-}
+// The steps in their order of precedence. The first one that does not pass decides.
+constexpr Step step_table[] = {
+    // Safety comes first, whatever is desired.
+    {When::no_vm, stateless<request_fencing>},
+    {When::always, stateless<await_command>},
+    {When::always, stateless<finish_migration>},
+    {When::always, stateless<stop_duplicate>},
+    {When::always, stateless<restore_disk>},
+    // The VM is stopped or made to run.
+    {When::unwanted, [](Steps& x, auto& s) { return x.shutdown.stop(s); }},
+    {When::unknown, stateless<await_host>},
+    {When::absent, [](Steps& x, auto& s) { return start_vm(x.ctx, x.images, s); }},
+    {When::paused, stateless<resume_vm>},
+    {When::halted, stateless<remove_halted_vm>},
+    // A running VM is moved or restarted on purpose.
+    {When::running, [](Steps& x, auto& s) { return x.evacuation.evacuate(s); }},
+    {When::running, [](Steps& x, auto& s) { return x.update.restart_in_turn(s); }},
+    {When::running, [](Steps& x, auto& s) { return x.update.fetch_new_image(s); }},
+    // The guest is provisioned and kept healthy.
+    {When::silent, stateless<await_guest>},
+    {When::answering, stateless<configure_network>},
+    {When::answering, stateless<set_health_checks>},
+    {When::answering, stateless<forget_failures>},
+    {When::answering, stateless<run_leave>},
+    {When::answering, [](Steps& x, auto& s) { return start_roles(x.ctx, x.dependencies, s); }},
+    {When::answering, [](Steps& x, auto& s) { return repair_roles(x.ctx, x.dependencies, s); }},
+    {When::answering, stateless<run_join>},
+    {When::answering, stateless<report_open_breaker>},
+    {When::answering, stateless<report_flapping>},
+    {When::answering, stateless<report_member_backoff>},
+    {When::answering, stateless<report_missing_outputs>},
+    // Housekeeping follows once the instance serves.
+    {When::running, [](Steps& x, auto& s) { return x.images.spread(s); }},
+    {When::running, stateless<remove_stale_disk>},
+    // An instance that needs nothing now reports the work that is still to come.
+    {When::running, stateless<report_evacuation>},
+    {When::running, [](Steps& x, auto& s) { return x.update.report(s); }},
+    {When::running, stateless<report_pending_join>},
+};
 
-// It is to run, and does on no host that answers: whose loss must be proved before it may? (rule
-// 14)
-void Planner::request_fencing(const Subject& s) {
-  const HostView* unproven = s.copies.unproven;
-  if (const InFlight* command = index_.in_flight(s.instance.name); command && !unproven) {
-    const HostView* on = index_.host(command->action.on);
-    if (on->state == HostState::lost || on->proof_due != Time{}) unproven = on;
-  }
-  if (!unproven) return;
-  // Whoever is booting must not have its power cut for that.
-  const auto& blackout = cluster_.blackout;
-  if (blackout && cluster_.now < blackout->until && blackout->missing.contains(unproven->id)) {
-    return look_again(blackout->until);
-  }
-  const bool due = unproven->proof_due <= cluster_.now && !unproven->maintenance;
-  if (due && !brake_.too_many && !cluster_.maintenance) plan_.proof_wanted.insert(unproven->id);
-}
-
-// Those whose start is under way, and those whose guests boot: both keep hosts and storage busy.
-void Planner::count_starting() {
-  if (cluster_.starts_max <= 0) return;
-  for (const InFlight& command : cluster_.in_flight) {
-    if (!tells_of_its_work(index_.host(command.action.on))) continue;
-    if (std::holds_alternative<StartVm>(command.action.work)) ++starting_;
-  }
-  for (const Observed& seen : cluster_.observed) {
-    const bool boots = seen.presence == Presence::present && seen.run == RunState::running &&
-                       !seen.guest_answers && seen.network_digest.empty();
-    if (!boots || cluster_.now - seen.since >= boot_patience) continue;
-    ++starting_;
-    look_again(seen.since + boot_patience);
-  }
-}
-
-bool Planner::too_many_starting(const InstanceName& instance) {
-  if (cluster_.starts_max <= 0 || starting_ < cluster_.starts_max) return false;
-  block(instance, true, ReasonCode::concurrency_limit,
-        std::to_string(starting_) + (starting_ == 1 ? " VM is" : " VMs are") +
-            " starting already, and recovery.starts allows " + std::to_string(cluster_.starts_max));
-  return true;
-}
-
-void Planner::decide(std::size_t resource) {
-  const DesiredResource& desired = cluster_.desired[resource];
+void plan_resource(Steps& steps, std::size_t resource) {
+  const DesiredResource& desired = steps.ctx.cluster.desired[resource];
   if (desired.wanted.size() != desired.instances.size()) {
     std::fputs("plan: a desired resource was not made by make_desired\n", stderr);
     std::abort();
   }
-  shared_ = Shared{};
-  shared_.resource = resource;
-  rooms_.forget_kept();
-  const bool run = desired.resource->ensure == Ensure::running;
-  for (const std::size_t which : in_order(desired)) {
-    const InstanceName& name = desired.instances[which].name;
-    const Subject s = subject(desired, which);
-    if (run && !s.copies.right()) request_fencing(s);
-    if (const InFlight* command = index_.in_flight(name)) {
-      const auto* migrate = std::get_if<MigrateVm>(&command->action.work);
-      block(name, true, migrate ? ReasonCode::live_migration : ReasonCode::action_in_progress,
-            migrate ? how_far(s, *migrate) : under_way(command->action));
-      note_move(s, command->action);
-      continue;
-    }
-    if (tend_arrival(s) || destroy_duplicate(s) || restore_disk(s)) continue;
-    if (run)
-      keep_running(s);
-    else
-      keep_stopped(s);
-  }
-}
-
-// Those that others come after first, so that they are placed first: as types nearly always list
-// their roles anyway.
-std::vector<std::size_t> Planner::in_order(const DesiredResource& desired) {
-  std::vector<std::size_t> order(desired.instances.size());
-  std::iota(order.begin(), order.end(), std::size_t{0});
-  std::set<RoleName> seen;
-  const auto is_listed_late = [&](const RoleType& role) {
-    seen.insert(role.name);
-    return !std::includes(seen.begin(), seen.end(), role.after.begin(), role.after.end());
-  };
-  const auto& roles = desired.type->roles;
-  if (std::any_of(roles.begin(), roles.end(), is_listed_late)) {
-    std::vector<int> depths;
-    for (const Instance& instance : desired.instances) depths.push_back(depth(desired, instance));
-    std::stable_sort(order.begin(), order.end(),
-                     [&](std::size_t a, std::size_t b) { return depths[a] < depths[b]; });
-  }
-  // Whoever is to be with others follows them.
-  const auto& rules = desired.resource->rules;
-  const auto follows = [&](const RoleName& role) {
-    const auto found = rules.find(role);
-    return found != rules.end() && !found->second.with.empty();
-  };
-  if (rules.empty()) return order;
-  std::stable_partition(order.begin(), order.end(), [&](std::size_t which) {
-    const auto& own = desired.instances[which].roles;
-    return std::none_of(own.begin(), own.end(), follows);
-  });
-  return order;
-}
-
-Planner::Subject Planner::subject(const DesiredResource& desired, std::size_t which) const {
-  const Instance& instance = desired.instances[which];
-  return {desired, which, instance, desired.wanted[which], index_.copies(shared_.resource, which)};
-}
-
-// Every command passes here. This enforces the limit per host and the backoff after failures, and
-// sends nothing to a host that does not answer. (rule 18)
-void Planner::act(const InstanceName& instance, HostId on, ActionSpec work, std::string reason,
-                  bool always) {
-  FreeCapacity* room = rooms_.of(on);
-  if (!room || !StateIndex::answers(*room->host)) {
-    block(instance, true, ReasonCode::host_unreachable,
-          "host " + index_.host_name(on) + " does not answer");
-    return;
-  }
-  if (loads_host(work) && room->actions >= actions_per_host_max) {
-    block(instance, true, ReasonCode::concurrency_limit,
-          room->host->name + " has " + std::to_string(room->actions) + " commands under way");
-    return;
-  }
-  // A host that was cut off has paused its VMs itself: maintenance must not keep them so.
-  const auto* resume = std::get_if<Resume>(&work);
-  const bool ends_pause = always || (resume && resume->generation != 0);
-  if (!ends_pause && (cluster_.maintenance || room->host->maintenance)) {
-    const std::string what = cluster_.maintenance ? "the site" : "host " + room->host->name;
-    block(instance, true, ReasonCode::maintenance,
-          what + " is in maintenance: nothing is done there");
-    return;
-  }
-  if (const auto& failures = cluster_.action_failures; !failures.empty()) {
-    const auto failure = failures.find(action_key(instance, on, work));
-    if (failure != failures.end() && retry_at(failure->second) > cluster_.now) {
-      const Time next = retry_at(failure->second);
-      look_again(next);
-      block(instance, true, ReasonCode::backoff,
-            to_string({instance, on, std::move(work), {}}, room->host->name) + " failed " +
-                times(failure->second.count) + ", next try in " + in_words(next - cluster_.now) +
-                ": " + brief(failure->second.error));
-      return;
+  record_outputs(steps.ctx, resource);
+  steps.ctx.reservations.begin_resource();
+  for (const std::size_t which : steps.dependencies.placement_order(desired)) {
+    const Subject s = steps.ctx.subject(resource, which);
+    const When::Bits situation = situation_of(s);
+    for (const Step& step : step_table) {
+      if ((step.when & situation) != 0 && step.decide(steps, s)) break;
     }
   }
-  const auto* start = std::get_if<StartVm>(&work);
-  if (start && too_many_starting(instance)) return;
-  if (loads_host(work)) ++room->actions;
-  if (start) {
-    ++starting_;
-    rooms_.take(on, start->instance);
-    if (shared_.siblings) {
-      for (const RoleName& role : start->instance.roles) ++(*shared_.siblings)[role][on];
+}
+
+Plan make_plan(const ClusterState& cluster) {
+  Context ctx(cluster);
+  ImageDistribution images(ctx);
+  LiveMigration migrations(ctx, images);
+  requeue_for_fencing(ctx);
+  // An evacuation must not take the capacity of an instance that returns to its host.
+  reserve_homes(ctx, std::nullopt);
+  int evacuating = reserve_evacuations(ctx);
+  ctx.reservations.release_homes();
+  close_breakers(ctx);
+  collect_garbage(ctx);  // It comes before the starts, because it frees capacity.
+  std::optional<int> priority;
+  for (const std::size_t resource : by_priority(cluster.desired)) {
+    if (const int own = cluster.desired[resource].resource->priority; own != priority) {
+      priority = own;
+      grant_claims(ctx, images);
+      reserve_homes(ctx, priority);
     }
+    Steps steps{ctx, images, migrations, evacuating};
+    plan_resource(steps, resource);
   }
-  plan_.actions.push_back({instance, on, std::move(work), std::move(reason)});
+  ctx.plan.move_over = is_move_over(ctx);
+  ctx.plan.disk_records = ctx.ledger().records().changes();
+  return std::move(ctx.plan);
 }
 
-std::string Planner::under_way(const Action& action) const {
-  const HostView* on = index_.host(action.on);
-  // Until its hypervisor answers, a host cannot see that a command has ended. (rule 17)
-  const bool is_stuck = on && on->state == HostState::alive && !on->hypervisor_answers;
-  return std::string(progress_of(action.work)) + " on " + index_.host_name(action.on) +
-         " is under way" + (is_stuck ? "; " + why_silent(*on) : "");
-}
+}  // namespace
+}  // namespace cierzo::reconciler
 
-void Planner::block(const InstanceName& instance, bool waiting, ReasonCode code, std::string text) {
-  plan_.blocked.push_back({instance, waiting, {code, std::move(text)}});
-}
+namespace cierzo {
 
-void Planner::look_again(Time at) {
-  if (!plan_.look_again || at < *plan_.look_again) plan_.look_again = at;
-}
-
-std::string Planner::why_later(const std::string& what, const Failure& failure) {
-  if (failure.count == 0 || due(failure) <= cluster_.now) return {};
-  look_again(due(failure));
-  return what + " failed " + times(failure.count) + ", next try in " +
-         in_words(due(failure) - cluster_.now) + ": " + brief(failure.error);
-}
-
-bool Planner::backs_off(const InstanceName& instance, const std::string& what,
-                        const Failure& failure) {
-  std::string why = why_later(what, failure);
-  if (why.empty()) return false;
-  block(instance, true, ReasonCode::backoff, std::move(why));
-  return true;
-}
-
-// Of two copies the one with the higher incarnation is right; the other goes, with its disk. (rule
-// 16) Only where the right one is seen: a newer copy that is unknown makes all of them unknown.
-bool Planner::destroy_duplicate(const Subject& s) {
-  const auto& live = s.copies.live;
-  if (live.size() < 2 || !s.copies.newest_is_live) return false;
-  const Observed& wrong = *live.back();
-  if (wrong.incarnation == live.front()->incarnation) {
-    block(s.instance.name, false, ReasonCode::duplicate_vm,
-          "runs on " + index_.host_name(live.front()->host) + " and on " +
-              index_.host_name(wrong.host) + " with the same incarnation: stop one by hand");
-    return true;
-  }
-  act(s.instance.name, wrong.host,
-      StopVm{wrong.incarnation, Duration::zero(), wrong.disk == Disk::local,
-             retention_of(s.instance)},
-      "was replaced: a newer copy is on " + index_.host_name(live.front()->host));
-  return true;
-}
-
-bool may_be_replaced(const Instance& instance) {
-  return instance.disk == Disk::local && !instance.stateful;
-}
-
-bool needs_guest(const DesiredResource& desired, const Instance& instance) {
-  for (const RoleName& name : instance.roles) {
-    const RoleType* role = desired.type->role(name);
-    if (role && (role->start || role->check || role->stop)) return true;
-  }
-  return false;
-}
-
-bool is_started(const RoleType& role, const Observed& copy, const std::string& digest) {
-  if (!role.start) return true;
-  const RoleObserved& seen = role_of(copy, role.name);
-  return seen.configured_digest == digest && seen.stopped_digest.empty();
-}
-
-const RoleObserved& role_of(const Observed& copy, const RoleName& role) {
-  static const RoleObserved nothing;
-  const auto found = copy.roles.find(role);
-  return found == copy.roles.end() ? nothing : found->second;
-}
+Plan plan(const ClusterState& cluster) { return reconciler::make_plan(cluster); }
 
 }  // namespace cierzo

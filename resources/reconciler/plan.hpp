@@ -1,5 +1,5 @@
-// From what is observed to what is desired, as a pure function. There is no state on the side: a
-// new leader that knows only the catalog and what hosts report continues where the old one stopped.
+// The reconciler: a pure function from the observed and the desired state to the next actions. It
+// keeps no state, so a new leader continues from the catalog and the hosts' reports alone.
 #pragma once
 #include <optional>
 #include <set>
@@ -11,76 +11,74 @@
 
 namespace cierzo {
 
+// An instance that gets no action although it needs one.
 struct Blocked {
   InstanceName instance;
-  bool waiting = false;  // True: an earlier step is under way. False: the world lacks something.
+  bool waiting = false;  // True: the cause ends by itself. False: the cluster lacks something.
   // "waits for database", "no host can take it: node1 has no image web.qcow2; ..."
   Reason reason;
 };
 
-// A copy, or a disk, that is left as it is: it was made before the site was recovered, and nobody
-// has said since whether its resource is wanted. (rule 22)
+// An undeclared VM or disk that is left alone. It predates the cluster's recovery, and its resource
+// has not been applied or deleted since. (rule 22)
 struct Kept {
   InstanceName instance;
   HostId host;
-  ResourceName resource;  // Empty: a disk alone does not always say whose it is.
+  ResourceName resource;  // It is empty for a disk that does not name its resource.
   auto operator<=>(const Kept&) const = default;
 };
-// "is not declared since the site was recovered, so it is kept as it is: ..." and what to do.
+// Explains why it is kept and what to do, as the end of a sentence that starts with its name.
 [[nodiscard]] std::string why_kept(const Kept& kept);
 
-// An instance on a host that is drained, or that it is to leave by ClusterState::move.
+// An instance that is to leave its host, because of a drain or of ClusterState::move.
 struct Leaving {
-  // goes: it is being stopped there. waits: it will be, one after the other. stays: it cannot be.
+  // goes: its move is in progress. waits: its turn will come. stays: it cannot move.
   enum class Way { goes, waits, stays };
   InstanceName instance;
   HostId host;
   Way way = Way::waits;
-  bool loses_disk = false;  // It begins on a fresh one, elsewhere.
-  std::string reason;       // What it waits for, or why it stays; where it goes at most a remark.
-  bool live = false;        // While it runs, with its disk.
+  bool loses_disk = false;  // It restarts on an empty disk.
+  std::string reason;       // Why it waits or stays. If it goes, this is at most a remark.
+  bool live = false;        // It is live-migrated.
   ReasonCode code = ReasonCode::evacuation;  // The code of `reason`.
 };
 
 struct Plan {
-  // What to do now, in order. At most one for an instance. Incarnations are left empty: the leader
-  // numbers them when it issues the command.
+  // The actions to send now, in order, at most one per instance. The leader assigns the new
+  // incarnations when it issues the commands.
   std::vector<Action> actions;
   std::vector<Blocked> blocked;
-  // When something that is backing off or settling must be looked at again.
+  // The time of the next plan at the latest, when a backoff or a timeout ends.
   std::optional<Time> look_again;
-  // Why nothing is replaced, though hosts are lost; empty: it is. (rule 19)
+  // Why mass-failure protection prevents failover; empty when it does not. (rule 19)
   std::string brake;
-  // To be written into the catalog: breakers that open, and those that have no reason to stay.
+  // The circuit breakers to store in the catalog, and those to delete.
   std::vector<CircuitBreaker> opened;
   std::vector<CircuitBreakerKey> closed;
-  // Likewise: what roles have said about themselves, and of whom nothing is kept any more.
+  // The roles' outputs to store in the catalog, and those to delete.
   std::vector<RoleOutputs> said;
   std::vector<RoleKey> unsaid;
   // Disk records to store; a blank one is deleted. An action that needs the hypervisor must not be
   // sent before the record of its instance is stored.
   std::vector<DiskRecord> disk_records;
-  // Lost hosts that may run what only proof frees, and silent ones that had no guard: to be fenced,
-  // where they can be; none while too many are away. (rules 14, 19)
+  // The hosts to fence: lost ones whose VMs may still run, and unreachable ones that had no guard.
+  // It is empty while too many hosts are unreachable. (rules 14, 19)
   std::set<HostId> proof_wanted;
-  std::vector<Kept> kept;  // Each is blocked, too.
+  std::vector<Kept> kept;  // Each of them is also in `blocked`.
   std::vector<Leaving> leaving;
-  bool move_over =
-      false;  // ClusterState::move has ended, or cannot begin: the catalog is to forget it.
+  // ClusterState::move has ended or cannot begin, so it is to be deleted from the catalog.
+  bool move_over = false;
 };
 
-// Same world, same bytes. Nothing is ever done to an unknown instance; never two starts of one
-// instance; a start only when every host that may hold it has reported or is lost (rules 14, 15);
-// applying the plan and planning again gives nothing.
+// The same state always gives the same plan. Nothing is done to an unknown instance, and no
+// instance is started twice. A start is planned only when every host that may have the instance
+// has reported or is lost (rules 14, 15). Planning again after applying a plan gives no action.
 [[nodiscard]] Plan plan(const ClusterState& cluster);
 
-// What an operator's reset writes: a breaker for every role of the resource, or of one instance of
-// it (an empty name: all), that is open or has failures counted against it.
+// Returns the entries that `agentctl reset` stores: a reset breaker for each role that has a
+// breaker or counted failures. `only` selects one instance; an empty name selects all.
 [[nodiscard]] std::vector<CircuitBreaker> breakers_to_reset(const ClusterState& cluster,
                                                             const ResourceName& resource,
                                                             const InstanceName& only);
-
-// True when the instance may be restarted on an empty disk: it is stateless and its disk is local.
-[[nodiscard]] bool may_be_replaced(const Instance& instance);
 
 }  // namespace cierzo

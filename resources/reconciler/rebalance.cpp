@@ -4,7 +4,9 @@
 #include <map>
 #include <tuple>
 
-#include "resources/reconciler/planner.hpp"
+#include "resources/reconciler/predicates.hpp"
+#include "resources/reconciler/steps/live_migration.hpp"
+#include "resources/scheduler/placement.hpp"
 
 namespace cierzo {
 namespace {
@@ -50,7 +52,7 @@ class Balance {
     // Those whose leaving costs nothing but time first, then the largest: so fewer move.
     std::stable_sort(tenants_.begin(), tenants_.end(), [](const Tenant& a, const Tenant& b) {
       const auto key = [](const Tenant& one) {
-        return std::tuple(one.instance->disk == Disk::local && !one.live_from,
+        return std::tuple(!storage_traits(one.instance->disk).survives_host_loss && !one.live_from,
                           ~one.instance->memory_kib);
       };
       return key(a) < key(b);
@@ -106,7 +108,7 @@ class Balance {
                         });
       const bool free = !has_local_data(instance);
       tenant.copy = copy->incarnation;
-      if (can_migrate(host, instance, *copy)) tenant.live_from = &host;
+      if (reconciler::can_migrate(host, instance, *copy)) tenant.live_from = &host;
       tenant.only_live = !free;
       tenant.stays =
           !well || (!free && !tenant.live_from) || host.maintenance || host.drain != HostDrain::no;
@@ -235,7 +237,7 @@ class Balance {
     if (aim == Aim::fullness) why += ", " + to.host->name + " " + percent(fullness(to));
     moves_.push_back({{tenant.instance->name, tenant.copy, tenant.on, there},
                       std::move(why),
-                      tenant.instance->disk == Disk::local && !runs_on,
+                      !storage_traits(tenant.instance->disk).survives_host_loss && !runs_on,
                       runs_on});
     --siblings[tenant.on];
     ++siblings[there];

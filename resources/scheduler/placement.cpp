@@ -115,7 +115,7 @@ std::string live_problem(const PlacementRequest& wish, const HostView& host) {
 // What comes is less than the whole disk: the rest is in the image.
 std::string other_image(const PlacementRequest& wish, const HostView& host) {
   const Instance& instance = *wish.instance;
-  if (!wish.live_from || instance.disk == Disk::shared) return {};
+  if (!wish.live_from || !storage_traits(instance.disk).copied_on_migration) return {};
   const auto here = wish.live_from->contents.find(instance.image);
   const auto there = host.contents.find(instance.image);
   const bool known = here != wish.live_from->contents.end() && there != host.contents.end() &&
@@ -300,6 +300,31 @@ std::vector<std::string> awaited(const Instance& instance, const CapacityLedger&
   return names;
 }
 
+const ImageCopy* copy_to(const HostView& host, const std::string& image) {
+  const auto found = std::find_if(host.copies.begin(), host.copies.end(),
+                                  [&](const ImageCopy& copy) { return copy.image == image; });
+  return found == host.copies.end() ? nullptr : &*found;
+}
+
+std::string image_difference(const std::vector<HostView>& hosts, const std::string& image) {
+  const HostView* first = nullptr;
+  std::string digest, others;
+  for (const HostView& host : hosts) {
+    const auto content = host.contents.find(image);
+    if (host.state == HostState::lost || content == host.contents.end()) continue;
+    if (content->second.files.empty()) continue;  // The host could not read it.
+    const std::string its = digest_of(content->second);
+    if (first == nullptr) {
+      first = &host;
+      digest = its;
+    } else if (its != digest) {
+      others += (others.empty() ? "" : ", ") + host.name;
+    }
+  }
+  if (others.empty()) return {};
+  return image + " on " + others + " is another than on " + first->name;
+}
+
 const Failure* failed_start(const std::vector<const Observed*>& tried, HostId host) {
   for (const Observed* seen : tried) {
     if (seen->host == host && seen->start.count > 0) return &seen->start;
@@ -313,7 +338,7 @@ Reason refusal(const PlacementRequest& wish, const CapacityLedger& rooms,
   // Storage comes before a missing base image or a lack of memory: fixing those would not help.
   const Instance& instance = *wish.instance;
   const bool lacks_shared_image =
-      instance.disk == Disk::shared && !room.host->images.contains(instance.image);
+      !storage_traits(instance.disk).managed && !room.host->images.contains(instance.image);
   if (why.empty() && state_problem(*room.host).empty() && !lacks_shared_image) {
     why = rooms.storage_problem(instance, *room.host, wish.live_from != nullptr);
   }

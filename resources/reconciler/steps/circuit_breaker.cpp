@@ -1,38 +1,115 @@
-// Breakers: a role that nothing has made well is left alone, visibly, until somebody says to try
-// again. What opens one is counted by hosts (restart_policy.hpp); that it is open is in the
-// catalog, so that neither another leader nor an agent that was restarted begins anew.
-//
-//   failures -> open() -> Plan::opened -> catalog -> ClusterState::breakers
-//   agentctl reset, another copy, other inputs -> ForgetFailures -> nothing counted -> Plan::closed
+#include "resources/reconciler/steps/circuit_breaker.hpp"
+
 #include <algorithm>
+#include <map>
+#include <utility>
 
-#include "resources/reconciler/planner.hpp"
-
-namespace cierzo {
+namespace cierzo::reconciler {
 namespace {
 
-// Does the role do what it should, without any more tries?
-bool is_healthy(const RoleType& role, const Observed& copy, const std::string& inputs) {
-  return is_started(role, copy, inputs) &&
-         (!role.check || role_of(copy, role.name).health == Health::passing);
+bool is_role_healthy(const Subject& s, std::size_t i) {
+  const RoleType& role = s.role(i);
+  return is_started(role, *s.vm, s.wanted.start_digests[i]) &&
+         (!role.check || role_of(*s.vm, role.name).health == Health::passing);
 }
 
-bool nothing_counted(const RoleObserved& seen) {
-  return seen.start.count == 0 && seen.restarts == 0;
+bool has_failures(const RoleObserved& seen) { return seen.start.count != 0 || seen.restarts != 0; }
+
+Decision block_on_breaker(Context& ctx, const Subject& s, const CircuitBreaker& breaker) {
+  return ctx.block(s.name, ReasonCode::circuit_breaker_open,
+                   "the breaker of " + breaker.role.value + " is open: " + breaker.reason +
+                       "; nothing more is tried before agentctl reset " +
+                       s.instance.resource.value + "/" + s.name.value);
 }
 
 }  // namespace
 
-const CircuitBreaker* open_breaker(const ClusterState& cluster, const InstanceName& instance,
-                                   const RoleName& role, const Observed& copy,
-                                   const std::string& inputs) {
-  const auto found = cluster.breakers.find({instance, role});
-  if (found == cluster.breakers.end()) return nullptr;
-  const CircuitBreaker& breaker = found->second;
-  // One that is ahead of its copy: it is about to be resumed, and to get that incarnation.
-  const bool of_this = breaker.incarnation >= copy.incarnation && breaker.inputs == inputs;
-  return of_this && !breaker.reset ? &breaker : nullptr;
+const CircuitBreaker* find_open_breaker(const Context& ctx, const Subject& s, std::size_t i) {
+  return open_breaker(ctx.cluster, s.name, s.instance.roles[i], *s.vm, s.wanted.start_digests[i]);
 }
+
+bool has_breaker(const Context& ctx, const InstanceName& instance) {
+  const auto first = ctx.cluster.breakers.lower_bound({instance, RoleName{}});
+  return first != ctx.cluster.breakers.end() && first->first.first == instance;
+}
+
+void close_breakers(Context& ctx) {
+  const ClusterState& cluster = ctx.cluster;
+  if (cluster.breakers.empty()) return;
+  std::map<InstanceName, std::pair<std::size_t, std::size_t>> declared;
+  for (std::size_t i = 0; i < cluster.desired.size(); ++i) {
+    const DesiredResource& desired = cluster.desired[i];
+    if (desired.resource->ensure == Ensure::absent) continue;
+    for (std::size_t which = 0; which < desired.instances.size(); ++which) {
+      declared.emplace(desired.instances[which].name, std::pair{i, which});
+    }
+  }
+  for (const auto& [key, breaker] : cluster.breakers) {
+    const auto found = declared.find(key.first);
+    if (found == declared.end()) {
+      // It may belong to a resource that this version cannot read.
+      if (cluster.unreadable.empty()) ctx.plan.closed.push_back(key);
+      continue;
+    }
+    const Subject s = ctx.subject(found->second.first, found->second.second);
+    // Stopping and starting a resource retries it. Until then the reset entry records that the host
+    // must forget the failures first.
+    if (s.desired.resource->ensure == Ensure::stopped) {
+      if (!breaker.reset) ctx.plan.opened.emplace_back(breaker).reset = true;
+      continue;
+    }
+    if (!s.vm) continue;  // The instance's next VM decides.
+    // An open breaker closes when its role is healthy and the host counts no failures. That is
+    // after some time in good health, or at the first passing check after a restart of the agent.
+    const auto& roles = s.instance.roles;
+    const auto i =
+        static_cast<std::size_t>(std::find(roles.begin(), roles.end(), key.second) - roles.begin());
+    const bool stays = i < roles.size() && find_open_breaker(ctx, s, i) && !is_role_healthy(s, i);
+    if (!stays && !has_failures(role_of(*s.vm, key.second))) ctx.plan.closed.push_back(key);
+  }
+}
+
+Decision trip_breaker(Context& ctx, const Subject& s, std::size_t i, std::string reason) {
+  ctx.plan.opened.push_back({s.name, s.instance.roles[i], s.vm->incarnation,
+                             s.wanted.start_digests[i], std::move(reason), false});
+  return block_on_breaker(ctx, s, ctx.plan.opened.back());
+}
+
+Decision forget_failures(Context& ctx, const Subject& s) {
+  for (std::size_t i = 0; i < s.instance.roles.size(); ++i) {
+    const RoleName& role = s.instance.roles[i];
+    if (!has_failures(role_of(*s.vm, role))) continue;
+    const auto found = ctx.cluster.breakers.find({s.name, role});
+    if (found == ctx.cluster.breakers.end() || find_open_breaker(ctx, s, i)) continue;
+    return ctx.emit(
+        s.name, s.vm->host, ForgetFailures{s.vm->incarnation, role},
+        found->second.reset ? "its breaker was reset" : "its breaker was that of an earlier try");
+  }
+  return Decision::pass();
+}
+
+Decision await_breaker_removal(Context& ctx, const Subject& s, std::size_t i) {
+  const RoleName& role = s.instance.roles[i];
+  const auto& breakers = ctx.cluster.breakers;
+  if (breakers.empty() || !breakers.contains({s.name, role})) return Decision::pass();
+  const RoleObserved& seen = role_of(*s.vm, role);
+  const bool started = is_started(s.role(i), *s.vm, s.wanted.start_digests[i]);
+  if (has_failures(seen) || (started && seen.health != Health::failing)) return Decision::pass();
+  return ctx.wait(s.name, ReasonCode::action_in_progress,
+                  "the breaker of " + role.value + " is being closed");
+}
+
+Decision report_open_breaker(Context& ctx, const Subject& s) {
+  for (std::size_t i = 0; i < s.instance.roles.size(); ++i) {
+    const CircuitBreaker* breaker = find_open_breaker(ctx, s, i);
+    if (breaker && !is_role_healthy(s, i)) return block_on_breaker(ctx, s, *breaker);
+  }
+  return Decision::pass();
+}
+
+}  // namespace cierzo::reconciler
+
+namespace cierzo {
 
 std::vector<CircuitBreaker> breakers_to_reset(const ClusterState& cluster,
                                               const ResourceName& resource,
@@ -46,17 +123,17 @@ std::vector<CircuitBreaker> breakers_to_reset(const ClusterState& cluster,
       const Instance& instance = desired.instances[which];
       if (!only.value.empty() && instance.name != only) continue;
       const Copies copies = index.copies(i, which);
-      const Observed* copy = copies.right();
+      const Observed* vm = copies.right();
       for (std::size_t role = 0; role < instance.roles.size(); ++role) {
         const RoleName& name = instance.roles[role];
         const auto known = cluster.breakers.find({instance.name, name});
-        const bool counted = copy && !nothing_counted(role_of(*copy, name));
+        const bool counted = vm && reconciler::has_failures(role_of(*vm, name));
         if (known == cluster.breakers.end() && !counted) continue;
         CircuitBreaker breaker;
         if (known != cluster.breakers.end()) breaker = known->second;
         breaker.instance = instance.name;
         breaker.role = name;
-        if (copy) breaker.incarnation = copy->incarnation;
+        if (vm) breaker.incarnation = vm->incarnation;
         breaker.inputs = desired.wanted[which].start_digests[role];
         breaker.reset = true;
         made.push_back(std::move(breaker));
@@ -64,126 +141,6 @@ std::vector<CircuitBreaker> breakers_to_reset(const ClusterState& cluster,
     }
   }
   return made;
-}
-
-const CircuitBreaker* Planner::open_breaker(const Subject& s, const Observed& copy,
-                                            std::size_t role) const {
-  return cierzo::open_breaker(cluster_, s.instance.name, s.instance.roles[role], copy,
-                              s.wanted.start_digests[role]);
-}
-
-// Of any of its roles, open, reset or of an earlier try.
-bool Planner::knows_breaker(const InstanceName& instance) const {
-  const auto first = cluster_.breakers.lower_bound({instance, RoleName{}});
-  return first != cluster_.breakers.end() && first->first.first == instance;
-}
-
-// Which of them have no reason to stay. Of an instance that is absent or unknown nothing is said:
-// its next copy decides.
-void Planner::tend_breakers() {
-  if (cluster_.breakers.empty()) return;
-  std::map<InstanceName, std::pair<std::size_t, std::size_t>> declared;
-  for (std::size_t i = 0; i < cluster_.desired.size(); ++i) {
-    const DesiredResource& desired = cluster_.desired[i];
-    if (desired.resource->ensure == Ensure::absent) continue;
-    for (std::size_t which = 0; which < desired.instances.size(); ++which) {
-      declared.emplace(desired.instances[which].name, std::pair{i, which});
-    }
-  }
-  for (const auto& [key, breaker] : cluster_.breakers) {
-    const auto found = declared.find(key.first);
-    if (found == declared.end()) {
-      // It may be of a resource that this version cannot read.
-      if (cluster_.unreadable.empty()) plan_.closed.push_back(key);
-      continue;
-    }
-    const auto [resource, which] = found->second;
-    const DesiredResource& desired = cluster_.desired[resource];
-    // Whoever stops it and starts it wants it tried again. Until then the entry says that what its
-    // host has counted is to be forgotten first.
-    if (desired.resource->ensure == Ensure::stopped) {
-      if (breaker.reset) continue;
-      plan_.opened.push_back(breaker);
-      plan_.opened.back().reset = true;
-      continue;
-    }
-    const Copies copies = index_.copies(resource, which);
-    const Observed* copy = copies.right();
-    if (!copy) continue;
-    // One that is open closes by itself when its role is well and its host counts nothing: once it
-    // has been well for a while, or at the first passing check where the agent was restarted.
-    const auto& roles = desired.instances[which].roles;
-    const auto at = std::find(roles.begin(), roles.end(), key.second);
-    bool stays = false;
-    if (at != roles.end()) {
-      const auto place = static_cast<std::size_t>(at - roles.begin());
-      const std::string& inputs = desired.wanted[which].start_digests[place];
-      stays = cierzo::open_breaker(cluster_, key.first, key.second, *copy, inputs) != nullptr &&
-              !is_healthy(*desired.type->role(key.second), *copy, inputs);
-    }
-    if (!stays && nothing_counted(role_of(*copy, key.second))) plan_.closed.push_back(key);
-  }
-}
-
-// True: what was counted is forgotten, and the entry is still in the catalog. What failed now would
-// be forgotten as well, and tried again without a wait, as long as nothing can be stored.
-bool Planner::waits_to_close(const Subject& s, const Observed& copy, std::size_t role) {
-  const RoleName& name = s.instance.roles[role];
-  const RoleObserved& seen = role_of(copy, name);
-  if (!cluster_.breakers.contains({s.instance.name, name}) || open_breaker(s, copy, role) ||
-      !nothing_counted(seen)) {
-    return false;
-  }
-  const bool started = is_started(*s.desired.type->role(name), copy, s.wanted.start_digests[role]);
-  if (started && seen.health != Health::failing) return false;
-  block(s.instance.name, true, ReasonCode::action_in_progress,
-        "the breaker of " + name.value + " is being closed");
-  return true;
-}
-
-// The first of its roles that is left alone because its breaker is open; `others` gets the rest.
-const CircuitBreaker* Planner::left_alone(const Subject& s, const Observed& copy,
-                                          std::vector<std::size_t>& others) const {
-  const CircuitBreaker* first = nullptr;
-  for (std::size_t i = 0; i < s.instance.roles.size(); ++i) {
-    const CircuitBreaker* breaker = open_breaker(s, copy, i);
-    if (!breaker) {
-      others.push_back(i);
-    } else if (!first &&
-               !is_healthy(*s.desired.type->role(breaker->role), copy, s.wanted.start_digests[i])) {
-      first = breaker;
-    }
-  }
-  return first;
-}
-
-// True: this instance has got its action. What was counted is of another try: the host forgets it.
-bool Planner::forget_failures(const Subject& s, const Observed& copy) {
-  for (std::size_t i = 0; i < s.instance.roles.size(); ++i) {
-    const RoleName& role = s.instance.roles[i];
-    const auto found = cluster_.breakers.find({s.instance.name, role});
-    if (found == cluster_.breakers.end() || open_breaker(s, copy, i)) continue;
-    if (nothing_counted(role_of(copy, role))) continue;
-    act(s.instance.name, copy.host, ForgetFailures{copy.incarnation, role},
-        found->second.reset ? "its breaker was reset" : "its breaker was that of an earlier try");
-    return true;
-  }
-  return false;
-}
-
-void Planner::open(const Subject& s, const Observed& copy, std::size_t role, std::string reason) {
-  const CircuitBreaker breaker{s.instance.name,   s.instance.roles[role],
-                               copy.incarnation,  s.wanted.start_digests[role],
-                               std::move(reason), false};
-  report_open_breaker(s, breaker);
-  plan_.opened.push_back(breaker);
-}
-
-void Planner::report_open_breaker(const Subject& s, const CircuitBreaker& breaker) {
-  block(s.instance.name, false, ReasonCode::circuit_breaker_open,
-        "the breaker of " + breaker.role.value + " is open: " + breaker.reason +
-            "; nothing more is tried before agentctl reset " + s.instance.resource.value + "/" +
-            s.instance.name.value);
 }
 
 }  // namespace cierzo

@@ -1,10 +1,12 @@
-// The planner's steps that protect data: waiting for a disk, restoring one, and choosing what
-// happens to a superseded one. (docs/design/STORAGE.md)
-#include "resources/reconciler/planner.hpp"
+#include "resources/reconciler/steps/data_protection.hpp"
+
+#include <utility>
+
+#include "resources/reconciler/steps/stop.hpp"
 #include "resources/storage/reasons.hpp"
 #include "resources/storage/same_storage.hpp"
 
-namespace cierzo {
+namespace cierzo::reconciler {
 namespace {
 
 std::string abandon_command(const InstanceName& instance) {
@@ -13,10 +15,6 @@ std::string abandon_command(const InstanceName& instance) {
 
 }  // namespace
 
-Disposal retention_of(const Instance& instance) {
-  return instance.stateful ? Disposal::retain_stateful : Disposal::retain;
-}
-
 std::string storage_advice(const InstanceName& instance, const Reason& refusal) {
   if (refusal.code != ReasonCode::storage_mismatch) return {};
   return ". If it is the same storage, list it under storage.shared on all hosts. To continue on "
@@ -24,87 +22,76 @@ std::string storage_advice(const InstanceName& instance, const Reason& refusal) 
          abandon_command(instance);
 }
 
-// Returns true when the instance has its action or waits, because it lacks the disk with its data.
-bool Planner::await_disk(const Subject& s) {
-  const auto awaited = find_awaited_disk(cluster_, index_, s.desired, s.instance,
-                                         rooms_.records().of(s.instance), s.copies);
-  if (!awaited) return false;
-  if (awaited->retained) {
-    act(s.instance.name, awaited->host, RestoreDisk{awaited->retained->id, {}},
-        "the instance is stateful, and its data is on that disk");
-  } else {
-    block(s.instance.name, false, ReasonCode::disk_unavailable,
-          awaited->where +
-              "; it is stateful and waits for that disk. Bring it back, or give up the data: " +
-              abandon_command(s.instance.name));
+Decision await_disk(Context& ctx, const Subject& s) {
+  const auto disk = find_awaited_disk(ctx.cluster, ctx.index, s.desired, s.instance,
+                                      ctx.ledger().records().of(s.instance), s.copies);
+  if (!disk) return Decision::pass();
+  if (disk->retained) {
+    return ctx.emit(s.name, disk->host, RestoreDisk{disk->retained->id, {}},
+                    "the instance is stateful, and its data is on that disk");
   }
-  return true;
+  return ctx.block(
+      s.name, ReasonCode::disk_unavailable,
+      disk->where +
+          "; it is stateful and waits for that disk. Bring it back, or give up the data: " +
+          abandon_command(s.name));
 }
 
-// Carries out `agentctl disk restore`. Returns true when the instance has its action or waits.
-bool Planner::restore_disk(const Subject& s) {
-  const DiskRecord& record = rooms_.records().of(s.instance);
-  if (record.restore.empty()) return false;
+Decision restore_disk(Context& ctx, const Subject& s) {
+  const DiskRecord& record = ctx.ledger().records().of(s.instance);
+  if (record.restore.empty()) return Decision::pass();
   const std::string why = "an administrator restores disk " + record.restore;
-  const HostView& host = *index_.host(record.restore_host);
-  const Observed* vm = s.copies.right();
+  const HostView& host = *ctx.index.host(record.restore_host);
   if (!StateIndex::answers(host) || !s.copies.unknown.empty()) {
-    if (vm) return false;  // It serves until the restore can be finished.
-    block(s.instance.name, true, ReasonCode::host_unreachable,
-          why + "; " + (s.copies.unknown.empty() ? why_silent(host) : s.copies.unknown));
-  } else if (!vm) {
-    act(s.instance.name, host.id, RestoreDisk{record.restore, {}}, why);
-  } else if (vm->run == RunState::running) {
-    take_down(s, *vm, why);
-  } else if (vm->run == RunState::stopping) {
-    block(s.instance.name, true, ReasonCode::action_in_progress, "is stopping; " + why);
-  } else {
-    act(s.instance.name, vm->host, StopVm{vm->incarnation, Duration::zero(), false}, why);
+    if (s.vm) return Decision::pass();  // It serves until the restore can be finished.
+    return ctx.wait(s.name, ReasonCode::host_unreachable,
+                    why + "; " + (s.copies.unknown.empty() ? why_silent(host) : s.copies.unknown));
   }
-  return true;
+  if (!s.vm) return ctx.emit(s.name, host.id, RestoreDisk{record.restore, {}}, why);
+  if (s.vm->run == RunState::running) return take_down(ctx, s, why);
+  if (s.vm->run == RunState::stopping) {
+    return ctx.wait(s.name, ReasonCode::action_in_progress, "is stopping; " + why);
+  }
+  return ctx.emit(s.name, s.vm->host, StopVm{s.vm->incarnation, Duration::zero(), false}, why);
 }
 
-// Returns true, and blocks the instance, while hosts are still looking at its external disks.
-bool Planner::await_storage_reports(const Subject& s) {
-  if (s.instance.external_disks.empty()) return false;
-  for (const HostView& host : cluster_.hosts) {
+Decision await_storage_reports(Context& ctx, const Subject& s) {
+  if (s.instance.external_disks.empty()) return Decision::pass();
+  for (const HostView& host : ctx.cluster.hosts) {
     if (!StateIndex::answers(host) || !pool_rank(s.instance, host)) continue;
     const ExternalDisk* disk = find_unreported(s.instance, host);
     if (disk == nullptr) continue;
-    const auto until = cluster_.storage_awaited.find(disk->source);
-    if (until == cluster_.storage_awaited.end() || until->second <= cluster_.now) continue;
-    look_again(until->second);
-    block(s.instance.name, true, ReasonCode::waiting_for_report,
-          host.name + " has not reported on " + disk->source + " yet");
-    return true;
+    const auto until = ctx.cluster.storage_awaited.find(disk->source);
+    if (until == ctx.cluster.storage_awaited.end() || until->second <= ctx.cluster.now) continue;
+    ctx.requeue(until->second);
+    return ctx.wait(s.name, ReasonCode::waiting_for_report,
+                    host.name + " has not reported on " + disk->source + " yet");
   }
-  return false;
+  return Decision::pass();
 }
 
-// Starts or resumes a VM, unless another VM has one of its writable disks. The catalog learns where
-// before the command is sent.
-void Planner::act_to_run(const Subject& s, HostId on, ActionSpec work, std::string reason,
-                         bool always) {
-  const HostView& host = *index_.host(on);
+Decision run_vm(Context& ctx, const Subject& s, HostId on, ActionSpec work, std::string reason,
+                bool despite_maintenance) {
+  const HostView& host = *ctx.index.host(on);
+  DiskRecords& records = ctx.ledger().records();
   const bool is_start = std::holds_alternative<StartVm>(work);
   if (is_start) {
-    std::string conflict = rooms_.records().find_other_writer(s.instance, host);
-    if (!conflict.empty())
-      return block(s.instance.name, false, ReasonCode::disk_conflict, std::move(conflict));
+    std::string conflict = records.find_other_writer(s.instance, host);
+    if (!conflict.empty()) return ctx.block(s.name, ReasonCode::disk_conflict, std::move(conflict));
   }
-  const std::size_t before = plan_.actions.size();
-  act(s.instance.name, on, std::move(work), std::move(reason), always);
+  const Decision decision =
+      ctx.emit(s.name, on, std::move(work), std::move(reason), despite_maintenance);
   // A resumed VM keeps the external disks that it has, whatever is declared by now.
-  if (plan_.actions.size() > before) rooms_.records().note_start(s.instance, host, is_start);
+  if (decision.acts()) records.note_start(s.instance, host, is_start);
+  return decision;
 }
 
-// Removes an old disk once the VM serves on another one, so that it is never taken for the current
-// disk. Until then the old disk may be all that is left.
-void Planner::remove_stale_disk(const Subject& s) {
-  if (s.copies.disks.empty() || !s.copies.unknown.empty()) return;
-  const Observed& vm = *s.copies.right();
+Decision remove_stale_disk(Context& ctx, const Subject& s) {
+  if (s.copies.disks.empty() || !s.copies.unknown.empty()) return Decision::pass();
+  const Observed& vm = *s.vm;
   for (const RoleName& name : s.instance.roles) {
-    if (s.desired.type->role(name)->check && role_of(vm, name).health != Health::passing) return;
+    const bool passes = role_of(vm, name).health == Health::passing;
+    if (s.desired.type->role(name)->check && !passes) return Decision::pass();
   }
   const Observed& stale = *s.copies.disks.back();
   // A live migration has taken every block along, so nothing is given up.
@@ -113,9 +100,9 @@ void Planner::remove_stale_disk(const Subject& s) {
   const std::string what = migrated        ? "the VM was migrated to "
                            : vm.fresh_disk ? "the VM continued on an empty disk on "
                                            : std::string(switched_disks) + " on ";
-  act(s.instance.name, stale.host,
-      RemoveDisk{migrated ? Disposal::erase : retention_of(s.instance)},
-      what + index_.host_name(vm.host));
+  return ctx.emit(s.name, stale.host,
+                  RemoveDisk{migrated ? Disposal::erase : retention_of(s.instance)},
+                  what + ctx.index.host_name(vm.host));
 }
 
-}  // namespace cierzo
+}  // namespace cierzo::reconciler

@@ -1,69 +1,129 @@
-// Boot levels: whom a role waits for that comes `after` another.
+#include "resources/reconciler/steps/dependencies.hpp"
+
 #include <algorithm>
+#include <numeric>
+#include <set>
 
-#include "resources/reconciler/planner.hpp"
+#include "resources/reconciler/steps/outputs.hpp"
 
-namespace cierzo {
+namespace cierzo::reconciler {
 
-// Its network and its inputs are the wanted ones, and its check passes where it has one, if only
-// some of the time: one that flaps must not keep others from being started.
-bool Planner::is_ready(const DesiredResource& desired, std::size_t which, std::size_t role_of_it) {
-  const Instance& instance = desired.instances[which];
-  const RoleType& role = *desired.type->role(instance.roles[role_of_it]);
-  const Copies copies = index_.copies(shared_.resource, which);
-  const Observed* copy = copies.right();
-  const DesiredDigests& wanted = desired.wanted[which];
+bool is_ready(const Subject& s, std::size_t i) {
+  if (!s.vm || s.vm->run != RunState::running) return false;
+  const RoleType& role = s.role(i);
   const bool configured =
-      copy && (copy->network_digest == wanted.network_digest || !needs_guest(desired, instance));
-  return configured && copy->run == RunState::running &&
-         is_started(role, *copy, wanted.start_digests[role_of_it]) &&
-         (!role.check || serves(role_of(*copy, role.name).health)) &&
-         outputs_kept(desired, instance, role, *copy);
+      s.vm->network_digest == s.wanted.network_digest || !needs_guest(s.desired, s.instance);
+  return configured && is_started(role, *s.vm, s.wanted.start_digests[i]) && serves(role, *s.vm) &&
+         are_outputs_recorded(s, role);
 }
 
-// Of one that is not ready: nothing says that it will be soon.
-bool Planner::is_held_up(const Subject& s, const RoleName& role) const {
-  const InstanceName& name = s.instance.name;
-  const auto fails = [](const Failure& failure) { return failure.count >= failures_before_failed; };
-  const Observed* copy = s.copies.right();
-  if (!copy) {
-    const auto is_its_start = [&](const Action& action) {
-      return std::holds_alternative<StartVm>(action.work) && action.instance == name;
-    };
-    const InFlight* command = index_.in_flight(name);
-    return command ? !is_its_start(command->action) || !s.copies.unknown.empty()
-                   : std::none_of(plan_.actions.begin(), plan_.actions.end(), is_its_start);
+bool is_ready(const Subject& s) {
+  for (std::size_t i = 0; i < s.instance.roles.size(); ++i) {
+    if (!is_ready(s, i)) return false;
   }
-  const RoleObserved& seen = role_of(*copy, role);
-  const bool boots = copy->network_digest.empty() && cluster_.now - copy->since < boot_patience;
-  const auto breaker = cluster_.breakers.find({name, role});
-  return index_.host(copy->host)->maintenance || (!copy->guest_answers && !boots) ||
-         seen.health == Health::failing || fails(seen.start) || fails(copy->configure) ||
-         fails(copy->resume) || (breaker != cluster_.breakers.end() && !breaker->second.reset);
+  return true;
 }
 
-// Whom the roles after this one wait for.
-std::optional<InstanceName> Planner::first_not_ready(const DesiredResource& desired,
-                                                     const RoleName& name) {
-  const auto [found, added] = shared_.not_ready.try_emplace(name);
-  if (!added) return found->second;
-  std::optional<InstanceName>& awaited = found->second;
+bool is_stalled(const Context& ctx, const Subject& s, const RoleName& role) {
+  if (!s.vm) {
+    const auto is_its_start = [&](const Action& action) {
+      return std::holds_alternative<StartVm>(action.work) && action.instance == s.name;
+    };
+    const InFlight* command = ctx.index.in_flight(s.name);
+    return command ? !is_its_start(command->action) || !s.copies.unknown.empty()
+                   : std::none_of(ctx.plan.actions.begin(), ctx.plan.actions.end(), is_its_start);
+  }
+  const Observed& vm = *s.vm;
+  const RoleObserved& seen = role_of(vm, role);
+  const auto fails = [](const Failure& failure) { return failure.count >= failures_before_failed; };
+  const bool boots = vm.network_digest.empty() && ctx.cluster.now - vm.since < boot_patience;
+  const auto breaker = ctx.cluster.breakers.find({s.name, role});
+  return ctx.index.host(vm.host)->maintenance || (!vm.guest_answers && !boots) ||
+         seen.health == Health::failing || fails(seen.start) || fails(vm.configure) ||
+         fails(vm.resume) || (breaker != ctx.cluster.breakers.end() && !breaker->second.reset);
+}
+
+Decision Dependencies::await(const Subject& s, const RoleType& role) {
+  for (const RoleName& before : role.after) {
+    const auto which = first_not_ready(s.resource, before);
+    if (!which) continue;
+    return ctx_.wait(
+        s.name, ReasonCode::waiting_for_dependency,
+        "waits for " + before.value + " (" + s.desired.instances[*which].name.value + ")");
+  }
+  return Decision::pass();
+}
+
+// A stalled instance of a dispensable role is not awaited as long as another one is ready.
+std::optional<std::size_t> Dependencies::first_not_ready(std::size_t resource,
+                                                         const RoleName& role) {
+  const auto [found, added] = not_ready_.try_emplace(role);
+  std::optional<std::size_t>& first = found->second;
+  if (!added) return first;
+  const DesiredResource& desired = ctx_.cluster.desired[resource];
   bool one_is_ready = false;
   for (std::size_t which = 0; which < desired.instances.size(); ++which) {
-    const Instance& instance = desired.instances[which];
-    const auto role = std::find(instance.roles.begin(), instance.roles.end(), name);
-    if (role == instance.roles.end()) continue;
-    if (is_ready(desired, which, static_cast<std::size_t>(role - instance.roles.begin()))) {
+    const auto& roles = desired.instances[which].roles;
+    const auto at = std::find(roles.begin(), roles.end(), role);
+    if (at == roles.end()) continue;
+    const Subject s = ctx_.subject(resource, which);
+    if (is_ready(s, static_cast<std::size_t>(at - roles.begin()))) {
       one_is_ready = true;
-    } else if (!desired.type->role(name)->dispensable ||
-               !is_held_up(subject(desired, which), name)) {
-      return awaited = instance.name;
-    } else if (!awaited) {
-      awaited = instance.name;
+    } else if (!desired.type->role(role)->dispensable || !is_stalled(ctx_, s, role)) {
+      return first = which;
+    } else if (!first) {
+      first = which;
     }
   }
-  if (one_is_ready) awaited.reset();
-  return awaited;
+  if (one_is_ready) first.reset();
+  return first;
 }
 
-}  // namespace cierzo
+// The recursion ends because types have no cycles.
+int Dependencies::depth(const DesiredResource& desired, const RoleName& role) {
+  if (const auto known = depths_.find(role); known != depths_.end()) return known->second;
+  int deepest = 0;
+  if (const RoleType* type = desired.type->role(role)) {
+    for (const RoleName& before : type->after)
+      deepest = std::max(deepest, depth(desired, before) + 1);
+  }
+  return depths_[role] = deepest;
+}
+
+int Dependencies::depth(const DesiredResource& desired, const Instance& instance) {
+  int shallowest = depth(desired, instance.roles.front());
+  for (const RoleName& role : instance.roles)
+    shallowest = std::min(shallowest, depth(desired, role));
+  return shallowest;
+}
+
+std::vector<std::size_t> Dependencies::placement_order(const DesiredResource& desired) {
+  std::vector<std::size_t> order(desired.instances.size());
+  std::iota(order.begin(), order.end(), std::size_t{0});
+  // Nearly every type lists dependencies first, which makes sorting unnecessary.
+  std::set<RoleName> seen;
+  const auto is_listed_early = [&](const RoleType& role) {
+    seen.insert(role.name);
+    return !std::includes(seen.begin(), seen.end(), role.after.begin(), role.after.end());
+  };
+  const auto& roles = desired.type->roles;
+  if (std::any_of(roles.begin(), roles.end(), is_listed_early)) {
+    std::vector<int> depths;
+    for (const Instance& instance : desired.instances) depths.push_back(depth(desired, instance));
+    std::stable_sort(order.begin(), order.end(),
+                     [&](std::size_t a, std::size_t b) { return depths[a] < depths[b]; });
+  }
+  const auto& rules = desired.resource->rules;
+  if (rules.empty()) return order;
+  const auto has_affinity = [&](const RoleName& role) {
+    const auto found = rules.find(role);
+    return found != rules.end() && !found->second.with.empty();
+  };
+  std::stable_partition(order.begin(), order.end(), [&](std::size_t which) {
+    const auto& own = desired.instances[which].roles;
+    return std::none_of(own.begin(), own.end(), has_affinity);
+  });
+  return order;
+}
+
+}  // namespace cierzo::reconciler

@@ -1,275 +1,243 @@
-// What leaves hosts that are drained, or one VM that leaves its host for a better one
-// (rebalance.hpp). Where both hosts can do it, it goes while it runs (live_migration.cpp).
-// Otherwise: an instance has one address, so its next copy cannot run beside the one that goes: it
-// is stopped properly, then started elsewhere.
-//
-//   one of a resource at a time, and only while all others of it serve; few of the whole site
-//   drain and stop of its roles, in its guest; then the VM is shut down
-//   it starts elsewhere, on its shared disk or on a fresh one; once it serves its old disk goes
-//
-// It begins only where there is room for it, which is kept from then on. Should that be gone all
-// the same it is started again where it was. How far it is, is seen: another leader goes on from
-// there.
+#include "resources/reconciler/steps/evacuation.hpp"
+
 #include <algorithm>
+#include <utility>
 
-#include "resources/reconciler/planner.hpp"
+#include "resources/reconciler/steps/circuit_breaker.hpp"
+#include "resources/reconciler/steps/dependencies.hpp"
+#include "resources/reconciler/steps/start.hpp"
+#include "resources/reconciler/steps/stop.hpp"
 
-namespace cierzo {
+namespace cierzo::reconciler {
+namespace {
 
-bool ends_it(const ActionSpec& work) {
-  const auto* script = std::get_if<RunScript>(&work);
-  const bool stops = script != nullptr && (script->kind == ScriptKind::stop ||  //
-                                           script->kind == ScriptKind::drain);
-  return stops || std::holds_alternative<StopVm>(work);
-}
-
-std::string Planner::why_leaves(const Subject& s, const Observed& there) const {
-  const HostView* host = index_.host(there.host);
-  if (host != nullptr && host->drain != HostDrain::no) return "host " + host->name + " is drained";
-  // One that had to come back runs under another incarnation, and stays. A disk alone has none.
-  const auto& move = cluster_.move;
-  const bool is_it = move && move->instance == s.instance.name && move->from == there.host &&
-                     (there.presence != Presence::present || there.incarnation == move->copy);
-  return is_it ? "the site is balanced" : "";
-}
-
-// Before anything is placed: who has left a host already needs room more than who may stay.
-void Planner::count_moves() {
-  const auto& hosts = cluster_.hosts;
-  if (!cluster_.move && std::none_of(hosts.begin(), hosts.end(), [](const HostView& host) {
-        return host.drain != HostDrain::no;
-      })) {
-    return;
-  }
-  for (std::size_t i = 0; i < cluster_.desired.size(); ++i) {
-    if (cluster_.desired[i].resource->ensure != Ensure::running) continue;
-    shared_ = Shared{};
-    shared_.resource = i;
-    for (std::size_t which = 0; which < cluster_.desired[i].instances.size(); ++which) {
-      count_move(i, which);
-    }
-  }
-}
-
-void Planner::count_move(std::size_t resource, std::size_t which) {
-  const Subject s = subject(cluster_.desired[resource], which);
-  const Observed* copy = s.copies.right();
-  const auto& disks = s.copies.disks;
-  const auto left = [&](const Observed* there) { return !why_leaves(s, *there).empty(); };
-  if (copy && !left(copy)) {  // It has come, and is on its way until it serves.
-    if (std::any_of(disks.begin(), disks.end(), left)) ++moves_;
-    return;
-  }
-  if (!copy && !s.copies.arrivals.empty()) {  // Its room is taken already.
-    ++moves_;
-    return;
-  }
-  const Observed* from = copy ? copy : disks.empty() ? nullptr : disks.front();
-  if (!from || !left(from) || !s.copies.unknown.empty() || !why_bound(s, *from).empty()) return;
-  const InFlight* command = index_.in_flight(s.instance.name);
-  const bool goes = !copy || is_taken_down(*copy) || (command && ends_it(command->action.work)) ||
-                    (copy->run != RunState::running && copy->run != RunState::paused);
-  if (!goes) return;
-  ++moves_;
-  if (command && std::holds_alternative<StartVm>(command->action.work)) return;  // It is counted.
-  const Placement there = place(placement_request(s), rooms_);
-  if (!there.host) return;
-  rooms_.take(there.host->id, s.instance);
-  room_for_[s.instance.name] = there.host->id;
-}
-
-// One of which a command is under way: where that ends it, others wait for it. Otherwise its turn
-// comes later, and what becomes of its disk then is known now: whoever drains the host is asked.
-void Planner::note_move(const Subject& s, const Action& action) {
-  const Observed* copy = s.copies.right();
-  if (!copy || why_leaves(s, *copy).empty()) return;
-  const bool live = std::holds_alternative<MigrateVm>(action.work);
-  Leaving leaving{s.instance.name,
-                  copy->host,
-                  Leaving::Way::goes,
-                  copy->disk == Disk::local && !live,
-                  {},
-                  live};
-  if (const auto* migrate = std::get_if<MigrateVm>(&action.work)) {
-    leaving.reason = how_far(s, *migrate);
-  } else if (!ends_it(action.work)) {
-    leaving.reason = rooms_.why_storage_binds(s.instance, copy->host);
-    if (leaving.reason.empty()) leaving.reason = why_bound(s, *copy);
-    leaving.way = leaving.reason.empty() ? Leaving::Way::waits : Leaving::Way::stays;
-    if (leaving.reason.empty()) leaving.reason = under_way(action);
-  }
-  plan_.leaving.push_back(std::move(leaving));
-}
-
-// True: it has got its action, or waits on its way out. Otherwise it is served as ever.
-bool Planner::moves_away(const Subject& s, const Observed& copy) {
-  const std::string why = why_leaves(s, copy);
-  if (why.empty()) return false;
-  std::string why_not_live;
-  if (const auto acts = migrates_away(s, copy, why_not_live)) return *acts;
-  Leaving leaving{s.instance.name, copy.host, Leaving::Way::stays, copy.disk == Disk::local,
-                  why_bound(s, copy)};
-  if (!leaving.reason.empty() && !why_not_live.empty()) {
-    leaving.reason += ", and it cannot move while it runs: " + why_not_live;
-  }
-  if (leaving.reason.empty() && !room_for_.contains(s.instance.name)) {
-    const Placement there = place(placement_request(s), rooms_);
-    if (!there.host) {
-      leaving.reason = there.reason.text;
-      // The advice that belongs to a storage mismatch is given only to a VM that does not run.
-      if (!includes_advice(there.reason.code)) leaving.code = there.reason.code;
-      if (send_image_ahead(s, placement_request(s), leaving)) {
-        plan_.leaving.push_back(std::move(leaving));
-        return true;
-      }
-    } else if (refuses(s, there)) {
-      leaving.reason = "starting it on " + there.host->name +
-                       " failed: " + brief(there.reason.text) +
-                       "; mend that and restart agentd there, or wait: it is tried again a day "
-                       "after the last time";
-    } else if (there.not_before.value_or(Time{}) > cluster_.now) {
-      look_again(*there.not_before);
-      leaving.way = Leaving::Way::waits;
-      leaving.reason =
-          "starting it on " + there.host->name + " failed: " + brief(there.reason.text);
-    } else if (leaving.reason = why_not_yet(s, copy); !leaving.reason.empty()) {
-      leaving.way = Leaving::Way::waits;
-    } else {
-      rooms_.take(there.host->id, s.instance);
-      shared_.moves = s.instance.name;
-      ++moves_;
-    }
-  }
-  if (!leaving.reason.empty()) {
-    plan_.leaving.push_back(std::move(leaving));
-    return false;
-  }
-  leaving.way = Leaving::Way::goes;
-  if (!why_not_live.empty()) leaving.reason = "it cannot move while it runs: " + why_not_live;
-  plan_.leaving.push_back(std::move(leaving));
-  // Its disk stays until the next copy serves: it may be all that there is.
-  take_down(s, copy, why);
-  return true;
-}
-
-// Why it cannot leave its host, however much room there is elsewhere; empty: it can.
-std::string Planner::why_bound(const Subject& s, const Observed& copy) const {
-  if (copy.disk == Disk::shared) return {};
-  if (s.instance.stateful) {
-    return "its disk is there alone and must not be lost";
-  }
-  const HostView* home = index_.host(copy.host);
-  const bool keeps = home != nullptr && home->drain == HostDrain::keep_disks;
-  return keeps ? "its disk is there alone, and disks are to be kept" : "";
-}
-
-// What it waits for before it is stopped; empty: nothing. One that serves nobody need not wait for
-// others of its resource, who might wait for it.
-std::string Planner::why_not_yet(const Subject& s, const Observed& copy) {
-  if (!s.copies.unknown.empty()) return s.copies.unknown;
-  // Stopped, it could be taken for the newer one, or begin on it.
-  if (!s.copies.disks.empty()) return "waits until an older disk of it is removed";
-  if (brake_.too_many) return "too many hosts are away";
-  bool serves_nobody = false;
-  for (std::size_t i = 0; i < s.instance.roles.size(); ++i) {
-    const bool fails = role_of(copy, s.instance.roles[i]).health == Health::failing;
-    serves_nobody = serves_nobody || fails || open_breaker(s, copy, i) != nullptr;
-  }
-  if (!serves_nobody) {
-    if (shared_.moves) return "waits until " + shared_.moves->value + " has moved";
-    const auto& renewed = turn(s.desired).whose;
-    if (renewed && *renewed != s.which) {
-      return "waits until " + s.desired.instances[*renewed].name.value + " is started anew";
-    }
-    if (const auto other = other_unready(s)) return "waits until " + other->value + " serves";
-  }
-  const int most = cluster_.starts_max > 0 ? std::min(moves_max, cluster_.starts_max) : moves_max;
-  return moves_ < most ? "" : "waits for others that move: " + std::to_string(moves_);
-}
-
-// Once moves_away() has looked at it.
-bool Planner::waits_to_leave(const Subject& s) const {
-  return !plan_.leaving.empty() && plan_.leaving.back().instance == s.instance.name &&
-         plan_.leaving.back().way == Leaving::Way::waits;
-}
-
-// Where there is nothing else to say of it.
-void Planner::report_move(const Subject& s) {
-  if (!waits_to_leave(s)) return;
-  const Leaving& leaving = plan_.leaving.back();
-  block(s.instance.name, true, ReasonCode::evacuation,
-        "is to leave " + index_.host_name(leaving.host) + ", which is drained: " + leaving.reason);
-}
-
-std::optional<InstanceName> Planner::other_unready(const Subject& s) {
-  if (!shared_.unready) {
-    shared_.unready.emplace();
-    const auto& instances = s.desired.instances;
-    for (std::size_t which = 0; which < instances.size() && shared_.unready->size() < 2; ++which) {
-      const InFlight* command = index_.in_flight(instances[which].name);
-      bool ready = !command || !ends_it(command->action.work);
-      for (std::size_t i = 0; i < instances[which].roles.size(); ++i) {
-        ready = ready && is_ready(s.desired, which, i);
-      }
-      if (!ready) shared_.unready->push_back(instances[which].name);
-    }
-  }
-  for (const InstanceName& name : *shared_.unready) {
-    if (name != s.instance.name) return name;
-  }
-  return std::nullopt;
-}
-
-// The best host there is has failed to start it again and again: it is better off where it was.
-bool Planner::refuses(const Subject& s, const Placement& there) const {
+// True when the best host has failed repeatedly to start the instance.
+bool keeps_failing(const Subject& s, const Placement& there) {
   const Failure* failure = there.host ? failed_start(s.copies.tried, there.host->id) : nullptr;
   return failure && failure->count >= starts_before_other_host;
 }
 
-// Its disk is on a host that it leaves: does it start elsewhere without it? Not where nothing has
-// room, or nothing can start it, while that host can.
-bool Planner::must_leave_disk_behind(const Subject& s, const Observed& disk) {
-  if (const auto kept = room_for_.find(s.instance.name); kept != room_for_.end()) {
-    rooms_.give_back(kept->second, s.instance);
-    room_for_.erase(kept);
+// Returns true when the instance is being evacuated, and reserves a destination if it needs one.
+bool reserve_evacuation(Context& ctx, const Subject& s) {
+  const Observed* vm = s.vm;
+  const auto& disks = s.copies.disks;
+  const auto must_leave = [&](const Observed* there) {
+    return !evacuation_reason(ctx, s, *there).empty();
+  };
+  // A VM at its destination counts until it serves and its old disk is removed.
+  if (vm && !must_leave(vm)) return std::any_of(disks.begin(), disks.end(), must_leave);
+  if (!vm && !s.copies.arrivals.empty()) return true;  // The destination counts its capacity.
+  const Observed* from = vm ? vm : disks.empty() ? nullptr : disks.front();
+  if (!from || !must_leave(from) || !s.copies.unknown.empty() ||
+      !why_disk_binds(ctx, s, *from).empty())
+    return false;
+  const InFlight* command = ctx.index.in_flight(s.name);
+  const bool begun = !vm || is_taken_down(*vm) || (command && ends_service(command->action.work)) ||
+                     (vm->run != RunState::running && vm->run != RunState::paused);
+  if (!begun) return false;
+  // The ledger already counts a start in flight.
+  if (command && std::holds_alternative<StartVm>(command->action.work)) return true;
+  if (const HostView* host = place(placement_request(ctx, s), ctx.ledger()).host) {
+    ctx.reservations.reserve_destination(host->id, s.instance);
   }
-  if (why_leaves(s, disk).empty() || !why_bound(s, disk).empty()) return false;
-  const Placement there = place(placement_request(s), rooms_);
-  const bool has_way_back = cannot_take(for_return(*rooms_.of(disk.host)), s.instance).empty();
-  return there.host != nullptr && !(refuses(s, there) && has_way_back);
+  return true;
 }
 
-// Has ClusterState::move ended, or come to where it cannot begin?
-void Planner::tend_move() {
-  if (!cluster_.move) return;
-  for (std::size_t i = 0; i < cluster_.desired.size(); ++i) {
-    const DesiredResource& desired = cluster_.desired[i];
-    for (std::size_t which = 0; which < desired.instances.size(); ++which) {
-      if (desired.instances[which].name != cluster_.move->instance) continue;
-      shared_ = Shared{};
-      shared_.resource = i;
-      plan_.move_over =
-          desired.resource->ensure != Ensure::running || is_over(subject(desired, which));
-      return;
-    }
-  }
-  plan_.move_over = true;
-}
-
-bool Planner::is_over(const Subject& s) {
-  const Observed* copy = s.copies.right();
-  if (!s.copies.unknown.empty() || !copy) return false;
-  if (why_leaves(s, *copy)
-          .empty()) {  // It has come, or is back: until it serves nothing else moves.
-    for (std::size_t i = 0; i < s.instance.roles.size(); ++i) {
-      if (!is_ready(s.desired, s.which, i)) return false;
-    }
-    return true;
-  }
-  const auto& all = plan_.leaving;
-  return std::none_of(all.begin(), all.end(), [&](const Leaving& one) {
-    return one.instance == s.instance.name && one.way == Leaving::Way::goes;
+bool has_finished_move(const Context& ctx, const Subject& s) {
+  if (s.desired.resource->ensure != Ensure::running) return true;
+  if (!s.copies.unknown.empty() || !s.vm) return false;
+  // The VM has arrived or returned. Nothing else moves until it serves.
+  if (evacuation_reason(ctx, s, *s.vm).empty()) return is_ready(s);
+  return std::none_of(ctx.plan.leaving.begin(), ctx.plan.leaving.end(), [&](const Leaving& one) {
+    return one.instance == s.name && one.way == Leaving::Way::goes;
   });
 }
 
-}  // namespace cierzo
+}  // namespace
+
+std::string evacuation_reason(const Context& ctx, const Subject& s, const Observed& there) {
+  const HostView* host = ctx.index.host(there.host);
+  if (host != nullptr && host->drain != HostDrain::no) return "host " + host->name + " is drained";
+  // A VM that had to return has another incarnation, and stays. A disk alone has no incarnation.
+  const auto& move = ctx.cluster.move;
+  const bool is_moved = move && move->instance == s.name && move->from == there.host &&
+                        (there.presence != Presence::present || there.incarnation == move->copy);
+  return is_moved ? "the site is balanced" : "";
+}
+
+std::string why_disk_binds(const Context& ctx, const Subject& s, const Observed& there) {
+  if (storage_traits(there.disk).survives_host_loss) return {};
+  if (s.instance.stateful) return "its disk is there alone and must not be lost";
+  const HostView* home = ctx.index.host(there.host);
+  const bool keeps = home != nullptr && home->drain == HostDrain::keep_disks;
+  return keeps ? "its disk is there alone, and disks are to be kept" : "";
+}
+
+std::string why_unsafe_to_move(const Context& ctx, const Subject& s) {
+  if (!s.copies.unknown.empty()) return s.copies.unknown;
+  // The older disk could be mistaken for the newer one, or the VM could restart on it.
+  if (!s.copies.disks.empty()) return "waits until an older disk of it is removed";
+  return ctx.mass_failure.too_many ? "too many hosts are away" : "";
+}
+
+bool must_leave_disk_behind(Context& ctx, const Subject& s, const Observed& disk) {
+  if (evacuation_reason(ctx, s, disk).empty() || !why_disk_binds(ctx, s, disk).empty())
+    return false;
+  const Placement there = place(placement_request(ctx, s), ctx.ledger());
+  const bool can_return = cannot_take(for_return(*ctx.ledger().of(disk.host)), s.instance).empty();
+  return there.host != nullptr && !(keeps_failing(s, there) && can_return);
+}
+
+int reserve_evacuations(Context& ctx) {
+  const ClusterState& cluster = ctx.cluster;
+  const auto is_drained = [](const HostView& host) { return host.drain != HostDrain::no; };
+  if (!cluster.move && std::none_of(cluster.hosts.begin(), cluster.hosts.end(), is_drained))
+    return 0;
+  int evacuating = 0;
+  for (std::size_t resource = 0; resource < cluster.desired.size(); ++resource) {
+    if (cluster.desired[resource].resource->ensure != Ensure::running) continue;
+    for (std::size_t which = 0; which < cluster.desired[resource].instances.size(); ++which) {
+      if (reserve_evacuation(ctx, ctx.subject(resource, which))) ++evacuating;
+    }
+  }
+  return evacuating;
+}
+
+// If the command is not part of the move, the move comes later. Its effect on the disk is reported
+// now, so that the administrator who drains the host can be asked.
+void note_evacuation(Context& ctx, const Subject& s, const Action& command) {
+  if (!s.vm || evacuation_reason(ctx, s, *s.vm).empty()) return;
+  const auto* migrate = std::get_if<MigrateVm>(&command.work);
+  const bool loses_disk = !migrate && !storage_traits(s.vm->disk).survives_host_loss;
+  Leaving leaving{s.name, s.vm->host, Leaving::Way::goes, loses_disk, {}, migrate != nullptr};
+  if (migrate) {
+    leaving.reason = describe_migration(ctx, s, *migrate);
+  } else if (!ends_service(command.work)) {
+    leaving.reason = ctx.ledger().why_storage_binds(s.instance, s.vm->host);
+    if (leaving.reason.empty()) leaving.reason = why_disk_binds(ctx, s, *s.vm);
+    leaving.way = leaving.reason.empty() ? Leaving::Way::waits : Leaving::Way::stays;
+    if (leaving.reason.empty()) leaving.reason = ctx.describe_progress(command);
+  }
+  ctx.plan.leaving.push_back(std::move(leaving));
+}
+
+const Leaving* find_waiting_evacuation(const Context& ctx, const Subject& s) {
+  if (ctx.plan.leaving.empty()) return nullptr;
+  const Leaving& last = ctx.plan.leaving.back();
+  return last.instance == s.name && last.way == Leaving::Way::waits ? &last : nullptr;
+}
+
+Decision report_evacuation(Context& ctx, const Subject& s) {
+  const Leaving* leaving = find_waiting_evacuation(ctx, s);
+  if (!leaving) return Decision::pass();
+  return ctx.wait(s.name, ReasonCode::evacuation,
+                  "is to leave " + ctx.index.host_name(leaving->host) +
+                      ", which is drained: " + leaving->reason);
+}
+
+bool is_move_over(const Context& ctx) {
+  if (!ctx.cluster.move) return false;
+  for (std::size_t resource = 0; resource < ctx.cluster.desired.size(); ++resource) {
+    const auto& instances = ctx.cluster.desired[resource].instances;
+    for (std::size_t which = 0; which < instances.size(); ++which) {
+      if (instances[which].name != ctx.cluster.move->instance) continue;
+      return has_finished_move(ctx, ctx.subject(resource, which));
+    }
+  }
+  return true;
+}
+
+Decision Evacuation::evacuate(const Subject& s) {
+  const Observed& vm = *s.vm;
+  const std::string why = evacuation_reason(ctx_, s, vm);
+  if (why.empty()) return Decision::pass();
+  const LiveMigration::Attempt live = migrations_.migrate(s, why);
+  if (live.decision) return *live.decision;
+  Leaving leaving{s.name, vm.host, Leaving::Way::stays, !storage_traits(vm.disk).survives_host_loss,
+                  why_disk_binds(ctx_, s, vm)};
+  Decision decision = Decision::pass();
+  if (!leaving.reason.empty()) {
+    if (!live.obstacle.empty())
+      leaving.reason += ", and it cannot move while it runs: " + live.obstacle;
+  } else if (!ctx_.reservations.has_destination(s.name)) {
+    decision = prepare_restart(s, leaving);
+  }
+  if (leaving.reason.empty()) {
+    leaving.way = Leaving::Way::goes;
+    if (!live.obstacle.empty()) leaving.reason = "it cannot move while it runs: " + live.obstacle;
+    decision = take_down(ctx_, s, why);  // The disk stays until the next VM serves.
+  }
+  ctx_.plan.leaving.push_back(std::move(leaving));
+  return decision;
+}
+
+// Takes the capacity for a restart elsewhere, or sets `leaving.reason` to why that cannot begin. It
+// passes unless it sends the image ahead.
+Decision Evacuation::prepare_restart(const Subject& s, Leaving& leaving) {
+  const PlacementRequest request = placement_request(ctx_, s);
+  const Placement there = place(request, ctx_.ledger());
+  if (!there.host) {
+    leaving.reason = there.reason.text;
+    // The advice that belongs to a storage mismatch is given only to a VM that does not run.
+    if (!includes_advice(there.reason.code)) leaving.code = there.reason.code;
+    return images_.send_ahead(s, request, leaving);
+  }
+  if (keeps_failing(s, there)) {
+    leaving.reason = "starting it on " + there.host->name + " failed: " + brief(there.reason.text) +
+                     "; mend that and restart agentd there, or wait: it is tried again a day "
+                     "after the last time";
+  } else if (there.not_before.value_or(Time{}) > ctx_.cluster.now) {
+    ctx_.requeue(*there.not_before);
+    leaving.way = Leaving::Way::waits;
+    leaving.reason = "starting it on " + there.host->name + " failed: " + brief(there.reason.text);
+  } else if (leaving.reason = await_turn(s); !leaving.reason.empty()) {
+    leaving.way = Leaving::Way::waits;
+  } else {
+    ctx_.ledger().take(there.host->id, s.instance);
+    moving_ = &s.name;
+    ++evacuating_;
+  }
+  return Decision::pass();
+}
+
+// Returns what the VM waits for before it is stopped; empty when it may be. A VM that does not
+// serve does not wait for the other instances, which might be waiting for it.
+std::string Evacuation::await_turn(const Subject& s) {
+  if (std::string why = why_unsafe_to_move(ctx_, s); !why.empty()) return why;
+  bool serving = true;
+  for (std::size_t i = 0; i < s.instance.roles.size(); ++i) {
+    const bool fails = role_of(*s.vm, s.instance.roles[i]).health == Health::failing;
+    if (fails || find_open_breaker(ctx_, s, i)) serving = false;
+  }
+  if (serving) {
+    if (moving_) return "waits until " + moving_->value + " has moved";
+    const auto& updated = update_.choose_turn(s.resource).whose;
+    if (updated && *updated != s.which) {
+      return "waits until " + s.desired.instances[*updated].name.value + " is started anew";
+    }
+    if (const InstanceName* other = find_other_unready(s))
+      return "waits until " + other->value + " serves";
+  }
+  const int starts_max = ctx_.cluster.starts_max;
+  const int limit = starts_max > 0 ? std::min(moves_max, starts_max) : moves_max;
+  return evacuating_ < limit ? "" : "waits for others that move: " + std::to_string(evacuating_);
+}
+
+const InstanceName* Evacuation::find_other_unready(const Subject& s) {
+  if (!unready_) {
+    unready_.emplace();
+    for (std::size_t which = 0; which < s.desired.instances.size() && unready_->size() < 2;
+         ++which) {
+      const Subject other = ctx_.subject(s.resource, which);
+      const InFlight* command = ctx_.index.in_flight(other.name);
+      const bool stops = command && ends_service(command->action.work);
+      if (stops || !is_ready(other)) unready_->push_back(&other.name);
+    }
+  }
+  for (const InstanceName* name : *unready_) {
+    if (*name != s.name) return name;
+  }
+  return nullptr;
+}
+
+}  // namespace cierzo::reconciler

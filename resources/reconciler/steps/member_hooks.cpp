@@ -1,174 +1,68 @@
-// Roles that are told of the machines of another role: `join` when one has come, `leave` when one
-// has gone for good. What each was told is noted in its guest (scripts.hpp), so nothing is
-// remembered here.
-//
-//   member's start has worked -> join, in every instance of the other role that serves
-//   another copy of the member, or a reboot of the other guest -> join again
-//   the member is not wanted any more, and has drained -> leave
+#include "resources/reconciler/steps/member_hooks.hpp"
+
 #include <algorithm>
+#include <optional>
+#include <utility>
 
-#include "resources/reconciler/planner.hpp"
+#include "resources/desired/desired.hpp"
+#include "resources/reconciler/steps/scale_in.hpp"
 
-namespace cierzo {
+namespace cierzo::reconciler {
 namespace {
 
-bool wants(const DesiredResource& desired, const Member& member) {
+bool is_wanted(const DesiredResource& desired, const Member& member) {
   return std::any_of(desired.instances.begin(), desired.instances.end(), [&](const Instance& one) {
     return one.name == member.name && position_in(one, member.role) > 0;
   });
 }
 
-// Could it be told of others, now?
-bool hears(const DesiredResource& desired, std::size_t which, const Observed& copy,
-           const RoleName& on) {
-  const Instance& instance = desired.instances[which];
+// True when the guest answers and the role has been started with its current inputs.
+bool is_role_up(const DesiredResource& desired, std::size_t which, const Observed& vm,
+                const RoleType& role) {
+  const auto& roles = desired.instances[which].roles;
+  const auto i =
+      static_cast<std::size_t>(std::find(roles.begin(), roles.end(), role.name) - roles.begin());
+  return vm.run == RunState::running && vm.guest_answers &&
+         is_started(role, vm, desired.wanted[which].start_digests[i]);
+}
+
+bool can_run_join(const DesiredResource& desired, std::size_t which, const Observed& vm,
+                  const RoleName& on) {
   const RoleType& role = *desired.type->role(on);
-  const Health health = role_of(copy, on).health;
-  const auto place = std::find(instance.roles.begin(), instance.roles.end(), on);
-  const auto at = static_cast<std::size_t>(place - instance.roles.begin());
-  return copy.run == RunState::running && copy.guest_answers &&
-         is_started(role, copy, desired.wanted[which].start_digests[at]) &&
-         (!role.check || health == Health::passing || health == Health::flapping);
+  return is_role_up(desired, which, vm, role) && serves(role, vm);
 }
 
-// Has a copy of a member come, so that others are to be told?
-bool has_come(const DesiredResource& desired, std::size_t which, const Observed& copy,
-              const RoleType& role) {
-  const Instance& instance = desired.instances[which];
-  const auto place = std::find(instance.roles.begin(), instance.roles.end(), role.name);
-  const auto at = static_cast<std::size_t>(place - instance.roles.begin());
-  return copy.run == RunState::running && copy.guest_answers &&
-         copy.network_digest == desired.wanted[which].network_digest &&
-         is_started(role, copy, desired.wanted[which].start_digests[at]);
-}
-
-std::string what_failed(const Joined& joined, bool leaves) {
-  return std::string(leaves ? "leave" : "join") + " of " + joined.member.role.value + " for " +
-         joined.member.name.value;
-}
-
-}  // namespace
-
-bool could_let_go(const DesiredResource& desired, const Observed& copy, const RoleName& name) {
-  const RoleType* role = desired.type->role(name);
-  return role && (!role->start || !role_of(copy, name).configured_digest.empty());
-}
-
+// Identifies the inputs of `join` together with the member's VM.
 std::string join_digest(const DesiredDigests& wanted, const RoleName& role, const RoleName& on,
-                        const Observed& copy) {
-  const Incarnation& copy_of = copy.incarnation;
-  return wanted.join_digests.at({role, on}) + "." + std::to_string(copy_of.term.counter) + "." +
-         std::to_string(copy_of.term.owner.value) + "." + std::to_string(copy_of.sequence);
+                        const Observed& vm) {
+  const Incarnation& id = vm.incarnation;
+  return wanted.join_digests.at({role, on}) + "." + std::to_string(id.term.counter) + "." +
+         std::to_string(id.term.owner.value) + "." + std::to_string(id.sequence);
 }
 
-const Joined* joined_to(const Observed& copy, const RoleName& on, const InstanceName& member,
-                        const RoleName& role) {
-  const auto found = std::find_if(copy.joined.begin(), copy.joined.end(), [&](const Joined& one) {
-    return one.on == on && one.member.name == member && one.member.role == role;
-  });
-  return found == copy.joined.end() ? nullptr : &*found;
-}
-
-const Instance* not_told(const StateIndex& index, const DesiredResource& desired,
-                         std::size_t resource, std::size_t which, const Observed& copy) {
-  const DesiredDigests& wanted = desired.wanted[which];
-  for (const auto& [edge, base] : wanted.join_digests) {
-    const auto& [role, on] = edge;
-    for (std::size_t other = 0; other < desired.instances.size(); ++other) {
-      const Instance& told = desired.instances[other];
-      if (position_in(told, on) == 0) continue;
-      const Copies copies = index.copies(resource, other);
-      if (!copies.right() || !hears(desired, other, *copies.right(), on)) continue;
-      const Joined* known = joined_to(*copies.right(), on, desired.instances[which].name, role);
-      if (!known || known->digest != join_digest(wanted, role, on, copy)) return &told;
-    }
+// Returns the digest of the `join` that the subject's role `on` owes to the instance `which`; none
+// when that instance is not up in `role`, or has joined already.
+std::optional<std::string> owed_join(const Context& ctx, const Subject& s, const RoleName& on,
+                                     const RoleType& role, std::size_t which) {
+  if (position_in(s.desired.instances[which], role.name) == 0) return std::nullopt;
+  const Subject member = ctx.subject(s.resource, which);
+  if (!member.vm || member.vm->network_digest != member.wanted.network_digest ||
+      !is_role_up(s.desired, which, *member.vm, role)) {
+    return std::nullopt;
   }
-  return nullptr;
-}
-
-// Before anything is started anew: what is leaving waits for it. True: there is an action.
-bool Planner::let_go(const Subject& s, const Observed& copy) {
-  for (const Joined& joined : copy.joined) {
-    if (wants(s.desired, joined.member) || still_drains(s.desired, joined)) continue;
-    const Observed* copy_of = index_.may_run(joined.member.name);
-    if (copy_of && is_from_before(*copy_of, cluster_.recovered)) continue;  // It is kept. (rule 22)
-    if (!could_let_go(s.desired, copy, joined.on)) continue;
-    if (joined.failure.count > 0 && due(joined.failure) > cluster_.now) {
-      look_again(due(joined.failure));
-      continue;
-    }
-    act(s.instance.name, copy.host,
-        make_tell(s.desired, s.instance, joined.on, ScriptKind::leave, joined.member,
-                  copy.incarnation, "-"),
-        joined.failure.count > 0 ? "its last leave failed: " + brief(joined.failure.error)
-                                 : joined.member.name.value + " is not wanted any more");
-    return true;
-  }
-  return false;
-}
-
-// When all else is well. True: there is an action.
-bool Planner::take_in(const Subject& s, const Observed& copy) {
-  for (const RoleType& role : s.desired.type->roles) {
-    for (const Edge& edge : role.edges) {
-      if (!edge.join || position_in(s.instance, edge.on) == 0) continue;
-      if (hears(s.desired, s.which, copy, edge.on) && take_in(s, copy, edge.on, role)) return true;
-    }
-  }
-  return false;
-}
-
-// Who could not be taken in or let go. True: there is something to be told.
-bool Planner::report_unresponsive_guest(const Subject& s, const Observed& copy) {
-  return std::any_of(copy.joined.begin(), copy.joined.end(), [&](const Joined& joined) {
-    const bool left = !wants(s.desired, joined.member);
-    return backs_off(s.instance.name, what_failed(joined, left), joined.failure);
-  });
-}
-
-// Nobody is taken in before a check has passed. Unsaid, the plan would be empty with work to come.
-void Planner::tell_joins_ahead(const Subject& s, const Observed& copy) {
-  for (const RoleType& role : s.desired.type->roles) {
-    for (const Edge& edge : role.edges) {
-      if (!edge.join || position_in(s.instance, edge.on) == 0) continue;
-      const bool checked = s.desired.type->role(edge.on)->check.has_value();
-      if (!checked || role_of(copy, edge.on).health != Health::unknown) continue;
-      for (std::size_t which = 0; which < s.desired.instances.size(); ++which) {
-        if (!untold(s, copy, edge.on, role, which)) continue;
-        return block(s.instance.name, true, ReasonCode::health_check_pending,
-                     "takes " + s.desired.instances[which].name.value + " in once its check of " +
-                         edge.on.value + " has passed");
-      }
-    }
-  }
-}
-
-// The digest of the join that `copy` is owed for that instance; none: it has not come, or is known.
-std::optional<std::string> Planner::untold(const Subject& s, const Observed& copy,
-                                           const RoleName& on, const RoleType& role,
-                                           std::size_t which) const {
-  const Instance& one = s.desired.instances[which];
-  if (position_in(one, role.name) == 0) return std::nullopt;
-  const Copies copies = index_.copies(shared_.resource, which);
-  const Observed* came = copies.right();
-  if (!came || !has_come(s.desired, which, *came, role)) return std::nullopt;
-  std::string digest = join_digest(s.desired.wanted[which], role.name, on, *came);
-  const Joined* known = joined_to(copy, on, one.name, role.name);
+  std::string digest = join_digest(member.wanted, role.name, on, *member.vm);
+  const Joined* known = find_joined(*s.vm, on, member.name, role.name);
   if (known && known->digest == digest) return std::nullopt;
   return digest;
 }
 
-bool Planner::take_in(const Subject& s, const Observed& copy, const RoleName& on,
-                      const RoleType& role) {
+Decision join_members(Context& ctx, const Subject& s, const RoleName& on, const RoleType& role) {
   for (std::size_t which = 0; which < s.desired.instances.size(); ++which) {
-    std::optional<std::string> digest = untold(s, copy, on, role, which);
+    std::optional<std::string> digest = owed_join(ctx, s, on, role, which);
     if (!digest) continue;
     const Instance& one = s.desired.instances[which];
-    const Joined* known = joined_to(copy, on, one.name, role.name);
-    if (known && known->failure.count > 0 && due(known->failure) > cluster_.now) {
-      look_again(due(known->failure));
-      continue;
-    }
+    const Joined* known = find_joined(*s.vm, on, one.name, role.name);
+    if (known && ctx.requeue_retry(known->failure)) continue;
     std::string reason = one.name.value + " has come";
     if (known && known->failure.count > 0) {
       reason = "its last join failed: " + brief(known->failure.error);
@@ -176,14 +70,102 @@ bool Planner::take_in(const Subject& s, const Observed& copy, const RoleName& on
       reason = known->digest.empty() ? "not told in this boot of its guest"
                                      : one.name.value + " has come anew";
     }
-    act(s.instance.name, copy.host,
-        make_tell(s.desired, s.instance, on, ScriptKind::join,
-                  {one.name, role.name, one.address, position_in(one, role.name)}, copy.incarnation,
-                  std::move(*digest)),
-        std::move(reason));
-    return true;
+    const Member member{one.name, role.name, one.address, position_in(one, role.name)};
+    return ctx.emit(s.name, s.vm->host,
+                    make_tell(s.desired, s.instance, on, ScriptKind::join, member,
+                              s.vm->incarnation, std::move(*digest)),
+                    std::move(reason));
   }
-  return false;
+  return Decision::pass();
 }
 
-}  // namespace cierzo
+}  // namespace
+
+bool can_run_leave(const DesiredResource& desired, const Observed& vm, const RoleName& role) {
+  const RoleType* type = desired.type->role(role);
+  return type && (!type->start || !role_of(vm, role).configured_digest.empty());
+}
+
+const Joined* find_joined(const Observed& vm, const RoleName& on, const InstanceName& member,
+                          const RoleName& role) {
+  const auto found = std::find_if(vm.joined.begin(), vm.joined.end(), [&](const Joined& one) {
+    return one.on == on && one.member.name == member && one.member.role == role;
+  });
+  return found == vm.joined.end() ? nullptr : &*found;
+}
+
+const Instance* find_pending_joiner(const StateIndex& index, const DesiredResource& desired,
+                                    std::size_t resource, std::size_t which, const Observed& vm) {
+  const DesiredDigests& wanted = desired.wanted[which];
+  for (const auto& [edge, base] : wanted.join_digests) {
+    const auto& [role, on] = edge;
+    for (std::size_t other = 0; other < desired.instances.size(); ++other) {
+      if (position_in(desired.instances[other], on) == 0) continue;
+      const Observed* joiner = index.copies(resource, other).right();
+      if (!joiner || !can_run_join(desired, other, *joiner, on)) continue;
+      const Joined* known = find_joined(*joiner, on, desired.instances[which].name, role);
+      if (!known || known->digest != join_digest(wanted, role, on, vm))
+        return &desired.instances[other];
+    }
+  }
+  return nullptr;
+}
+
+Decision run_leave(Context& ctx, const Subject& s) {
+  for (const Joined& joined : s.vm->joined) {
+    const Member& member = joined.member;
+    if (is_wanted(s.desired, member) || may_still_drain(ctx, s.desired, member.name)) continue;
+    const Observed* member_vm = ctx.index.may_run(member.name);
+    if (member_vm && predates_recovery(*member_vm, ctx.cluster.recovered)) continue;  // (rule 22)
+    if (!can_run_leave(s.desired, *s.vm, joined.on)) continue;
+    if (ctx.requeue_retry(joined.failure)) continue;
+    return ctx.emit(s.name, s.vm->host,
+                    make_tell(s.desired, s.instance, joined.on, ScriptKind::leave, member,
+                              s.vm->incarnation, "-"),
+                    joined.failure.count > 0
+                        ? "its last leave failed: " + brief(joined.failure.error)
+                        : member.name.value + " is not wanted any more");
+  }
+  return Decision::pass();
+}
+
+Decision run_join(Context& ctx, const Subject& s) {
+  for (const RoleType& role : s.desired.type->roles) {
+    for (const Edge& edge : role.edges) {
+      if (!edge.join || position_in(s.instance, edge.on) == 0) continue;
+      if (!can_run_join(s.desired, s.which, *s.vm, edge.on)) continue;
+      if (const Decision decision = join_members(ctx, s, edge.on, role)) return decision;
+    }
+  }
+  return Decision::pass();
+}
+
+Decision report_member_backoff(Context& ctx, const Subject& s) {
+  for (const Joined& joined : s.vm->joined) {
+    if (joined.failure.count == 0) continue;
+    const Member& member = joined.member;
+    const std::string what = std::string(is_wanted(s.desired, member) ? "join" : "leave") + " of " +
+                             member.role.value + " for " + member.name.value;
+    if (const Decision decision = ctx.back_off(s.name, what, joined.failure)) return decision;
+  }
+  return Decision::pass();
+}
+
+Decision report_pending_join(Context& ctx, const Subject& s) {
+  for (const RoleType& role : s.desired.type->roles) {
+    for (const Edge& edge : role.edges) {
+      if (!edge.join || position_in(s.instance, edge.on) == 0) continue;
+      const bool checked = s.desired.type->role(edge.on)->check.has_value();
+      if (!checked || role_of(*s.vm, edge.on).health != Health::unknown) continue;
+      for (std::size_t which = 0; which < s.desired.instances.size(); ++which) {
+        if (!owed_join(ctx, s, edge.on, role, which)) continue;
+        return ctx.wait(s.name, ReasonCode::health_check_pending,
+                        "takes " + s.desired.instances[which].name.value +
+                            " in once its check of " + edge.on.value + " has passed");
+      }
+    }
+  }
+  return Decision::pass();
+}
+
+}  // namespace cierzo::reconciler

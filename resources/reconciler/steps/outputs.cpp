@@ -1,43 +1,38 @@
-// What roles say about themselves when they have started: kept in the catalog, so that others can
-// be started with it whether or not the one that said it is up.
-//
-//   start -> the guest's notes -> report -> Plan::said -> catalog -> DesiredResource::outputs
-//                                                                 -> inputs of those that read it
+#include "resources/reconciler/steps/outputs.hpp"
+
 #include <algorithm>
 #include <set>
+#include <utility>
 
-#include "resources/reconciler/planner.hpp"
-
-namespace cierzo {
+namespace cierzo::reconciler {
 namespace {
 
-// Of what it said, what its type knows of: the rest is nobody's business.
-Outputs declared_of(const RoleType& role, const Outputs& said) {
+// Returns the published outputs that the type declares. The others are ignored.
+Outputs published_outputs(const RoleType& role, const Observed& vm) {
   Outputs known;
-  for (const auto& [key, value] : said) {
-    if (role.outputs.count(key) != 0) known.emplace(key, value);
+  for (const auto& [key, value] : role_of(vm, role.name).outputs) {
+    if (role.outputs.contains(key)) known.emplace(key, value);
   }
   return known;
 }
 
-const Outputs& kept_of(const DesiredResource& desired, const RoleKey& key) {
+const Outputs& recorded_outputs(const DesiredResource& desired, const RoleKey& key) {
   static const Outputs nothing;
-  const auto kept = desired.outputs.find(key);
-  return kept == desired.outputs.end() ? nothing : kept->second;
+  const auto found = desired.outputs.find(key);
+  return found == desired.outputs.end() ? nothing : found->second;
 }
 
 }  // namespace
 
-bool outputs_kept(const DesiredResource& desired, const Instance& instance, const RoleType& role,
-                  const Observed& copy) {
+bool are_outputs_recorded(const Subject& s, const RoleType& role) {
   if (role.outputs.empty()) return true;
-  const Outputs said = declared_of(role, role_of(copy, role.name).outputs);
-  return said.size() == role.outputs.size() && said == kept_of(desired, {instance.name, role.name});
+  const Outputs outputs = published_outputs(role, *s.vm);
+  return outputs.size() == role.outputs.size() &&
+         outputs == recorded_outputs(s.desired, {s.name, role.name});
 }
 
-// Of what is absent or unknown the last word stays.
-void Planner::keep_outputs(std::size_t resource) {
-  const DesiredResource& desired = cluster_.desired[resource];
+void record_outputs(Context& ctx, std::size_t resource) {
+  const DesiredResource& desired = ctx.cluster.desired[resource];
   const auto& roles = desired.type->roles;
   const bool any = std::any_of(roles.begin(), roles.end(),
                                [](const RoleType& role) { return !role.outputs.empty(); });
@@ -50,33 +45,28 @@ void Planner::keep_outputs(std::size_t resource) {
       if (role.outputs.empty()) continue;
       const RoleKey key{instance.name, role.name};
       wanted.insert(key);
-      const Copies copies = index_.copies(resource, which);
-      const Observed* copy = copies.right();
-      if (!copy || !is_started(role, *copy, desired.wanted[which].start_digests[i])) continue;
-      Outputs said = declared_of(role, role_of(*copy, role.name).outputs);
-      if (!said.empty() && said != kept_of(desired, key)) {
-        plan_.said.push_back({desired.resource->name, key, std::move(said)});
+      const Observed* vm = ctx.index.copies(resource, which).right();
+      if (!vm || !is_started(role, *vm, desired.wanted[which].start_digests[i])) continue;
+      Outputs outputs = published_outputs(role, *vm);
+      if (!outputs.empty() && outputs != recorded_outputs(desired, key)) {
+        ctx.plan.said.push_back({desired.resource->name, key, std::move(outputs)});
       }
     }
   }
-  for (const auto& [key, kept] : desired.outputs) {
-    if (wanted.count(key) == 0) plan_.unsaid.push_back(key);
+  for (const auto& [key, outputs] : desired.outputs) {
+    if (!wanted.contains(key)) ctx.plan.unsaid.push_back(key);
   }
 }
 
-// True: others may wait for something that it has not said.
-bool Planner::report_missing_outputs(const Subject& s, const Observed& copy) {
+Decision report_missing_outputs(Context& ctx, const Subject& s) {
   for (const RoleName& name : s.instance.roles) {
-    const RoleType& role = *s.desired.type->role(name);
-    const Outputs& said = role_of(copy, name).outputs;
-    for (const auto& [key, secret] : role.outputs) {
-      if (said.count(key) != 0) continue;
-      block(s.instance.name, true, ReasonCode::start_failed,
-            "start of " + name.value + " has worked, but has not said its output " + key);
-      return true;
+    for (const auto& [key, secret] : s.desired.type->role(name)->outputs) {
+      if (role_of(*s.vm, name).outputs.contains(key)) continue;
+      return ctx.wait(s.name, ReasonCode::start_failed,
+                      "start of " + name.value + " has worked, but has not said its output " + key);
     }
   }
-  return false;
+  return Decision::pass();
 }
 
-}  // namespace cierzo
+}  // namespace cierzo::reconciler

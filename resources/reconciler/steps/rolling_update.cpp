@@ -1,69 +1,43 @@
-// VMs that run and are to be started anew on purpose take turns: of a resource one at a time, and
-// the next only when all of its others have been well for a while. The first that does not get well
-// keeps the rest as they are, and they serve on. Nothing is remembered: whoever has been drained,
-// or whose services have been stopped, has begun and goes on.
-//
-//   drain, in its guest: asked until it has finished its work, or its time is up
-//   stop of its roles; then the VM is shut down, and keeps its disk
-//   started as any that is not there (resources/reconciler/steps/start.cpp): told to others anew,
-//   checked
-//
-// Those that read its address are not started without it: it is back under the same one, and its
-// `stop` ends what it serves in order.
+#include "resources/reconciler/steps/rolling_update.hpp"
+
 #include <algorithm>
 
 #include "resources/model/spec.hpp"
-#include "resources/reconciler/planner.hpp"
+#include "resources/reconciler/steps/evacuation.hpp"
+#include "resources/reconciler/steps/member_hooks.hpp"
+#include "resources/reconciler/steps/stop.hpp"
 
-namespace cierzo {
+namespace cierzo::reconciler {
 namespace {
 
-constexpr const char* undo = "; if it does not get well, go back: agentctl rollback ";
+constexpr const char* rollback_advice = "; if it does not get well, go back: agentctl rollback ";
 
-bool is_being_stopped(const InFlight* command) {
-  return command && std::holds_alternative<StopVm>(command->action.work);
+std::string update_reason(const Context& ctx, const Subject& s) {
+  return restart_reason(ctx.cluster, s.desired, s.instance, *s.vm);
 }
 
-// It serves nobody, for certain.
-bool is_broken(const Observed& copy) {
-  return std::any_of(copy.roles.begin(), copy.roles.end(), [](const auto& role) {
+// True when the VM certainly does not serve.
+bool is_broken(const Observed& vm) {
+  return std::any_of(vm.roles.begin(), vm.roles.end(), [](const auto& role) {
     return role.second.health == Health::failing || role.second.start.count > 0;
   });
 }
 
-}  // namespace
-
-bool is_taken_down(const Observed& copy) {
-  return std::any_of(copy.roles.begin(), copy.roles.end(), [](const auto& role) {
-    return role.second.draining != Draining::no || !role.second.stopped_digest.empty();
-  });
+// Returns what the VM's host has free for it once it has been stopped.
+FreeCapacity capacity_without(Context& ctx, const Observed& vm) {
+  FreeCapacity capacity = *ctx.ledger().of(vm.host);
+  const Size size = size_of(vm.spec_digest);
+  capacity.give_back(size.memory_kib, size.vcpus);
+  return for_return(capacity);
 }
 
-std::string restart_reason(const ClusterState& cluster, const DesiredResource& desired,
-                           const Instance& instance, const Observed& copy) {
-  if (desired.resource->update == Update::manual) return {};
-  // A recovered catalog may be older than what runs: somebody says first what is wanted. (rule 22)
-  const auto& recovered = cluster.recovered;
-  if (recovered && !recovered->settled.contains(desired.resource->name)) return {};
-  const std::string differs = spec_difference(copy.spec_digest, instance.spec_digest);
-  return differs.empty() ? differs : "outdated: " + differs;
-}
-
-// What its host has free for it once it has ended there.
-FreeCapacity Planner::capacity_without(const Observed& copy) {
-  FreeCapacity room = *rooms_.of(copy.host);
-  const Size now = size_of(copy.spec_digest);
-  room.give_back(now.memory_kib, now.vcpus);
-  return for_return(room);
-}
-
-// What its host lacks to start it anew, beside the image, which can be copied; empty: nothing.
-std::string Planner::lacks_beside_image(const Subject& s, const Observed& copy) {
-  const HostView& home = *index_.host(copy.host);
-  std::string why = cannot_take_with_image(capacity_without(copy), s.instance).text;
-  if (why.empty()) why = rooms_.storage_problem(s.instance, home).text;
+// Returns why the host could not restart the VM even with the new image; empty when it could.
+std::string obstacle_besides_image(Context& ctx, const Subject& s) {
+  const HostView& home = *ctx.index.host(s.vm->host);
+  std::string why = cannot_take_with_image(capacity_without(ctx, *s.vm), s.instance).text;
+  if (why.empty()) why = ctx.ledger().storage_problem(s.instance, home).text;
   if (why.empty()) {
-    std::string conflict = rooms_.records().find_other_writer(s.instance, home);
+    std::string conflict = ctx.ledger().records().find_other_writer(s.instance, home);
     if (!conflict.empty()) return conflict;
   }
   if (!pool_rank(s.instance, home)) why = "is not in its pool";
@@ -71,37 +45,44 @@ std::string Planner::lacks_beside_image(const Subject& s, const Observed& copy) 
   return why.empty() ? why : home.name + " " + why;
 }
 
-// Others need not wait until it has that.
-std::string Planner::lacks(const Subject& s, const Observed& copy) {
-  std::string why = lacks_beside_image(s, copy);
+// Returns why the host could not restart the VM. The other instances do not wait for such a VM.
+std::string restart_obstacle(Context& ctx, const Subject& s) {
+  std::string why = obstacle_besides_image(ctx, s);
   if (!why.empty()) return why;
-  why = cannot_take(capacity_without(copy), s.instance).text;
-  return why.empty() ? why : index_.host_name(copy.host) + " " + why;
+  why = cannot_take(capacity_without(ctx, *s.vm), s.instance).text;
+  return why.empty() ? why : ctx.index.host_name(s.vm->host) + " " + why;
 }
 
-// Why the others wait for this instance; empty: they do not.
-std::string Planner::why_unhealthy(const Subject& s) {
-  const Observed* copy = s.copies.right();
-  if (!copy) {
+bool lacks_only_image(Context& ctx, const Subject& s) {
+  return may_copy_image(s.instance) &&
+         !ctx.index.host(s.vm->host)->images.contains(s.instance.image) &&
+         obstacle_besides_image(ctx, s).empty();
+}
+
+// Returns why the update waits for this instance; empty when it does not. It requeues for the time
+// at which the instance has been healthy for long enough.
+std::string await_health(Context& ctx, const Subject& s) {
+  const InFlight* command = ctx.index.in_flight(s.name);
+  if (!s.vm) {
     if (!s.copies.unknown.empty()) return s.copies.unknown;
-    // One that never was there takes nothing from anybody. It may wait for the room they have.
-    const bool is_new = s.copies.disks.empty() && s.copies.tried.empty() && !s.copies.lost &&
-                        !index_.in_flight(s.instance.name);
+    // A new instance has never served, and may be waiting for the capacity that the update frees.
+    const bool is_new =
+        s.copies.disks.empty() && s.copies.tried.empty() && !s.copies.lost && !command;
     return is_new ? "" : "is not there yet";
   }
-  if (copy->run != RunState::running) return "does not run";
-  // Its host may not have told yet what has been begun: to move it, say.
-  const InFlight* command = index_.in_flight(s.instance.name);
-  if (command && ends_it(command->action.work)) return "is being stopped";
-  Time well_since = copy->since;
+  const Observed& vm = *s.vm;
+  if (vm.run != RunState::running) return "does not run";
+  // The host may not have reported yet what a command has begun, such as an evacuation.
+  if (command && ends_service(command->action.work)) return "is being stopped";
   if (needs_guest(s.desired, s.instance)) {
-    if (!copy->guest_answers) return "its guest does not answer";
-    if (copy->network_digest != s.wanted.network_digest) return "is being configured";
+    if (!vm.guest_answers) return "its guest does not answer";
+    if (vm.network_digest != s.wanted.network_digest) return "is being configured";
   }
+  Time healthy_since = vm.since;
   for (std::size_t i = 0; i < s.instance.roles.size(); ++i) {
-    const RoleType& role = *s.desired.type->role(s.instance.roles[i]);
-    const RoleObserved& seen = role_of(*copy, role.name);
-    if (!is_started(role, *copy, s.wanted.start_digests[i])) {
+    const RoleType& role = s.role(i);
+    const RoleObserved& seen = role_of(vm, role.name);
+    if (!is_started(role, vm, s.wanted.start_digests[i])) {
       return role.name.value + " is not started" +
              (seen.start.count > 0 ? ": " + brief(seen.start.error) : "");
     }
@@ -110,86 +91,86 @@ std::string Planner::why_unhealthy(const Subject& s) {
       return check_of(role.name) + " does not pass" +
              (seen.error.empty() ? "" : ": " + brief(seen.error));
     }
-    well_since = std::max(well_since, seen.passing_since);
+    healthy_since = std::max(healthy_since, seen.passing_since);
   }
-  // A node that its head has not taken in again does no work.
-  if (const Instance* deaf = not_told(index_, s.desired, shared_.resource, s.which, *copy)) {
-    return deaf->name.value + " has not taken it in";
+  // A member does no work until it has joined again.
+  if (const Instance* joiner = find_pending_joiner(ctx.index, s.desired, s.resource, s.which, vm)) {
+    return joiner->name.value + " has not taken it in";
   }
-  if (well_since + well_before_next <= cluster_.now) return {};
-  look_again(well_since + well_before_next);
+  if (healthy_since + well_before_next <= ctx.cluster.now) return {};
+  ctx.requeue(healthy_since + well_before_next);
   return "has only just become well";
 }
 
-const Planner::Turn& Planner::turn(const DesiredResource& desired) {
-  if (shared_.turn) return *shared_.turn;
-  Turn& turn = shared_.turn.emplace();
+}  // namespace
+
+const RollingUpdate::Turn& RollingUpdate::choose_turn(std::size_t resource) {
+  if (turn_) return *turn_;
+  Turn& turn = turn_.emplace(Turn{});
   std::optional<std::size_t> first, broken;
-  for (std::size_t which = 0; which < desired.instances.size(); ++which) {
-    const Subject s = subject(desired, which);
-    const Observed* copy = s.copies.right();
-    const bool old = copy && copy->run == RunState::running &&
-                     !restart_reason(cluster_, desired, s.instance, *copy).empty();
-    if (!old) {
-      const std::string why = turn.waits_for.empty() ? why_unhealthy(s) : "";
+  for (std::size_t which = 0; which < ctx_.cluster.desired[resource].instances.size(); ++which) {
+    const Subject s = ctx_.subject(resource, which);
+    if (!s.vm || s.vm->run != RunState::running || update_reason(ctx_, s).empty()) {
+      const std::string why = turn.waits_for.empty() ? await_health(ctx_, s) : "";
       if (why.empty()) continue;
-      turn.waits_for = s.instance.name.value + " (" + why + ")";
-      if (copy && is_broken(*copy)) turn.waits_for += undo + desired.resource->name.value;
-    } else if (is_taken_down(*copy) || is_being_stopped(index_.in_flight(s.instance.name))) {
+      turn.waits_for = s.name.value + " (" + why + ")";
+      if (s.vm && is_broken(*s.vm))
+        turn.waits_for += rollback_advice + s.desired.resource->name.value;
+      continue;
+    }
+    const InFlight* command = ctx_.index.in_flight(s.name);
+    if (is_taken_down(*s.vm) || (command && std::holds_alternative<StopVm>(command->action.work))) {
       turn.whose = which;
       return turn;
-    } else if (!s.copies.unknown.empty()) {  // Stopped, it could not be started again.
+    }
+    if (!s.copies.unknown.empty()) {  // Once stopped, it could not be started again.
       if (turn.waits_for.empty()) turn.waits_for = "all is known (" + s.copies.unknown + ")";
-    } else if (!s.copies.disks.empty() && !is_broken(*copy)) {  // Stopped, it could begin on that.
-      if (turn.waits_for.empty()) {
-        turn.waits_for = "the older disk of " + s.instance.name.value + " is removed";
-      }
-    } else if (lacks(s, *copy).empty()) {
+    } else if (!s.copies.disks.empty() && !is_broken(*s.vm)) {  // It could restart on that disk.
+      if (turn.waits_for.empty())
+        turn.waits_for = "the older disk of " + s.name.value + " is removed";
+    } else if (restart_obstacle(ctx_, s).empty()) {
       if (!first) first = which;
-      if (!broken && is_broken(*copy)) broken = which;
+      if (!broken && is_broken(*s.vm)) broken = which;
     }
   }
-  if (turn.waits_for.empty() && brake_.on) turn.waits_for = "the brake";
+  if (turn.waits_for.empty() && ctx_.mass_failure.on) turn.waits_for = "the brake";
   if (turn.waits_for.empty()) turn.whose = broken ? broken : first;
   return turn;
 }
 
-// True: it is being taken down.
-bool Planner::takes_its_turn(const Subject& s, const Observed& copy) {
-  const std::string why = restart_reason(cluster_, s.desired, s.instance, copy);
-  if (why.empty() || turn(s.desired).whose != s.which) return false;
-  take_down(s, copy, why);
-  return true;
+Decision RollingUpdate::restart_in_turn(const Subject& s) {
+  const std::string why = update_reason(ctx_, s);
+  if (why.empty() || choose_turn(s.resource).whose != s.which) return Decision::pass();
+  return take_down(ctx_, s, why);
 }
 
-void Planner::take_down(const Subject& s, const Observed& copy, const std::string& why) {
-  if (drains(s.desired, s.instance, copy, why)) return;
-  for (auto name = s.instance.roles.rbegin(); name != s.instance.roles.rend(); ++name) {
-    const RoleType& role = *s.desired.type->role(*name);
-    if (!copy.guest_answers || !to_be_stopped(role, copy)) continue;
-    stop_role(s.desired, s.instance, copy, role, why, {});
-    return;
+Decision RollingUpdate::fetch_new_image(const Subject& s) {
+  if (update_reason(ctx_, s).empty() || find_waiting_evacuation(ctx_, s) ||
+      !lacks_only_image(ctx_, s)) {
+    return Decision::pass();
   }
-  act(s.instance.name, copy.host, StopVm{copy.incarnation, stop_grace, false}, why);
+  const HostView& home = *ctx_.index.host(s.vm->host);
+  if (images_.check_transfer(s.instance.image, home)) return Decision::pass();  // See report().
+  return images_.transfer(s, home, s.name.value + " is to be started anew by it");
 }
 
-// Of one whose turn it is not, and of which there is nothing else to say.
-void Planner::report_rolling_update(const Subject& s, const Observed& copy) {
-  if (restart_reason(cluster_, s.desired, s.instance, copy).empty()) return;
-  if (std::string why = lacks(s, copy); !why.empty()) {
-    const HostView& home = *index_.host(copy.host);
-    std::optional<Delay> delay;
-    if (lacks_image(s, copy)) delay = why_not_copied(s.instance.image, home);
-    if (delay && !delay->why.empty()) why = delay->why;
-    const bool waiting = delay ? delay->waiting : home.maintenance;
-    block(s.instance.name, waiting,
-          waiting ? ReasonCode::rolling_update : ReasonCode::update_blocked,
-          (waiting ? "waits to be started anew: " : "cannot be started anew: ") + why);
-    return;
+Decision RollingUpdate::report(const Subject& s) {
+  if (update_reason(ctx_, s).empty()) return Decision::pass();
+  std::string why = restart_obstacle(ctx_, s);
+  if (why.empty()) {
+    const Turn& turn = choose_turn(s.resource);
+    const std::string& before =
+        turn.whose ? s.desired.instances[*turn.whose].name.value : turn.waits_for;
+    return ctx_.wait(s.name, ReasonCode::rolling_update, "will be started anew after " + before);
   }
-  const Turn& now = turn(s.desired);
-  const std::string before = now.whose ? s.desired.instances[*now.whose].name.value : now.waits_for;
-  block(s.instance.name, true, ReasonCode::rolling_update, "will be started anew after " + before);
+  const HostView& home = *ctx_.index.host(s.vm->host);
+  std::optional<ImageDistribution::Delay> delay;
+  if (lacks_only_image(ctx_, s)) delay = images_.check_transfer(s.instance.image, home);
+  if (delay && !delay->why.empty()) why = delay->why;
+  if (delay ? delay->waiting : home.maintenance) {
+    return ctx_.wait(s.name, ReasonCode::rolling_update, "waits to be started anew: " + why);
+  }
+  return ctx_.block(s.name, ReasonCode::update_blocked, "cannot be started anew: " + why);
 }
 
-}  // namespace cierzo
+}  // namespace cierzo::reconciler

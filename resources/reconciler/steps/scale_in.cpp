@@ -1,309 +1,257 @@
-// What is scaled down, or not in its manifest any more, is stopped properly, by what guests have
-// noted: another leader goes on where the last one stopped.
-//
-//   those that read it are started without it
-//   drain, in its guest: asked until it has finished its work, or its time is up
-//   leave, in the guests of those that were told of it (members.cpp)
-//   stop of its roles; then the VM is shut down, and its disk is retained
-//
-// Which ones go was chosen when it was scaled (scaling.hpp). Several go at once, each at its own
-// pace. A host that is not heard, or a false alarm, ends no drain: others would give up its work.
+#include "resources/reconciler/steps/scale_in.hpp"
+
 #include <algorithm>
+#include <optional>
 
+#include "resources/desired/desired.hpp"
 #include "resources/model/unreachable_hosts.hpp"
-#include "resources/reconciler/planner.hpp"
+#include "resources/reconciler/steps/dependencies.hpp"
+#include "resources/reconciler/steps/member_hooks.hpp"
+#include "resources/reconciler/steps/resume.hpp"
+#include "resources/reconciler/steps/stop.hpp"
 
-namespace cierzo {
+namespace cierzo::reconciler {
 namespace {
 
-// For a reader's guest to answer: none does at once after a pause, or to an agent that was
-// restarted.
-constexpr Duration reader_patience = std::chrono::seconds(10);
+// The time for a reader's guest to answer after a pause or after a restart of the agent.
+constexpr Duration reader_timeout = std::chrono::seconds(10);
 
-// Is this role started again when that one comes or goes?
+// True when the role is restarted whenever the other instance comes or goes.
 bool reads(const RoleType& role, const Instance& other) {
   return role.start && std::any_of(other.roles.begin(), other.roles.end(),
                                    [&](const RoleName& name) { return role.reads.contains(name); });
 }
 
-// Has it data on its own disk, of a resource that runs?
-bool may_be_needed(const DesiredResource& desired, const Instance& idle) {
-  return desired.resource->ensure == Ensure::running && has_local_data(idle);
+bool may_have_needed_data(const DesiredResource& desired, const Instance& surplus) {
+  return desired.resource->ensure == Ensure::running && has_local_data(surplus);
 }
 
-// Of a copy that its host's guard has paused, and whose guest says nothing: until when it may be
-// let finish its work; none: it is not. Something must speak for it, since it may be one that was
-// replaced long ago: those that were told of it (below), or else that its host saw it drain.
-std::optional<Time> paused_work_until(const DesiredResource& desired, const Instance& idle,
-                                      const Observed& copy) {
-  if (copy.paused_under == 0) return std::nullopt;
+// Returns until when a self-fenced VM may be resumed to finish its work; none when it may not. It
+// could have been replaced long ago, so there must be evidence: a role that it has joined (see
+// membership_of()), or a drain that its host has seen.
+std::optional<Time> paused_drain_deadline(const DesiredResource& desired, const Instance& surplus,
+                                          const Observed& vm) {
+  if (vm.paused_under == 0) return std::nullopt;
   const auto joins = [](const Edge& edge) { return edge.join.has_value(); };
   std::optional<Time> until;
-  for (const RoleName& name : idle.roles) {
+  for (const RoleName& name : surplus.roles) {
     const RoleType& role = *desired.type->role(name);
     const bool is_known = std::any_of(role.edges.begin(), role.edges.end(), joins) ||
-                          role_of(copy, name).drain.count > 0;
-    if (role.drain && is_known) until = std::max(until, {copy.since + role.drain->deadline});
+                          role_of(vm, name).drain.count > 0;
+    if (role.drain && is_known) until = std::max(until, {vm.since + role.drain->deadline});
   }
   return until;
 }
 
-// Does anything tell of a copy that came after this one? What has only arrived is none. (rule 24)
-bool was_replaced(const Copies& copies, const Observed& copy) {
+// True when there is a sign of a later VM. The target of a live migration is not one. (rule 24)
+bool was_replaced(const Copies& copies, const Observed& vm) {
   const auto is_newer = [&](const Observed* other) {
-    return other != &copy && other->arrival == Arrival::no &&
-           other->incarnation >= copy.incarnation;
+    return other != &vm && other->arrival == Arrival::no && other->incarnation >= vm.incarnation;
   };
-  return copies.lost_newest > copy.incarnation ||
+  return copies.lost_newest > vm.incarnation ||
          std::any_of(copies.tried.begin(), copies.tried.end(), is_newer);
 }
 
-struct Standing {
-  bool let_go = false;                // Its work may have been given to others.
-  const Instance* awaited = nullptr;  // Who may have let it go, and cannot say now.
+struct JoinStatus {
+  bool may_have_left = false;  // Its work may have been given to other members.
+  const Instance* awaited =
+      nullptr;  // An instance that may have run `leave` and cannot report now.
 };
 
-// Of a member, with those that were told of it. Only a join in their present boot counts: whoever
-// has begun a leave, or has been started anew, may have given its work away.
-Standing standing_of(const StateIndex& index, const DesiredResource& desired, std::size_t resource,
-                     const Instance& idle) {
-  Standing standing;
-  for (const RoleName& role : idle.roles) {
+// Only a `join` in the current boot counts. An instance that has begun a `leave` or was restarted
+// may have given the member's work away.
+JoinStatus membership_of(const Context& ctx, std::size_t resource, const Instance& surplus) {
+  const DesiredResource& desired = ctx.cluster.desired[resource];
+  JoinStatus status;
+  for (const RoleName& role : surplus.roles) {
     for (const Edge& edge : desired.type->role(role)->edges) {
       for (std::size_t which = 0; edge.join && which < desired.instances.size(); ++which) {
-        const Instance& told = desired.instances[which];
-        if (position_in(told, edge.on) == 0) continue;
-        const Copies copies = index.copies(resource, which);
-        const Observed* copy = copies.right();
-        if (!copy && copies.unknown.empty()) return {true};
-        const bool says = copy && copy->run == RunState::running && copy->guest_answers;
-        const Joined* known = says ? joined_to(*copy, edge.on, idle.name, role) : nullptr;
-        if (says && (!known || known->digest.empty())) return {true};
-        if (!says || index.in_flight(told.name)) standing.awaited = &told;
+        if (position_in(desired.instances[which], edge.on) == 0) continue;
+        const Subject joiner = ctx.subject(resource, which);
+        const Observed* vm = joiner.vm;
+        if (!vm && joiner.copies.unknown.empty()) return {true};
+        const bool reports = vm && vm->run == RunState::running && vm->guest_answers;
+        const Joined* known = reports ? find_joined(*vm, edge.on, surplus.name, role) : nullptr;
+        if (reports && (!known || known->digest.empty())) return {true};
+        if (!reports || ctx.index.in_flight(joiner.name)) status.awaited = &joiner.instance;
       }
     }
   }
-  return standing;
+  return status;
+}
+
+// Like any paused VM, a surplus one is resumed only if no other VM of it may run. (rule 16)
+Decision resume_to_drain(Context& ctx, std::size_t resource, const Instance& surplus,
+                         const Observed& vm) {
+  const auto until = paused_drain_deadline(ctx.cluster.desired[resource], surplus, vm);
+  if (!until || *until <= ctx.cluster.now) return Decision::pass();
+  const Copies copies = ctx.index.copies(surplus);
+  const JoinStatus membership = membership_of(ctx, resource, surplus);
+  if (membership.may_have_left || was_replaced(copies, vm)) return Decision::pass();
+  ctx.requeue(*until);
+  if (!copies.unknown.empty()) {
+    return ctx.wait(surplus.name, ReasonCode::host_unreachable, "is paused; " + copies.unknown);
+  }
+  if (membership.awaited) {
+    return ctx.wait(surplus.name, ReasonCode::waiting_for_dependency,
+                    "is paused; goes on with its work if " + membership.awaited->name.value +
+                        " has not let it go");
+  }
+  if (const Decision decision = back_off_resume(ctx, vm)) return decision;
+  return ctx.emit(surplus.name, vm.host, Resume{vm.incarnation, {}, vm.paused_under},
+                  "is paused, and may have work left");
+}
+
+// Waits for a reader that is about to be restarted without the instance, such as a load balancer
+// that still sends to it. A reader that cannot start now is awaited only if data would be lost: its
+// failing `start` may mean that it needs the data. A reader that cannot be seen may still send
+// (rule 18), but does not hold up a drain that has begun.
+Decision await_readers(Context& ctx, std::size_t resource, const Instance& surplus,
+                       const Observed& surplus_vm) {
+  const DesiredResource& desired = ctx.cluster.desired[resource];
+  const bool needed = find_data_reader(ctx, resource, surplus) != nullptr;
+  const bool may_wait = needed || !is_taken_down(surplus_vm);
+  Dependencies dependencies(ctx);
+  // A dependency whose guest serves and only gets the new list of members is not slow.
+  const auto is_slow = [&](const RoleName& before) {
+    const auto first = dependencies.first_not_ready(resource, before);
+    if (!first) return false;
+    const Subject s = ctx.subject(resource, *first);
+    return !s.vm || s.vm->run != RunState::running || s.vm->network_digest.empty() ||
+           s.vm->network_digest == s.wanted.network_digest || is_stalled(ctx, s, before);
+  };
+  for (std::size_t which = 0; which < desired.instances.size(); ++which) {
+    for (std::size_t i = 0; i < desired.instances[which].roles.size(); ++i) {
+      const RoleType& role = *desired.type->role(desired.instances[which].roles[i]);
+      if (!reads(role, surplus)) continue;
+      const Subject reader = ctx.subject(resource, which);
+      const Observed* vm = reader.vm;
+      const std::string& inputs = reader.wanted.start_digests[i];
+      if (vm && is_started(role, *vm, inputs)) continue;
+      const std::string waits = "waits for " + reader.name.value + " to be started without it";
+      if (!vm && !reader.copies.unknown.empty() && may_wait) {
+        return ctx.wait(surplus.name, ReasonCode::waiting_for_dependency,
+                        waits + "; " + reader.copies.unknown);
+      }
+      if (vm && !vm->guest_answers && ctx.cluster.now < vm->since + reader_timeout && may_wait) {
+        ctx.requeue(vm->since + reader_timeout);
+        return ctx.wait(surplus.name, ReasonCode::waiting_for_dependency, waits);
+      }
+      // The reader or its dependency may be waiting for the surplus instance's capacity.
+      if (!vm || std::any_of(role.after.begin(), role.after.end(), is_slow)) continue;
+      const RoleObserved& seen = role_of(*vm, role.name);
+      const bool is_up =
+          vm->run == RunState::running && vm->guest_answers && !seen.configured_digest.empty();
+      const bool fails = seen.start.count >= failures_before_failed ||
+                         open_breaker(ctx.cluster, reader.name, role.name, *vm, inputs);
+      if (!needed && (!is_up || vm->configure.count > 0 || fails)) continue;
+      if (fails) return keep_data(ctx, surplus, reader.instance);
+      return ctx.wait(surplus.name, ReasonCode::waiting_for_dependency, waits);
+    }
+  }
+  return Decision::pass();
+}
+
+// Waits for an instance that can run `leave` now. The others run it later.
+Decision await_leave(Context& ctx, std::size_t resource, const Instance& surplus) {
+  const DesiredResource& desired = ctx.cluster.desired[resource];
+  for (std::size_t which = 0; which < desired.instances.size(); ++which) {
+    const Observed* vm = ctx.index.copies(resource, which).right();
+    if (!vm || vm->run != RunState::running || !vm->guest_answers) continue;
+    for (const Joined& known : vm->joined) {
+      const bool hopeless = known.failure.count >= stops_max || vm->configure.count > 0;
+      if (known.member.name != surplus.name || hopeless || !can_run_leave(desired, *vm, known.on))
+        continue;
+      return ctx.wait(surplus.name, ReasonCode::waiting_for_dependency,
+                      "waits for " + desired.instances[which].name.value + " to let it go");
+    }
+  }
+  return Decision::pass();
 }
 
 }  // namespace
 
-std::string why_data_stays(const Instance& reader) {
-  return "holds data, and " + reader.name.value +
-         " has not started without it: ask for it again, or give its disk up by agentctl stop " +
-         reader.resource.value;
+Decision scale_in(Context& ctx, std::size_t resource, const Instance& surplus, const Observed& vm) {
+  const DesiredResource& desired = ctx.cluster.desired[resource];
+  if (desired.resource->ensure != Ensure::running) return Decision::pass();
+  if (vm.run == RunState::paused) return resume_to_drain(ctx, resource, surplus, vm);
+  if (vm.run != RunState::running) return Decision::pass();
+  // Only the newer of two VMs drains. (rule 16)
+  const Observed* newest = ctx.index.copies(surplus).right();
+  if (newest && newest != &vm) return Decision::pass();
+  const std::string why = surplus_reason(desired, surplus);
+  if (const Decision decision = await_readers(ctx, resource, surplus, vm)) return decision;
+  if (const Decision decision = drain_roles(ctx, desired, surplus, vm, why)) return decision;
+  if (const Decision decision = await_leave(ctx, resource, surplus)) return decision;
+  return stop_roles(ctx, desired, surplus, vm, why);
 }
 
-std::optional<Time> drains_until(const RoleType& role, const Observed& copy, Time now) {
-  if (!role.drain) return std::nullopt;
-  const RoleObserved& seen = role_of(copy, role.name);
-  if (seen.draining == Draining::done || !seen.stopped_digest.empty()) return std::nullopt;
-  if (seen.draining == Draining::asked) return seen.drain_since + role.drain->deadline;
-  // A guest that is silent may have work all the same: it gets as long to answer.
-  if (!copy.guest_answers) return copy.since + role.drain->deadline;
-  if (seen.configured_digest.empty()) return std::nullopt;  // it was never started
-  return now + role.drain->deadline;
-}
-
-// True: it has got its action, or waits.
-bool Planner::retires(std::size_t resource, const Instance& idle, const Observed& copy) {
-  const DesiredResource& desired = cluster_.desired[resource];
-  if (desired.resource->ensure != Ensure::running) return false;
-  if (copy.run == RunState::paused) return resumes_its_work(resource, idle, copy);
-  if (copy.run != RunState::running) return false;
-  // Of two only the right one drains. (rule 16)
-  if (const Observed* right = index_.copies(idle).right(); right && right != &copy) return false;
-  shared_ = Shared{};
-  shared_.resource = resource;
-  if (is_read(resource, idle, copy) || drains(desired, idle, copy, why_idle(desired, idle)) ||
-      leaves(resource, idle)) {
-    return true;
-  }
-  if (!copy.guest_answers) return false;
-  for (auto name = idle.roles.rbegin(); name != idle.roles.rend(); ++name) {
-    const RoleType& role = *desired.type->role(*name);
-    if (!to_be_stopped(role, copy)) continue;
-    return stop_role(desired, idle, copy, role, why_idle(desired, idle), {});
-  }
-  return false;
-}
-
-// True: it is let go on, or waits for that. Like any paused copy only where no other may run. (rule
-// 16)
-bool Planner::resumes_its_work(std::size_t resource, const Instance& idle, const Observed& copy) {
-  const DesiredResource& desired = cluster_.desired[resource];
-  const auto until = paused_work_until(desired, idle, copy);
-  if (!until || *until <= cluster_.now) return false;
-  const Copies copies = index_.copies(idle);
-  const Standing standing = standing_of(index_, desired, resource, idle);
-  if (standing.let_go || was_replaced(copies, copy)) return false;
-  look_again(*until);
-  if (!copies.unknown.empty()) {
-    block(idle.name, true, ReasonCode::host_unreachable, "is paused; " + copies.unknown);
-  } else if (standing.awaited) {
-    block(idle.name, true, ReasonCode::waiting_for_dependency,
-          "is paused; goes on with its work if " + standing.awaited->name.value +
-              " has not let it go");
-  } else if (!back_off_resume(copy)) {
-    act(idle.name, copy.host, Resume{copy.incarnation, {}, copy.paused_under},
-        "is paused, and may have work left");
-  }
-  return true;
-}
-
-// True: it waits for one that is about to be started without it, such as a balancer that still
-// sends to it. Whoever cannot be started now is not waited for, unless data would go with this
-// one's disk: a start that fails may be the service's way of saying that it needs them. One that
-// cannot be seen may still send (rule 18), but holds up no drain that has begun.
-bool Planner::is_read(std::size_t resource, const Instance& idle, const Observed& going) {
-  const DesiredResource& desired = cluster_.desired[resource];
-  const bool needed = needs_data_of(resource, idle) != nullptr;
-  const bool may_wait = needed || !is_taken_down(going);
-  // Not a role whose guests serve, and are only being told that this one is no member any more.
-  const auto takes_its_time = [&](const RoleName& before) {
-    const auto awaited = first_not_ready(desired, before);
-    if (!awaited) return false;
-    const auto found = std::find_if(desired.instances.begin(), desired.instances.end(),
-                                    [&](const Instance& one) { return one.name == *awaited; });
-    const Subject s = subject(desired, static_cast<std::size_t>(found - desired.instances.begin()));
-    const Observed* copy = s.copies.right();
-    return !copy || copy->run != RunState::running || copy->network_digest.empty() ||
-           copy->network_digest == s.wanted.network_digest || is_held_up(s, before);
-  };
-  for (std::size_t which = 0; which < desired.instances.size(); ++which) {
-    const Instance& reader = desired.instances[which];
-    for (std::size_t i = 0; i < reader.roles.size(); ++i) {
-      const RoleType& role = *desired.type->role(reader.roles[i]);
-      if (!reads(role, idle)) continue;
-      const Copies copies = index_.copies(resource, which);
-      const Observed* copy = copies.right();
-      const std::string& inputs = desired.wanted[which].start_digests[i];
-      if (copy && is_started(role, *copy, inputs)) continue;
-      const std::string waits = "waits for " + reader.name.value + " to be started without it";
-      if (!copy && !copies.unknown.empty() && may_wait) {
-        block(idle.name, true, ReasonCode::waiting_for_dependency, waits + "; " + copies.unknown);
-        return true;
-      }
-      if (copy && !copy->guest_answers && cluster_.now < copy->since + reader_patience &&
-          may_wait) {
-        look_again(copy->since + reader_patience);
-        block(idle.name, true, ReasonCode::waiting_for_dependency, waits);
-        return true;
-      }
-      // It may be this one's room that they lack.
-      if (!copy || std::any_of(role.after.begin(), role.after.end(), takes_its_time)) continue;
-      const bool serves_it = copy->run == RunState::running && copy->guest_answers &&
-                             !role_of(*copy, role.name).configured_digest.empty();
-      const bool fails = role_of(*copy, role.name).start.count >= failures_before_failed ||
-                         cierzo::open_breaker(cluster_, reader.name, role.name, *copy, inputs);
-      if (!needed && (!serves_it || copy->configure.count > 0 || fails)) continue;
-      block(idle.name, !fails, fails ? ReasonCode::data_in_use : ReasonCode::waiting_for_dependency,
-            fails ? why_data_stays(reader) : waits);
-      return true;
+std::string surplus_reason(const DesiredResource& desired, const Instance& surplus) {
+  for (const auto& [role, slots] : desired.resource->leaving) {
+    for (const Slot& slot : slots) {
+      if (slot.address == surplus.address) return "its manifest does not have it any more";
     }
   }
-  return false;
+  return "its role is scaled down";
 }
 
-// Of one whose disk holds data: who reads it, and is not known to run without it; nullptr: nobody.
-// Until then that disk stays, whatever becomes of the VM.
-const Instance* Planner::needs_data_of(std::size_t resource, const Instance& idle) const {
-  const DesiredResource& desired = cluster_.desired[resource];
-  if (!may_be_needed(desired, idle)) return nullptr;
+const Instance* find_data_reader(const Context& ctx, std::size_t resource,
+                                 const Instance& surplus) {
+  const DesiredResource& desired = ctx.cluster.desired[resource];
+  if (!may_have_needed_data(desired, surplus)) return nullptr;
   for (std::size_t which = 0; which < desired.instances.size(); ++which) {
     const Instance& reader = desired.instances[which];
     for (std::size_t i = 0; i < reader.roles.size(); ++i) {
       const RoleType& role = *desired.type->role(reader.roles[i]);
-      if (!reads(role, idle)) continue;
-      const Observed* copy = index_.copies(resource, which).right();
-      if (!copy || !is_started(role, *copy, desired.wanted[which].start_digests[i])) return &reader;
+      if (!reads(role, surplus)) continue;
+      const Observed* vm = ctx.index.copies(resource, which).right();
+      if (!vm || !is_started(role, *vm, desired.wanted[which].start_digests[i])) return &reader;
     }
   }
   return nullptr;
 }
 
+Decision keep_data(Context& ctx, const Instance& surplus, const Instance& reader) {
+  return ctx.block(
+      surplus.name, ReasonCode::data_in_use,
+      "holds data, and " + reader.name.value +
+          " has not started without it: ask for it again, or give its disk up by agentctl stop " +
+          reader.resource.value);
+}
+
+bool may_still_drain(const Context& ctx, const DesiredResource& desired, const InstanceName& name) {
+  const auto found = desired.idle.find(name);
+  if (found == desired.idle.end()) return false;
+  const Instance& surplus = found->second;
+  const Time now = ctx.cluster.now;
+  const Copies copies = ctx.index.copies(surplus);
+  const Observed* vm = copies.right();
+  if (vm && vm->run == RunState::paused) return paused_drain_deadline(desired, surplus, *vm) > now;
+  const bool unseen = !copies.unknown.empty() || (ctx.mass_failure.on && copies.lost_unconfirmed);
+  return std::any_of(surplus.roles.begin(), surplus.roles.end(), [&](const RoleName& one) {
+    const RoleType& role = *desired.type->role(one);
+    if (!vm) return unseen && role.drain.has_value();
+    return vm->run == RunState::running && drain_deadline(role, *vm, now) > now;
+  });
+}
+
+}  // namespace cierzo::reconciler
+
+namespace cierzo {
+
 std::set<InstanceName> data_out_of_sight(const ClusterState& cluster) {
-  const auto never_heard = [](const HostView& host) {
+  const auto never_reported = [](const HostView& host) {
     return host.state == HostState::lost && !host.inventory_known;
   };
-  if (std::none_of(cluster.hosts.begin(), cluster.hosts.end(), never_heard)) return {};
-  const bool braked = brake(cluster.hosts, cluster.brake_share).on;
+  if (std::none_of(cluster.hosts.begin(), cluster.hosts.end(), never_reported)) return {};
+  const bool protecting = brake(cluster.hosts, cluster.brake_share).on;
   std::set<InstanceName> names;
   for (const DesiredResource& desired : cluster.desired) {
-    for (const auto& [name, idle] : desired.idle) {
-      if (braked || may_be_needed(desired, idle)) names.insert(name);
+    for (const auto& [name, surplus] : desired.idle) {
+      if (protecting || reconciler::may_have_needed_data(desired, surplus)) names.insert(name);
     }
   }
   return names;
-}
-
-// True: its guest is asked to finish its work, or has some time left for it.
-bool Planner::drains(const DesiredResource& desired, const Instance& instance, const Observed& copy,
-                     const std::string& why) {
-  for (auto name = instance.roles.rbegin(); name != instance.roles.rend(); ++name) {
-    const RoleType& role = *desired.type->role(*name);
-    const auto until = drains_until(role, copy, cluster_.now);
-    if (!until || *until <= cluster_.now) continue;
-    look_again(*until);
-    const RoleObserved& seen = role_of(copy, *name);
-    const std::string left = "; it is stopped at the latest in " + in_words(*until - cluster_.now);
-    if (!copy.guest_answers) {
-      block(instance.name, true, ReasonCode::draining,
-            "is to be drained, but its guest agent has not answered for " +
-                in_words(cluster_.now - copy.since) + left);
-      return true;
-    }
-    const bool asked = seen.drain.count > 0;
-    const Time next = seen.drain.last + role.drain->every;
-    if (asked && next > cluster_.now) {
-      look_again(next);
-      block(instance.name, true, ReasonCode::draining, "drains: " + brief(seen.drain.error) + left);
-      return true;
-    }
-    act(instance.name, copy.host,
-        make_run(desired, instance, *name, ScriptKind::drain, copy.incarnation),
-        asked ? "it has not drained yet: " + brief(seen.drain.error) : why);
-    return true;
-  }
-  return false;
-}
-
-// True: it waits for one that can be told that it leaves. One that cannot now is told later.
-bool Planner::leaves(std::size_t resource, const Instance& idle) {
-  const DesiredResource& desired = cluster_.desired[resource];
-  for (std::size_t which = 0; which < desired.instances.size(); ++which) {
-    const Instance& told = desired.instances[which];
-    const Copies copies = index_.copies(resource, which);
-    const Observed* copy = copies.right();
-    if (!copy || copy->run != RunState::running || !copy->guest_answers) continue;
-    for (const Joined& known : copy->joined) {
-      const bool runs = could_let_go(desired, *copy, known.on);
-      const bool hopeless = known.failure.count >= stops_max || copy->configure.count > 0;
-      if (known.member.name != idle.name || !runs || hopeless) continue;
-      block(idle.name, true, ReasonCode::waiting_for_dependency,
-            "waits for " + told.name.value + " to let it go");
-      return true;
-    }
-  }
-  return false;
-}
-
-// Also where it cannot be seen: a new leader hears one host after the other. (rules 18, 19)
-bool Planner::still_drains(const DesiredResource& desired, const Joined& joined) const {
-  const auto idle = desired.idle.find(joined.member.name);
-  if (idle == desired.idle.end()) return false;
-  const Copies copies = index_.copies(idle->second);
-  const Observed* copy = copies.right();
-  if (copy && copy->run == RunState::paused) {
-    return paused_work_until(desired, idle->second, *copy) > cluster_.now;
-  }
-  const bool unseen = !copies.unknown.empty() || (brake_.on && copies.lost_unconfirmed);
-  const auto has_time = [&](const RoleName& name) {
-    const RoleType& role = *desired.type->role(name);
-    if (!copy) return unseen && role.drain.has_value();
-    return copy->run == RunState::running && drains_until(role, *copy, cluster_.now) > cluster_.now;
-  };
-  return std::any_of(idle->second.roles.begin(), idle->second.roles.end(), has_time);
 }
 
 }  // namespace cierzo

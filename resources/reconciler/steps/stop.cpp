@@ -1,148 +1,157 @@
-// What brings the instances of a stopped or absent resource down, dependants before what they
-// depend on: `stop` scripts, ACPI shutdown, destroyed when its time is up; disks removed where the
-// resource is absent.
-//
-// Two orders, which cannot wait for one another in a circle: a `stop` script waits for the stop
-// scripts of deeper roles, and for VMs that hold only deeper ones; a VM waits for its own scripts,
-// and for VMs that hold only roles deeper than its shallowest. Everything waited for is deeper.
+#include "resources/reconciler/steps/stop.hpp"
+
 #include <algorithm>
 
-#include "resources/reconciler/planner.hpp"
+#include "resources/desired/desired.hpp"
 
-namespace cierzo {
+namespace cierzo::reconciler {
+namespace {
 
-void Planner::keep_stopped(const Subject& s) {
-  const bool absent = s.desired.resource->ensure == Ensure::absent;
-  const Observed* copy = s.copies.right();
-  if (!copy) {
-    if (!s.copies.unknown.empty()) {
-      block(s.instance.name, true, ReasonCode::host_unreachable,
-            s.copies.unknown + ": unknown, not stopped");
-    } else if (absent && !s.copies.disks.empty()) {
-      act(s.instance.name, s.copies.disks.front()->host, RemoveDisk{Disposal::erase},
-          "its resource is absent");
+// Returns the last role that has been started and not stopped, or nullptr. After `stops_max`
+// failures of a script, the shutdown of the VM has to do.
+const RoleType* next_role_to_stop(const DesiredResource& desired, const Instance& instance,
+                                  const Observed& vm) {
+  if (vm.run != RunState::running || !vm.guest_answers) return nullptr;
+  for (auto name = instance.roles.rbegin(); name != instance.roles.rend(); ++name) {
+    const RoleType* role = desired.type->role(*name);
+    const RoleObserved& seen = role_of(vm, *name);
+    const bool started = !seen.configured_digest.empty() || seen.draining != Draining::no;
+    if (role->stop && started && seen.stopped_digest.empty() && seen.stop.count < stops_max)
+      return role;
+  }
+  return nullptr;
+}
+
+// `dependent` is the instance that has to stop first, or nullptr.
+Decision stop_role(Context& ctx, const DesiredResource& desired, const Instance& instance,
+                   const Observed& vm, const RoleName& role, const std::string& why,
+                   const Instance* dependent) {
+  const Failure& failure = role_of(vm, role).stop;
+  if (const Decision decision = ctx.back_off(instance.name, "stop of " + role.value, failure))
+    return decision;
+  if (dependent) {
+    return ctx.wait(instance.name, ReasonCode::waiting_for_dependency,
+                    "waits for " + dependent->name.value + " to stop");
+  }
+  return ctx.emit(instance.name, vm.host,
+                  make_run(desired, instance, role, ScriptKind::stop, vm.incarnation),
+                  failure.count > 0 ? "its last stop failed: " + brief(failure.error) : why);
+}
+
+}  // namespace
+
+std::optional<Time> drain_deadline(const RoleType& role, const Observed& vm, Time now) {
+  if (!role.drain) return std::nullopt;
+  const RoleObserved& seen = role_of(vm, role.name);
+  if (seen.draining == Draining::done || !seen.stopped_digest.empty()) return std::nullopt;
+  if (seen.draining == Draining::asked) return seen.drain_since + role.drain->deadline;
+  // A silent guest may still have work, so it gets the same time to answer.
+  if (!vm.guest_answers) return vm.since + role.drain->deadline;
+  if (seen.configured_digest.empty()) return std::nullopt;  // The role was never started.
+  return now + role.drain->deadline;
+}
+
+Decision drain_roles(Context& ctx, const DesiredResource& desired, const Instance& instance,
+                     const Observed& vm, const std::string& why) {
+  const Time now = ctx.cluster.now;
+  for (auto name = instance.roles.rbegin(); name != instance.roles.rend(); ++name) {
+    const RoleType& role = *desired.type->role(*name);
+    const auto until = drain_deadline(role, vm, now);
+    if (!until || *until <= now) continue;
+    ctx.requeue(*until);
+    const std::string left = "; it is stopped at the latest in " + in_words(*until - now);
+    if (!vm.guest_answers) {
+      return ctx.wait(instance.name, ReasonCode::draining,
+                      "is to be drained, but its guest agent has not answered for " +
+                          in_words(now - vm.since) + left);
     }
-    return;
+    const Failure& busy = role_of(vm, *name).drain;
+    const Time next = busy.last + role.drain->every;
+    if (busy.count > 0 && next > now) {
+      ctx.requeue(next);
+      return ctx.wait(instance.name, ReasonCode::draining, "drains: " + brief(busy.error) + left);
+    }
+    return ctx.emit(instance.name, vm.host,
+                    make_run(desired, instance, *name, ScriptKind::drain, vm.incarnation),
+                    busy.count > 0 ? "it has not drained yet: " + brief(busy.error) : why);
   }
-  if (copy->run == RunState::stopping) {
-    block(s.instance.name, true, ReasonCode::action_in_progress, "is stopping");
-    return;
-  }
-  const bool runs = copy->run == RunState::running;
-  if (runs && copy->guest_answers && stop_roles(s, *copy)) return;
-  if (depth(s.desired, s.instance) < deepest_live(s.desired)) {
-    block(s.instance.name, true, ReasonCode::waiting_for_dependency,
-          "waits for the VMs that depend on it to stop");
-    return;
-  }
-  const bool remove_disk = absent && copy->disk == Disk::local;
-  act(s.instance.name, copy->host,
-      StopVm{copy->incarnation, runs ? stop_grace : Duration::zero(), remove_disk, Disposal::erase},
-      absent ? "its resource is absent" : "its resource is stopped");
+  return Decision::pass();
 }
 
-// True: this instance has got its action, or waits.
-bool Planner::stop_roles(const Subject& s, const Observed& copy) {
+Decision stop_roles(Context& ctx, const DesiredResource& desired, const Instance& instance,
+                    const Observed& vm, const std::string& why) {
+  const RoleType* role = next_role_to_stop(desired, instance, vm);
+  return role ? stop_role(ctx, desired, instance, vm, role->name, why, nullptr) : Decision::pass();
+}
+
+Decision take_down(Context& ctx, const Subject& s, const std::string& why) {
+  if (const Decision decision = drain_roles(ctx, s.desired, s.instance, *s.vm, why))
+    return decision;
+  if (const Decision decision = stop_roles(ctx, s.desired, s.instance, *s.vm, why)) return decision;
+  return ctx.emit(s.name, s.vm->host, StopVm{s.vm->incarnation, stop_grace, false}, why);
+}
+
+Decision Shutdown::stop(const Subject& s) {
   const bool absent = s.desired.resource->ensure == Ensure::absent;
-  for (auto name = s.instance.roles.rbegin(); name != s.instance.roles.rend(); ++name) {
-    const RoleType& role = *s.desired.type->role(*name);
-    if (!to_be_stopped(role, copy)) continue;
-    return stop_role(s.desired, s.instance, copy, role,
-                     absent ? "its resource is absent" : "its resource is stopped",
-                     still_up(s, *name));
+  const char* const why = absent ? "its resource is absent" : "its resource is stopped";
+  if (!s.vm) {
+    if (!s.copies.unknown.empty()) {
+      return ctx_.wait(s.name, ReasonCode::host_unreachable,
+                       s.copies.unknown + ": unknown, not stopped");
+    }
+    if (!absent || s.copies.disks.empty()) return Decision::pass();
+    return ctx_.emit(s.name, s.copies.disks.front()->host, RemoveDisk{Disposal::erase}, why);
   }
-  return false;
-}
-
-bool to_be_stopped(const RoleType& role, const Observed& copy) {
-  const RoleObserved& seen = role_of(copy, role.name);
-  const bool started = !seen.configured_digest.empty() || seen.draining != Draining::no;
-  // After as many failures the VM's own shutdown must do.
-  return role.stop && started && seen.stopped_digest.empty() && seen.stop.count < stops_max;
-}
-
-// `wait_for`: what has to stop before; empty: nothing.
-bool Planner::stop_role(const DesiredResource& desired, const Instance& instance,
-                        const Observed& copy, const RoleType& role, const std::string& why,
-                        const std::string& wait_for) {
-  const RoleObserved& seen = role_of(copy, role.name);
-  if (backs_off(instance.name, "stop of " + role.name.value, seen.stop)) return true;
-  if (!wait_for.empty()) {
-    block(instance.name, true, ReasonCode::waiting_for_dependency,
-          "waits for " + wait_for + " to stop");
-    return true;
+  const Observed& vm = *s.vm;
+  if (vm.run == RunState::stopping)
+    return ctx_.wait(s.name, ReasonCode::action_in_progress, "is stopping");
+  if (const RoleType* role = next_role_to_stop(s.desired, s.instance, vm)) {
+    return stop_role(ctx_, s.desired, s.instance, vm, role->name, why,
+                     find_running_dependent(s, role->name));
   }
-  act(instance.name, copy.host,
-      make_run(desired, instance, role.name, ScriptKind::stop, copy.incarnation),
-      seen.stop.count > 0 ? "its last stop failed: " + brief(seen.stop.error) : why);
-  return true;
+  if (dependencies_.depth(s.desired, s.instance) < deepest_vm(s)) {
+    return ctx_.wait(s.name, ReasonCode::waiting_for_dependency,
+                     "waits for the VMs that depend on it to stop");
+  }
+  const Duration grace = vm.run == RunState::running ? stop_grace : Duration::zero();
+  const bool remove_disk = absent && storage_traits(vm.disk).managed;
+  return ctx_.emit(s.name, vm.host, StopVm{vm.incarnation, grace, remove_disk, Disposal::erase},
+                   why);
 }
 
-// The first instance whose service depends on this role and is not down yet; empty: none.
-std::string Planner::still_up(const Subject& s, const RoleName& role) {
-  const int own_depth = depth(s.desired, role);
-  const auto [found, added] = shared_.still_up.try_emplace(role);
+// Returns the first instance whose service depends on the role and is not down yet, or nullptr.
+const Instance* Shutdown::find_running_dependent(const Subject& s, const RoleName& role) {
+  const auto [found, added] = running_dependents_.try_emplace(role, nullptr);
   if (!added) return found->second;
-  std::vector<RoleName> dependants;
-  for (const RoleType& other : s.desired.type->roles) {
-    if (other.after.count(role) != 0) dependants.push_back(other.name);
-  }
+  const int own_depth = dependencies_.depth(s.desired, role);
   for (std::size_t which = 0; which < s.desired.instances.size(); ++which) {
     const Instance& instance = s.desired.instances[which];
     for (const RoleName& name : instance.roles) {
-      if (std::find(dependants.begin(), dependants.end(), name) == dependants.end()) continue;
-      const Copies copies = index_.copies(shared_.resource, which);
-      const Observed* copy = copies.right();
-      if (!copy && copies.unknown.empty()) continue;
-      const bool has_stop = s.desired.type->role(name)->stop.has_value();
-      const RoleObserved seen = copy ? role_of(*copy, name) : RoleObserved{};
-      const bool script_runs = has_stop && copy && copy->guest_answers &&
-                               !seen.configured_digest.empty() && seen.stop.count < stops_max;
-      const bool waits =
-          script_runs ? seen.stopped_digest.empty() : depth(s.desired, instance) > own_depth;
-      if (!waits) continue;
-      found->second = instance.name.value;
-      return found->second;
+      const RoleType& dependent = *s.desired.type->role(name);
+      if (!dependent.after.contains(role)) continue;
+      const Subject other = ctx_.subject(s.resource, which);
+      if (!other.vm && other.copies.unknown.empty()) continue;
+      const RoleObserved* seen = other.vm ? &role_of(*other.vm, name) : nullptr;
+      const bool script_runs = dependent.stop && seen && other.vm->guest_answers &&
+                               !seen->configured_digest.empty() && seen->stop.count < stops_max;
+      const bool is_up = script_runs ? seen->stopped_digest.empty()
+                                     : dependencies_.depth(s.desired, instance) > own_depth;
+      if (is_up) return found->second = &instance;
     }
   }
-  return {};
+  return nullptr;
 }
 
-// The longest chain of `after` below a role: 0 for what depends on nothing. Types have no cycles.
-int Planner::depth(const DesiredResource& desired, const RoleName& name) {
-  if (const auto known = shared_.depths.find(name); known != shared_.depths.end()) {
-    return known->second;
-  }
+// Returns the greatest depth of the resource's VMs that exist or may exist.
+int Shutdown::deepest_vm(const Subject& s) {
+  if (deepest_vm_) return *deepest_vm_;
   int deepest = 0;
-  if (const RoleType* role = desired.type->role(name)) {
-    for (const RoleName& before : role->after) {
-      deepest = std::max(deepest, depth(desired, before) + 1);
-    }
+  for (std::size_t which = 0; which < s.desired.instances.size(); ++which) {
+    const Subject other = ctx_.subject(s.resource, which);
+    if (!other.vm && other.copies.unknown.empty()) continue;
+    deepest = std::max(deepest, dependencies_.depth(s.desired, other.instance));
   }
-  shared_.depths[name] = deepest;
-  return deepest;
+  return deepest_vm_.emplace(deepest);
 }
 
-// Of a VM: that of its shallowest role, the last that it must serve.
-int Planner::depth(const DesiredResource& desired, const Instance& instance) {
-  int shallowest = depth(desired, instance.roles.front());
-  for (const RoleName& role : instance.roles) {
-    shallowest = std::min(shallowest, depth(desired, role));
-  }
-  return shallowest;
-}
-
-int Planner::deepest_live(const DesiredResource& desired) {
-  if (shared_.deepest_live) return *shared_.deepest_live;
-  int deepest = 0;
-  for (std::size_t which = 0; which < desired.instances.size(); ++which) {
-    const Copies copies = index_.copies(shared_.resource, which);
-    if (copies.right() || !copies.unknown.empty()) {
-      deepest = std::max(deepest, depth(desired, desired.instances[which]));
-    }
-  }
-  shared_.deepest_live = deepest;
-  return deepest;
-}
-
-}  // namespace cierzo
+}  // namespace cierzo::reconciler

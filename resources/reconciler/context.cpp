@@ -1,0 +1,147 @@
+#include "resources/reconciler/context.hpp"
+
+#include <algorithm>
+#include <limits>
+#include <utility>
+
+#include "resources/model/backoff.hpp"
+#include "resources/model/unreachable_hosts.hpp"
+
+namespace cierzo::reconciler {
+namespace {
+
+int lowest_priority_of(const ClusterState& cluster) {
+  int lowest = std::numeric_limits<int>::max();
+  for (const DesiredResource& desired : cluster.desired)
+    lowest = std::min(lowest, desired.resource->priority);
+  return lowest;
+}
+
+std::string describe_failure(const std::string& what, const Failure& failure, Duration delay) {
+  return what + " failed " + times(failure.count) + ", next try in " + in_words(delay) + ": " +
+         brief(failure.error);
+}
+
+}  // namespace
+
+Context::Context(const ClusterState& state)
+    : cluster(state),
+      index(state),
+      mass_failure(brake(state.hosts, state.brake_share)),
+      lowest_priority(lowest_priority_of(state)),
+      reservations(state, index) {
+  plan.brake = mass_failure.reason;
+  if (cluster.starts_max > 0) count_starting();
+}
+
+// A booting guest keeps its host and the storage as busy as a start in flight does.
+void Context::count_starting() {
+  for (const InFlight& command : cluster.in_flight) {
+    if (!tells_of_its_work(index.host(command.action.on))) continue;
+    if (std::holds_alternative<StartVm>(command.action.work)) ++starting_;
+  }
+  for (const Observed& seen : cluster.observed) {
+    const bool boots = seen.presence == Presence::present && seen.run == RunState::running &&
+                       !seen.guest_answers && seen.network_digest.empty();
+    if (!boots || cluster.now - seen.since >= boot_patience) continue;
+    ++starting_;
+    requeue(seen.since + boot_patience);
+  }
+}
+
+Subject Context::subject(std::size_t resource, std::size_t which) const {
+  const DesiredResource& desired = cluster.desired[resource];
+  const Instance& instance = desired.instances[which];
+  return {resource,
+          which,
+          desired,
+          instance,
+          instance.name,
+          desired.wanted[which],
+          index.copies(resource, which)};
+}
+
+Decision Context::emit(const InstanceName& instance, HostId on, ActionSpec work, std::string reason,
+                       bool despite_maintenance) {
+  FreeCapacity* capacity = ledger().of(on);
+  if (!capacity || !StateIndex::answers(*capacity->host)) {
+    return wait(instance, ReasonCode::host_unreachable,
+                "host " + index.host_name(on) + " does not answer");
+  }
+  const HostView& host = *capacity->host;
+  if (loads_host(work) && capacity->actions >= actions_per_host_max) {
+    return wait(instance, ReasonCode::concurrency_limit,
+                host.name + " has " + std::to_string(capacity->actions) + " commands under way");
+  }
+  // Maintenance must not keep the VMs paused that an isolated host has self-fenced.
+  const auto* resume = std::get_if<Resume>(&work);
+  const bool exempt = despite_maintenance || (resume && resume->generation != 0);
+  if (!exempt && (cluster.maintenance || host.maintenance)) {
+    const std::string what = cluster.maintenance ? "the site" : "host " + host.name;
+    return wait(instance, ReasonCode::maintenance,
+                what + " is in maintenance: nothing is done there");
+  }
+  if (const auto& failures = cluster.action_failures; !failures.empty()) {
+    const auto failure = failures.find(action_key(instance, on, work));
+    if (failure != failures.end() && retry_at(failure->second) > cluster.now) {
+      const Time next = retry_at(failure->second);
+      requeue(next);
+      const std::string what = to_string(Action{instance, on, std::move(work), {}}, host.name);
+      return wait(instance, ReasonCode::backoff,
+                  describe_failure(what, failure->second, next - cluster.now));
+    }
+  }
+  if (const auto* start = std::get_if<StartVm>(&work)) {
+    if (cluster.starts_max > 0 && starting_ >= cluster.starts_max) {
+      return wait(instance, ReasonCode::concurrency_limit,
+                  std::to_string(starting_) + (starting_ == 1 ? " VM is" : " VMs are") +
+                      " starting already, and recovery.starts allows " +
+                      std::to_string(cluster.starts_max));
+    }
+    ++starting_;
+    reservations.note_start(on, start->instance);
+  }
+  if (loads_host(work)) ++capacity->actions;
+  plan.actions.push_back({instance, on, std::move(work), std::move(reason)});
+  return Decision(Decision::Kind::act);
+}
+
+Decision Context::wait(const InstanceName& instance, ReasonCode code, std::string text) {
+  plan.blocked.push_back({instance, true, {code, std::move(text)}});
+  return Decision(Decision::Kind::wait);
+}
+
+Decision Context::block(const InstanceName& instance, ReasonCode code, std::string text) {
+  plan.blocked.push_back({instance, false, {code, std::move(text)}});
+  return Decision(Decision::Kind::wait);
+}
+
+Decision Context::back_off(const InstanceName& instance, const std::string& what,
+                           const Failure& failure) {
+  if (!requeue_retry(failure)) return Decision::pass();
+  return wait(instance, ReasonCode::backoff, describe_retry(what, failure));
+}
+
+void Context::requeue(Time at) {
+  if (!plan.look_again || at < *plan.look_again) plan.look_again = at;
+}
+
+bool Context::requeue_retry(const Failure& failure) {
+  if (failure.count == 0 || due(failure) <= cluster.now) return false;
+  requeue(due(failure));
+  return true;
+}
+
+std::string Context::describe_retry(const std::string& what, const Failure& failure) const {
+  return describe_failure(what, failure, due(failure) - cluster.now);
+}
+
+std::string Context::describe_progress(const Action& action) const {
+  const HostView* on = index.host(action.on);
+  // A host cannot see that a command has ended until its hypervisor answers. (rule 17)
+  const bool is_stuck = on && on->state == HostState::alive && !on->hypervisor_answers;
+  return std::string(progress_of(action.work)) + " on " + index.host_name(action.on) +
+         " is under way" + (is_stuck ? "; " + why_silent(*on) : "");
+}
+
+}  // namespace cierzo::reconciler

@@ -1,0 +1,91 @@
+// What the steps of one plan share: the read-only cluster state, the capacity reservations, and the
+// only functions that give an instance an action or make it wait. plan.cpp lists the steps. Pure.
+#pragma once
+#include <string>
+
+#include "resources/common/text.hpp"
+#include "resources/model/state_index.hpp"
+#include "resources/reconciler/mass_failure.hpp"
+#include "resources/reconciler/plan.hpp"
+#include "resources/reconciler/predicates.hpp"
+#include "resources/scheduler/reservations.hpp"
+
+namespace cierzo::reconciler {
+
+// The result of a step: pass, act or wait. Only a Context makes the last two, and it has then added
+// them to the plan. They convert to true, and no further step may run for the instance.
+class [[nodiscard]] Decision {
+ public:
+  static Decision pass() { return Decision(Kind::pass); }
+  explicit operator bool() const { return kind_ != Kind::pass; }
+  [[nodiscard]] bool acts() const { return kind_ == Kind::act; }
+
+ private:
+  friend class Context;
+  enum class Kind { pass, act, wait };
+  explicit Decision(Kind kind) : kind_(kind) {}
+  Kind kind_;
+};
+
+// The desired instance that a step decides on.
+struct Subject {
+  std::size_t resource;  // The index into ClusterState::desired.
+  std::size_t which;     // The index into DesiredResource::instances.
+  const DesiredResource& desired;
+  const Instance& instance;
+  const InstanceName& name;
+  const DesiredDigests& wanted;
+  Copies copies;
+  const Observed* vm = copies.right();  // The current VM; nullptr when none is known to exist.
+
+  // Returns the type of the instance's i-th role.
+  [[nodiscard]] const RoleType& role(std::size_t i) const {
+    return *desired.type->role(instance.roles[i]);
+  }
+};
+
+class Context {
+ public:
+  // The state must outlive this object.
+  explicit Context(const ClusterState& state);
+  Context(const Context&) = delete;
+  Context& operator=(const Context&) = delete;
+
+  const ClusterState& cluster;
+  const StateIndex index;
+  const MassFailure mass_failure;
+  const int lowest_priority;  // Among the desired resources.
+  Reservations reservations;
+  Plan plan;  // Steps write every member directly, except `actions`, `blocked` and `look_again`.
+
+  [[nodiscard]] CapacityLedger& ledger() { return reservations.ledger(); }
+  [[nodiscard]] const CapacityLedger& ledger() const { return reservations.ledger(); }
+  [[nodiscard]] Subject subject(std::size_t resource, std::size_t which) const;
+
+  // Adds an action to the plan. The instance waits instead if the host does not answer (rule 18) or
+  // is in maintenance, if a concurrency limit is reached, or if the action is backing off.
+  Decision emit(const InstanceName& instance, HostId on, ActionSpec work, std::string reason,
+                bool despite_maintenance = false);
+  // Makes the instance wait for something that ends by itself.
+  Decision wait(const InstanceName& instance, ReasonCode code, std::string text);
+  // Makes the instance wait for something that the cluster lacks. Its resource is then degraded.
+  Decision block(const InstanceName& instance, ReasonCode code, std::string text);
+  // Makes the instance wait while the failure of `what` is backing off, and passes otherwise.
+  Decision back_off(const InstanceName& instance, const std::string& what, const Failure& failure);
+
+  // Asks for another plan at that time at the latest.
+  void requeue(Time at);
+  // Requeues for the end of the failure's backoff. Returns false when it is not backing off.
+  bool requeue_retry(const Failure& failure);
+  // Describes the backoff of a failure: "WHAT failed 2 times, next try in 8 s: ERROR".
+  [[nodiscard]] std::string describe_retry(const std::string& what, const Failure& failure) const;
+  // Describes a command in flight: "its start on node1 is under way".
+  [[nodiscard]] std::string describe_progress(const Action& action) const;
+
+ private:
+  void count_starting();
+
+  int starting_ = 0;  // The VMs that start or boot. It is complete only if there is a limit.
+};
+
+}  // namespace cierzo::reconciler

@@ -1,0 +1,74 @@
+#include "resources/reconciler/predicates.hpp"
+
+#include <algorithm>
+
+#include "resources/model/spec.hpp"
+
+namespace cierzo {
+
+const RoleObserved& role_of(const Observed& vm, const RoleName& role) {
+  static const RoleObserved nothing;
+  const auto found = vm.roles.find(role);
+  return found == vm.roles.end() ? nothing : found->second;
+}
+
+bool needs_guest(const DesiredResource& desired, const Instance& instance) {
+  for (const RoleName& name : instance.roles) {
+    const RoleType* role = desired.type->role(name);
+    if (role && (role->start || role->check || role->stop)) return true;
+  }
+  return false;
+}
+
+bool is_started(const RoleType& role, const Observed& vm, const std::string& inputs) {
+  if (!role.start) return true;
+  const RoleObserved& seen = role_of(vm, role.name);
+  return seen.configured_digest == inputs && seen.stopped_digest.empty();
+}
+
+bool serves(const RoleType& role, const Observed& vm) {
+  if (!role.check) return true;
+  const Health health = role_of(vm, role.name).health;
+  return health == Health::passing || health == Health::flapping;
+}
+
+bool is_taken_down(const Observed& vm) {
+  return std::any_of(vm.roles.begin(), vm.roles.end(), [](const auto& role) {
+    return role.second.draining != Draining::no || !role.second.stopped_digest.empty();
+  });
+}
+
+bool ends_service(const ActionSpec& work) {
+  const auto* script = std::get_if<RunScript>(&work);
+  if (!script) return std::holds_alternative<StopVm>(work);
+  return script->kind == ScriptKind::stop || script->kind == ScriptKind::drain;
+}
+
+std::string restart_reason(const ClusterState& cluster, const DesiredResource& desired,
+                           const Instance& instance, const Observed& vm) {
+  if (desired.resource->update == Update::manual) return {};
+  // A recovered catalog may be older than the VMs, so the resource must be applied first. (rule 22)
+  const auto& recovered = cluster.recovered;
+  if (recovered && !recovered->settled.contains(desired.resource->name)) return {};
+  const std::string differs = spec_difference(vm.spec_digest, instance.spec_digest);
+  return differs.empty() ? differs : "outdated: " + differs;
+}
+
+const CircuitBreaker* open_breaker(const ClusterState& cluster, const InstanceName& instance,
+                                   const RoleName& role, const Observed& vm,
+                                   const std::string& inputs) {
+  if (cluster.breakers.empty()) return nullptr;  // Building the key would allocate.
+  const auto found = cluster.breakers.find({instance, role});
+  if (found == cluster.breakers.end()) return nullptr;
+  const CircuitBreaker& breaker = found->second;
+  // A breaker is ahead of a VM that is about to be resumed with the breaker's incarnation.
+  const bool applies = breaker.incarnation >= vm.incarnation && breaker.inputs == inputs;
+  return applies && !breaker.reset ? &breaker : nullptr;
+}
+
+bool predates_recovery(const Observed& seen, const std::optional<Recovered>& recovered) {
+  if (!recovered || seen.incarnation.term >= recovered->first_term) return false;
+  return !recovered->settled.contains(seen.resource);
+}
+
+}  // namespace cierzo

@@ -1,0 +1,69 @@
+// Questions about an instance and its VM that several steps, the status and rebalancing share. None
+// of these functions has an effect.
+#pragma once
+#include <optional>
+#include <string>
+
+#include "resources/model/state_index.hpp"
+
+namespace cierzo {
+
+// True when the instance may be restarted on an empty disk: it is stateless, and Cierzo creates its
+// disk.
+[[nodiscard]] inline bool may_be_replaced(const Instance& instance) {
+  return storage_traits(instance.disk).managed && !instance.stateful;
+}
+
+// True when the instance starts elsewhere after the loss of its host, rather than waiting for it.
+[[nodiscard]] inline bool fails_over(const Instance& instance) {
+  return storage_traits(instance.disk).survives_host_loss || may_be_replaced(instance);
+}
+
+// True when the image may be copied between hosts. An unmanaged disk is the image itself, and an
+// administrator provides an absolute path on each host.
+[[nodiscard]] inline bool may_copy_image(const Instance& instance) {
+  return storage_traits(instance.disk).managed && !instance.image.starts_with('/');
+}
+
+// Returns how a superseded disk of the instance is retained.
+[[nodiscard]] inline Disposal retention_of(const Instance& instance) {
+  return instance.stateful ? Disposal::retain_stateful : Disposal::retain;
+}
+
+// Names a role's health check in a reason. The status uses it to avoid reporting a check twice.
+[[nodiscard]] inline std::string check_of(const RoleName& role) { return "check of " + role.value; }
+
+// Returns what the host reports about a role of the VM, or an empty value.
+[[nodiscard]] const RoleObserved& role_of(const Observed& vm, const RoleName& role);
+
+// True when the instance cannot serve before its guest answers, because a role has a script.
+[[nodiscard]] bool needs_guest(const DesiredResource& desired, const Instance& instance);
+
+// True when `start` has run with these inputs and `stop` has not run since, or there is no `start`.
+[[nodiscard]] bool is_started(const RoleType& role, const Observed& vm, const std::string& inputs);
+
+// True when the role has no health check, or one that passes at least some of the time.
+[[nodiscard]] bool serves(const RoleType& role, const Observed& vm);
+
+// True when a role has been drained or stopped in this boot of the guest.
+[[nodiscard]] bool is_taken_down(const Observed& vm);
+
+// True when the action ends the instance's service.
+[[nodiscard]] bool ends_service(const ActionSpec& work);
+
+// Returns why a running VM needs a rolling update; empty when it does not.
+[[nodiscard]] std::string restart_reason(const ClusterState& cluster,
+                                         const DesiredResource& desired, const Instance& instance,
+                                         const Observed& vm);
+
+// Returns the role's circuit breaker if it is open for this VM and these inputs, or nullptr.
+[[nodiscard]] const CircuitBreaker* open_breaker(const ClusterState& cluster,
+                                                 const InstanceName& instance, const RoleName& role,
+                                                 const Observed& vm, const std::string& inputs);
+
+// True when the VM or disk predates the cluster's recovery, and its resource has not been applied
+// or deleted since. A disk that knows neither its age nor its resource counts as such. (rule 22)
+[[nodiscard]] bool predates_recovery(const Observed& seen,
+                                     const std::optional<Recovered>& recovered);
+
+}  // namespace cierzo

@@ -1,0 +1,37 @@
+// Circuit breakers. A role that no repair has made healthy is left alone, visibly, until an
+// administrator resets it. Hosts count the failures (restart_policy.hpp). The open breaker is in
+// the catalog, so that neither a new leader nor a restarted agent begins the repairs again.
+//
+//   failures -> trip_breaker() -> Plan::opened -> catalog -> ClusterState::breakers
+//   agentctl reset, a new VM or new inputs -> ForgetFailures -> no failures -> Plan::closed
+#pragma once
+#include <string>
+
+#include "resources/reconciler/context.hpp"
+
+namespace cierzo::reconciler {
+
+// Returns the breaker of the instance's i-th role if it is open for the current VM, or nullptr.
+[[nodiscard]] const CircuitBreaker* find_open_breaker(const Context& ctx, const Subject& s,
+                                                      std::size_t i);
+
+// True when any role of the instance has a breaker, whether it is open, reset or obsolete.
+[[nodiscard]] bool has_breaker(const Context& ctx, const InstanceName& instance);
+
+// Closes the breakers that are no longer needed, and resets those of stopped resources.
+void close_breakers(Context& ctx);
+
+// Opens the breaker of the instance's i-th role and blocks the instance.
+Decision trip_breaker(Context& ctx, const Subject& s, std::size_t i, std::string reason);
+
+// Makes the host forget the failures of a role whose breaker is reset or obsolete.
+Decision forget_failures(Context& ctx, const Subject& s);
+
+// Holds back the i-th role while its breaker, which must not be open, is still in the catalog. New
+// failures would be forgotten too, and retried without a backoff for as long as writes fail.
+Decision await_breaker_removal(Context& ctx, const Subject& s, std::size_t i);
+
+// Blocks an instance that has an unhealthy role with an open breaker.
+Decision report_open_breaker(Context& ctx, const Subject& s);
+
+}  // namespace cierzo::reconciler

@@ -1,0 +1,31 @@
+// The steps that protect data: waiting for a disk, restoring one, and removing a superseded one.
+// (docs/design/STORAGE.md)
+#pragma once
+#include <string>
+
+#include "resources/reconciler/context.hpp"
+
+namespace cierzo::reconciler {
+
+// Keeps a stateful instance from starting without the disk that has its data.
+Decision await_disk(Context& ctx, const Subject& s);
+
+// Makes the instance wait while hosts have yet to report on its external disks.
+Decision await_storage_reports(Context& ctx, const Subject& s);
+
+// Carries out `agentctl disk restore`.
+Decision restore_disk(Context& ctx, const Subject& s);
+
+// Emits a StartVm or Resume, unless another VM has one of the writable disks. It records the host,
+// so that the catalog has it before the command is sent.
+Decision run_vm(Context& ctx, const Subject& s, HostId on, ActionSpec work, std::string reason,
+                bool despite_maintenance = false);
+
+// Removes an old disk once the VM serves on another one, so that it is never taken for the current
+// disk. Until then the old disk may be all that is left.
+Decision remove_stale_disk(Context& ctx, const Subject& s);
+
+// Returns the remedies for a storage mismatch, as sentences to append; empty for other refusals.
+[[nodiscard]] std::string storage_advice(const InstanceName& instance, const Reason& refusal);
+
+}  // namespace cierzo::reconciler

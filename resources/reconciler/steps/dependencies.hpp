@@ -1,0 +1,47 @@
+// Start dependencies: the roles that a role names in `after` start before it and stop after it.
+#pragma once
+#include <map>
+#include <optional>
+#include <vector>
+
+#include "resources/reconciler/context.hpp"
+
+namespace cierzo::reconciler {
+
+// True when the instance's i-th role has its current network and inputs, serves, and has its
+// outputs in the catalog. A flapping role counts, so that it does not hold back its dependent
+// roles.
+[[nodiscard]] bool is_ready(const Subject& s, std::size_t i);
+
+// True when all roles of the instance are ready.
+[[nodiscard]] bool is_ready(const Subject& s);
+
+// True when nothing suggests that a role that is not ready will be ready soon.
+[[nodiscard]] bool is_stalled(const Context& ctx, const Subject& s, const RoleName& role);
+
+// Caches its answers, so an object must be used for one resource only.
+class Dependencies {
+ public:
+  explicit Dependencies(Context& ctx) : ctx_(ctx) {}
+
+  // Makes the instance wait until the roles that `role` starts after are ready.
+  Decision await(const Subject& s, const RoleType& role);
+  // Returns the index of the instance that the dependents of `role` wait for, if any.
+  std::optional<std::size_t> first_not_ready(std::size_t resource, const RoleName& role);
+
+  // Returns the length of the longest chain of `after` below a role; 0 without a dependency.
+  int depth(const DesiredResource& desired, const RoleName& role);
+  // Returns the depth of the instance's shallowest role, which is the last one to stop.
+  int depth(const DesiredResource& desired, const Instance& instance);
+
+  // Returns the indexes of the instances in the order of placement: dependencies first, and
+  // instances with an affinity rule last.
+  std::vector<std::size_t> placement_order(const DesiredResource& desired);
+
+ private:
+  Context& ctx_;
+  std::map<RoleName, std::optional<std::size_t>> not_ready_;
+  std::map<RoleName, int> depths_;
+};
+
+}  // namespace cierzo::reconciler

@@ -1,0 +1,56 @@
+#include "resources/reconciler/steps/fencing.hpp"
+
+#include <utility>
+
+namespace cierzo::reconciler {
+
+void requeue_for_fencing(Context& ctx) {
+  for (const HostView& host : ctx.cluster.hosts) {
+    if (host.proof_due > ctx.cluster.now) ctx.requeue(host.proof_due);
+    const bool later = host.disks_released_at > ctx.cluster.now;
+    if (host.state == HostState::lost && host.lost_proof == FencingStatus::permit_ended && later) {
+      ctx.requeue(host.disks_released_at);
+    }
+  }
+}
+
+Decision request_fencing(Context& ctx, const Subject& s) {
+  const HostView* unproven = s.copies.unproven;
+  if (const InFlight* command = ctx.index.in_flight(s.name); command && !unproven) {
+    const HostView* on = ctx.index.host(command->action.on);
+    if (on->state == HostState::lost || on->proof_due != Time{}) unproven = on;
+  }
+  if (!unproven) return Decision::pass();
+  const auto& outage = ctx.cluster.blackout;
+  if (outage && ctx.cluster.now < outage->until && outage->missing.contains(unproven->id)) {
+    ctx.requeue(outage->until);  // The host may be booting, so its power must not be cut.
+  } else if (unproven->proof_due <= ctx.cluster.now && !unproven->maintenance &&
+             !ctx.mass_failure.too_many && !ctx.cluster.maintenance) {
+    ctx.plan.proof_wanted.insert(unproven->id);
+  }
+  return Decision::pass();
+}
+
+// The newest VM must be visible: an unknown newer VM makes all of them unknown.
+Decision stop_duplicate(Context& ctx, const Subject& s) {
+  if (s.copies.live.size() < 2 || !s.vm) return Decision::pass();
+  const Observed& older = *s.copies.live.back();
+  const std::string host = ctx.index.host_name(s.vm->host);
+  if (older.incarnation == s.vm->incarnation) {
+    return ctx.block(s.name, ReasonCode::duplicate_vm,
+                     "runs on " + host + " and on " + ctx.index.host_name(older.host) +
+                         " with the same incarnation: stop one by hand");
+  }
+  return stop_superseded(ctx, s, older, "was replaced: a newer copy is on " + host);
+}
+
+Decision stop_superseded(Context& ctx, const Subject& s, const Observed& vm, std::string reason) {
+  // A disk that other hosts can use is also the newer VM's disk.
+  const StorageTraits storage = storage_traits(vm.disk);
+  const bool remove_disk = storage.managed && !storage.survives_host_loss;
+  return ctx.emit(s.name, vm.host,
+                  StopVm{vm.incarnation, Duration::zero(), remove_disk, retention_of(s.instance)},
+                  std::move(reason));
+}
+
+}  // namespace cierzo::reconciler

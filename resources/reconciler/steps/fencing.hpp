@@ -1,0 +1,23 @@
+// The steps that keep an instance from running twice.
+#pragma once
+#include <string>
+
+#include "resources/reconciler/context.hpp"
+
+namespace cierzo::reconciler {
+
+// Requeues for the times at which a shared disk is released or fencing is due. No report announces
+// them. (rule 14)
+void requeue_for_fencing(Context& ctx);
+
+// Asks for the fencing of a host whose loss must be proved before the instance may start. This step
+// always passes. (rule 14)
+Decision request_fencing(Context& ctx, const Subject& s);
+
+// Destroys the older of two VMs of the instance. (rule 16)
+Decision stop_duplicate(Context& ctx, const Subject& s);
+
+// Destroys a VM that a newer one has superseded, and retains its disk.
+Decision stop_superseded(Context& ctx, const Subject& s, const Observed& vm, std::string reason);
+
+}  // namespace cierzo::reconciler

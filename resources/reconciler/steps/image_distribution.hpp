@@ -1,0 +1,71 @@
+// Copies an image to a host that lacks it, from a host that has it. That happens when
+//
+//   no host that has the image can take an instance -> to a host that could
+//   a running instance is updated to another image  -> to the host where it runs
+//   only one host has a running instance's image    -> to a second host, for failover
+//
+// The command only begins the transfer. The receiving host reports its progress and its failure, so
+// a new leader can continue it and no command lasts for an hour.
+#pragma once
+#include <map>
+#include <optional>
+#include <set>
+#include <string>
+#include <vector>
+
+#include "resources/reconciler/context.hpp"
+
+namespace cierzo::reconciler {
+
+// An object lasts for one plan.
+class ImageDistribution {
+ public:
+  // Why a transfer cannot begin now.
+  struct Delay {
+    bool waiting = false;  // The cause ends by itself. The transfer may be in progress.
+    std::string why;       // It is empty when no online host has the image.
+    bool no_source = false;
+  };
+
+  explicit ImageDistribution(Context& ctx) : ctx_(ctx) {}
+
+  // True when an online host can send the image.
+  bool has_source(const std::string& image) { return !sources(image).hosts.empty(); }
+  // Checks whether a transfer can begin, and requeues if it is backing off. Returns none if it can.
+  std::optional<Delay> check_transfer(const std::string& image, const HostView& to);
+  // Begins the transfer of the instance's image. check_transfer() must have allowed it.
+  Decision transfer(const Subject& s, const HostView& to, std::string reason);
+
+  // Sends the image to a host that could take an instance that `unplaced` keeps from starting. Once
+  // the transfer has begun, the instance has its capacity on that host.
+  Decision fetch_for_start(const Subject& s, const PlacementRequest& request,
+                           const Reason& unplaced);
+  // Sends the image to a host that could take an evacuated instance, and notes that in `leaving`.
+  Decision send_ahead(const Subject& s, const PlacementRequest& request, Leaving& leaving);
+  // Sends an image that only one host has to a second host.
+  Decision spread(const Subject& s);
+
+ private:
+  // The transfers in progress, including those of commands in flight and of this plan.
+  struct Transfers {
+    std::map<HostId, int> sending;            // The number of images that each host sends.
+    std::map<HostId, std::string> receiving;  // The image that each host receives.
+  };
+  struct Sources {
+    std::vector<const HostView*> hosts;
+    std::string problem;  // Why there is no source, although a host has the image.
+    bool unread = false;  // A host has yet to read its image.
+  };
+
+  Transfers& transfers();
+  const Sources& sources(const std::string& image);
+  const HostView& least_busy(const Sources& from);
+  bool is_receiving(HostId host, const std::string& image);
+
+  Context& ctx_;
+  std::optional<Transfers> transfers_;
+  std::map<std::string, Sources> sources_;
+  std::set<std::string> replicated_;  // The images that enough hosts have.
+};
+
+}  // namespace cierzo::reconciler

@@ -1,0 +1,53 @@
+// Live migration of an evacuated VM. (rule 24)
+//
+//   both hosts support it                  -> MigrateVm, sent to the source host
+//   the source reports that the VM has left -> the VM on the destination is resumed
+//   anything else                          -> the destination's VM is removed, and the instance
+//                                             keeps running on the source or restarts on its disk
+//
+// Meanwhile two hosts have a VM of the same incarnation. The destination's VM counts neither as a
+// duplicate nor as a disk (Copies::arrivals), so no other step has to know about it.
+#pragma once
+#include <map>
+#include <optional>
+#include <string>
+
+#include "resources/reconciler/context.hpp"
+#include "resources/reconciler/steps/image_distribution.hpp"
+
+namespace cierzo::reconciler {
+
+// True when neither the VM nor its host rules out a live migration.
+[[nodiscard]] bool can_migrate(const HostView& home, const Instance& instance, const Observed& vm);
+
+// Describes a migration in flight: "migrating to node3, 43 %".
+[[nodiscard]] std::string describe_migration(const Context& ctx, const Subject& s,
+                                             const MigrateVm& migrate);
+
+// Resumes or removes the destination's VM after the migration command has ended.
+Decision finish_migration(Context& ctx, const Subject& s);
+
+// An object lasts for one plan.
+class LiveMigration {
+ public:
+  struct Attempt {
+    // None when the VM cannot be live-migrated. It passes while the VM waits for its migration.
+    std::optional<Decision> decision{};
+    std::string obstacle{};  // Why it cannot be, if that is worth reporting.
+  };
+
+  LiveMigration(Context& ctx, ImageDistribution& images) : ctx_(ctx), images_(images) {}
+
+  // Tries to migrate a running VM. If it can be migrated, Plan::leaving gets its entry.
+  [[nodiscard]] Attempt migrate(const Subject& s, const std::string& reason);
+
+ private:
+  std::map<HostId, InstanceName>& migrating();
+  std::string await_turn(const Subject& s, const HostView& to);
+
+  Context& ctx_;
+  ImageDistribution& images_;
+  std::optional<std::map<HostId, InstanceName>> migrating_;  // By source and by destination.
+};
+
+}  // namespace cierzo::reconciler

@@ -1,0 +1,39 @@
+// The `join` and `leave` scripts, by which one role learns of the instances (members) of another.
+// The guest records which scripts have run (scripts.hpp), so the leader keeps no state.
+//
+//   the member's `start` has succeeded                  -> join, in each serving instance of the
+//   role the member has a new VM, or the other guest rebooted -> join again the member is surplus
+//   and has drained               -> leave
+#pragma once
+
+#include "resources/reconciler/context.hpp"
+
+namespace cierzo::reconciler {
+
+// Runs `leave` for a member that is no longer wanted. It precedes restarts, since the member waits.
+Decision run_leave(Context& ctx, const Subject& s);
+
+// Runs `join` for a member that has started.
+Decision run_join(Context& ctx, const Subject& s);
+
+// Reports a `join` or `leave` that is backing off.
+Decision report_member_backoff(Context& ctx, const Subject& s);
+
+// Reports a `join` that waits for a first health check. The plan would otherwise look finished.
+Decision report_pending_join(Context& ctx, const Subject& s);
+
+// True when the role can run `leave`: its service has been started, or it has no `start`.
+[[nodiscard]] bool can_run_leave(const DesiredResource& desired, const Observed& vm,
+                                 const RoleName& role);
+
+// Returns what the role `on` of the VM has recorded about a member, or nullptr.
+[[nodiscard]] const Joined* find_joined(const Observed& vm, const RoleName& on,
+                                        const InstanceName& member, const RoleName& role);
+
+// Returns an instance that could run `join` for this member's VM and has not done so, or nullptr.
+[[nodiscard]] const Instance* find_pending_joiner(const StateIndex& index,
+                                                  const DesiredResource& desired,
+                                                  std::size_t resource, std::size_t which,
+                                                  const Observed& vm);
+
+}  // namespace cierzo::reconciler

@@ -1,0 +1,110 @@
+#include "resources/reconciler/steps/provision.hpp"
+
+#include <utility>
+
+#include "resources/desired/desired.hpp"
+#include "resources/reconciler/steps/circuit_breaker.hpp"
+
+namespace cierzo::reconciler {
+namespace {
+
+// cloud-init may have to install the guest agent first, from a mirror that may be slow.
+constexpr Duration install_timeout = std::chrono::minutes(10);
+
+// Health checks get the same inputs as `start`. If those have changed, `start` runs next.
+std::string health_check_reason(const Subject& s) {
+  if (s.vm->checks_digest.empty()) return "nothing checks it yet";
+  bool started = true;
+  for (std::size_t i = 0; i < s.instance.roles.size(); ++i) {
+    const std::string& before = role_of(*s.vm, s.instance.roles[i]).configured_digest;
+    const std::string& now = s.wanted.start_digests[i];
+    if (!before.empty() && before != now) return changed_inputs(before, now);
+    started = started && !before.empty();
+  }
+  // The inputs of the last check are not known for a role that has not started.
+  return started ? "how it is checked has changed" : "what is checked has changed";
+}
+
+std::string role_start_reason(const RoleObserved& seen, const std::string& inputs) {
+  if (seen.start.count > 0) return "its last start failed: " + brief(seen.start.error);
+  if (!seen.stopped_digest.empty()) return "was stopped";
+  if (seen.draining != Draining::no) return "was drained, and is wanted again";
+  if (!seen.configured_digest.empty()) return changed_inputs(seen.configured_digest, inputs);
+  return "not started in this boot of its guest";
+}
+
+Decision start_role(Context& ctx, Dependencies& dependencies, const Subject& s, std::size_t i) {
+  const RoleType& role = s.role(i);
+  const std::string& inputs = s.wanted.start_digests[i];
+  if (is_started(role, *s.vm, inputs)) return Decision::pass();
+  const RoleObserved& seen = role_of(*s.vm, role.name);
+  if (seen.start.count >= role.tries) {
+    return trip_breaker(ctx, s, i,
+                        "start failed " + times(seen.start.count) + ": " + brief(seen.start.error));
+  }
+  if (const Decision decision = ctx.back_off(s.name, "start of " + role.name.value, seen.start))
+    return decision;
+  if (const Decision decision = dependencies.await(s, role)) return decision;
+  return ctx.emit(s.name, s.vm->host,
+                  make_run(s.desired, s.instance, role.name, ScriptKind::start, s.vm->incarnation),
+                  role_start_reason(seen, inputs));
+}
+
+}  // namespace
+
+Decision await_guest(Context& ctx, const Subject& s) {
+  if (!needs_guest(s.desired, s.instance)) return Decision::pass();
+  const Observed& vm = *s.vm;
+  if (!vm.guest_error.empty())
+    return ctx.block(s.name, ReasonCode::guest_unresponsive, vm.guest_error);
+  const Duration silence = ctx.cluster.now - vm.since;
+  const Duration timeout =
+      s.instance.network == NetworkBy::cloud_init ? install_timeout : boot_patience;
+  const std::string console =
+      "virsh console " + s.name.value + " on " + ctx.index.host_name(vm.host);
+  const bool by_ssh = !s.instance.ssh.user.empty();
+  if (!vm.network_digest.empty()) {
+    return ctx.wait(s.name, ReasonCode::guest_unresponsive,
+                    (by_ssh ? "its sshd" : "its guest agent") +
+                        std::string(" has not answered for ") + in_words(silence) +
+                        ": its services may be well, so nothing is done; if it hangs, look with " +
+                        console + " and end it with virsh reset");
+  }
+  if (silence < timeout) {
+    ctx.requeue(vm.since + timeout);
+    return ctx.wait(s.name, ReasonCode::guest_booting,
+                    "its guest is booting, for " + in_words(silence));
+  }
+  return ctx.block(s.name, ReasonCode::guest_unresponsive,
+                   "its guest has not answered for " + in_words(silence) + ": does it boot, and " +
+                       (by_ssh ? "does its sshd listen at " + s.instance.address
+                               : std::string("is the QEMU guest agent in its image")) +
+                       "? Look with " + console);
+}
+
+Decision configure_network(Context& ctx, const Subject& s) {
+  const Observed& vm = *s.vm;
+  if (vm.network_digest == s.wanted.network_digest) return Decision::pass();
+  if (const Decision decision = ctx.back_off(s.name, "setting its guest's address", vm.configure))
+    return decision;
+  return ctx.emit(
+      s.name, vm.host, make_configure(s.desired, s.which, vm.incarnation),
+      vm.network_digest.empty() ? "its guest has booted" : "the resource's members changed");
+}
+
+Decision set_health_checks(Context& ctx, const Subject& s) {
+  if (s.vm->checks_digest == s.wanted.checks_digest) return Decision::pass();
+  return ctx.emit(s.name, s.vm->host, make_set_health_checks(s.desired, s.which, s.vm->incarnation),
+                  health_check_reason(s));
+}
+
+Decision start_roles(Context& ctx, Dependencies& dependencies, const Subject& s) {
+  for (std::size_t i = 0; i < s.instance.roles.size(); ++i) {
+    if (find_open_breaker(ctx, s, i)) continue;
+    if (const Decision decision = await_breaker_removal(ctx, s, i)) return decision;
+    if (const Decision decision = start_role(ctx, dependencies, s, i)) return decision;
+  }
+  return Decision::pass();
+}
+
+}  // namespace cierzo::reconciler

@@ -1,0 +1,22 @@
+// The steps that bring a running VM into service: its network, its health checks, then its roles.
+#pragma once
+
+#include "resources/reconciler/context.hpp"
+#include "resources/reconciler/steps/dependencies.hpp"
+
+namespace cierzo::reconciler {
+
+// Waits for a guest that does not answer, unless no role needs it. Silence is not failure, so
+// nothing is done to the VM. (rule 18)
+Decision await_guest(Context& ctx, const Subject& s);
+
+// Gives the guest its address, host name and /etc/hosts.
+Decision configure_network(Context& ctx, const Subject& s);
+
+// Gives the host the health checks that it is to run in the guest.
+Decision set_health_checks(Context& ctx, const Subject& s);
+
+// Runs `start` of the first role that needs it and whose circuit breaker is not open.
+Decision start_roles(Context& ctx, Dependencies& dependencies, const Subject& s);
+
+}  // namespace cierzo::reconciler

@@ -1,0 +1,44 @@
+#include "resources/reconciler/steps/resume.hpp"
+
+#include "resources/reconciler/steps/data_protection.hpp"
+#include "resources/reconciler/steps/fencing.hpp"
+
+namespace cierzo::reconciler {
+
+Decision resume_vm(Context& ctx, const Subject& s) {
+  const Observed& vm = *s.vm;
+  // A host lease resumes nothing. A resume is decided like a start, so nothing may be unknown.
+  if (!s.copies.unknown.empty()) {
+    return ctx.wait(s.name, ReasonCode::host_unreachable, "is paused; " + s.copies.unknown);
+  }
+  const auto& disks = s.copies.disks;
+  if (!disks.empty() && disks.front()->incarnation > vm.incarnation) {
+    return stop_superseded(
+        ctx, s, vm,
+        "was replaced: its newer disk is on " + ctx.index.host_name(disks.front()->host));
+  }
+  // The VM on the recorded host has the newest data. A VM anywhere else may have been superseded.
+  const DiskRecord& record = ctx.ledger().records().of(s.instance);
+  if (vm.host != (record.next_host == HostId{} ? record.host : record.next_host)) {
+    if (const Decision decision = await_disk(ctx, s)) return decision;
+  }
+  if (const Decision decision = back_off_resume(ctx, vm)) return decision;
+  return run_vm(ctx, s, vm.host, Resume{vm.incarnation, {}, vm.paused_under},
+                "is paused and was not replaced");
+}
+
+Decision back_off_resume(Context& ctx, const Observed& vm) {
+  if (vm.resume.count < 2) return Decision::pass();
+  return ctx.back_off(vm.name, "letting it go on", vm.resume);
+}
+
+Decision remove_halted_vm(Context& ctx, const Subject& s) {
+  if (s.vm->run == RunState::stopping) {
+    return ctx.wait(s.name, ReasonCode::action_in_progress, "is stopping; will be started again");
+  }
+  return ctx.emit(s.name, s.vm->host, StopVm{s.vm->incarnation, Duration::zero(), false},
+                  s.vm->run == RunState::crashed ? "has crashed; its disk is kept"
+                                                 : "is shut off; its disk is kept");
+}
+
+}  // namespace cierzo::reconciler

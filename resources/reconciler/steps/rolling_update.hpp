@@ -1,0 +1,42 @@
+// A rolling update restarts the outdated VMs of a resource one at a time. The next one follows when
+// all others have been healthy for a while, so a VM that stays unhealthy stops the update and the
+// rest keep serving. No state is stored: a VM that is drained or whose roles are stopped has begun.
+//
+// Each VM is taken down (stop.hpp), keeps its disk, and is started like any other (start.hpp). The
+// roles that read its address are not restarted, because it returns with the same address.
+#pragma once
+#include <optional>
+#include <string>
+
+#include "resources/reconciler/context.hpp"
+#include "resources/reconciler/steps/image_distribution.hpp"
+
+namespace cierzo::reconciler {
+
+// An object serves one resource in one plan.
+class RollingUpdate {
+ public:
+  struct Turn {
+    std::optional<std::size_t> whose;  // The index of the instance that is restarted now, if any.
+    std::string waits_for;             // "web-server-1 (check of server does not pass: ...)"
+  };
+
+  RollingUpdate(Context& ctx, ImageDistribution& images) : ctx_(ctx), images_(images) {}
+
+  // Takes an outdated VM down when it is its turn.
+  Decision restart_in_turn(const Subject& s);
+  // Sends the new image to the host of an outdated VM, which keeps running.
+  Decision fetch_new_image(const Subject& s);
+  // Reports what an outdated VM waits for.
+  Decision report(const Subject& s);
+
+  // Chooses the instance to restart on the first call, and requeues if time alone will allow one.
+  const Turn& choose_turn(std::size_t resource);
+
+ private:
+  Context& ctx_;
+  ImageDistribution& images_;
+  std::optional<Turn> turn_;
+};
+
+}  // namespace cierzo::reconciler

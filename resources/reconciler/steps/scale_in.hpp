@@ -1,0 +1,37 @@
+// Scale-in stops the surplus instances, which were scaled away or removed from the manifest. The
+// guests record its progress, so a new leader continues where the old one stopped.
+//
+//   1. The roles that read the instance's address are restarted without it.
+//   2. Its `drain` scripts run until it has finished its work or its deadline has passed.
+//   3. `leave` runs in the guests that it has joined (member_hooks.hpp).
+//   4. Its `stop` scripts run. Garbage collection then shuts the VM down and retains its disk.
+//
+// Scaling has chosen the instances (scaling.hpp), and they proceed independently. An unreachable
+// host does not end a drain, because the other instances would give up its work.
+#pragma once
+#include <string>
+
+#include "resources/reconciler/context.hpp"
+
+namespace cierzo::reconciler {
+
+// Carries out the next of the phases above. It passes when the VM may be shut down.
+Decision scale_in(Context& ctx, std::size_t resource, const Instance& surplus, const Observed& vm);
+
+// Returns why an instance of DesiredResource::idle is not wanted.
+[[nodiscard]] std::string surplus_reason(const DesiredResource& desired, const Instance& surplus);
+
+// Returns an instance that reads a stateful surplus instance and is not known to run without it, or
+// nullptr. While there is one, the surplus instance keeps its disk.
+[[nodiscard]] const Instance* find_data_reader(const Context& ctx, std::size_t resource,
+                                               const Instance& surplus);
+
+// Blocks a surplus instance whose data `reader` may need.
+Decision keep_data(Context& ctx, const Instance& surplus, const Instance& reader);
+
+// True when the instance is surplus and has time left to finish its work. That includes an instance
+// that cannot be seen, because hosts report to a new leader one after another. (rules 18, 19)
+[[nodiscard]] bool may_still_drain(const Context& ctx, const DesiredResource& desired,
+                                   const InstanceName& name);
+
+}  // namespace cierzo::reconciler

@@ -1,0 +1,49 @@
+// Stops instances: first the roles' `stop` scripts, then an ACPI shutdown, and the VM is destroyed
+// when its time is up.
+#pragma once
+#include <map>
+#include <optional>
+#include <string>
+
+#include "resources/reconciler/context.hpp"
+#include "resources/reconciler/steps/dependencies.hpp"
+
+namespace cierzo::reconciler {
+
+// Asks the guest to finish its work, and waits until it has done so or its deadline has passed.
+Decision drain_roles(Context& ctx, const DesiredResource& desired, const Instance& instance,
+                     const Observed& vm, const std::string& why);
+
+// Returns the time by which the role must finish its work; none when it has no work left.
+[[nodiscard]] std::optional<Time> drain_deadline(const RoleType& role, const Observed& vm,
+                                                 Time now);
+
+// Runs `stop` of the last role that needs it, regardless of the roles that depend on it.
+Decision stop_roles(Context& ctx, const DesiredResource& desired, const Instance& instance,
+                    const Observed& vm, const std::string& why);
+
+// Drains and stops the roles of a running VM, then shuts it down and keeps its disk. Never passes.
+Decision take_down(Context& ctx, const Subject& s, const std::string& why);
+
+// Stops one resource, dependent roles first, and removes its disks if it is to be absent.
+//
+// There are two orders. A `stop` script waits for the scripts of deeper roles, and for VMs that
+// have only deeper roles. A VM waits for its own scripts, and for VMs whose roles are all deeper
+// than its shallowest. Everything that is awaited is deeper, so the orders cannot deadlock.
+class Shutdown {
+ public:
+  Shutdown(Context& ctx, Dependencies& dependencies) : ctx_(ctx), dependencies_(dependencies) {}
+
+  Decision stop(const Subject& s);
+
+ private:
+  const Instance* find_running_dependent(const Subject& s, const RoleName& role);
+  int deepest_vm(const Subject& s);
+
+  Context& ctx_;
+  Dependencies& dependencies_;
+  std::map<RoleName, const Instance*> running_dependents_;
+  std::optional<int> deepest_vm_;
+};
+
+}  // namespace cierzo::reconciler

@@ -1,0 +1,140 @@
+#include "resources/scheduler/reservations.hpp"
+
+#include <algorithm>
+#include <numeric>
+
+namespace cierzo {
+namespace {
+
+// True when `role` starts after `earlier`, directly or indirectly.
+bool starts_after(const Type& type, const RoleName& role, const RoleName& earlier) {
+  const RoleType* found = type.role(role);
+  if (!found) return false;
+  return std::any_of(found->after.begin(), found->after.end(), [&](const RoleName& before) {
+    return before == earlier || starts_after(type, before, earlier);
+  });
+}
+
+}  // namespace
+
+std::vector<std::size_t> by_priority(const std::vector<DesiredResource>& desired) {
+  std::vector<std::size_t> order(desired.size());
+  std::iota(order.begin(), order.end(), std::size_t{0});
+  std::stable_sort(order.begin(), order.end(), [&](std::size_t a, std::size_t b) {
+    return desired[a].resource->priority > desired[b].resource->priority;
+  });
+  return order;
+}
+
+// A disk that is on no host leaves only the hosts' memory of the VM.
+std::optional<HostId> home_of(const Copies& copies) {
+  if (!copies.live.empty() || !copies.unknown.empty()) return std::nullopt;
+  if (!copies.disks.empty()) return copies.disks.front()->host;
+  const Observed* last = nullptr;
+  for (const Observed* seen : copies.tried) {
+    const bool was_there =
+        storage_traits(seen->disk).survives_host_loss && seen->incarnation != Incarnation{};
+    if (was_there && (!last || seen->incarnation > last->incarnation)) last = seen;
+  }
+  return last ? std::optional(last->host) : std::nullopt;
+}
+
+Reservations::Reservations(const ClusterState& cluster, const StateIndex& index)
+    : cluster_(cluster), index_(index), ledger_(cluster, index) {
+  for (const Observed& seen : cluster.observed) {
+    const bool was_there = seen.overlay || storage_traits(seen.disk).survives_host_loss;
+    if (seen.presence == Presence::absent && was_there) returning_.insert(seen.name.value);
+  }
+}
+
+void Reservations::begin_resource() {
+  siblings_of_.reset();
+  claimants_.clear();
+  ledger_.forget_kept();
+}
+
+void Reservations::note_start(HostId on, const Instance& instance) {
+  ledger_.take(on, instance);
+  if (!siblings_of_) return;
+  for (const RoleName& role : instance.roles) ++siblings_[role][on];
+}
+
+const std::map<HostId, int>& Reservations::siblings(std::size_t resource, const RoleName& role) {
+  if (siblings_of_ != resource) {
+    siblings_of_ = resource;
+    siblings_.clear();
+    const DesiredResource& desired = cluster_.desired[resource];
+    for (std::size_t which = 0; which < desired.instances.size(); ++which) {
+      const auto on = seat_of(index_, desired, resource, which);
+      if (!on) continue;
+      for (const RoleName& name : desired.instances[which].roles) ++siblings_[name][*on];
+    }
+  }
+  return siblings_[role];
+}
+
+void Reservations::reserve_home(HostId on, const Instance& instance) {
+  ledger_.of(on)->take(instance.memory_kib, instance.vcpus);
+  homes_[instance.name] = {on, &instance};
+}
+
+void Reservations::release_home(const InstanceName& name) {
+  const auto home = homes_.find(name);
+  if (home == homes_.end()) return;
+  const auto [on, instance] = home->second;
+  ledger_.of(on)->give_back(instance->memory_kib, instance->vcpus);
+  homes_.erase(home);
+}
+
+void Reservations::release_homes() {
+  while (!homes_.empty()) release_home(homes_.begin()->first);
+}
+
+void Reservations::reserve_destination(HostId on, const Instance& instance) {
+  ledger_.take(on, instance);
+  destinations_[instance.name] = on;
+}
+
+void Reservations::release_destination(const Instance& instance) {
+  const auto destination = destinations_.find(instance.name);
+  if (destination == destinations_.end()) return;
+  ledger_.give_back(destination->second, instance);
+  destinations_.erase(destination);
+}
+
+void Reservations::claim(const Claim& claim, bool holds_dependents) {
+  claims_.push_back(claim);
+  if (holds_dependents) claimants_.push_back(claim.instance);
+  ledger_.keep(claim.on, *claim.instance);
+}
+
+const Instance* Reservations::claimant_before(const Type& type, const Instance& instance) const {
+  for (const Instance* claimant : claimants_) {
+    for (const RoleName& role : instance.roles) {
+      for (const RoleName& earlier : claimant->roles) {
+        if (starts_after(type, role, earlier)) return claimant;
+      }
+    }
+  }
+  return nullptr;
+}
+
+void Reservations::grant(const Claim& claim) {
+  const FreeCapacity& capacity = *ledger_.of(claim.on);
+  const FreeCapacity free = claim.returns ? for_return(capacity) : capacity;
+  if (!cannot_take_with_image(free, *claim.instance).empty()) return;
+  ledger_.take(claim.on, *claim.instance);
+  last_granted_ = claim.instance;
+}
+
+std::string Reservations::describe() const {
+  if (!homes_.empty()) {
+    const auto& [name, home] = *homes_.begin();
+    return "; " + index_.host_name(home.first) + " keeps room for " + name.value +
+           ", which was there";
+  }
+  if (!last_granted_) return {};
+  return "; room is kept for " + last_granted_->name.value + ", which has priority";
+}
+
+}  // namespace cierzo
