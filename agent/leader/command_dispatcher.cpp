@@ -6,7 +6,7 @@
 
 #include "agent/leader/leader.hpp"
 #include "agent/proto/codec.hpp"
-#include "resources/model/backoff.hpp"
+#include "resources/reconciler/backoff.hpp"
 
 namespace cierzo {
 namespace {

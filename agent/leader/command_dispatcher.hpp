@@ -73,7 +73,7 @@ class CommandDispatcher {
   election::CommandLedger ledger_;
   std::map<HostId, std::map<std::uint64_t, PendingCommand>> pending_;  // By command number.
   std::map<HostId, std::map<std::uint64_t, IssuedCommand>> issued_;
-  std::map<ActionKey, Failure> failures_;  // resources/model/backoff.hpp
+  std::map<ActionKey, Failure> failures_;  // resources/reconciler/backoff.hpp
   // The next incarnation of each paused VM whose circuit breakers are being stored under it.
   std::map<InstanceName, Incarnation> renewed_;
   std::set<HostId> lost_, awaiting_lease_, awaiting_report_;

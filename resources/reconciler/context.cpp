@@ -4,8 +4,8 @@
 #include <limits>
 #include <utility>
 
-#include "resources/model/backoff.hpp"
 #include "resources/model/unreachable_hosts.hpp"
+#include "resources/reconciler/backoff.hpp"
 
 namespace cierzo::reconciler {
 namespace {

@@ -3,7 +3,7 @@
 
 #include "manifests/parse.hpp"
 #include "resources/desired/desired.hpp"
-#include "resources/model/backoff.hpp"
+#include "resources/reconciler/backoff.hpp"
 #include "resources/reconciler/diff.hpp"
 #include "resources/schema/resource_parser.hpp"
 #include "resources/schema/type_loader.hpp"
