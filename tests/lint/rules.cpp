@@ -98,7 +98,8 @@ constexpr Gate gate_table[] = {
     {"(zmq.*)",
      "agent/net/(endpoint|peer_connection)\\.hpp|agent/config/host_keys\\.cpp|tests/agent/net/.*"},
     {"(SQLiteCpp/.*|sqlite3\\.h)", "agent/store/(database|event_store)\\.(hpp|cpp)"},
-    {"google/protobuf/.*|agent/proto/(peer|resource)\\.pb\\.h", "(tests/)?agent/proto/.*"},
+    {"google/protobuf/.*", "agent/proto/.*|tests/.*"},
+    {"agent/proto/(peer|resource)\\.pb\\.h", "(tests/)?agent/proto/.*"},
     // The API messages take a second to compile, so lower libraries keep them out of their headers.
     {"agent/proto/api\\.pb\\.h",
      "agent/.*\\.cpp|agent/(api/handlers|ctl)/.*|agent/api/route_table\\.hpp|tests/.*"},
