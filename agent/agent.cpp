@@ -37,8 +37,11 @@ Agent::Agent(Config config, std::string boot, AgentDependencies dependencies,
       telemetry_(deps_.executor, node_, hosts_, catalog_, config_.name, deps_.hooks),
       event_replication_(deps_.executor, events_, config_.self, election_, deps_.network,
                          deps_.event_archive),
-      guests_(deps_.executor, deps_.drivers.console, config_.name, guests_hooks()),
-      worker_(deps_.executor, deps_.drivers, deps_.guard, worker_config(), worker_hooks()),
+      worker_({deps_.executor, deps_.drivers, deps_.guard, deps_.store, deps_.network, events_,
+               log_, *this},
+              worker_config()),
+      guests_(deps_.executor, deps_.drivers.console, config_.name, worker_,
+              [this] { return deps_.process.random_id(); }),
       guard_(deps_.executor, deps_.guard, election_, worker_, telemetry_),
       reports_(deps_.executor, election_, worker_, deps_.network),
       leadership_({deps_.executor, hosts_, deps_.network, catalog_, events_, telemetry_},
@@ -81,56 +84,23 @@ WorkerConfig Agent::worker_config() const {
   worker.high_water = stored.command_mark;
   worker.unfinished = stored.unfinished;
   worker.mutations = mutations_;
-  worker.passage = deps_.tunnel;
+  worker.tunnel = deps_.tunnel;
   worker.name = config_.name;
   worker.retention = config_.retention;
   return worker;
 }
 
-WorkerHooks Agent::worker_hooks() {
-  WorkerHooks hooks;
-  hooks.permit = [this] {
-    election::CommandContext context;
-    context.heard = node_.permit_term();
-    context.host_lease_valid = node_.host_lease_valid(now());
-    context.permit_spell = node_.permit_spell(now());
-    return context;
-  };
-  hooks.begin = [this](const Command& command, std::function<void()> done) {
-    Batch batch;
-    batch.received.push_back(command);
-    deps_.store.commit(std::move(batch), std::move(done));
-  };
-  hooks.end = [this](Stamp id) {
-    Batch batch;
-    batch.finished.push_back(id);
-    deps_.store.commit(std::move(batch), [] {});
-  };
-  hooks.answer = [this](const CommandResult& result) {
-    deps_.network.send(result.id.term.owner, result);
-  };
-  hooks.changed = [this] {
-    guard_.check();  // A poll may have given the guard the VMs that it was missing.
-    reports_.publish_if_changed();
-  };
-  hooks.log = [](const std::string& line) { log::info(line); };
-  hooks.warn = [](const std::string& line) { log::warning(line); };
-  hooks.disk_event = [this](const InstanceName& name, const std::string& message) {
-    events_.add("disk", name.value, message);
-  };
-  hooks.send = [this](HostId to, const PeerMessage& message) {
-    return deps_.network.send(to, message);
-  };
-  return hooks;
+election::CommandContext Agent::host_lease() const {
+  election::CommandContext context;
+  context.heard = node_.permit_term();
+  context.host_lease_valid = node_.host_lease_valid(now());
+  context.permit_spell = node_.permit_spell(now());
+  return context;
 }
 
-GuestSessionsHooks Agent::guests_hooks() {
-  GuestSessionsHooks hooks;
-  hooks.guest = [this](const InstanceName& name, std::string& why) {
-    return worker_.guest(name, why);
-  };
-  hooks.fresh_id = [this] { return deps_.process.random_id(); };
-  return hooks;
+void Agent::report_changed() {
+  guard_.check();  // A poll may have given the guard the VMs that it was missing.
+  reports_.publish_if_changed();
 }
 
 void Agent::start() {

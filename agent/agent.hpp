@@ -37,7 +37,7 @@ namespace cierzo {
 
 inline constexpr const char* software_version = CIERZO_VERSION;
 
-class Agent final : private ElectionListener {
+class Agent final : private ElectionListener, private WorkerOwner {
  public:
   // `boot` is the ID of this boot of the host. `mutations` is for tests only.
   Agent(Config config, std::string boot, AgentDependencies dependencies,
@@ -70,6 +70,8 @@ class Agent final : private ElectionListener {
   void before_election_step() override { guard_.check(); }
   void after_election_step() override { reports_.publish_if_lease_changed(); }
   void on_fact(const election::Fact& fact) override;
+  [[nodiscard]] election::CommandContext host_lease() const override;
+  void report_changed() override;
 
   // There is one overload for each kind of election::Fact.
   void handle(const election::LeaderChanged& fact);
@@ -97,8 +99,6 @@ class Agent final : private ElectionListener {
 
   [[nodiscard]] election::Config election_config() const;
   [[nodiscard]] WorkerConfig worker_config() const;
-  [[nodiscard]] WorkerHooks worker_hooks();
-  [[nodiscard]] GuestSessionsHooks guests_hooks();
   [[nodiscard]] Time now() const { return deps_.executor.now(); }
 
   const Config config_;
@@ -113,8 +113,9 @@ class Agent final : private ElectionListener {
   HostTable hosts_;
   TelemetryCollector telemetry_;
   EventReplication event_replication_;
-  GuestSessions guests_;
+  LogSink log_;
   Worker worker_;
+  GuestSessions guests_;
   GuardSupervisor guard_;
   ReportPublisher reports_;
   Leadership leadership_;

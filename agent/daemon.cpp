@@ -73,7 +73,7 @@ std::unique_ptr<Guard> make_guard(const Config& config, const std::string& boot)
 
 }  // namespace
 
-class Daemon::Impl final : private PeerNetwork, private AgentProcess {
+class Daemon::Impl final : private PeerNetwork, private AgentProcess, private TunnelCarrier {
  public:
   Impl(asio::io_context& io, const Config& config)
       : io_(io),
@@ -86,7 +86,7 @@ class Daemon::Impl final : private PeerNetwork, private AgentProcess {
         hooks_(executor_, hooks_in(config.hooks)),
         agent_(config, boot_, dependencies()),
         transport_(io, transport_config(config), transport_events()),
-        passage_(io, tunnel_config(config), tunnel_hooks()),
+        tunnel_(io, tunnel_config(config), *this, log_),
         server_(std::make_unique<api::Server>(
             io, config.socket,
             api::find_groups(config.operators, !config.operators_given, config.readers),
@@ -139,8 +139,8 @@ class Daemon::Impl final : private PeerNetwork, private AgentProcess {
   }
 
   AgentDependencies dependencies() {
-    return {executor_, store_,    *drivers_, *guard_, *this,
-            *this,     &passage_, &events_,  &hooks_, run_fence};
+    return {executor_, store_,   *drivers_, *guard_, *this,
+            *this,     &tunnel_, &events_,  &hooks_, run_fence};
   }
 
   bool send(HostId to, const PeerMessage& message) override { return transport_.send(to, message); }
@@ -162,7 +162,7 @@ class Daemon::Impl final : private PeerNetwork, private AgentProcess {
   Transport::Events transport_events() {
     return {[this](HostId from, PeerMessage message) {
               if (auto* part = std::get_if<TunnelPart>(&message)) {
-                return passage_.received(from, std::move(*part));
+                return tunnel_.received(from, std::move(*part));
               }
               agent_.received(from, std::move(message));
             },
@@ -178,11 +178,8 @@ class Daemon::Impl final : private PeerNetwork, private AgentProcess {
             [this](HostId peer, const std::string& reason) { agent_.peer_refused(peer, reason); }};
   }
 
-  SocketTunnelHooks tunnel_hooks() {
-    return {[this](HostId to, const TunnelPart& part) { return transport_.send(to, part); },
-            [this](HostId other, bool is) { transport_.set_passing(other, is); },
-            [](const std::string& line) { log::info(line); }};
-  }
+  bool send_part(HostId to, const TunnelPart& part) override { return transport_.send(to, part); }
+  void set_passing(HostId other, bool is_open) override { transport_.set_passing(other, is_open); }
 
   asio::io_context& io_;
   const std::string boot_;
@@ -194,7 +191,8 @@ class Daemon::Impl final : private PeerNetwork, private AgentProcess {
   EventHooks hooks_;
   Agent agent_;  // Sends nothing before start(), so the transport may come after it.
   Transport transport_;
-  SocketTunnel passage_;
+  LogSink log_;
+  SocketTunnel tunnel_;
   std::unique_ptr<api::Server> server_;
   std::unique_ptr<TcpListener> web_;
   std::vector<Peer> peers_;  // The members, as the agent last named them.

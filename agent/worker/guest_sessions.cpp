@@ -5,6 +5,7 @@
 
 #include "agent/proto/api.pb.h"
 #include "agent/proto/json.hpp"
+#include "agent/worker/worker.hpp"
 #include "resources/common/text.hpp"
 #include "resources/guest/exec.hpp"
 
@@ -72,14 +73,18 @@ const Outcome no_consoles{FailureKind::other, "this hypervisor has no consoles"}
 }  // namespace
 
 GuestSessions::GuestSessions(Executor& executor, Console* consoles, std::string host,
-                             GuestSessionsHooks hooks)
-    : executor_(executor), consoles_(consoles), host_(std::move(host)), hooks_(std::move(hooks)) {}
+                             const Worker& worker, std::function<std::string()> random_id)
+    : executor_(executor),
+      consoles_(consoles),
+      host_(std::move(host)),
+      worker_(worker),
+      random_id_(std::move(random_id)) {}
 
 void GuestSessions::exec(const InstanceName& name, const api::ExecRequest& request,
                          Duration timeout, const api::Answer& answer) {
   if (request.command().empty()) return answer(api::usage("no command is named"));
   std::string why;
-  const auto guest = hooks_.guest(name, why);
+  const auto guest = worker_.guest(name, why);
   if (!guest) return answer(api::refused(name.value + " " + why, {}, "see: agentctl status"));
   if (!guest->answers()) return answer(silent(name));
   if (commands_ >= commands_max) {
@@ -147,7 +152,7 @@ void GuestSessions::script_logs(const api::LogsRequest& request, api::LogsView v
                                 const api::Answer& answer) {
   const InstanceName name{view.instance()};
   std::string why;
-  const auto guest = hooks_.guest(name, why);
+  const auto guest = worker_.guest(name, why);
   if (!guest || !guest->answers()) {
     add_missing_scripts(view, guest ? "its guest does not answer" : "it " + why);
     return answer(ok(api::to_json(view)));
@@ -157,7 +162,7 @@ void GuestSessions::script_logs(const api::LogsRequest& request, api::LogsView v
   wanted.lines = std::clamp<int>(request.lines(), 0, lines_max);
   for (const auto& [source, mark] : request.marks()) wanted.marks[source] = api::to_integer(mark);
   wanted.go_on = !request.marks().empty();
-  const std::string token = hooks_.fresh_id();
+  const std::string token = random_id_();
   GuestCommand command;
   command.script = logs_script(wanted, token);
   command.timeout = logs_limit;
@@ -207,7 +212,7 @@ void GuestSessions::open_console(const InstanceName& name, bool take, const api:
           return answer(api::refused(
               outcome->text, {}, taken ? "take it: agentctl console --take " + name.value : ""));
         }
-        const std::string id = hooks_.fresh_id();
+        const std::string id = random_id_();
         sessions_[name] = {id, executor_.now()};
         close_idle(name, id);
         answer(console_response(id, host_, {}));

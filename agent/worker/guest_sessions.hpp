@@ -20,16 +20,13 @@ class LogsRequest;
 class LogsView;
 }  // namespace api
 
-struct GuestSessionsHooks {
-  // Worker::guest
-  std::function<std::shared_ptr<GuestMonitor>(const InstanceName&, std::string& why)> guest;
-  std::function<std::string()> fresh_id;  // Nobody can guess it.
-};
+class Worker;
 
 class GuestSessions {
  public:
   // `consoles` is null when the compute driver has none.
-  GuestSessions(Executor& executor, Console* consoles, std::string host, GuestSessionsHooks hooks);
+  GuestSessions(Executor& executor, Console* consoles, std::string host, const Worker& worker,
+                std::function<std::string()> random_id);
 
   // Each of these answers within the request's time limit plus a few seconds.
   // `timeout` limits the command; zero means 60 s.
@@ -55,8 +52,9 @@ class GuestSessions {
   Executor& executor_;
   Console* const consoles_;
   const std::string host_;
-  GuestSessionsHooks hooks_;
-  int commands_ = 0;  // Of people, under way.
+  const Worker& worker_;
+  const std::function<std::string()> random_id_;  // Returns an ID that cannot be guessed.
+  int commands_ = 0;                              // Of people, under way.
   std::map<InstanceName, Session> sessions_;
 };
 

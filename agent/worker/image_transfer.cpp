@@ -21,8 +21,9 @@ constexpr int reading_max = 16;  // Bits for others under way; who asks for more
 
 }  // namespace
 
-ImageCopier::ImageCopier(Executor& executor, ImageStore& folder, CopierHooks hooks)
-    : executor_(executor), folder_(folder), hooks_(std::move(hooks)) {}
+ImageCopier::ImageCopier(Executor& executor, ImageStore& folder, PeerSender& peers,
+                         ReportTrigger& trigger, LogSink& log)
+    : executor_(executor), folder_(folder), peers_(peers), trigger_(trigger), log_(log) {}
 
 template <class Result>
 void ImageCopier::call(const char* strand, std::function<Result()> work,
@@ -49,7 +50,7 @@ void ImageCopier::learn_on() {
           });
         }
         learning_ = false;
-        if (std::exchange(learned_, false)) hooks_.arrived();
+        if (std::exchange(learned_, false)) trigger_.poll_soon();
       });
 }
 
@@ -76,14 +77,14 @@ Outcome ImageCopier::begin(const CopyImage& order) {
         copy_->heard = executor_.now();
         ask();
       });
-  hooks_.changed();
+  trigger_.report_soon();
   return {};
 }
 
 void ImageCopier::ask() {
   const std::uint64_t turn = ++turns_;
   copy_->writing = false;
-  (void)hooks_.send(copy_->order.from,
+  (void)peers_.send(copy_->order.from,
                     ImageRequest{copy_->order.image, copy_->digest, copy_->done});
   executor_.after(ask_again, [this, turn, weak = std::weak_ptr<bool>(alive_)] {
     if (!weak.lock() || turn != turns_ || !copy_ || copy_->writing) return;
@@ -127,7 +128,7 @@ void ImageCopier::write(std::string bytes) {
         if (copy_->heard - copy_->told_at >= told_every) {
           copy_->told_at = copy_->heard;
           copy_->told = copy_->done;
-          hooks_.changed();
+          trigger_.report_soon();
         }
         ask();
       });
@@ -136,9 +137,9 @@ void ImageCopier::write(std::string bytes) {
 void ImageCopier::arrived() {
   const Copy done = *std::exchange(copy_, std::nullopt);
   const auto took = std::chrono::duration_cast<std::chrono::seconds>(executor_.now() - done.began);
-  hooks_.log("got " + done.order.image + " from " + done.order.from_name + ": " +
-             size_in_words(done.bytes) + " in " + std::to_string(took.count()) + " s, sha256 " +
-             done.order.content.files.front().sha256);
+  log_.info("got " + done.order.image + " from " + done.order.from_name + ": " +
+            size_in_words(done.bytes) + " in " + std::to_string(took.count()) + " s, sha256 " +
+            done.order.content.files.front().sha256);
   // On its way for a moment longer, until a poll has seen it: or the leader would have it copied
   // again.
   past_[done.order.image] = {done.order.image,
@@ -147,8 +148,8 @@ void ImageCopier::arrived() {
                              done.bytes,
                              true,
                              Failure{0, executor_.now(), ""}};
-  hooks_.arrived();
-  hooks_.changed();
+  trigger_.poll_soon();
+  trigger_.report_soon();
 }
 
 void ImageCopier::fail(const std::string& why) {
@@ -158,9 +159,9 @@ void ImageCopier::fail(const std::string& why) {
   ++known.failure.count;
   known.failure.last = executor_.now();
   known.failure.error = why;
-  hooks_.log("copying " + failed.order.image + " from " + failed.order.from_name +
-             " failed: " + why);
-  hooks_.changed();
+  log_.info("copying " + failed.order.image + " from " + failed.order.from_name +
+            " failed: " + why);
+  trigger_.report_soon();
 }
 
 void ImageCopier::tidy() {
@@ -222,7 +223,7 @@ void ImageCopier::asked(HostId by, const ImageRequest& request) {
         executor_.after(sent_until_ - now, [this, by, part, weak = std::weak_ptr<bool>(alive_)] {
           if (!weak.lock()) return;
           --reading_;
-          (void)hooks_.send(by, std::move(*part));
+          (void)peers_.send(by, std::move(*part));
         });
       });
 }

@@ -16,18 +16,14 @@
 #include <vector>
 
 #include "agent/proto/messages.hpp"
+#include "agent/proto/peer_sender.hpp"
+#include "agent/runtime/log_sink.hpp"
+#include "agent/worker/report_trigger.hpp"
 #include "resources/common/executor.hpp"
 #include "resources/model/cluster_state.hpp"
 #include "resources/storage/image_store.hpp"
 
 namespace cierzo {
-
-struct CopierHooks {
-  std::function<bool(HostId, const PeerMessage&)> send;
-  std::function<void()> changed;  // copies() is new; for mere progress once a second.
-  std::function<void()> arrived;  // There is something new in the folder, or known of it.
-  std::function<void(const std::string&)> log;
-};
 
 class ImageCopier {
  public:
@@ -38,7 +34,8 @@ class ImageCopier {
   static constexpr Duration patience = std::chrono::seconds(10);
   static constexpr Duration kept_for = std::chrono::hours(1);
 
-  ImageCopier(Executor& executor, ImageStore& folder, CopierHooks hooks);
+  ImageCopier(Executor& executor, ImageStore& folder, PeerSender& peers, ReportTrigger& trigger,
+              LogSink& log);
   ImageCopier(const ImageCopier&) = delete;
   ImageCopier& operator=(const ImageCopier&) = delete;
 
@@ -79,7 +76,9 @@ class ImageCopier {
 
   Executor& executor_;
   ImageStore& folder_;
-  CopierHooks hooks_;
+  PeerSender& peers_;
+  ReportTrigger& trigger_;
+  LogSink& log_;
   bool learning_ = false, learned_ = false;
   std::optional<Copy> copy_;
   std::uint64_t turns_ = 0;                // Of asking: an older timer means nothing.

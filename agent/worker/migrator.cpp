@@ -78,7 +78,7 @@ void Migrator::ask(const InstanceName& name, std::uint64_t disk_bytes) {
   StartVm like;
   like.instance = move.order.instance;
   like.incarnation = move.order.incarnation;
-  hooks_.send(move.order.to, ExpectVm{move.id, std::move(like), disk_bytes});
+  peers_.send(move.order.to, ExpectVm{move.id, std::move(like), disk_bytes});
   later(name, ask_every, [this, name, disk_bytes] { ask(name, disk_bytes); });
 }
 
@@ -96,15 +96,15 @@ void Migrator::received(HostId from, const VmExpected& answer) {
 }
 
 void Migrator::open(const InstanceName& name, const std::string& there) {
-  passage_->open(moves_.at(name).order.to, name,
-                 [this, weak = std::weak_ptr<bool>(alive_), name, id = moves_.at(name).id, there](
-                     const Outcome& outcome, const MigrationSockets& way) {
-                   if (!weak.lock()) return;
-                   const auto move = moves_.find(name);
-                   if (move == moves_.end() || move->second.id != id) return;
-                   if (!outcome.ok()) return end(name, outcome);
-                   migrate(name, way, there);
-                 });
+  tunnel_->open(moves_.at(name).order.to, name,
+                [this, weak = std::weak_ptr<bool>(alive_), name, id = moves_.at(name).id, there](
+                    const Outcome& outcome, const MigrationSockets& way) {
+                  if (!weak.lock()) return;
+                  const auto move = moves_.find(name);
+                  if (move == moves_.end() || move->second.id != id) return;
+                  if (!outcome.ok()) return end(name, outcome);
+                  migrate(name, way, there);
+                });
 }
 
 void Migrator::migrate(const InstanceName& name, const MigrationSockets& way,
@@ -159,7 +159,7 @@ void Migrator::look(const InstanceName& name, const MigrationProgress& progress)
   const bool told = hundredth(progress.done, progress.bytes) == hundredth(leave.done, leave.bytes);
   leave.bytes = progress.bytes;
   leave.done = progress.done;
-  if (!told) hooks_.changed();
+  if (!told) owner_.report_soon();
   watch(name);
 }
 
@@ -167,7 +167,7 @@ void Migrator::end(const InstanceName& name, const Outcome& outcome) {
   const auto found = moves_.find(name);
   const Move move = std::move(found->second);
   moves_.erase(found);
-  passage_->close(name);
+  tunnel_->close(name);
   Leave& leave = leaves_[name];
   leave.state = outcome.ok() ? Leave::State::left : Leave::State::none;
   leave.bytes = leave.done = 0;
@@ -179,7 +179,7 @@ void Migrator::end(const InstanceName& name, const Outcome& outcome) {
   move.done(outcome);
 }
 
-// The hypervisor is not waited for: without its passage the migration fails as soon as it can.
+// The hypervisor is not waited for: without its tunnel the migration fails as soon as it can.
 void Migrator::abandon(const InstanceName& name) {
   if (moves_.contains(name)) {
     later(name, Duration::zero(), [this, name] {
@@ -218,7 +218,7 @@ void Migrator::answer(HostId to, const VmExpected& answer) {
   if (order != announced_.end() && order->second.id == answer.id && order->second.asked) {
     order->second.answer = answer;
   }
-  hooks_.send(to, answer);
+  peers_.send(to, answer);
 }
 
 // Whoever is let in reaches this host's hypervisor: no host is on its own word.
@@ -228,12 +228,12 @@ void Migrator::received(HostId from, const ExpectVm& wanted) {
   const bool ordered =
       order != announced_.end() && order->second.id == wanted.id && order->second.name == name;
   if (ordered && std::exchange(order->second.asked, true)) {
-    if (order->second.answer) hooks_.send(from, *order->second.answer);
+    if (order->second.answer) peers_.send(from, *order->second.answer);
     return;
   }
   const std::string why = !able()    ? "no VM can come to this host while it runs"
                           : !ordered ? "the leader has not announced it"
-                                     : hooks_.why_not(name);
+                                     : owner_.arrival_problem(name);
   if (!why.empty()) return answer(from, {wanted.id, name, why, {}});
   auto there = std::make_shared<std::string>();
   offload<Outcome>(
@@ -247,8 +247,8 @@ void Migrator::received(HostId from, const ExpectVm& wanted) {
         if (!outcome) outcome = timed_out("making a disk for it");
         if (outcome->ok()) {
           admitted_[name] = false;
-          passage_->admit(from, name);
-          hooks_.expected(name);
+          tunnel_->admit(from, name);
+          owner_.arrival_expected(name);
         }
         answer(from, {id, name, outcome->ok() ? std::string() : outcome->text,
                       outcome->ok() ? *there : std::string()});
@@ -265,7 +265,7 @@ void Migrator::tidy(const HostPoll& poll) {
     const bool comes = coming.contains(at->first);
     const bool is_over = at->second && !comes;  // A poll may have begun before it was expected.
     at->second = at->second || comes;
-    if (is_over) passage_->close(at->first);
+    if (is_over) tunnel_->close(at->first);
     at = is_over ? admitted_.erase(at) : std::next(at);
   }
 }

@@ -16,19 +16,22 @@
 #include <utility>
 
 #include "agent/proto/messages.hpp"
+#include "agent/proto/peer_sender.hpp"
 #include "agent/worker/migration_tunnel.hpp"
+#include "agent/worker/report_trigger.hpp"
 #include "resources/common/executor.hpp"
 #include "resources/providers/compute.hpp"
 #include "resources/providers/migration.hpp"
 
 namespace cierzo {
 
-struct MigratorHooks {
-  std::function<bool(HostId, const PeerMessage&)> send;
-  std::function<void()> changed;  // leave() is new; for mere progress once in a hundredth of it.
-  // Why this host cannot take a VM of that name now; empty: it can.
-  std::function<std::string(const InstanceName&)> why_not;
-  std::function<void(const InstanceName&)> expected;  // It may come from now on.
+// What a Migrator needs of its worker.
+class MigratorOwner : public ReportTrigger {
+ public:
+  // Returns why this host cannot accept a VM of that name now, or an empty text when it can.
+  [[nodiscard]] virtual std::string arrival_problem(const InstanceName& name) const = 0;
+  // The VM may arrive from now on.
+  virtual void arrival_expected(const InstanceName& name) = 0;
 };
 
 class Migrator {
@@ -36,12 +39,13 @@ class Migrator {
   using Done = std::function<void(Outcome)>;
 
   // Without a driver or a tunnel, no VM is live-migrated to or from this host.
-  Migrator(Executor& executor, Migration* driver, MigrationTunnel* passage, MigratorHooks hooks)
-      : executor_(executor), driver_(driver), passage_(passage), hooks_(std::move(hooks)) {}
+  Migrator(Executor& executor, Migration* driver, MigrationTunnel* tunnel, PeerSender& peers,
+           MigratorOwner& owner)
+      : executor_(executor), driver_(driver), tunnel_(tunnel), peers_(peers), owner_(owner) {}
   Migrator(const Migrator&) = delete;
   Migrator& operator=(const Migrator&) = delete;
 
-  [[nodiscard]] bool able() const { return driver_ != nullptr && passage_ != nullptr; }
+  [[nodiscard]] bool able() const { return driver_ != nullptr && tunnel_ != nullptr; }
 
   // ---- The host that it leaves
 
@@ -61,7 +65,7 @@ class Migrator {
   // given the same answer however often it asks.
   void announced(const Command& order);
   void received(HostId from, const ExpectVm& wanted);
-  // After each poll: whoever has been let run here, or does not come any more, needs no passage.
+  // After each poll: whoever has been let run here, or does not come any more, needs no tunnel.
   void tidy(const HostPoll& poll);
 
  private:
@@ -94,8 +98,9 @@ class Migrator {
 
   Executor& executor_;
   Migration* const driver_;
-  MigrationTunnel* const passage_;
-  MigratorHooks hooks_;
+  MigrationTunnel* const tunnel_;
+  PeerSender& peers_;
+  MigratorOwner& owner_;
   std::map<InstanceName, Move> moves_;
   std::map<InstanceName, Leave> leaves_;
   // By the host that it leaves, which sends one at a time.

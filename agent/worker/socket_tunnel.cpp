@@ -74,8 +74,8 @@ MigrationSockets migration_sockets(const std::string& folder, const InstanceName
 
 class SocketTunnel::Impl : public std::enable_shared_from_this<SocketTunnel::Impl> {
  public:
-  Impl(asio::io_context& io, SocketTunnelConfig config, SocketTunnelHooks hooks)
-      : io_(io), config_(std::move(config)), hooks_(std::move(hooks)), tick_(io), retry_(io) {}
+  Impl(asio::io_context& io, SocketTunnelConfig config, TunnelCarrier& carrier, LogSink& log)
+      : io_(io), config_(std::move(config)), carrier_(carrier), log_(log), tick_(io), retry_(io) {}
 
   void stop() {
     stopped_ = true;
@@ -115,7 +115,7 @@ class SocketTunnel::Impl : public std::enable_shared_from_this<SocketTunnel::Imp
     TunnelPart part;
     part.stream = id;
     part.broken = true;
-    (void)hooks_.send(to, part);
+    (void)carrier_.send_part(to, part);
   }
   void tell(const InstanceName& who, const std::string& what);
   void try_soon();
@@ -124,7 +124,8 @@ class SocketTunnel::Impl : public std::enable_shared_from_this<SocketTunnel::Imp
 
   asio::io_context& io_;
   const SocketTunnelConfig config_;
-  const SocketTunnelHooks hooks_;
+  TunnelCarrier& carrier_;
+  LogSink& log_;
   std::map<InstanceName, Way> ways_;
   std::map<std::pair<HostId, std::uint64_t>, StreamPtr> streams_;
   std::mt19937_64 random_{std::random_device{}()};
@@ -164,7 +165,7 @@ MigrationSockets SocketTunnel::Impl::open(HostId to, const InstanceName& who) {
   }
   ways_.insert_or_assign(who, made);
   for (std::size_t i = 0; i < doors.size(); ++i) accept(made.doors[i], doors[i], who);
-  hooks_.passing(to, true);
+  carrier_.set_passing(to, true);
   tick_later();
   return way;
 }
@@ -173,7 +174,7 @@ void SocketTunnel::Impl::admit(HostId from, const InstanceName& who) {
   close(who);
   make_directory();
   ways_.insert_or_assign(who, Way{from});
-  hooks_.passing(from, true);
+  carrier_.set_passing(from, true);
   tick_later();
 }
 
@@ -196,13 +197,13 @@ void SocketTunnel::Impl::close(const InstanceName& who) {
   remove_sockets(who);
   const bool more = std::any_of(ways_.begin(), ways_.end(),
                                 [&](const auto& one) { return one.second.other == other; });
-  if (!more) hooks_.passing(other, false);
+  if (!more) carrier_.set_passing(other, false);
 }
 
 void SocketTunnel::Impl::tell(const InstanceName& who, const std::string& what) {
   const auto way = ways_.find(who);
   if (way != ways_.end() && !std::exchange(way->second.told, true)) {
-    hooks_.log("the way of " + who.value + " between two hosts: " + what);
+    log_.info("the way of " + who.value + " between two hosts: " + what);
   }
 }
 
@@ -335,7 +336,7 @@ void SocketTunnel::Impl::speak(const StreamPtr& stream) {
   part.bytes = std::move(stream->unsent);
   part.taken = stream->written;
   part.end = stream->ended;
-  if (!hooks_.send(stream->other, part)) {
+  if (!carrier_.send_part(stream->other, part)) {
     stream->unsent = std::move(part.bytes);
     stream->speaks = true;
     return try_soon();
@@ -448,8 +449,9 @@ void SocketTunnel::Impl::tick() {
 
 // ---- The seam
 
-SocketTunnel::SocketTunnel(asio::io_context& io, SocketTunnelConfig config, SocketTunnelHooks hooks)
-    : impl_(std::make_shared<Impl>(io, std::move(config), std::move(hooks))) {}
+SocketTunnel::SocketTunnel(asio::io_context& io, SocketTunnelConfig config, TunnelCarrier& carrier,
+                           LogSink& log)
+    : impl_(std::make_shared<Impl>(io, std::move(config), carrier, log)) {}
 SocketTunnel::~SocketTunnel() { impl_->stop(); }
 
 void SocketTunnel::open(HostId to, const InstanceName& who,

@@ -16,6 +16,7 @@
 #include <string>
 
 #include "agent/proto/messages.hpp"
+#include "agent/runtime/log_sink.hpp"
 #include "agent/worker/migration_tunnel.hpp"
 #include "resources/common/ids.hpp"
 
@@ -32,12 +33,15 @@ struct SocketTunnelConfig {
   std::function<std::string()> hypervisor;  // The socket of this host's libvirtd, as it is now.
 };
 
-struct SocketTunnelHooks {
-  // False: not now.
-  std::function<bool(HostId to, const TunnelPart&)> send;
-  // Something is open between here and that host, or nothing any more: Transport::set_passing().
-  std::function<void(HostId other, bool)> passing;
-  std::function<void(const std::string&)> log;
+// The connection between agents that carries a tunnel's bytes.
+class TunnelCarrier {
+ public:
+  virtual ~TunnelCarrier() = default;
+
+  // Returns false when the part cannot be queued now.
+  virtual bool send_part(HostId to, const TunnelPart& part) = 0;
+  // A tunnel to that host has opened, or the last one has closed. See Transport::set_passing().
+  virtual void set_passing(HostId other, bool is_open) = 0;
 };
 
 class SocketTunnel : public MigrationTunnel {
@@ -52,7 +56,8 @@ class SocketTunnel : public MigrationTunnel {
   // Without any connection, who was admitted is admitted no longer.
   static constexpr std::chrono::seconds admitted_for{60};
 
-  SocketTunnel(boost::asio::io_context& io, SocketTunnelConfig config, SocketTunnelHooks hooks);
+  SocketTunnel(boost::asio::io_context& io, SocketTunnelConfig config, TunnelCarrier& carrier,
+               LogSink& log);
   ~SocketTunnel() override;
 
   void open(HostId to, const InstanceName& who,

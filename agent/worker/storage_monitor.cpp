@@ -34,13 +34,14 @@ std::string format_wall_time(std::int64_t seconds) {
 
 StorageMonitor::StorageMonitor(Executor& executor, HostStorage& storage, HostId host,
                                std::string host_name, RetentionPolicy policy,
-                               Dependencies dependencies)
+                               ReportTrigger& trigger, EventSink& events)
     : executor_(executor),
       storage_(storage),
       host_(host),
       host_name_(std::move(host_name)),
       policy_(policy),
-      dependencies_(std::move(dependencies)) {}
+      trigger_(trigger),
+      events_(events) {}
 
 void StorageMonitor::watch(const std::vector<std::string>& sources,
                            const std::vector<std::string>& marked) {
@@ -53,7 +54,7 @@ void StorageMonitor::watch(const std::vector<std::string>& sources,
   const auto is_unwanted = [&](const auto& entry) {
     return !std::binary_search(sources.begin(), sources.end(), entry.first);
   };
-  if (std::erase_if(identities_, is_unwanted) > 0) dependencies_.changed();
+  if (std::erase_if(identities_, is_unwanted) > 0) trigger_.report_soon();
   identify();
 }
 
@@ -85,7 +86,7 @@ void StorageMonitor::identify(const std::string& strand, const Sources& sources)
         const StorageIdentities before = identities_;
         for (const auto& [source, mark] : sources)
           identities_[source] = found ? found->at(source) : "";
-        if (identities_ != before) dependencies_.changed();
+        if (identities_ != before) trigger_.report_soon();
       });
 }
 
@@ -102,10 +103,9 @@ void StorageMonitor::update(const DiskInventory& disks) {
     disk.expires_at =
         disk.retained_at + std::chrono::duration_cast<std::chrono::seconds>(policy_.period).count();
     if (listed_ && !known.contains(disk.id)) {
-      dependencies_.event(disk.instance, describe(disk) + " is retained until " +
-                                             format_wall_time(disk.expires_at) + " (" +
-                                             disk.reason + "); see: agentctl disk list " +
-                                             disk.instance.value);
+      events_.add("disk", disk.instance.value,
+                  describe(disk) + " is retained until " + format_wall_time(disk.expires_at) +
+                      " (" + disk.reason + "); see: agentctl disk list " + disk.instance.value);
     }
     retained_.push_back(std::move(disk));
   }
@@ -124,9 +124,10 @@ void StorageMonitor::evict(const DiskInventory& disks) {
   if (!next) {
     const bool is_short = !retained_.empty() && is_short_of_space(policy_, disks.space);
     if (!std::exchange(shortage_reported_, is_short) && is_short) {
-      dependencies_.event({}, "warning: " + free + " for disks on " + host_name_ +
-                                  ". Retained stateful disks are not deleted early; to free " +
-                                  "their space: agentctl disk list, agentctl disk purge");
+      events_.add("disk", {},
+                  "warning: " + free + " for disks on " + host_name_ +
+                      ". Retained stateful disks are not deleted early; to free " +
+                      "their space: agentctl disk list, agentctl disk purge");
     }
     return;
   }
@@ -136,8 +137,8 @@ void StorageMonitor::evict(const DiskInventory& disks) {
            evicting_ = false;
            if (outcome.ok() || outcome.kind == FailureKind::not_found) return;
            retry_at_[disk.id] = executor_.now() + purge_retry;
-           dependencies_.event(
-               disk.instance, "warning: " + describe(disk) + " cannot be deleted: " + outcome.text);
+           events_.add("disk", disk.instance.value,
+                       "warning: " + describe(disk) + " cannot be deleted: " + outcome.text);
          });
 }
 
@@ -163,9 +164,10 @@ void StorageMonitor::remove(const RetainedDisk& disk, const std::string& why,
         if (outcome.ok()) {
           deleted_.insert(disk.id);
           std::erase_if(retained_, [&](const RetainedDisk& one) { return one.id == disk.id; });
-          dependencies_.event(disk.instance, "retained " + describe(disk) + " is deleted: " + why);
-          dependencies_.changed();
-          dependencies_.poll();
+          events_.add("disk", disk.instance.value,
+                      "retained " + describe(disk) + " is deleted: " + why);
+          trigger_.report_soon();
+          trigger_.poll_soon();
         }
         done(outcome);
       });

@@ -9,6 +9,8 @@
 #include <string>
 #include <vector>
 
+#include "agent/worker/report_trigger.hpp"
+#include "monitor/events/event_sink.hpp"
 #include "resources/common/executor.hpp"
 #include "resources/storage/driver.hpp"
 #include "resources/storage/retention.hpp"
@@ -17,14 +19,8 @@ namespace cierzo {
 
 class StorageMonitor {
  public:
-  struct Dependencies {
-    std::function<void()> changed;  // What this host reports has changed.
-    std::function<void()> poll;     // Asks for another poll of the hypervisor.
-    std::function<void(const InstanceName& subject, const std::string& message)> event;
-  };
-
   StorageMonitor(Executor& executor, HostStorage& storage, HostId host, std::string host_name,
-                 RetentionPolicy policy, Dependencies dependencies);
+                 RetentionPolicy policy, ReportTrigger& trigger, EventSink& events);
 
   // Sets the sources that identities() reports on from now on. The `marked` ones among them get a
   // marker file.
@@ -53,7 +49,8 @@ class StorageMonitor {
   const HostId host_;
   const std::string host_name_;
   const RetentionPolicy policy_;
-  const Dependencies dependencies_;
+  ReportTrigger& trigger_;
+  EventSink& events_;
   std::map<std::string, Sources> sources_;  // By strand.
   std::set<std::string> identifying_;       // Strands.
   StorageIdentities identities_;

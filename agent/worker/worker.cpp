@@ -62,21 +62,14 @@ bool hand_over(const HostPoll& poll, Guard& guard) {
 
 }  // namespace
 
-Worker::Worker(Executor& executor, const HostDrivers& drivers, Guard& guard, WorkerConfig config,
-               WorkerHooks hooks)
-    : executor_(executor),
-      drivers_(drivers),
-      guard_(guard),
+Worker::Worker(const WorkerDependencies& dependencies, WorkerConfig config)
+    : deps_(dependencies),
       config_(std::move(config)),
-      hooks_(std::move(hooks)),
       high_water_(config_.high_water),
-      copier_(executor, drivers.images, copier_hooks()),
-      migrator_(executor, drivers.migration, config_.passage, migrator_hooks()),
-      storage_(executor, drivers.storage, config_.self, config_.name, config_.retention,
-               {[this] { changed_soon(); }, [this] { poll_soon(); },
-                [this](const InstanceName& name, const std::string& message) {
-                  if (hooks_.disk_event) hooks_.disk_event(name, message);
-                }}) {
+      copier_(deps_.executor, deps_.drivers.images, deps_.peers, *this, deps_.log),
+      migrator_(deps_.executor, deps_.drivers.migration, config_.tunnel, deps_.peers, *this),
+      storage_(deps_.executor, deps_.drivers.storage, config_.self, config_.name, config_.retention,
+               *this, deps_.events) {
   // What an earlier process had begun may still have an effect until the hypervisor was looked at.
   for (const Command& command : config_.unfinished) {
     unfinished_.emplace(command.id, without_texts(command.action));
@@ -84,20 +77,17 @@ Worker::Worker(Executor& executor, const HostDrivers& drivers, Guard& guard, Wor
   }
 }
 
-MigratorHooks Worker::migrator_hooks() {
-  return {[this](HostId to, const PeerMessage& message) { return hooks_.send(to, message); },
-          [this] { changed_soon(); },
-          [this](const InstanceName& name) -> std::string {
-            const auto local = locals_.find(name);
-            if (local != locals_.end() && !local->second.queue.empty()) {
-              return "a command for it is under way there";
-            }
-            return retired_ || !context().host_lease_valid ? "it has no permit now" : "";
-          },
-          [this](const InstanceName& name) {
-            locals_[name].died.reset();  // The next one has the incarnation of the last.
-            poll_soon();
-          }};
+std::string Worker::arrival_problem(const InstanceName& name) const {
+  const auto local = locals_.find(name);
+  if (local != locals_.end() && !local->second.queue.empty()) {
+    return "a command for it is under way there";
+  }
+  return retired_ || !context().host_lease_valid ? "it has no permit now" : "";
+}
+
+void Worker::arrival_expected(const InstanceName& name) {
+  locals_[name].died.reset();  // The arriving VM has the incarnation of the last one.
+  poll_soon();
 }
 
 Worker::~Worker() {
@@ -106,15 +96,9 @@ Worker::~Worker() {
   }
 }
 
-CopierHooks Worker::copier_hooks() {
-  return {[this](HostId to, const PeerMessage& message) { return hooks_.send(to, message); },
-          [this] { changed_soon(); }, [this] { poll_soon(); },
-          [this](const std::string& line) { hooks_.log(line); }};
-}
-
 void Worker::start() {
   // Domains are transient: after a boot there is none that the guard could not know of. (rule 13)
-  if (config_.fresh_boot) guard_.note_complete(guard_.era());
+  if (config_.fresh_boot) deps_.guard.note_complete(deps_.guard.era());
   for (const Command& command : config_.unfinished) {
     if (std::holds_alternative<MigrateVm>(command.action.work)) {
       migrator_.abandon(command.action.instance);
@@ -124,7 +108,7 @@ void Worker::start() {
 }
 
 election::CommandContext Worker::context() const {
-  election::CommandContext context = hooks_.permit();
+  election::CommandContext context = deps_.owner.host_lease();
   context.boot = config_.boot;
   context.state_id = config_.state_id;
   context.high_water = high_water_;
@@ -153,19 +137,22 @@ void Worker::command(const Command& command) {
     refused.id = command.id;
     refused.refused = true;
     refused.error = election::to_string(verdict);
-    hooks_.log("refused " + to_string(command.action, "this host") + ": " + refused.error);
-    return hooks_.answer(refused);
+    deps_.log.info("refused " + to_string(command.action, "this host") + ": " + refused.error);
+    deps_.peers.send(command.id.term.owner, refused);
+    return;
   }
   high_water_ = command.id;
   unfinished_.emplace(command.id, without_texts(command.action));
   locals_[command.action.instance].queue.push_back({command});
-  hooks_.begin(command, [this, name = command.action.instance, id = command.id] {
+  Batch batch;
+  batch.received.push_back(command);
+  deps_.store.commit(std::move(batch), [this, name = command.action.instance, id = command.id] {
     for (Queued& queued : locals_[name].queue) {
       if (queued.command.id == id) queued.durable = true;
     }
     run_next(name);
   });
-  changed_soon();
+  report_soon();
 }
 
 void Worker::run_next(const InstanceName& name) {
@@ -182,13 +169,13 @@ void Worker::run_next(const InstanceName& name) {
   const auto* run = std::get_if<RunScript>(&command.action.work);
   if (run != nullptr && run->kind == ScriptKind::start && found->second.watch &&
       found->second.watch->role_failing(run->role)) {
-    found->second.restarted[run->role] = executor_.now();
+    found->second.restarted[run->role] = deps_.executor.now();
   }
   ActionContext job;
-  job.executor = &executor_;
-  job.compute = &drivers_.compute;
-  job.guests = &drivers_.guests;
-  job.guard = &guard_;
+  job.executor = &deps_.executor;
+  job.compute = &deps_.drivers.compute;
+  job.guests = &deps_.drivers.guests;
+  job.guard = &deps_.guard;
   job.networks = config_.networks;
   job.may_begin = [this, command] {
     return election::judge_at_begin(header(command), context(), config_.mutations) ==
@@ -203,7 +190,7 @@ void Worker::run_next(const InstanceName& name) {
                                                                    Migrator::Done done) {
     migrator_.begin(id, migrate, may_begin, std::move(done));
   };
-  hooks_.log(to_string(command.action, "this host"));
+  deps_.log.info(to_string(command.action, "this host"));
   perform(command.action, std::move(job), [this, name, command](const ActionResult& result) {
     action_ended(name, command, result);
   });
@@ -213,7 +200,7 @@ void Worker::action_ended(const InstanceName& name, const Command& command,
                           const ActionResult& result) {
   Local& local = locals_[name];
   if (!result.refused) {
-    local.note_outcome(command.action, result.outcome, executor_.now());
+    local.note_outcome(command.action, result.outcome, deps_.executor.now());
     if (result.outcome.ok() && supersedes_migration(command.action)) migrator_.forget(name);
   }
   CommandResult answer;
@@ -222,7 +209,7 @@ void Worker::action_ended(const InstanceName& name, const Command& command,
   answer.ok = !result.refused && result.outcome.ok();
   answer.error = result.outcome.text;
   if (!answer.ok)
-    hooks_.log("failed: " + to_string(command.action, "this host") + ": " + answer.error);
+    deps_.log.info("failed: " + to_string(command.action, "this host") + ": " + answer.error);
   if (loads_host(command.action.work)) {
     // Only a poll that begins from now on shows what it did; until then it is under way.
     ended_.push_back({command.id, polls_ + 1});
@@ -230,15 +217,17 @@ void Worker::action_ended(const InstanceName& name, const Command& command,
   } else {
     end_command(command.id);
   }
-  hooks_.answer(answer);
+  deps_.peers.send(command.id.term.owner, answer);
   if (!local.queue.empty()) local.queue.pop_front();
   run_next(name);
-  changed_soon();
+  report_soon();
 }
 
 void Worker::end_command(Stamp id) {
   unfinished_.erase(id);
-  hooks_.end(id);
+  Batch batch;
+  batch.finished.push_back(id);
+  deps_.store.commit(std::move(batch), [] {});
 }
 
 void Worker::end_commands_shown_by(unsigned poll) {
@@ -266,17 +255,17 @@ void Worker::process_died(const InstanceName& name, const Incarnation& incarnati
   Local& local = found->second;
   local.died = incarnation;
   if (!local.vm || local.vm->metadata.incarnation != incarnation) return;
-  hooks_.log("the hypervisor process of " + name.value + " has ended");
+  deps_.log.info("the hypervisor process of " + name.value + " has ended");
   // What it took is free: the plan that starts it again must not find the host full of it.
   HostPoll& poll = last_poll_;
   poll.memory_used_kib -= std::min(poll.memory_used_kib, local.vm->memory_kib);
   poll.memory_returning_kib += local.vm->memory_kib;
   poll.cpus_used -= std::min(poll.cpus_used, local.vm->vcpus);
-  local.note_end(executor_.now());
+  local.note_end(deps_.executor.now());
   local.vm.reset();
-  local.since = executor_.now();
+  local.since = deps_.executor.now();
   keep_watch(name, local);
-  changed_soon();
+  report_soon();
 }
 
 void Worker::poll_soon() {
@@ -289,8 +278,8 @@ void Worker::poll() {
   poll_running_ = true;
   const unsigned number = ++polls_;
   offload<HostPoll>(
-      executor_, poll_strand, poll_deadline,
-      [drivers = drivers_, &guard = guard_, asked = images_asked_] {
+      deps_.executor, poll_strand, poll_deadline,
+      [drivers = deps_.drivers, &guard = deps_.guard, asked = images_asked_] {
         const std::uint64_t era = guard.era();
         HostPoll poll = drivers.compute.poll();
         if (poll.outcome.ok() && hand_over(poll, guard)) guard.note_complete(era);
@@ -314,12 +303,12 @@ void Worker::take_poll(std::optional<HostPoll> poll, unsigned number) {
   note_answer(poll ? poll->outcome : Outcome{FailureKind::timeout, no_reply}, number);
   if (hypervisor_answers_) {
     polled_ = true;
-    for (const std::string& text : poll->repairs) hooks_.warn(text);
+    for (const std::string& text : poll->repairs) deps_.log.warn(text);
     for (const std::string& bridge : poll->bridges_missing) {
       if (last_poll_.bridges_missing.contains(bridge)) continue;
-      hooks_.warn("there is no bridge " + bridge +
-                  ", as agentd.yaml has it (networks): until it is " +
-                  "there, no VM starts here whose address is on it");
+      deps_.log.warn("there is no bridge " + bridge +
+                     ", as agentd.yaml has it (networks): until it is " +
+                     "there, no VM starts here whose address is on it");
     }
     last_poll_ = *poll;
     take_vms(*poll);
@@ -332,10 +321,10 @@ void Worker::take_poll(std::optional<HostPoll> poll, unsigned number) {
     end_commands_shown_by(0);  // Those of the boot before have left nothing else.
   }
   if (poll && poll->disks_known) storage_.update(poll->disks);
-  changed_soon();
+  report_soon();
   if (poll_wanted_) return this->poll();
   const unsigned turn = ++poll_turns_;
-  executor_.after(poll_every, [this, weak = std::weak_ptr<bool>(alive_), turn] {
+  deps_.executor.after(poll_every, [this, weak = std::weak_ptr<bool>(alive_), turn] {
     if (weak.lock() && turn == poll_turns_ && !poll_running_) this->poll();
   });
 }
@@ -346,14 +335,14 @@ void Worker::note_answer(const Outcome& outcome, unsigned poll) {
   // The first one finds a connection that is not open yet, also where all is well.
   if (told_ == outcome.text || (poll == 1 && !outcome.ok())) return;
   told_ = outcome.text;
-  if (outcome.ok()) return hooks_.log("the hypervisor answers");
-  hooks_.warn("the hypervisor does not answer: " + outcome.text +
-              "; until it does, nothing is known of this host's VMs and none is started here. " +
-              "Look with: systemctl status libvirtd");
+  if (outcome.ok()) return deps_.log.info("the hypervisor answers");
+  deps_.log.warn("the hypervisor does not answer: " + outcome.text +
+                 "; until it does, nothing is known of this host's VMs and none is started here. " +
+                 "Look with: systemctl status libvirtd");
 }
 
 void Worker::take_vms(const HostPoll& poll) {
-  const Time now = executor_.now();
+  const Time now = deps_.executor.now();
   std::map<InstanceName, const PolledVm*> vms;
   for (const PolledVm& vm : poll.vms) {
     const VmMetadata& metadata = vm.metadata;
@@ -370,7 +359,7 @@ void Worker::take_vms(const HostPoll& poll) {
   for (auto& [name, local] : locals_) {
     const auto found = vms.find(name);
     const bool here = found != vms.end();
-    if (local.vm && !here) local.note_end(executor_.now());
+    if (local.vm && !here) local.note_end(deps_.executor.now());
     if (here != local.vm.has_value()) local.since = now;
     local.vm = here ? std::optional<PolledVm>(*found->second) : std::nullopt;
     const auto overlay = poll.disks.overlays.find(name);
@@ -403,7 +392,7 @@ void Worker::note_disk(const InstanceName& name, Local& local) {
                        local.vm->arrival == Arrival::no;
   local.diskless = has_own && !local.overlay && !local.unarrived ? local.diskless + 1 : 0;
   if (local.diskless != 2) return;
-  hooks_.warn(
+  deps_.log.warn(
       "the disk of " + name.value + " was deleted while it runs, and what it holds is lost " +
       "when it ends: save it from inside, as with agentctl exec " + name.value + " -- COMMAND");
 }
@@ -411,12 +400,12 @@ void Worker::note_disk(const InstanceName& name, Local& local) {
 // libvirt does not notice that a process is stopped: for it the VM runs. (rule 16)
 void Worker::note_run(const InstanceName& name, Local& local) {
   if (!local.vm) return;
-  const bool stopped = guard_.stopped_under(name) != 0;
+  const bool stopped = deps_.guard.stopped_under(name) != 0;
   // A stopped process sends nothing, and is not resumed while a command for it is under way.
   const Leave* leave = stopped ? migrator_.leave(name) : nullptr;
   if (leave != nullptr && leave->state == Leave::State::under_way) migrator_.abandon(name);
   const RunState run = stopped ? RunState::paused : local.vm->run;
-  const Time now = executor_.now();
+  const Time now = deps_.executor.now();
   if (local.run == RunState::running && now - local.since > early_end) local.resume = Failure{};
   if (std::exchange(local.run, run) != run) local.since = now;
   // Its hypervisor has paused it, and will at its next write again: it is let go on ever more
@@ -432,7 +421,7 @@ void Worker::guard_changed() {
     note_run(name, local);
     keep_watch(name, local);
   }
-  changed_soon();
+  report_soon();
 }
 
 void Worker::keep_watch(const InstanceName& name, Local& local) {
@@ -444,23 +433,24 @@ void Worker::keep_watch(const InstanceName& name, Local& local) {
   }
   if (!runs || local.watch) return;
   local.watched = local.vm->metadata.incarnation;
-  local.watch =
-      std::make_shared<GuestMonitor>(executor_, drivers_.guests, name, [this] { changed_soon(); });
+  local.watch = std::make_shared<GuestMonitor>(deps_.executor, deps_.drivers.guests, name,
+                                               [this] { report_soon(); });
   local.watch->start();
 }
 
-void Worker::changed_soon() {
+void Worker::report_soon() {
   if (changed_pending_) return;
   changed_pending_ = true;
   // At once where nothing was told lately: a single change must not wait for company.
-  const Duration pause = changed_at_ + coalesce - executor_.now();
-  executor_.after(std::max(pause, Duration::zero()), [this, weak = std::weak_ptr<bool>(alive_)] {
-    if (!weak.lock()) return;
-    changed_pending_ = false;
-    changed_at_ = executor_.now();
-    for (auto& [name, local] : locals_) local.note_health();
-    hooks_.changed();
-  });
+  const Duration pause = changed_at_ + coalesce - deps_.executor.now();
+  deps_.executor.after(std::max(pause, Duration::zero()),
+                       [this, weak = std::weak_ptr<bool>(alive_)] {
+                         if (!weak.lock()) return;
+                         changed_pending_ = false;
+                         changed_at_ = deps_.executor.now();
+                         for (auto& [name, local] : locals_) local.note_health();
+                         deps_.owner.report_changed();
+                       });
 }
 
 void Worker::ask_images(std::vector<std::string> paths) {
@@ -485,8 +475,8 @@ std::shared_ptr<GuestMonitor> Worker::guest(const InstanceName& name, std::strin
 }
 
 Report Worker::report() const {
-  const Time now = executor_.now();
-  const election::CommandContext permit = hooks_.permit();
+  const Time now = deps_.executor.now();
+  const election::CommandContext permit = deps_.owner.host_lease();
   Report report;
   report.host = config_.self;
   report.boot = config_.boot;
@@ -500,7 +490,7 @@ Report Worker::report() const {
   report.surveyed = polled_ || disks_polled_;
   report.hypervisor_answers = hypervisor_answers_;
   if (!hypervisor_answers_) report.hypervisor_error = hypervisor_error_;
-  report.guard_error = guard_.error(now);
+  report.guard_error = deps_.guard.error(now);
   const HostPoll& poll = last_poll_;
   report.memory_total_kib = poll.memory_total_kib;
   report.memory_kept_kib = poll.memory_kept_kib;
@@ -529,7 +519,8 @@ Report Worker::report() const {
     Observed& seen = report.instances.emplace_back(local.observe(leave, now));
     seen.name = name;
     seen.host = config_.self;
-    if (local.vm && local.run == RunState::paused) seen.paused_under = guard_.stopped_under(name);
+    if (local.vm && local.run == RunState::paused)
+      seen.paused_under = deps_.guard.stopped_under(name);
   }
   report.storage = storage_.identities();
   report.retained = storage_.retained();

@@ -15,12 +15,16 @@
 
 #include "agent/guard/client/guard.hpp"
 #include "agent/proto/messages.hpp"
+#include "agent/proto/peer_sender.hpp"
+#include "agent/runtime/log_sink.hpp"
+#include "agent/store/store.hpp"
 #include "agent/worker/action_runner.hpp"
 #include "agent/worker/image_transfer.hpp"
 #include "agent/worker/instance_state.hpp"
 #include "agent/worker/migrator.hpp"
 #include "agent/worker/storage_monitor.hpp"
 #include "election/leases/command_fencing.hpp"
+#include "monitor/events/event_sink.hpp"
 #include "monitor/health/guest_monitor.hpp"
 #include "monitor/inventory/report.hpp"
 #include "resources/common/executor.hpp"
@@ -39,35 +43,39 @@ struct WorkerConfig {
   Stamp high_water;  // As it was on disk.
   std::vector<Command>
       unfinished;  // The same: accepted by an earlier process, and cut short with it.
-  election::Mutations mutations{};     // For tests only.
-  MigrationTunnel* passage = nullptr;  // AgentDependencies::tunnel
-  std::string name{};                  // Of this host.
+  election::Mutations mutations{};    // For tests only.
+  MigrationTunnel* tunnel = nullptr;  // Without it there is no live migration.
+  std::string name{};                 // Of this host.
   RetentionPolicy retention{};
 };
 
-// What the worker needs of the agent.
-struct WorkerHooks {
-  // Term heard and permit, by a fresh clock; boot, state_id and high_water are the worker's.
-  std::function<election::CommandContext()> permit;
-  // Writes mark and command in one transaction, then calls back. (rule 17: at receipt)
-  std::function<void(const Command&, std::function<void()> done)> begin;
-  // The command needs not be remembered any more.
-  std::function<void(Stamp id)> end;
-  std::function<void(const CommandResult&)> answer;
-  // What is reported has changed; report() is new.
-  std::function<void()> changed;
-  std::function<void(const std::string&)> log;
-  std::function<void(const std::string&)> warn;          // Somebody should look.
-  std::function<bool(HostId, const PeerMessage&)> send;  // To another host.
-  // Emits an event about a disk; may be empty.
-  std::function<void(const InstanceName&, const std::string& message)> disk_event{};
+// What a worker needs of its agent.
+class WorkerOwner {
+ public:
+  virtual ~WorkerOwner() = default;
+
+  // Returns the term and the state of the host lease, by a fresh clock. The worker adds the rest.
+  [[nodiscard]] virtual election::CommandContext host_lease() const = 0;
+  // Worker::report() has changed.
+  virtual void report_changed() = 0;
 };
 
-class Worker {
+// All of these outlive the worker.
+struct WorkerDependencies {
+  Executor& executor;
+  HostDrivers drivers;
+  Guard& guard;
+  Store& store;  // Records each command before it begins. (rule 17)
+  PeerSender& peers;
+  EventSink& events;
+  LogSink& log;
+  WorkerOwner& owner;
+};
+
+class Worker final : private MigratorOwner {
  public:
-  Worker(Executor& executor, const HostDrivers& drivers, Guard& guard, WorkerConfig config,
-         WorkerHooks hooks);
-  ~Worker();
+  Worker(const WorkerDependencies& dependencies, WorkerConfig config);
+  ~Worker() override;
   Worker(const Worker&) = delete;
   Worker& operator=(const Worker&) = delete;
 
@@ -90,7 +98,7 @@ class Worker {
   [[nodiscard]] std::shared_ptr<GuestMonitor> guest(const InstanceName& name,
                                                     std::string& why) const;
 
-  // Of now: its times are ages. Term and permit are those of the hooks.
+  // Returns the current report. Its times are ages.
   [[nodiscard]] Report report() const;
 
  private:
@@ -107,8 +115,12 @@ class Worker {
     unsigned after_poll = 0;  // 0: it is of an earlier process.
   };
 
+  void report_soon() override;
+  void poll_soon() override;
+  [[nodiscard]] std::string arrival_problem(const InstanceName& name) const override;
+  void arrival_expected(const InstanceName& name) override;
+
   void process_died(const InstanceName& name, const Incarnation& incarnation);
-  void poll_soon();
   void poll();
   void take_poll(std::optional<HostPoll> poll, unsigned number);
   void note_answer(const Outcome& outcome, unsigned poll);
@@ -120,17 +132,11 @@ class Worker {
   void action_ended(const InstanceName& name, const Command& command, const ActionResult& result);
   void end_command(Stamp id);
   void end_commands_shown_by(unsigned poll);
-  void changed_soon();
-  [[nodiscard]] CopierHooks copier_hooks();
-  [[nodiscard]] MigratorHooks migrator_hooks();
   [[nodiscard]] election::CommandContext context() const;
   [[nodiscard]] election::CommandHeader header(const Command& command) const;
 
-  Executor& executor_;
-  const HostDrivers drivers_;
-  Guard& guard_;
+  const WorkerDependencies deps_;
   WorkerConfig config_;
-  WorkerHooks hooks_;
   Stamp high_water_;
   ImageCopier copier_;
   Migrator migrator_;
@@ -149,7 +155,7 @@ class Worker {
   std::optional<std::string> told_;  // The error that a person was told last; empty: none any more.
   bool poll_wanted_ = false, poll_running_ = false, changed_pending_ = false;
   unsigned polls_ = 0, poll_turns_ = 0;
-  Time changed_at_{};  // When `changed` was called last.
+  Time changed_at_{};  // The last call of report_changed().
   std::shared_ptr<bool> alive_ = std::make_shared<bool>(true);
 };
 

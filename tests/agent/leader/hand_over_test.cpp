@@ -5,6 +5,7 @@
 
 #include "agent/worker/worker.hpp"
 #include "resources/providers/fake/provider.hpp"
+#include "tests/agent/worker/fake_agent.hpp"
 #include "tests/support/virtual_executor.hpp"
 
 namespace cierzo {
@@ -44,7 +45,7 @@ class Recorder : public NoGuard {
   bool complete_ = false;
 };
 
-class HandOver : public ::testing::Test {
+class HandOver : public ::testing::Test, protected test::FakeAgent {
  protected:
   HandOver() : provider_({}, [this] { return executor_.now(); }) {
     for (const char* name : {"site-app-1", "site-app-2"}) {
@@ -59,16 +60,11 @@ class HandOver : public ::testing::Test {
   void start() {
     WorkerConfig config;
     config.self = HostId{2};
-    WorkerHooks hooks;
-    hooks.permit = [] { return election::CommandContext{}; };
-    hooks.changed = [] {};
-    hooks.log = hooks.warn = [](const std::string&) {};
-    worker_ = std::make_unique<Worker>(executor_, provider_.drivers(), guard_, std::move(config),
-                                       std::move(hooks));
+    worker_ =
+        std::make_unique<Worker>(dependencies(provider_.drivers(), guard_), std::move(config));
     worker_->start();
     executor_.run_for(100ms);
   }
-  VirtualExecutor executor_;
   Unreadable provider_;
   Recorder guard_;
   std::unique_ptr<Worker> worker_;

@@ -4,7 +4,7 @@
 
 #include "agent/worker/worker.hpp"
 #include "resources/providers/fake/provider.hpp"
-#include "tests/support/virtual_executor.hpp"
+#include "tests/agent/worker/fake_agent.hpp"
 
 namespace cierzo::test {
 
@@ -13,7 +13,7 @@ using namespace std::chrono_literals;
 inline const InstanceName app1{"site-app-1"};
 inline const Term worker_term{3, HostId{1}};
 
-class WorkerTest : public ::testing::Test {
+class WorkerTest : public ::testing::Test, protected FakeAgent {
  protected:
   WorkerTest() : provider_({}, [this] { return executor_.now(); }) {
     permit_.heard = worker_term;
@@ -31,21 +31,9 @@ class WorkerTest : public ::testing::Test {
     config.networks = {{"site", "10.0.0.0/8", "br0", "", {}}};
     config.unfinished = std::move(unfinished);
     config.fresh_boot = fresh_boot_;
-    config.passage = passage_;
-    WorkerHooks hooks;
-    hooks.permit = [this] { return permit_; };
-    hooks.begin = [this](const Command& command, std::function<void()> done) {
-      begun_.push_back(command.id);
-      executor_.after(disk_takes_, std::move(done));
-    };
-    hooks.end = [this](Stamp id) { ended_.push_back(id); };
-    hooks.answer = [this](const CommandResult& result) { answers_.push_back(result); };
-    hooks.changed = [this] { ++changes_; };
-    hooks.log = [](const std::string&) {};
-    hooks.send = [](HostId, const PeerMessage&) { return true; };
-    hooks.warn = [this](const std::string& line) { warnings_.push_back(line); };
-    worker_ = std::make_unique<Worker>(executor_, provider_.drivers(), guard_, std::move(config),
-                                       std::move(hooks));
+    config.tunnel = passage_;
+    worker_ =
+        std::make_unique<Worker>(dependencies(provider_.drivers(), guard_), std::move(config));
     provider_.listen([this](const VmEvent& event) {
       executor_.after(0ms, [this, event] { worker_->event(event); });
     });
@@ -91,17 +79,10 @@ class WorkerTest : public ::testing::Test {
     return now && now->presence == Presence::present && now->run == RunState::running;
   }
 
-  VirtualExecutor executor_;
   FakeProvider provider_;
   NoGuard guard_;
-  election::CommandContext permit_;
-  Duration disk_takes_ = 5ms;
   bool fresh_boot_ = false;
   MigrationTunnel* passage_ = nullptr;
-  std::vector<Stamp> begun_, ended_;
-  std::vector<CommandResult> answers_;
-  std::vector<std::string> warnings_;
-  int changes_ = 0;
   std::unique_ptr<Worker> worker_;
 };
 

@@ -14,13 +14,9 @@ using test::app1;
 class GuestsTest : public test::WorkerTest {
  protected:
   GuestsTest() {
-    GuestSessionsHooks hooks;
-    hooks.guest = [this](const InstanceName& name, std::string& why) {
-      return worker_->guest(name, why);
-    };
-    hooks.fresh_id = [this] { return "id-" + std::to_string(++ids_); };
-    guests_ = std::make_unique<GuestSessions>(executor_, provider_.drivers().console, "node2",
-                                              std::move(hooks));
+    guests_ =
+        std::make_unique<GuestSessions>(executor_, provider_.drivers().console, "node2", *worker_,
+                                        [this] { return "id-" + std::to_string(++ids_); });
   }
 
   void boot() {

@@ -16,18 +16,19 @@ constexpr std::uint64_t image_bytes = 48 * 1024 * 1024;
 // Hosts 1, 2 and 3: the first two have the image.
 class ImageCopierTest : public ::testing::Test {
  protected:
-  struct Host {
+  struct Host : PeerSender, ReportTrigger, LogSink {
     Host(ImageCopierTest& test, std::uint32_t number, std::map<std::string, std::string> images)
-        : id{number}, folder(std::move(images), image_bytes) {
-      CopierHooks hooks;
-      hooks.send = [&test, this](HostId to, const PeerMessage& message) {
-        return test.carry(id, to, message);
-      };
-      hooks.changed = [this] { ++changes; };
-      hooks.arrived = [this] { ++arrivals; };
-      hooks.log = [](const std::string&) {};
-      copier = std::make_unique<ImageCopier>(test.executor_, folder, std::move(hooks));
+        : network(test), id{number}, folder(std::move(images), image_bytes) {
+      copier = std::make_unique<ImageCopier>(test.executor_, folder, *this, *this, *this);
     }
+    bool send(HostId to, const PeerMessage& message) override {
+      return network.carry(id, to, message);
+    }
+    void report_soon() override { ++changes; }
+    void poll_soon() override { ++arrivals; }
+    void info(const std::string&) override {}
+
+    ImageCopierTest& network;
     HostId id;
     FakeImageStore folder;
     std::unique_ptr<ImageCopier> copier;

@@ -69,7 +69,15 @@ std::string noise(std::size_t size) {
 
 class SocketPassageTest : public testing::Test {
  protected:
-  struct Host {
+  struct Host : TunnelCarrier, LogSink {
+    bool send_part(HostId to, const TunnelPart& part) override {
+      return network->carry(id, to, part);
+    }
+    void set_passing(HostId, bool is_open) override { passing += is_open ? 1 : -1; }
+    void info(const std::string& line) override { said.push_back(line); }
+
+    SocketPassageTest* network = nullptr;
+    HostId id;
     std::string folder;
     std::unique_ptr<SocketTunnel> passage;
     std::vector<std::string> said;
@@ -92,13 +100,11 @@ class SocketPassageTest : public testing::Test {
   void make(HostId id, Host& host) {
     host.folder = folder_ + "/" + std::to_string(id.value);
     fs::create_directories(host.folder);
-    SocketTunnelHooks hooks;
-    hooks.send = [this, id](HostId to, const TunnelPart& part) { return carry(id, to, part); };
-    hooks.passing = [&host](HostId, bool is) { host.passing += is ? 1 : -1; };
-    hooks.log = [&host](const std::string& line) { host.said.push_back(line); };
+    host.network = this;
+    host.id = id;
     host.passage = std::make_unique<SocketTunnel>(
         io_, SocketTunnelConfig{host.folder, [&host] { return host.folder + "/libvirt-sock"; }},
-        std::move(hooks));
+        host, host);
   }
 
   bool carry(HostId from, HostId to, const TunnelPart& part) {
