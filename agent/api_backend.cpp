@@ -37,7 +37,7 @@ std::vector<api::HostRow> ApiBackend::host_rows() const {
     const Report* report = leader ? leader->report_of(facts.id) : nullptr;
     const auto last = last_seen.find(facts.id);
     const Duration silent = last == last_seen.end() ? Duration::zero() : now() - last->second;
-    const std::string error = leader ? leader->hypervisor_error(facts.id) : std::string();
+    const PollError error = leader ? leader->poll_error(facts.id) : PollError{};
     api::HostRow& row = rows.emplace_back(
         host_row(facts, node_.members().is_voter(facts.id), report, error, silent));
     row.set_witness(member != nullptr && member->witness);
@@ -69,7 +69,7 @@ std::vector<api::HostRow> ApiBackend::host_rows() const {
     if (leader == nullptr && facts.id == config_.self) {
       const Report own = parts_.worker.report();
       clear_reason(row);
-      if (!own.hypervisor_answers) add_hypervisor_error(row, own.hypervisor_error);
+      if (!own.hypervisor_answers) add_hypervisor_error(row, own.poll_error());
       row.set_well(own.hypervisor_answers);
     }
   }

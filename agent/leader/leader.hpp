@@ -79,9 +79,7 @@ class Leader {
   [[nodiscard]] const Desired& desired() const { return desired_; }
   // Returns the host's last report of this term, or null.
   [[nodiscard]] const Report* report_of(HostId host) const { return inventory_.of(host); }
-  [[nodiscard]] std::string hypervisor_error(HostId host) const {
-    return inventory_.hypervisor_error(host);
-  }
+  [[nodiscard]] PollError poll_error(HostId host) const { return inventory_.poll_error(host); }
   // Returns the instances that may run on the host, including those of pending commands. (rule 14)
   [[nodiscard]] std::vector<InstanceName> may_hold(HostId host) const;
   // Returns the planner's input, with `changed` replacing the resources of the same names.

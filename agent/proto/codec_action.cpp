@@ -241,6 +241,7 @@ StopVm get(const wire::StopVm& from, Checker& check) {
 
 void put(const RemoveDisk& from, wire::Action& to) {
   to.mutable_remove_disk()->set_disposal(put(from.disposal));
+  to.mutable_remove_disk()->set_switched(from.switched);
 }
 
 void put(const RestoreDisk& from, wire::Action& to) {
@@ -385,7 +386,7 @@ ActionSpec work_of(const wire::Action& from, Checker& check) {
     case Case::kStopVm:
       return get(from.stop_vm(), check);
     case Case::kRemoveDisk:
-      return RemoveDisk{get(from.remove_disk().disposal())};
+      return RemoveDisk{get(from.remove_disk().disposal()), from.remove_disk().switched()};
     case Case::kResetVm:
       return get(from.reset_vm(), check);
     case Case::kResume:

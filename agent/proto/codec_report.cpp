@@ -372,6 +372,7 @@ wire::Report put(const Report& report) {
   to.set_not_surveyed(!report.surveyed);
   to.set_hypervisor_answers(report.hypervisor_answers);
   to.set_hypervisor_error(report.hypervisor_error);
+  to.set_disks_unreadable(report.disks_unreadable);
   to.set_guard_error(report.guard_error);
   to.set_memory_total_kib(report.memory_total_kib);
   to.set_memory_free_kib(report.memory_free_kib);
@@ -416,6 +417,7 @@ Report get(const wire::Report& from, Checker& check) {
   to.surveyed = !from.not_surveyed();
   to.hypervisor_answers = from.hypervisor_answers();
   to.hypervisor_error = from.hypervisor_error();
+  to.disks_unreadable = from.disks_unreadable();
   to.guard_error = from.guard_error();
   to.memory_total_kib = from.memory_total_kib();
   to.memory_free_kib = from.memory_free_kib();

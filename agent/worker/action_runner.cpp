@@ -94,7 +94,7 @@ class ActionRunner : public std::enable_shared_from_this<ActionRunner> {
 
   void begin(const StartVm& start);
   void begin(const StopVm& stop);
-  void begin(const RemoveDisk& remove) { remove_disk(remove.disposal); }
+  void begin(const RemoveDisk& remove) { remove_disk(remove); }
   void begin(const RestoreDisk& restore);
   void begin(const ResetVm& reset);
   void begin(const Resume& resume);
@@ -118,7 +118,7 @@ class ActionRunner : public std::enable_shared_from_this<ActionRunner> {
   void press(const StopVm& stop, Time deadline, bool again);
   void await_gone(const StopVm& stop, Time deadline, Time press_again);
   void destroy(const StopVm& stop);
-  void remove_disk(Disposal disposal);
+  void remove_disk(const RemoveDisk& remove);
   void script_ended(const RunScript& run, const GuestProgress& progress);
 
   Action action_;
@@ -235,16 +235,16 @@ void ActionRunner::destroy(const StopVm& stop) {
       },
       [self = shared_from_this(), stop](Outcome outcome) {
         if (!outcome.ok() || !stop.remove_disk) return self->finish(std::move(outcome));
-        self->remove_disk(stop.disposal);
+        self->remove_disk({stop.disposal});
       });
 }
 
-void ActionRunner::remove_disk(Disposal disposal) {
+void ActionRunner::remove_disk(const RemoveDisk& remove) {
   if (!context_.may_begin()) return refuse();
   call(
       "removing the disk", call_deadline,
-      [compute = context_.compute, name = action_.instance, disposal, reason = action_.reason] {
-        return compute->remove_disk(name, disposal, reason);
+      [compute = context_.compute, name = action_.instance, remove, reason = action_.reason] {
+        return compute->remove_disk(name, remove.disposal, {reason, remove.switched});
       },
       [self = shared_from_this()](Outcome outcome) { self->finish(std::move(outcome)); });
 }

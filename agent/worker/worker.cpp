@@ -301,6 +301,7 @@ void Worker::take_poll(std::optional<HostPoll> poll, unsigned number) {
   poll_running_ = false;
   copier_.tidy();
   note_answer(poll ? poll->outcome : Outcome{FailureKind::timeout, no_reply}, number);
+  disks_unreadable_ = poll && poll->disks_unreadable;
   if (hypervisor_answers_) {
     polled_ = true;
     for (const std::string& text : poll->repairs) deps_.log.warn(text);
@@ -490,6 +491,7 @@ Report Worker::report() const {
   report.surveyed = polled_ || disks_polled_;
   report.hypervisor_answers = hypervisor_answers_;
   if (!hypervisor_answers_) report.hypervisor_error = hypervisor_error_;
+  report.disks_unreadable = disks_unreadable_;
   report.guard_error = deps_.guard.error(now);
   const HostPoll& poll = last_poll_;
   report.memory_total_kib = poll.memory_total_kib;

@@ -149,7 +149,7 @@ class Worker final : private MigratorOwner {
   // an image is unknown, not absent.
   std::vector<std::string> images_asked_, images_looked_for_;
   bool retired_ = false;
-  bool polled_ = false, hypervisor_answers_ = false;
+  bool polled_ = false, hypervisor_answers_ = false, disks_unreadable_ = false;
   bool disks_polled_ = false;  // Of a host that was booted: all there can be. (WorkerConfig)
   std::string hypervisor_error_ = "it was not asked yet";
   std::optional<std::string> told_;  // The error that a person was told last; empty: none any more.

@@ -11,7 +11,7 @@ void age_to_time(Failure& failure, Time now) { failure.last = now - failure.last
 
 void Inventory::take(const Report& report, Time now) {
   if (!report.surveyed) {
-    not_surveyed_[report.host] = report.hypervisor_error;
+    not_surveyed_[report.host] = report.poll_error();
     return;
   }
   not_surveyed_.erase(report.host);
@@ -42,10 +42,10 @@ void Inventory::forget(HostId host) {
   not_surveyed_.erase(host);
 }
 
-std::string Inventory::hypervisor_error(HostId host) const {
-  if (const Report* report = of(host)) return report->hypervisor_error;
+PollError Inventory::poll_error(HostId host) const {
+  if (const Report* report = of(host)) return report->poll_error();
   const auto found = not_surveyed_.find(host);
-  return found == not_surveyed_.end() ? std::string() : found->second;
+  return found == not_surveyed_.end() ? PollError{} : found->second;
 }
 
 const Report* Inventory::of(HostId host) const {
@@ -108,7 +108,7 @@ std::vector<HostView> Inventory::views(const std::vector<HostFacts>& hosts) cons
     view.disks_released_at = host.disks_released_at;
     view.proof_due = host.proof_due;
     view.confirmed_lost = host.confirmed_lost;
-    view.hypervisor_error = hypervisor_error(host.id);
+    view.hypervisor_error = poll_error(host.id).text;
     if (const Report* report = of(host.id); report != nullptr) {
       view.inventory_known = true;
       view.hypervisor_answers = report->hypervisor_answers;

@@ -41,7 +41,7 @@ class Inventory {
 
   // Why the hypervisor of that host does not answer, as the host said last; empty: it answers, or
   // the host has said nothing.
-  [[nodiscard]] std::string hypervisor_error(HostId host) const;
+  [[nodiscard]] PollError poll_error(HostId host) const;
 
   // The digest of the last report of that host; empty: none in this term.
   [[nodiscard]] std::string digest(HostId host) const;
@@ -60,7 +60,7 @@ class Inventory {
     std::string digest;
   };
   std::map<HostId, Known> known_;
-  std::map<HostId, std::string> not_surveyed_;  // Hosts that have no inventory yet, and why.
+  std::map<HostId, PollError> not_surveyed_;  // Hosts that have no inventory yet, and why.
 };
 
 }  // namespace cierzo

@@ -20,6 +20,12 @@ struct Unfinished {
   Action action;
 };
 
+// Why a host's last poll failed. The text is empty when it did not.
+struct PollError {
+  std::string text;
+  bool disks_unreadable = false;
+};
+
 struct Report {
   HostId host;
   std::string boot;  // /proc/sys/kernel/random/boot_id
@@ -40,7 +46,9 @@ struct Report {
   bool hypervisor_answers =
       false;  // False: `instances` is what was known before, and nothing of it is certain.
   std::string hypervisor_error;  // Why it does not answer, for people.
-  std::string guard_error;       // Why no live guard looks after its VMs; empty: one does.
+  // That error is the storage driver's. The digest omits this, because it changes with the text.
+  bool disks_unreadable = false;
+  std::string guard_error;  // Why no live guard looks after its VMs; empty: one does.
   std::uint64_t memory_total_kib = 0, memory_free_kib = 0;
   // Memory reserved for the host itself, in addition to the total. It is not in the digest, because
   // it changes only when the agent restarts.
@@ -62,6 +70,8 @@ struct Report {
   StorageIdentities storage;           // For the external disks that a leader has asked about.
   std::vector<RetainedDisk> retained;  // The oldest first.
   std::string software;                // The version of the agent, for display: "0.1.0".
+
+  [[nodiscard]] PollError poll_error() const { return {hypervisor_error, disks_unreadable}; }
 };
 
 // SHA-256 of the report's content. The number and the ages are left out, so that the hosts' clocks

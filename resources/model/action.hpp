@@ -37,6 +37,7 @@ struct StopVm {
 // Removes the local disk of an instance that has no VM on that host.
 struct RemoveDisk {
   Disposal disposal = Disposal::retain;
+  bool switched = false;  // Becomes RetainedDisk::switched.
 };
 
 // Makes a retained disk the instance's disk on that host, and retains the one that it replaces.

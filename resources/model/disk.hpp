@@ -37,6 +37,12 @@ enum class Disposal {
   erase,            // It is deleted: an administrator asked for it, or all its data is elsewhere.
 };
 
+// Why a disk is retained.
+struct RetentionReason {
+  std::string text;       // For `agentctl disk list`.
+  bool switched = false;  // See RetainedDisk::switched.
+};
+
 // A superseded disk in the retention area of a host.
 struct RetainedDisk {
   std::string id;  // Eight random hexadecimal digits.
@@ -48,6 +54,9 @@ struct RetainedDisk {
   // Seconds since 1970 on the host's wall clock, because retention outlasts reboots.
   std::int64_t retained_at = 0, expires_at = 0;
   std::string reason;
+  // It made way for an existing disk, usually through `disk restore`. That command never chooses
+  // such a disk by itself, because a retry would undo the restore.
+  bool switched = false;
   bool operator==(const RetainedDisk&) const = default;
 };
 

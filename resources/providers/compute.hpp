@@ -38,8 +38,9 @@ struct PolledVm {
 
 // The state of a host at one moment.
 struct HostPoll {
-  Outcome outcome;           // After a failure only `disks` can be known.
-  bool disks_known = false;  // Disks can be listed without the hypervisor.
+  Outcome outcome;                // After a failure only `disks` can be known.
+  bool disks_known = false;       // Disks can be listed without the hypervisor.
+  bool disks_unreadable = false;  // The failure is the storage's, not the hypervisor's.
   DiskInventory disks;
   ImageInventory images;
   std::vector<PolledVm> vms;
@@ -114,7 +115,7 @@ class ComputeDriver {
   // These two are StorageDriver::remove() and restore(), but they refuse while a VM of that name
   // exists. Only the compute driver can check that.
   [[nodiscard]] virtual Outcome remove_disk(const InstanceName& name, Disposal disposal,
-                                            const std::string& reason) = 0;
+                                            const RetentionReason& reason) = 0;
   [[nodiscard]] virtual Outcome restore_disk(const InstanceName& name,
                                              const RestoreDisk& restore) = 0;
 

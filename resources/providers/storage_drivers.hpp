@@ -28,6 +28,13 @@ class StorageDrivers : public HostStorage {
     for (const StorageDriver* driver : all_) driver->list(disks);
     return disks;
   }
+  [[nodiscard]] std::vector<InstanceName> expected() const {
+    std::vector<InstanceName> names;
+    for (const StorageDriver* driver : all_) {
+      for (InstanceName& name : driver->expected()) names.push_back(std::move(name));
+    }
+    return names;
+  }
   [[nodiscard]] Outcome restore(const InstanceName& name, const RestoreDisk& disk) {
     return until_found(
         [&](StorageDriver& driver) { return guarded([&] { driver.restore(name, disk); }); });

@@ -73,7 +73,8 @@ class StorageDriver : public HostStorage {
 
   // Retains or deletes the disk, and succeeds when there is none. A disk on which no VM has run is
   // always deleted. `agentctl disk list` shows the `reason`.
-  virtual void remove(const InstanceName& name, Disposal disposal, const std::string& reason) = 0;
+  virtual void remove(const InstanceName& name, Disposal disposal,
+                      const RetentionReason& reason) = 0;
   // Exchanges the disk for a retained one. Refuses with `not_found` when that is not this driver's.
   virtual void restore(const InstanceName& name, const RestoreDisk& restore) = 0;
 

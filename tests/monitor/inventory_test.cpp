@@ -63,7 +63,7 @@ TEST(Inventory, TakesNothingFromAHostWhoseHypervisorWasNeverSeen) {
   EXPECT_EQ(view.hypervisor_error, "libvirtd cannot be reached");
   inventory.take(report_of(1), 1s);
   EXPECT_TRUE(inventory.views({host(1, HostState::alive)})[0].inventory_known);
-  EXPECT_EQ(inventory.hypervisor_error(HostId{1}), "");
+  EXPECT_EQ(inventory.poll_error(HostId{1}).text, "");
 }
 
 // Rule 14: what a lost host last reported decides what may be started elsewhere.

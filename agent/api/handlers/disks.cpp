@@ -5,7 +5,6 @@
 #include "agent/api/route_table.hpp"
 #include "agent/worker/storage_monitor.hpp"
 #include "resources/reconciler/disk_decisions.hpp"
-#include "resources/storage/reasons.hpp"
 #include "resources/storage/records.hpp"
 
 namespace cierzo::api {
@@ -74,7 +73,7 @@ void list_disks(const Call& call, Leader& leader) {
       row.set_retained_at(format_wall_time(disk->retained_at));
       row.set_expires_at(format_wall_time(disk->expires_at));
       row.set_reason(disk->reason);
-      if (disk->reason.starts_with(switched_disks)) row.set_reason_code(DiskReason::switched);
+      if (disk->switched) row.set_reason_code(DiskReason::switched);
       row.set_restoring(is_restoring(cluster, *disk));
     }
   }

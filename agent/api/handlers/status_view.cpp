@@ -135,19 +135,18 @@ void clear_reason(api::HostRow& row) {
   row.clear_reason_has_advice();
 }
 
-void add_hypervisor_error(api::HostRow& row, const std::string& error) {
-  // A storage error begins with the path of the directory.
-  if (error.starts_with('/')) {
+void add_hypervisor_error(api::HostRow& row, const PollError& error) {
+  if (error.disks_unreadable) {
     return add_reason(row, api::HostReason::storage_unavailable,
-                      "its disks cannot be looked at: " + error);
+                      "its disks cannot be looked at: " + error.text);
   }
   add_reason(row, api::HostReason::hypervisor_unavailable,
-             "its hypervisor does not answer" + (error.empty() ? "" : ": " + error) +
+             "its hypervisor does not answer" + (error.text.empty() ? "" : ": " + error.text) +
                  "; look there with: systemctl status libvirtd");
 }
 
 api::HostRow host_row(const HostFacts& host, bool voter, const Report* report,
-                      const std::string& hypervisor_error, Duration silent) {
+                      const PollError& hypervisor_error, Duration silent) {
   api::HostRow row;
   row.set_id(host.id.value);
   row.set_name(host.name);
@@ -162,7 +161,7 @@ api::HostRow host_row(const HostFacts& host, bool voter, const Report* report,
     explain_absence(row, host, report, silent);
   } else if (host.state == HostState::held) {
     add_reason(row, api::HostReason::agent_stopped, "its agent was stopped; its VMs run on");
-  } else if (report != nullptr ? !report->hypervisor_answers : !hypervisor_error.empty()) {
+  } else if (report != nullptr ? !report->hypervisor_answers : !hypervisor_error.text.empty()) {
     add_hypervisor_error(row, hypervisor_error);
   } else if (report == nullptr) {
     add_reason(row, api::HostReason::no_report, "it has not reported yet");

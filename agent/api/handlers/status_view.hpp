@@ -16,7 +16,7 @@ void add_reason(api::HostRow& row, api::HostReason::Value code, const std::strin
 void clear_reason(api::HostRow& row);
 
 // Adds the reason that the hypervisor or the storage of a host fails with `error`.
-void add_hypervisor_error(api::HostRow& row, const std::string& error);
+void add_hypervisor_error(api::HostRow& row, const PollError& error);
 
 // The advice for a host that has recovered the cluster although the cluster still runs. (rule 22)
 [[nodiscard]] std::string rival_cluster(const std::string& host);
@@ -24,7 +24,7 @@ void add_hypervisor_error(api::HostRow& row, const std::string& error);
 // `report` is the host's last report, or null. `hypervisor_error` says why there is no current one.
 // `silent` is how long the host has been unreachable, or zero if that is unknown.
 [[nodiscard]] api::HostRow host_row(const HostFacts& host, bool voter, const Report* report,
-                                    const std::string& hypervisor_error, Duration silent);
+                                    const PollError& hypervisor_error, Duration silent);
 
 // "copying web.qcow2 from node1, 45 % of 1.2 GiB", or why that has failed. `from` is its name.
 [[nodiscard]] std::string copying(const ImageCopy& copy, const std::string& from);

@@ -58,14 +58,14 @@ Outcome FakeDisks::prepare(const StartVm& start) {
   }
   if (image_changed && !found->second.use.unused) next.use = found->second.use;
   set_aside(instance.name, instance.stateful,
-            image_changed ? "the image was changed to " + instance.image
-                          : "the VM was restarted on a new disk",
+            {image_changed ? "the image was changed to " + instance.image
+                           : "the VM was restarted on a new disk"},
             image_changed);
   overlays[instance.name] = std::move(next);
   return {};
 }
 
-void FakeDisks::set_aside(const InstanceName& name, bool stateful, const std::string& reason,
+void FakeDisks::set_aside(const InstanceName& name, bool stateful, const RetentionReason& reason,
                           bool image_changed) {
   const bool incomplete = expected.erase(name) > 0;
   auto entry = overlays.extract(name);
@@ -78,7 +78,7 @@ void FakeDisks::set_aside(const InstanceName& name, bool stateful, const std::st
       sha256_of({name.value, std::to_string(overlay.number), std::to_string(last.term.counter),
                  std::to_string(last.sequence)});
   retained.push_back({{id.substr(0, 8), name, overlay.image, stateful || overlay.stateful, last,
-                       retained_bytes, wall_time(), 0, reason},
+                       retained_bytes, wall_time(), 0, reason.text, reason.switched},
                       std::move(overlay),
                       image_changed});
 }
@@ -88,7 +88,7 @@ void FakeDisks::note_use(const InstanceName& name, const Incarnation& incarnatio
   if (overlay != overlays.end()) overlay->second.use = {incarnation, false};
 }
 
-void FakeDisks::remove(const InstanceName& name, Disposal disposal, const std::string& reason) {
+void FakeDisks::remove(const InstanceName& name, Disposal disposal, const RetentionReason& reason) {
   if (disposal == Disposal::erase) changes += overlays.erase(name);
   set_aside(name, disposal == Disposal::retain_stateful, reason, false);
 }
@@ -100,7 +100,7 @@ Outcome FakeDisks::restore(const InstanceName& name, const RestoreDisk& restore)
   if (found == retained.end()) return no_such_disk(name, restore.id);
   Overlay overlay = std::move(found->overlay);
   retained.erase(found);
-  set_aside(name, overlay.stateful, switched_to_disk(restore.id), false);
+  set_aside(name, overlay.stateful, {switched_to_disk(restore.id), true}, false);
   overlay.use = {restore.incarnation, false};
   overlay.fresh = false;
   overlays[name] = std::move(overlay);

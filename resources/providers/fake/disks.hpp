@@ -33,10 +33,10 @@ struct FakeDisks {
   [[nodiscard]] DiskInventory list() const;
   [[nodiscard]] Outcome prepare(const StartVm& start);
   void note_use(const InstanceName& name, const Incarnation& incarnation);
-  void remove(const InstanceName& name, Disposal disposal, const std::string& reason);
+  void remove(const InstanceName& name, Disposal disposal, const RetentionReason& reason);
   [[nodiscard]] Outcome restore(const InstanceName& name, const RestoreDisk& restore);
   [[nodiscard]] Outcome purge(const InstanceName& instance, const std::string& id);
-  void set_aside(const InstanceName& name, bool stateful, const std::string& reason,
+  void set_aside(const InstanceName& name, bool stateful, const RetentionReason& reason,
                  bool image_changed);
   [[nodiscard]] std::int64_t wall_time() const;
 

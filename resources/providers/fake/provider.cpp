@@ -302,7 +302,7 @@ Outcome FakeProvider::reset(const InstanceName& name, const Incarnation& incarna
 // ---- Disks
 
 Outcome FakeProvider::remove_disk(const InstanceName& name, Disposal disposal,
-                                  const std::string& reason) {
+                                  const RetentionReason& reason) {
   const Call call(*this, "remove_disk", name.value);
   if (call.failed()) return call.failure();
   if (find(name) != nullptr) {

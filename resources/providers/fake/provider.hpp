@@ -68,7 +68,7 @@ class FakeProvider : public ComputeDriver,
   [[nodiscard]] Outcome destroy(const InstanceName& name, const Incarnation& incarnation) override;
   [[nodiscard]] Outcome reset(const InstanceName& name, const Incarnation& incarnation) override;
   [[nodiscard]] Outcome remove_disk(const InstanceName& name, Disposal disposal,
-                                    const std::string& reason) override;
+                                    const RetentionReason& reason) override;
   [[nodiscard]] Outcome restore_disk(const InstanceName& name, const RestoreDisk& restore) override;
   [[nodiscard]] Outcome ping(const InstanceName& name) override;
   [[nodiscard]] Outcome start_command(const InstanceName& name, const GuestCommand& command,

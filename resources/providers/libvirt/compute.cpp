@@ -47,6 +47,11 @@ LibvirtCompute::LibvirtCompute(const LibvirtConfig& config, Hypervisor& hypervis
 HostPoll LibvirtCompute::poll() {
   HostPoll poll;
   poll.has_processes = !test_driver_;
+  const auto ask_storage = [&poll](const auto& call) {
+    const Outcome outcome = guarded(call);
+    poll.disks_unreadable = !outcome.ok();
+    if (!outcome.ok()) throw Refused{outcome};
+  };
   poll.outcome = guarded([&] {
     const auto connection = hypervisor_.link.get();
     hypervisor_.domains.undefine_ours(connection);
@@ -64,9 +69,7 @@ HostPoll LibvirtCompute::poll() {
       if (!test_driver_ && !is_interface(network.bridge))
         poll.bridges_missing.insert(network.bridge);
     }
-    for (const StorageDriver* driver : storage_.all()) {
-      for (InstanceName& name : driver->expected()) poll.unarrived.push_back(std::move(name));
-    }
+    ask_storage([&] { poll.unarrived = storage_.expected(); });
     for (const auto& row : rows) {
       const bool arrives = std::erase(poll.unarrived, InstanceName{row.name.domain}) > 0;
       for (const Plug& plug : row.plugs) {
@@ -96,7 +99,7 @@ HostPoll LibvirtCompute::poll() {
             .note_use(domain.metadata.instance, domain.metadata.incarnation);
       });
     }
-    poll.disks = storage_.list();
+    ask_storage([&] { poll.disks = storage_.list(); });
     poll.disks_known = true;
     poll.images = images_.list();
     memory_.fill(poll, hypervisor_.link, connection, rows);
@@ -325,7 +328,7 @@ void LibvirtCompute::require_no_domain(const InstanceName& name) {
 }
 
 Outcome LibvirtCompute::remove_disk(const InstanceName& name, Disposal disposal,
-                                    const std::string& reason) {
+                                    const RetentionReason& reason) {
   return guarded([&] {
     require_no_domain(name);
     for (StorageDriver* driver : storage_.all()) driver->remove(name, disposal, reason);

@@ -29,7 +29,7 @@ class LibvirtCompute : public ComputeDriver {
   Outcome destroy(const InstanceName& name, const Incarnation& incarnation) override;
   Outcome reset(const InstanceName& name, const Incarnation& incarnation) override;
   Outcome remove_disk(const InstanceName& name, Disposal disposal,
-                      const std::string& reason) override;
+                      const RetentionReason& reason) override;
   Outcome restore_disk(const InstanceName& name, const RestoreDisk& restore) override;
   void listen(std::function<void(VmEvent)> listener) override;
 

@@ -101,7 +101,8 @@ Decision remove_stale_disk(Context& ctx, const Subject& s) {
                            : vm.fresh_disk ? "the VM continued on an empty disk on "
                                            : std::string(switched_disks) + " on ";
   return ctx.emit(s.name, stale.host,
-                  RemoveDisk{migrated ? Disposal::erase : retention_of(s.instance)},
+                  RemoveDisk{migrated ? Disposal::erase : retention_of(s.instance),
+                             !migrated && !vm.fresh_disk},
                   what + ctx.index.host_name(vm.host));
 }
 

@@ -54,7 +54,7 @@ class LocalStorage : public StorageDriver {
     disks_.note_use(name, incarnation);
   }
 
-  void remove(const InstanceName& name, Disposal disposal, const std::string& reason) override {
+  void remove(const InstanceName& name, Disposal disposal, const RetentionReason& reason) override {
     if (disposal == Disposal::erase) return disks_.remove(name);
     disks_.retain(name, disposal == Disposal::retain_stateful, reason);
   }

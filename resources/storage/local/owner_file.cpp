@@ -14,6 +14,7 @@ namespace cierzo {
 namespace {
 
 // Lines that stand alone, and keys that a value follows. Unknown lines are ignored.
+constexpr std::string_view switched_line = "switched";
 constexpr std::string_view fresh_line = "in place of another one", stateful_line = "stateful",
                            image_changed_line = "superseded by another image";
 constexpr std::string_view id_key = "id ",
@@ -52,6 +53,7 @@ void read_line(const std::string& line, DiskOwner& owner) {
   if (has(retained_key)) std::istringstream(value) >> owner.retained_at;
   if (has(reason_key)) owner.reason = value;
   if (line == fresh_line) owner.fresh = true;
+  if (line == switched_line) owner.switched = true;
   if (line == stateful_line) owner.stateful = true;
   if (line == image_changed_line) owner.image_changed = true;
 }
@@ -79,6 +81,7 @@ void write_owner(const std::string& path, const InstanceName& instance, const Di
     text << (owner.unused ? made_key : used_key) << print_incarnation(owner.last) << "\n";
   }
   if (owner.fresh) text << fresh_line << "\n";
+  if (owner.switched) text << switched_line << "\n";
   if (owner.stateful) text << stateful_line << "\n";
   if (owner.image_changed) text << image_changed_line << "\n";
   if (owner.retained_at != 0) {

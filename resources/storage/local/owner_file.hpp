@@ -23,6 +23,7 @@ struct DiskOwner {
   // In the retention area only: when (seconds since 1970) and why it was superseded.
   std::int64_t retained_at = 0;
   std::string reason;
+  bool switched = false;       // RetainedDisk::switched
   bool image_changed = false;  // A rollback to its image brings it back.
   bool operator==(const DiskOwner&) const = default;
 };

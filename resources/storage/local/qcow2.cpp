@@ -375,7 +375,7 @@ bool Disks::reuse_overlay(const StartVm& start, const Image& image,
     });
     if (earlier == retained.rend()) return false;
     check_image(name, retention_.owner(name, earlier->id), image.path, sample);
-    set_aside(name, instance.stateful, "the image was changed to " + instance.image, true);
+    set_aside(name, instance.stateful, {"the image was changed to " + instance.image}, true);
     bring_back(name, earlier->id, current.last);
   }
   change_owner(name, [&](DiskOwner& owner) {
@@ -421,8 +421,8 @@ bool Disks::prepare(const StartVm& start, const Image& image) const {
   make_overlay(image, {}, made);
   if (present) {
     set_aside(name, instance.stateful,
-              image_changed ? "the image was changed to " + instance.image
-                            : "the VM was restarted on a new disk",
+              {image_changed ? "the image was changed to " + instance.image
+                             : "the VM was restarted on a new disk"},
               image_changed);
     write();
   }
@@ -436,7 +436,7 @@ bool Disks::prepare(const StartVm& start, const Image& image) const {
 }
 
 // Takes the overlay away and leaves its owner file. An overlay without data is deleted.
-void Disks::set_aside(const InstanceName& name, bool stateful, const std::string& reason,
+void Disks::set_aside(const InstanceName& name, bool stateful, const RetentionReason& reason,
                       bool image_changed) const {
   const std::string path = overlay_path(name);
   if (!there(path) || !there(owner_path(name))) return;
@@ -448,7 +448,8 @@ void Disks::set_aside(const InstanceName& name, bool stateful, const std::string
     return;
   }
   owner.stateful = owner.stateful || stateful;
-  owner.reason = reason;
+  owner.reason = reason.text;
+  owner.switched = reason.switched;
   owner.image_changed = image_changed;
   try {
     retention_.add(name, {path, nvram_path(name)}, owner);
@@ -471,13 +472,13 @@ void Disks::bring_back(const InstanceName& name, const std::string& id,
                        const Incarnation& last) const {
   DiskOwner owner = retention_.owner(name, id);
   owner.last = std::max(owner.last, last);
-  owner.fresh = owner.image_changed = false;
+  owner.fresh = owner.image_changed = owner.switched = false;
   owner.retained_at = 0;
   change_owner(name, [&](DiskOwner& stored) { stored = owner; });
   retention_.take(name, id, {overlay_path(name), nvram_path(name)});
 }
 
-void Disks::retain(const InstanceName& name, bool stateful, const std::string& reason) const {
+void Disks::retain(const InstanceName& name, bool stateful, const RetentionReason& reason) const {
   check_mounted();
   set_aside(name, stateful, reason, false);
   remove(name);
@@ -488,7 +489,7 @@ void Disks::restore(const InstanceName& name, const RestoreDisk& restore) const 
   const std::string base = backing_file(retention_.disk_path(name, restore.id));
   const DiskOwner owner = retention_.owner(name, restore.id);
   if (there(base)) check_image(name, owner, base, sample_of(base));
-  retain(name, owner.stateful, switched_to_disk(restore.id));
+  retain(name, owner.stateful, {switched_to_disk(restore.id), true});
   if (there(overlay_path(name))) {
     refuse(FailureKind::already_exists,
            overlay_path(name) + " was not made by this agent: move it away");

@@ -91,7 +91,7 @@ class Disks {
   // Deletes overlay, seed and console. Success when there are none of ours.
   void remove(const InstanceName& name) const;
   // Like remove(), but moves an overlay that a VM has run on into the retention area.
-  void retain(const InstanceName& name, bool stateful, const std::string& reason) const;
+  void retain(const InstanceName& name, bool stateful, const RetentionReason& reason) const;
   // Exchanges the overlay, if there is one, for a retained disk.
   void restore(const InstanceName& name, const RestoreDisk& restore) const;
   [[nodiscard]] const RetentionArea& retention() const { return retention_; }
@@ -111,7 +111,7 @@ class Disks {
   void change_owner(const InstanceName& name, const std::function<void(DiskOwner&)>& change) const;
   [[nodiscard]] bool reuse_overlay(const StartVm& start, const Image& image,
                                    const std::string& sample) const;
-  void set_aside(const InstanceName& name, bool stateful, const std::string& reason,
+  void set_aside(const InstanceName& name, bool stateful, const RetentionReason& reason,
                  bool image_changed) const;
   void bring_back(const InstanceName& name, const std::string& id, const Incarnation& last) const;
   void follow_image(const InstanceName& name, const Image& image, const std::string& sample) const;

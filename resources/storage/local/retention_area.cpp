@@ -126,7 +126,8 @@ std::vector<RetainedDisk> RetentionArea::list() const {
                      static_cast<std::uint64_t>(status.st_blocks) * 512,
                      owner.retained_at,
                      0,
-                     owner.reason});
+                     owner.reason,
+                     owner.switched});
   }
   std::sort(disks.begin(), disks.end(), [](const RetainedDisk& a, const RetainedDisk& b) {
     return std::tie(a.retained_at, a.last, a.id) < std::tie(b.retained_at, b.last, b.id);

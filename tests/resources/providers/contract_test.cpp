@@ -176,12 +176,12 @@ TEST_P(Contract, a_disk_is_not_removed_under_a_domain) {
   const auto start = start_of(1, 1);
   const auto& name = start.instance.name;
   create(start);
-  EXPECT_EQ(compute().remove_disk(name, Disposal::erase, "").kind, FailureKind::already_exists);
+  EXPECT_EQ(compute().remove_disk(name, Disposal::erase, {}).kind, FailureKind::already_exists);
   EXPECT_TRUE(has_overlay(name));
   EXPECT_TRUE(compute().destroy(name, start.incarnation).ok());
-  EXPECT_TRUE(compute().remove_disk(name, Disposal::erase, "").ok());
+  EXPECT_TRUE(compute().remove_disk(name, Disposal::erase, {}).ok());
   EXPECT_FALSE(has_overlay(name));
-  EXPECT_TRUE(compute().remove_disk(name, Disposal::erase, "").ok())
+  EXPECT_TRUE(compute().remove_disk(name, Disposal::erase, {}).ok())
       << "removing what is absent is success";
 }
 
@@ -207,9 +207,9 @@ TEST_P(Contract, what_is_expected_is_no_disk_until_it_has_arrived) {
   EXPECT_TRUE(compute().destroy(name, start.incarnation).ok());
   EXPECT_EQ(bed_->drivers().migration->expect(start, 64ULL << 20, there).kind,
             FailureKind::already_exists);
-  EXPECT_TRUE(compute().remove_disk(name, Disposal::erase, "").ok());
+  EXPECT_TRUE(compute().remove_disk(name, Disposal::erase, {}).ok());
   ASSERT_TRUE(bed_->drivers().migration->expect(start, 64ULL << 20, there).ok());
-  EXPECT_TRUE(compute().remove_disk(name, Disposal::erase, "").ok());
+  EXPECT_TRUE(compute().remove_disk(name, Disposal::erase, {}).ok());
   EXPECT_TRUE(compute().poll().unarrived.empty());
 }
 

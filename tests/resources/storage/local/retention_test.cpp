@@ -91,7 +91,7 @@ TEST_F(Retention, a_superseded_disk_comes_back_with_its_data_and_as_the_newest) 
 TEST_F(Retention, a_disk_stays_stateful_when_a_leader_does_not_say_so) {
   stateful_ = true;
   boot("a.qcow2", 1);
-  disks_->retain(name_, false, "nothing declares it\nany more");
+  disks_->retain(name_, false, {"nothing declares it\nany more"});
   EXPECT_TRUE(disks_->overlays().empty());
   EXPECT_TRUE(retained().at(0).stateful);
   EXPECT_EQ(retained().at(0).reason, "nothing declares it any more");
