@@ -374,12 +374,12 @@ wire::Report put(const Report& report) {
   to.set_hypervisor_error(report.hypervisor_error);
   to.set_disks_unreadable(report.disks_unreadable);
   to.set_guard_error(report.guard_error);
-  to.set_memory_total_kib(report.memory_total_kib);
-  to.set_memory_free_kib(report.memory_free_kib);
-  to.set_memory_kept_kib(report.memory_kept_kib);
-  to.set_memory_returning_kib(report.memory_returning_kib);
-  to.set_cpus_total(report.cpus_total);
-  to.set_cpus_free(report.cpus_free);
+  to.set_memory_total_kib(report.capacity.memory_total_kib);
+  to.set_memory_free_kib(report.capacity.memory_free_kib);
+  to.set_memory_kept_kib(report.capacity.memory_kept_kib);
+  to.set_memory_returning_kib(report.capacity.memory_returning_kib);
+  to.set_cpus_total(report.capacity.cpus_total);
+  to.set_cpus_free(report.capacity.cpus_free);
   put_pairs(report.images, *to.mutable_images());
   for (const std::string& image : report.images_asked) to.add_images_asked(image);
   for (const auto& [image, content] : report.contents) {
@@ -419,12 +419,12 @@ Report get(const wire::Report& from, Checker& check) {
   to.hypervisor_error = from.hypervisor_error();
   to.disks_unreadable = from.disks_unreadable();
   to.guard_error = from.guard_error();
-  to.memory_total_kib = from.memory_total_kib();
-  to.memory_free_kib = from.memory_free_kib();
-  to.memory_kept_kib = from.memory_kept_kib();
-  to.memory_returning_kib = from.memory_returning_kib();
-  to.cpus_total = from.cpus_total();
-  to.cpus_free = from.cpus_free();
+  to.capacity.memory_total_kib = from.memory_total_kib();
+  to.capacity.memory_free_kib = from.memory_free_kib();
+  to.capacity.memory_kept_kib = from.memory_kept_kib();
+  to.capacity.memory_returning_kib = from.memory_returning_kib();
+  to.capacity.cpus_total = from.cpus_total();
+  to.capacity.cpus_free = from.cpus_free();
   to.images = get_pairs(from.images(), check);
   to.images_asked = get_names(from.images_asked(), check, "report: path of an image too long");
   for (const wire::NamedContent& content : from.contents()) {

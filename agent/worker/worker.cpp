@@ -35,6 +35,16 @@ Action without_texts(Action action) {
   return action;
 }
 
+HostCapacity reported_capacity(const HostPoll& poll) {
+  const auto rounded = [](std::uint64_t kib) { return kib - kib % free_memory_step_kib; };
+  HostCapacity capacity = poll.capacity;
+  const std::uint64_t used = std::min(poll.memory_used_kib, capacity.memory_total_kib);
+  capacity.memory_free_kib = rounded(capacity.memory_total_kib - used);
+  capacity.memory_returning_kib = rounded(capacity.memory_returning_kib);
+  capacity.cpus_free = capacity.cpus_total - poll.cpus_used;
+  return capacity;
+}
+
 // True when the success of this action makes the record of an earlier live migration obsolete.
 bool supersedes_migration(const Action& action) {
   return std::holds_alternative<StartVm>(action.work) ||
@@ -259,7 +269,7 @@ void Worker::process_died(const InstanceName& name, const Incarnation& incarnati
   // What it took is free: the plan that starts it again must not find the host full of it.
   HostPoll& poll = last_poll_;
   poll.memory_used_kib -= std::min(poll.memory_used_kib, local.vm->memory_kib);
-  poll.memory_returning_kib += local.vm->memory_kib;
+  poll.capacity.memory_returning_kib += local.vm->memory_kib;
   poll.cpus_used -= std::min(poll.cpus_used, local.vm->vcpus);
   local.note_end(deps_.executor.now());
   local.vm.reset();
@@ -494,15 +504,7 @@ Report Worker::report() const {
   report.disks_unreadable = disks_unreadable_;
   report.guard_error = deps_.guard.error(now);
   const HostPoll& poll = last_poll_;
-  report.memory_total_kib = poll.memory_total_kib;
-  report.memory_kept_kib = poll.memory_kept_kib;
-  const std::uint64_t used = std::min(poll.memory_used_kib, poll.memory_total_kib);
-  report.memory_free_kib =
-      (poll.memory_total_kib - used) / free_memory_step_kib * free_memory_step_kib;
-  report.memory_returning_kib =
-      poll.memory_returning_kib / free_memory_step_kib * free_memory_step_kib;
-  report.cpus_total = poll.cpus_total;
-  report.cpus_free = poll.cpus_total - poll.cpus_used;
+  report.capacity = reported_capacity(poll);
   report.images = poll.images.digests;
   report.images_asked = images_looked_for_;
   report.contents = poll.images.contents;

@@ -113,12 +113,7 @@ std::vector<HostView> Inventory::views(const std::vector<HostFacts>& hosts) cons
       view.inventory_known = true;
       view.hypervisor_answers = report->hypervisor_answers;
       view.guard_error = report->guard_error;
-      view.memory_total_kib = report->memory_total_kib;
-      view.memory_kept_kib = report->memory_kept_kib;
-      view.memory_returning_kib = report->memory_returning_kib;
-      view.cpus_total = report->cpus_total;
-      view.memory_free_kib = report->memory_free_kib;
-      view.cpus_free = report->cpus_free;
+      view.capacity = report->capacity;
       view.images = report->images;
       view.images_asked = report->images_asked;
       view.contents = report->contents;

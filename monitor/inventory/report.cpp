@@ -153,10 +153,10 @@ std::string report_digest(const Report& report) {
   text.add(report.hypervisor_answers);
   text.add(std::string_view(report.hypervisor_error));
   text.add(std::string_view(report.guard_error));
-  text.add(report.memory_total_kib);
-  text.add(report.memory_free_kib);
-  text.add(report.cpus_total);
-  text.add(report.cpus_free);
+  text.add(report.capacity.memory_total_kib);
+  text.add(report.capacity.memory_free_kib);
+  text.add(report.capacity.cpus_total);
+  text.add(report.capacity.cpus_free);
   text.add(report.images.size());
   for (const auto& [name, digest] : report.images) {
     text.add(std::string_view(name));

@@ -8,6 +8,7 @@
 
 #include "resources/common/ids.hpp"
 #include "resources/model/action.hpp"
+#include "resources/model/capacity.hpp"
 #include "resources/model/cluster_state.hpp"
 
 namespace cierzo {
@@ -49,14 +50,9 @@ struct Report {
   // That error is the storage driver's. The digest omits this, because it changes with the text.
   bool disks_unreadable = false;
   std::string guard_error;  // Why no live guard looks after its VMs; empty: one does.
-  std::uint64_t memory_total_kib = 0, memory_free_kib = 0;
-  // Memory reserved for the host itself, in addition to the total. It is not in the digest, because
-  // it changes only when the agent restarts.
-  std::uint64_t memory_kept_kib = 0;
-  // Free for VMs that come back to their disks (HostView). Not in the digest either: it changes
-  // with what runs there, which is.
-  std::uint64_t memory_returning_kib = 0;
-  int cpus_total = 0, cpus_free = 0;
+  // The digest omits the kept and the returning memory. They change only when the agent restarts,
+  // or together with the instances.
+  HostCapacity capacity;
   std::map<std::string, std::string>
       images;  // Those of the folder by name and path, those asked for by path.
   std::vector<std::string> images_asked;  // Absolute paths that a leader wanted to know of; sorted.

@@ -15,6 +15,16 @@ struct Capacity {
   int host_cpus = 0;                             // Likewise, of its own processors.
 };
 
+// The memory and the virtual CPUs of a host. They travel unchanged from its report to the planner.
+struct HostCapacity {
+  std::uint64_t memory_total_kib = 0, memory_free_kib = 0;  // For VMs.
+  std::uint64_t memory_kept_kib = 0;  // Reserved for the host itself, and not part of the total.
+  // Free for VMs that return to their disks on this host. They may use the host's reserve.
+  std::uint64_t memory_returning_kib = 0;
+  int cpus_total = 0;
+  int cpus_free = 0;  // Negative only after the configured capacity was lowered.
+};
+
 // VMs idle most of the time, and share processors as they cannot share memory. With one each, two
 // cores would take two VMs, and those of a lost host would find no place beside them.
 inline constexpr int vcpus_per_cpu = 8;

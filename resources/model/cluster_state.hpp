@@ -12,6 +12,7 @@
 
 #include "resources/common/ids.hpp"
 #include "resources/model/action.hpp"
+#include "resources/model/capacity.hpp"
 #include "resources/model/instance.hpp"
 
 namespace cierzo {
@@ -172,14 +173,7 @@ struct HostView {
   std::string hypervisor_error;  // Why it does not, for people.
   // Why no live guard looks after its VMs; empty: one does. Without one it gets no permit.
   std::string guard_error;
-  std::uint64_t memory_total_kib = 0;  // Capacity.
-  int cpus_total = 0;
-  std::uint64_t memory_kept_kib = 0;  // Beside it: for the host itself.
-  std::uint64_t memory_free_kib = 0;  // Capacity less what runs there.
-  // Free for VMs that come back to their disks there: what the host keeps for itself is kept from
-  // newcomers, not from whom it had taken before it kept as much.
-  std::uint64_t memory_returning_kib = 0;
-  int cpus_free = 0;                          // May be negative only where `capacity` was lowered.
+  HostCapacity capacity;
   std::map<std::string, std::string> images;  // Name or path -> digest.
   // Absolute paths it was asked about, sorted: of these it has what `images` lists, and no other.
   std::vector<std::string> images_asked;

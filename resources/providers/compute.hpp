@@ -9,6 +9,7 @@
 
 #include "resources/common/outcome.hpp"
 #include "resources/model/action.hpp"
+#include "resources/model/capacity.hpp"
 #include "resources/model/cluster_state.hpp"
 #include "resources/model/vm_metadata.hpp"
 #include "resources/storage/driver.hpp"
@@ -51,12 +52,11 @@ struct HostPoll {
   std::vector<InstanceName> unarrived;
   bool migrates = false;          // VMs can be live-migrated to and from this host.
   std::string migration_problem;  // Otherwise the reason, for an administrator.
-  // The used figures count every VM, also foreign ones, and leave no more than is really free.
-  std::uint64_t memory_total_kib = 0, memory_used_kib = 0;
-  std::uint64_t memory_kept_kib = 0;  // Reserved for the host itself, and not part of the total.
-  // Free for VMs that return to their disks. It includes the host's reserve.
-  std::uint64_t memory_returning_kib = 0;
-  int cpus_total = 0, cpus_used = 0;
+  HostCapacity capacity;  // Without the free figures, which the worker derives from the next two.
+  // These count every VM, also foreign ones, and leave no more than is really free. They can exceed
+  // the totals.
+  std::uint64_t memory_used_kib = 0;
+  int cpus_used = 0;
   std::set<std::string> bridges_missing;  // Bridges of configured networks that do not exist.
   std::vector<std::string> repairs;       // One sentence for each problem that the poll fixed.
 };

@@ -32,7 +32,7 @@ struct Tenant {
 enum class Aim { rule, spread, pool, fullness };
 
 double fullness(const FreeCapacity& room) {
-  const auto total = static_cast<double>(room.host->memory_total_kib);
+  const auto total = static_cast<double>(room.host->capacity.memory_total_kib);
   return total <= 0 ? 1 : 1 - static_cast<double>(room.memory_free_kib) / total;
 }
 
@@ -168,8 +168,10 @@ class Balance {
     if (aim == Aim::pool) return rank_there < rank_here;
     // It must not be the other way round then.
     const auto size = static_cast<double>(tenant.instance->memory_kib);
-    const double left = fullness(from) - size / static_cast<double>(from.host->memory_total_kib);
-    const double got = fullness(to) + size / static_cast<double>(to.host->memory_total_kib);
+    const double left =
+        fullness(from) - size / static_cast<double>(from.host->capacity.memory_total_kib);
+    const double got =
+        fullness(to) + size / static_cast<double>(to.host->capacity.memory_total_kib);
     return rank_there <= rank_here && fullness(from) - fullness(to) >= uneven && left >= got;
   }
 

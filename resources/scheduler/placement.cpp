@@ -76,7 +76,8 @@ Reason capacity_problem(const FreeCapacity& room, const Instance& instance, bool
             "has " + mebibytes(memory) + " of memory free, not " + mebibytes(instance.memory_kib) +
                 (room.memory_returning_kib < memory_kept + instance.memory_kib
                      ? ""
-                     : ", and keeps " + mebibytes(room.host->memory_kept_kib) + " for itself")};
+                     : ", and keeps " + mebibytes(room.host->capacity.memory_kept_kib) +
+                           " for itself")};
   }
   const int cpus = std::max(room.cpus_free - (beside_kept ? room.cpus_kept : 0), 0);
   if (cpus < instance.vcpus) {
@@ -171,7 +172,7 @@ void FreeCapacity::take(std::uint64_t memory_kib, int cpus) {
 
 void FreeCapacity::give_back(std::uint64_t memory_kib, int cpus) {
   // Where nothing is free the host may have lent of its own: it gets that first.
-  const std::uint64_t own = host->memory_kept_kib;
+  const std::uint64_t own = host->capacity.memory_kept_kib;
   const std::uint64_t lent = memory_free_kib == 0 ? own - std::min(own, memory_returning_kib) : 0;
   memory_free_kib += memory_kib - std::min(memory_kib, lent);
   memory_returning_kib += memory_kib;
@@ -190,9 +191,10 @@ CapacityLedger::CapacityLedger(const ClusterState& cluster, const StateIndex& in
     by_id_.emplace(host.id.value, rooms_.size());
     FreeCapacity& room = rooms_.emplace_back();
     room.host = &host;
-    room.memory_free_kib = host.memory_free_kib;
-    room.memory_returning_kib = std::max(host.memory_free_kib, host.memory_returning_kib);
-    room.cpus_free = host.cpus_free;
+    room.memory_free_kib = host.capacity.memory_free_kib;
+    room.memory_returning_kib =
+        std::max(host.capacity.memory_free_kib, host.capacity.memory_returning_kib);
+    room.cpus_free = host.capacity.cpus_free;
   }
   for (const InFlight& command : cluster.in_flight) {
     if (!index.host(command.action.on)) continue;
@@ -287,7 +289,8 @@ Reason cannot_take_with_image(const FreeCapacity& room, const Instance& instance
 
 bool could_ever_take(const HostView& host, const Instance& instance) {
   return state_problem(host).empty() && network_problem(host, instance).empty() &&
-         instance.memory_kib <= host.memory_total_kib && instance.vcpus <= host.cpus_total;
+         instance.memory_kib <= host.capacity.memory_total_kib &&
+         instance.vcpus <= host.capacity.cpus_total;
 }
 
 std::vector<std::string> awaited(const Instance& instance, const CapacityLedger& rooms) {

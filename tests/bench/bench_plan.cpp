@@ -71,8 +71,8 @@ HostView host(std::uint32_t number) {
   host.address = "192.168.0.1";
   host.state = HostState::alive;
   host.inventory_known = true;
-  host.memory_total_kib = host.memory_free_kib = 256ULL << 20;
-  host.cpus_total = host.cpus_free = 128;
+  host.capacity.memory_total_kib = host.capacity.memory_free_kib = 256ULL << 20;
+  host.capacity.cpus_total = host.capacity.cpus_free = 128;
   host.images["vm.qcow2"] = "1";
   return host;
 }
@@ -146,7 +146,7 @@ void rebalance_uneven(benchmark::State& state) {
     if (seen.host.value <= 20) seen.host.value += 20;
   }
   for (HostView& host : cluster.hosts) {
-    if (host.id.value > 20) host.memory_free_kib /= 2;
+    if (host.id.value > 20) host.capacity.memory_free_kib /= 2;
   }
   std::size_t moves = 0;
   for (auto _ : state) moves = rebalance(cluster).size();

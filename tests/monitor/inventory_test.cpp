@@ -13,7 +13,7 @@ Report report_of(std::uint32_t host) {
   Report report;
   report.host = HostId{host};
   report.hypervisor_answers = true;
-  report.memory_free_kib = 1024;
+  report.capacity.memory_free_kib = 1024;
   Observed seen;
   seen.name = web1;
   seen.presence = Presence::present;

@@ -170,11 +170,11 @@ api::HostRow host_row(const HostFacts& host, bool voter, const Report* report,
                "starts no VM, and pauses those it has: " + report->guard_error);
   }
   if (report == nullptr || host.state == HostState::lost) return row;
-  row.set_memory_total_kib(api::to_number(report->memory_total_kib));
-  row.set_memory_free_kib(api::to_number(report->memory_free_kib));
-  row.set_memory_kept_kib(api::to_number(report->memory_kept_kib));
-  row.set_cpus_total(report->cpus_total);
-  row.set_cpus_free(report->cpus_free);
+  row.set_memory_total_kib(api::to_number(report->capacity.memory_total_kib));
+  row.set_memory_free_kib(api::to_number(report->capacity.memory_free_kib));
+  row.set_memory_kept_kib(api::to_number(report->capacity.memory_kept_kib));
+  row.set_cpus_total(report->capacity.cpus_total);
+  row.set_cpus_free(report->capacity.cpus_free);
   return row;
 }
 

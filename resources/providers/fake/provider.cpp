@@ -158,8 +158,8 @@ HostPoll FakeProvider::poll() {
   }
   poll.migrates = static_cast<bool>(config_.reach);
   poll.images = images_.list();
-  poll.memory_total_kib = config_.memory_total_kib;
-  poll.cpus_total = config_.cpus_total;
+  poll.capacity.memory_total_kib = config_.memory_total_kib;
+  poll.capacity.cpus_total = config_.cpus_total;
   poll.memory_used_kib = foreign_memory_kib_;
   poll.cpus_used = foreign_vcpus_;
   for (const auto& [name, vm] : vms_) {
@@ -173,8 +173,9 @@ HostPoll FakeProvider::poll() {
     poll.memory_used_kib += vm.memory_kib;
     poll.cpus_used += vm.vcpus;
   }
-  poll.memory_returning_kib =
-      poll.memory_total_kib - std::min(poll.memory_total_kib, poll.memory_used_kib);
+  poll.capacity.memory_returning_kib =
+      poll.capacity.memory_total_kib -
+      std::min(poll.capacity.memory_total_kib, poll.memory_used_kib);
   return poll;
 }
 

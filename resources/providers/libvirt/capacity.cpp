@@ -16,22 +16,23 @@ void HostMemory::fill(HostPoll& poll, const Link& link, const Connection& connec
       asked_ = opened;
     }
     const Share share = share_of_vms(capacity_, machine_.memory, static_cast<int>(machine_.cpus));
-    poll.memory_total_kib = share.memory_kib;
-    poll.memory_kept_kib = share.memory_kept_kib;
-    poll.cpus_total = share.cpus;
+    poll.capacity.memory_total_kib = share.memory_kib;
+    poll.capacity.memory_kept_kib = share.memory_kept_kib;
+    poll.capacity.cpus_total = share.cpus;
   }
   for (const auto& row : rows) {  // Of anybody: what is not ours takes room all the same.
     poll.memory_used_kib += row.memory_kib;
     poll.cpus_used += row.vcpus;
   }
-  const std::uint64_t machine = poll.memory_total_kib + poll.memory_kept_kib;
-  poll.memory_returning_kib = machine - std::min(machine, poll.memory_used_kib);
+  const std::uint64_t machine = poll.capacity.memory_total_kib + poll.capacity.memory_kept_kib;
+  poll.capacity.memory_returning_kib = machine - std::min(machine, poll.memory_used_kib);
   if (invented_) return;
   // Never more left than what is really free: other programs need memory too.
   const auto available = memory_available_kib();
-  poll.memory_returning_kib = std::min(poll.memory_returning_kib, available);
-  if (poll.memory_total_kib > available) {
-    poll.memory_used_kib = std::max(poll.memory_used_kib, poll.memory_total_kib - available);
+  poll.capacity.memory_returning_kib = std::min(poll.capacity.memory_returning_kib, available);
+  if (poll.capacity.memory_total_kib > available) {
+    poll.memory_used_kib =
+        std::max(poll.memory_used_kib, poll.capacity.memory_total_kib - available);
   }
 }
 

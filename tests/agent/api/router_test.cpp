@@ -495,8 +495,8 @@ TEST_F(RouterTest, WarnOfALossThatWouldFindNoRoom) {
     report.term = term;
     report.permit_spell = 1;
     report.hypervisor_answers = true;
-    report.memory_total_kib = 1 << 20;
-    report.cpus_total = report.cpus_free = 2;
+    report.capacity.memory_total_kib = 1 << 20;
+    report.capacity.cpus_total = report.capacity.cpus_free = 2;
     report.images["app.qcow2"] = "d";
     if (host.id == HostId{1}) {
       Observed seen;

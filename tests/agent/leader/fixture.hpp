@@ -49,8 +49,8 @@ class LeaderTest : public ::testing::Test, public test::FakeCluster {
     report.term = term;
     report.permit_spell = 1;
     report.hypervisor_answers = true;
-    report.memory_total_kib = report.memory_free_kib = 1 << 20;
-    report.cpus_total = report.cpus_free = 8;
+    report.capacity.memory_total_kib = report.capacity.memory_free_kib = 1 << 20;
+    report.capacity.cpus_total = report.capacity.cpus_free = 8;
     report.images["app.qcow2"] = "d";
     return report;
   }

@@ -237,7 +237,7 @@ TEST_F(WorkerTest, ReportsADeathWhileTheHypervisorHangs) {
   worker_->command(command(1, start_vm(1)));
   executor_.run_for(2s);
   ASSERT_TRUE(running());
-  const int cpus_free = worker_->report().cpus_free;
+  const int cpus_free = worker_->report().capacity.cpus_free;
   executor_.hanging.insert("poll");
   changes_ = 0;
   provider_.crash(app1);
@@ -246,7 +246,7 @@ TEST_F(WorkerTest, ReportsADeathWhileTheHypervisorHangs) {
   ASSERT_TRUE(seen());
   EXPECT_EQ(seen()->presence, Presence::absent);
   EXPECT_TRUE(seen()->overlay);
-  EXPECT_EQ(worker_->report().cpus_free, cpus_free + 1);
+  EXPECT_EQ(worker_->report().capacity.cpus_free, cpus_free + 1);
 }
 
 // The end of an earlier copy says nothing about the one that runs now.

@@ -229,15 +229,15 @@ TEST_P(Contract, what_runs_takes_room) {
   create(start_of(1, 1));
   create(start_of(2, 2));
   const auto after = compute().poll();
-  EXPECT_GT(after.memory_total_kib, 0U);
+  EXPECT_GT(after.capacity.memory_total_kib, 0U);
   EXPECT_GE(after.memory_used_kib, 2 * start_of(1, 1).instance.memory_kib);
   EXPECT_EQ(after.cpus_used, before.cpus_used + 2);
   // Who comes back may have of what the host keeps for itself. Of a real one other programs have
   // some, too.
-  const std::uint64_t machine = after.memory_total_kib + after.memory_kept_kib;
+  const std::uint64_t machine = after.capacity.memory_total_kib + after.capacity.memory_kept_kib;
   const std::uint64_t left = machine - std::min(machine, after.memory_used_kib);
   if (GetParam() != BedKind::qemu) {
-    EXPECT_EQ(after.memory_returning_kib, left);
+    EXPECT_EQ(after.capacity.memory_returning_kib, left);
   }
 }
 

@@ -124,8 +124,8 @@ HostView& FakeCluster::add_host(const std::string& name, std::uint64_t memory_mi
   host.address = "192.168.0." + std::to_string(host.id.value);
   host.state = HostState::alive;
   host.inventory_known = true;
-  host.memory_total_kib = host.memory_free_kib = memory_mib * 1024;
-  host.cpus_total = host.cpus_free = cpus;
+  host.capacity.memory_total_kib = host.capacity.memory_free_kib = memory_mib * 1024;
+  host.capacity.cpus_total = host.capacity.cpus_free = cpus;
   host.images["vm.qcow2"] = "1";
   hosts_.push_back(host);
   return hosts_.back();
@@ -209,9 +209,9 @@ ClusterState FakeCluster::cluster() const {
   cluster.disk_records = disk_records;
   for (HostView& host : cluster.hosts) {
     const std::uint64_t used = memory_used(host.id);
-    const std::uint64_t machine = host.memory_free_kib + host.memory_kept_kib;
-    host.memory_returning_kib = machine - std::min(machine, used);
-    host.memory_free_kib -= std::min(host.memory_free_kib, used);
+    const std::uint64_t machine = host.capacity.memory_free_kib + host.capacity.memory_kept_kib;
+    host.capacity.memory_returning_kib = machine - std::min(machine, used);
+    host.capacity.memory_free_kib -= std::min(host.capacity.memory_free_kib, used);
   }
   for (const auto& [key, copy] : copies_) {
     const HostView& host = hosts_.at(copy.host.value - 1);

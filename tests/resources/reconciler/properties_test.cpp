@@ -337,8 +337,9 @@ class FullSite {
     converge();
     for (const char* name : {"host1", "host2"}) {
       HostView& host = site_.host(name);
-      host.memory_kept_kib = 1024 * 1024;
-      host.memory_total_kib = host.memory_free_kib = 3 * host.memory_kept_kib;
+      host.capacity.memory_kept_kib = 1024 * 1024;
+      host.capacity.memory_total_kib = host.capacity.memory_free_kib =
+          3 * host.capacity.memory_kept_kib;
     }
   }
 

@@ -359,9 +359,9 @@ class Story {
       else if (name == "migrates")  // yes, or why not
         host.migrates = (host.migration_problem = value == "yes" ? "" : value).empty();
       else if (name == "memory")  // MiB, for its VMs: what runs there may have more by now
-        host.memory_total_kib = host.memory_free_kib = std::stoull(value) * 1024;
+        host.capacity.memory_total_kib = host.capacity.memory_free_kib = std::stoull(value) * 1024;
       else if (name == "kept")  // MiB, for the host itself
-        host.memory_kept_kib = std::stoull(value) * 1024;
+        host.capacity.memory_kept_kib = std::stoull(value) * 1024;
       else if (name == "inventory")
         host.inventory_known = value == "yes";
       else if (name == "asked")
