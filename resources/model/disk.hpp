@@ -37,7 +37,7 @@ enum class Disposal {
   erase,            // It is deleted: an administrator asked for it, or all its data is elsewhere.
 };
 
-// Why a disk is retained.
+// Why a disk is moved to the retention area.
 struct RetentionReason {
   std::string text;       // For `agentctl disk list`.
   bool switched = false;  // See RetainedDisk::switched.

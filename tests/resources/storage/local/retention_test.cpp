@@ -76,6 +76,7 @@ TEST_F(Retention, a_superseded_disk_comes_back_with_its_data_and_as_the_newest) 
   const RetainedDisk first = retained().front();
   EXPECT_EQ(first.image, "a.qcow2");
   EXPECT_FALSE(first.stateful);
+  EXPECT_FALSE(first.switched);
   EXPECT_FALSE(fs::exists(disks_->nvram_path(name_)));
 
   restore(first.id);
@@ -84,6 +85,7 @@ TEST_F(Retention, a_superseded_disk_comes_back_with_its_data_and_as_the_newest) 
   EXPECT_EQ(fs::file_size(disks_->nvram_path(name_)), 10U);
   EXPECT_EQ(disks_->overlays().at(name_).last.sequence, starts_);
   ASSERT_EQ(retained().size(), 1U) << "the disk that it replaces is retained in turn";
+  EXPECT_TRUE(retained().front().switched);
   restore(retained().front().id);
   EXPECT_TRUE(holds(2));
 }
