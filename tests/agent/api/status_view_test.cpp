@@ -7,7 +7,7 @@ namespace cierzo {
 namespace {
 
 api::HostRow row_in(HostState state, const Report* report = nullptr) {
-  return host_row({HostId{2}, "node2", "10.0.0.2", state, {}}, true, report, "", {});
+  return host_row({HostId{2}, "node2", "10.0.0.2", state, {}}, true, report, {}, {});
 }
 
 TEST(HostRow, HasTheCodeOfItsState) {
@@ -21,6 +21,14 @@ TEST(HostRow, HasTheCodeOfItsState) {
   report.guard_error = "no guard";
   EXPECT_EQ(row_in(HostState::alive, &report).reason_code(), api::HostReason::guard_unavailable);
   EXPECT_TRUE(row_in(HostState::suspect, &report).reason_has_advice());
+}
+
+TEST(HostRow, NamesAStorageErrorByItsFieldAndNotByItsText) {
+  api::HostRow storage, hypervisor;
+  add_hypervisor_error(storage, {"gone", true});
+  add_hypervisor_error(hypervisor, {"/run/libvirt is gone", false});
+  EXPECT_EQ(storage.reason_code(), api::HostReason::storage_unavailable);
+  EXPECT_EQ(hypervisor.reason_code(), api::HostReason::hypervisor_unavailable);
 }
 
 // Such a host is silent but runs VMs. Advice to confirm it as lost would start them twice.
