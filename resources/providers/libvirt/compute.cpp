@@ -6,9 +6,9 @@
 #include <utility>
 
 #include "resources/guest/nocloud_seed.hpp"
+#include "resources/os/bridges.hpp"
 #include "resources/os/host_info.hpp"
 #include "resources/providers/libvirt/agent_channel.hpp"
-#include "resources/providers/libvirt/bridges.hpp"
 
 namespace cierzo::libvirt {
 namespace {

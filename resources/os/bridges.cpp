@@ -1,4 +1,4 @@
-#include "resources/providers/libvirt/bridges.hpp"
+#include "resources/os/bridges.hpp"
 
 #include <linux/sockios.h>
 #include <net/if.h>
