@@ -158,7 +158,7 @@ TEST_F(WorkerTest, KeepsWhatItKnewWhileTheHypervisorIsSilent) {
   worker_->command(command(1, start_vm(1)));
   executor_.run_for(2s);
   ASSERT_TRUE(running());
-  executor_.hanging.insert("poll");
+  executor_.hanging.insert(poll_strand);
   executor_.run_for(30s);
   EXPECT_FALSE(worker_->report().hypervisor_answers);
   EXPECT_TRUE(running()) << "listed as it was; the leader takes it as unknown";
@@ -238,7 +238,7 @@ TEST_F(WorkerTest, ReportsADeathWhileTheHypervisorHangs) {
   executor_.run_for(2s);
   ASSERT_TRUE(running());
   const int cpus_free = worker_->report().capacity.cpus_free;
-  executor_.hanging.insert("poll");
+  executor_.hanging.insert(poll_strand);
   changes_ = 0;
   provider_.crash(app1);
   executor_.run_for(1ms);
@@ -254,7 +254,7 @@ TEST_F(WorkerTest, TakesADeathForThatIncarnationOnly) {
   worker_->command(command(1, start_vm(2)));
   executor_.run_for(2s);
   ASSERT_TRUE(running());
-  executor_.hanging.insert("poll");
+  executor_.hanging.insert(poll_strand);
   worker_->event({VmEvent::What::died, app1, {term, 1}});
   executor_.run_for(1s);
   EXPECT_TRUE(running());
@@ -307,7 +307,7 @@ TEST_F(WorkerTest, RemembersForADayThatAStartFailed) {
 
 TEST_F(WorkerTest, ReportsWhatAnEarlierProcessHadBegun) {
   ended_.clear();
-  executor_.hanging.insert("poll");
+  executor_.hanging.insert(poll_strand);
   make_worker({command(7, start_vm(1))});
   EXPECT_EQ(worker_->report().unfinished.size(), 1U);
   executor_.hanging.clear();
