@@ -4,6 +4,7 @@
 #pragma once
 #include <sstream>
 #include <tuple>
+#include <utility>
 
 #include "agent/proto/codec.hpp"
 
@@ -67,7 +68,9 @@ inline constexpr int count<election::Message> = 2;
 template <>
 inline constexpr int count<election::Record> = 12;
 template <>
-inline constexpr int count<Instance> = 19;
+inline constexpr int count<VmSettings> = 9;
+template <>
+inline constexpr int count<Instance> = 11;  // The base class counts as one field.
 template <>
 inline constexpr int count<ExternalDisk> = 2;
 template <>
@@ -163,13 +166,38 @@ inline constexpr int count<CloudInit> = 2;
 template <>
 inline constexpr int count<Ssh> = 2;
 template <>
-inline constexpr int count<Resource> = 25;
+inline constexpr int count<Resource> = 17;  // The base class counts as one field.
 template <>
 inline constexpr int count<RoleRules> = 3;
 template <>
 inline constexpr int count<Move> = 4;
 template <>
 inline constexpr int count<HeldRecord> = 1;
+
+// A structured binding cannot take apart a class that has both a base class and fields. all() lists
+// the fields of Resource and Instance by name, and these assertions notice a new one.
+struct AnyField {
+  template <class T>
+  operator T() const;
+};
+template <class T, std::size_t... I>
+constexpr bool takes_initializers(std::index_sequence<I...>) {
+  return requires { T{(void(I), AnyField{})...}; };
+}
+static_assert(takes_initializers<Resource>(std::make_index_sequence<count<Resource>>()));
+static_assert(!takes_initializers<Resource>(std::make_index_sequence<count<Resource> + 1>()));
+// Instance is no aggregate, so only its size can be checked.
+struct InstanceLayout : VmSettings {
+  std::string names[6];
+  std::vector<int> lists[3];
+  bool stateful;
+};
+static_assert(sizeof(Instance) == sizeof(InstanceLayout));
+
+template <class T>
+auto& settings_of(T& x) {
+  return static_cast<std::conditional_t<std::is_const_v<T>, const VmSettings, VmSettings>&>(x);
+}
 
 // The fields as a tuple of references.
 template <class T>
@@ -179,6 +207,13 @@ auto all(T& x) {
   if constexpr (std::is_same_v<std::remove_const_t<T>, StartVm>) {
     return std::tie(x.instance, x.incarnation, x.fresh_disk,
                     x.existing_disk);  // `replaces` is not sent.
+  } else if constexpr (std::is_same_v<std::remove_const_t<T>, Instance>) {
+    return std::tie(settings_of(x), x.name, x.resource, x.roles, x.positions, x.address, x.mac,
+                    x.image, x.spec_digest, x.stateful, x.external_disks);
+  } else if constexpr (std::is_same_v<std::remove_const_t<T>, Resource>) {
+    return std::tie(settings_of(x), x.name, x.type, x.type_digest, x.ensure, x.slots, x.count,
+                    x.scaled, x.spared, x.leaving, x.first_mac, x.update, x.rules, x.priority,
+                    x.revision, x.attributes, x.secrets);
   } else if constexpr (std::is_same_v<std::remove_const_t<T>, RunScript>) {  // Nor is `repairs`.
     return std::tie(x.incarnation, x.role, x.kind, x.text, x.input, x.timeout, x.member);
   } else if constexpr (n == 1) { auto& [a] = x; return std::tie(a); }
