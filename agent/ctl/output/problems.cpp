@@ -1,5 +1,6 @@
 #include "agent/ctl/output/problems.hpp"
 #include "agent/proto/json.hpp"
+#include "resources/model/reason.hpp"
 
 #include <algorithm>
 #include <map>
@@ -72,29 +73,28 @@ std::string is(const api::InstanceRow& instance, bool many) {
   return (many ? " are " : " is ") + state_of(instance);
 }
 
-// Returns the advice for an instance that no host can take.
-std::string placement_advice(const std::string& reason) {
-  const auto says = [&](const char* words) { return reason.find(words) != reason.npos; };
-  if (says("is in its pool but no host of this site")) {
-    return "correct its pool in the manifest, or leave it out: then any host may take it";
+// Returns the advice for an instance that no host can take, or an empty string.
+std::string placement_advice(const std::string& reason_code) {
+  switch (parse_reason_code(reason_code)) {
+    case ReasonCode::unknown_pool_host:
+      return "correct its pool in the manifest, or leave it out: then any host may take it";
+    case ReasonCode::affinity_unsatisfied:
+      return "add a host or memory, or loosen the rule in its manifest: apart, apart_from, with";
+    case ReasonCode::image_path_missing:
+      return "put it there on each host that is to run it: others fetch only what is in "
+             "/var/lib/cierzo/images";
+    case ReasonCode::image_missing:
+      return "put it into /var/lib/cierzo/images on one host: others fetch it from there";
+    default:
+      return {};
   }
-  if (says("from which it is kept apart") || says("with which it is to be")) {
-    return "add a host or memory, or loosen the rule in its manifest: apart, apart_from, with";
-  }
-  // Where a host has the image and lacks room it is copied by itself; one with a path never is.
-  if (!says("has no image ") || says(" free, not ")) return {};
-  return says("has no image /")
-             ? "put it there on each host that is to run it: others fetch only what is in "
-               "/var/lib/cierzo/images"
-             : "put it into /var/lib/cierzo/images on one host: others fetch it from there";
 }
 
 // Describes one instance, or several with the same state and reason.
 Problem instance_problem(const std::string& resource,
                          const std::vector<const api::InstanceRow*>& instances) {
   const api::InstanceRow& first = *instances.front();
-  const std::string& reason = first.reason();
-  const std::string why = reason.empty() ? "" : ": " + reason;
+  const std::string why = first.reason().empty() ? "" : ": " + first.reason();
   Problem problem;
   if (instances.size() == 1) {
     problem.what =
@@ -105,9 +105,8 @@ Problem instance_problem(const std::string& resource,
     problem.what = counted(instances.size(), "instance") + " of " + resource + is(first, true) +
                    why + " (" + some_of(names) + ")";
   }
-  if (reason.find("agentctl ") != reason.npos || first.state() == api::InstanceState::unknown)
-    return problem;
-  problem.next = placement_advice(reason);
+  if (first.reason_has_advice() || first.state() == api::InstanceState::unknown) return problem;
+  problem.next = placement_advice(first.reason_code());
   if (!problem.next.empty()) return problem;
   const bool runs = !first.host().empty() && first.state() != api::InstanceState::absent;
   problem.next = std::string(runs ? "what it says: agentctl logs " : "more: agentctl describe ") +
@@ -116,9 +115,9 @@ Problem instance_problem(const std::string& resource,
 }
 
 // More memory helps only if nothing else prevents the placement.
-std::string failover_capacity_advice(const std::string& reserve) {
+std::string failover_capacity_advice(const std::string& reason_code) {
   const std::string without = "; to do without: recovery.reserve: 0 in agentd.yaml";
-  const std::string other = placement_advice(reserve);
+  const std::string other = placement_advice(reason_code);
   return (other.empty() ? "add a host or memory, or declare less" : other) + without;
 }
 
@@ -129,11 +128,14 @@ bool has_problem(const api::InstanceRow& instance, const api::ResourceRow& resou
       instance.state() == api::InstanceState::unknown)
     return true;
   if (is_unhealthy(instance)) return true;
-  // The world lacks something for it: what only waits for others says so.
+  // An instance that only waits, for other instances or for a host to delete its disk, is fine.
+  const ReasonCode code = parse_reason_code(instance.reason_code());
+  const bool waits = code == ReasonCode::waiting_for_dependency ||
+                     (code == ReasonCode::host_unreachable && resource.ensure() == "absent");
   const bool degraded = resource.state() == api::ResourceState::degraded ||
                         resource.state() == api::ResourceState::failed;
   return degraded && instance.state() == api::InstanceState::absent && !instance.reason().empty() &&
-         !instance.reason().starts_with("waits for ");
+         !waits;
 }
 
 std::vector<Problem> find_problems(const api::StatusView& view) {
@@ -153,7 +155,7 @@ std::vector<Problem> find_problems(const api::StatusView& view) {
     }
   }
   if (!view.reserve().empty()) {
-    found.push_back({view.reserve(), failover_capacity_advice(view.reserve())});
+    found.push_back({view.reserve(), failover_capacity_advice(view.reserve_code())});
   }
   return found;
 }

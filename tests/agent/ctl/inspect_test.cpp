@@ -96,13 +96,19 @@ TEST(Status, WhatIsUnderWayIsNotWrong) {
   view.mutable_resources(0)->set_state(api::ResourceState::degraded);
   api::InstanceRow& unplaced = *view.mutable_resources(0)->mutable_instances(1);
   unplaced.set_reason("no host can take it: node1 has no image web.qcow2");
+  unplaced.set_reason_code("image_missing");
   ASSERT_EQ(find_problems(view).size(), 1U);
   EXPECT_EQ(find_problems(view)[0].next,
             "put it into /var/lib/cierzo/images on one host: others fetch it from there");
   unplaced.set_reason(
       "no host can take it: node9 is in its pool but no host of this site; node1 is not in its "
       "pool");
+  unplaced.set_reason_code("unknown_pool_host");
   EXPECT_NE(find_problems(view)[0].next.find("correct its pool"), std::string::npos);
+  unplaced.set_reason_has_advice(true);
+  EXPECT_EQ(find_problems(view).at(0).next, "");
+  unplaced.set_reason_code("waiting_for_dependency");
+  EXPECT_TRUE(find_problems(view).empty()) << "the code decides, not the text";
 }
 
 // It is silent here because it leads a site of its own: confirmed lost, its VMs would run twice.
