@@ -74,11 +74,11 @@ inline constexpr int count<Instance> = 11;  // The base class counts as one fiel
 template <>
 inline constexpr int count<ExternalDisk> = 2;
 template <>
-inline constexpr int count<RetainedDisk> = 9;
+inline constexpr int count<RetainedDisk> = 10;
 template <>
 inline constexpr int count<DiskRecord> = 10;
 template <>
-inline constexpr int count<RemoveDisk> = 1;
+inline constexpr int count<RemoveDisk> = 2;
 template <>
 inline constexpr int count<RestoreDisk> = 2;
 template <>
@@ -140,7 +140,9 @@ inline constexpr int count<Observed> = 28;
 template <>
 inline constexpr int count<Unfinished> = 2;
 template <>
-inline constexpr int count<Report> = 30;
+inline constexpr int count<HostCapacity> = 6;
+template <>
+inline constexpr int count<Report> = 26;
 template <>
 inline constexpr int count<Hello> = 4;
 template <>
@@ -261,9 +263,9 @@ auto all(T& x) {
   } else if constexpr (n == 22) {
     auto& [a, b, c, d, e, f, g, h, i, j, k, l, m, o, p, q, r, s, t, u, v, w] = x;
     return std::tie(a, b, c, d, e, f, g, h, i, j, k, l, m, o, p, q, r, s, t, u, v, w);
-  } else if constexpr (n == 25) {
-    auto& [a, b, c, d, e, f, g, h, i, j, k, l, m, o, p, q, r, s, t, u, v, w, y, z, z2] = x;
-    return std::tie(a, b, c, d, e, f, g, h, i, j, k, l, m, o, p, q, r, s, t, u, v, w, y, z, z2);
+  } else if constexpr (n == 26) {
+    auto& [a, b, c, d, e, f, g, h, i, j, k, l, m, o, p, q, r, s, t, u, v, w, y, z, z2, z3] = x;
+    return std::tie(a, b, c, d, e, f, g, h, i, j, k, l, m, o, p, q, r, s, t, u, v, w, y, z, z2, z3);
   } else if constexpr (n == 28) {
     auto& [a, b, c, d, e, f, g, h, i, j, k, l, m, o, p, q, r, s, t, u, v, w, y, z, z2, z3, z4,
            z5] = x;
