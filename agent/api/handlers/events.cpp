@@ -48,14 +48,15 @@ void get_events(const Call& call) {
   const bool may_wait =
       call.target.wait > Duration::zero() && call.cluster.active_leader() != nullptr;
   if (!view.events().empty() || !may_wait) return call.reply(view);
+  // The body is left behind: it can have megabytes, and the timer outlives the connection.
+  Call later{static_cast<const Dependencies&>(call), {}, call.target, call.answer};
   // All waiting clients wake at once, so they must not search the old events again.
-  Call later = call;
   later.target.after = std::max(call.target.after, to_integer(view.last()));
   // The next event and the timeout both answer, and the second answer is ignored.
   const auto now = [later] { later.reply(list_events(later, later.target.about)); };
   const std::uint64_t waiting = call.events.on_next(now);
-  call.executor.after(call.target.wait, [call, waiting, now] {
-    call.events.forget(waiting);
+  call.executor.after(call.target.wait, [&events = call.events, waiting, now] {
+    events.forget(waiting);
     now();
   });
 }
