@@ -18,6 +18,30 @@ namespace pb = google::protobuf;
 
 constexpr std::ptrdiff_t json_parts_max = 500'000;
 
+bool has_invalid_text(const pb::Message& message) {
+  const pb::Reflection& r = *message.GetReflection();
+  const pb::Descriptor& type = *message.GetDescriptor();
+  std::string scratch;
+  for (int k = 0; k < type.field_count(); ++k) {
+    const pb::FieldDescriptor* field = type.field(k);
+    const bool text = field->type() == pb::FieldDescriptor::TYPE_STRING;
+    if (!text && field->type() != pb::FieldDescriptor::TYPE_MESSAGE) continue;
+    if (field->is_repeated()) {
+      for (int i = 0, size = r.FieldSize(message, field); i < size; ++i) {
+        if (text ? !manifests::is_utf8(r.GetRepeatedStringReference(message, field, i, &scratch))
+                 : has_invalid_text(r.GetRepeatedMessage(message, field, i))) {
+          return true;
+        }
+      }
+    } else if (text
+                   ? !manifests::is_utf8(r.GetStringReference(message, field, &scratch))
+                   : r.HasField(message, field) && has_invalid_text(r.GetMessage(message, field))) {
+      return true;
+    }
+  }
+  return false;
+}
+
 // Makes every text field valid UTF-8, at any depth. Fields of type `bytes` stay as they are.
 void repair_texts(pb::Message& message) {
   const pb::Reflection& r = *message.GetReflection();
@@ -115,8 +139,10 @@ std::string to_json(const pb::Message& message) {
   options.preserve_proto_field_names = true;
   options.always_print_primitive_fields = true;
   std::string json;
+  // The status of a large cluster is copied only in the rare case that it needs a repair.
+  const auto repaired = has_invalid_text(message) ? repaired_copy(message) : nullptr;
   // This cannot fail, because all texts are valid and no message contains an Any.
-  (void)pb::util::MessageToJsonString(*repaired_copy(message), &json, options);
+  (void)pb::util::MessageToJsonString(repaired ? *repaired : message, &json, options);
   // Protobuf omits an unset message whatever the options say, but clients look for its name.
   const pb::Descriptor& type = *message.GetDescriptor();
   for (int i = 0; i < type.field_count(); ++i) {

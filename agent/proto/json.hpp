@@ -8,6 +8,7 @@
 #include <string_view>
 #include <utility>
 #include <variant>
+#include <vector>
 
 namespace google::protobuf {
 class EnumDescriptor;
@@ -61,6 +62,11 @@ template <class Enum>
 template <class Field, class Range>
 void append(Field& field, const Range& range) {
   field.Add(range.begin(), range.end());
+}
+// Moves the elements of a temporary, such as the status rows of all instances.
+template <class Field, class Element>
+void append(Field& field, std::vector<Element>&& elements) {
+  for (Element& element : elements) field.Add(std::move(element));
 }
 
 }  // namespace cierzo::api

@@ -138,10 +138,10 @@ class Describer {
   // The rows of those instances, under their resources.
   template <class Filter>
   void show_instances(Filter wanted) {
-    for (api::ResourceRow row : subject_.resources) {
-      auto& all = *row.mutable_instances();
+    for (const api::ResourceRow& row : subject_.resources) {
+      if (std::none_of(row.instances().begin(), row.instances().end(), wanted)) continue;
+      auto& all = *(*view_.add_resources() = row).mutable_instances();
       all.erase(std::remove_if(all.begin(), all.end(), std::not_fn(wanted)), all.end());
-      if (!row.instances().empty()) *view_.add_resources() = std::move(row);
     }
   }
 
