@@ -169,7 +169,7 @@ bool may_have_external_disks(const Resource& resource) {
   const auto names_disk = [](const auto& attribute) {
     return attribute.first.ends_with(".vm_domain") || attribute.first.ends_with(".disk");
   };
-  return resource.disk == Disk::shared || !resource.domain_template.empty() ||
+  return !storage_traits(resource.disk).managed || !resource.domain_template.empty() ||
          std::any_of(resource.attributes.begin(), resource.attributes.end(), names_disk);
 }
 

@@ -183,7 +183,9 @@ class Describer {
     fact("", "type", it.type + " (" + it.type_digest.substr(0, 12) + ")");
     fact("", "machines", mib(it.memory_kib) + ", " + std::to_string(it.vcpus) + " CPUs each");
     fact("", "hosts", it.pool.empty() ? "any" : join(it.pool));
-    fact("", "disks", it.disk == Disk::shared ? "shared" : "local to their hosts");
+    fact("", "disks",
+         storage_traits(it.disk).survives_host_loss ? std::string(storage_traits(it.disk).name)
+                                                    : "local to their hosts");
     if (it.on_isolation == OnIsolation::ignore) fact("", "when cut off", "runs on");
     for (const auto& [name, value] : it.attributes) {
       fact("", name, value.find('\n') == value.npos ? value : brief(value));
@@ -234,10 +236,10 @@ class Describer {
       fact(on, "machine", "none");
     }
     fact(on, "disk",
-         seen.disk == Disk::shared ? "shared"
-         : !seen.overlay           ? ""
-         : seen.fresh_disk         ? "here, made for this copy"
-                                   : "here");
+         !storage_traits(seen.disk).managed ? std::string(storage_traits(seen.disk).name)
+         : !seen.overlay                    ? ""
+         : seen.fresh_disk                  ? "here, made for this copy"
+                                            : "here");
     if (there) {
       fact(on, "incarnation", to_string(seen.incarnation));
       fact(on, desired.resource->ssh.user.empty() ? "guest agent" : "ssh",
