@@ -10,6 +10,22 @@ api::HostRow row_in(HostState state, const Report* report = nullptr) {
   return host_row({HostId{2}, "node2", "10.0.0.2", state, {}}, true, report, {}, {});
 }
 
+// The rows convert a state by its word, so a word that api.proto lacks would become `unknown`.
+template <class Enum>
+void expect_words(Enum last, const google::protobuf::EnumDescriptor* words) {
+  for (int value = 0; value <= static_cast<int>(last); ++value) {
+    const std::string word = to_string(static_cast<Enum>(value));
+    EXPECT_NE(words->FindValueByName(word), nullptr) << words->full_name() << " lacks " << word;
+  }
+}
+
+TEST(StatusRows, HaveAWordForEveryState) {
+  expect_words(HostState::held, api::HostState::Value_descriptor());
+  expect_words(InstanceState::unknown, api::InstanceState::Value_descriptor());
+  expect_words(ResourceState::failed, api::ResourceState::Value_descriptor());
+  expect_words(Health::flapping, api::InstanceHealth::Value_descriptor());
+}
+
 TEST(HostRow, HasTheCodeOfItsState) {
   EXPECT_EQ(row_in(HostState::alive).reason_code(), api::HostReason::no_report);
   EXPECT_EQ(row_in(HostState::held).reason_code(), api::HostReason::agent_stopped);
