@@ -1,9 +1,9 @@
 // The `join` and `leave` scripts, by which one role learns of the instances (members) of another.
 // The guest records which scripts have run (scripts.hpp), so the leader keeps no state.
 //
-//   the member's `start` has succeeded                  -> join, in each serving instance of the
-//   role the member has a new VM, or the other guest rebooted -> join again the member is surplus
-//   and has drained               -> leave
+// `join` runs in each serving instance of the role when the member's `start` has succeeded. It runs
+// again when the member has a new VM or the other guest has rebooted. `leave` runs when the member
+// is surplus and has drained.
 #pragma once
 
 #include "resources/reconciler/context.hpp"
