@@ -21,6 +21,11 @@ def running(site):
     apply(site, site.leader(), manifest("bare", "idle", {"node": "10.77.9.1-10.77.9.3"}))
     apply(site, site.leader(), manifest("vault", "safe", {"store": "10.77.9.11"}, pool=["node1"]))
     assert "safe-store-1" in hypervisors_of(site.host(1))
+
+    def images():
+        return json.loads(site.agentctl(site.host(2), "images", "--output", "json"))["images"]
+    # Hosts read their images in the background. Until then a dry run cannot promise a live migration.
+    site.wait_until(lambda: all(row["sha256"] for row in images()), 120, "all images are read")
     return site
 
 
