@@ -89,6 +89,7 @@ TEST(LintRules, catch_what_they_are_for) {
   EXPECT_TRUE(one(gates({"resources/reconciler/plan.cpp", "#include <libvirt/libvirt.h>\n"})));
   EXPECT_TRUE(
       one(purity({"election/node.cpp", "const auto now = std::chrono::steady_clock::now();\n"})));
+  EXPECT_TRUE(one(purity({"election/node.cpp", "auto now = std::time(nullptr);\n"})));
   EXPECT_TRUE(one(purity({"monitor/health/checks.cpp", "#include <mutex>\n"})));
   EXPECT_TRUE(one(traps({"agent/a.cpp", "socket.send(zmq::buffer(\"abc\"));\n"})));
   EXPECT_TRUE(one(traps({"agent/a.cpp", "co_await offload(pool,\n  [x] { return x; });\n"})));

@@ -234,7 +234,7 @@ std::vector<std::string> gates(const File& file) {
 std::vector<std::string> purity(const File& file) {
   std::vector<std::string> found;
   if (!is_pure(file.path) || !is_cpp(file.path)) return found;
-  ban(file, R"(_clock::now|clock_gettime|\btime\(|gettimeofday)",
+  ban(file, R"(_clock::now|clock_gettime|(^|[^.\w])time\(|gettimeofday)",
       "reads a clock: time is an argument", found);
   ban(file, R"(random_device|\brand\(|getrandom)", "global chance: it is an argument", found);
   ban(file,
