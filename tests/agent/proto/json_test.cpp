@@ -39,7 +39,8 @@ TEST(CodecApi, KeepsTheNamesAndKindsOfStatus) {
       R"("breakers":[{"role":"cache","reason":"start failed 10 times: exit status 1"}],)"
       R"("reason_code":"","reason_has_advice":false}],)"
       R"("scale":[{"role":"server","wanted":2,"declared":3,"addresses":4}]}],)"
-      R"("local_view":false,"no_leader":"","brake":"","maintenance":"","reserve":"","reserve_code":""})");
+      R"("local_view":false,"no_leader":"","brake":"","maintenance":"",)"
+      R"("reserve":"","reserve_code":""})");
 }
 
 TEST(CodecApi, SaysThatThereIsNoLeader) {
