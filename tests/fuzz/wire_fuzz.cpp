@@ -7,7 +7,7 @@
 #include <string>
 #include <string_view>
 
-#include "agent/cluster/join_tokens.hpp"
+#include "agent/proto/api.pb.h"
 #include "agent/proto/codec.hpp"
 #include "agent/proto/token.hpp"
 #include "election/catalog/catalog.hpp"
