@@ -4,6 +4,7 @@ them: what the package needs and does not bring along is found out here, not on 
 
 import pathlib
 import subprocess
+import tempfile
 
 from harness import enclosure
 from harness.host import LIBVIRTD_CONF, Host
@@ -65,6 +66,7 @@ class System:
 
 def clean_host(number, folder, switch, images):
     """A host of the bed that runs on a clean Debian, with the package installed. Powered on."""
+    folder = pathlib.Path(tempfile.mkdtemp(dir=folder))  # Several modules share one enclosure.
     system = System(folder / f"system{number}")
     libvirt = system.root / "etc" / "libvirt"
     uuid = f"00000000-0000-4000-8000-{number:012d}"
@@ -94,9 +96,11 @@ def unit_command(host, unit):
     keys = dict(line.split("=", 1) for line in lines if "=" in line and line[0] not in "#[")
     words = keys["ExecStart"].split()
     if "CapabilityBoundingSet" in keys:
-        kept = ",".join(f"+{name.removeprefix('CAP_').lower()}"
-                        for name in keys["CapabilityBoundingSet"].split())
-        words = ["setpriv", "--no-new-privs", f"--bounding-set=-all,{kept}", *words]
+        # A leading ~ lists the capabilities to drop instead of those to keep (systemd.exec(5)).
+        listed = keys["CapabilityBoundingSet"]
+        start, sign = ([], "-") if listed.startswith("~") else (["-all"], "+")
+        changes = [sign + name.removeprefix("CAP_").lower() for name in listed.lstrip("~").split()]
+        words = ["setpriv", "--no-new-privs", f"--bounding-set={','.join(start + changes)}", *words]
     assert keys["ProtectSystem"] in ("full", "strict")
     read_only = " && ".join(f"mount -o remount,bind,ro /{part}" for part in ("usr", "etc"))
     return ["unshare", "--mount", "sh", "-c", f'{read_only} && exec "$@"', unit, *words]
