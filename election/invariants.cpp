@@ -11,7 +11,8 @@ struct Inspection {
   static const Node::State& of(const Node& node) { return *node.state_; }
 };
 
-std::vector<std::string> broken_invariants(const Node& node, Time now) {
+// One sentence per broken invariant; empty: all hold.
+static std::vector<std::string> broken_invariants(const Node& node, Time now) {
   std::vector<std::string> broken;
   const auto& s = Inspection::of(node);
   const auto require = [&](bool holds, const char* sentence) {

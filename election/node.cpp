@@ -237,9 +237,7 @@ Node::~Node() = default;
 Output Node::step(Time now, HostId from, const Message& message) {
   state_->expire(now);
   state_->step(now, from, message);
-  state_->advance(now);
-  check_invariants(*this, now);
-  return state_->finish();
+  return tick(now);
 }
 
 Output Node::tick(Time now) {
@@ -253,17 +251,13 @@ Time Node::next_tick() const { return state_->next; }
 Output Node::propose(Time now, WriteId write, std::vector<CatalogChange> changes) {
   state_->expire(now);
   state_->propose(now, write, std::move(changes));
-  state_->advance(now);
-  check_invariants(*this, now);
-  return state_->finish();
+  return tick(now);
 }
 
 Output Node::change_members(Time now, WriteId write, std::vector<Member> members) {
   state_->expire(now);
   state_->propose_members(now, write, std::move(members));
-  state_->advance(now);
-  check_invariants(*this, now);
-  return state_->finish();
+  return tick(now);
 }
 
 std::optional<RecoveryRefusal> Node::recovery_refused(Time now,
@@ -274,9 +268,7 @@ std::optional<RecoveryRefusal> Node::recovery_refused(Time now,
 Output Node::recover(Time now, const Recovery& recovery) {
   state_->expire(now);
   state_->recover_cluster(now, recovery);
-  state_->advance(now);
-  check_invariants(*this, now);
-  return state_->finish();
+  return tick(now);
 }
 
 bool Node::is_rival(HostId host, Time now) const {
@@ -288,17 +280,13 @@ Output Node::release(Time now) {
   state_->retired = true;
   state_->round.reset();
   if (state_->lead || state_->candidacy) state_->give_up(now);
-  state_->advance(now);
-  check_invariants(*this, now);
-  return state_->finish();
+  return tick(now);
 }
 
 Output Node::hand_over(Time now, HostId successor) {
   state_->expire(now);
   if (state_->lead && state_->members.is_voter(successor)) state_->give_up(now, successor);
-  state_->advance(now);
-  check_invariants(*this, now);
-  return state_->finish();
+  return tick(now);
 }
 
 void Node::set_guarded(bool guarded) { state_->guarded = guarded; }
@@ -356,17 +344,15 @@ std::vector<HostStatus> Node::hosts(Time now) const {
   all.reserve(state_->members.all().size());
   for (const Member& member : state_->members.all()) {
     if (member.id == state_->config.self) continue;
-    all.push_back(lead.permits.status(member.id, now, state_->patient_timing(now),
-                                      unmarked ? unmarked : state_->marks(member.id),
-                                      state_->config.mutations));
+    all.push_back(
+        state_->host_status(now, member.id, unmarked ? unmarked : state_->marks(member.id)));
   }
   return all;
 }
 
 HostStatus Node::host(HostId id, Time now) const {
   if (!has_leader_lease(now)) return {};
-  return state_->lead->permits.status(id, now, state_->patient_timing(now), state_->marks(id),
-                                      state_->config.mutations);
+  return state_->host_status(now, id, state_->marks(id));
 }
 
 bool Node::may_unhold(HostId id, const std::string& held_run, Time now) const {

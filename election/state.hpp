@@ -189,6 +189,7 @@ struct Node::State {
   void on(Time now, HostId from, const HeartbeatAck& message);
   void meet_higher_promise(Time now, Term promised);
   std::optional<FencingRecords> marks(HostId host) const;
+  HostStatus host_status(Time now, HostId host, const std::optional<FencingRecords>& records) const;
   void review_host(Time now, HostId host);
   void review_hosts(Time now);
 

@@ -3,7 +3,6 @@
 // Pure decisions of rules 2, 3 and 6; Node sends the messages.
 #pragma once
 #include <map>
-#include <optional>
 
 #include "election/membership/members.hpp"
 #include "election/message.hpp"
@@ -15,7 +14,6 @@ namespace cierzo::election {
 class ElectionTimeouts {
  public:
   void measured(Duration round_trip, const Timing& timing);
-  Duration round_trip() const { return round_trip_; }
   Duration answer(const Timing& timing) const;  // How long for an answer. (rule 3)
   // How long for a Coordinator of one that stands; longer after candidacies of this host that
   // failed, so that two candidates cannot go on colliding. (rule 6)

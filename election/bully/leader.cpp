@@ -118,8 +118,7 @@ void Node::State::on(Time now, HostId from, const HeartbeatAck& message) {
   status.permit_spell = message.permit_spell;
   status.has_state = message.has_state;
   status.inventory_digest = message.inventory_digest;
-  const HostStatus before =
-      lead->permits.status(from, now, patient_timing(now), std::nullopt, config.mutations);
+  const HostStatus before = host_status(now, from, std::nullopt);
   if (!lead->permits.hear(now, message.seq, status)) return;  // Older than one already here.
 
   const auto reported = lead->reported.find(from);
@@ -182,9 +181,13 @@ Timing Node::State::patient_timing(Time now) const {
   return judged;
 }
 
+HostStatus Node::State::host_status(Time now, HostId host,
+                                    const std::optional<FencingRecords>& records) const {
+  return lead->permits.status(host, now, patient_timing(now), records, config.mutations);
+}
+
 void Node::State::review_host(Time now, HostId host) {
-  const HostStatus status =
-      lead->permits.status(host, now, patient_timing(now), marks(host), config.mutations);
+  const HostStatus status = host_status(now, host, marks(host));
   // A host of which a new leader has not heard gets a lease to speak.
   if (!status.heard && status.liveness == Liveness::suspect &&
       now < lead->first_authority + timing.lease)

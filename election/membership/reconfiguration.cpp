@@ -168,8 +168,7 @@ void Node::State::begin_change(Time now) {
   bool ready = !waits && lead->authority.until_under(then) > now;
   for (const Member& member : lead->change->members) {
     if (!wants_in(member.id)) continue;
-    const HostStatus status =
-        lead->permits.status(member.id, now, patient_timing(now), std::nullopt, config.mutations);
+    const HostStatus status = host_status(now, member.id, std::nullopt);
     if (status.liveness == Liveness::alive && status.has_state) continue;
     ready = false;
     lacks = RefusalReason::voter_silent;

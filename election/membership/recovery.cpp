@@ -169,9 +169,7 @@ void Node::State::call_former_members(Time now) {
                          former_sites(lead->committed)};
   for (const Member& member : members.all()) {
     if (member.id == config.self) continue;
-    const HostStatus status =
-        lead->permits.status(member.id, now, patient_timing(now), std::nullopt, config.mutations);
-    if (!status.heard) send(member.id, call);
+    if (!host_status(now, member.id, std::nullopt).heard) send(member.id, call);
   }
 }
 
