@@ -32,9 +32,8 @@ std::optional<int> ConnectionLimiter::accepted(int connection, std::string addre
 
 std::optional<int> ConnectionLimiter::spoke(int connection, HostId from, Instant now) {
   const auto known = open_.find(connection);
-  if (known != open_.end() && known->second.host == from) return std::nullopt;
   // One that was hung up on, or that nobody told of: what it said before is still read.
-  if (known == open_.end()) return std::nullopt;
+  if (known == open_.end() || known->second.host == from) return std::nullopt;
   known->second.host = from;
   known->second.since = now;
   std::size_t count = 0;

@@ -112,10 +112,7 @@ class Asking {
       if (sent && !heard_ && now - *sent > heard_within) return Outcome::unheard;
       if (sent && now - *sent > answered_within) return Outcome::silent;
       if (!again || now >= *again) {
-        const bool went = uninterrupted([&] {
-          return socket.send(zmq::const_buffer(text.data(), text.size()), zmq::send_flags::dontwait)
-              .has_value();
-        });
+        const bool went = try_send(socket, text);
         if (went && !sent) sent = now;
         if (went) again = now + ask_every;
       }

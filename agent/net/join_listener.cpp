@@ -15,15 +15,9 @@ constexpr std::chrono::seconds answer_timeout{60};
 constexpr std::chrono::seconds linger{2};  // For the answer to leave.
 
 bool push(zmq::socket_t& socket, int status, const std::string& body) {
-  const std::string number = std::to_string(status);
-  const auto frame = [&](const std::string& text, zmq::send_flags flags) {
-    return uninterrupted([&] {
-      return socket.send(zmq::const_buffer(text.data(), text.size()), flags).has_value();
-    });
-  };
   // The first part decides: libzmq takes the rest of a message that it has begun to take.
-  return frame(number, zmq::send_flags::dontwait | zmq::send_flags::sndmore) &&
-         frame(body, zmq::send_flags::dontwait);
+  return try_send(socket, std::to_string(status), zmq::send_flags::sndmore) &&
+         try_send(socket, body);
 }
 
 }  // namespace

@@ -31,6 +31,12 @@ constexpr int bulk_queued_max =
 constexpr milliseconds passing_ends{1000};  // For the last words to leave.
 constexpr milliseconds bulk_rests{10'000};  // Then its connection is closed.
 
+// Querying the events also makes libzmq update the queue's fill level, which send() does only
+// occasionally.
+bool is_writable(zmq::socket_t& socket) {
+  return (uninterrupted([&] { return socket.get(zmq::sockopt::events); }) & ZMQ_POLLOUT) != 0;
+}
+
 }  // namespace
 
 PeerConnection::PeerConnection(Shared& shared, Peer peer, Instant now)
@@ -91,27 +97,12 @@ bool PeerConnection::calm() const {
          !passed_;
 }
 
-bool PeerConnection::connected() {
-  if (!socket_) return false;
-  const auto events = [this] { return socket_->get(zmq::sockopt::events); };
-  return (uninterrupted(events) & ZMQ_POLLOUT) != 0;
-}
-
-bool PeerConnection::push(std::optional<zmq::socket_t>& socket, const std::string& bytes) {
-  if (!socket) return false;
-  const auto send = [&] {
-    return socket->send(zmq::const_buffer(bytes.data(), bytes.size()), zmq::send_flags::dontwait)
-        .has_value();
-  };
-  return uninterrupted(send);
-}
-
 bool PeerConnection::send(const std::string& bytes, Instant now) {
   if (bytes.size() > message_bytes_max) {
     refuse_oversized(bytes.size());
     return false;
   }
-  if (push(socket_, bytes)) {
+  if (socket_ && try_send(*socket_, bytes)) {
     ++link_.sent;
     return true;
   }
@@ -139,9 +130,7 @@ bool PeerConnection::send_bulk(const std::string& bytes, Instant now) {
   }
   bulk_used_ = now;
   shared_.look();
-  // send() looks only now and then at what has left the queue; asked for its events, libzmq does.
-  const auto events = [this] { return bulk_->get(zmq::sockopt::events); };
-  if ((uninterrupted(events) & ZMQ_POLLOUT) != 0 && push(bulk_, bytes)) return true;
+  if (is_writable(*bulk_) && try_send(*bulk_, bytes)) return true;
   bulk_.reset();  // Nobody reads, or this one was refused once (S7): the next begins anew.
   return false;
 }
@@ -165,10 +154,7 @@ void PeerConnection::set_passing(bool is, Instant now) {
 }
 
 bool PeerConnection::send_passing(const std::string& bytes) {
-  if (!passing_) return false;
-  // As in send_bulk().
-  const auto events = [this] { return passing_->get(zmq::sockopt::events); };
-  return (uninterrupted(events) & ZMQ_POLLOUT) != 0 && push(passing_, bytes);
+  return passing_ && is_writable(*passing_) && try_send(*passing_, bytes);
 }
 
 // A mistake of ours, and one that repetition does not mend: it must not look like a slow peer. Told
@@ -182,8 +168,8 @@ void PeerConnection::refuse_oversized(std::size_t bytes) {
 }
 
 bool PeerConnection::say_hello(bool answer) {
-  return push(socket_,
-              encode(Hello{wire_version, shared_.config.software, shared_.process, answer}));
+  return socket_ && try_send(*socket_, encode(Hello{wire_version, shared_.config.software,
+                                                    shared_.process, answer}));
 }
 
 void PeerConnection::tick(Instant now) {
@@ -194,7 +180,7 @@ void PeerConnection::tick(Instant now) {
   }
   if (now - version_refused_at_ >= version_refusal_lasts) set_version_refusal({});
   broken_ = false;
-  const bool open = connected();
+  const bool open = socket_ && is_writable(*socket_);
   ticks_unconnected_ = open ? 0 : ticks_unconnected_ + 1;
   const bool silent = asked_ && now - *asked_ >= answer_within;
   if (link_.up && (ticks_unconnected_ >= ticks_until_down || silent)) {

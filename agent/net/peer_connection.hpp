@@ -77,9 +77,7 @@ class PeerConnection {
   void disconnect();
   void watch_events(const std::string& name);
   void take_event(const Endpoint::Frames& frames);
-  [[nodiscard]] bool connected();
   bool say_hello(bool answer);
-  static bool push(std::optional<zmq::socket_t>& socket, const std::string& bytes);
   void refuse_oversized(std::size_t bytes);
   void set_up(bool up);
   void refuse_version(const Hello& hello, Instant now);

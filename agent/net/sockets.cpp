@@ -83,4 +83,10 @@ zmq::socket_t sending_socket(zmq::context_t& context, const std::string& endpoin
   return socket;
 }
 
+bool try_send(zmq::socket_t& socket, const std::string& bytes, zmq::send_flags flags) {
+  return uninterrupted([&] {
+    return socket.send(zmq::buffer(bytes), flags | zmq::send_flags::dontwait).has_value();
+  });
+}
+
 }  // namespace cierzo

@@ -20,4 +20,8 @@ namespace cierzo {
                                            const std::string& server_key, const KeyPair& own,
                                            Duration link_timeout);
 
+// Queues one frame without blocking. Returns false if the queue is full or no peer is connected.
+[[nodiscard]] bool try_send(zmq::socket_t& socket, const std::string& bytes,
+                            zmq::send_flags flags = zmq::send_flags::none);
+
 }  // namespace cierzo

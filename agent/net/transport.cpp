@@ -351,7 +351,7 @@ void Transport::Impl::set_peers(std::vector<Peer> peers) {
     by_key_.emplace(peer.public_key, id);
     // The address and key were checked with the configuration; a link to neither is not worth a
     // socket.
-    if (!links_.contains(id)) links_.try_emplace(id, shared_, peer, instant_now());
+    links_.try_emplace(id, shared_, peer, instant_now());
   }
   allow();
   door_.set_hosts(wanted.size());
