@@ -49,7 +49,6 @@ void add(const api::HostChange& change, MembersJudged& judged) {
   }
   judged.members.push_back(
       {HostId{change.id()}, change.name(), false, false, change.address(), change.key()});
-  judged.done = "added";
 }
 
 std::string in_a_row(const std::vector<std::string>& names) {
@@ -132,7 +131,7 @@ void set(const api::HostChange& change, election::Member& member, const HostTies
     check_address(change.address(), judged);
     member.address = change.address();
   }
-  judged.done = member == before ? "unchanged" : "changed";
+  judged.unchanged = member == before;
 }
 
 void replace(const api::HostChange& change, election::Member& member, const HostTies& ties,
@@ -145,7 +144,6 @@ void replace(const api::HostChange& change, election::Member& member, const Host
     check_address(change.address(), judged);
     member.address = change.address();
   }
-  judged.done = "replaced";
 }
 
 void warn(MembersJudged& judged) {
@@ -228,7 +226,6 @@ MembersJudged judge_change(const api::HostChange& change, const election::Member
     if (change.action() == "remove") {
       check_ties(*found, ties(found->id), change.force(), judged);
       judged.members.erase(found);
-      judged.done = "removed";
     } else if (change.action() == "replace") {
       replace(change, *found, ties(found->id), judged);
     } else if (change.action() == "set") {

@@ -34,7 +34,7 @@ struct HostTies {
 struct MembersJudged {
   std::vector<election::Member> members;  // Where there are no mistakes.
   HostId leaves;                          // Must be given nothing to run from now on; 0: nobody.
-  std::string done;                       // "added", "removed", ...; "unchanged": nothing to store.
+  bool unchanged = false;                 // There is nothing to store.
   std::vector<std::string> mistakes;
   std::string next;  // What to do about them.
   std::vector<std::string> warnings;

@@ -21,9 +21,9 @@ Goals goals_of(const Changes& changes, const Declarations& request) {
   for (const Resource& resource : request.resources) goals[resource.name.value] = resource.ensure;
   // Resources that are rolled back are not in `request.resources`.
   for (const api::ChangeRow& row : changes) {
-    goals.emplace(row.name(), row.ensure() == "stopped"  ? Ensure::stopped
-                              : row.ensure() == "absent" ? Ensure::absent
-                                                         : Ensure::running);
+    goals.emplace(row.name(), row.ensure() == api::DesiredState::stopped  ? Ensure::stopped
+                              : row.ensure() == api::DesiredState::absent ? Ensure::absent
+                                                                          : Ensure::running);
   }
   return goals;
 }

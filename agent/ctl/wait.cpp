@@ -118,14 +118,15 @@ int finish_change(Context& context, const WaitOptions& options, api::ApplyAnswer
   const Duration waited = std::chrono::steady_clock::now() - begin;
   answer.set_waited_s(std::chrono::duration<double>(waited).count());
   if (outcome == Outcome::converged) {
-    answer.set_outcome("converged");
+    answer.set_outcome(api::ApplyOutcome::converged);
     const auto s = std::chrono::duration_cast<std::chrono::seconds>(waited).count();
     std::string text;
     for (const auto& [name, goal] : goals) text += name + ": " + reached_text(goal) + "\n";
     print(context, answer, text + "done in " + std::to_string(s) + " s\n");
     return exit_done;
   }
-  answer.set_outcome(outcome == Outcome::failed ? "failed" : "timed out");
+  answer.set_outcome(outcome == Outcome::failed ? api::ApplyOutcome::failed
+                                                : api::ApplyOutcome::timed_out);
   for (const std::string& line : progress.open()) context.err << line << "\n";
   context.err
       << context.subcommand << " failed: "
@@ -135,7 +136,7 @@ int finish_change(Context& context, const WaitOptions& options, api::ApplyAnswer
       << "; it is stored, and the site goes on trying, but for what an open breaker has ended\n"
       << "look with: agentctl status\n";
   for (const api::ChangeRow& row : answer.changes()) {
-    if (row.change() != "changed" || row.details().empty()) continue;
+    if (row.change() != api::ChangeKind::changed || row.details().empty()) continue;
     context.err << "to have it as it was: agentctl rollback " << quote_argument(row.name()) << "\n";
   }
   print(context, answer, {});

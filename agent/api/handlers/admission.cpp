@@ -126,11 +126,12 @@ void image_warnings(const DesiredResource& desired, const std::vector<HostView>&
 
 // What becomes of one, where `before` is what the catalog has of that name or null.
 api::ChangeRow change_of(const DesiredResource* before, const DesiredResource& after) {
-  api::ChangeRow row = api::change_row(after.resource->name.value, before ? "changed" : "created");
-  row.set_ensure(to_string(after.resource->ensure));
+  api::ChangeRow row = api::change_row(
+      after.resource->name.value, before ? api::ChangeKind::changed : api::ChangeKind::created);
+  row.set_ensure(desired_state(after.resource->ensure));
   if (before) row.set_before(std::to_string(before->resource->revision));
   if (before && *before->resource == *after.resource) {
-    row.set_change("unchanged");
+    row.set_change(api::ChangeKind::unchanged);
     return row;
   }
   const Difference changed = difference(before, after);

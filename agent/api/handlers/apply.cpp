@@ -66,7 +66,7 @@ std::vector<std::string> add_rollbacks(Declarations& request, const election::Ca
 
 std::string what_of(const Declarations& request, const ChangeRow& row) {
   const auto back = request.rollback.find(row.name());
-  if (back == request.rollback.end()) return row.change();
+  if (back == request.rollback.end()) return word(row.change());
   return "rolled back to " + std::to_string(back->second);
 }
 
@@ -129,7 +129,7 @@ void apply_changes(const Call& call, Leader& leader, const Declarations& declara
     for (auto& change : leader.desired().settling(resource.name)) {
       values[change.key] = std::move(change.value);
     }
-    if (row.change() == "unchanged") continue;
+    if (row.change() == ChangeKind::unchanged) continue;
     if (resource.ensure == Ensure::running && !leader.desired().upkeep().drained.empty()) {
       const auto left = left_on_drained(leader.cluster(), resource.name);
       if (!left.empty()) return call.answer(would_lose_disks(left));

@@ -9,18 +9,18 @@ namespace cierzo::api {
 
 ApplyAnswer accepted_answer() {
   ApplyAnswer answer;
-  answer.set_outcome("accepted");
+  answer.set_outcome(ApplyOutcome::accepted);
   return answer;
 }
 
-ChangeRow change_row(const std::string& name, const std::string& change) {
+ChangeRow change_row(const std::string& name, ChangeKind::Value change) {
   ChangeRow row;
   row.set_name(name);
   row.set_change(change);
   return row;
 }
 
-ApplyAnswer accepted_answer(const std::string& name, const std::string& change) {
+ApplyAnswer accepted_answer(const std::string& name, ChangeKind::Value change) {
   ApplyAnswer answer = accepted_answer();
   *answer.add_changes() = change_row(name, change);
   return answer;

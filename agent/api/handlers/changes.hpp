@@ -9,11 +9,11 @@
 
 namespace cierzo::api {
 
-[[nodiscard]] ChangeRow change_row(const std::string& name, const std::string& change);
+[[nodiscard]] ChangeRow change_row(const std::string& name, ChangeKind::Value change);
 
 // These return a response with the outcome "accepted", without rows or with one.
 [[nodiscard]] ApplyAnswer accepted_answer();
-[[nodiscard]] ApplyAnswer accepted_answer(const std::string& name, const std::string& change);
+[[nodiscard]] ApplyAnswer accepted_answer(const std::string& name, ChangeKind::Value change);
 
 // Returns a callback that answers with `body` once a write is committed, or else with an error.
 [[nodiscard]] WriteDone answer_when_stored(std::string body, const Answer& answer);

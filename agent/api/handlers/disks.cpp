@@ -10,7 +10,7 @@
 namespace cierzo::api {
 namespace {
 
-ApplyAnswer answer_of(const std::string& instance, const std::string& change,
+ApplyAnswer answer_of(const std::string& instance, ChangeKind::Value change,
                       const std::string& effect) {
   ApplyAnswer accepted = accepted_answer(instance, change);
   accepted.mutable_changes(0)->add_effects(effect);
@@ -18,7 +18,7 @@ ApplyAnswer answer_of(const std::string& instance, const std::string& change,
 }
 
 ApiResponse purged(const DiskRequest& request) {
-  return {200, to_json(answer_of(request.instance(), "purged",
+  return {200, to_json(answer_of(request.instance(), ChangeKind::purged,
                                  "retained disk " + request.id() + " is deleted"))};
 }
 
@@ -27,9 +27,9 @@ bool is_restoring(const ClusterState& cluster, const RetainedDisk& disk) {
   return record != cluster.disk_records.end() && record->second.restore == disk.id;
 }
 
-// Stores the decision. `change` is the word for it in the response.
+// Stores the decision. `change` is its kind in the response.
 void record_decision(const Call& call, const DiskRequest& request, const DiskDecision& decision,
-                     const std::string& change) {
+                     ChangeKind::Value change) {
   const InstanceName name{request.instance()};
   switch (decision.outcome) {
     case DiskDecision::Outcome::unknown_name:
@@ -37,7 +37,7 @@ void record_decision(const Call& call, const DiskRequest& request, const DiskDec
     case DiskDecision::Outcome::refused:
       return call.answer(refused(decision.text, {}, decision.next));
     case DiskDecision::Outcome::unchanged:
-      return call.reply(answer_of(name.value, "unchanged", decision.text));
+      return call.reply(answer_of(name.value, ChangeKind::unchanged, decision.text));
     case DiskDecision::Outcome::changed:
       break;
   }
@@ -94,11 +94,12 @@ void purge_retained_disk(const Call& call, const DiskRequest& request) {
 void restore_retained_disk(const Call& call, Leader& leader, const DiskRequest& request) {
   record_decision(call, request,
                   request_restore(leader.cluster(), {request.instance()}, request.id()),
-                  "restored");
+                  ChangeKind::restored);
 }
 
 void abandon_missing_disk(const Call& call, Leader& leader, const DiskRequest& request) {
-  record_decision(call, request, abandon_disk(leader.cluster(), {request.instance()}), "abandoned");
+  record_decision(call, request, abandon_disk(leader.cluster(), {request.instance()}),
+                  ChangeKind::abandoned);
 }
 
 std::optional<InstanceHost> locate_retained_disk(const Call& call, Leader& leader) {

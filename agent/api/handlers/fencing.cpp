@@ -41,7 +41,8 @@ Confirmed to_confirm(const std::set<std::string>& names, const std::vector<HostF
     }
     made.all.push_back(host->id);
     if (!host->confirmed_lost) made.fresh.push_back(host->id);
-    *made.view.add_hosts() = change_row(name, host->confirmed_lost ? "unchanged" : "confirmed");
+    *made.view.add_hosts() =
+        change_row(name, host->confirmed_lost ? ChangeKind::unchanged : ChangeKind::confirmed);
     if (host->state == cierzo::HostState::held) {
       made.view.add_warnings(name + " is held: its agent was stopped while its VMs ran, and no " +
                              "guard stops them");
@@ -59,10 +60,10 @@ void confirm_hosts_lost(const Call& call, Leader& leader, const ConfirmRequest& 
   if (!confirmed.mistakes.empty()) {
     return call.answer(refused("nothing was changed", std::move(confirmed.mistakes)));
   }
-  const PlanView then = plan_view(leader.plan_without(confirmed.all), hosts);
-  for (const ActionRow& row : then.actions()) {
-    if (row.action() == "start") *confirmed.view.add_actions() = row;
-  }
+  Plan then = leader.plan_without(confirmed.all);
+  std::erase_if(then.actions,
+                [](const Action& action) { return !std::holds_alternative<StartVm>(action.work); });
+  *confirmed.view.mutable_actions() = plan_view(then, hosts).actions();
   std::string text = to_json(confirmed.view);
   if (request.dry_run() || confirmed.fresh.empty()) return call.answer({200, std::move(text)});
   call.catalog.confirm_lost(confirmed.fresh, leader.brake().on,

@@ -107,10 +107,11 @@ void set_maintenance(const Call& call, Leader& leader, const MaintenanceRequest&
   const HostId id = host ? host->id : HostId{};
   const auto& under = leader.desired().upkeep().maintenance;
   const auto known = under.find(id);
-  ApplyAnswer accepted = accepted_answer(host ? host->name : "the site",
-                                         request.on() ? "in maintenance" : "maintenance ended");
+  ApplyAnswer accepted =
+      accepted_answer(host ? host->name : "the site",
+                      request.on() ? ChangeKind::in_maintenance : ChangeKind::maintenance_ended);
   if (!request.on()) {
-    if (known == under.end()) accepted.mutable_changes(0)->set_change("unchanged");
+    if (known == under.end()) accepted.mutable_changes(0)->set_change(ChangeKind::unchanged);
     for (const auto& [other, record] : under) {
       if (other == id) continue;
       const std::string name = other == HostId{} ? "the site" : leader.host_name(other);
@@ -144,7 +145,7 @@ void hand_over_leadership(const Call& call, Leader& leader, const HandOverReques
   }
   if (!to) return call.answer(no_host(hosts, wanted));
   const ApplyAnswer accepted =
-      accepted_answer(to->name, to->id == self ? "unchanged" : "is to lead");
+      accepted_answer(to->name, to->id == self ? ChangeKind::unchanged : ChangeKind::is_to_lead);
   if (to->id == self) return call.reply(accepted);
   if (!members.is_voter(to->id)) {
     return call.answer(refused(to->name + " has no vote, so it cannot lead", {},

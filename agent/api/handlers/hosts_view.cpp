@@ -9,16 +9,9 @@
 namespace cierzo {
 namespace {
 
-const char* to_string(HostDrain drain) {
-  switch (drain) {
-    case HostDrain::no:
-      return "no";
-    case HostDrain::keep_disks:
-      return "keep-disks";
-    case HostDrain::all:
-      return "all";
-  }
-  return "";
+api::DrainMode::Value drain_mode(HostDrain drain) {
+  if (drain == HostDrain::no) return api::DrainMode::no;
+  return drain == HostDrain::all ? api::DrainMode::all : api::DrainMode::keep_disks;
 }
 
 api::Evacuation::Value evacuation_of(Leaving::Way way) {
@@ -75,7 +68,7 @@ void add_maintenance(api::HostRow& row, const HostMaintenance& upkeep, Duration 
   const HostId host{row.id()};
 
   const auto drained = upkeep.drained.find(host);
-  row.set_drain(to_string(drained == upkeep.drained.end() ? HostDrain::no : drained->second));
+  row.set_drain(drain_mode(drained == upkeep.drained.end() ? HostDrain::no : drained->second));
   if (drained != upkeep.drained.end()) {
     add_reason(row, api::HostReason::drained,
                "drained: gets nothing to run before agentctl undrain " + row.name());
@@ -99,7 +92,7 @@ api::DrainView drain_view(const ClusterState& cluster, const Plan& plan, HostId 
   for (const HostView& one : cluster.hosts) {
     if (one.id != host) continue;
     view.set_host(one.name);
-    view.set_drain(to_string(one.drain));
+    view.set_drain(drain_mode(one.drain));
   }
   std::set<std::string> listed;
   for (const Leaving& one : plan.leaving) {

@@ -72,6 +72,12 @@ HostTies ties_of(const Leader& leader, const std::vector<HostFacts>& hosts, Host
   return ties;
 }
 
+ChangeKind::Value change_kind(const HostChange& change) {
+  if (change.action() == "add") return ChangeKind::added;
+  if (change.action() == "remove") return ChangeKind::removed;
+  return change.action() == "replace" ? ChangeKind::replaced : ChangeKind::changed;
+}
+
 }  // namespace
 
 void change_host(const Call& call, Leader& leader, const HostChange& change) {
@@ -97,9 +103,10 @@ void change_host(const Call& call, Leader& leader, const HostChange& change) {
     return call.answer(refused(change.action() + " " + change.name() + ": nothing was changed",
                                std::move(judged.mistakes), judged.next));
   }
-  ApplyAnswer accepted = accepted_answer(change.name(), judged.done);
+  ApplyAnswer accepted = accepted_answer(
+      change.name(), judged.unchanged ? ChangeKind::unchanged : change_kind(change));
   append(*accepted.mutable_warnings(), judged.warnings);
-  if (judged.done == "unchanged") return call.reply(accepted);
+  if (judged.unchanged) return call.reply(accepted);
   call.catalog.change_members(std::move(judged.members), judged.leaves,
                               answer_when_stored(to_json(accepted), call.answer));
 }

@@ -56,7 +56,8 @@ void set_ensure(const Call& call, Leader& leader, Ensure wanted) {
     if (changes.empty() || !is_kept(leader, name)) {
       return call.answer(no_resource(leader.desired(), name));
     }
-    return write_changes(call, std::move(changes), accepted_answer(name.value, "removed"));
+    return write_changes(call, std::move(changes),
+                         accepted_answer(name.value, ChangeKind::removed));
   }
   Resource resource = *found->second.resource;
   if (resource.ensure == Ensure::absent && wanted != Ensure::absent) {
@@ -65,7 +66,7 @@ void set_ensure(const Call& call, Leader& leader, Ensure wanted) {
   }
   ApplyAnswer accepted = accepted_answer();
   if (resource.ensure == wanted) {
-    *accepted.add_changes() = change_row(resource.name.value, "unchanged");
+    *accepted.add_changes() = change_row(resource.name.value, ChangeKind::unchanged);
     return call.reply(accepted);
   }
   if (wanted == Ensure::running && !leader.desired().upkeep().drained.empty()) {
@@ -73,8 +74,8 @@ void set_ensure(const Call& call, Leader& leader, Ensure wanted) {
     if (!left.empty()) return call.answer(would_lose_disks(left));
   }
   resource.ensure = wanted;
-  *accepted.add_changes() =
-      change_row(resource.name.value, wanted == Ensure::absent ? "removed" : "changed");
+  *accepted.add_changes() = change_row(
+      resource.name.value, wanted == Ensure::absent ? ChangeKind::removed : ChangeKind::changed);
   const std::string what = wanted == Ensure::stopped   ? "stopped"
                            : wanted == Ensure::running ? "started"
                                                        : "deleted";
@@ -110,7 +111,8 @@ void scale_resource(const Call& call, Leader& leader, const ScaleRequest& reques
   }
   ApplyAnswer accepted = accepted_answer();
   const bool same = resource == before;
-  *accepted.add_changes() = change_row(resource.name.value, same ? "unchanged" : "changed");
+  *accepted.add_changes() =
+      change_row(resource.name.value, same ? ChangeKind::unchanged : ChangeKind::changed);
   if (same) return call.reply(accepted);
   write_resource(call, found->second, std::move(resource), "scaled",
                  leader.desired().settling(name), accepted);
@@ -138,11 +140,12 @@ void reset_resource(const Call& call, Leader& leader, const ResetRequest& reques
   std::vector<election::CatalogChange> changes;
   for (const CircuitBreaker& breaker : breakers_to_reset(leader.cluster(), name, only)) {
     *accepted.add_changes() =
-        change_row(breaker.instance.value + " " + breaker.role.value, "reset");
+        change_row(breaker.instance.value + " " + breaker.role.value, ChangeKind::reset);
     changes.push_back({breaker_key({breaker.instance, breaker.role}), encode_breaker(breaker)});
   }
   if (changes.empty()) {
-    *accepted.add_changes() = change_row(only.value.empty() ? name.value : only.value, "unchanged");
+    *accepted.add_changes() =
+        change_row(only.value.empty() ? name.value : only.value, ChangeKind::unchanged);
   }
   write_changes(call, std::move(changes), accepted);
 }

@@ -15,19 +15,19 @@ std::string name_of(HostId id, const std::vector<HostFacts>& hosts) {
   return "host " + std::to_string(id.value);
 }
 
-std::string proof_of(const HostFacts& host) {
-  if (host.added) return "added";
-  if (host.confirmed_lost) return "confirmed";
-  if (host.state != HostState::lost) return "";
+api::Fencing::Value proof_of(const HostFacts& host) {
+  if (host.added) return api::Fencing::never_seen;
+  if (host.confirmed_lost) return api::Fencing::confirmed;
+  if (host.state != HostState::lost) return api::Fencing::none;
   switch (host.lost_proof) {
     case FencingStatus::permit_ended:
-      return "permit-ended";
+      return api::Fencing::lease_expired;
     case FencingStatus::disks_released:
-      return "disks-released";
+      return api::Fencing::disks_released;
     case FencingStatus::proven:
-      return "fenced";
+      return api::Fencing::fenced;
   }
-  return "";
+  return api::Fencing::none;
 }
 
 // Adds the reason of a host that is unreachable or lost.
@@ -100,16 +100,9 @@ std::string to_string(HostState state) {
   return "unknown";
 }
 
-std::string to_string(Ensure ensure) {
-  switch (ensure) {
-    case Ensure::running:
-      return "running";
-    case Ensure::stopped:
-      return "stopped";
-    case Ensure::absent:
-      return "absent";
-  }
-  return "unknown";
+api::DesiredState::Value desired_state(Ensure ensure) {
+  if (ensure == Ensure::running) return api::DesiredState::running;
+  return ensure == Ensure::stopped ? api::DesiredState::stopped : api::DesiredState::absent;
 }
 
 std::string rival_cluster(const std::string& host) {
@@ -200,7 +193,7 @@ std::vector<api::ResourceRow> resource_rows(const std::vector<ResourceStatus>& s
     api::ResourceRow& row = rows.emplace_back();
     row.set_type(resource.type);
     row.set_name(resource.name.value);
-    row.set_ensure(to_string(resource.ensure));
+    row.set_ensure(desired_state(resource.ensure));
     row.set_state(from_word(api::ResourceState::Value_Parse, to_string(resource.state)));
     for (const InstanceStatus& instance : resource.instances) {
       api::InstanceRow& made = *row.add_instances();

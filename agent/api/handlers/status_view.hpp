@@ -38,6 +38,6 @@ void add_hypervisor_error(api::HostRow& row, const PollError& error);
 
 [[nodiscard]] std::string to_string(const Incarnation& incarnation);  // "counter.owner.sequence"
 [[nodiscard]] std::string to_string(HostState state);
-[[nodiscard]] std::string to_string(Ensure ensure);
+[[nodiscard]] api::DesiredState::Value desired_state(Ensure ensure);
 
 }  // namespace cierzo

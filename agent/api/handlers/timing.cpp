@@ -31,14 +31,16 @@ void set_timing(const Call& call, const TimingView& request) {
   const auto old = timing_rows(before), wanted = timing_rows(judged.timing);
   for (std::size_t i = 0; i < old.size(); ++i) {
     if (old[i].value() == wanted[i].value()) continue;
-    *accepted.add_changes() = change_row(old[i].key(), old[i].value() + " => " + wanted[i].value());
+    ChangeRow& row = *accepted.add_changes() = change_row(old[i].key(), ChangeKind::updated);
+    row.add_details(old[i].value() + " => " + wanted[i].value());
   }
   if (judged.timing.permit < before.permit) {
     accepted.add_warnings(
         "after a change of leader a silent host is waited for as before: as long as the longest "
         "permit that was ever in force here");
   }
-  if (accepted.changes().empty()) *accepted.add_changes() = change_row("timing", "unchanged");
+  if (accepted.changes().empty())
+    *accepted.add_changes() = change_row("timing", ChangeKind::unchanged);
   if (judged.timing == before) return call.reply(accepted);
   std::vector<election::CatalogChange> change = {{election::timing_key, encode(judged.timing)}};
   if (judged.timing.lease >= before.lease) {

@@ -132,7 +132,7 @@ int run_restore(Context& context, const BackupOptions& options) {
   // All parts are stored before waiting, so that a VM that cannot start does not block the others.
   std::vector<Declarations> parts = parts_of(*declared);
   Stored all;
-  all.answer.set_outcome("accepted");
+  all.answer.set_outcome(api::ApplyOutcome::accepted);
   for (std::size_t i = 0; i < parts.size(); ++i) {
     if (parts.size() > 1) {
       context.err << "part " << i + 1 << " of " << parts.size() << ": "

@@ -87,7 +87,7 @@ std::string show_described(const api::DescribeView& view, const Style& style) {
   }
   if (view.kind() == "resource" && !view.resources().empty()) {
     out += line("state", painted(state_cell(view.resources(0).state()), style.color), style);
-    out += line("ensure", view.resources(0).ensure(), style);
+    out += line("ensure", api::word(view.resources(0).ensure()), style);
   }
   out += show_facts(view, style);
   if (!view.roles().empty()) out += "\n";

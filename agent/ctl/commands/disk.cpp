@@ -45,8 +45,8 @@ std::string nothing_found(const DiskOptions& options) {
   return no_such_disk(options) + (named ? std::string("; ") + check_the_name : "") + "\n";
 }
 
-void add_change(api::ApplyAnswer& answer, const std::string& instance, const std::string& change,
-                const std::string& effect) {
+void add_change(api::ApplyAnswer& answer, const std::string& instance,
+                api::ChangeKind::Value change, const std::string& effect) {
   api::ChangeRow& row = *answer.add_changes();
   row.set_name(instance);
   row.set_change(change);
@@ -55,9 +55,9 @@ void add_change(api::ApplyAnswer& answer, const std::string& instance, const std
 
 api::ApplyAnswer purge_answer(const api::DisksView& view, const std::string& outcome) {
   api::ApplyAnswer answer;
-  answer.set_outcome("accepted");
+  answer.set_outcome(api::ApplyOutcome::accepted);
   for (const api::DiskRow& disk : view.disks()) {
-    add_change(answer, disk.instance(), "purged",
+    add_change(answer, disk.instance(), api::ChangeKind::purged,
                std::string(disk.stateful() ? "stateful " : "") + "disk " + disk.id() + " of " +
                    disk.instance() + " on " + disk.host() + " " + outcome + " (" +
                    size_in_words(api::to_integer(disk.bytes())) + ")");
@@ -113,7 +113,8 @@ std::variant<api::ApplyAnswer, int> change(Context& context, const DiskOptions& 
     Change answer = post(context, what, instance, id, dry_run);
     if (const auto* refusal = std::get_if<Refusal>(&answer)) return fail(context, *refusal);
     auto& result = std::get<api::ApplyAnswer>(answer);
-    const bool unchanged = result.changes().empty() || result.changes(0).change() == "unchanged";
+    const bool unchanged =
+        result.changes().empty() || result.changes(0).change() == api::ChangeKind::unchanged;
     if (!dry_run || unchanged) return std::move(result);
     if (const auto code = confirm(context, options, result, question)) return *code;
   }
@@ -152,7 +153,8 @@ std::string running_resource_of(const Context& context, const std::string& insta
   if (!status) return {};
   for (const api::ResourceRow& resource : status->resources()) {
     for (const api::InstanceRow& row : resource.instances()) {
-      if (row.name() == instance && resource.ensure() == "running") return resource.name();
+      if (row.name() == instance && resource.ensure() == api::DesiredState::running)
+        return resource.name();
     }
   }
   return {};
@@ -186,7 +188,7 @@ int run_disk_restore(Context& context, const DiskOptions& options) {
         "agentctl disk restore " +
         disk.instance() + " --id " + disk.id();
     api::ApplyAnswer unchanged;
-    add_change(unchanged, disk.instance(), "unchanged", text);
+    add_change(unchanged, disk.instance(), api::ChangeKind::unchanged, text);
     print_effects(context, options, unchanged);
     return exit_done;
   }

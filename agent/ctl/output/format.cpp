@@ -24,7 +24,14 @@ std::string gib(double kib) {
 std::string show_rows(const Changes& changes) {
   std::string out;
   for (const api::ChangeRow& change : changes) {
-    out += change.name() + ": " + change.change() + "\n";
+    if (change.change() == api::ChangeKind::updated) {
+      for (const std::string& detail : change.details())
+        out += change.name() + ": " + detail + "\n";
+      continue;
+    }
+    std::string kind = api::word(change.change());
+    std::replace(kind.begin(), kind.end(), '_', ' ');
+    out += change.name() + ": " + kind + "\n";
     for (const std::string& detail : change.details()) out += "  " + detail + "\n";
     for (const std::string& effect : change.effects()) out += "  => " + effect + "\n";
   }
@@ -70,8 +77,9 @@ bool is_unhealthy(const api::InstanceRow& instance) {
 }
 
 bool changes_nothing(const Changes& changes) {
-  return std::all_of(changes.begin(), changes.end(),
-                     [](const api::ChangeRow& row) { return row.change() == "unchanged"; });
+  return std::all_of(changes.begin(), changes.end(), [](const api::ChangeRow& row) {
+    return row.change() == api::ChangeKind::unchanged;
+  });
 }
 
 std::string show_hosts(const api::StatusView& view, bool color) {
@@ -120,7 +128,8 @@ std::string show_confirmed(const api::ConfirmView& view) {
   std::string out;
   for (const api::ChangeRow& host : view.hosts()) {
     out += host.name() +
-           (host.change() == "unchanged" ? ": was confirmed lost before" : ": confirmed lost") +
+           (host.change() == api::ChangeKind::unchanged ? ": was confirmed lost before"
+                                                        : ": confirmed lost") +
            "\n";
   }
   for (const std::string& warning : view.warnings()) out += "warning: " + warning + "\n";
@@ -198,7 +207,7 @@ std::string describe_evacuation(const api::LeavingRow& row) {
 }
 
 std::string show_drain(const api::DrainView& view) {
-  if (view.drain() == "no") {
+  if (view.drain() == api::DrainMode::no) {
     return view.host() + ": takes VMs again; what has left does not come back by itself\n";
   }
   std::string out, disks;

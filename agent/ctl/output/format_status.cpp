@@ -87,8 +87,9 @@ std::string show_resource(const api::ResourceRow& resource, bool whole, const St
       [](const api::InstanceRow& one) { return one.state() == api::InstanceState::running; });
   std::string out = "\n" + resource.type() + " " + resource.name() + ": " +
                     painted(state_cell(resource.state()), style.color);
-  if (resource.ensure() != "running" && resource.ensure() != api::word(resource.state()))
-    out += ", to be " + resource.ensure();
+  if (resource.ensure() != api::DesiredState::running &&
+      api::word(resource.ensure()) != api::word(resource.state()))
+    out += ", to be " + api::word(resource.ensure());
   if (!resource.instances().empty()) {
     out += fmt::format(", {} of {} run", running, resource.instances().size());
   }

@@ -31,7 +31,7 @@ std::string host_advice(const api::HostRow& host) {
            host.name();
   }
   if (host.state() != api::HostState::lost) return {};
-  if (host.lost_proof() == "confirmed" || host.lost_proof() == "fenced") {
+  if (host.lost_proof() == api::Fencing::confirmed || host.lost_proof() == api::Fencing::fenced) {
     return "mend it, or take it out of the site: agentctl host remove " + host.name();
   }
   return "look at the machine; if it is off for good: agentctl confirm-lost " + host.name();
@@ -130,8 +130,9 @@ bool has_problem(const api::InstanceRow& instance, const api::ResourceRow& resou
   if (is_unhealthy(instance)) return true;
   // An instance that only waits, for other instances or for a host to delete its disk, is fine.
   const ReasonCode code = parse_reason_code(instance.reason_code());
-  const bool waits = code == ReasonCode::waiting_for_dependency ||
-                     (code == ReasonCode::host_unreachable && resource.ensure() == "absent");
+  const bool waits =
+      code == ReasonCode::waiting_for_dependency ||
+      (code == ReasonCode::host_unreachable && resource.ensure() == api::DesiredState::absent);
   const bool degraded = resource.state() == api::ResourceState::degraded ||
                         resource.state() == api::ResourceState::failed;
   return degraded && instance.state() == api::InstanceState::absent && !instance.reason().empty() &&

@@ -8,9 +8,10 @@ namespace {
 
 bool has_reached(const api::ResourceRow& resource, Ensure goal) {
   if (goal == Ensure::running)
-    return resource.state() == api::ResourceState::running && resource.ensure() == "running";
+    return resource.state() == api::ResourceState::running &&
+           resource.ensure() == api::DesiredState::running;
   return goal == Ensure::stopped && resource.state() == api::ResourceState::stopped &&
-         resource.ensure() == "stopped";
+         resource.ensure() == api::DesiredState::stopped;
 }
 
 bool there(const api::InstanceRow& instance, Ensure goal) {

@@ -14,7 +14,8 @@ constexpr std::size_t bar_characters = 26;
 constexpr std::size_t moving_shown_max = 8;  // Further VMs are only counted.
 
 bool is_there(const api::InstanceRow& one, const api::ResourceRow& resource) {
-  if (resource.ensure() != "running") return one.state() == api::InstanceState::absent;
+  if (resource.ensure() != api::DesiredState::running)
+    return one.state() == api::InstanceState::absent;
   return one.state() == api::InstanceState::running && !is_unhealthy(one);
 }
 
@@ -97,7 +98,7 @@ std::string Watch::progress(const api::StatusView& view, const Style& style) con
     if (!on_its_way) continue;
     out += painted({bar(done, all, bar_characters), Paint::busy}, style.color) + " " +
            resource.name() + ": " + std::to_string(done) + " of " + std::to_string(all) +
-           (resource.ensure() == "running" ? " run" : " stopped") + "\n";
+           (resource.ensure() == api::DesiredState::running ? " run" : " stopped") + "\n";
     std::size_t shown = 0, more = 0;
     for (const api::InstanceRow& one : resource.instances()) {
       if (!moves(one)) continue;

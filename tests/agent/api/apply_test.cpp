@@ -70,14 +70,14 @@ TEST_F(ChangeTest, APlanSaysWhatChangesAndApplyTheSame) {
   Declarations request = plain("site", "10.0.0.11");
   const auto created = plan(request).changes();
   ASSERT_EQ(created.size(), 1);
-  EXPECT_EQ(created[0].change(), "created");
+  EXPECT_EQ(created[0].change(), api::ChangeKind::created);
   EXPECT_EQ(created[0].before(), "");
   apply(request);
-  EXPECT_EQ(plan(request).changes().at(0).change(), "unchanged");
+  EXPECT_EQ(plan(request).changes().at(0).change(), api::ChangeKind::unchanged);
   request.resources[0].memory_kib = 2097152;
   request.resources[0].slots[RoleName{"app"}].push_back({"10.0.0.12", "app.qcow2", 2});
   const api::ChangeRow row = plan(request).changes().at(0);
-  EXPECT_EQ(row.change(), "changed");
+  EXPECT_EQ(row.change(), api::ChangeKind::changed);
   EXPECT_EQ(
       test::texts(row.details()),
       (std::vector<std::string>{"app: 1 address -> 2, new: 10.0.0.12", "vm_mem: 1 GiB -> 2 GiB"}));
@@ -232,9 +232,9 @@ TEST_F(ChangeTest, RollbackNeverGoesBackToADeletionUnlessItIsNamed) {
   ASSERT_EQ(history().size(), 3U);
   Declarations back;
   back.rollback["site"] = 0;
-  EXPECT_EQ(plan(back).changes().at(0).ensure(), "running");
+  EXPECT_EQ(plan(back).changes().at(0).ensure(), api::DesiredState::running);
   back.rollback["site"] = 2;
-  EXPECT_EQ(plan(back).changes().at(0).ensure(), "absent");
+  EXPECT_EQ(plan(back).changes().at(0).ensure(), api::DesiredState::absent);
 }
 
 // Those that an earlier change of the image was not to reach begin on fresh disks now, too.
@@ -275,7 +275,7 @@ TEST_F(ChangeTest, ABackupHasAllThatIsDeclared) {
   ASSERT_EQ(saved.hosts().size(), 1);
   EXPECT_EQ(saved.hosts()[0].key(), "key-1");
   EXPECT_EQ(restored.resources.at(0).secrets.at("password"), "word");
-  EXPECT_EQ(plan(restored).changes().at(0).change(), "unchanged");
+  EXPECT_EQ(plan(restored).changes().at(0).change(), api::ChangeKind::unchanged);
   catalog_.entries.clear();
   leader_->catalog_changed(catalog_);
   EXPECT_EQ(apply(restored).status, 200);

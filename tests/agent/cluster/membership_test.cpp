@@ -204,7 +204,7 @@ TEST_F(MembershipTest, OneChangeAtATime) {
 
 TEST_F(MembershipTest, ANameThatIsNoneIsAnsweredByThoseThatAre) {
   EXPECT_EQ(judge(on("remove", "nodex")).next, "the site has: node1, node2, node3");
-  EXPECT_EQ(judge(on("set", "node1")).done, "unchanged");
+  EXPECT_TRUE(judge(on("set", "node1")).unchanged);
 }
 
 }  // namespace

@@ -19,15 +19,15 @@ class CtlChanging : public Ctl {
     script("POST /v1/plan", view);
     api::ApplyAnswer answer;
     *answer.add_changes() = changed();
-    answer.set_outcome("accepted");
+    answer.set_outcome(api::ApplyOutcome::accepted);
     script("POST /v1/apply", answer);
   }
   static api::ChangeRow changed() {
     return message<api::ChangeRow>(R"pb(name: "mine"
-                                        change: "changed"
+                                        change: changed
                                         details: "vm_ncpu: 1 -> 2"
                                         effects: "started anew: mine-one-1"
-                                        ensure: "running"
+                                        ensure: running
                                         before: "7")pb");
   }
   Declarations sent() { return declarations_in(last_request().body); }
@@ -84,7 +84,7 @@ TEST_F(CtlChanging, ApplyAsksNobodyInAScriptNorWhereNothingChanges) {
   EXPECT_EQ(apply("", true, {"--yes"}), exit_done);
   EXPECT_EQ(requests(), "POST /v1/apply\nPOST /v1/apply\n");
   api::PlanView same;
-  merge(same, R"pb(changes { name: "mine" change: "unchanged" })pb");
+  merge(same, R"pb(changes { name: "mine" change: unchanged })pb");
   script("POST /v1/plan", same);
   EXPECT_EQ(apply("", true), exit_done);
   EXPECT_EQ(err_, "");
@@ -152,7 +152,7 @@ TEST_F(CtlChanging, ScalingDownAsksOnATerminal) {
   merge(status, R"pb(resources {
                        type: "pair"
                        name: "mine"
-                       ensure: "running"
+                       ensure: running
                        state: running
                        scale { role: "one" wanted: 4 declared: 4 addresses: 4 }
                      })pb");
@@ -189,7 +189,7 @@ TEST_F(CtlChanging, ABackupIsPrivateAndIsRestoredAsAWhole) {
   EXPECT_EQ(status.st_mode & 0777U, 0600U);
 
   api::StatusView now;
-  merge(now, R"pb(resources { type: "pair" name: "other" ensure: "running" state: running })pb");
+  merge(now, R"pb(resources { type: "pair" name: "other" ensure: running state: running })pb");
   script("GET /v1/status", now);
   EXPECT_EQ(run({"restore", kept}), exit_failed) << "nobody can be asked";
   EXPECT_NE(err_.find("restore --yes " + kept), std::string::npos) << err_;

@@ -33,14 +33,14 @@ api::StatusView site(const std::string& state, const std::string& one, const std
                      voter: true
                      address: "10.77.0.12"
                      reason: "no report for 12 s"
-                     lost_proof: "permit-ended"
+                     lost_proof: lease_expired
                    })pb");
   const auto condition = [](const std::string& of) {
     return " state: " + of + (of == "running" ? " health: passing" : " health: unknown");
   };
   api::ResourceRow& resource = *view.add_resources();
   merge(resource, "type: 'pair' name: 'mine' state: " + state);
-  resource.set_ensure(state == "stopped" ? "stopped" : "running");
+  resource.set_ensure(state == "stopped" ? api::DesiredState::stopped : api::DesiredState::running);
   merge(*resource.add_instances(),
         "name: 'mine-one-1' roles: 'one' address: '10.77.1.11' host: 'node1' incarnation: '3.1.7'" +
             condition(one));
@@ -145,8 +145,8 @@ TEST_F(Ctl, HostsShowsVersionsWhileTheyDiffer) {
 
 TEST_F(Ctl, ApplySendsEverythingAndWaitsThroughALeaderChange) {
   api::ApplyAnswer answer;
-  answer.set_outcome("accepted");
-  merge(answer, R"pb(changes { name: "mine" change: "created" })pb");
+  answer.set_outcome(api::ApplyOutcome::accepted);
+  merge(answer, R"pb(changes { name: "mine" change: created })pb");
   script("POST /v1/apply", answer);
   api::StatusView headless;
   headless.set_local_view(true);
@@ -173,13 +173,13 @@ TEST_F(Ctl, ApplySendsEverythingAndWaitsThroughALeaderChange) {
 
 TEST_F(Ctl, WithoutWaitingItSaysWhetherAnythingWasStored) {
   script("POST /v1/resources/mine/stop",
-         message<api::ApplyAnswer>(R"pb(changes { name: "mine" change: "changed" }
-                                        outcome: "accepted")pb"));
+         message<api::ApplyAnswer>(R"pb(changes { name: "mine" change: changed }
+                                        outcome: accepted)pb"));
   EXPECT_EQ(run({"stop", "--no-wait", "mine"}), exit_done);
   EXPECT_EQ(out_, "mine: changed\nstored; look with: agentctl status\n");
   script("POST /v1/resources/mine/stop",
-         message<api::ApplyAnswer>(R"pb(changes { name: "mine" change: "unchanged" }
-                                        outcome: "accepted")pb"));
+         message<api::ApplyAnswer>(R"pb(changes { name: "mine" change: unchanged }
+                                        outcome: accepted)pb"));
   EXPECT_EQ(run({"stop", "--no-wait", "mine"}), exit_done);
   EXPECT_EQ(out_, "mine: unchanged\nstored before; look with: agentctl status\n");
 }
@@ -244,7 +244,7 @@ TEST_F(Ctl, ApplyGivesUpInTime) {
                       "trying, but for what an open breaker has ended\n"),
             std::string::npos)
       << err_;
-  EXPECT_EQ(out_.rfind("{\"changes\":[],\"warnings\":[],\"outcome\":\"timed out\",", 0), 0u)
+  EXPECT_EQ(out_.rfind("{\"changes\":[],\"warnings\":[],\"outcome\":\"timed_out\",", 0), 0u)
       << out_;
 }
 
@@ -274,8 +274,8 @@ TEST_F(Ctl, PlanPrintsActionsInOrderAndWhatWaits) {
 
 TEST_F(Ctl, DeleteAsksOrRefuses) {
   script("DELETE /v1/resources/mine",
-         message<api::ApplyAnswer>(R"pb(changes { name: "mine" change: "removed" }
-                                        outcome: "accepted")pb"));
+         message<api::ApplyAnswer>(R"pb(changes { name: "mine" change: removed }
+                                        outcome: accepted)pb"));
   EXPECT_EQ(run({"delete", "mine"}), exit_failed);
   EXPECT_NE(err_.find("delete --yes mine\n"), std::string::npos) << err_;
   EXPECT_EQ(run({"delete", "mine"}, "n\n", true), exit_failed);
@@ -292,8 +292,8 @@ TEST_F(Ctl, DeleteAsksOrRefuses) {
 // All of it is down, and its name is not free yet: whoever waits is told why.
 TEST_F(Ctl, DeleteSaysWhomItWaitsFor) {
   script("DELETE /v1/resources/mine",
-         message<api::ApplyAnswer>(R"pb(changes { name: "mine" change: "removed" }
-                                        outcome: "accepted")pb"));
+         message<api::ApplyAnswer>(R"pb(changes { name: "mine" change: removed }
+                                        outcome: accepted)pb"));
   script("GET /v1/status",
          {{200, api::to_json(site("stopped", "absent", "absent", "waits for node3"))},
           {200, api::to_json(api::StatusView{})}});
@@ -348,8 +348,8 @@ TEST_F(Ctl, ScaleSendsNumbersAndSaysWhatIsNone) {
   EXPECT_NE(err_.find("'other=2': other is given twice"), std::string::npos);
   EXPECT_EQ(requests(), "") << "nothing was asked";
   script("POST /v1/resources/mine/scale",
-         message<api::ApplyAnswer>(R"pb(changes { name: "mine" change: "changed" }
-                                        outcome: "accepted")pb"));
+         message<api::ApplyAnswer>(R"pb(changes { name: "mine" change: changed }
+                                        outcome: accepted)pb"));
   EXPECT_EQ(run({"scale", "mine", "other=0", "--no-wait"}), exit_done);
   EXPECT_EQ(last_request().body,
             api::to_json(message<api::ScaleRequest>("roles { key: 'other' value: 0 }")));
@@ -379,8 +379,8 @@ TEST_F(Ctl, StatusShowsWhatIsScaled) {
 
 TEST_F(Ctl, ResetNamesAResourceOrOneInstance) {
   script("POST /v1/resources/mine/reset",
-         message<api::ApplyAnswer>(R"pb(changes { name: "mine-one-1 one" change: "reset" }
-                                        outcome: "accepted")pb"));
+         message<api::ApplyAnswer>(R"pb(changes { name: "mine-one-1 one" change: reset }
+                                        outcome: accepted)pb"));
   EXPECT_EQ(run({"reset", "mine/mine-one-1"}), exit_done);
   EXPECT_EQ(last_request().body,
             api::to_json(message<api::ResetRequest>(R"pb(instance: "mine-one-1")pb")));

@@ -41,7 +41,7 @@ TEST_F(Ctl, DiskListShowsOneInstanceAndWarnsOfOfflineHosts) {
 TEST_F(Ctl, DiskAbandonAsksOrRefuses) {
   script("POST /v1/disks/abandon", message<api::ApplyAnswer>(R"pb(changes {
                                                                     name: "db-data-1"
-                                                                    change: "abandoned"
+                                                                    change: abandoned
                                                                     effects: "it gives up its disk"
                                                                   })pb"));
   const auto was_dry_run = [this] {
@@ -74,7 +74,7 @@ TEST_F(Ctl, DiskPurgeDeletesOnlyWhatIsNamedAndConfirmed) {
 TEST_F(Ctl, DiskRestoreFailsWhenTheLeaderHasGivenItUp) {
   script("GET /v1/disks", two_disks());
   script("POST /v1/disks/restore",
-         message<api::ApplyAnswer>(R"pb(changes { name: "db-data-1" change: "restored" })pb"));
+         message<api::ApplyAnswer>(R"pb(changes { name: "db-data-1" change: restored })pb"));
   EXPECT_EQ(run({"disk", "restore", "db-data-1", "--yes"}), exit_failed);
   EXPECT_NE(err_.find("disk aaaaaaaa could not be restored"), std::string::npos) << err_;
   EXPECT_EQ(run({"disk", "restore", "db-data-2", "--yes"}), exit_failed);
@@ -95,7 +95,7 @@ TEST_F(Ctl, DiskRestoreIsNotUndoneByRepeatingIt) {
   view.mutable_disks(0)->set_reason(switched_to_disk("cccccccc"));
   script("GET /v1/disks", view);
   script("POST /v1/disks/restore",
-         message<api::ApplyAnswer>(R"pb(changes { name: "db-data-1" change: "restored" })pb"));
+         message<api::ApplyAnswer>(R"pb(changes { name: "db-data-1" change: restored })pb"));
   EXPECT_EQ(run({"disk", "restore", "db-data-1", "--yes"}), exit_done);
   EXPECT_NE(out_.find("db-data-1 --id aaaaaaaa"), std::string::npos) << out_;
   EXPECT_EQ(last_request().method, "GET");

@@ -10,8 +10,8 @@ namespace {
 // not ask, and changes nothing.
 TEST_F(Ctl, ConfirmLostAsksOrRefuses) {
   api::ConfirmView view;
-  merge(view, R"pb(hosts { name: "node2" change: "confirmed" }
-                   hosts { name: "node3" change: "unchanged" })pb");
+  merge(view, R"pb(hosts { name: "node2" change: confirmed }
+                   hosts { name: "node3" change: unchanged })pb");
   merge(view, R"pb(actions {
                      action: "start"
                      instance: "mine-one-1"
@@ -83,8 +83,8 @@ TEST_F(Ctl, SiteRecoverAsksForTheNameOrRefuses) {
 
 TEST_F(Ctl, HostRemoveAsksOnATerminal) {
   script("POST /v1/hosts/change",
-         message<api::ApplyAnswer>(R"pb(changes { name: "node4" change: "removed" }
-                                        outcome: "accepted")pb"));
+         message<api::ApplyAnswer>(R"pb(changes { name: "node4" change: removed }
+                                        outcome: accepted)pb"));
   EXPECT_EQ(run({"host", "remove", "node4"}, "n\n", true), exit_failed);
   EXPECT_EQ(requests(), "");
   EXPECT_EQ(run({"host", "remove", "node4"}, "y\n", true), exit_done);
@@ -104,7 +104,7 @@ TEST_F(Ctl, HelpFindsWhatStandsBelowAVerb) {
 api::DrainView draining(const std::vector<api::LeavingRow>& instances) {
   api::DrainView view;
   view.set_host("node2");
-  view.set_drain("all");
+  view.set_drain(api::DrainMode::all);
   api::append(*view.mutable_instances(), instances);
   return view;
 }
@@ -166,7 +166,7 @@ TEST_F(Ctl, RebalanceMovesWhatWasAgreedToAndNoMore) {
 
 TEST_F(Ctl, HandoverWaitsUntilThatHostLeads) {
   script("POST /v1/leader/handover",
-         message<api::ApplyAnswer>(R"pb(changes { name: "node3" change: "is to lead" })pb"));
+         message<api::ApplyAnswer>(R"pb(changes { name: "node3" change: is_to_lead })pb"));
   api::StatusView before, between, after;
   merge(before, R"pb(leader { id: 1 name: "node1" term: 1 })pb");
   between.set_local_view(true);
@@ -184,7 +184,8 @@ TEST_F(Ctl, TimingIsShownAndChanged) {
   EXPECT_EQ(run({"site", "timing"}), exit_done) << err_;
   EXPECT_EQ(out_, "KEY     VALUE\npermit  2s\nlease   500ms\n");
   script("POST /v1/site/timing",
-         message<api::ApplyAnswer>(R"pb(changes { name: "permit" change: "2s => 4s" })pb"));
+         message<api::ApplyAnswer>(
+             R"pb(changes { name: "permit" change: updated details: "2s => 4s" })pb"));
   EXPECT_EQ(run({"site", "timing", "permit=4s"}), exit_done) << err_;
   EXPECT_EQ(
       last_request().body,

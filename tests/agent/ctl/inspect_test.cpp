@@ -19,7 +19,7 @@ api::HostRow host(const std::string& name, const std::string& state,
   row.set_name(name);
   merge(row, "state: " + state);
   row.set_reason(reason);
-  if (state == "lost") row.set_lost_proof("permit-ended");
+  if (state == "lost") row.set_lost_proof(api::Fencing::lease_expired);
   return row;
 }
 
@@ -42,8 +42,8 @@ api::StatusView large() {
   *view.add_hosts() = host("node4", "lost",
                            "not heard for 42 s; its permit has ended: what runs on its own "
                            "disk is paused there");
-  auto web = message<api::ResourceRow>(
-      R"pb(type: "web" name: "myweb" ensure: "running" state: degraded)pb");
+  auto web =
+      message<api::ResourceRow>(R"pb(type: "web" name: "myweb" ensure: running state: degraded)pb");
   for (int i = 1; i <= 40; ++i) {
     const std::string name = "myweb-server-" + std::to_string(i);
     if (i == 7) {
@@ -86,7 +86,7 @@ TEST(Status, AnswersAtAGlanceHoweverLargeTheSite) {
 
 TEST(Status, WhatIsUnderWayIsNotWrong) {
   auto web = message<api::ResourceRow>(
-      R"pb(type: "web" name: "myweb" ensure: "running" state: converging)pb");
+      R"pb(type: "web" name: "myweb" ensure: running state: converging)pb");
   *web.add_instances() = instance("myweb-server-1", "booting");
   *web.add_instances() = instance("myweb-server-2", "absent", "waits for database");
   api::StatusView view;
@@ -140,7 +140,7 @@ TEST(Fold, BreaksBetweenWords) {
 
 TEST(WatchTest, TellsChangesAndHowFarItIs) {
   auto web = message<api::ResourceRow>(
-      R"pb(type: "web" name: "myweb" ensure: "running" state: converging)pb");
+      R"pb(type: "web" name: "myweb" ensure: running state: converging)pb");
   *web.add_instances() = instance("a-1", "running");
   *web.add_instances() = instance("a-2", "booting");
   *web.add_instances() = instance("a-3", "absent", "waits for a");
@@ -255,8 +255,8 @@ TEST_F(Ctl, DescribeAndGraphShowAResource) {
   api::DescribeView view;
   view.set_kind("resource");
   view.set_name("myweb");
-  auto web = message<api::ResourceRow>(
-      R"pb(type: "web" name: "myweb" ensure: "running" state: degraded)pb");
+  auto web =
+      message<api::ResourceRow>(R"pb(type: "web" name: "myweb" ensure: running state: degraded)pb");
   *web.add_instances() = instance("myweb-database-1", "running");
   *web.add_instances() = instance("myweb-server-1", "failed");
   web.mutable_instances(0)->set_roles(0, "database");

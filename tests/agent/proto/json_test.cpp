@@ -13,14 +13,15 @@ using test::make;
 
 StatusView site() {
   const auto host = make<HostRow>(1, "node1", HostState::alive, true, "10.77.0.11", "", 4194304,
-                                  3145728, 4, -1, "", true);
+                                  3145728, 4, -1, Fencing::none, true);
   const auto instance = make<InstanceRow>(
       "myweb-server-1", test::Texts{"server", "cache"}, "10.77.1.11", "", InstanceState::absent,
       InstanceHealth::unknown, "3.1.7", "no host can take it", "server=5",
       make<BreakerRow>("cache", "start failed 10 times: exit status 1"));
-  return make<StatusView>(make<LeaderView>(1, "node1", 3), host,
-                          make<ResourceRow>("web", "myweb", "running", ResourceState::degraded,
-                                            instance, make<ScaleRow>("server", 2, 3, 4)));
+  return make<StatusView>(
+      make<LeaderView>(1, "node1", 3), host,
+      make<ResourceRow>("web", "myweb", DesiredState::running, ResourceState::degraded, instance,
+                        make<ScaleRow>("server", 2, 3, 4)));
 }
 
 TEST(CodecApi, KeepsTheNamesAndKindsOfStatus) {
@@ -29,8 +30,8 @@ TEST(CodecApi, KeepsTheNamesAndKindsOfStatus) {
       R"({"leader":{"id":1,"name":"node1","term":3},)"
       R"("hosts":[{"id":1,"name":"node1","state":"alive","voter":true,)"
       R"("address":"10.77.0.11","reason":"","memory_total_kib":4194304,)"
-      R"("memory_free_kib":3145728,"cpus_total":4,"cpus_free":-1,"lost_proof":"","witness":true,)"
-      R"("drain":"","maintenance":false,"version":"","memory_kept_kib":0,"well":false,)"
+      R"("memory_free_kib":3145728,"cpus_total":4,"cpus_free":-1,"lost_proof":"none","witness":true,)"
+      R"("drain":"no","maintenance":false,"version":"","memory_kept_kib":0,"well":false,)"
       R"("reason_code":"none","reason_has_advice":false}],)"
       R"("resources":[{"type":"web","name":"myweb","ensure":"running","state":"degraded",)"
       R"("instances":[{"name":"myweb-server-1","roles":["server","cache"],)"

@@ -84,14 +84,14 @@ def test_each_disk_and_isolation_waits_for_its_own_proof(site):
         # Its own disk: as soon as the permit has ended.
         site.wait_until(lambda: "own-node-1" in hypervisors(), 20, "own is started elsewhere")
         assert "common-box-1" not in hypervisors(), "whoever had its disk may still write"
-        assert host_row(site, "node4")["lost_proof"] == "permit-ended"
+        assert host_row(site, "node4")["lost_proof"] == "lease_expired"
         reason = instances(site, "common")["common-box-1"]["reason"]
         assert "may not have let go of its shared disk yet" in reason
         # The shared disk: once its host must have killed what it paused.
         site.wait_until(lambda: "common-box-1" in hypervisors(), 30, "common is started elsewhere")
         # Counted from the cut: the last permit began up to a heartbeat earlier.
         assert time.monotonic() - cut_at > PERMIT + GUARD + DESTROY_AFTER + KILL - 0.2
-        assert host_row(site, "node4")["lost_proof"] == "disks-released"
+        assert host_row(site, "node4")["lost_proof"] == "disks_released"
         # What runs on when isolated: never by time.
         row = instances(site, "iso")["iso-node-1"]
         assert row["state"] == "unknown" and "agentctl confirm-lost node4" in row["reason"], row
@@ -131,7 +131,7 @@ def test_a_host_that_returns_is_no_longer_confirmed_lost(site):
     with Watch() as watch:
         site.boot(site.host(4))
         site.wait_until(lambda: host_row(site, "node4")["state"] == "alive", 30, "node4 is back")
-        assert host_row(site, "node4")["lost_proof"] == ""
+        assert host_row(site, "node4")["lost_proof"] == "none"
         assert any("node4" in text and "taken back" in text for text in events(site, "host"))
         for name in ("own", "iso", "common"):
             settled(site, name, "running")
