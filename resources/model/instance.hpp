@@ -13,8 +13,6 @@ namespace cierzo {
 
 // Its settings are those of the resource, with the overrides of its roles applied.
 struct Instance : VmSettings {
-  Instance() { memory_kib = 0; }  // The codec refuses an instance whose memory was never set.
-
   InstanceName name;  // `<resource>-<first role>-<position>`; the domain's and the guest's name.
   ResourceName resource;
   // In the order of the type; the first names the instance. Never empty.

@@ -188,13 +188,8 @@ constexpr bool takes_initializers(std::index_sequence<I...>) {
 }
 static_assert(takes_initializers<Resource>(std::make_index_sequence<count<Resource>>()));
 static_assert(!takes_initializers<Resource>(std::make_index_sequence<count<Resource> + 1>()));
-// Instance is no aggregate, so only its size can be checked.
-struct InstanceLayout : VmSettings {
-  std::string names[6];
-  std::vector<int> lists[3];
-  bool stateful;
-};
-static_assert(sizeof(Instance) == sizeof(InstanceLayout));
+static_assert(takes_initializers<Instance>(std::make_index_sequence<count<Instance>>()));
+static_assert(!takes_initializers<Instance>(std::make_index_sequence<count<Instance> + 1>()));
 
 template <class T>
 auto& settings_of(T& x) {
