@@ -12,6 +12,7 @@ namespace cierzo {
 namespace {
 
 using codec::Checker;
+using codec::put;
 
 void put(const Hello& from, wire::Envelope& to) {
   to.mutable_hello()->set_version(from.version);
@@ -19,23 +20,15 @@ void put(const Hello& from, wire::Envelope& to) {
   to.mutable_hello()->set_process(from.process);
   to.mutable_hello()->set_answer(from.answer);
 }
-void put(const election::Message& from, wire::Envelope& to) {
-  *to.mutable_election() = codec::put(from);
-}
-void put(const Report& from, wire::Envelope& to) { *to.mutable_report() = codec::put(from); }
 void put(const ReportRequest& from, wire::Envelope& to) {
   for (const std::string& image : from.images) to.mutable_report_request()->add_images(image);
   to.mutable_report_request()->mutable_storage()->Add(from.storage.begin(), from.storage.end());
   to.mutable_report_request()->mutable_marked()->Add(from.marked.begin(), from.marked.end());
 }
 ReportRequest get(const wire::ReportRequest& from, Checker& check) {
-  ReportRequest to;
-  for (const std::string& image : from.images()) {
-    to.images.push_back(check.name(image, "report request: path of an image too long"));
-  }
-  to.storage.assign(from.storage().begin(), from.storage().end());
-  to.marked.assign(from.marked().begin(), from.marked().end());
-  return to;
+  return {codec::get_names(from.images(), check, "report request: path of an image too long"),
+          {from.storage().begin(), from.storage().end()},
+          {from.marked().begin(), from.marked().end()}};
 }
 void put(const Command& from, wire::Envelope& to) { *to.mutable_command() = codec::put(from); }
 void put(const CommandResult& from, wire::Envelope& to) {
@@ -62,20 +55,6 @@ void put(const ForwardAnswer& from, wire::Envelope& to) {
   to.mutable_forward_answer()->set_body(from.body);
   to.mutable_forward_answer()->set_part(from.part);
   to.mutable_forward_answer()->set_more(from.more);
-}
-void put(const ImageRequest& from, wire::Envelope& to) {
-  *to.mutable_image_request() = codec::put(from);
-}
-void put(const ImageBytes& from, wire::Envelope& to) {
-  *to.mutable_image_bytes() = codec::put(from);
-}
-void put(const TunnelPart& from, wire::Envelope& to) {
-  *to.mutable_passage_part() = codec::put(from);
-}
-
-void put(const ExpectVm& from, wire::Envelope& to) { *to.mutable_expect_vm() = codec::put(from); }
-void put(const VmExpected& from, wire::Envelope& to) {
-  *to.mutable_vm_expected() = codec::put(from);
 }
 
 void put(const ReplicatedEvents& from, wire::Envelope& to) {
@@ -236,20 +215,16 @@ std::optional<PeerMessage> decode(std::string_view bytes, std::string& error) {
   // once per peer.
   static const bool quiet = (google::protobuf::SetLogHandler(nullptr), true);
   (void)quiet;
-  Checker check(error);
-  wire::Envelope envelope;
-  check.require(bytes.size() <= INT_MAX && few_parts(bytes), "it has too many parts");
-  if (!check.ok()) return std::nullopt;
-  const bool parsed = envelope.ParseFromArray(bytes.data(), static_cast<int>(bytes.size()));
-  check.require(parsed, "the bytes are torn, or not ours");
-  if (!parsed) return std::nullopt;
-  // A Hello is read in any version, so that the transport can say why it refuses the peer.
-  check.require(envelope.version() == wire_version || envelope.has_hello(),
-                "it is of another version of the protocol");
-  if (!check.ok()) return std::nullopt;
-  PeerMessage message = message_of(envelope, check);
-  if (!check.ok()) return std::nullopt;
-  return message;
+  if (bytes.size() > INT_MAX || !few_parts(bytes)) {
+    error = "it has too many parts";
+    return std::nullopt;
+  }
+  return codec::decode_as<wire::Envelope>(bytes, error, [](const auto& envelope, Checker& check) {
+    // A Hello is read in any version, so that the transport can say why it refuses the peer.
+    check.require(envelope.version() == wire_version || envelope.has_hello(),
+                  "it is of another version of the protocol");
+    return check.ok() ? message_of(envelope, check) : PeerMessage();
+  });
 }
 
 }  // namespace cierzo

@@ -16,9 +16,7 @@ wire::OnIsolation put(OnIsolation value) {
 }
 
 OnIsolation get(wire::OnIsolation from, Checker& check) {
-  if (from == wire::ON_ISOLATION_PAUSE) return OnIsolation::pause;
-  check.require(from == wire::ON_ISOLATION_IGNORE, "on_isolation: unknown value");
-  return OnIsolation::ignore;
+  return get_enum(from, put, OnIsolation::ignore, check, "on_isolation: unknown value");
 }
 
 wire::Disk put(Disk value) {
@@ -32,9 +30,7 @@ wire::Disk put(Disk value) {
 }
 
 Disk get(wire::Disk from, Checker& check) {
-  if (from == wire::DISK_LOCAL) return Disk::local;
-  check.require(from == wire::DISK_SHARED, "disk: unknown value");
-  return Disk::shared;
+  return get_enum(from, put, Disk::shared, check, "disk: unknown value");
 }
 
 wire::NetworkBy put(NetworkBy value) {
@@ -50,31 +46,8 @@ wire::NetworkBy put(NetworkBy value) {
 }
 
 NetworkBy get(wire::NetworkBy from, Checker& check) {
-  if (from == wire::NETWORK_BY_CLOUD_INIT) return NetworkBy::cloud_init;
-  if (from == wire::NETWORK_BY_IMAGE) return NetworkBy::image;
-  check.require(from == wire::NETWORK_BY_AGENT, "network: unknown value");
-  return NetworkBy::agent;
+  return get_enum(from, put, NetworkBy::image, check, "network: unknown value");
 }
-
-wire::CloudInit put(const CloudInit& from) {
-  wire::CloudInit to;
-  to.set_user_data(from.user_data);
-  for (const std::string& key : from.ssh_keys) to.add_ssh_keys(key);
-  return to;
-}
-
-CloudInit get(const wire::CloudInit& from) {
-  return {from.user_data(), {from.ssh_keys().begin(), from.ssh_keys().end()}};
-}
-
-wire::Ssh put(const Ssh& from) {
-  wire::Ssh to;
-  to.set_user(from.user);
-  to.set_key(from.key);
-  return to;
-}
-
-Ssh get(const wire::Ssh& from) { return {from.user(), from.key()}; }
 
 wire::Member put(const Member& from) {
   wire::Member to;
@@ -117,22 +90,7 @@ wire::ScriptKind put(ScriptKind value) {
 }
 
 ScriptKind get(wire::ScriptKind from, Checker& check) {
-  switch (from) {
-    case wire::SCRIPT_START:
-      return ScriptKind::start;
-    case wire::SCRIPT_STOP:
-      return ScriptKind::stop;
-    case wire::SCRIPT_DRAIN:
-      return ScriptKind::drain;
-    case wire::SCRIPT_JOIN:
-      return ScriptKind::join;
-    case wire::SCRIPT_LEAVE:
-      return ScriptKind::leave;
-    default:
-      break;
-  }
-  check.require(false, "script: unknown kind");
-  return ScriptKind::stop;
+  return get_enum(from, put, ScriptKind::leave, check, "script: unknown kind");
 }
 
 wire::Disposal put(Disposal value) {
@@ -439,12 +397,11 @@ wire::Command put(const Command& command) {
   return to;
 }
 
-wire::ExpectVm put(const ExpectVm& from) {
-  wire::ExpectVm to;
+void put(const ExpectVm& from, wire::Envelope& envelope) {
+  wire::ExpectVm& to = *envelope.mutable_expect_vm();
   *to.mutable_id() = put(from.id);
   *to.mutable_like() = put(from.like);
   to.set_disk_bytes(from.disk_bytes);
-  return to;
 }
 
 ExpectVm get(const wire::ExpectVm& from, Checker& check) {
@@ -452,13 +409,12 @@ ExpectVm get(const wire::ExpectVm& from, Checker& check) {
   return {get(from.id(), check), get(from.like(), check), from.disk_bytes()};
 }
 
-wire::VmExpected put(const VmExpected& from) {
-  wire::VmExpected to;
+void put(const VmExpected& from, wire::Envelope& envelope) {
+  wire::VmExpected& to = *envelope.mutable_vm_expected();
   *to.mutable_id() = put(from.id);
   to.set_instance(from.instance.value);
   to.set_error(from.error);
   to.set_there(from.there);
-  return to;
 }
 
 VmExpected get(const wire::VmExpected& from, Checker& check) {

@@ -1,6 +1,5 @@
 // Retained disks and disk records.
 #include <algorithm>
-#include <climits>
 
 #include "agent/proto/codec.hpp"
 #include "agent/proto/codec_parts.hpp"
@@ -59,25 +58,21 @@ std::string encode_disk_record(const DiskRecord& record) {
 }
 
 std::optional<DiskRecord> decode_disk_record(std::string_view bytes, std::string& error) {
-  codec::Checker check(error);
-  wire::DiskRecord from;
-  check.require(
-      bytes.size() <= INT_MAX && from.ParseFromArray(bytes.data(), static_cast<int>(bytes.size())),
-      "the bytes are torn, or not ours");
-  check.require(!from.instance().empty() && from.has_incarnation(),
-                "disk record: a part is missing");
-  DiskRecord to{InstanceName{check.name(from.instance(), "disk record: name too long")},
-                ResourceName{check.name(from.resource(), "disk record: name too long")},
-                HostId{from.host()},
-                codec::get(from.incarnation(), check),
-                from.local(),
-                HostId{from.next_host()},
-                from.abandoned(),
-                codec::get_pairs(from.storage(), check),
-                check.name(from.restore(), "disk record: id too long"),
-                HostId{from.restore_host()}};
-  if (!check.ok()) return std::nullopt;
-  return to;
+  return codec::decode_as<wire::DiskRecord>(
+      bytes, error, [](const auto& from, codec::Checker& check) {
+        check.require(!from.instance().empty() && from.has_incarnation(),
+                      "disk record: a part is missing");
+        return DiskRecord{InstanceName{check.name(from.instance(), "disk record: name too long")},
+                          ResourceName{check.name(from.resource(), "disk record: name too long")},
+                          HostId{from.host()},
+                          codec::get(from.incarnation(), check),
+                          from.local(),
+                          HostId{from.next_host()},
+                          from.abandoned(),
+                          codec::get_pairs(from.storage(), check),
+                          check.name(from.restore(), "disk record: id too long"),
+                          HostId{from.restore_host()}};
+      });
 }
 
 }  // namespace cierzo

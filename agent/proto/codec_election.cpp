@@ -21,18 +21,7 @@ wire::AnswerKind put(AnswerKind kind) {
 }
 
 AnswerKind get(wire::AnswerKind from, Checker& check) {
-  switch (from) {
-    case wire::ANSWER_OK:
-      return AnswerKind::ok;
-    case wire::ANSWER_STAND:
-      return AnswerKind::stand;
-    case wire::ANSWER_LEADER:
-      return AnswerKind::leader;
-    default:
-      break;
-  }
-  check.require(false, "answer: unknown kind");
-  return {};
+  return get_enum(from, put, AnswerKind::leader, check, "answer: unknown kind");
 }
 
 // One overload for each kind of message, both ways. The messages of the election all carry the
@@ -303,11 +292,10 @@ election::Body body_of(const wire::ElectionMessage& from, Checker& check) {
 
 }  // namespace
 
-wire::ElectionMessage put(const election::Message& message) {
-  wire::ElectionMessage to;
+void put(const election::Message& message, wire::Envelope& envelope) {
+  wire::ElectionMessage& to = *envelope.mutable_election();
   to.set_site(message.site);
   std::visit([&to](const auto& body) { put(body, to); }, message.body);
-  return to;
 }
 
 election::Message get(const wire::ElectionMessage& from, Checker& check) {

@@ -24,10 +24,7 @@ wire::ImagePart put(ImagePart value) {
 }
 
 ImagePart get(wire::ImagePart from, Checker& check) {
-  if (from == wire::IMAGE_KERNEL) return ImagePart::kernel;
-  if (from == wire::IMAGE_INITRD) return ImagePart::initrd;
-  check.require(from == wire::IMAGE_DISK, "image: unknown part");
-  return ImagePart::disk;
+  return get_enum(from, put, ImagePart::initrd, check, "image: unknown part");
 }
 
 }  // namespace
@@ -76,12 +73,11 @@ CopyImage get(const wire::CopyImage& from, Checker& check) {
           get(from.content(), check)};
 }
 
-wire::ImageRequest put(const ImageRequest& from) {
-  wire::ImageRequest to;
+void put(const ImageRequest& from, wire::Envelope& envelope) {
+  wire::ImageRequest& to = *envelope.mutable_image_request();
   to.set_image(from.image);
   to.set_digest(from.digest);
   to.set_offset(from.offset);
-  return to;
 }
 
 ImageRequest get(const wire::ImageRequest& from, Checker& check) {
@@ -89,14 +85,13 @@ ImageRequest get(const wire::ImageRequest& from, Checker& check) {
           from.offset()};
 }
 
-wire::ImageBytes put(const ImageBytes& from) {
-  wire::ImageBytes to;
+void put(const ImageBytes& from, wire::Envelope& envelope) {
+  wire::ImageBytes& to = *envelope.mutable_image_bytes();
   to.set_image(from.image);
   to.set_digest(from.digest);
   to.set_offset(from.offset);
   to.set_bytes(from.bytes);
   to.set_error(from.error);
-  return to;
 }
 
 ImageBytes get(const wire::ImageBytes& from, Checker& check) {

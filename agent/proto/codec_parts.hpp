@@ -4,7 +4,9 @@
 // get goes on after a mistake with whatever is there: the caller looks at the Checker once, at the
 // end.
 #pragma once
+#include <climits>
 #include <string>
+#include <type_traits>
 
 #include "agent/proto/messages.hpp"
 #include "agent/proto/peer.pb.h"
@@ -38,6 +40,33 @@ class Checker {
   bool ok_ = true;
 };
 
+// Reads an enumerator by inverting `to_wire`, its put(). `last` is the enumeration's last value.
+template <class Enum, class Wire>
+Enum get_enum(Wire from, std::type_identity_t<Wire (*)(Enum)> to_wire, Enum last, Checker& check,
+              const char* what) {
+  for (int i = 0; i <= static_cast<int>(last); ++i) {
+    if (to_wire(static_cast<Enum>(i)) == from) return static_cast<Enum>(i);
+  }
+  check.require(false, what);
+  return {};
+}
+
+// Parses `bytes` as a Message and converts it with `convert(message, check)`. Returns nothing and
+// sets `error` if either step fails.
+template <class Message, class Convert>
+auto decode_as(std::string_view bytes, std::string& error, Convert convert)
+    -> std::optional<std::invoke_result_t<Convert, const Message&, Checker&>> {
+  Checker check(error);
+  Message from;
+  check.require(
+      bytes.size() <= INT_MAX && from.ParseFromArray(bytes.data(), static_cast<int>(bytes.size())),
+      "the bytes are torn, or not ours");
+  if (!check.ok()) return std::nullopt;
+  auto to = convert(from, check);
+  if (!check.ok()) return std::nullopt;
+  return to;
+}
+
 // codec_values.cpp
 wire::Term put(const Term& term);
 wire::Stamp put(const Stamp& stamp);
@@ -60,40 +89,36 @@ Duration get_length(std::int64_t nanoseconds, Checker& check,
                     const char* what);  // 0 to length_max.
 
 // codec_election.cpp
-wire::ElectionMessage put(const election::Message& message);
+void put(const election::Message& message, wire::Envelope& envelope);
 election::Message get(const wire::ElectionMessage& from, Checker& check);
 
 // codec_action.cpp
 wire::OnIsolation put(OnIsolation value);
 wire::Disk put(Disk value);
 wire::NetworkBy put(NetworkBy value);
-wire::CloudInit put(const CloudInit& from);
-wire::Ssh put(const Ssh& from);
 wire::Member put(const Member& from);
 Member get(const wire::Member& from, Checker& check);
 OnIsolation get(wire::OnIsolation from, Checker& check);
 Disk get(wire::Disk from, Checker& check);
 NetworkBy get(wire::NetworkBy from, Checker& check);
-CloudInit get(const wire::CloudInit& from);
-Ssh get(const wire::Ssh& from);
 wire::Action put(const Action& action);
 Action get(const wire::Action& from, Checker& check);
 wire::Command put(const Command& command);
 Command get(const wire::Command& from, Checker& check);
-wire::ExpectVm put(const ExpectVm& from);
+void put(const ExpectVm& from, wire::Envelope& envelope);
 ExpectVm get(const wire::ExpectVm& from, Checker& check);
-wire::VmExpected put(const VmExpected& from);
+void put(const VmExpected& from, wire::Envelope& envelope);
 VmExpected get(const wire::VmExpected& from, Checker& check);
 
 // codec_report.cpp
-wire::Report put(const Report& report);
+void put(const Report& report, wire::Envelope& envelope);
 Report get(const wire::Report& from, Checker& check);
 
 // codec_image.cpp
 wire::ImageContent put(const ImageContent& from);
 wire::CopyImage put(const CopyImage& from);
-wire::ImageRequest put(const ImageRequest& from);
-wire::ImageBytes put(const ImageBytes& from);
+void put(const ImageRequest& from, wire::Envelope& envelope);
+void put(const ImageBytes& from, wire::Envelope& envelope);
 ImageContent get(const wire::ImageContent& from, Checker& check);
 CopyImage get(const wire::CopyImage& from, Checker& check);
 ImageRequest get(const wire::ImageRequest& from, Checker& check);
@@ -104,7 +129,7 @@ wire::RetainedDisk put(const RetainedDisk& from);
 RetainedDisk get(const wire::RetainedDisk& from, Checker& check);
 
 // codec_tunnel.cpp
-wire::PassagePart put(const TunnelPart& from);
+void put(const TunnelPart& from, wire::Envelope& envelope);
 TunnelPart get(const wire::PassagePart& from, Checker& check);
 
 using Pairs = google::protobuf::RepeatedPtrField<wire::Pair>;
@@ -142,8 +167,15 @@ void put_vm_settings(const VmSettings& from, Message& to) {
   to.set_disk(put(from.disk));
   to.set_on_isolation(put(from.on_isolation));
   to.set_network(put(from.network));
-  if (from.cloud_init != CloudInit{}) *to.mutable_cloud_init() = put(from.cloud_init);
-  if (from.ssh != Ssh{}) *to.mutable_ssh() = put(from.ssh);
+  if (from.cloud_init != CloudInit{}) {
+    to.mutable_cloud_init()->set_user_data(from.cloud_init.user_data);
+    for (const std::string& key : from.cloud_init.ssh_keys)
+      to.mutable_cloud_init()->add_ssh_keys(key);
+  }
+  if (from.ssh != Ssh{}) {
+    to.mutable_ssh()->set_user(from.ssh.user);
+    to.mutable_ssh()->set_key(from.ssh.key);
+  }
 }
 
 // `pool_error` is the error for a host name that is too long.
@@ -156,8 +188,9 @@ void get_vm_settings(const Message& from, VmSettings& to, Checker& check, const 
   to.on_isolation = get(from.on_isolation(), check);
   to.disk = get(from.disk(), check);
   to.network = get(from.network(), check);
-  to.cloud_init = get(from.cloud_init());
-  to.ssh = get(from.ssh());
+  const Strings& keys = from.cloud_init().ssh_keys();
+  to.cloud_init = {from.cloud_init().user_data(), {keys.begin(), keys.end()}};
+  to.ssh = {from.ssh().user(), from.ssh().key()};
 }
 
 }  // namespace cierzo::codec

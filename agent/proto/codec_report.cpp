@@ -26,18 +26,7 @@ wire::Presence put(Presence value) {
 }
 
 Presence get(wire::Presence from, Checker& check) {
-  switch (from) {
-    case wire::PRESENCE_ABSENT:
-      return Presence::absent;
-    case wire::PRESENCE_PRESENT:
-      return Presence::present;
-    case wire::PRESENCE_UNKNOWN:
-      return Presence::unknown;
-    default:
-      break;
-  }
-  check.require(false, "report: unknown presence");
-  return Presence::unknown;
+  return get_enum(from, put, Presence::unknown, check, "report: unknown presence");
 }
 
 wire::RunState put(RunState value) {
@@ -57,22 +46,7 @@ wire::RunState put(RunState value) {
 }
 
 RunState get(wire::RunState from, Checker& check) {
-  switch (from) {
-    case wire::RUN_RUNNING:
-      return RunState::running;
-    case wire::RUN_PAUSED:
-      return RunState::paused;
-    case wire::RUN_STOPPING:
-      return RunState::stopping;
-    case wire::RUN_SHUT_OFF:
-      return RunState::shut_off;
-    case wire::RUN_CRASHED:
-      return RunState::crashed;
-    default:
-      break;
-  }
-  check.require(false, "report: unknown run state");
-  return {};
+  return get_enum(from, put, RunState::crashed, check, "report: unknown run state");
 }
 
 wire::Health put(Health value) {
@@ -90,20 +64,7 @@ wire::Health put(Health value) {
 }
 
 Health get(wire::Health from, Checker& check) {
-  switch (from) {
-    case wire::HEALTH_UNKNOWN:
-      return Health::unknown;
-    case wire::HEALTH_PASSING:
-      return Health::passing;
-    case wire::HEALTH_FAILING:
-      return Health::failing;
-    case wire::HEALTH_FLAPPING:
-      return Health::flapping;
-    default:
-      break;
-  }
-  check.require(false, "report: unknown health");
-  return Health::unknown;
+  return get_enum(from, put, Health::flapping, check, "report: unknown health");
 }
 
 wire::Draining put(Draining value) {
@@ -119,18 +80,7 @@ wire::Draining put(Draining value) {
 }
 
 Draining get(wire::Draining from, Checker& check) {
-  switch (from) {
-    case wire::DRAINING_NO:
-      return Draining::no;
-    case wire::DRAINING_ASKED:
-      return Draining::asked;
-    case wire::DRAINING_DONE:
-      return Draining::done;
-    default:
-      break;
-  }
-  check.require(false, "report: unknown state of draining");
-  return Draining::no;
+  return get_enum(from, put, Draining::done, check, "report: unknown state of draining");
 }
 
 wire::Failure put(const Failure& from) {
@@ -223,10 +173,7 @@ wire::Arrival put(Arrival value) {
 }
 
 Arrival get(wire::Arrival from, Checker& check) {
-  if (from == wire::ARRIVAL_COMING) return Arrival::coming;
-  if (from == wire::ARRIVAL_WHOLE) return Arrival::whole;
-  check.require(from == wire::ARRIVAL_NO, "report: unknown arrival");
-  return Arrival::no;
+  return get_enum(from, put, Arrival::whole, check, "report: unknown arrival");
 }
 
 wire::Leave put(const Leave& from) {
@@ -355,8 +302,8 @@ ImageCopy get(const wire::ImageCopy& from, Checker& check) {
 
 }  // namespace
 
-wire::Report put(const Report& report) {
-  wire::Report to;
+void put(const Report& report, wire::Envelope& envelope) {
+  wire::Report& to = *envelope.mutable_report();
   to.set_host(report.host.value);
   to.set_boot(report.boot);
   to.set_state_id(report.state_id);
@@ -395,7 +342,6 @@ wire::Report put(const Report& report) {
   put_pairs(report.storage, *to.mutable_storage());
   for (const RetainedDisk& disk : report.retained) *to.add_retained() = put(disk);
   to.set_software(report.software);
-  return to;
 }
 
 Report get(const wire::Report& from, Checker& check) {

@@ -1,5 +1,4 @@
 // What the catalog and the state database hold.
-#include <climits>
 #include <cstdlib>
 #include <set>
 
@@ -24,26 +23,7 @@ wire::Ensure put(Ensure value) {
 }
 
 Ensure get(wire::Ensure from, Checker& check) {
-  switch (from) {
-    case wire::ENSURE_RUNNING:
-      return Ensure::running;
-    case wire::ENSURE_STOPPED:
-      return Ensure::stopped;
-    case wire::ENSURE_ABSENT:
-      return Ensure::absent;
-    default:
-      break;
-  }
-  check.require(false, "resource: unknown ensure");
-  return {};
-}
-
-template <class Message>
-bool parse(Message& message, std::string_view bytes, Checker& check) {
-  const bool parsed = bytes.size() <= INT_MAX &&
-                      message.ParseFromArray(bytes.data(), static_cast<int>(bytes.size()));
-  check.require(parsed, "the bytes are torn, or not ours");
-  return parsed;
+  return codec::get_enum(from, put, Ensure::absent, check, "resource: unknown ensure");
 }
 
 void put_slots(const std::vector<Slot>& from, google::protobuf::RepeatedPtrField<wire::Slot>& to) {
@@ -92,20 +72,16 @@ void put_roles(const Resource& from, wire::ResourceRecord& to) {
     put_slots(slots, *one.mutable_slots());
   }
   std::set<RoleName> counted;
-  for (const auto* counts : {&from.count, &from.scaled}) {
-    for (const auto& [role, count] : *counts) {
-      if (!from.slots.contains(role)) counted.insert(role);
+  const auto add_undeclared = [&](const auto& by_role) {
+    for (const auto& entry : by_role) {
+      if (!from.slots.contains(entry.first)) counted.insert(entry.first);
     }
-  }
-  for (const auto& [role, addresses] : from.spared) {
-    if (!from.slots.contains(role)) counted.insert(role);
-  }
-  for (const auto& [role, slots] : from.leaving) {
-    if (!from.slots.contains(role)) counted.insert(role);
-  }
-  for (const auto& [role, rules] : from.rules) {
-    if (!from.slots.contains(role)) counted.insert(role);
-  }
+  };
+  add_undeclared(from.count);
+  add_undeclared(from.scaled);
+  add_undeclared(from.spared);
+  add_undeclared(from.leaving);
+  add_undeclared(from.rules);
   for (const RoleName& role : counted) put_counts(from, role, *to.add_roles());
 }
 
@@ -175,12 +151,8 @@ Resource get(const wire::ResourceRecord& from, Checker& check) {
 std::string encode_resource(const Resource& resource) { return put(resource).SerializeAsString(); }
 
 std::optional<Resource> decode_resource(std::string_view bytes, std::string& error) {
-  Checker check(error);
-  wire::ResourceRecord from;
-  if (!parse(from, bytes, check)) return std::nullopt;
-  Resource to = get(from, check);
-  if (!check.ok()) return std::nullopt;
-  return to;
+  return codec::decode_as<wire::ResourceRecord>(
+      bytes, error, [](const auto& from, Checker& check) { return get(from, check); });
 }
 
 std::string encode_revision(const Revision& revision) {
@@ -195,19 +167,16 @@ std::string encode_revision(const Revision& revision) {
 }
 
 std::optional<Revision> decode_revision(std::string_view bytes, std::string& error) {
-  Checker check(error);
-  wire::RevisionRecord from;
-  if (!parse(from, bytes, check)) return std::nullopt;
-  check.require(from.revision() > 0 && !from.time().empty() && from.has_resource(),
-                "revision: a part is missing");
-  Revision to{from.revision(),
-              check.name(from.time(), "revision: time too long"),
-              from.who(),
-              from.what(),
-              {from.details().begin(), from.details().end()},
-              get(from.resource(), check)};
-  if (!check.ok()) return std::nullopt;
-  return to;
+  return codec::decode_as<wire::RevisionRecord>(bytes, error, [](const auto& from, Checker& check) {
+    check.require(from.revision() > 0 && !from.time().empty() && from.has_resource(),
+                  "revision: a part is missing");
+    return Revision{from.revision(),
+                    check.name(from.time(), "revision: time too long"),
+                    from.who(),
+                    from.what(),
+                    {from.details().begin(), from.details().end()},
+                    get(from.resource(), check)};
+  });
 }
 
 std::string encode_type_files(const TypeFiles& files) {
@@ -217,13 +186,11 @@ std::string encode_type_files(const TypeFiles& files) {
 }
 
 std::optional<TypeFiles> decode_type_files(std::string_view bytes, std::string& error) {
-  Checker check(error);
-  wire::TypeRecord from;
-  if (!parse(from, bytes, check)) return std::nullopt;
-  TypeFiles to = codec::get_pairs(from.files(), check);
-  check.require(!to.empty(), "type: no files");
-  if (!check.ok()) return std::nullopt;
-  return to;
+  return codec::decode_as<wire::TypeRecord>(bytes, error, [](const auto& from, Checker& check) {
+    TypeFiles to = codec::get_pairs(from.files(), check);
+    check.require(!to.empty(), "type: no files");
+    return to;
+  });
 }
 
 std::string encode_drain(HostDrain drain) {
@@ -233,10 +200,9 @@ std::string encode_drain(HostDrain drain) {
 }
 
 std::optional<HostDrain> decode_drain(std::string_view bytes, std::string& error) {
-  Checker check(error);
-  wire::DrainRecord from;
-  if (!parse(from, bytes, check)) return std::nullopt;
-  return from.keep_disks() ? HostDrain::keep_disks : HostDrain::all;
+  return codec::decode_as<wire::DrainRecord>(bytes, error, [](const auto& from, Checker&) {
+    return from.keep_disks() ? HostDrain::keep_disks : HostDrain::all;
+  });
 }
 
 std::string encode_maintenance(const MaintenanceRecord& maintenance) {
@@ -247,18 +213,17 @@ std::string encode_maintenance(const MaintenanceRecord& maintenance) {
 }
 
 std::optional<MaintenanceRecord> decode_maintenance(std::string_view bytes, std::string& error) {
-  Checker check(error);
-  wire::MaintenanceRecord from;
-  if (!parse(from, bytes, check)) return std::nullopt;
-  MaintenanceRecord to;
-  for (std::string& name :
-       codec::get_names(from.instances(), check, "maintenance: name too long")) {
-    to.instances.push_back(InstanceName{std::move(name)});
-  }
-  check.require(from.left() >= 0, "maintenance: it has ended before it began");
-  to.left = Duration(from.left());
-  if (!check.ok()) return std::nullopt;
-  return to;
+  return codec::decode_as<wire::MaintenanceRecord>(
+      bytes, error, [](const auto& from, Checker& check) {
+        MaintenanceRecord to;
+        for (std::string& name :
+             codec::get_names(from.instances(), check, "maintenance: name too long")) {
+          to.instances.push_back(InstanceName{std::move(name)});
+        }
+        check.require(from.left() >= 0, "maintenance: it has ended before it began");
+        to.left = Duration(from.left());
+        return to;
+      });
 }
 
 std::string encode_boots(const BootRecord& record) {
@@ -275,22 +240,20 @@ std::string encode_boots(const BootRecord& record) {
 }
 
 std::optional<BootRecord> decode_boots(std::string_view bytes, std::string& error) {
-  Checker check(error);
-  wire::BootRecord from;
-  if (!parse(from, bytes, check)) return std::nullopt;
-  BootRecord to;
-  for (const wire::BootRecord::Host& host : from.hosts()) {
-    check.require(host.id() != 0, "boots: a host without its id");
-    to.boots[HostId{host.id()}] = check.name(host.boot(), "boots: the id of a boot is too long");
-    if (host.missing()) to.missing.insert(HostId{host.id()});
-  }
-  for (std::string& name : codec::get_names(from.declared(), check, "boots: name too long")) {
-    to.declared.insert(ResourceName{std::move(name)});
-  }
-  check.require(from.left() >= 0, "boots: a wait that was over before it began");
-  to.left = Duration(from.left());
-  if (!check.ok()) return std::nullopt;
-  return to;
+  return codec::decode_as<wire::BootRecord>(bytes, error, [](const auto& from, Checker& check) {
+    BootRecord to;
+    for (const wire::BootRecord::Host& host : from.hosts()) {
+      check.require(host.id() != 0, "boots: a host without its id");
+      to.boots[HostId{host.id()}] = check.name(host.boot(), "boots: the id of a boot is too long");
+      if (host.missing()) to.missing.insert(HostId{host.id()});
+    }
+    for (std::string& name : codec::get_names(from.declared(), check, "boots: name too long")) {
+      to.declared.insert(ResourceName{std::move(name)});
+    }
+    check.require(from.left() >= 0, "boots: a wait that was over before it began");
+    to.left = Duration(from.left());
+    return to;
+  });
 }
 
 std::string encode_held(const HeldRecord& held) {
@@ -300,16 +263,14 @@ std::string encode_held(const HeldRecord& held) {
 }
 
 std::optional<HeldRecord> decode_held(std::string_view bytes, std::string& error) {
-  Checker check(error);
-  wire::HeldRecord from;
-  if (!parse(from, bytes, check)) return std::nullopt;
-  HeldRecord to;
-  for (std::string& name : codec::get_names(from.instances(), check, "held: name too long")) {
-    check.require(!name.empty(), "held: an instance without a name");
-    to.instances.push_back(InstanceName{std::move(name)});
-  }
-  if (!check.ok()) return std::nullopt;
-  return to;
+  return codec::decode_as<wire::HeldRecord>(bytes, error, [](const auto& from, Checker& check) {
+    HeldRecord to;
+    for (std::string& name : codec::get_names(from.instances(), check, "held: name too long")) {
+      check.require(!name.empty(), "held: an instance without a name");
+      to.instances.push_back(InstanceName{std::move(name)});
+    }
+    return to;
+  });
 }
 
 std::string encode_move(const Move& move) {
@@ -322,17 +283,15 @@ std::string encode_move(const Move& move) {
 }
 
 std::optional<Move> decode_move(std::string_view bytes, std::string& error) {
-  Checker check(error);
-  wire::MoveRecord from;
-  if (!parse(from, bytes, check)) return std::nullopt;
-  check.require(!from.instance().empty() && from.has_incarnation(), "move: a part is missing");
-  Move to;
-  to.instance.value = check.name(from.instance(), "move: name of an instance too long");
-  to.copy = codec::get(from.incarnation(), check);
-  to.from = get_host(from.from(), check, "move: no host");
-  to.to = get_host(from.to(), check, "move: no host");
-  if (!check.ok()) return std::nullopt;
-  return to;
+  return codec::decode_as<wire::MoveRecord>(bytes, error, [](const auto& from, Checker& check) {
+    check.require(!from.instance().empty() && from.has_incarnation(), "move: a part is missing");
+    Move to;
+    to.instance.value = check.name(from.instance(), "move: name of an instance too long");
+    to.copy = codec::get(from.incarnation(), check);
+    to.from = get_host(from.from(), check, "move: no host");
+    to.to = get_host(from.to(), check, "move: no host");
+    return to;
+  });
 }
 
 std::string encode_breaker(const CircuitBreaker& breaker) {
@@ -347,20 +306,18 @@ std::string encode_breaker(const CircuitBreaker& breaker) {
 }
 
 std::optional<CircuitBreaker> decode_breaker(std::string_view bytes, std::string& error) {
-  Checker check(error);
-  wire::BreakerRecord from;
-  if (!parse(from, bytes, check)) return std::nullopt;
-  check.require(!from.instance().empty() && !from.role().empty() && from.has_incarnation(),
-                "breaker: a part is missing");
-  CircuitBreaker to;
-  to.instance.value = check.name(from.instance(), "breaker: name of an instance too long");
-  to.role.value = check.name(from.role(), "breaker: name of a role too long");
-  to.incarnation = codec::get(from.incarnation(), check);
-  to.inputs = check.name(from.inputs(), "breaker: digest too long");
-  to.reason = from.reason();
-  to.reset = from.reset();
-  if (!check.ok()) return std::nullopt;
-  return to;
+  return codec::decode_as<wire::BreakerRecord>(bytes, error, [](const auto& from, Checker& check) {
+    check.require(!from.instance().empty() && !from.role().empty() && from.has_incarnation(),
+                  "breaker: a part is missing");
+    CircuitBreaker to;
+    to.instance.value = check.name(from.instance(), "breaker: name of an instance too long");
+    to.role.value = check.name(from.role(), "breaker: name of a role too long");
+    to.incarnation = codec::get(from.incarnation(), check);
+    to.inputs = check.name(from.inputs(), "breaker: digest too long");
+    to.reason = from.reason();
+    to.reset = from.reset();
+    return to;
+  });
 }
 
 std::string encode_outputs(const RoleOutputs& said) {
@@ -373,18 +330,16 @@ std::string encode_outputs(const RoleOutputs& said) {
 }
 
 std::optional<RoleOutputs> decode_outputs(std::string_view bytes, std::string& error) {
-  Checker check(error);
-  wire::OutputsRecord from;
-  if (!parse(from, bytes, check)) return std::nullopt;
-  check.require(!from.resource().empty() && !from.instance().empty() && !from.role().empty(),
-                "outputs: a part is missing");
-  RoleOutputs to;
-  to.resource.value = check.name(from.resource(), "outputs: name of a resource too long");
-  to.key.first.value = check.name(from.instance(), "outputs: name of an instance too long");
-  to.key.second.value = check.name(from.role(), "outputs: name of a role too long");
-  to.outputs = codec::get_pairs(from.outputs(), check);
-  if (!check.ok()) return std::nullopt;
-  return to;
+  return codec::decode_as<wire::OutputsRecord>(bytes, error, [](const auto& from, Checker& check) {
+    check.require(!from.resource().empty() && !from.instance().empty() && !from.role().empty(),
+                  "outputs: a part is missing");
+    RoleOutputs to;
+    to.resource.value = check.name(from.resource(), "outputs: name of a resource too long");
+    to.key.first.value = check.name(from.instance(), "outputs: name of an instance too long");
+    to.key.second.value = check.name(from.role(), "outputs: name of a role too long");
+    to.outputs = codec::get_pairs(from.outputs(), check);
+    return to;
+  });
 }
 
 std::string encode_record(const election::Record& record) {
@@ -409,32 +364,28 @@ std::string encode_record(const election::Record& record) {
 }
 
 std::optional<election::Record> decode_record(std::string_view bytes, std::string& error) {
-  Checker check(error);
-  wire::VoterRecord from;
-  if (!parse(from, bytes, check)) return std::nullopt;
-  election::Record to;
-  check.require(from.has_promised() && from.has_promised_before() && from.has_last_led() &&
-                    from.has_longest() && from.has_members(),
-                "record: a part is missing");
-  to.site = check.name(from.site(), "record: site id too long");
-  to.votes = from.votes();
-  to.members = codec::get(from.members(), check);
-  to.state_id = check.name(from.state_id(), "record: state id too long");
-  to.promised = codec::get(from.promised());
-  to.promised_before = codec::get(from.promised_before());
-  to.last_led = codec::get(from.last_led());
-  to.permit_interruptions = from.permit_interruptions();
-  to.longest = codec::get(from.longest(), check);
-  if (from.has_timing()) to.timing = codec::get(from.timing(), check);
-  for (const wire::HostState& one : from.founding()) {
-    to.founding[codec::get_host(one.host(), check, "record: host 0")] =
-        check.name(one.state_id(), "record: state id too long");
-  }
-  for (const std::string& site : from.rivals()) {
-    to.rivals.push_back(check.name(site, "record: site id too long"));
-  }
-  if (!check.ok()) return std::nullopt;
-  return to;
+  return codec::decode_as<wire::VoterRecord>(bytes, error, [](const auto& from, Checker& check) {
+    election::Record to;
+    check.require(from.has_promised() && from.has_promised_before() && from.has_last_led() &&
+                      from.has_longest() && from.has_members(),
+                  "record: a part is missing");
+    to.site = check.name(from.site(), "record: site id too long");
+    to.votes = from.votes();
+    to.members = codec::get(from.members(), check);
+    to.state_id = check.name(from.state_id(), "record: state id too long");
+    to.promised = codec::get(from.promised());
+    to.promised_before = codec::get(from.promised_before());
+    to.last_led = codec::get(from.last_led());
+    to.permit_interruptions = from.permit_interruptions();
+    to.longest = codec::get(from.longest(), check);
+    if (from.has_timing()) to.timing = codec::get(from.timing(), check);
+    for (const wire::HostState& one : from.founding()) {
+      to.founding[codec::get_host(one.host(), check, "record: host 0")] =
+          check.name(one.state_id(), "record: state id too long");
+    }
+    to.rivals = codec::get_names(from.rivals(), check, "record: site id too long");
+    return to;
+  });
 }
 
 std::string encode_command(const Command& command) {
@@ -442,12 +393,8 @@ std::string encode_command(const Command& command) {
 }
 
 std::optional<Command> decode_command(std::string_view bytes, std::string& error) {
-  Checker check(error);
-  wire::Command from;
-  if (!parse(from, bytes, check)) return std::nullopt;
-  Command to = codec::get(from, check);
-  if (!check.ok()) return std::nullopt;
-  return to;
+  return codec::decode_as<wire::Command>(
+      bytes, error, [](const auto& from, Checker& check) { return codec::get(from, check); });
 }
 
 }  // namespace cierzo

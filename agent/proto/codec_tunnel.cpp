@@ -3,8 +3,8 @@
 
 namespace cierzo::codec {
 
-wire::PassagePart put(const TunnelPart& from) {
-  wire::PassagePart to;
+void put(const TunnelPart& from, wire::Envelope& envelope) {
+  wire::PassagePart& to = *envelope.mutable_passage_part();
   to.set_stream(from.stream);
   to.set_instance(from.instance.value);
   to.set_door(static_cast<std::uint32_t>(from.door));
@@ -13,7 +13,6 @@ wire::PassagePart put(const TunnelPart& from) {
   to.set_taken(from.taken);
   to.set_end(from.end);
   to.set_broken(from.broken);
-  return to;
 }
 
 TunnelPart get(const wire::PassagePart& from, Checker& check) {
