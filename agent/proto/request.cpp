@@ -29,10 +29,6 @@ ApiResponse refused(const std::string& error, std::vector<std::string> mistakes,
   return failure(409, error, next, std::move(mistakes));
 }
 
-ApiResponse unwell(const std::string& error, const std::string& next) {
-  return failure(status_unavailable, error, next);
-}
-
 ApiResponse no_leader(const std::string& who_is_missing) {
   return failure(status_unavailable, "no leader: " + who_is_missing,
                  "wait for a leader and try again; see who is missing with: agentctl hosts");

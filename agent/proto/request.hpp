@@ -47,8 +47,6 @@ inline constexpr Duration exec_wait_max = std::chrono::minutes(10);
 [[nodiscard]] ApiResponse not_found(const std::string& error, const std::string& next = {});
 [[nodiscard]] ApiResponse refused(const std::string& error, std::vector<std::string> mistakes,
                                   const std::string& next = {});
-// 503: "the guard does not run", and what to do about it.
-[[nodiscard]] ApiResponse unwell(const std::string& error, const std::string& next);
 // `who_is_missing`: "1 of 3 voters reachable, 2 needed; missing: node2, node3"
 [[nodiscard]] ApiResponse no_leader(const std::string& who_is_missing);
 // It may have been done. `why`: "the leader has not answered"

@@ -1,6 +1,7 @@
 #include "agent/api/handlers/admission.hpp"
 
 #include <algorithm>
+#include <iterator>
 #include <set>
 #include <utility>
 
@@ -238,9 +239,7 @@ Declared declared(const Declarations& request, const Desired& desired, const Clu
     merged.revision = stored ? stored->revision : 0;
     fill_secrets(merged, *type, stored, fresh_secret);
     if (stored != nullptr) {
-      for (std::string& text : keep_scaled(*stored, merged, *type)) {
-        made.warnings.push_back(std::move(text));
-      }
+      std::ranges::move(keep_scaled(*stored, merged, *type), std::back_inserter(made.warnings));
       keep_leaving(*stored, merged, *type, taken);
     }
     made.resources.push_back(make_desired(
@@ -297,9 +296,8 @@ Declared declared(const Declarations& request, const Desired& desired, const Clu
     claimants.push_back(claimant);
     disk_claimants.push_back({expanded.at(name), deleted ? nullptr : claimant.places});
   }
-  for (std::string& conflict : find_disk_conflicts(disk_claimants, cluster.hosts)) {
-    made.mistakes.push_back(std::move(conflict));
-  }
+  std::ranges::move(find_disk_conflicts(disk_claimants, cluster.hosts),
+                    std::back_inserter(made.mistakes));
   for (std::string& conflict : conflicts(claimants)) made.mistakes.push_back(std::move(conflict));
   for (const DesiredResource& resource : made.resources) {
     pool_warnings(*resource.resource, cluster.hosts, made.warnings);

@@ -3,11 +3,11 @@
 #include <functional>
 #include <set>
 #include <utility>
-#include <variant>
 
 #include "agent/api/handlers/events.hpp"
 #include "agent/api/handlers/status_view.hpp"
 #include "agent/api/route_table.hpp"
+#include "manifests/join.hpp"
 #include "manifests/nearest.hpp"
 #include "monitor/status/status.hpp"
 #include "resources/common/text.hpp"
@@ -18,24 +18,6 @@ namespace cierzo {
 namespace {
 
 constexpr int events_described = 10;  // The latest ones.
-
-struct Subject {
-  const std::string& name;
-  const ClusterState& cluster;
-  const std::vector<ResourceStatus>& status;
-  const std::vector<api::ResourceRow>& resources;  // Of `status`.
-  const std::vector<api::HostRow>& hosts;
-};
-
-struct UnknownSubject {
-  std::string next;  // What may have been meant.
-};
-
-std::string join(const std::vector<std::string>& texts) {
-  std::string out;
-  for (const std::string& text : texts) out += (out.empty() ? "" : ", ") + text;
-  return out;
-}
 
 std::string mib(std::uint64_t kib) { return std::to_string(kib / 1024) + " MiB"; }
 
@@ -57,60 +39,52 @@ const char* word(RunState run) {
   return "";
 }
 
-const char* word(Health health) {
-  switch (health) {
-    case Health::unknown:
-      return "not known";
-    case Health::passing:
-      return "passing";
-    case Health::failing:
-      return "failing";
-    case Health::flapping:
-      return "flapping";
-  }
-  return "";
-}
-
 class Describer {
  public:
-  explicit Describer(const Subject& subject) : subject_(subject), cluster_(subject.cluster) {
-    view_.set_name(subject.name);
+  Describer(const api::Call& call, const Leader& leader)
+      : name_(call.target.name),
+        cluster_(leader.cluster()),
+        resources_(resource_rows(leader.status(), call.cluster.hosts())),
+        hosts_(call.cluster.host_rows()) {
+    view_.set_name(name_);
   }
 
-  std::variant<api::DescribeView, UnknownSubject> describe() {
+  // Returns nothing if no object has the name.
+  std::optional<api::DescribeView> describe() {
     for (const DesiredResource& desired : cluster_.desired) {
-      if (desired.resource->name.value == subject_.name) return resource(desired);
+      if (desired.resource->name.value == name_) return resource(desired);
     }
     for (const DesiredResource& desired : cluster_.desired) {
       for (const Instance& one : desired.instances) {
-        if (one.name.value == subject_.name) return instance(desired, one);
+        if (one.name.value == name_) return instance(desired, one);
       }
-      const auto idle = desired.idle.find(InstanceName{subject_.name});
+      const auto idle = desired.idle.find(InstanceName{name_});
       if (idle != desired.idle.end()) return instance(desired, idle->second);
     }
     for (const HostView& one : cluster_.hosts) {
-      if (one.name == subject_.name) return host(one);
+      if (one.name == name_) return host(one);
     }
     // Those that run nothing are in no plan.
-    for (const api::HostRow& row : subject_.hosts) {
-      if (row.name() == subject_.name) return host_row(row);
+    for (const api::HostRow& row : hosts_) {
+      if (row.name() == name_) return host_row(row);
     }
-    return UnknownSubject{may_mean()};
+    return std::nullopt;
   }
 
- private:
+  // Returns the hint for a name that no object has.
   [[nodiscard]] std::string may_mean() const {
     std::vector<std::string> known;
-    for (const api::ResourceRow& resource : subject_.resources) {
+    for (const api::ResourceRow& resource : resources_) {
       known.push_back(resource.name());
       for (const api::InstanceRow& one : resource.instances()) known.push_back(one.name());
     }
-    for (const api::HostRow& row : subject_.hosts) known.push_back(row.name());
-    const auto near = manifests::nearest(subject_.name, known);
+    for (const api::HostRow& row : hosts_) known.push_back(row.name());
+    const auto near = manifests::nearest(name_, known);
     return near ? "did you mean '" + *near + "'?"
                 : "it wants a resource, an instance or a host: see agentctl status";
   }
 
+ private:
   void fact(const std::string& about, const std::string& name, const std::string& value) {
     if (value.empty()) return;
     api::FactRow& row = *view_.add_facts();
@@ -130,7 +104,7 @@ class Describer {
     return "host " + std::to_string(id.value);
   }
   void show_host(const std::string& name) {
-    for (const api::HostRow& row : subject_.hosts) {
+    for (const api::HostRow& row : hosts_) {
       if (row.name() == name) *view_.add_hosts() = row;
     }
   }
@@ -138,7 +112,7 @@ class Describer {
   // The rows of those instances, under their resources.
   template <class Filter>
   void show_instances(Filter wanted) {
-    for (const api::ResourceRow& row : subject_.resources) {
+    for (const api::ResourceRow& row : resources_) {
       if (std::none_of(row.instances().begin(), row.instances().end(), wanted)) continue;
       auto& all = *(*view_.add_resources() = row).mutable_instances();
       all.erase(std::remove_if(all.begin(), all.end(), std::not_fn(wanted)), all.end());
@@ -167,7 +141,7 @@ class Describer {
     view_.set_kind("resource");
     show_instances([&](const api::InstanceRow& one) { return is_of(desired, {one.name()}); });
     if (view_.resources().empty()) {
-      for (const api::ResourceRow& row : subject_.resources) {
+      for (const api::ResourceRow& row : resources_) {
         if (row.name() == it.name.value) *view_.add_resources() = row;
       }
     }
@@ -182,7 +156,7 @@ class Describer {
     }
     fact("", "type", it.type + " (" + it.type_digest.substr(0, 12) + ")");
     fact("", "machines", mib(it.memory_kib) + ", " + std::to_string(it.vcpus) + " CPUs each");
-    fact("", "hosts", it.pool.empty() ? "any" : join(it.pool));
+    fact("", "hosts", it.pool.empty() ? "any" : manifests::join(it.pool, ", "));
     fact("", "disks",
          storage_traits(it.disk).survives_host_loss ? std::string(storage_traits(it.disk).name)
                                                     : "local to their hosts");
@@ -208,7 +182,7 @@ class Describer {
     fact("", "MAC", it.mac);
     fact("", "image", it.image);
     fact("", "machine", mib(it.memory_kib) + ", " + std::to_string(it.vcpus) + " CPUs");
-    fact("", "hosts", it.pool.empty() ? "any" : join(it.pool));
+    fact("", "hosts", it.pool.empty() ? "any" : manifests::join(it.pool, ", "));
     std::set<std::string> shown;
     for (const Observed& seen : cluster_.observed) {
       if (seen.name != it.name) continue;
@@ -264,7 +238,7 @@ class Describer {
       const std::string why =
           role.error.empty() || role.health == Health::passing ? "" : ": " + brief(role.error);
       fact(about, "check",
-           word(role.health) +
+           (role.health == Health::unknown ? "not known" : std::string(to_string(role.health))) +
                (role.failures > 0 ? ", failed " + times(role.failures) + " in a row" : "") + why);
     }
     if (role.restarts > 0) {
@@ -282,7 +256,7 @@ class Describer {
 
   api::DescribeView host(const HostView& it) {
     view_.set_kind("host");
-    for (const api::HostRow& row : subject_.hosts) {
+    for (const api::HostRow& row : hosts_) {
       if (row.name() == it.name) host_row(row);
     }
     if (it.state == HostState::lost && !it.confirmed_lost) {
@@ -291,18 +265,18 @@ class Describer {
     if (!it.inventory_known) return std::move(view_);
     fact("", "hypervisor", it.hypervisor_answers ? "answers" : "silent: " + it.hypervisor_error);
     fact("", "guard", it.guard_error.empty() ? "lives" : it.guard_error);
-    fact("", "networks", join(it.networks));
+    fact("", "networks", manifests::join(it.networks, ", "));
     std::vector<std::string> images;
     for (const auto& [name, digest] : it.images) {
       if (!name.starts_with('/')) images.push_back(name);
     }
-    fact("", "images", images.empty() ? "none" : join(images));
+    fact("", "images", images.empty() ? "none" : manifests::join(images, ", "));
     std::vector<std::string> disks;
     for (const Observed& seen : cluster_.observed) {
       const bool disk_alone = seen.presence == Presence::absent && seen.overlay;
       if (seen.host == it.id && disk_alone) disks.push_back(seen.name.value);
     }
-    fact("", "disks without a machine", join(disks));
+    fact("", "disks without a machine", manifests::join(disks, ", "));
     commands([&](const Action& action) { return action.on == it.id; });
     return std::move(view_);
   }
@@ -314,8 +288,10 @@ class Describer {
     return view_;
   }
 
-  const Subject& subject_;
-  const ClusterState& cluster_;
+  const std::string name_;
+  const ClusterState cluster_;
+  const std::vector<api::ResourceRow> resources_;
+  const std::vector<api::HostRow> hosts_;
   api::DescribeView view_;
 };
 
@@ -323,20 +299,15 @@ class Describer {
 
 // A name that is both a resource and a host means the resource.
 void api::describe_object(const Call& call, Leader& leader) {
-  const std::vector<HostFacts> hosts = call.cluster.hosts();
-  const std::vector<ResourceStatus> status = leader.status();
-  const ClusterState cluster = leader.cluster();
-  const std::vector<ResourceRow> resources = resource_rows(status, hosts);
-  const std::vector<HostRow> rows = call.cluster.host_rows();
-  auto described = Describer({call.target.name, cluster, status, resources, rows}).describe();
-  if (const auto* unknown = std::get_if<UnknownSubject>(&described)) {
-    return call.answer(not_found("nothing here is called " + call.target.name, unknown->next));
-  }
-  auto& view = std::get<DescribeView>(described);
-  auto& latest = *view.mutable_events();
+  Describer describer(call, leader);
+  auto view = describer.describe();
+  if (!view)
+    return call.answer(
+        not_found("nothing here is called " + call.target.name, describer.may_mean()));
+  auto& latest = *view->mutable_events();
   latest = list_events(call, call.target.name).events();
   latest.DeleteSubrange(0, std::max(0, latest.size() - events_described));
-  call.reply(view);
+  call.reply(*view);
 }
 
 }  // namespace cierzo

@@ -26,8 +26,7 @@ Confirmed to_confirm(const std::set<std::string>& names, const std::vector<HostF
   for (const HostFacts& host : hosts) known.push_back(host.name);
   if (names.empty()) made.mistakes.push_back("no host is named");
   for (const std::string& name : names) {
-    const auto host = std::find_if(hosts.begin(), hosts.end(),
-                                   [&](const HostFacts& one) { return one.name == name; });
+    const auto host = std::ranges::find(hosts, name, &HostFacts::name);
     if (host == hosts.end()) {
       const auto near = manifests::nearest(name, known);
       made.mistakes.push_back(name + ": is no host of this site" +

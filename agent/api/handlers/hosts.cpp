@@ -21,8 +21,7 @@ ApiResponse no_host(const std::vector<HostFacts>& hosts, const std::string& name
 }
 
 const HostFacts* find(const std::vector<HostFacts>& hosts, const std::string& name) {
-  const auto found = std::find_if(hosts.begin(), hosts.end(),
-                                  [&](const HostFacts& host) { return host.name == name; });
+  const auto found = std::ranges::find(hosts, name, &HostFacts::name);
   return found == hosts.end() ? nullptr : &*found;
 }
 
@@ -48,8 +47,7 @@ void drain_host(const Call& call, Leader& leader, const DrainRequest& request) {
   const HostFacts* host = find(hosts, request.host());
   if (!host) return call.answer(no_host(hosts, request.host()));
   ClusterState cluster = leader.cluster();
-  const auto there = std::find_if(cluster.hosts.begin(), cluster.hosts.end(),
-                                  [&](const HostView& one) { return one.id == host->id; });
+  const auto there = std::ranges::find(cluster.hosts, host->id, &HostView::id);
   if (there == cluster.hosts.end()) {
     return call.answer(refused(request.host() + " runs no VMs: it is a witness", {}));
   }

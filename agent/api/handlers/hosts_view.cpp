@@ -32,9 +32,7 @@ std::string until(Duration left) {
 
 const DesiredResource* resource_of(const ClusterState& cluster, const InstanceName& name) {
   for (const DesiredResource& desired : cluster.desired) {
-    const auto is_it = [&](const Instance& instance) { return instance.name == name; };
-    const auto& all = desired.instances;
-    if (std::any_of(all.begin(), all.end(), is_it)) return &desired;
+    if (std::ranges::count(desired.instances, name, &Instance::name) > 0) return &desired;
   }
   return nullptr;
 }
@@ -124,8 +122,7 @@ api::DrainView drain_view(const ClusterState& cluster, const Plan& plan, HostId 
 api::RebalanceView rebalance_view(const ClusterState& cluster, const Plan& plan,
                                   const std::vector<Better>& better) {
   const auto name_of = [&](HostId id) {
-    const auto found = std::find_if(cluster.hosts.begin(), cluster.hosts.end(),
-                                    [&](const HostView& host) { return host.id == id; });
+    const auto found = std::ranges::find(cluster.hosts, id, &HostView::id);
     return found == cluster.hosts.end() ? std::string() : found->name;
   };
   api::RebalanceView view;

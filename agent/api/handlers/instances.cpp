@@ -1,6 +1,4 @@
 // Requests for the guest of an instance. The leader finds its host, and the handlers run there.
-#include <algorithm>
-#include <utility>
 
 #include "agent/api/handlers/status_view.hpp"
 #include "agent/api/route_table.hpp"
@@ -9,22 +7,6 @@
 
 namespace cierzo::api {
 namespace {
-
-struct Found {
-  std::optional<InstanceStatus> instance;
-  std::vector<std::string> names;  // The names of all instances.
-};
-
-Found find_instance(const std::vector<ResourceStatus>& status, const InstanceName& name) {
-  Found found;
-  for (const ResourceStatus& resource : status) {
-    for (const InstanceStatus& instance : resource.instances) {
-      if (instance.name == name) found.instance = instance;
-      found.names.push_back(instance.name.value);
-    }
-  }
-  return found;
-}
 
 // Returns the host that runs the instance, or else the one that has its newest disk and console.
 std::optional<HostId> host_of(const InstanceStatus& instance, const ClusterState& cluster) {
@@ -46,20 +28,27 @@ std::optional<InstanceHost> locate(const Call& call, const Leader& leader, bool 
     call.answer(response);
     return std::nullopt;
   };
-  const Found found = find_instance(leader.status(), {call.target.name});
   const std::string& name = call.target.name;
-  if (!found.instance) {
-    const auto near = manifests::nearest(name, found.names);
+  std::optional<InstanceStatus> found;
+  std::vector<std::string> names;
+  for (const ResourceStatus& resource : leader.status()) {
+    for (const InstanceStatus& instance : resource.instances) {
+      if (instance.name.value == name) found = instance;
+      names.push_back(instance.name.value);
+    }
+  }
+  if (!found) {
+    const auto near = manifests::nearest(name, names);
     return refuse(
         not_found("there is no instance " + name, near ? "did you mean '" + *near + "'?"
                                                        : "see their names with: agentctl status"));
   }
   using State = cierzo::InstanceState;
-  const State state = found.instance->state;
-  const auto where = host_of(*found.instance, leader.cluster());
+  const State state = found->state;
+  const auto where = host_of(*found, leader.cluster());
   if (!where ||
       (must_run && (state == State::absent || state == State::paused || state == State::unknown))) {
-    const std::string& reason = found.instance->reason.text;
+    const std::string& reason = found->reason.text;
     return refuse(refused(name + " is " + to_string(state) + (reason.empty() ? "" : ": " + reason),
                           {}, "see: agentctl describe " + name));
   }

@@ -36,10 +36,13 @@ std::string expiry(std::int64_t seconds) {
   return wall_clock(std::chrono::system_clock::time_point(std::chrono::seconds(seconds)));
 }
 
-// Returns the error for a write that was not committed.
-ApiResponse unfinished(WriteOutcome outcome, const std::string& why) {
-  if (outcome == WriteOutcome::unknown) return outcome_unknown(why);
-  return no_leader(why);
+// Returns a callback that calls `then` once a write is committed, or else answers with an error.
+WriteDone when_committed(const Call& call, std::function<void()> then) {
+  return
+      [answer = call.answer, then = std::move(then)](WriteOutcome outcome, const std::string& why) {
+        if (outcome == WriteOutcome::committed) return then();
+        answer(outcome == WriteOutcome::unknown ? outcome_unknown(why) : no_leader(why));
+      };
 }
 
 // An invitation that a host has used stays, because that host may be a member by now.
@@ -54,14 +57,8 @@ void revoke_invitations(const Call& call, const std::string& name) {
                      expiry(open->expires));
     changes.push_back({invitation_key(key), std::nullopt});
   }
-  const std::string text = to_json(view);
-  if (changes.empty()) return call.answer({200, text});
-  call.catalog.write(std::move(changes),
-                     [text, call](WriteOutcome outcome, const std::string& why) {
-                       if (outcome != WriteOutcome::committed)
-                         return call.answer(unfinished(outcome, why));
-                       call.answer({200, text});
-                     });
+  if (changes.empty()) return call.reply(view);
+  call.catalog.write(std::move(changes), when_committed(call, [call, view] { call.reply(view); }));
 }
 
 // Returns the settings that a joining host copies to its configuration file, without defaults.
@@ -130,12 +127,7 @@ void invite_host(const Call& call, const InviteRequest& request) {
   std::vector<election::CatalogChange> changes = {
       {invitation_key(request.key()), encode_invitation(invitation)}};
   for (const std::string& key : known.over) changes.push_back({invitation_key(key), std::nullopt});
-  call.catalog.write(std::move(changes),
-                     [text = to_json(view), call](WriteOutcome outcome, const std::string& why) {
-                       if (outcome != WriteOutcome::committed)
-                         return call.answer(unfinished(outcome, why));
-                       call.answer({200, text});
-                     });
+  call.catalog.write(std::move(changes), when_committed(call, [call, view] { call.reply(view); }));
 }
 
 // Takes one step of the admission, and calls itself again when that is stored.
@@ -146,10 +138,7 @@ void admit_host(const Call& call, const JoinRequest& request) {
   }
   JoinJudged judged = judge_join(request, call.cluster.committed(), call.cluster.members(),
                                  call.host.wall_seconds());
-  const WriteDone next = [call, request](WriteOutcome outcome, const std::string& why) {
-    if (outcome != WriteOutcome::committed) return call.answer(unfinished(outcome, why));
-    admit_host(call, request);
-  };
+  const WriteDone next = when_committed(call, [call, request] { admit_host(call, request); });
   std::vector<election::CatalogChange> changes = {
       {invitation_key(request.invitation()), encode_invitation(judged.invitation)}};
   switch (judged.step) {

@@ -18,7 +18,7 @@ void get_version(const Call& call) {
 void get_health(const Call& call) {
   const HostProblem problem = call.host.problem();
   if (problem.what.empty()) return get_version(call);
-  call.answer(unwell(problem.what, problem.next));
+  call.answer(failure(status_unavailable, problem.what, problem.next));
 }
 
 void get_metrics(const Call& call) { call.answer({200, call.host.metrics(), metrics_type}); }

@@ -4,6 +4,7 @@
 
 #include "agent/api/route_table.hpp"
 #include "agent/cluster/membership.hpp"
+#include "manifests/join.hpp"
 
 namespace cierzo::api {
 namespace {
@@ -14,8 +15,6 @@ constexpr Duration leads_within = 5s;  // As the only voter it just needs to sto
 constexpr Duration recovery_poll_interval = 20ms;
 
 std::string explain_refusal(election::RecoveryRefusal why, const std::vector<std::string>& others) {
-  std::string names;
-  for (const std::string& name : others) names += (names.empty() ? "" : ", ") + name;
   switch (why) {
     case election::RecoveryRefusal::no_vote:
       return "this host does not vote, or has lost its state: recover on a voter that has its own; "
@@ -28,7 +27,7 @@ std::string explain_refusal(election::RecoveryRefusal why, const std::vector<std
       return "this host was led, or its agent started, less than a permit ago: try again in some "
              "seconds, if there is no leader then";
     case election::RecoveryRefusal::others_suffice:
-      return names +
+      return manifests::join(others, ", ") +
              " could elect a leader without this host: bring them back, or say which hosts are "
              "gone for good, or have lost their state: --lost HOST";
   }

@@ -9,6 +9,7 @@
 #include "agent/cluster/revisions.hpp"
 #include "agent/proto/codec.hpp"
 #include "agent/runtime/clock.hpp"
+#include "manifests/join.hpp"
 #include "resources/desired/desired.hpp"
 #include "resources/desired/scaling.hpp"
 #include "resources/reconciler/diff.hpp"
@@ -17,19 +18,20 @@ namespace cierzo::api {
 namespace {
 
 ApiResponse no_resource(const Desired& desired, const ResourceName& name) {
-  std::string known;
-  for (const auto& [other, resource] : desired.resources())
-    known += (known.empty() ? "" : ", ") + other.value;
+  const std::string known =
+      manifests::join(desired.resources(), ", ", [](const auto& one) { return one.first.value; });
   return not_found(
       "there is no resource " + name.value,
       known.empty() ? "nothing was applied yet: agentctl apply FILE" : "the catalog has: " + known);
 }
 
-// Returns whether an undeclared resource has VMs or disks from before a recovery. (rule 22)
-bool is_kept(const Leader& leader, const ResourceName& name) {
-  const auto& kept = leader.kept();
-  return std::any_of(kept.begin(), kept.end(),
-                     [&](const Kept& one) { return one.resource == name; });
+// Returns the resource that the path names. If there is none, it answers the call and returns null.
+const DesiredResource* find_resource(const Call& call, const Leader& leader) {
+  const ResourceName name{call.target.name};
+  const auto found = leader.desired().resources().find(name);
+  if (found != leader.desired().resources().end()) return &found->second;
+  call.answer(no_resource(leader.desired(), name));
+  return nullptr;
 }
 
 // Writes a changed resource and a revision for its history, together with `changes`.
@@ -53,7 +55,8 @@ void set_ensure(const Call& call, Leader& leader, Ensure wanted) {
   std::vector<election::CatalogChange> changes;
   if (wanted == Ensure::absent) changes = leader.desired().settling(name);
   if (found == resources.end()) {
-    if (changes.empty() || !is_kept(leader, name)) {
+    // An undeclared resource may have VMs or disks from before a recovery. (rule 22)
+    if (changes.empty() || std::ranges::count(leader.kept(), name, &Kept::resource) == 0) {
       return call.answer(no_resource(leader.desired(), name));
     }
     return write_changes(call, std::move(changes),
@@ -64,18 +67,15 @@ void set_ensure(const Call& call, Leader& leader, Ensure wanted) {
     return call.answer(refused(resource.name.value + " is being deleted", {},
                                "wait until it is gone, then apply its manifest"));
   }
-  ApplyAnswer accepted = accepted_answer();
-  if (resource.ensure == wanted) {
-    *accepted.add_changes() = change_row(resource.name.value, ChangeKind::unchanged);
-    return call.reply(accepted);
-  }
+  if (resource.ensure == wanted)
+    return call.reply(accepted_answer(name.value, ChangeKind::unchanged));
   if (wanted == Ensure::running && !leader.desired().upkeep().drained.empty()) {
     const auto left = left_on_drained(leader.cluster(), resource.name);
     if (!left.empty()) return call.answer(would_lose_disks(left));
   }
   resource.ensure = wanted;
-  *accepted.add_changes() = change_row(
-      resource.name.value, wanted == Ensure::absent ? ChangeKind::removed : ChangeKind::changed);
+  const ApplyAnswer accepted = accepted_answer(
+      name.value, wanted == Ensure::absent ? ChangeKind::removed : ChangeKind::changed);
   const std::string what = wanted == Ensure::stopped   ? "stopped"
                            : wanted == Ensure::running ? "started"
                                                        : "deleted";
@@ -90,32 +90,28 @@ void delete_resource(const Call& call, Leader& leader) { set_ensure(call, leader
 
 void scale_resource(const Call& call, Leader& leader, const ScaleRequest& request) {
   const ResourceName name{call.target.name};
-  const auto& resources = leader.desired().resources();
-  const auto found = resources.find(name);
-  if (found == resources.end()) return call.answer(no_resource(leader.desired(), name));
-  const Resource& before = *found->second.resource;
+  const DesiredResource* found = find_resource(call, leader);
+  if (found == nullptr) return;
+  const Resource& before = *found->resource;
   Resource resource = before;
   const auto& roles = request.roles();
-  std::vector<std::string> mistakes =
-      cierzo::scale(resource, *found->second.type, {roles.begin(), roles.end()},
-                    loads_of(leader.cluster(), name));
+  std::vector<std::string> mistakes = cierzo::scale(
+      resource, *found->type, {roles.begin(), roles.end()}, loads_of(leader.cluster(), name));
   if (before.ensure == Ensure::absent) mistakes = {before.name.value + " is being deleted"};
   if (!mistakes.empty()) return call.answer(refused("nothing was changed", std::move(mistakes)));
   const DesiredResource scaled =
-      make_desired(std::make_shared<const Resource>(resource), found->second.type);
-  if (auto renamed = find_renamed_stateful(found->second, scaled, leader.cluster());
-      !renamed.empty()) {
+      make_desired(std::make_shared<const Resource>(resource), found->type);
+  if (auto renamed = find_renamed_stateful(*found, scaled, leader.cluster()); !renamed.empty()) {
     return call.answer(
         refused("nothing was changed", std::move(renamed),
                 "to do it anyway, set count in the manifest: agentctl apply --new-disks"));
   }
-  ApplyAnswer accepted = accepted_answer();
   const bool same = resource == before;
-  *accepted.add_changes() =
-      change_row(resource.name.value, same ? ChangeKind::unchanged : ChangeKind::changed);
+  const ApplyAnswer accepted =
+      accepted_answer(resource.name.value, same ? ChangeKind::unchanged : ChangeKind::changed);
   if (same) return call.reply(accepted);
-  write_resource(call, found->second, std::move(resource), "scaled",
-                 leader.desired().settling(name), accepted);
+  write_resource(call, *found, std::move(resource), "scaled", leader.desired().settling(name),
+                 accepted);
 }
 
 // Resets the circuit breakers. The request is stored and the planner acts on it, so that it
@@ -123,16 +119,12 @@ void scale_resource(const Call& call, Leader& leader, const ScaleRequest& reques
 void reset_resource(const Call& call, Leader& leader, const ResetRequest& request) {
   const ResourceName name{call.target.name};
   const InstanceName only{request.instance()};
-  const auto& resources = leader.desired().resources();
-  const auto found = resources.find(name);
-  if (found == resources.end()) return call.answer(no_resource(leader.desired(), name));
-  const auto& instances = found->second.instances;
-  const bool known =
-      only.value.empty() || std::any_of(instances.begin(), instances.end(),
-                                        [&](const Instance& one) { return one.name == only; });
-  if (!known) {
-    std::string names;
-    for (const Instance& one : instances) names += (names.empty() ? "" : ", ") + one.name.value;
+  const DesiredResource* found = find_resource(call, leader);
+  if (found == nullptr) return;
+  const auto& instances = found->instances;
+  if (!only.value.empty() && std::ranges::count(instances, only, &Instance::name) == 0) {
+    const std::string names =
+        manifests::join(instances, ", ", [](const Instance& one) { return one.name.value; });
     return call.answer(
         not_found(name.value + " has no instance " + only.value, "it has: " + names));
   }
@@ -152,13 +144,11 @@ void reset_resource(const Call& call, Leader& leader, const ResetRequest& reques
 
 // The values of secret outputs are left out.
 void get_outputs(const Call& call, Leader& leader) {
-  const ResourceName name{call.target.name};
-  const auto& resources = leader.desired().resources();
-  const auto found = resources.find(name);
-  if (found == resources.end()) return call.answer(no_resource(leader.desired(), name));
+  const DesiredResource* found = find_resource(call, leader);
+  if (found == nullptr) return;
   OutputsView view;
-  for (const auto& [key, outputs] : found->second.outputs) {
-    const RoleType* role = found->second.type->role(key.second);
+  for (const auto& [key, outputs] : found->outputs) {
+    const RoleType* role = found->type->role(key.second);
     for (const auto& [output, value] : outputs) {
       // An output that the type no longer declares may have been a secret.
       const auto declared =
