@@ -5,6 +5,7 @@
 #include <string_view>
 #include <unordered_map>
 #include <unordered_set>
+#include <utility>
 
 #include "resources/common/text.hpp"
 #include "resources/model/restart_policy.hpp"
@@ -238,19 +239,28 @@ class Reporter {
     const auto add = [&](ReasonCode code, std::string text) {
       append(reason, {code, std::move(text)});
     };
-    // The plan may have quoted an error or a difference already, which is not repeated.
-    const auto quotes = [&](const std::string& part) {
-      return reason.text.find(part) != std::string::npos;
-    };
+    // The failure that the plan already describes is not repeated. The plan describes at most one,
+    // and looks for it in the same order as this function.
+    const auto planned = planned_.find(instance.name.value);
+    const ActionSpec* work = planned == planned_.end() ? nullptr : &planned->second->work;
+    const auto* script = std::get_if<RunScript>(work);
+    const auto* stop = std::get_if<StopVm>(work);
+    const bool has_breaker = reason.code == ReasonCode::circuit_breaker_open;
+    bool failure_described = reason.code == ReasonCode::backoff || has_breaker ||
+                             (script && script->kind == ScriptKind::start && !script->repairs);
+    bool check_described =
+        reason.code == ReasonCode::health_check_failed || has_breaker ||
+        (script && script->repairs) || std::get_if<ResetVm>(work) ||
+        (stop && stop->grace == Duration::zero() && copy->run == RunState::running);
     const auto leaves = leaving_.find(instance.name.value);
     if (leaves != leaving_.end() && leaves->second->way == Leaving::Way::stays) {
       add(leaves->second->code, "stays on " + index_.host_name(copy->host) +
                                     ", which is drained: " + leaves->second->reason);
     }
     const auto add_failure = [&](const std::string& what, const Failure& failure) {
-      const std::string error = brief(failure.error);
-      if (failure.count == 0 || quotes(error)) return false;
-      add(ReasonCode::start_failed, what + " failed " + times(failure.count) + ": " + error);
+      if (failure.count == 0 || std::exchange(failure_described, false)) return false;
+      add(ReasonCode::start_failed,
+          what + " failed " + times(failure.count) + ": " + brief(failure.error));
       return true;
     };
     // What failed and has come about all the same, by the guest's own doing, is no news.
@@ -270,13 +280,14 @@ class Reporter {
       }
       if (well) continue;
       if (!add_failure("start of " + name.value, seen.start) && seen.health == Health::failing &&
-          !quotes(check_of(name))) {
+          !std::exchange(check_described, false)) {
         add(ReasonCode::health_check_failed, check_of(name) + " fails: " + brief(seen.error));
       }
     }
     const std::string differs = spec_difference(copy->spec_digest, instance.spec_digest);
     const bool manual = restart_reason(cluster_, desired, instance, *copy).empty();
-    if (!differs.empty() && !quotes(differs)) {
+    const bool restarts_now = work && ends_service(*work) && !manual && leaves == leaving_.end();
+    if (!differs.empty() && !restarts_now) {
       add(ReasonCode::outdated,
           "outdated: " + differs + (manual ? " (takes a stop and a start)" : ""));
     }

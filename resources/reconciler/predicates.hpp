@@ -30,7 +30,7 @@ namespace cierzo {
   return instance.stateful ? Disposal::retain_stateful : Disposal::retain;
 }
 
-// Names a role's health check in a reason. The status uses it to avoid reporting a check twice.
+// Names a role's health check in a reason.
 [[nodiscard]] inline std::string check_of(const RoleName& role) { return "check of " + role.value; }
 
 // Returns what the host reports about a role of the VM, or an empty value.

@@ -397,19 +397,23 @@ std::string Scenario::in_words(const std::string& subcommand, const std::string&
   return ctl::show_changes(std::get<api::ApplyAnswer>(view));
 }
 
-// "started anew on their disks, one at a time: shop-server-1, shop-server-2": once each.
-void Scenario::expect_starts(const std::string& body) {
-  const auto read = api::from_json<api::ApplyAnswer>(body);
-  const auto* answer = std::get_if<api::ApplyAnswer>(&read);
-  if (answer == nullptr) return;
-  for (const api::ChangeRow& row : answer->changes()) {
-    for (const std::string& effect : row.effects()) {
-      if (!effect.starts_with("started anew")) continue;
-      std::istringstream names(effect.substr(effect.find(": ") + 1));
-      for (std::string name; std::getline(names, name, ',');) {
-        site_->checker().may_be_replaced({name.substr(1)});
-      }
-    }
+// Returns the spec digest of every instance that the leader's catalog declares.
+std::map<InstanceName, std::string> Scenario::declared_specs() const {
+  std::map<InstanceName, std::string> specs;
+  const auto leader = site_->leader();
+  if (!leader) return specs;
+  for (const auto& [name, desired] : site_->agent(*leader)->leader()->desired().resources()) {
+    if (desired.resource->ensure == Ensure::absent) continue;
+    for (const Instance& one : desired.instances) specs[one.name] = one.spec_digest;
+  }
+  return specs;
+}
+
+// Allows one more start of each instance whose spec digest differs from that in `before`.
+void Scenario::expect_starts(const std::map<InstanceName, std::string>& before) {
+  for (const auto& [name, spec] : declared_specs()) {
+    const auto old = before.find(name);
+    if (old != before.end() && old->second != spec) site_->checker().may_be_replaced(name);
   }
 }
 
@@ -418,9 +422,10 @@ std::string Scenario::agentctl(const test::Command& command) {
   const std::string& subcommand = command.words.at(0);
   const auto name = [&] { return "/v1/resources/" + command.words.at(1); };
   if (subcommand == "apply") {
+    const auto before = declared_specs();
     const Simulator::Reply reply = site_->apply(at, manifest(command.words.at(1)));
     std::string text = answer_of(reply, subcommand);
-    if (*reply) expect_starts((**reply).body);
+    expect_starts(before);
     return text;
   }
   if (subcommand == "stop" || subcommand == "start") {

@@ -1,6 +1,7 @@
 // One scenario: a simulated site of production agents, told as commands and what the site says.
 // README.md of this folder has the commands.
 #pragma once
+#include <map>
 #include <memory>
 #include <set>
 #include <string>
@@ -28,7 +29,8 @@ class Scenario {
   std::string look() const;
   std::string never_says(const std::string& text) const;
 
-  void expect_starts(const std::string& body);
+  [[nodiscard]] std::map<InstanceName, std::string> declared_specs() const;
+  void expect_starts(const std::map<InstanceName, std::string>& before);
   std::string agentctl(const test::Command& command);
   std::string host_change(const test::Command& command);
   [[nodiscard]] std::string manifest(const std::string& name) const;
