@@ -7,6 +7,7 @@
 #include "agent/config/address.hpp"
 #include "agent/proto/api.pb.h"
 #include "agent/runtime/clock.hpp"
+#include "resources/common/ipv4.hpp"
 
 namespace cierzo {
 namespace {
@@ -99,7 +100,7 @@ ClusterAddresses ApiBackend::addresses() const {
   known.networks = config_.networks;
   for (const election::Member& host : node_.members().all()) {
     const auto endpoint = endpoint_of(host.address);
-    if (endpoint && read_ipv4(host_of(*endpoint))) known.hosts[host_of(*endpoint)] = host.name;
+    if (endpoint && parse_ipv4(host_of(*endpoint))) known.hosts[host_of(*endpoint)] = host.name;
     const Report* report = leader ? leader->report_of(host.id) : nullptr;
     if (!report) continue;
     known.cidrs.insert(known.cidrs.end(), report->networks.begin(), report->networks.end());

@@ -281,7 +281,7 @@ class Checks {
       if (!why.empty()) refuse(path + "gateway", network.gateway + " " + why);
     }
     for (const std::string& server : network.dns) {
-      if (!read_ipv4(server)) refuse(path + "dns", "must be addresses, got '" + server + "'");
+      if (!parse_ipv4(server)) refuse(path + "dns", "must be addresses, got '" + server + "'");
     }
     for (std::size_t j = 0; j < i; ++j) {
       const NetworkConfig& other = draft_.config.networks[j];
@@ -300,7 +300,7 @@ class Checks {
     const auto endpoint = endpoint_of(http.listen);
     const std::string host = endpoint ? host_of(*endpoint) : std::string();
     http.address = host == "*" ? "0.0.0.0" : host;
-    if (!read_ipv4(http.address) && http.address.find(':') == std::string::npos) {
+    if (!parse_ipv4(http.address) && http.address.find(':') == std::string::npos) {
       return refuse("http.listen", "must be an address of this host with a port, as " +
                                        std::string("127.0.0.1:7480, or off; got '") + http.listen +
                                        "'");

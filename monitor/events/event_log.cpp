@@ -93,8 +93,7 @@ std::vector<LoggedEvent> EventLog::list(const Filter& wanted) const {
     if (row.note && !wanted.notes) continue;
     if (!wanted.only || wanted.only(row.event)) found.push_back({row.event, row.sequence});
   }
-  std::stable_sort(found.begin(), found.end(),
-                   [](const Event& a, const Event& b) { return a.at < b.at; });
+  std::ranges::stable_sort(found, {}, &Event::at);
   return found;
 }
 
@@ -104,7 +103,7 @@ std::vector<Event> EventLog::own(std::uint64_t after) const {
     const bool is_own = row->note || row->event.process == source_;
     if (is_own) found.push_back(row->event);
   }
-  std::reverse(found.begin(), found.end());
+  std::ranges::reverse(found);
   return found;
 }
 
@@ -114,7 +113,7 @@ std::vector<Event> EventLog::replicable(std::uint64_t after, bool own_only) cons
     const bool wanted = !row->note && (!own_only || row->event.process == source_);
     if (wanted) found.push_back(row->event);
   }
-  std::reverse(found.begin(), found.end());
+  std::ranges::reverse(found);
   return found;
 }
 
@@ -136,7 +135,7 @@ bool is_about(const Event& event, const std::string& name,
               const std::vector<std::string>& resources) {
   if (event.subject == name || names(event.message, name)) return true;
   if (!event.subject.starts_with(name + "-")) return false;
-  return std::none_of(resources.begin(), resources.end(), [&](const std::string& other) {
+  return std::ranges::none_of(resources, [&](const std::string& other) {
     return other.size() > name.size() &&
            (event.subject == other || event.subject.starts_with(other + "-"));
   });

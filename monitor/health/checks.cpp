@@ -44,12 +44,8 @@ void Checks::attend(const SetHealthChecks& attend, Time now) {
 
 void Checks::forget(Time now) {
   for (auto& [role, attended] : roles_) {
-    const int restarts = attended.restarts;
-    const RoleCheck check = attended.check;
-    attended = Monitored{};
-    attended.check = check;
-    attended.restarts = restarts;
-    if (check.without_start) attended.grace_until = now + startup_grace;
+    attended = Monitored{.check = attended.check, .restarts = attended.restarts};
+    if (attended.check.without_start) attended.grace_until = now + startup_grace;
     attended.due = now;
   }
 }
@@ -166,7 +162,7 @@ void Checks::describe(std::map<RoleName, RoleObserved>& roles) const {
 }
 
 bool Checks::all_settled(Time now) const {
-  return std::all_of(roles_.begin(), roles_.end(), [now](const auto& entry) {
+  return std::ranges::all_of(roles_, [now](const auto& entry) {
     const Monitored& attended = entry.second;
     return attended.health == Health::passing &&
            now - *attended.passing_since >= settled_after(attended.restarts);

@@ -77,10 +77,10 @@ class Checks {
     Health health = Health::unknown;
     int failures = 0, restarts = 0;
     bool flapping = false;
-    Results results;
-    std::optional<Time> passing_since;
-    Time grace_until{};  // The end of startup_grace; zero once the check has passed.
-    std::string error;   // Of the last failure, while it is failing or flapping.
+    Results results{};
+    std::optional<Time> passing_since{};
+    Time grace_until{};   // The end of startup_grace; zero once the check has passed.
+    std::string error{};  // Of the last failure, while it is failing or flapping.
   };
   static void judge(Monitored& attended, const Result& result, Time now);
 

@@ -26,10 +26,21 @@ constexpr Duration probe_timeout = 10s;
 constexpr Duration poll_first = 40ms, poll_slowest = 500ms;
 constexpr Duration poll_grace = 10s;  // Beyond a command's own timeout, which the guest keeps.
 
-GuestProgress no_answer(const std::string& text) {
+GuestProgress failed(Outcome outcome) {
   GuestProgress progress;
-  progress.outcome = Outcome{FailureKind::timeout, text};
+  progress.outcome = std::move(outcome);
   return progress;
+}
+
+GuestProgress no_answer(const std::string& text) { return failed({FailureKind::timeout, text}); }
+
+GuestCommand command_of(const RoleCheck& check, std::string script, const char* log_suffix) {
+  GuestCommand command;
+  command.script = std::move(script);
+  command.environment = check.input.environment;
+  command.log = check.role.value + log_suffix;
+  command.timeout = check.timeout;
+  return command;
 }
 
 // But for how long it has been up.
@@ -51,9 +62,12 @@ GuestMonitor::GuestMonitor(Executor& executor, GuestChannel& channel, InstanceNa
       changed_(std::move(changed)),
       answers_since_(executor.now()) {}
 
-void GuestMonitor::start() { turn(); }
-
-void GuestMonitor::stop() { stopped_ = true; }
+template <class Call>
+auto GuestMonitor::while_running(Call call) {
+  return [weak = weak_from_this(), call](const auto&... result) {
+    if (const auto self = weak.lock(); self && !self->stopped_) call(result...);
+  };
+}
 
 void GuestMonitor::look_now() {
   probe_due_ = executor_.now();
@@ -62,10 +76,9 @@ void GuestMonitor::look_now() {
 
 void GuestMonitor::turn_after(Duration delay) {
   const unsigned number = ++turns_;
-  executor_.after(delay, [weak = weak_from_this(), number] {
-    const auto self = weak.lock();
-    if (self && !self->stopped_ && self->turns_ == number) self->turn();
-  });
+  executor_.after(delay, while_running([this, number] {
+                    if (turns_ == number) turn();
+                  }));
 }
 
 // One step of: answer -> tell what you know -> checks, for ever.
@@ -92,22 +105,20 @@ void GuestMonitor::ping() {
   offload<Outcome>(
       executor_, slow_ ? silent_strand(name_) : guest_strand(name_), call_deadline,
       [&channel = channel_, name = name_] { return channel.ping(name); },
-      [weak = weak_from_this(), asked](std::optional<Outcome> outcome) {
-        const auto self = weak.lock();
-        if (!self || self->stopped_) return;
-        self->asking_ = false;
-        const Time now = self->executor_.now();
+      while_running([this, asked](std::optional<Outcome> outcome) {
+        asking_ = false;
+        const Time now = executor_.now();
         const Duration took = now - asked;
         const bool answers = outcome && outcome->ok();
-        self->slow_ = !answers && took >= slow_ping;
+        slow_ = !answers && took >= slow_ping;
         const bool is_lasting = outcome && outcome->kind == FailureKind::other;
         const std::string error = is_lasting ? outcome->text : "";
-        if (std::exchange(self->error_, error) != error) self->changed_();
-        if (answers) return self->probe();
-        if (is_lasting) return self->turn_after(ping_every_refused);
-        const bool patient = now - self->answers_since_ < ping_patience;
-        self->turn_after(std::max(patient ? ping_every : ping_every_slow, 2 * took));
-      });
+        if (std::exchange(error_, error) != error) changed_();
+        if (answers) return probe();
+        if (is_lasting) return turn_after(ping_every_refused);
+        const bool patient = now - answers_since_ < ping_patience;
+        turn_after(std::max(patient ? ping_every : ping_every_slow, 2 * took));
+      }));
 }
 
 void GuestMonitor::probe() {
@@ -116,12 +127,10 @@ void GuestMonitor::probe() {
   command.script = probe_script();
   command.timeout = probe_timeout;
   start_command(std::move(command),
-                [weak = weak_from_this(), changes = changes_](const GuestProgress& progress) {
-                  const auto self = weak.lock();
-                  if (!self || self->stopped_) return;
-                  self->asking_ = false;
-                  self->take_probe(progress, changes);
-                });
+                while_running([this, changes = changes_](const GuestProgress& progress) {
+                  asking_ = false;
+                  take_probe(progress, changes);
+                }));
 }
 
 void GuestMonitor::take_probe(const GuestProgress& progress, unsigned changes) {
@@ -159,22 +168,16 @@ void GuestMonitor::forget_results() {
 }
 
 void GuestMonitor::run_check(const RoleCheck& check) {
-  GuestCommand command;
-  command.script = check_script(check);
-  command.environment = check.input.environment;
-  command.log = check.role.value + "-check";
-  command.timeout = check.timeout;
-  start_command(std::move(command), [weak = weak_from_this(), role = check.role,
-                                     changes = changes_](const GuestProgress& progress) {
-    const auto self = weak.lock();
-    if (!self || self->stopped_) return;
-    if (self->changes_ != changes) {
-      self->checks_.overtaken(role, self->executor_.now());
-    } else {
-      self->take_check(role, progress);
-    }
-    self->turn();
-  });
+  start_command(
+      command_of(check, check_script(check), "-check"),
+      while_running([this, role = check.role, changes = changes_](const GuestProgress& progress) {
+        if (changes_ != changes) {
+          checks_.overtaken(role, executor_.now());
+        } else {
+          take_check(role, progress);
+        }
+        turn();
+      }));
 }
 
 void GuestMonitor::take_check(const RoleName& role, const GuestProgress& progress) {
@@ -207,18 +210,11 @@ void GuestMonitor::take_check(const RoleName& role, const GuestProgress& progres
 }
 
 void GuestMonitor::run_metrics(const RoleCheck& metrics) {
-  GuestCommand command;
-  command.script = metrics_script(metrics);
-  command.environment = metrics.input.environment;
-  command.log = metrics.role.value + "-metrics";
-  command.timeout = metrics.timeout;
-  start_command(std::move(command),
-                [weak = weak_from_this(), role = metrics.role](const GuestProgress& progress) {
-                  const auto self = weak.lock();
-                  if (!self || self->stopped_) return;
-                  self->take_metrics(role, progress);
-                  self->turn();
-                });
+  start_command(command_of(metrics, metrics_script(metrics), "-metrics"),
+                while_running([this, role = metrics.role](const GuestProgress& progress) {
+                  take_metrics(role, progress);
+                  turn();
+                }));
 }
 
 // One that fails says nothing: how busy the role is, is not known then.
@@ -268,11 +264,7 @@ void GuestMonitor::start_command(GuestCommand command, std::function<void(GuestP
       [self = shared_from_this(), asking = std::move(asking),
        done = std::move(done)](std::optional<Started> started) mutable {
         if (!started) return done(no_answer("the guest did not take the command in time"));
-        if (!started->outcome.ok()) {
-          GuestProgress progress;
-          progress.outcome = started->outcome;
-          return done(std::move(progress));
-        }
+        if (!started->outcome.ok()) return done(failed(started->outcome));
         asking.handle = std::move(started->handle);
         self->poll(std::move(asking), std::move(done));
       });
@@ -347,7 +339,7 @@ void GuestMonitor::role_drained(const RoleName& role, bool done) {
 void GuestMonitor::told(const RunScript& run, bool ok) {
   auto& joined = knowledge_.joined;
   const bool joins = run.kind == ScriptKind::join;
-  const auto known = std::find_if(joined.begin(), joined.end(), [&run](const Joined& one) {
+  const auto known = std::ranges::find_if(joined, [&run](const Joined& one) {
     return one.on == run.role && one.member.same_as(run.member);
   });
   if (!joins) {

@@ -21,8 +21,10 @@ class GuestMonitor : public std::enable_shared_from_this<GuestMonitor> {
   GuestMonitor(Executor& executor, GuestChannel& channel, InstanceName name,
                std::function<void()> changed);
 
-  void start();
-  void stop();  // The domain is gone: whatever is still under way says nothing any more.
+  void start() { turn(); }
+  void stop() {
+    stopped_ = true;
+  }  // The domain is gone: whatever is still under way says nothing any more.
 
   // The guest was seen to connect or to go: look now instead of at the next turn.
   void look_now();
@@ -57,6 +59,9 @@ class GuestMonitor : public std::enable_shared_from_this<GuestMonitor> {
   [[nodiscard]] bool all_settled() const;
 
  private:
+  // Wraps a callback so that it does nothing once the monitor is stopped or destroyed.
+  template <class Call>
+  auto while_running(Call call);
   void turn();
   void turn_after(Duration delay);
   void ping();

@@ -96,18 +96,8 @@ std::vector<HostView> Inventory::views(const std::vector<HostFacts>& hosts) cons
   std::vector<HostView> views;
   views.reserve(hosts.size());
   for (const HostFacts& host : hosts) {
-    HostView view;
-    view.id = host.id;
-    view.name = host.name;
-    view.address = host.address;
-    view.state = host.state;
-    view.held_instances = host.held_instances;
-    view.in_brake = host.in_brake;
-    view.unjoined = host.unjoined;
-    view.lost_proof = host.lost_proof;
-    view.disks_released_at = host.disks_released_at;
-    view.proof_due = host.proof_due;
-    view.confirmed_lost = host.confirmed_lost;
+    HostView& view = views.emplace_back();
+    static_cast<HostFacts&>(view) = host;
     view.hypervisor_error = poll_error(host.id).text;
     if (const Report* report = of(host.id); report != nullptr) {
       view.inventory_known = true;
@@ -124,7 +114,6 @@ std::vector<HostView> Inventory::views(const std::vector<HostFacts>& hosts) cons
       view.storage = report->storage;
       view.retained = report->retained;
     }
-    views.push_back(std::move(view));
   }
   return views;
 }

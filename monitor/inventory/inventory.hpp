@@ -12,22 +12,6 @@
 
 namespace cierzo {
 
-// How the election and the catalog see a host.
-struct HostFacts {
-  HostId id;
-  std::string name, address;
-  HostState state = HostState::suspect;
-  std::set<InstanceName> held_instances;
-  FencingStatus lost_proof = FencingStatus::permit_ended;  // Where it is lost. (rule 14)
-  Time disks_released_at{};                                // See HostView.
-  Time proof_due{};                                        // Likewise.
-  bool confirmed_lost = false;
-  bool in_brake = false;   // See HostView.
-  bool returning = false;  // It answers, but the proof of its loss is not yet taken back.
-  bool added = false;      // It was never heard since it became a member: nothing can be there.
-  bool unjoined = false;   // Not heard since the site was recovered: it may be led elsewhere.
-};
-
 class Inventory {
  public:
   // A report replaces all that was known of its host. `now`: the receiver's clock, read after

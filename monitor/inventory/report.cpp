@@ -9,182 +9,106 @@
 namespace cierzo {
 namespace {
 
-// Every field is written with its length, so that no two different reports make the same text.
-class Text {
+// The input of a report's digest. Every value is written with its length, so that different
+// reports never give the same text.
+class DigestInput {
  public:
-  void add(std::string_view value) {
-    append(value.size());
+  template <class... Values>
+  void add(const Values&... values) {
+    (put(values), ...);
+  }
+  // Adds the number of elements, then the elements.
+  void add_all(const auto& range) {
+    put(range.size());
+    for (const auto& element : range) put(element);
+  }
+  [[nodiscard]] std::string digest() const { return sha256(text_); }
+
+ private:
+  void put(std::string_view value) {
+    char digits[24];
+    text_.append(digits, std::to_chars(std::begin(digits), std::end(digits), value.size()).ptr);
     text_ += ':';
     text_ += value;
   }
   template <class Number>
-  requires std::is_arithmetic_v<Number> || std::is_enum_v<Number>
-  void add(Number value) {
-    char digits[24];
-    char* end = digits;
+  requires std::is_integral_v<Number> || std::is_enum_v<Number>
+  void put(Number value) {
     if constexpr (std::is_enum_v<Number> || std::is_same_v<Number, bool>) {
-      end = std::to_chars(std::begin(digits), std::end(digits), static_cast<int>(value)).ptr;
+      put(static_cast<int>(value));
     } else {
-      end = std::to_chars(std::begin(digits), std::end(digits), value).ptr;
+      char digits[24];
+      const char* end = std::to_chars(std::begin(digits), std::end(digits), value).ptr;
+      put(std::string_view(digits, static_cast<std::size_t>(end - digits)));
     }
-    add(std::string_view(digits, static_cast<std::size_t>(end - digits)));
   }
-  void add(const Stamp& stamp) {
-    add(stamp.term.counter);
-    add(stamp.term.owner.value);
-    add(stamp.sequence);
+  template <class Key, class Value>
+  void put(const std::pair<Key, Value>& entry) {
+    add(entry.first, entry.second);
   }
-  void add(const Failure& failure) {
-    add(failure.count);
-    add(std::string_view(failure.error));
+  void put(const RoleName& role) { put(role.value); }
+  void put(const Stamp& stamp) { add(stamp.term.counter, stamp.term.owner.value, stamp.sequence); }
+  void put(const Unfinished& command) { put(command.id); }
+  void put(const Failure& failure) { add(failure.count, failure.error); }
+  void put(const ImageFile& file) { add(file.part, file.bytes, file.sha256); }
+  void put(const ImageContent& content) {
+    add_all(content.files);
+    add(content.cmdline, content.mode, content.problem);
   }
-  void add(const ImageContent& content) {
-    add(content.files.size());
-    for (const ImageFile& file : content.files) {
-      add(file.part);
-      add(file.bytes);
-      add(std::string_view(file.sha256));
-    }
-    add(std::string_view(content.cmdline));
-    add(content.mode);
-    add(std::string_view(content.problem));
+  void put(const ImageCopy& copy) {
+    add(copy.image, copy.from.value, copy.bytes, copy.done, copy.under_way, copy.failure);
   }
-  void add(const ImageCopy& copy) {
-    add(std::string_view(copy.image));
-    add(copy.from.value);
-    add(copy.bytes);
-    add(copy.done);
-    add(copy.under_way);
-    add(copy.failure);
+  void put(const Leave& leave) {
+    add(leave.state, leave.to.value, leave.copy, leave.bytes, leave.done, leave.failure);
   }
-  void add(const Leave& leave) {
-    add(leave.state);
-    add(leave.to.value);
-    add(leave.copy);
-    add(leave.bytes);
-    add(leave.done);
-    add(leave.failure);
+  void put(const RoleObserved& role) {
+    add(role.configured_digest, role.health, role.failures, role.restarts, role.error, role.start,
+        role.stop, role.stopped_digest, role.draining, role.drain);
+    add_all(role.outputs);
+    put(role.load.value_or(-1));
   }
-  void add(const Observed& seen);
-
-  [[nodiscard]] std::string digest() const { return sha256(text_); }
-
- private:
-  void append(std::size_t number) {
-    char digits[24];
-    text_.append(digits, std::to_chars(std::begin(digits), std::end(digits), number).ptr);
+  void put(const Joined& joined) {
+    const Member& member = joined.member;
+    add(joined.on, member.name.value, member.role, member.address, member.index, joined.digest,
+        joined.failure);
+  }
+  void put(const Observed& seen) {
+    add(seen.name.value, seen.resource.value, seen.presence, seen.run, seen.paused_under,
+        seen.overlay, seen.fresh_disk, seen.guest_answers, seen.incarnation, seen.spec_digest,
+        seen.network_digest, seen.checks_digest, seen.start, seen.configure, seen.resets,
+        seen.on_isolation, seen.disk, seen.disk_unused, seen.external_disks, seen.guest_error,
+        seen.arrival, seen.leave, seen.resume);
+    add_all(seen.role_names);
+    add_all(seen.roles);
+    add_all(seen.joined);
   }
 
   std::string text_;
 };
 
-void Text::add(const Observed& seen) {
-  add(std::string_view(seen.name.value));
-  add(std::string_view(seen.resource.value));
-  add(seen.presence);
-  add(seen.run);
-  add(seen.paused_under);
-  add(seen.overlay);
-  add(seen.fresh_disk);
-  add(seen.guest_answers);
-  add(seen.incarnation);
-  add(std::string_view(seen.spec_digest));
-  add(std::string_view(seen.network_digest));
-  add(std::string_view(seen.checks_digest));
-  add(seen.start);
-  add(seen.configure);
-  add(seen.resets);
-  add(seen.on_isolation);
-  add(seen.disk);
-  add(seen.disk_unused);
-  add(seen.external_disks);
-  add(std::string_view(seen.guest_error));
-  add(seen.arrival);
-  add(seen.leave);
-  add(seen.resume);
-  add(seen.role_names.size());
-  for (const RoleName& role : seen.role_names) add(std::string_view(role.value));
-  add(seen.roles.size());
-  for (const auto& [role, observed] : seen.roles) {
-    add(std::string_view(role.value));
-    add(std::string_view(observed.configured_digest));
-    add(observed.health);
-    add(observed.failures);
-    add(observed.restarts);
-    add(std::string_view(observed.error));
-    add(observed.start);
-    add(observed.stop);
-    add(std::string_view(observed.stopped_digest));
-    add(observed.draining);
-    add(observed.drain);
-    add(observed.outputs.size());
-    for (const auto& [key, value] : observed.outputs) {
-      add(std::string_view(key));
-      add(std::string_view(value));
-    }
-    add(observed.load.value_or(-1));
-  }
-  add(seen.joined.size());
-  for (const Joined& joined : seen.joined) {
-    add(std::string_view(joined.on.value));
-    add(std::string_view(joined.member.name.value));
-    add(std::string_view(joined.member.role.value));
-    add(std::string_view(joined.member.address));
-    add(joined.member.index);
-    add(std::string_view(joined.digest));
-    add(joined.failure);
-  }
-}
-
 }  // namespace
 
 std::string report_digest(const Report& report) {
-  Text text;
-  text.add(report.host.value);
-  for (const std::string* part : {&report.boot, &report.state_id, &report.process}) {
-    text.add(std::string_view(*part));
-  }
-  text.add(Stamp{report.term, 0});
-  text.add(report.permit_spell);
-  text.add(report.executed);
-  text.add(report.unfinished.size());
-  for (const Unfinished& command : report.unfinished) text.add(command.id);
-  text.add(report.surveyed);
-  text.add(report.hypervisor_answers);
-  text.add(std::string_view(report.hypervisor_error));
-  text.add(std::string_view(report.guard_error));
-  text.add(report.capacity.memory_total_kib);
-  text.add(report.capacity.memory_free_kib);
-  text.add(report.capacity.cpus_total);
-  text.add(report.capacity.cpus_free);
-  text.add(report.images.size());
-  for (const auto& [name, digest] : report.images) {
-    text.add(std::string_view(name));
-    text.add(std::string_view(digest));
-  }
-  text.add(report.images_asked.size());
-  for (const std::string& image : report.images_asked) text.add(std::string_view(image));
-  text.add(report.networks.size());
-  for (const std::string& network : report.networks) text.add(std::string_view(network));
-  text.add(report.instances.size());
-  for (const Observed& seen : report.instances) text.add(seen);
-  text.add(report.contents.size());
-  for (const auto& [name, content] : report.contents) {
-    text.add(std::string_view(name));
-    text.add(content);
-  }
-  text.add(report.copies.size());
-  for (const ImageCopy& copy : report.copies) text.add(copy);
-  for (const auto& [source, identity] : report.storage) {
-    text.add(std::string_view(source));
-    text.add(std::string_view(identity));
-  }
+  DigestInput input;
+  input.add(report.host.value, report.boot, report.state_id, report.process, Stamp{report.term, 0},
+            report.permit_spell, report.executed);
+  input.add_all(report.unfinished);
+  input.add(report.surveyed, report.hypervisor_answers, report.hypervisor_error,
+            report.guard_error);
+  const HostCapacity& capacity = report.capacity;
+  input.add(capacity.memory_total_kib, capacity.memory_free_kib, capacity.cpus_total,
+            capacity.cpus_free);
+  input.add_all(report.images);
+  input.add_all(report.images_asked);
+  input.add_all(report.networks);
+  input.add_all(report.instances);
+  input.add_all(report.contents);
+  input.add_all(report.copies);
+  for (const auto& source : report.storage) input.add(source);
   // Nothing else about a retained disk changes while the agent runs.
-  for (const RetainedDisk& disk : report.retained) text.add(std::string_view(disk.id));
-  text.add(report.migrates);
-  text.add(std::string_view(report.migration_problem));
-  text.add(std::string_view(report.software));
-  return text.digest();
+  for (const RetainedDisk& disk : report.retained) input.add(disk.id);
+  input.add(report.migrates, report.migration_problem, report.software);
+  return input.digest();
 }
 
 }  // namespace cierzo

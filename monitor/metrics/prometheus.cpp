@@ -3,19 +3,12 @@
 #include <spdlog/fmt/fmt.h>
 #include <unistd.h>
 
-#include <array>
 #include <fstream>
 #include <map>
 #include <sstream>
-#include <tuple>
 
 namespace cierzo {
 namespace {
-
-constexpr std::array instance_states = {"absent",  "starting", "booting", "configuring",
-                                        "running", "draining", "paused",  "stopping",
-                                        "failed",  "unknown"};
-constexpr std::array resource_states = {"running", "converging", "degraded", "stopped", "failed"};
 
 std::string escaped(std::string_view text) {
   std::string out;
@@ -108,11 +101,11 @@ void add_resources(Exposition& out, const std::vector<ResourceStatus>& status) {
     }
   }
   out.family("resources", "gauge", "Resources by state.");
-  for (const char* state : resource_states) out.sample(resources[state], {{"state", state}});
+  for (const char* state : resource_state_names) out.sample(resources[state], {{"state", state}});
   out.family("instances", "gauge",
              "Instances by state; one with several roles counts in each of them.");
   for (auto& [key, states] : instances) {
-    for (const char* state : instance_states) {
+    for (const char* state : instance_state_names) {
       out.sample(states[state], {{"type", key.first}, {"role", key.second}, {"state", state}});
     }
   }

@@ -16,7 +16,7 @@ double in_seconds(Duration duration) { return std::chrono::duration<double>(dura
 void Histogram::add(double seconds) {
   ++count;
   sum += seconds;
-  const auto bound = std::lower_bound(bounds.begin(), bounds.end(), seconds);
+  const auto bound = std::ranges::lower_bound(bounds, seconds);
   if (bound != bounds.end()) ++counts[static_cast<std::size_t>(bound - bounds.begin())];
 }
 

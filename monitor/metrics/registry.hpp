@@ -1,7 +1,6 @@
 // What an agent counts and measures of itself and, while it leads, of the site: the figures behind
 // /metrics. Plain numbers; counting costs nothing that grows with the site. Main loop only.
 #pragma once
-#include <array>
 #include <cstdint>
 #include <map>
 #include <string>
@@ -13,9 +12,8 @@ namespace cierzo {
 
 // How often a value was at most each bound, in seconds.
 struct Histogram {
-  explicit Histogram(std::vector<double> at_most) : bounds(std::move(at_most)) {
-    counts.resize(bounds.size());
-  }
+  explicit Histogram(std::vector<double> at_most)
+      : bounds(std::move(at_most)), counts(bounds.size()) {}
   void add(double seconds);
 
   std::vector<double> bounds;  // Ascending.

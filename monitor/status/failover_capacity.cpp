@@ -76,8 +76,7 @@ bool Rehearsal::has_choice(const Instance& instance) const {
 
 // Is there a host left that its image can be copied from?
 bool Rehearsal::is_sent(const Instance& instance) const {
-  return may_copy_image(instance) &&
-         std::any_of(cluster_.hosts.begin(), cluster_.hosts.end(), [&](const HostView& host) {
+  return may_copy_image(instance) && std::ranges::any_of(cluster_.hosts, [&](const HostView& host) {
            const auto content = host.contents.find(instance.image);
            return host.state == HostState::alive && content != host.contents.end() &&
                   content->second.problem.empty();
@@ -87,10 +86,8 @@ bool Rehearsal::is_sent(const Instance& instance) const {
 Placement Rehearsal::find(const Tenant& tenant) {
   static const std::vector<const Observed*> nothing_failed;
   const Instance& instance = *tenant.instance;
-  PlacementRequest wish;
-  wish.instance = &instance;
-  wish.siblings = &siblings_[tenant.resource][instance.roles.front()];
-  wish.tried = &nothing_failed;
+  const PlacementRequest wish{&instance, &siblings_[tenant.resource][instance.roles.front()],
+                              &nothing_failed};
   looks_ += cluster_.hosts.size();
   Placement placement = place(wish, rooms_);
   if (!placement.host && is_sent(instance)) placement.host = place_copy(wish, rooms_);
@@ -107,9 +104,8 @@ void Rehearsal::see(std::size_t resource, const Instance& instance, std::vector<
   }
   const Tenant tenant{resource, &instance};
   std::optional<HostId> on;
-  const InFlight* command = index_.in_flight(instance.name);
-  if (command && std::holds_alternative<StartVm>(command->action.work)) {
-    on = command->action.on;
+  if (const Action* start = index_.in_flight<StartVm>(instance.name)) {
+    on = start->on;
   } else if (const Observed* copy = copies.right()) {
     on = copy->host;
   } else if (copies.unknown.empty() && (!copies.lost || fails_over(*tenant.instance))) {
@@ -148,8 +144,7 @@ Reason Rehearsal::first_without_capacity(std::size_t number) {
     for (const Tenant& tenant : tenants_.at(host.id)) memory += tenant.instance->memory_kib;
     fullest.emplace_back(memory, &host);
   }
-  std::stable_sort(fullest.begin(), fullest.end(),
-                   [](const auto& a, const auto& b) { return a.first > b.first; });
+  std::ranges::stable_sort(fullest, std::greater{}, [](const auto& one) { return one.first; });
   // Together with the fullest ones each of the others once: of one host that is every loss there
   // can be, of several the worst ones.
   const std::size_t always = std::min(number, fullest.size()) - (fullest.empty() ? 0 : 1);
@@ -173,8 +168,7 @@ Reason Rehearsal::lose(const std::vector<HostView*>& hosts) {
   const auto priority = [&](const Tenant& tenant) {
     return cluster_.desired[tenant.resource].resource->priority;
   };
-  std::stable_sort(moving.begin(), moving.end(),
-                   [&](const Tenant& a, const Tenant& b) { return priority(a) > priority(b); });
+  std::ranges::stable_sort(moving, std::greater{}, priority);
   std::vector<std::pair<Tenant, HostId>> moved;
   Reason reason;
   for (const Tenant& tenant : moving) {
@@ -219,11 +213,10 @@ Reason Rehearsal::told(const std::vector<HostView*>& hosts, const std::vector<Te
     memory += instance.memory_kib;
     cpus += instance.vcpus;
     const bool sent = is_sent(instance);
-    only_room =
-        only_room && std::any_of(cluster_.hosts.begin(), cluster_.hosts.end(), [&](auto& host) {
-          return pool_rank(instance, host) && could_ever_take(host, instance) &&
-                 (sent || host.images.contains(instance.image));
-        });
+    only_room = only_room && std::ranges::any_of(cluster_.hosts, [&](auto& host) {
+                  return pool_rank(instance, host) && could_ever_take(host, instance) &&
+                         (sent || host.images.contains(instance.image));
+                });
   }
   if (homeless.size() > named_max) names += ", ...";
   for (const HostView* host : hosts) lost += (lost.empty() ? "" : " and ") + host->name;

@@ -1,7 +1,6 @@
 #include "monitor/status/status.hpp"
 
 #include <algorithm>
-#include <cstdlib>
 #include <string_view>
 #include <unordered_map>
 #include <unordered_set>
@@ -11,7 +10,6 @@
 #include "resources/model/restart_policy.hpp"
 #include "resources/model/spec.hpp"
 #include "resources/model/unreachable_hosts.hpp"
-#include "resources/reconciler/plan.hpp"
 #include "resources/reconciler/predicates.hpp"
 #include "resources/reconciler/steps/member_hooks.hpp"
 #include "resources/reconciler/steps/scale_in.hpp"
@@ -68,8 +66,7 @@ class Reporter {
       order.push_back(order.size());
       keys.emplace_back(desired.type->role(instance.roles.front()), instance.positions.front());
     }
-    std::stable_sort(order.begin(), order.end(),
-                     [&](std::size_t a, std::size_t b) { return keys[a] < keys[b]; });
+    std::ranges::stable_sort(order, {}, [&](std::size_t which) { return keys[which]; });
     return order;
   }
 
@@ -82,8 +79,7 @@ class Reporter {
       if (!copy) continue;
       InstanceStatus row{name, idle.roles, idle.address, copy->host, InstanceState::draining};
       row.incarnation = copy->incarnation;
-      const InFlight* command = index_.in_flight(name);
-      const bool stops = command && std::holds_alternative<StopVm>(command->action.work);
+      const Action* stops = index_.in_flight<StopVm>(name);
       if (copy->presence == Presence::unknown) {
         row.state = InstanceState::unknown;
       } else if (stops || copy->run == RunState::stopping) {
@@ -128,14 +124,12 @@ class Reporter {
     } else {
       status.state = copies.unknown.empty() ? state_of_absent(copies) : InstanceState::unknown;
     }
-    if (const InFlight* command = index_.in_flight(instance.name)) {
-      if (std::holds_alternative<StartVm>(command->action.work)) {
-        status.state = InstanceState::starting;
-        status.host = command->action.on;
-      } else if (std::holds_alternative<StopVm>(command->action.work) && copy &&
-                 command->action.on == copy->host) {  // Not what else there is of it.
-        status.state = InstanceState::stopping;
-      }
+    const Action* stop = index_.in_flight<StopVm>(instance.name);
+    if (const Action* start = index_.in_flight<StartVm>(instance.name)) {
+      status.state = InstanceState::starting;
+      status.host = start->on;
+    } else if (stop && copy && stop->on == copy->host) {  // Not the stop of a duplicate.
+      status.state = InstanceState::stopping;
     }
     status.reason = reason_of(desired, which, copy);
     if (status.state == InstanceState::absent && status.reason.empty() &&
@@ -174,8 +168,8 @@ class Reporter {
     const auto failed = [](const Observed* seen) {
       return seen->start.count >= failures_before_failed;
     };
-    return std::any_of(copies.tried.begin(), copies.tried.end(), failed) ? InstanceState::failed
-                                                                         : InstanceState::absent;
+    return std::ranges::any_of(copies.tried, failed) ? InstanceState::failed
+                                                     : InstanceState::absent;
   }
 
   [[nodiscard]] InstanceState state_of(const DesiredResource& desired, std::size_t which,
@@ -312,9 +306,9 @@ class Reporter {
   // serves.
   ResourceState state_of(const Type& type, const ResourceStatus& status) const {
     if (status.ensure != Ensure::running) {
-      const bool down =
-          std::all_of(status.instances.begin(), status.instances.end(),
-                      [](const InstanceStatus& i) { return i.state == InstanceState::absent; });
+      const bool down = std::ranges::all_of(status.instances, [](const InstanceStatus& i) {
+        return i.state == InstanceState::absent;
+      });
       return down ? ResourceState::stopped : ResourceState::converging;
     }
     std::size_t serving = 0, wrong = 0, unknown = 0, outdated = 0;
@@ -358,8 +352,9 @@ class Reporter {
   // Does it run with checks that have not passed yet?
   static bool to_be_checked(const Type& type, const InstanceStatus& instance) {
     return instance.health == Health::unknown &&
-           std::any_of(instance.roles.begin(), instance.roles.end(),
-                       [&](const RoleName& role) { return type.role(role)->check.has_value(); });
+           std::ranges::any_of(instance.roles, [&](const RoleName& role) {
+             return type.role(role)->check.has_value();
+           });
   }
 
   const ClusterState& cluster_;
@@ -374,60 +369,14 @@ class Reporter {
 }  // namespace
 
 std::string to_string(InstanceState state) {
-  switch (state) {
-    case InstanceState::absent:
-      return "absent";
-    case InstanceState::starting:
-      return "starting";
-    case InstanceState::booting:
-      return "booting";
-    case InstanceState::configuring:
-      return "configuring";
-    case InstanceState::running:
-      return "running";
-    case InstanceState::draining:
-      return "draining";
-    case InstanceState::paused:
-      return "paused";
-    case InstanceState::stopping:
-      return "stopping";
-    case InstanceState::failed:
-      return "failed";
-    case InstanceState::unknown:
-      return "unknown";
-  }
-  std::abort();
+  return instance_state_names.at(static_cast<std::size_t>(state));
 }
 
 std::string to_string(ResourceState state) {
-  switch (state) {
-    case ResourceState::running:
-      return "running";
-    case ResourceState::converging:
-      return "converging";
-    case ResourceState::degraded:
-      return "degraded";
-    case ResourceState::stopped:
-      return "stopped";
-    case ResourceState::failed:
-      return "failed";
-  }
-  std::abort();
+  return resource_state_names.at(static_cast<std::size_t>(state));
 }
 
-std::string to_string(Health health) {
-  switch (health) {
-    case Health::unknown:
-      return "unknown";
-    case Health::passing:
-      return "passing";
-    case Health::failing:
-      return "failing";
-    case Health::flapping:
-      return "flapping";
-  }
-  std::abort();
-}
+std::string to_string(Health health) { return health_names.at(static_cast<std::size_t>(health)); }
 
 std::vector<ResourceStatus> status(const ClusterState& cluster, const Plan& plan) {
   Reporter reporter(cluster, plan);

@@ -1,6 +1,7 @@
 // The status of resources and instances, as `agentctl status`, events and metrics show it. It is
 // derived from the same cluster state and plan that the leader acts on. Pure.
 #pragma once
+#include <array>
 #include <optional>
 #include <string>
 #include <vector>
@@ -27,7 +28,14 @@ enum class InstanceState {
 // `failed`: something is wrong and no instance serves. `degraded`: the other instances serve.
 enum class ResourceState { running, converging, degraded, stopped, failed };
 
-// These return the enumerator's name, which is also the word in JSON and in metrics.
+// The enumerators' names in their order. They are also the words in JSON and in metrics.
+inline constexpr std::array instance_state_names = {"absent",  "starting", "booting", "configuring",
+                                                    "running", "draining", "paused",  "stopping",
+                                                    "failed",  "unknown"};
+inline constexpr std::array resource_state_names = {"running", "converging", "degraded", "stopped",
+                                                    "failed"};
+inline constexpr std::array health_names = {"unknown", "passing", "failing", "flapping"};
+
 [[nodiscard]] std::string to_string(InstanceState state);
 [[nodiscard]] std::string to_string(ResourceState state);
 [[nodiscard]] std::string to_string(Health health);

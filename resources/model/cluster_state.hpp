@@ -153,10 +153,14 @@ enum class FencingStatus {
 // away (evacuation.cpp). keep_disks: only what loses no disk by it.
 enum class HostDrain { no, keep_disks, all };
 
-struct HostView {
+// A host as the election and the catalog see it.
+struct HostFacts {
   HostId id;
   std::string name, address;
   HostState state = HostState::suspect;
+  // Of a held host: what ran on it, or had its disk there, when it was stopped. Of one that was
+  // lost in maintenance: when that began.
+  std::set<InstanceName> held_instances;
   FencingStatus lost_proof = FencingStatus::permit_ended;  // Where the state is lost.
   // When time alone makes that disks_released; 0: never.
   Time disks_released_at{};
@@ -166,7 +170,13 @@ struct HostView {
   bool confirmed_lost = false;  // By an administrator, and not heard since: the brake lets it go.
   // It was confirmed while the brake was on: as one of many, it counts until no other is away.
   bool in_brake = false;
-  bool unjoined = false;  // Not heard since the site was recovered: suspect, however long.
+  bool returning = false;  // It answers, but the proof of its loss is not yet taken back.
+  bool added = false;      // It was never heard since it became a member: nothing can be there.
+  bool unjoined = false;   // Not heard since the site was recovered: suspect, however long.
+};
+
+// A host together with its last report.
+struct HostView : HostFacts {
   // It has reported under this leader: what it does not report it does not have.
   bool inventory_known = false;
   bool hypervisor_answers = true;
@@ -177,9 +187,6 @@ struct HostView {
   std::map<std::string, std::string> images;  // Name or path -> digest.
   // Absolute paths it was asked about, sorted: of these it has what `images` lists, and no other.
   std::vector<std::string> images_asked;
-  // Of a held host: what ran on it, or had its disk there, when it was stopped. Of one that was
-  // lost in maintenance: when that began.
-  std::set<InstanceName> held_instances;
   HostDrain drain = HostDrain::no;
   bool maintenance = false;  // An administrator works on it: it is watched, and nothing is done.
   // Of those in its images' folder, by name, as far as it has read them.

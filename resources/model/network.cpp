@@ -23,23 +23,10 @@ std::uint32_t mask_of(int prefix) {
 
 }  // namespace
 
-std::optional<std::uint32_t> read_ipv4(std::string_view text) {
-  std::uint32_t address = 0;
-  for (int part = 0; part < 4; ++part) {
-    const auto dot = text.find('.');
-    if ((dot == std::string_view::npos) != (part == 3)) return std::nullopt;
-    const auto number = read_number(text.substr(0, dot), 255);
-    if (!number) return std::nullopt;
-    address = address << 8 | *number;
-    text.remove_prefix(part == 3 ? text.size() : dot + 1);
-  }
-  return address;
-}
-
 std::optional<Cidr> read_cidr(std::string_view text) {
   const auto slash = text.find('/');
   if (slash == std::string_view::npos) return std::nullopt;
-  const auto address = read_ipv4(text.substr(0, slash));
+  const auto address = parse_ipv4(text.substr(0, slash));
   const auto prefix = read_number(text.substr(slash + 1), 32);
   if (!address || !prefix) return std::nullopt;
   const int bits = static_cast<int>(*prefix);
@@ -48,7 +35,7 @@ std::optional<Cidr> read_cidr(std::string_view text) {
 
 const NetworkConfig* network_of(const std::vector<NetworkConfig>& networks,
                                 std::string_view address) {
-  const auto wanted = read_ipv4(address);
+  const auto wanted = parse_ipv4(address);
   if (!wanted) return nullptr;
   const NetworkConfig* best = nullptr;
   int best_prefix = -1;
@@ -71,7 +58,7 @@ std::string address_error(const ClusterAddresses& site, std::string_view address
   const NetworkConfig* network = network_of(site.networks, address);
   if (!network) {
     if (site.networks.empty() && site.cidrs.empty()) return {};
-    if (std::any_of(site.cidrs.begin(), site.cidrs.end(), known)) return {};
+    if (std::ranges::any_of(site.cidrs, known)) return {};
     std::string all;
     for (const NetworkConfig& each : site.networks) {
       all += (all.empty() ? "" : ", ") + each.name + " " + each.cidr;
@@ -80,7 +67,7 @@ std::string address_error(const ClusterAddresses& site, std::string_view address
   }
   if (network->gateway == address) return "is the gateway of the network " + network->name;
   const auto cidr = read_cidr(network->cidr);
-  const auto value = read_ipv4(address);
+  const auto value = parse_ipv4(address);
   if (!cidr || !value || cidr->prefix > 30) return {};  // A /31 or /32 has neither of these.
   if (*value == cidr->address) return "is the address of the network " + network->name + " itself";
   if (*value == (cidr->address | ~mask_of(cidr->prefix))) {

@@ -28,8 +28,7 @@ struct Cidr {
   int prefix = 0;
 };
 
-// Strict: four decimal numbers without leading zeros; a prefix of 0 to 32. None: not one.
-[[nodiscard]] std::optional<std::uint32_t> read_ipv4(std::string_view text);
+// Parses an address as parse_ipv4() does, a slash and a prefix of 0 to 32. None: it is malformed.
 [[nodiscard]] std::optional<Cidr> read_cidr(std::string_view text);
 
 // The network whose cidr holds the address, the narrowest where several do; nullptr: none, or the

@@ -162,8 +162,7 @@ std::vector<const Observed*> StateIndex::undeclared() const {
     const bool is_disk = one->presence == Presence::absent;
     return std::tuple(std::string_view(one->name.value), is_disk, one->incarnation, one->host);
   };
-  std::sort(all.begin(), all.end(),
-            [&](const Observed* a, const Observed* b) { return key(a) < key(b); });
+  std::ranges::sort(all, {}, key);
   return all;
 }
 
@@ -181,8 +180,7 @@ std::vector<const Observed*> StateIndex::observed(const InstanceName& name) cons
   for (std::size_t i = by_name_.first(name.value); i != npos; i = by_name_.next(i)) {
     if (host(cluster_.observed[i].host)) all.push_back(&cluster_.observed[i]);
   }
-  std::sort(all.begin(), all.end(),
-            [](const Observed* a, const Observed* b) { return a->host < b->host; });
+  std::ranges::sort(all, {}, &Observed::host);
   return all;
 }
 
@@ -276,21 +274,17 @@ Copies StateIndex::copies_from(std::size_t first, const Instance& instance) cons
   Copies copies;
   look_at_silent_hosts(instance, copies);
   if (first == npos) return copies;
-  if (!by_name_.has_next(first)) {  // nearly always
+  if (by_name_.next(first) == npos) {  // nearly always
     add_copy(cluster_.observed[first], instance, copies);
     copies.newest_is_live = !copies.live.empty();
     return copies;
   }
   // Of several the order in which hosts were heard must not matter.
-  std::vector<const Observed*> all;
-  for (std::size_t i = first; i != npos; i = by_name_.next(i)) all.push_back(&cluster_.observed[i]);
-  std::sort(all.begin(), all.end(),
-            [](const Observed* a, const Observed* b) { return a->host < b->host; });
+  const std::vector<const Observed*> all = observed(instance.name);
   for (const Observed* seen : all) add_copy(*seen, instance, copies);
-  if (copies.live.size() > 1) std::sort(copies.live.begin(), copies.live.end(), newer);
-  if (copies.disks.size() > 1) std::sort(copies.disks.begin(), copies.disks.end(), newer);
-  std::stable_sort(copies.arrivals.begin(), copies.arrivals.end(),
-                   [](const Observed* a, const Observed* b) { return a->arrival > b->arrival; });
+  std::ranges::sort(copies.live, newer);
+  std::ranges::sort(copies.disks, newer);
+  std::ranges::stable_sort(copies.arrivals, std::greater{}, &Observed::arrival);
   if (copies.live.empty()) return copies;
   const auto hides_a_newer_one = [&](const Observed* seen) {
     const HostView* on = host(seen->host);
@@ -301,8 +295,7 @@ Copies StateIndex::copies_from(std::size_t first, const Instance& instance) cons
     const Incarnation& live = copies.live.front()->incarnation;
     return unseen && (seen->incarnation > live || (is_other && seen->incarnation == live));
   };
-  copies.newest_is_live =
-      copies.unknown.empty() || std::none_of(all.begin(), all.end(), hides_a_newer_one);
+  copies.newest_is_live = copies.unknown.empty() || std::ranges::none_of(all, hides_a_newer_one);
   return copies;
 }
 

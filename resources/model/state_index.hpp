@@ -48,7 +48,6 @@ class ObservedByName {
   [[nodiscard]] std::size_t first(std::string_view name) const;
   // The one of the same name after it; npos: it is the last.
   [[nodiscard]] std::size_t next(std::size_t seen) const { return next_[seen]; }
-  [[nodiscard]] bool has_next(std::size_t seen) const { return next_[seen] != npos; }
   // Calls with the first one of every name.
   template <class Call>
   void for_each(Call call) const {
@@ -95,6 +94,13 @@ class StateIndex {
   [[nodiscard]] std::vector<const Observed*> observed(const InstanceName& name) const;
   // The command that blocks others for this instance, or nullptr. One on a lost host does not.
   [[nodiscard]] const InFlight* in_flight(const InstanceName& name) const;
+  // That command's action if it is of this kind, or nullptr.
+  template <class Kind>
+  [[nodiscard]] const Action* in_flight(const InstanceName& name) const {
+    const InFlight* command = in_flight(name);
+    return command && std::holds_alternative<Kind>(command->action.work) ? &command->action
+                                                                         : nullptr;
+  }
   [[nodiscard]] const HostView* host(HostId id) const;
   [[nodiscard]] std::string host_name(HostId id) const;  // "host 7" where it is not one of the site
 

@@ -5,8 +5,7 @@
 namespace cierzo {
 
 const RoleType* Type::role(const RoleName& wanted) const {
-  const auto found = std::find_if(roles.begin(), roles.end(),
-                                  [&](const RoleType& role) { return role.name == wanted; });
+  const auto found = std::ranges::find(roles, wanted, &RoleType::name);
   return found == roles.end() ? nullptr : &*found;
 }
 

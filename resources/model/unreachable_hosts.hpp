@@ -18,11 +18,10 @@ namespace cierzo {
 // A host that may still have some of what was deleted, which is not forgotten before it has
 // reported or is lost. None: whatever is not observed is nowhere.
 [[nodiscard]] inline const HostView* unheard(const ClusterState& cluster) {
-  const auto found =
-      std::find_if(cluster.hosts.begin(), cluster.hosts.end(), [](const HostView& host) {
-        const bool known = host.inventory_known && host.hypervisor_answers;
-        return host.state != HostState::lost && (host.state != HostState::alive || !known);
-      });
+  const auto found = std::ranges::find_if(cluster.hosts, [](const HostView& host) {
+    const bool known = host.inventory_known && host.hypervisor_answers;
+    return host.state != HostState::lost && (host.state != HostState::alive || !known);
+  });
   return found == cluster.hosts.end() ? nullptr : &*found;
 }
 

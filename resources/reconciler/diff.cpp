@@ -1,7 +1,6 @@
 #include "resources/reconciler/diff.hpp"
 
 #include <algorithm>
-#include <iterator>
 #include <map>
 #include <set>
 
@@ -32,23 +31,17 @@ std::string many(std::size_t number, const std::string& one) {
   return std::to_string(number) + " " + one + (number == 1 ? "" : one.ends_with('s') ? "es" : "s");
 }
 
-std::set<std::string> addresses(const std::vector<Slot>& slots) {
+std::set<std::string> values_of(const std::vector<Slot>& slots, std::string Slot::*member) {
   std::set<std::string> all;
-  for (const Slot& slot : slots) all.insert(slot.address);
+  for (const Slot& slot : slots) all.insert(slot.*member);
   return all;
 }
+auto addresses(const std::vector<Slot>& slots) { return values_of(slots, &Slot::address); }
+auto images(const std::vector<Slot>& slots) { return values_of(slots, &Slot::image); }
 
-std::set<std::string> images(const std::vector<Slot>& slots) {
-  std::set<std::string> all;
-  for (const Slot& slot : slots) all.insert(slot.image);
+std::set<std::string> without(std::set<std::string> all, const std::set<std::string>& less) {
+  for (const std::string& one : less) all.erase(one);
   return all;
-}
-
-std::set<std::string> without(const std::set<std::string>& all, const std::set<std::string>& less) {
-  std::set<std::string> left;
-  std::set_difference(all.begin(), all.end(), less.begin(), less.end(),
-                      std::inserter(left, left.end()));
-  return left;
 }
 
 // Collects lines "what: before -> after" of what differs.
@@ -247,12 +240,8 @@ bool has_disk_of_other_image(const ClusterState& cluster, const Instance& instan
 }  // namespace
 
 Difference difference(const DesiredResource* before, const DesiredResource& after) {
-  Difference made;
-  if (!before) {
-    made.details = details_of_new(*after.resource);
-    return made;
-  }
-  made.details = details_of(*before, after);
+  if (!before) return {details_of_new(*after.resource), {}};
+  Difference made{details_of(*before, after), {}};
   add_effects(*before, after, made);
   return made;
 }
@@ -263,9 +252,9 @@ std::vector<std::string> disks_put_aside(const DesiredResource& before,
   std::vector<std::string> names;
   if (after.resource->ensure == Ensure::absent) return names;
   // Of what did not answer yet nothing is known.
-  const bool all_known = std::all_of(
-      cluster.hosts.begin(), cluster.hosts.end(),
-      [](const HostView& host) { return host.inventory_known || host.state == HostState::lost; });
+  const bool all_known = std::ranges::all_of(cluster.hosts, [](const HostView& host) {
+    return host.inventory_known || host.state == HostState::lost;
+  });
   std::set<std::string> with_disk;
   std::map<std::string, std::string> images;  // of VMs that an earlier change has not reached
   for (const Observed& seen : cluster.observed) {

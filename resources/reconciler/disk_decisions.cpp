@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "manifests/join.hpp"
 #include "manifests/nearest.hpp"
 #include "resources/scheduler/placement.hpp"
 #include "resources/storage/records.hpp"
@@ -45,7 +46,7 @@ Found find_wanted(const ClusterState& cluster, const InstanceName& name) {
 bool lacks_storage(const ClusterState& cluster, const Instance& instance, const DiskRecord& record,
                    const Copies& copies) {
   if (record.storage.empty()) return false;
-  return std::none_of(cluster.hosts.begin(), cluster.hosts.end(), [&](const HostView& host) {
+  return std::ranges::none_of(cluster.hosts, [&](const HostView& host) {
     const bool has_disk = copies.disks.empty() || copies.disks.front()->host == host.id;
     return has_disk && StateIndex::answers(host) && pool_rank(instance, host) &&
            storage_problem(instance, record, host, false).empty();
@@ -98,10 +99,8 @@ DiskDecision abandon_disk(const ClusterState& cluster, const InstanceName& name)
             "power the host off, then first: agentctl confirm-lost " + lost->name};
   }
   if (!awaited && lacks_storage(cluster, instance, record, copies)) {
-    std::string sources;
-    for (const auto& [source, identity] : record.storage) {
-      sources += (sources.empty() ? "" : ", ") + source;
-    }
+    const std::string sources =
+        manifests::join(record.storage, ", ", &StorageIdentities::value_type::first);
     record.storage.clear();
     return {Verdict::changed,
             name.value + " gives up the storage that it has written to, and continues on " +
@@ -127,11 +126,10 @@ DiskDecision request_restore(const ClusterState& cluster, const InstanceName& na
   const Found found = find_wanted(cluster, name);
   if (!found.instance) return found.refusal;
   const Instance& instance = *found.instance;
-  const auto host =
-      std::find_if(cluster.hosts.begin(), cluster.hosts.end(), [&](const HostView& one) {
-        const RetainedDisk* disk = find_retained(&one, id);
-        return disk != nullptr && disk->instance == name;
-      });
+  const auto host = std::ranges::find_if(cluster.hosts, [&](const HostView& one) {
+    const RetainedDisk* disk = find_retained(&one, id);
+    return disk != nullptr && disk->instance == name;
+  });
   if (host == cluster.hosts.end()) {
     return {Verdict::unknown_name, name.value + " has no retained disk " + id,
             "see its disks: agentctl disk list " + name.value};

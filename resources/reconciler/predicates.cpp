@@ -13,11 +13,10 @@ const RoleObserved& role_of(const Observed& vm, const RoleName& role) {
 }
 
 bool needs_guest(const DesiredResource& desired, const Instance& instance) {
-  for (const RoleName& name : instance.roles) {
+  return std::ranges::any_of(instance.roles, [&](const RoleName& name) {
     const RoleType* role = desired.type->role(name);
-    if (role && (role->start || role->check || role->stop)) return true;
-  }
-  return false;
+    return role && (role->start || role->check || role->stop);
+  });
 }
 
 bool is_started(const RoleType& role, const Observed& vm, const std::string& inputs) {
@@ -33,7 +32,7 @@ bool serves(const RoleType& role, const Observed& vm) {
 }
 
 bool is_taken_down(const Observed& vm) {
-  return std::any_of(vm.roles.begin(), vm.roles.end(), [](const auto& role) {
+  return std::ranges::any_of(vm.roles, [](const auto& role) {
     return role.second.draining != Draining::no || !role.second.stopped_digest.empty();
   });
 }

@@ -50,12 +50,9 @@ class Balance {
         add(i, which);
     }
     // Those whose leaving costs nothing but time first, then the largest: so fewer move.
-    std::stable_sort(tenants_.begin(), tenants_.end(), [](const Tenant& a, const Tenant& b) {
-      const auto key = [](const Tenant& one) {
-        return std::tuple(!storage_traits(one.instance->disk).survives_host_loss && !one.live_from,
-                          ~one.instance->memory_kib);
-      };
-      return key(a) < key(b);
+    std::ranges::stable_sort(tenants_, {}, [](const Tenant& one) {
+      return std::tuple(!storage_traits(one.instance->disk).survives_host_loss && !one.live_from,
+                        ~one.instance->memory_kib);
     });
   }
 
@@ -103,7 +100,7 @@ class Balance {
       const HostView& host = *rooms_.of(*on)->host;
       const bool well = copy->run == RunState::running && copies.unknown.empty() &&
                         copies.disks.empty() && !index_.in_flight(instance.name) &&
-                        std::none_of(copy->roles.begin(), copy->roles.end(), [](const auto& role) {
+                        std::ranges::none_of(copy->roles, [](const auto& role) {
                           return role.second.health == Health::failing;
                         });
       const bool free = !has_local_data(instance);
@@ -120,13 +117,12 @@ class Balance {
   [[nodiscard]] bool is_followed(const Tenant& tenant) const {
     const auto& rules = tenant.desired->resource->rules;
     if (rules.empty()) return false;
-    return std::any_of(tenants_.begin(), tenants_.end(), [&](const Tenant& other) {
+    return std::ranges::any_of(tenants_, [&](const Tenant& other) {
       if (other.desired != tenant.desired || other.on != tenant.on) return false;
-      return std::any_of(
-          other.instance->roles.begin(), other.instance->roles.end(), [&](const RoleName& role) {
-            const auto found = rules.find(role);
-            return found != rules.end() && found->second.with.contains(tenant.role());
-          });
+      return std::ranges::any_of(other.instance->roles, [&](const RoleName& role) {
+        const auto found = rules.find(role);
+        return found != rules.end() && found->second.with.contains(tenant.role());
+      });
     });
   }
 
@@ -176,9 +172,7 @@ class Balance {
   }
 
   const FreeCapacity* find(const Tenant& tenant, Aim aim) {
-    PlacementRequest wish;
-    wish.instance = tenant.instance;
-    wish.leaves = tenant.on;
+    PlacementRequest wish{.instance = tenant.instance, .leaves = tenant.on};
     if (tenant.only_live) wish.live_from = tenant.live_from;
     const auto& siblings = siblings_[{tenant.instance->resource, tenant.role()}];
     const FreeCapacity* best = nullptr;
@@ -209,9 +203,8 @@ class Balance {
       if (!tenant.stays) order.push_back(&tenant);
     }
     if (aim == Aim::fullness) {
-      std::stable_sort(order.begin(), order.end(), [&](const Tenant* a, const Tenant* b) {
-        return fullness(*rooms_.of(a->on)) > fullness(*rooms_.of(b->on));
-      });
+      std::ranges::stable_sort(order, std::greater{},
+                               [&](const Tenant* one) { return fullness(*rooms_.of(one->on)); });
     }
     const std::size_t before = moves_.size();
     double fullest_that_gave = 0;
@@ -231,9 +224,7 @@ class Balance {
   void move(Tenant& tenant, const FreeCapacity& to, Aim aim, std::string why) {
     auto& siblings = siblings_[{tenant.instance->resource, tenant.role()}];
     const HostId there = to.host->id;
-    PlacementRequest live;
-    live.instance = tenant.instance;
-    live.live_from = tenant.live_from;
+    const PlacementRequest live{.instance = tenant.instance, .live_from = tenant.live_from};
     const bool runs_on = tenant.live_from && refusal(live, rooms_, to).empty();
     if (aim == Aim::spread) why += ", " + to.host->name + " " + std::to_string(siblings[there]);
     if (aim == Aim::fullness) why += ", " + to.host->name + " " + percent(fullness(to));

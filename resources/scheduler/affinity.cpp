@@ -7,7 +7,7 @@ namespace {
 
 template <class Who>
 bool has_role(const Who& who, const RoleName& role) {
-  return std::find(who.roles.begin(), who.roles.end(), role) != who.roles.end();
+  return std::ranges::find(who.roles, role) != who.roles.end();
 }
 
 // ROLE is one of the same resource; RESOURCE and RESOURCE.ROLE are of any.
@@ -15,7 +15,7 @@ template <class Other>
 bool means(const std::string& name, const ResourceName& own, const Other& other) {
   if (other.resource.value == name) return true;
   const std::string& resource = other.resource.value;
-  return std::any_of(other.roles.begin(), other.roles.end(), [&](const RoleName& role) {
+  return std::ranges::any_of(other.roles, [&](const RoleName& role) {
     return (other.resource == own && role.value == name) || resource + "." + role.value == name;
   });
 }
@@ -23,13 +23,14 @@ bool means(const std::string& name, const ResourceName& own, const Other& other)
 // Does a rule of the one speak against the other?
 template <class One, class Other>
 bool shuns(const Resource& resource, const One& one, const Other& other) {
-  return std::any_of(one.roles.begin(), one.roles.end(), [&](const RoleName& role) {
+  return std::ranges::any_of(one.roles, [&](const RoleName& role) {
     const auto found = resource.rules.find(role);
     if (found == resource.rules.end()) return false;
     const RoleRules& rules = found->second;
     if (rules.apart && other.resource == one.resource && has_role(other, role)) return true;
-    return std::any_of(rules.apart_from.begin(), rules.apart_from.end(),
-                       [&](const std::string& name) { return means(name, resource.name, other); });
+    return std::ranges::any_of(rules.apart_from, [&](const std::string& name) {
+      return means(name, resource.name, other);
+    });
   });
 }
 
@@ -38,8 +39,8 @@ bool shuns(const Resource& resource, const One& one, const Other& other) {
 std::optional<HostId> seat_of(const StateIndex& index, const DesiredResource& desired,
                               std::size_t resource, std::size_t which) {
   // Others may be about what is left of it elsewhere: its old disk, say.
-  const InFlight* command = index.in_flight(desired.instances[which].name);
-  if (command && std::holds_alternative<StartVm>(command->action.work)) return command->action.on;
+  if (const Action* start = index.in_flight<StartVm>(desired.instances[which].name))
+    return start->on;
   const Copies copies = index.copies(resource, which);
   if (const Observed* copy = copies.right()) return copy->host;
   if (!copies.arrivals.empty()) return copies.arrivals.front()->host;
@@ -83,8 +84,7 @@ Affinity::Affinity(const ClusterState& cluster, const StateIndex& index) {
 void Affinity::put(HostId on, const Instance& instance) {
   if (!concerned_.contains(instance.resource.value)) return;
   auto& there = on_[on.value];
-  const auto is_it = [&](const Tenant& one) { return one.name == instance.name; };
-  if (std::any_of(there.begin(), there.end(), is_it)) return;
+  if (std::ranges::count(there, instance.name, &Tenant::name) > 0) return;
   there.push_back({instance.name, instance.resource, instance.roles});
 }
 
@@ -114,7 +114,7 @@ std::string Affinity::against(const Instance& instance, HostId on) const {
       const auto has_it = [&](const Tenant& other) {
         return other.resource == instance.resource && has_role(other, needed);
       };
-      if (!has_role(instance, needed) && std::none_of(there.begin(), there.end(), has_it)) {
+      if (!has_role(instance, needed) && std::ranges::none_of(there, has_it)) {
         return "runs no " + needed.value + ", with which it is to be";
       }
     }

@@ -47,7 +47,7 @@ std::string closed(const HostView& host, const PlacementRequest* wish = nullptr)
 bool has_answered(const HostView& host, const std::string& image) {
   const auto& asked = host.images_asked;
   return !image.starts_with('/') || host.images.contains(image) ||
-         std::binary_search(asked.begin(), asked.end(), image);
+         std::ranges::binary_search(asked, image);
 }
 
 Reason image_problem(const HostView& host, const std::string& image) {
@@ -61,7 +61,7 @@ Reason image_problem(const HostView& host, const std::string& image) {
 
 std::string network_problem(const HostView& host, const Instance& instance) {
   const auto holds = [&](const std::string& cidr) { return in_network(instance.address, cidr); };
-  if (host.networks.empty() || std::any_of(host.networks.begin(), host.networks.end(), holds)) {
+  if (host.networks.empty() || std::ranges::any_of(host.networks, holds)) {
     return {};
   }
   return "has no network that holds " + instance.address;
@@ -156,6 +156,23 @@ class Refusals {
   bool lacks_capacity_ = false;
 };
 
+// Returns the host of the instance's pool that has the smallest key, or nullptr. `key_of` gets a
+// host and its rank in the pool, and returns none for a host that is out of the question.
+template <class KeyOf>
+const HostView* best_host(const Instance& instance, const CapacityLedger& rooms, KeyOf key_of) {
+  const HostView* best = nullptr;
+  std::invoke_result_t<KeyOf, const FreeCapacity&, std::size_t> best_key;
+  for (const FreeCapacity& room : rooms.all()) {
+    const auto rank = pool_rank(instance, *room.host);
+    if (!rank) continue;
+    const auto key = key_of(room, *rank);
+    if (!key || (best && !(key < best_key))) continue;
+    best = room.host;
+    best_key = key;
+  }
+  return best;
+}
+
 bool is_of_cluster(const std::string& name, const CapacityLedger& rooms) {
   return std::any_of(rooms.all().begin(), rooms.all().end(), [&](const FreeCapacity& room) {
     return room.host->name == name || room.host->address == name;
@@ -206,11 +223,10 @@ CapacityLedger::CapacityLedger(const ClusterState& cluster, const StateIndex& in
       // It will not come, and may need that room to start anew.
       if (!tells_of_its_work(room->host)) continue;
       // Once it has begun to arrive, that host counts it itself.
-      const bool there =
-          std::any_of(cluster.observed.begin(), cluster.observed.end(), [&](const Observed& seen) {
-            return seen.arrival != Arrival::no && seen.presence == Presence::present &&
-                   seen.host == migrate->to && seen.name == command.action.instance;
-          });
+      const bool there = std::ranges::any_of(cluster.observed, [&](const Observed& seen) {
+        return seen.arrival != Arrival::no && seen.presence == Presence::present &&
+               seen.host == migrate->to && seen.name == command.action.instance;
+      });
       if (!there) take(migrate->to, migrate->instance);
     }
   }
@@ -273,8 +289,8 @@ void CapacityLedger::forget_kept() {
 
 Reason cannot_take(const FreeCapacity& room, const Instance& instance, bool beside_kept) {
   const HostView& host = *room.host;
-  if (Reason problem = ineligible(state_problem(host)); !problem.empty()) return problem;
-  if (Reason problem = image_problem(host, instance.image); !problem.empty()) return problem;
+  Reason problem = state_problem(host).empty() ? image_problem(host, instance.image) : Reason{};
+  if (!problem.empty()) return problem;
   return cannot_take_with_image(room, instance, beside_kept);
 }
 
@@ -304,8 +320,7 @@ std::vector<std::string> awaited(const Instance& instance, const CapacityLedger&
 }
 
 const ImageCopy* copy_to(const HostView& host, const std::string& image) {
-  const auto found = std::find_if(host.copies.begin(), host.copies.end(),
-                                  [&](const ImageCopy& copy) { return copy.image == image; });
+  const auto found = std::ranges::find(host.copies, image, &ImageCopy::image);
   return found == host.copies.end() ? nullptr : &*found;
 }
 
@@ -364,81 +379,53 @@ Placement place(const PlacementRequest& wish, const CapacityLedger& rooms) {
     if (is_of_cluster(name, rooms)) continue;
     refusals.add(name, {ReasonCode::unknown_pool_host, "is in its pool but no host of this site"});
   }
-  const FreeCapacity* best = nullptr;
-  Preference best_preference;
-  for (const FreeCapacity& room : rooms.all()) {
-    const auto rank = pool_rank(instance, *room.host);
-    if (!rank) continue;
+  const auto key_of = [&](const FreeCapacity& room, std::size_t rank) -> std::optional<Preference> {
     const Reason why = refusal(wish, rooms, room);
-    if (!why.empty()) {
-      refusals.add(room.host->name, why);
-      continue;
-    }
-    const Preference this_one = preference(wish, room, *rank);
-    if (best && !(this_one < best_preference)) continue;
-    best = &room;
-    best_preference = this_one;
-  }
-  Placement placement;
-  if (!best) {
-    placement.reason = {refusals.code(), refusals.text()};
-    return placement;
-  }
-  placement.host = best->host;
-  if (const Failure* failure = failed_start(*wish.tried, best->host->id)) {
-    placement.not_before = due(*failure);
-    placement.reason = {ReasonCode::backoff, failure->error};
-  }
-  return placement;
+    if (why.empty()) return preference(wish, room, rank);
+    refusals.add(room.host->name, why);
+    return std::nullopt;
+  };
+  const HostView* best = best_host(instance, rooms, key_of);
+  if (!best) return {.reason = {refusals.code(), refusals.text()}};
+  const Failure* failure = failed_start(*wish.tried, best->id);
+  if (!failure) return {best, {}, {}};
+  return {best, due(*failure), {ReasonCode::backoff, failure->error}};
 }
 
 const HostView* place_copy(const PlacementRequest& wish, const CapacityLedger& rooms) {
   const Instance& instance = *wish.instance;
-  const HostView* best = nullptr;
-  std::tuple<bool, bool, int, Preference> best_preference;
-  for (const FreeCapacity& room : rooms.all()) {
+  using Key = std::optional<std::tuple<bool, bool, int, Preference>>;
+  return best_host(instance, rooms, [&](const FreeCapacity& room, std::size_t rank) -> Key {
     const HostView& host = *room.host;
-    const auto rank = pool_rank(instance, host);
-    if (!rank || host.images.contains(instance.image) || !closed(host, &wish).empty() ||
+    if (host.images.contains(instance.image) || !closed(host, &wish).empty() ||
         !live_problem(wish, host).empty() ||
         !rooms.storage_problem(instance, host, wish.live_from != nullptr).empty() ||
         !cannot_take_with_image(room, instance, wish.beside_kept).empty() ||
         !rooms.neighbours().against(instance, host.id).empty()) {
-      continue;
+      return std::nullopt;
     }
     const ImageCopy* copy = copy_to(host, instance.image);
-    const bool busy = std::any_of(
-        host.copies.begin(), host.copies.end(),
-        [&](const ImageCopy& other) { return other.under_way && other.image != instance.image; });
-    const std::tuple<bool, bool, int, Preference> this_one{!copy || !copy->under_way, busy,
-                                                           copy ? copy->failure.count : 0,
-                                                           preference(wish, room, *rank)};
-    if (best && !(this_one < best_preference)) continue;
-    best = &host;
-    best_preference = this_one;
-  }
-  return best;
+    const bool busy = std::ranges::any_of(host.copies, [&](const ImageCopy& other) {
+      return other.under_way && other.image != instance.image;
+    });
+    return std::tuple(!copy || !copy->under_way, busy, copy ? copy->failure.count : 0,
+                      preference(wish, room, rank));
+  });
 }
 
 const HostView* place_later(const PlacementRequest& wish, const CapacityLedger& rooms) {
   const Instance& instance = *wish.instance;
-  const HostView* best = nullptr;
-  std::tuple<bool, bool, Preference> best_preference;
-  for (const FreeCapacity& room : rooms.all()) {
-    const auto rank = pool_rank(instance, *room.host);
-    if (!rank || !closed(*room.host, &wish).empty() || !could_ever_take(*room.host, instance) ||
+  using Key = std::optional<std::tuple<bool, bool, Preference>>;
+  return best_host(instance, rooms, [&](const FreeCapacity& room, std::size_t rank) -> Key {
+    if (!closed(*room.host, &wish).empty() || !could_ever_take(*room.host, instance) ||
         !rooms.storage_problem(instance, *room.host).empty() ||
         !rooms.neighbours().against(instance, room.host->id).empty()) {
-      continue;
+      return std::nullopt;
     }
-    const std::tuple<bool, bool, Preference> this_one{
-        !room.host->images.contains(instance.image),
-        !capacity_problem(room, instance, true).empty(), preference(wish, room, *rank)};
-    if (best && !(this_one < best_preference)) continue;
-    best = room.host;
-    best_preference = this_one;
-  }
-  return best;
+    return std::tuple(!room.host->images.contains(instance.image),
+                      !capacity_problem(room, instance, true).empty(),
+                      preference(wish, room, rank));
+  });
 }
 
 }  // namespace cierzo

@@ -68,18 +68,18 @@ struct PlacementRequest {
   const Instance* instance = nullptr;
   const std::map<HostId, int>* siblings = nullptr;      // instances of its first role on each host
   const std::vector<const Observed*>* tried = nullptr;  // failed starts, by host
-  std::optional<HostId> home;                           // where it was: for_return()
-  std::optional<HostId> avoid;                          // has its disk: only where no other can
-  std::optional<HostId> leaves;                         // never taken
-  std::optional<HostId> towards;                        // taken before any other
+  std::optional<HostId> home{};                         // where it was: for_return()
+  std::optional<HostId> avoid{};                        // has its disk: only where no other can
+  std::optional<HostId> leaves{};                       // never taken
+  std::optional<HostId> towards{};                      // taken before any other
   const HostView* live_from = nullptr;                  // it goes from there while it runs
   bool beside_kept = false;                             // what is kept is not for this one
 };
 
 struct Placement {
-  const HostView* host = nullptr;  // none: nothing can take it
-  std::optional<Time> not_before;  // the host is backing off after failed starts
-  Reason reason;                   // why this one, or why each of the others not
+  const HostView* host = nullptr;    // none: nothing can take it
+  std::optional<Time> not_before{};  // the host is backing off after failed starts
+  Reason reason;                     // why this one, or why each of the others not
 };
 
 // Hosts that a rule of its role forbids are not taken. Where it failed repeatedly comes last; then

@@ -10,7 +10,7 @@ namespace {
 bool starts_after(const Type& type, const RoleName& role, const RoleName& earlier) {
   const RoleType* found = type.role(role);
   if (!found) return false;
-  return std::any_of(found->after.begin(), found->after.end(), [&](const RoleName& before) {
+  return std::ranges::any_of(found->after, [&](const RoleName& before) {
     return before == earlier || starts_after(type, before, earlier);
   });
 }
@@ -20,9 +20,8 @@ bool starts_after(const Type& type, const RoleName& role, const RoleName& earlie
 std::vector<std::size_t> by_priority(const std::vector<DesiredResource>& desired) {
   std::vector<std::size_t> order(desired.size());
   std::iota(order.begin(), order.end(), std::size_t{0});
-  std::stable_sort(order.begin(), order.end(), [&](std::size_t a, std::size_t b) {
-    return desired[a].resource->priority > desired[b].resource->priority;
-  });
+  std::ranges::stable_sort(order, std::greater{},
+                           [&](std::size_t i) { return desired[i].resource->priority; });
   return order;
 }
 

@@ -62,8 +62,7 @@ void close_breakers(Context& ctx) {
     // An open breaker closes when its role is healthy and the host counts no failures. That is
     // after some time in good health, or at the first passing check after a restart of the agent.
     const auto& roles = s.instance.roles;
-    const auto i =
-        static_cast<std::size_t>(std::find(roles.begin(), roles.end(), key.second) - roles.begin());
+    const auto i = static_cast<std::size_t>(std::ranges::find(roles, key.second) - roles.begin());
     const bool stays = i < roles.size() && find_open_breaker(ctx, s, i) && !is_role_healthy(s, i);
     if (!stays && !has_failures(role_of(*s.vm, key.second))) ctx.plan.closed.push_back(key);
   }

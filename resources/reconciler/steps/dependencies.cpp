@@ -31,7 +31,7 @@ bool is_stalled(const Context& ctx, const Subject& s, const RoleName& role) {
     };
     const InFlight* command = ctx.index.in_flight(s.name);
     return command ? !is_its_start(command->action) || !s.copies.unknown.empty()
-                   : std::none_of(ctx.plan.actions.begin(), ctx.plan.actions.end(), is_its_start);
+                   : std::ranges::none_of(ctx.plan.actions, is_its_start);
   }
   const Observed& vm = *s.vm;
   const RoleObserved& seen = role_of(vm, role);
@@ -64,7 +64,7 @@ std::optional<std::size_t> Dependencies::first_not_ready(std::size_t resource,
   bool one_is_ready = false;
   for (std::size_t which = 0; which < desired.instances.size(); ++which) {
     const auto& roles = desired.instances[which].roles;
-    const auto at = std::find(roles.begin(), roles.end(), role);
+    const auto at = std::ranges::find(roles, role);
     if (at == roles.end()) continue;
     const Subject s = ctx_.subject(resource, which);
     if (is_ready(s, static_cast<std::size_t>(at - roles.begin()))) {
@@ -107,11 +107,10 @@ std::vector<std::size_t> Dependencies::placement_order(const DesiredResource& de
     return !std::includes(seen.begin(), seen.end(), role.after.begin(), role.after.end());
   };
   const auto& roles = desired.type->roles;
-  if (std::any_of(roles.begin(), roles.end(), is_listed_early)) {
+  if (std::ranges::any_of(roles, is_listed_early)) {
     std::vector<int> depths;
     for (const Instance& instance : desired.instances) depths.push_back(depth(desired, instance));
-    std::stable_sort(order.begin(), order.end(),
-                     [&](std::size_t a, std::size_t b) { return depths[a] < depths[b]; });
+    std::ranges::stable_sort(order, {}, [&](std::size_t which) { return depths[which]; });
   }
   const auto& rules = desired.resource->rules;
   if (rules.empty()) return order;
@@ -121,7 +120,7 @@ std::vector<std::size_t> Dependencies::placement_order(const DesiredResource& de
   };
   std::stable_partition(order.begin(), order.end(), [&](std::size_t which) {
     const auto& own = desired.instances[which].roles;
-    return std::none_of(own.begin(), own.end(), has_affinity);
+    return std::ranges::none_of(own, has_affinity);
   });
   return order;
 }

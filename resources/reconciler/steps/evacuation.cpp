@@ -25,7 +25,7 @@ bool reserve_evacuation(Context& ctx, const Subject& s) {
     return !evacuation_reason(ctx, s, *there).empty();
   };
   // A VM at its destination counts until it serves and its old disk is removed.
-  if (vm && !must_leave(vm)) return std::any_of(disks.begin(), disks.end(), must_leave);
+  if (vm && !must_leave(vm)) return std::ranges::any_of(disks, must_leave);
   if (!vm && !s.copies.arrivals.empty()) return true;  // The destination counts its capacity.
   const Observed* from = vm ? vm : disks.empty() ? nullptr : disks.front();
   if (!from || !must_leave(from) || !s.copies.unknown.empty() ||
@@ -48,7 +48,7 @@ bool has_finished_move(const Context& ctx, const Subject& s) {
   if (!s.copies.unknown.empty() || !s.vm) return false;
   // The VM has arrived or returned. Nothing else moves until it serves.
   if (evacuation_reason(ctx, s, *s.vm).empty()) return is_ready(s);
-  return std::none_of(ctx.plan.leaving.begin(), ctx.plan.leaving.end(), [&](const Leaving& one) {
+  return std::ranges::none_of(ctx.plan.leaving, [&](const Leaving& one) {
     return one.instance == s.name && one.way == Leaving::Way::goes;
   });
 }
@@ -91,8 +91,7 @@ bool must_leave_disk_behind(Context& ctx, const Subject& s, const Observed& disk
 int reserve_evacuations(Context& ctx) {
   const ClusterState& cluster = ctx.cluster;
   const auto is_drained = [](const HostView& host) { return host.drain != HostDrain::no; };
-  if (!cluster.move && std::none_of(cluster.hosts.begin(), cluster.hosts.end(), is_drained))
-    return 0;
+  if (!cluster.move && std::ranges::none_of(cluster.hosts, is_drained)) return 0;
   int evacuating = 0;
   for (std::size_t resource = 0; resource < cluster.desired.size(); ++resource) {
     if (cluster.desired[resource].resource->ensure != Ensure::running) continue;

@@ -71,9 +71,9 @@ const ImageDistribution::Sources& ImageDistribution::sources(const std::string& 
 
 const HostView& ImageDistribution::least_busy(const Sources& from) {
   std::map<HostId, int>& sending = transfers().sending;
-  return **std::min_element(
-      from.hosts.begin(), from.hosts.end(),
-      [&](const HostView* a, const HostView* b) { return sending[a->id] < sending[b->id]; });
+  return **std::ranges::min_element(from.hosts, [&](const HostView* a, const HostView* b) {
+    return sending[a->id] < sending[b->id];
+  });
 }
 
 std::optional<ImageDistribution::Delay> ImageDistribution::check_transfer(const std::string& image,

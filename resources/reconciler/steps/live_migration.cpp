@@ -65,7 +65,7 @@ Decision await_arrival(Context& ctx, const Subject& s) {
   const Observed* left = s.copies.left;
   if (!left || !s.copies.live.empty() || !s.copies.unknown.empty()) return Decision::pass();
   const auto is_newer = [&](const Observed* seen) { return seen->incarnation > left->leave.copy; };
-  if (std::any_of(s.copies.tried.begin(), s.copies.tried.end(), is_newer)) return Decision::pass();
+  if (std::ranges::any_of(s.copies.tried, is_newer)) return Decision::pass();
   const HostView* to = ctx.index.host(left->leave.to);
   const Time until = left->since + arrival_timeout;
   if (!to || to->state == HostState::lost || until <= ctx.cluster.now) return Decision::pass();

@@ -11,7 +11,7 @@ namespace cierzo::reconciler {
 namespace {
 
 bool is_wanted(const DesiredResource& desired, const Member& member) {
-  return std::any_of(desired.instances.begin(), desired.instances.end(), [&](const Instance& one) {
+  return std::ranges::any_of(desired.instances, [&](const Instance& one) {
     return one.name == member.name && position_in(one, member.role) > 0;
   });
 }
@@ -20,8 +20,7 @@ bool is_wanted(const DesiredResource& desired, const Member& member) {
 bool is_role_up(const DesiredResource& desired, std::size_t which, const Observed& vm,
                 const RoleType& role) {
   const auto& roles = desired.instances[which].roles;
-  const auto i =
-      static_cast<std::size_t>(std::find(roles.begin(), roles.end(), role.name) - roles.begin());
+  const auto i = static_cast<std::size_t>(std::ranges::find(roles, role.name) - roles.begin());
   return vm.run == RunState::running && vm.guest_answers &&
          is_started(role, vm, desired.wanted[which].start_digests[i]);
 }
@@ -88,7 +87,7 @@ bool can_run_leave(const DesiredResource& desired, const Observed& vm, const Rol
 
 const Joined* find_joined(const Observed& vm, const RoleName& on, const InstanceName& member,
                           const RoleName& role) {
-  const auto found = std::find_if(vm.joined.begin(), vm.joined.end(), [&](const Joined& one) {
+  const auto found = std::ranges::find_if(vm.joined, [&](const Joined& one) {
     return one.on == on && one.member.name == member && one.member.role == role;
   });
   return found == vm.joined.end() ? nullptr : &*found;

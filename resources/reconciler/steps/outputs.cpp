@@ -34,8 +34,8 @@ bool are_outputs_recorded(const Subject& s, const RoleType& role) {
 void record_outputs(Context& ctx, std::size_t resource) {
   const DesiredResource& desired = ctx.cluster.desired[resource];
   const auto& roles = desired.type->roles;
-  const bool any = std::any_of(roles.begin(), roles.end(),
-                               [](const RoleType& role) { return !role.outputs.empty(); });
+  const bool any =
+      std::ranges::any_of(roles, [](const RoleType& role) { return !role.outputs.empty(); });
   if (desired.resource->ensure != Ensure::running || (!any && desired.outputs.empty())) return;
   std::set<RoleKey> wanted;
   for (std::size_t which = 0; which < desired.instances.size(); ++which) {

@@ -18,7 +18,7 @@ std::string update_reason(const Context& ctx, const Subject& s) {
 
 // True when the VM certainly does not serve.
 bool is_broken(const Observed& vm) {
-  return std::any_of(vm.roles.begin(), vm.roles.end(), [](const auto& role) {
+  return std::ranges::any_of(vm.roles, [](const auto& role) {
     return role.second.health == Health::failing || role.second.start.count > 0;
   });
 }
@@ -118,8 +118,7 @@ const RollingUpdate::Turn& RollingUpdate::choose_turn(std::size_t resource) {
         turn.waits_for += rollback_advice + s.desired.resource->name.value;
       continue;
     }
-    const InFlight* command = ctx_.index.in_flight(s.name);
-    if (is_taken_down(*s.vm) || (command && std::holds_alternative<StopVm>(command->action.work))) {
+    if (is_taken_down(*s.vm) || ctx_.index.in_flight<StopVm>(s.name)) {
       turn.whose = which;
       return turn;
     }

@@ -18,8 +18,9 @@ constexpr Duration reader_timeout = std::chrono::seconds(10);
 
 // True when the role is restarted whenever the other instance comes or goes.
 bool reads(const RoleType& role, const Instance& other) {
-  return role.start && std::any_of(other.roles.begin(), other.roles.end(),
-                                   [&](const RoleName& name) { return role.reads.contains(name); });
+  return role.start && std::ranges::any_of(other.roles, [&](const RoleName& name) {
+           return role.reads.contains(name);
+         });
 }
 
 bool may_have_needed_data(const DesiredResource& desired, const Instance& surplus) {
@@ -36,8 +37,8 @@ std::optional<Time> paused_drain_deadline(const DesiredResource& desired, const 
   std::optional<Time> until;
   for (const RoleName& name : surplus.roles) {
     const RoleType& role = *desired.type->role(name);
-    const bool is_known = std::any_of(role.edges.begin(), role.edges.end(), joins) ||
-                          role_of(vm, name).drain.count > 0;
+    const bool is_known =
+        std::ranges::any_of(role.edges, joins) || role_of(vm, name).drain.count > 0;
     if (role.drain && is_known) until = std::max(until, {vm.since + role.drain->deadline});
   }
   return until;
@@ -48,8 +49,7 @@ bool was_replaced(const Copies& copies, const Observed& vm) {
   const auto is_newer = [&](const Observed* other) {
     return other != &vm && other->arrival == Arrival::no && other->incarnation >= vm.incarnation;
   };
-  return copies.lost_newest > vm.incarnation ||
-         std::any_of(copies.tried.begin(), copies.tried.end(), is_newer);
+  return copies.lost_newest > vm.incarnation || std::ranges::any_of(copies.tried, is_newer);
 }
 
 struct JoinStatus {
@@ -138,7 +138,7 @@ Decision await_readers(Context& ctx, std::size_t resource, const Instance& surpl
         return ctx.wait(surplus.name, ReasonCode::waiting_for_dependency, waits);
       }
       // The reader or its dependency may be waiting for the surplus instance's capacity.
-      if (!vm || std::any_of(role.after.begin(), role.after.end(), is_slow)) continue;
+      if (!vm || std::ranges::any_of(role.after, is_slow)) continue;
       const RoleObserved& seen = role_of(*vm, role.name);
       const bool is_up =
           vm->run == RunState::running && vm->guest_answers && !seen.configured_digest.empty();
@@ -228,7 +228,7 @@ bool may_still_drain(const Context& ctx, const DesiredResource& desired, const I
   const Observed* vm = copies.right();
   if (vm && vm->run == RunState::paused) return paused_drain_deadline(desired, surplus, *vm) > now;
   const bool unseen = !copies.unknown.empty() || (ctx.mass_failure.on && copies.lost_unconfirmed);
-  return std::any_of(surplus.roles.begin(), surplus.roles.end(), [&](const RoleName& one) {
+  return std::ranges::any_of(surplus.roles, [&](const RoleName& one) {
     const RoleType& role = *desired.type->role(one);
     if (!vm) return unseen && role.drain.has_value();
     return vm->run == RunState::running && drain_deadline(role, *vm, now) > now;
@@ -243,7 +243,7 @@ std::set<InstanceName> data_out_of_sight(const ClusterState& cluster) {
   const auto never_reported = [](const HostView& host) {
     return host.state == HostState::lost && !host.inventory_known;
   };
-  if (std::none_of(cluster.hosts.begin(), cluster.hosts.end(), never_reported)) return {};
+  if (std::ranges::none_of(cluster.hosts, never_reported)) return {};
   const bool protecting = brake(cluster.hosts, cluster.brake_share).on;
   std::set<InstanceName> names;
   for (const DesiredResource& desired : cluster.desired) {

@@ -31,7 +31,7 @@ bool can_return_to(const FreeCapacity& capacity, const Instance& instance) {
 // Returns a disk that may be newer than the first, or nullptr. The age of a disk is unknown when
 // its owner file does not name the last VM that used it, or names the same VM as the first disk's.
 const Observed* find_rival_disk(const std::vector<const Observed*>& disks) {
-  const auto rival = std::find_if(disks.begin(), disks.end(), [&](const Observed* one) {
+  const auto rival = std::ranges::find_if(disks, [&](const Observed* one) {
     const bool is_older =
         one->incarnation != Incarnation{} && one->incarnation != disks.front()->incarnation;
     return one != disks.front() && !one->disk_unused && !is_older;
@@ -74,11 +74,9 @@ const HostView* find_booting_host(const Context& ctx, const Subject& s) {
 // Returns the host that the instance will restart on and fits on, unless it is already reserved.
 std::optional<HostId> find_home_to_reserve(Context& ctx, const Subject& s) {
   const std::optional<HostId> home = home_of(s.copies);
-  const InFlight* command = ctx.index.in_flight(s.name);
-  const bool starts = command && std::holds_alternative<StartVm>(command->action.work);
+  const Action* starts = ctx.index.in_flight<StartVm>(s.name);
   if (!home || starts || ctx.reservations.has_home(s.name)) return std::nullopt;
-  const auto is_there = [&](const Observed* seen) { return seen->host == *home; };
-  const Observed& last = **std::find_if(s.copies.tried.begin(), s.copies.tried.end(), is_there);
+  const Observed& last = **std::ranges::find(s.copies.tried, *home, &Observed::host);
   if (!evacuation_reason(ctx, s, last).empty() || must_give_up(ctx, s, last)) return std::nullopt;
   return can_return_to(*ctx.ledger().of(*home), s.instance) ? home : std::nullopt;
 }
@@ -290,9 +288,8 @@ PlacementRequest placement_request(Context& ctx, const Subject& s) {
   // A new start on the source host would destroy the disk that the instance may have to return to.
   // If nothing of the instance is left there, that host is as good as any other.
   const auto is_there = [&](const Observed* seen) { return seen->host == move->from; };
-  const Copies& all = s.copies;
-  if (std::any_of(all.live.begin(), all.live.end(), is_there) ||
-      std::any_of(all.disks.begin(), all.disks.end(), is_there)) {
+  if (std::ranges::any_of(s.copies.live, is_there) ||
+      std::ranges::any_of(s.copies.disks, is_there)) {
     request.leaves = move->from;
   }
   const Failure* failure = failed_start(s.copies.tried, move->to);

@@ -3,6 +3,7 @@
 
 #include <gtest/gtest.h>
 
+#include "resources/common/ipv4.hpp"
 #include "resources/model/network.hpp"
 #include "tests/resources/providers/fixture.hpp"
 
@@ -103,7 +104,7 @@ TEST(Networks, the_narrowest_that_holds_the_address_is_taken) {
                             "1.2.3.4.5/8", "1.2.3.4/", "1.2.3.4/08"}) {
     EXPECT_FALSE(read_cidr(wrong)) << wrong;
   }
-  EXPECT_EQ(read_cidr("10.77.9.9/16")->address, read_ipv4("10.77.0.0"));
+  EXPECT_EQ(read_cidr("10.77.9.9/16")->address, parse_ipv4("10.77.0.0"));
   EXPECT_EQ(read_cidr("1.2.3.4/0")->address, 0U);
 }
 
