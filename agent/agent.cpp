@@ -187,10 +187,6 @@ void Agent::peer_refused(HostId peer, const std::string& reason) {
   events_.add("members", node_.members().name(peer), reason);
 }
 
-void Agent::request(const api::ApiRequest& request, const api::Answer& answer) {
-  router_.handle(request, answer);
-}
-
 // ---- Facts of the election
 
 void Agent::on_fact(const election::Fact& fact) {

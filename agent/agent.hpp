@@ -59,7 +59,9 @@ class Agent final : private ElectionListener, private WorkerOwner {
   // only reported: the peer counts as unreachable, because none of its messages arrives.
   void peer_refused(HostId peer, const std::string& reason);
   // Handles an API request.
-  void request(const api::ApiRequest& request, const api::Answer& answer);
+  void request(const api::ApiRequest& request, const api::Answer& answer) {
+    router_.handle(request, answer);
+  }
 
   // These are for the simulation's checkers. leader() is null unless this host leads.
   [[nodiscard]] const election::Node& node() const { return node_; }

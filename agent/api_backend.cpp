@@ -49,9 +49,10 @@ std::vector<api::HostRow> ApiBackend::host_rows() const {
       add_reason(row, code, text);
       if (!text.empty() && code != api::HostReason::image_copy) row.set_well(false);
     };
-    const bool witness = row.witness() && facts.state == HostState::alive;
-    if (witness) clear_reason(row);  // A witness needs no hypervisor.
-    if (witness) continue;
+    if (row.witness() && facts.state == HostState::alive) {
+      clear_reason(row);  // A witness needs no hypervisor.
+      continue;
+    }
     if (parts_.refused_peers->contains(facts.id))
       add(api::HostReason::incompatible_version, parts_.refused_peers->at(facts.id));
     if (leader) add(api::HostReason::undeclared_vms, kept_on(facts.id, leader->kept()));

@@ -1,6 +1,7 @@
 #include "agent/daemon.hpp"
 
 #include <filesystem>
+#include <functional>
 #include <set>
 #include <utility>
 
@@ -90,14 +91,10 @@ class Daemon::Impl final : private PeerNetwork, private AgentProcess, private Tu
         server_(std::make_unique<api::Server>(
             io, config.socket,
             api::find_groups(config.operators, !config.operators_given, config.readers),
-            [this](const api::ApiRequest& request, const api::Answer& answer) {
-              agent_.request(request, answer);
-            })) {
+            std::bind_front(&Agent::request, &agent_))) {
     if (!config.http.address.empty()) {
-      web_ = std::make_unique<TcpListener>(
-          io, config.http, [this](const api::ApiRequest& request, const api::Answer& answer) {
-            agent_.request(request, answer);
-          });
+      web_ =
+          std::make_unique<TcpListener>(io, config.http, std::bind_front(&Agent::request, &agent_));
     }
     if (store_.loaded().created) {
       log::info("there was no state in " + config.state + ": this host starts without any");

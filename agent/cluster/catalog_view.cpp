@@ -22,17 +22,25 @@ constexpr const char* maintenance_prefix = "maintenance/";
 // Calls with the host that each key of that kind names, and with what the catalog says there.
 template <class Call>
 void for_hosts(const election::Catalog& catalog, const std::string& prefix, Call call) {
-  for (auto entry = catalog.entries.lower_bound(prefix);
-       entry != catalog.entries.end() && entry->first.starts_with(prefix); ++entry) {
-    const char* const begin = entry->first.data() + prefix.size();
-    const char* const end = entry->first.data() + entry->first.size();
+  for (const CatalogEntry& entry : entries_under(catalog, prefix)) {
+    const char* const end = entry.name.data() + entry.name.size();
     HostId host;
-    const auto [stop, error] = std::from_chars(begin, end, host.value);
-    if (error == std::errc{} && stop == end) call(host, entry->second);
+    const auto [stop, error] = std::from_chars(entry.name.data(), end, host.value);
+    if (error == std::errc{} && stop == end) call(host, entry.value);
   }
 }
 
 }  // namespace
+
+std::vector<CatalogEntry> entries_under(const election::Catalog& catalog,
+                                        const std::string& prefix) {
+  std::vector<CatalogEntry> found;
+  for (auto entry = catalog.entries.lower_bound(prefix);
+       entry != catalog.entries.end() && entry->first.starts_with(prefix); ++entry) {
+    found.push_back({entry->first, entry->first.substr(prefix.size()), entry->second});
+  }
+  return found;
+}
 
 std::string resource_key(const ResourceName& name) { return resource_prefix + name.value; }
 
@@ -94,29 +102,24 @@ void Desired::update(const election::Catalog& catalog) {
     resources_.erase(seen->second.name);
     seen = seen_.erase(seen);
   }
-  const std::string prefix = resource_prefix;
-  for (auto entry = catalog.entries.lower_bound(prefix);
-       entry != catalog.entries.end() && entry->first.starts_with(prefix); ++entry) {
-    if (seen_.contains(entry->first)) continue;
-    update_resource(entry->first, entry->second);
+  for (const CatalogEntry& entry : entries_under(catalog, resource_prefix)) {
+    if (!seen_.contains(entry.key)) update_resource(entry);
   }
 }
 
 void Desired::update_types(const election::Catalog& catalog) {
-  const std::string prefix = type_prefix;
   std::map<std::string, std::shared_ptr<const Type>> types;
-  for (auto entry = catalog.entries.lower_bound(prefix);
-       entry != catalog.entries.end() && entry->first.starts_with(prefix); ++entry) {
-    const std::string digest = entry->first.substr(prefix.size());
+  for (const CatalogEntry& entry : entries_under(catalog, type_prefix)) {
+    const std::string& digest = entry.name;
     if (const auto known = types_.find(digest); known != types_.end()) {
       types.insert(*known);
       continue;
     }
     std::string error;
-    const auto files = decode_type_files(entry->second, error);
-    auto read = files ? read_type(*files, entry->first) : TypeRead{};
+    const auto files = decode_type_files(entry.value, error);
+    auto read = files ? read_type(*files, entry.key) : TypeRead{};
     if (!read.type) {
-      mistakes_.push_back("catalog entry " + entry->first + ": " +
+      mistakes_.push_back("catalog entry " + entry.key + ": " +
                           (files ? "it is no type that this version can use" : error));
       continue;
     }
@@ -128,13 +131,11 @@ void Desired::update_types(const election::Catalog& catalog) {
 // One that cannot be read is as if it were closed: its role is tried, and opens it anew.
 void Desired::update_breakers(const election::Catalog& catalog) {
   breakers_.clear();
-  const std::string prefix = breaker_prefix;
-  for (auto entry = catalog.entries.lower_bound(prefix);
-       entry != catalog.entries.end() && entry->first.starts_with(prefix); ++entry) {
+  for (const CatalogEntry& entry : entries_under(catalog, breaker_prefix)) {
     std::string error;
-    auto breaker = decode_breaker(entry->second, error);
+    auto breaker = decode_breaker(entry.value, error);
     if (!breaker) {
-      mistakes_.push_back("catalog entry " + entry->first + ": " + error);
+      mistakes_.push_back("catalog entry " + entry.key + ": " + error);
       continue;
     }
     breakers_[{breaker->instance, breaker->role}] = std::move(*breaker);
@@ -145,14 +146,12 @@ void Desired::update_breakers(const election::Catalog& catalog) {
 // needs a disk that a host reports, or an administrator's decision.
 void Desired::update_disk_records(const election::Catalog& catalog) {
   disk_records_.clear();
-  const std::string prefix = disk_prefix;
-  for (auto entry = catalog.entries.lower_bound(prefix);
-       entry != catalog.entries.end() && entry->first.starts_with(prefix); ++entry) {
-    const InstanceName name{entry->first.substr(prefix.size())};
+  for (const CatalogEntry& entry : entries_under(catalog, disk_prefix)) {
+    const InstanceName name{entry.name};
     std::string error;
-    auto record = decode_disk_record(entry->second, error);
+    auto record = decode_disk_record(entry.value, error);
     if (!record) {
-      mistakes_.push_back("catalog entry " + entry->first + ": " + error);
+      mistakes_.push_back("catalog entry " + entry.key + ": " + error);
       record.emplace().host.value = ~0U;
       record->local = true;
     }
@@ -164,27 +163,25 @@ void Desired::update_disk_records(const election::Catalog& catalog) {
 // Of one that cannot be read it is as if nothing had been said: it is said again.
 void Desired::update_outputs(const election::Catalog& catalog) {
   outputs_.clear();
-  const std::string prefix = outputs_prefix;
-  for (auto entry = catalog.entries.lower_bound(prefix);
-       entry != catalog.entries.end() && entry->first.starts_with(prefix); ++entry) {
+  for (const CatalogEntry& entry : entries_under(catalog, outputs_prefix)) {
     std::string error;
-    auto said = decode_outputs(entry->second, error);
+    auto said = decode_outputs(entry.value, error);
     if (!said) {
-      mistakes_.push_back("catalog entry " + entry->first + ": " + error);
+      mistakes_.push_back("catalog entry " + entry.key + ": " + error);
       continue;
     }
     outputs_[said->resource][said->key] = std::move(said->outputs);
   }
 }
 
-void Desired::update_resource(const std::string& key, const std::string& bytes) {
-  const ResourceName name{key.substr(std::string_view(resource_prefix).size())};
+void Desired::update_resource(const CatalogEntry& entry) {
+  const ResourceName name{entry.name};
   const auto leave_out = [&](const std::string& why) {
     mistakes_.push_back(name.value + ": " + why + "; what runs of it is left alone");
     unreadable_.insert(name);
   };
   std::string error;
-  auto resource = decode_resource(bytes, error);
+  auto resource = decode_resource(entry.value, error);
   if (!resource) return leave_out("its catalog entry cannot be read: " + error);
   if (resource->name != name) {
     return leave_out("its catalog entry is that of " + resource->name.value);
@@ -194,7 +191,7 @@ void Desired::update_resource(const std::string& key, const std::string& bytes) 
     return leave_out("its type " + resource->type +
                      " is not in the catalog, or not usable; apply it again");
   }
-  seen_[key] = {bytes, name, outputs_[name]};
+  seen_[entry.key] = {entry.value, name, outputs_[name]};
   resources_.insert_or_assign(
       name, make_desired(std::make_shared<const Resource>(std::move(*resource)), type->second,
                          outputs_[name]));
@@ -202,11 +199,9 @@ void Desired::update_resource(const std::string& key, const std::string& bytes) 
 
 void Desired::update_history(const election::Catalog& catalog) {
   history_types_.clear();
-  const std::string prefix = history_prefix;
-  for (auto entry = catalog.entries.lower_bound(prefix);
-       entry != catalog.entries.end() && entry->first.starts_with(prefix); ++entry) {
+  for (const CatalogEntry& entry : entries_under(catalog, history_prefix)) {
     std::string error;
-    const auto revision = decode_revision(entry->second, error);
+    const auto revision = decode_revision(entry.value, error);
     if (revision) history_types_.insert(revision->resource.type_digest);
   }
 }
@@ -221,10 +216,8 @@ void Desired::update_recovered(const election::Catalog& catalog) {
   const auto since = election::first_term(catalog);
   if (!since) return;
   recovered_ = Recovered{*since, {}};
-  const std::string prefix = election::settled_prefix;
-  for (auto entry = catalog.entries.lower_bound(prefix);
-       entry != catalog.entries.end() && entry->first.starts_with(prefix); ++entry)
-    recovered_->settled.insert(ResourceName{entry->first.substr(prefix.size())});
+  for (const CatalogEntry& entry : entries_under(catalog, election::settled_prefix))
+    recovered_->settled.insert(ResourceName{entry.name});
 }
 
 std::shared_ptr<const Type> Desired::type(const std::string& digest) const {

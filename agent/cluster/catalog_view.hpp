@@ -23,6 +23,16 @@
 
 namespace cierzo {
 
+// An entry of a catalog. It is valid until that catalog changes.
+struct CatalogEntry {
+  const std::string& key;
+  std::string name;  // The key without the prefix.
+  const std::string& value;
+};
+// Returns the entries whose keys start with `prefix`, in order.
+[[nodiscard]] std::vector<CatalogEntry> entries_under(const election::Catalog& catalog,
+                                                      const std::string& prefix);
+
 [[nodiscard]] std::string resource_key(const ResourceName& name);
 [[nodiscard]] std::string type_key(const std::string& digest);
 [[nodiscard]] std::string breaker_key(const CircuitBreakerKey& key);
@@ -83,7 +93,7 @@ class Desired {
   void update_breakers(const election::Catalog& catalog);
   void update_disk_records(const election::Catalog& catalog);
   void update_outputs(const election::Catalog& catalog);
-  void update_resource(const std::string& key, const std::string& bytes);
+  void update_resource(const CatalogEntry& entry);
   void update_recovered(const election::Catalog& catalog);
   void update_history(const election::Catalog& catalog);
 

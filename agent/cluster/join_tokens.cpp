@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "agent/cluster/catalog_view.hpp"
 #include "agent/cluster/membership.hpp"
 #include "agent/config/address.hpp"
 #include "agent/config/config.hpp"
@@ -61,11 +62,10 @@ std::string invitation_key(const std::string& public_key) { return invitation_pr
 
 Invitations invitations(const election::Catalog& catalog, std::int64_t now) {
   Invitations found;
-  for (auto entry = catalog.entries.lower_bound(invitation_prefix);
-       entry != catalog.entries.end() && entry->first.starts_with(invitation_prefix); ++entry) {
-    const auto invitation = decode_invitation(entry->second);
+  for (const CatalogEntry& entry : entries_under(catalog, invitation_prefix)) {
+    const auto invitation = decode_invitation(entry.value);
     auto& keys = invitation && invitation->expires > now ? found.open : found.over;
-    keys.insert(entry->first.substr(std::string_view(invitation_prefix).size()));
+    keys.insert(entry.name);
   }
   return found;
 }

@@ -7,6 +7,7 @@
 #include "agent/config/address.hpp"
 #include "agent/config/host_keys.hpp"
 #include "agent/proto/api.pb.h"
+#include "manifests/join.hpp"
 
 namespace cierzo {
 namespace {
@@ -17,7 +18,7 @@ std::vector<election::Member>::iterator find(std::vector<election::Member>& memb
                       [&](const election::Member& member) { return member.name == name; });
 }
 
-void check_address(const std::string& address, MembersJudged& judged) {
+void check_address(const std::string& address, std::vector<std::string>& mistakes) {
   const auto endpoint = endpoint_of(address);
   const std::string host = endpoint ? host_of(*endpoint) : std::string();
   // Digits and dots are meant for an address, never for a name; one that nobody can reach would
@@ -25,7 +26,7 @@ void check_address(const std::string& address, MembersJudged& judged) {
   in_addr parsed{};
   const bool is_number = host.find_first_not_of("0123456789.") == std::string::npos;
   if (!endpoint || (is_number && inet_pton(AF_INET, host.c_str(), &parsed) != 1))
-    judged.mistakes.push_back("address: '" + address + "' is none; accepted: address[:port]");
+    mistakes.push_back("address: '" + address + "' is none; accepted: address[:port]");
 }
 
 void check_key(const std::string& key, MembersJudged& judged) {
@@ -39,7 +40,7 @@ void add(const api::HostChange& change, MembersJudged& judged) {
   if (change.id() == 0) judged.mistakes.emplace_back("id: must be at least 1, got 0");
   if (change.name().empty() || change.name().find_first_of(" \t\r\n") != std::string::npos)
     judged.mistakes.emplace_back("name: must be a word");
-  check_address(change.address(), judged);
+  check_address(change.address(), judged.mistakes);
   check_key(change.key(), judged);
   // It is nobody's peer yet, so it cannot answer, and who votes must answer.
   if (change.voter() == "yes" || change.witness()) {
@@ -49,12 +50,6 @@ void add(const api::HostChange& change, MembersJudged& judged) {
   }
   judged.members.push_back(
       {HostId{change.id()}, change.name(), false, false, change.address(), change.key()});
-}
-
-std::string in_a_row(const std::vector<std::string>& names) {
-  std::string text;
-  for (const std::string& name : names) text += (text.empty() ? "" : ", ") + name;
-  return text;
 }
 
 // Whatever it runs would be started again elsewhere, so it must run nothing.
@@ -76,13 +71,13 @@ void check_ties(const election::Member& member, const HostTies& ties, bool force
     return;
   }
   if (!ties.disks.empty()) {
-    judged.mistakes.push_back(member.name +
-                              " may have the only disks of stateful VMs: " + in_a_row(ties.disks));
+    judged.mistakes.push_back(member.name + " may have the only disks of stateful VMs: " +
+                              manifests::join(ties.disks, ", "));
     judged.next =
         "bring it back, or give up their data first: agentctl disk abandon " + *ties.disks.begin();
   }
   if (ties.instances.empty()) return;
-  const std::string names = in_a_row(ties.instances);
+  const std::string names = manifests::join(ties.instances, ", ");
   if (ties.lost) {
     judged.mistakes.push_back("its loss does not prove that it runs no more: " + names);
     judged.next = "switch it off, then: agentctl confirm-lost " + member.name;
@@ -98,7 +93,7 @@ void check_witness(const election::Member& member, const HostTies& ties, bool fo
   judged.leaves = member.id;
   const std::string again = "agentctl host set " + member.name + " --witness";
   if (!ties.instances.empty()) {
-    judged.mistakes.push_back("it still has " + in_a_row(ties.instances));
+    judged.mistakes.push_back("it still has " + manifests::join(ties.instances, ", "));
     judged.next = "move them away: agentctl drain " + member.name +
                   " (what is stopped leaves its disk there: start it before, or delete it); then "
                   "again: " +
@@ -110,6 +105,12 @@ void check_witness(const election::Member& member, const HostTies& ties, bool fo
     judged.mistakes.emplace_back("its hypervisor does not answer, and may still run VMs");
     judged.next = "start its libvirtd; if it has none and runs no VMs: " + again + " --force";
   }
+}
+
+void set_address(const api::HostChange& change, election::Member& member, MembersJudged& judged) {
+  if (change.address().empty()) return;
+  check_address(change.address(), judged.mistakes);
+  member.address = change.address();
 }
 
 void set(const api::HostChange& change, election::Member& member, const HostTies& ties,
@@ -127,10 +128,7 @@ void set(const api::HostChange& change, election::Member& member, const HostTies
     }
   }
   if (change.witness()) member.voter = member.witness = true;
-  if (!change.address().empty()) {
-    check_address(change.address(), judged);
-    member.address = change.address();
-  }
+  set_address(change, member, judged);
   judged.unchanged = member == before;
 }
 
@@ -140,10 +138,7 @@ void replace(const api::HostChange& change, election::Member& member, const Host
   if (change.key() == member.key) judged.mistakes.emplace_back("key: that is its key already");
   check_ties(member, ties, change.force(), judged);
   member.key = change.key();
-  if (!change.address().empty()) {
-    check_address(change.address(), judged);
-    member.address = change.address();
-  }
+  set_address(change, member, judged);
 }
 
 void warn(MembersJudged& judged) {
@@ -177,7 +172,7 @@ RecoveryJudged judge_recovery(const api::RecoverRequest& request, const election
       judged.lost.insert(found->id);
     }
   }
-  MembersJudged addresses;
+  std::vector<std::string> addresses;
   for (const std::string& text : request.addresses()) {
     const std::size_t equals = text.find('=');
     const auto found = find(judged.members, text.substr(0, equals));
@@ -190,8 +185,7 @@ RecoveryJudged judge_recovery(const api::RecoverRequest& request, const election
       check_address(found->address, addresses);
     }
   }
-  judged.mistakes.insert(judged.mistakes.end(), addresses.mistakes.begin(),
-                         addresses.mistakes.end());
+  judged.mistakes.insert(judged.mistakes.end(), addresses.begin(), addresses.end());
   const auto more = election::mistakes(judged.members);
   judged.mistakes.insert(judged.mistakes.end(), more.begin(), more.end());
   for (const election::Member& member : judged.members) {
@@ -216,11 +210,9 @@ MembersJudged judge_change(const api::HostChange& change, const election::Member
   } else {
     const auto found = find(judged.members, change.name());
     if (found == judged.members.end()) {
-      std::string names;
-      for (const election::Member& member : members.all())
-        names += (names.empty() ? "" : ", ") + member.name;
       judged.mistakes.push_back("there is no host " + change.name());
-      judged.next = "the site has: " + names;
+      judged.next =
+          "the site has: " + manifests::join(members.all(), ", ", &election::Member::name);
       return judged;
     }
     if (change.action() == "remove") {

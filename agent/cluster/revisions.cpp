@@ -28,22 +28,13 @@ struct Kept {
   std::size_t bytes = 0;
 };
 
-// The newest first.
-void put_in_order(std::vector<Kept>& all) {
-  std::sort(all.begin(), all.end(), [](const Kept& a, const Kept& b) {
-    return std::tie(a.time, a.number, a.key) > std::tie(b.time, b.number, b.key);
-  });
-}
-
 // One that cannot be read has no time, and goes.
-std::vector<Kept> all_kept(const std::map<std::string, std::string>& entries) {
+std::vector<Kept> all_kept(const election::Catalog& catalog) {
   std::vector<Kept> all;
-  const std::string prefix = history_prefix;
-  for (auto entry = entries.lower_bound(prefix);
-       entry != entries.end() && entry->first.starts_with(prefix); ++entry) {
+  for (const CatalogEntry& entry : entries_under(catalog, history_prefix)) {
     std::string error;
-    const auto revision = decode_revision(entry->second, error);
-    Kept kept{{}, entry->first, {}, {}, 0, entry->first.size() + entry->second.size()};
+    const auto revision = decode_revision(entry.value, error);
+    Kept kept{{}, entry.key, {}, {}, 0, entry.key.size() + entry.value.size()};
     if (revision) {
       kept.time = revision->time;
       kept.type = revision->resource.type_digest;
@@ -59,11 +50,9 @@ std::vector<Kept> all_kept(const std::map<std::string, std::string>& entries) {
 
 std::vector<Revision> history_of(const election::Catalog& catalog, const ResourceName& name) {
   std::vector<Revision> revisions;
-  const std::string prefix = prefix_of(name);
-  for (auto entry = catalog.entries.lower_bound(prefix);
-       entry != catalog.entries.end() && entry->first.starts_with(prefix); ++entry) {
+  for (const CatalogEntry& entry : entries_under(catalog, prefix_of(name))) {
     std::string error;
-    if (auto revision = decode_revision(entry->second, error)) {
+    if (auto revision = decode_revision(entry.value, error)) {
       revisions.push_back(std::move(*revision));
     }
   }
@@ -88,7 +77,7 @@ api::HistoryView history_view(const std::vector<Revision>& revisions) {
 std::vector<election::CatalogChange> revise(const election::Catalog& catalog,
                                             std::vector<Revision> changed) {
   std::vector<election::CatalogChange> changes;
-  std::vector<Kept> all = all_kept(catalog.entries);
+  std::vector<Kept> all = all_kept(catalog);
   for (Revision& one : changed) {
     // A resource that was deleted and declared again goes on counting.
     const ResourceName name = one.resource.name;
@@ -104,7 +93,9 @@ std::vector<election::CatalogChange> revise(const election::Catalog& catalog,
     all.push_back(
         {one.time, changes.back().key, one.resource.type_digest, name, one.number, bytes});
   }
-  put_in_order(all);
+  std::sort(all.begin(), all.end(), [](const Kept& a, const Kept& b) {  // The newest first.
+    return std::tie(a.time, a.number, a.key) > std::tie(b.time, b.number, b.key);
+  });
   std::map<ResourceName, std::size_t> count;
   std::set<std::string> types;
   std::size_t bytes = 0;
@@ -126,13 +117,11 @@ std::size_t forget_history(const election::Catalog& catalog,
   std::map<std::string, bool> touched;  // Is it deleted?
   for (const election::CatalogChange& change : changes) touched[change.key] = !change.value;
   std::size_t bytes = 0;
-  const std::string prefix = history_prefix;
-  for (auto entry = catalog.entries.lower_bound(prefix);
-       entry != catalog.entries.end() && entry->first.starts_with(prefix); ++entry) {
-    const auto found = touched.find(entry->first);
+  for (const CatalogEntry& entry : entries_under(catalog, history_prefix)) {
+    const auto found = touched.find(entry.key);
     if (found != touched.end() && !found->second) continue;
-    bytes += entry->first.size() + entry->second.size();
-    if (found == touched.end()) changes.push_back({entry->first, std::nullopt});
+    bytes += entry.key.size() + entry.value.size();
+    if (found == touched.end()) changes.push_back({entry.key, std::nullopt});
   }
   return bytes;
 }

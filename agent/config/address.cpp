@@ -16,6 +16,7 @@ bool consists_of(std::string_view text, std::string_view allowed) {
   return !text.empty() && text.find_first_not_of(allowed) == std::string_view::npos;
 }
 
+constexpr std::string_view scheme = "tcp://";
 constexpr std::string_view hexadecimal = "0123456789abcdefABCDEF:.";
 constexpr std::string_view name_characters =
     "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789.-_";
@@ -23,7 +24,6 @@ constexpr std::string_view name_characters =
 }  // namespace
 
 std::optional<std::string> endpoint_of(std::string_view address) {
-  constexpr std::string_view scheme = "tcp://";
   if (address.starts_with(scheme)) address.remove_prefix(scheme.size());
 
   std::string_view host = address;
@@ -34,8 +34,7 @@ std::optional<std::string> endpoint_of(std::string_view address) {
     if (close == std::string_view::npos) return std::nullopt;
     host = address.substr(1, close - 1);
     const std::string_view rest = address.substr(close + 1);
-    if (!rest.empty() && !rest.starts_with(':')) return std::nullopt;
-    if (!rest.empty() && rest.size() == 1) return std::nullopt;
+    if (!rest.empty() && (!rest.starts_with(':') || rest.size() == 1)) return std::nullopt;
     port = rest.empty() ? rest : rest.substr(1);
     ipv6 = true;
   } else if (std::count(address.begin(), address.end(), ':') > 1) {
@@ -57,7 +56,6 @@ std::optional<std::string> endpoint_of(std::string_view address) {
 }
 
 std::string host_of(std::string_view endpoint) {
-  constexpr std::string_view scheme = "tcp://";
   if (endpoint.starts_with(scheme)) endpoint.remove_prefix(scheme.size());
   if (endpoint.starts_with('[')) return std::string(endpoint.substr(1, endpoint.find(']') - 1));
   return std::string(endpoint.substr(0, endpoint.rfind(':')));

@@ -68,16 +68,12 @@ class Walk {
       draft_.at[path] = entry.at;
       // "networks[].bridge" is how the table writes a key of an entry, and no key of a file: there
       // may be no entry to write it to.
-      if (entry.key.find_first_of(".[") != std::string::npos) {
-        mistakes_.push_back(
-            manifests::unknown_name(entry.at, path, entry.key, names_in(table), "unknown key"));
-        continue;
-      }
-      if (const Key* key = find_key(table + entry.key)) {
+      const bool plain = entry.key.find_first_of(".[") == std::string::npos;
+      if (const Key* key = plain ? find_key(table + entry.key) : nullptr) {
         key->read(draft_, Field(path, entry.value, mistakes_));
-      } else if (!names_in(table + entry.key + ".").empty()) {
+      } else if (plain && !names_in(table + entry.key + ".").empty()) {
         section(entry.value, table + entry.key + ".", path + ".");
-      } else if (!names_in(table + entry.key + "[].").empty()) {
+      } else if (plain && !names_in(table + entry.key + "[].").empty()) {
         list(entry.value, table + entry.key + "[].", path);
       } else {
         mistakes_.push_back(

@@ -1,4 +1,5 @@
 // How one value of the configuration is read.
+#include <algorithm>
 #include <charconv>
 #include <sstream>
 
@@ -50,113 +51,96 @@ void Field::refuse(const std::string& wanted) const {
       manifests::mistake(node_.at, path_, "must be " + wanted + ", got " + shown(node_)));
 }
 
-const std::string* Field::scalar(const char* wanted) const {
-  if (node_.kind == YamlNode::Kind::scalar && !node_.text.empty()) return &node_.text;
-  refuse(wanted);
-  return nullptr;
+template <class Value, class Parser>
+std::optional<Value> Field::parse(const std::string& wanted, Parser parser) const {
+  std::optional<Value> value;
+  if (node_.kind == YamlNode::Kind::scalar && !node_.text.empty()) parser(node_.text, value);
+  if (!value) refuse(wanted);
+  return value;
 }
 
 std::optional<std::string> Field::text() const {
-  const std::string* text = scalar("a text");
-  return text == nullptr ? std::nullopt : std::optional(*text);
+  return parse<std::string>("a text", [](const std::string& given, auto& value) { value = given; });
 }
 
 std::optional<std::string> Field::absolute_path() const {
-  constexpr const char* wanted = "an absolute path";
-  const std::string* text = scalar(wanted);
-  if (text == nullptr) return std::nullopt;
-  if ((*text)[0] == '/') return *text;
-  refuse(wanted);
-  return std::nullopt;
+  return parse<std::string>("an absolute path", [](const std::string& given, auto& value) {
+    if (given[0] == '/') value = given;
+  });
 }
 
 std::optional<std::string> Field::name() const {
   constexpr const char* wanted = "a name of letters, digits, '.', '-' and '_', 63 at most";
-  const std::string* text = scalar(wanted);
-  if (text == nullptr) return std::nullopt;
-  if (is_name(*text)) return *text;
-  refuse(wanted);
-  return std::nullopt;
+  return parse<std::string>(wanted, [](const std::string& given, auto& value) {
+    if (is_name(given)) value = given;
+  });
 }
 
 std::optional<std::string> Field::one_of(const std::vector<std::string>& accepted) const {
-  const std::string* text = scalar("a text");
-  if (text == nullptr) return std::nullopt;
-  for (const std::string& one : accepted) {
-    if (*text == one) return one;
-  }
+  const auto given = text();
+  if (!given || std::find(accepted.begin(), accepted.end(), *given) != accepted.end()) return given;
   mistakes_.push_back(
-      manifests::unknown_name(node_.at, path_, *text, accepted, "unknown value '" + *text + "'"));
+      manifests::unknown_name(node_.at, path_, *given, accepted, "unknown value '" + *given + "'"));
   return std::nullopt;
 }
 
 std::optional<std::uint32_t> Field::number(std::uint32_t least, std::uint32_t most) const {
   const std::string wanted =
       "a whole number from " + std::to_string(least) + " to " + std::to_string(most);
-  const std::string* text = scalar(wanted.c_str());
-  if (text == nullptr) return std::nullopt;
-  std::uint32_t number = 0;
-  const auto [end, error] = std::from_chars(text->data(), text->data() + text->size(), number);
-  const bool whole = error == std::errc{} && end == text->data() + text->size() && !node_.quoted &&
-                     (text->size() == 1 || (*text)[0] != '0');
-  if (whole && number >= least && number <= most) return number;
-  refuse(wanted);
-  return std::nullopt;
+  return parse<std::uint32_t>(wanted, [&](const std::string& given, auto& value) {
+    std::uint32_t number = 0;
+    const auto [end, error] = std::from_chars(given.data(), given.data() + given.size(), number);
+    const bool whole = error == std::errc{} && end == given.data() + given.size() &&
+                       !node_.quoted && (given.size() == 1 || given[0] != '0');
+    if (whole && number >= least && number <= most) value = number;
+  });
 }
 
 std::optional<bool> Field::boolean() const {
   constexpr const char* wanted = "true or false";
-  const std::string* text = scalar(wanted);
-  if (text == nullptr) return std::nullopt;
-  if (*text == "true" && !node_.quoted) return true;
-  if (*text == "false" && !node_.quoted) return false;
-  refuse(wanted);
-  return std::nullopt;
+  return parse<bool>(wanted, [&](const std::string& given, auto& value) {
+    if (given == "true" && !node_.quoted) value = true;
+    if (given == "false" && !node_.quoted) value = false;
+  });
 }
 
 std::optional<Duration> Field::duration(Duration most) const {
   constexpr const char* wanted = "a length of time with its unit, as 100ms, 2s or 1m";
-  const std::string* text = scalar(wanted);
-  if (text == nullptr) return std::nullopt;
-  const auto [digits, unit] = number_and_unit(*text);
-  const auto number = manifests::parse_double(digits);
-  const double seconds = unit == "us"   ? 1e-6
-                         : unit == "ms" ? 1e-3
-                         : unit == "s"  ? 1
-                         : unit == "m"  ? 60
-                         : unit == "h"  ? 3600
-                         : unit == "d"  ? 86400
-                                        : 0;
-  if (number && seconds > 0 && *number * seconds <= std::chrono::duration<double>(most).count()) {
-    // From microseconds, so that 0.1s is 100 ms and not a nanosecond less.
-    const auto micros = static_cast<std::int64_t>(*number * seconds * 1e6 + 0.5);
-    return std::chrono::microseconds(micros);
-  }
-  refuse(wanted);
-  return std::nullopt;
+  return parse<Duration>(wanted, [&](const std::string& given, auto& value) {
+    const auto [digits, unit] = number_and_unit(given);
+    const auto number = manifests::parse_double(digits);
+    const double seconds = unit == "us"   ? 1e-6
+                           : unit == "ms" ? 1e-3
+                           : unit == "s"  ? 1
+                           : unit == "m"  ? 60
+                           : unit == "h"  ? 3600
+                           : unit == "d"  ? 86400
+                                          : 0;
+    if (number && seconds > 0 && *number * seconds <= std::chrono::duration<double>(most).count()) {
+      // From microseconds, so that 0.1s is 100 ms and not a nanosecond less.
+      const auto micros = static_cast<std::int64_t>(*number * seconds * 1e6 + 0.5);
+      value = std::chrono::microseconds(micros);
+    }
+  });
 }
 
 std::optional<double> Field::share() const {
   constexpr const char* wanted = "a share, as 1% or 0.01";
-  const std::string* text = scalar(wanted);
-  if (text == nullptr) return std::nullopt;
-  const auto [digits, unit] = number_and_unit(*text);
-  const auto number = manifests::parse_double(digits);
-  if (number && unit == "%" && *number <= 100) return *number / 100;
-  if (number && unit.empty() && *number < 1) return *number;
-  refuse(wanted);
-  return std::nullopt;
+  return parse<double>(wanted, [&](const std::string& given, auto& value) {
+    const auto [digits, unit] = number_and_unit(given);
+    const auto number = manifests::parse_double(digits);
+    if (number && unit == "%" && *number <= 100) value = *number / 100;
+    if (number && unit.empty() && *number < 1) value = *number;
+  });
 }
 
 std::optional<std::uint64_t> Field::memory_kib(std::uint64_t least) const {
   constexpr const char* wanted = "KiB, or a size with its unit, as 2 GiB";
-  const std::string* text = scalar(wanted);
-  if (text == nullptr) return std::nullopt;
-  if (least == 0 && *text == "0") return 0;  // As an amount of memory that would be a mistake.
-  const auto kib = parse_memory_kib(*text);
-  if (kib && *kib >= least) return kib;
-  refuse(wanted);
-  return std::nullopt;
+  return parse<std::uint64_t>(wanted, [&](const std::string& given, auto& value) {
+    if (least == 0 && given == "0") value = 0;  // As an amount of memory that would be a mistake.
+    const auto kib = parse_memory_kib(given);
+    if (kib && *kib >= least) value = kib;
+  });
 }
 
 std::vector<std::string> Field::texts() const {

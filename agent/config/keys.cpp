@@ -30,6 +30,11 @@ void keep(std::optional<Value> value, Target& target) {
   if (value) target = std::move(*value);
 }
 
+std::optional<int> count(const Field& field, std::uint32_t least, std::uint32_t most) {
+  const auto number = field.number(least, most);
+  return number ? std::optional(static_cast<int>(*number)) : std::nullopt;
+}
+
 }  // namespace
 
 Draft empty_draft() {
@@ -118,20 +123,14 @@ const std::vector<Key>& keys() {
        [](Draft& d, const Field& f) { d.config.capacity.memory_kib = f.memory_kib(); }},
       {"capacity.cpus", "eight for each that the host has, since VMs share them",
        "virtual CPUs that instances may have in all",
-       [](Draft& d, const Field& f) {
-         const auto cpus = f.number(1, cpus_most);
-         if (cpus) d.config.capacity.cpus = static_cast<int>(*cpus);
-       }},
+       [](Draft& d, const Field& f) { keep(count(f, 1, cpus_most), d.config.capacity.cpus); }},
       {"capacity.host_memory",
        "512 MiB, or a twentieth of the host's where that is more; below 2 GiB a quarter",
        "memory that the host keeps for itself: VMs may use the rest; 0: they may use all of it",
        [](Draft& d, const Field& f) { d.config.capacity.host_memory_kib = f.memory_kib(0); }},
       {"capacity.host_cpus", "0",
        "processors that the host keeps for itself: they do not count for VMs",
-       [](Draft& d, const Field& f) {
-         const auto cpus = f.number(0, cpus_most);
-         if (cpus) d.config.capacity.host_cpus = static_cast<int>(*cpus);
-       }},
+       [](Draft& d, const Field& f) { keep(count(f, 0, cpus_most), d.config.capacity.host_cpus); }},
       {"state", default_state, "folder of this host's state; what it promised is in it",
        [](Draft& d, const Field& f) { keep(f.absolute_path(), d.config.state); }},
       {"socket", default_socket, "the control socket, for agentctl",
@@ -203,19 +202,11 @@ const std::vector<Key>& keys() {
        [](Draft& d, const Field& f) { keep(f.share(), d.config.brake_share); }},
       {"recovery.starts", "0",
        "how many VMs of the site may be starting or booting at once; 0: any number",
-       [](Draft& d, const Field& f) {
-         if (const auto most = f.number(0, starts_most)) {
-           d.config.starts_max = static_cast<int>(*most);
-         }
-       }},
+       [](Draft& d, const Field& f) { keep(count(f, 0, starts_most), d.config.starts_max); }},
       {"recovery.reserve", "1 from 3 hosts on, else 0",
        "hosts whose loss the others are to have room for: status, plan and apply warn where they "
        "have not",
-       [](Draft& d, const Field& f) {
-         if (const auto hosts = f.number(0, reserve_most)) {
-           d.config.reserve = static_cast<int>(*hosts);
-         }
-       }},
+       [](Draft& d, const Field& f) { keep(count(f, 0, reserve_most), d.config.reserve); }},
       {"recovery.boot_wait", "1m",
        "after a power cut of all hosts: how long one that was there may take to boot, before what "
        "it ran restarts elsewhere on empty disks; stateful VMs wait until it is back",

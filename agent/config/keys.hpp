@@ -51,7 +51,9 @@ class Field {
   [[nodiscard]] std::map<std::string, std::string> mapping() const;
 
  private:
-  [[nodiscard]] const std::string* scalar(const char* wanted) const;
+  // Calls `parser` with the text of a scalar and an empty optional, which it sets on success.
+  template <class Value, class Parser>
+  [[nodiscard]] std::optional<Value> parse(const std::string& wanted, Parser parser) const;
   void refuse(const std::string& wanted) const;
 
   std::string path_;

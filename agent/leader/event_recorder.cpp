@@ -24,11 +24,14 @@ std::map<RoleKey, Outputs> outputs_of(const Desired& desired) {
 
 }  // namespace
 
-std::string event_state(const InstanceStatus& instance, const std::string& before) {
-  const std::string state = to_string(instance.state);
-  if (is_unhealthy(instance.health)) return state + ", " + to_string(instance.health);
-  const bool may_be_bad = instance.health == Health::unknown && before.starts_with(state + ", ");
-  return may_be_bad ? before : state;
+std::string to_string(const EventState& shown) {
+  return to_string(shown.state) + (shown.bad_health ? ", " + to_string(*shown.bad_health) : "");
+}
+
+EventState event_state(const InstanceStatus& instance, const EventState& before) {
+  if (is_unhealthy(instance.health)) return {instance.state, instance.health};
+  if (instance.health == Health::unknown && instance.state == before.state) return before;
+  return {instance.state};
 }
 
 void EventRecorder::catalog_changed(const election::Catalog& /*catalog*/) {
@@ -175,27 +178,26 @@ void EventRecorder::record_transitions(const std::vector<ResourceStatus>& status
   for (const ResourceStatus& resource : status) {
     instances += resource.instances.size();
     for (const InstanceStatus& instance : resource.instances) {
-      const auto before = instance_states_.find(instance.name);
-      const std::string state =
-          event_state(instance, before == instance_states_.end() ? std::string() : before->second);
-      if (before != instance_states_.end() && before->second == state) continue;
+      const auto [entry, is_new] = instance_states_.try_emplace(instance.name);
+      auto& [before, since] = entry->second;
+      const EventState state = event_state(instance, before);
+      if (!is_new && before == state) continue;
       std::string text = instance.name.value + ": ";
-      if (before != instance_states_.end()) text += before->second + " => ";
-      text += state + " (" + (instance.host ? leader_.host_name(*instance.host) : "no host");
-      if (before != instance_states_.end())
-        text += ", after " + in_tenths_of_seconds(now - changed_at_[instance.name]);
+      if (!is_new) text += to_string(before) + " => ";
+      text +=
+          to_string(state) + " (" + (instance.host ? leader_.host_name(*instance.host) : "no host");
+      if (!is_new) text += ", after " + in_tenths_of_seconds(now - since);
       text += ")";
       if (!instance.reason.empty()) text += ": " + instance.reason.text;
-      instance_states_[instance.name] = state;
-      changed_at_[instance.name] = now;
+      entry->second = {state, now};
       deps_.events.add("instance", instance.name.value, text);
     }
-    std::string& before = resource_states_[resource.name];
-    if (before == to_string(resource.state)) continue;
+    const auto [entry, is_new] = resource_states_.try_emplace(resource.name);
+    const ResourceState before = std::exchange(entry->second, resource.state);
+    if (!is_new && before == resource.state) continue;
     deps_.events.add("resource", resource.name.value,
                      resource.type + " " + resource.name.value + ": " +
-                         (before.empty() ? "" : before + " => ") + to_string(resource.state));
-    before = to_string(resource.state);
+                         (is_new ? "" : to_string(before) + " => ") + to_string(resource.state));
   }
   // Everything in `status` has an entry now, so any further entry belongs to something deleted.
   if (instance_states_.size() != instances || resource_states_.size() != status.size())
@@ -209,9 +211,7 @@ void EventRecorder::forget_deleted(const std::vector<ResourceStatus>& status) {
     resources.insert(resource.name);
     for (const InstanceStatus& instance : resource.instances) seen.insert(instance.name);
   }
-  const auto is_gone = [&](const auto& entry) { return !seen.contains(entry.first); };
-  std::erase_if(instance_states_, is_gone);
-  std::erase_if(changed_at_, is_gone);
+  std::erase_if(instance_states_, [&](const auto& entry) { return !seen.contains(entry.first); });
   std::erase_if(resource_states_,
                 [&](const auto& entry) { return !resources.contains(entry.first); });
 }

@@ -2,8 +2,10 @@
 // status of instances and resources. Main loop only.
 #pragma once
 #include <map>
+#include <optional>
 #include <set>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "agent/leader/controller.hpp"
@@ -12,9 +14,16 @@
 
 namespace cierzo {
 
-// Returns an instance's state as events show it, with its health if that is bad. `before` is the
-// previous result, or empty. Bad health is kept across a restart until a health check passes.
-[[nodiscard]] std::string event_state(const InstanceStatus& instance, const std::string& before);
+// An instance's state as events show it.
+struct EventState {
+  InstanceState state{};
+  std::optional<Health> bad_health{};
+  bool operator==(const EventState&) const = default;
+};
+[[nodiscard]] std::string to_string(const EventState& shown);
+// Returns the state that follows `before`. Bad health lasts across a restart of the service, until
+// a health check passes.
+[[nodiscard]] EventState event_state(const InstanceStatus& instance, const EventState& before);
 
 class EventRecorder final : public Controller {
  public:
@@ -57,9 +66,8 @@ class EventRecorder final : public Controller {
   std::string mass_failure_;
   std::set<Kept> kept_;
   std::set<std::string> image_differences_;
-  std::map<InstanceName, std::string> instance_states_;
-  std::map<InstanceName, Time> changed_at_;
-  std::map<ResourceName, std::string> resource_states_;
+  std::map<InstanceName, std::pair<EventState, Time>> instance_states_;  // And since when.
+  std::map<ResourceName, ResourceState> resource_states_;
 };
 
 }  // namespace cierzo

@@ -228,12 +228,11 @@ void Leader::converge_soon() {
   const Duration interval =
       coalesce + coalesce_per_instance * static_cast<std::int64_t>(cluster_.observed.size());
   const Duration delay = std::max<Duration>(converged_at_ + interval - now(), Duration::zero());
-  deps_.executor.after(delay, [this, weak = std::weak_ptr<bool>(alive_)] {
-    if (!weak.lock()) return;
+  deps_.executor.after(delay, lifetime_.bind([this] {
     converge_pending_ = false;
     converged_at_ = now();
     converge();
-  });
+  }));
 }
 
 void Leader::converge() {
@@ -261,10 +260,9 @@ void Leader::requeue(const Plan& plan) {
   if (plan.look_again) next = std::min(next, *plan.look_again);
   if (dispatcher_.has_pending()) next = std::min(next, from + CommandDispatcher::resend_after);
   const unsigned number = ++requeues_;
-  deps_.executor.after(std::max<Duration>(next - from, coalesce),
-                       [this, weak = std::weak_ptr<bool>(alive_), number] {
-                         if (weak.lock() && number == requeues_) converge();
-                       });
+  deps_.executor.after(std::max<Duration>(next - from, coalesce), lifetime_.bind([this, number] {
+    if (number == requeues_) converge();
+  }));
 }
 
 }  // namespace cierzo

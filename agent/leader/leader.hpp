@@ -17,6 +17,7 @@
 #include "agent/leader/controller.hpp"
 #include "agent/leader/dependencies.hpp"
 #include "agent/proto/messages.hpp"
+#include "agent/runtime/lifetime.hpp"
 #include "monitor/inventory/inventory.hpp"
 #include "monitor/status/status.hpp"
 #include "resources/reconciler/mass_failure.hpp"
@@ -133,7 +134,7 @@ class Leader {
   bool converge_pending_ = false;
   Time converged_at_{};
   unsigned requeues_ = 0;  // Only the latest requeue timer counts.
-  std::shared_ptr<bool> alive_ = std::make_shared<bool>(true);
+  Lifetime lifetime_;
 };
 
 }  // namespace cierzo

@@ -30,23 +30,10 @@ struct Race {
   }
 };
 
-std::chrono::steady_clock::duration steady(Duration delay) {
-  return std::chrono::duration_cast<std::chrono::steady_clock::duration>(delay);
-}
-
 }  // namespace
 
 struct AsioExecutor::State {
-  explicit State(asio::io_context& loop)
-      : io(loop),
-        surveys(1),
-        silent(1),
-        storage(storage_threads),
-        fences(fence_threads),
-        hooks(hook_threads),
-        guests(guest_threads),
-        images(image_threads),
-        pool(pool_threads) {}
+  explicit State(asio::io_context& loop) : io(loop) {}
 
   asio::thread_pool& pool_of(const std::string& strand) {
     if (strand == poll_strand) return surveys;
@@ -89,7 +76,8 @@ struct AsioExecutor::State {
   asio::io_context& io;
   Clock clock;
   std::map<std::string, Strand> strands;
-  asio::thread_pool surveys, silent, storage, fences, hooks, guests, images, pool;
+  asio::thread_pool surveys{1}, silent{1}, storage{storage_threads}, fences{fence_threads},
+      hooks{hook_threads}, guests{guest_threads}, images{image_threads}, pool{pool_threads};
 };
 
 AsioExecutor::AsioExecutor(asio::io_context& io) : state_(std::make_unique<State>(io)) {}
@@ -110,7 +98,7 @@ Time AsioExecutor::now() const { return state_->clock.now(); }
 void AsioExecutor::post(std::function<void()> then) { asio::post(state_->io, std::move(then)); }
 
 void AsioExecutor::after(Duration delay, std::function<void()> then) {
-  auto timer = std::make_shared<asio::steady_timer>(state_->io, steady(delay));
+  auto timer = std::make_shared<asio::steady_timer>(state_->io, delay);
   timer->async_wait([timer, then = std::move(then)](boost::system::error_code error) {
     if (!error) then();
   });
@@ -120,7 +108,7 @@ void AsioExecutor::offload(const std::string& strand, Duration deadline, std::fu
                            std::function<void(bool in_time)> done) {
   auto race = std::make_shared<Race>(state_->io);
   race->done = std::move(done);
-  race->timer.expires_after(steady(deadline));
+  race->timer.expires_after(deadline);
   race->timer.async_wait([race](boost::system::error_code error) {
     if (error) return;
     (void)race->leaves_waiting_for(Race::Phase::expired);  // Begun: it is left to end by itself.

@@ -1,14 +1,11 @@
 #include "agent/runtime/clock.hpp"
 
-#include <fcntl.h>
 #include <sys/random.h>
 #include <time.h>
-#include <unistd.h>
 
 #include <cstdio>
 #include <cstdlib>
 #include <fstream>
-#include <limits>
 #include <stdexcept>
 
 namespace cierzo {

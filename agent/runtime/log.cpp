@@ -120,42 +120,19 @@ std::int64_t admit(Bucket& bucket, Clock::time_point now) {
   return static_cast<std::int64_t>(std::exchange(bucket.left_out, 0));
 }
 
-int priority(Level level) {
-  switch (level) {
-    case Level::debug:
-      return LOG_DEBUG;
-    case Level::info:
-      return LOG_INFO;
-    case Level::warning:
-      return LOG_WARNING;
-    case Level::error:
-      return LOG_ERR;
-  }
-  return LOG_ERR;
-}
-
-spdlog::level::level_enum text_level(Level level) {
-  switch (level) {
-    case Level::debug:
-      return spdlog::level::debug;
-    case Level::info:
-      return spdlog::level::info;
-    case Level::warning:
-      return spdlog::level::warn;
-    case Level::error:
-      return spdlog::level::err;
-  }
-  return spdlog::level::err;
-}
+// Both tables are indexed by Level.
+constexpr int priorities[] = {LOG_DEBUG, LOG_INFO, LOG_WARNING, LOG_ERR};
+constexpr spdlog::level::level_enum text_levels[] = {spdlog::level::debug, spdlog::level::info,
+                                                     spdlog::level::warn, spdlog::level::err};
 
 // journald's own protocol: a field a line, none of whose values has a newline. (systemd.io,
 // "Native Journal Protocol")
 bool to_journal(const State& s, Level level, const std::string& message, const Fields& own,
                 const std::source_location& at) {
-  std::string entry = "MESSAGE=" + message + "\nPRIORITY=" + std::to_string(priority(level)) +
-                      "\nSYSLOG_IDENTIFIER=" + program_invocation_short_name +
-                      "\nCODE_FILE=" + at.file_name() + "\nCODE_LINE=" + std::to_string(at.line()) +
-                      "\nCODE_FUNC=" + at.function_name() + "\n";
+  std::string entry =
+      "MESSAGE=" + message + "\nPRIORITY=" + std::to_string(priorities[static_cast<int>(level)]) +
+      "\nSYSLOG_IDENTIFIER=" + program_invocation_short_name + "\nCODE_FILE=" + at.file_name() +
+      "\nCODE_LINE=" + std::to_string(at.line()) + "\nCODE_FUNC=" + at.function_name() + "\n";
   Fields fields = s.always;
   fields.insert(fields.end(), own.begin(), own.end());
   for (const Field& field : fields) {
@@ -185,7 +162,7 @@ bool to_stderr(State& s, Level level, std::string line, const Fields& fields) {
   for (const Field& field : fields) {
     line += " " + std::string(field.name) + "=" + one_line(field.value);
   }
-  s.text->log(text_level(level), "{}", line);
+  s.text->log(text_levels[static_cast<int>(level)], "{}", line);
   return s.sink->written();
 }
 

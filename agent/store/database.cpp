@@ -79,9 +79,11 @@ void keep_to_ourselves(const std::string& path) {
                    "Move the folder away: then the host joins again as one that has no state");
 }
 
-}  // namespace
-
-StateLock::StateLock(const std::string& folder) {
+// The lock of rule 8: as long as it lives no other agent opens this state. flock, so it ends with
+// the process however that ends; close-on-exec, so no child keeps it. The file names the holder for
+// whoever is refused.
+// Makes the folder (0711), and the files in it that are there already 0600. Throws StoreError.
+UniqueFd lock_state(const std::string& folder) {
   if (::mkdir(folder.c_str(), S_IRWXU) != 0 && errno != EEXIST) {
     throw StoreError("cannot make the state folder " + folder + ": " + because());
   }
@@ -95,26 +97,24 @@ StateLock::StateLock(const std::string& folder) {
     throw StoreError("cannot protect the state folder " + folder + ": " + because());
   }
   const std::string path = folder + "/lock";
-  fd_ = ::open(path.c_str(), O_RDWR | O_CREAT | O_CLOEXEC, S_IRUSR | S_IWUSR);
-  if (fd_ < 0) throw StoreError("cannot open " + path + ": " + because());
-  if (::flock(fd_, LOCK_EX | LOCK_NB) != 0) {
+  UniqueFd lock(::open(path.c_str(), O_RDWR | O_CREAT | O_CLOEXEC, S_IRUSR | S_IWUSR));
+  if (!lock) throw StoreError("cannot open " + path + ": " + because());
+  if (::flock(lock.get(), LOCK_EX | LOCK_NB) != 0) {
     char holder[32] = {};
-    const ssize_t got = ::pread(fd_, holder, sizeof holder - 1, 0);
-    ::close(fd_);
+    const ssize_t got = ::pread(lock.get(), holder, sizeof holder - 1, 0);
     const std::string pid = got > 0 ? std::string(holder, std::strcspn(holder, "\n")) : "unknown";
     throw StoreError(folder + " is in use by process " + pid +
                      ": one agent at a time; stop that one, or give this one another `state:`");
   }
   const std::string pid = std::to_string(::getpid()) + "\n";
-  if (::ftruncate(fd_, 0) != 0 ||
-      ::pwrite(fd_, pid.data(), pid.size(), 0) != static_cast<ssize_t>(pid.size())) {
-    const std::string why = because();
-    ::close(fd_);
-    throw StoreError("cannot write " + path + ": " + why);
+  if (::ftruncate(lock.get(), 0) != 0 ||
+      ::pwrite(lock.get(), pid.data(), pid.size(), 0) != static_cast<ssize_t>(pid.size())) {
+    throw StoreError("cannot write " + path + ": " + because());
   }
+  return lock;
 }
 
-StateLock::~StateLock() { ::close(fd_); }
+}  // namespace
 
 bool Database::make(const std::string& folder) {
   const std::string path = folder + "/state.db";
@@ -135,16 +135,18 @@ bool Database::make(const std::string& folder) {
   } catch (const SQLite::Exception& error) {
     throw StoreError("cannot make " + fresh + ": " + error.what());
   }
-  const int directory = ::open(folder.c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+  const UniqueFd directory(::open(folder.c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC));
   const bool named =
-      ::rename(fresh.c_str(), path.c_str()) == 0 && directory >= 0 && ::fsync(directory) == 0;
-  if (directory >= 0) ::close(directory);
+      ::rename(fresh.c_str(), path.c_str()) == 0 && directory && ::fsync(directory.get()) == 0;
   if (!named) throw StoreError("cannot make " + path + ": " + because());
   return true;
 }
 
 Database::Database(const std::string& folder)
-    : path_(folder + "/state.db"), created_(make(folder)), database_(open(path_)) {
+    : lock_(lock_state(folder)),
+      path_(folder + "/state.db"),
+      created_(make(folder)),
+      database_(open(path_)) {
   try {
     database_.exec("PRAGMA journal_mode=WAL");
     database_.exec("PRAGMA synchronous=FULL");  // Each commit is synced before anybody is told.

@@ -7,27 +7,14 @@
 #include <vector>
 
 #include "agent/store/store.hpp"
+#include "resources/os/unique_fd.hpp"
 
 namespace cierzo {
 
-// The lock of rule 8: as long as it lives no other agent opens this state. flock, so it ends with
-// the process however that ends; close-on-exec, so no child keeps it. The file names the holder for
-// whoever is refused.
-class StateLock {
- public:
-  // Makes the folder (0711), and the files in it that are there already 0600. Throws StoreError.
-  explicit StateLock(const std::string& folder);
-  ~StateLock();
-  StateLock(const StateLock&) = delete;
-  StateLock& operator=(const StateLock&) = delete;
-
- private:
-  int fd_ = -1;
-};
-
 class Database {
  public:
-  // Opens or makes the file. Throws StoreError for what is torn, of a newer version, or another's.
+  // Locks the folder, and opens or makes the file. Throws StoreError for what is torn, of a newer
+  // version, or another's.
   explicit Database(const std::string& folder);
 
   [[nodiscard]] StoredState read();
@@ -47,6 +34,7 @@ class Database {
   void set(const char* key, const std::string& value);
   [[nodiscard]] std::string get(const char* key);
 
+  UniqueFd lock_;
   std::string path_;
   bool created_ = false;
   SQLite::Database database_;

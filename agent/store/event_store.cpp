@@ -5,12 +5,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include <condition_variable>
 #include <exception>
-#include <mutex>
-#include <optional>
-#include <stdexcept>
-#include <thread>
 #include <utility>
 
 namespace cierzo {
@@ -80,105 +75,69 @@ void write(SQLite::Database& database, const std::vector<Event>& events, std::si
 
 }  // namespace
 
-class EventStore::Impl {
- public:
-  Impl(const std::string& folder, std::size_t rows_max,
-       std::function<void(const std::string&)> warn)
-      : path_(folder + "/events.db"), rows_max_(rows_max), warn_(std::move(warn)) {
+EventStore::EventStore(const std::string& folder, std::size_t rows_max,
+                       std::function<void(const std::string&)> warn)
+    : path_(folder + "/events.db"), rows_max_(rows_max), warn_(std::move(warn)) {
+  try {
+    begin();
+  } catch (const std::exception& error) {
+    warn_("the events of before cannot be read, and are forgotten: " + std::string(error.what()));
+    database_.reset();
+    for (const char* more : {"", "-wal", "-shm"}) ::unlink((path_ + more).c_str());
     try {
       begin();
-    } catch (const std::exception& error) {
-      warn_("the events of before cannot be read, and are forgotten: " + std::string(error.what()));
-      database_.reset();
-      for (const char* more : {"", "-wal", "-shm"}) ::unlink((path_ + more).c_str());
-      start_over();
+    } catch (const std::exception& again) {
+      give_up(again.what());
     }
-    writer_ = std::thread([this] { run(); });
   }
+  writer_ = std::thread([this] { run(); });
+}
 
-  ~Impl() {
+EventStore::~EventStore() {
+  {
+    const std::lock_guard guard(mutex_);
+    closing_ = true;
+  }
+  wake_.notify_one();
+  writer_.join();
+}
+
+void EventStore::keep(std::vector<Event> events) {
+  {
+    const std::lock_guard guard(mutex_);
+    if (waiting_.size() + events.size() > waiting_max) return;
+    waiting_.insert(waiting_.end(), std::make_move_iterator(events.begin()),
+                    std::make_move_iterator(events.end()));
+  }
+  wake_.notify_one();
+}
+
+void EventStore::begin() {
+  database_ = std::make_unique<SQLite::Database>(open(path_));
+  loaded_ = read(*database_);
+}
+
+void EventStore::give_up(const std::string& why) {
+  database_.reset();
+  warn_("events are not kept on this host's disk: " + why);
+}
+
+void EventStore::run() {
+  while (true) {
+    std::vector<Event> taken;
     {
-      const std::lock_guard guard(mutex_);
-      closing_ = true;
+      std::unique_lock guard(mutex_);
+      wake_.wait(guard, [this] { return closing_ || !waiting_.empty(); });
+      taken = std::exchange(waiting_, {});
     }
-    wake_.notify_one();
-    writer_.join();
-  }
-
-  Impl(const Impl&) = delete;
-  Impl& operator=(const Impl&) = delete;
-
-  std::vector<Event> loaded() { return std::exchange(loaded_, {}); }
-
-  void keep(std::vector<Event> events) {
-    {
-      const std::lock_guard guard(mutex_);
-      if (waiting_.size() + events.size() > waiting_max) return;
-      waiting_.insert(waiting_.end(), std::make_move_iterator(events.begin()),
-                      std::make_move_iterator(events.end()));
-    }
-    wake_.notify_one();
-  }
-
- private:
-  void begin() {
-    database_.emplace(open(path_));
-    loaded_ = read(*database_);
-  }
-
-  void start_over() {
+    if (taken.empty()) return;
+    if (!database_) continue;
     try {
-      begin();
+      write(*database_, taken, rows_max_);
     } catch (const std::exception& error) {
       give_up(error.what());
     }
   }
-
-  void give_up(const std::string& why) {
-    database_.reset();
-    warn_("events are not kept on this host's disk: " + why);
-  }
-
-  void run() {
-    while (true) {
-      std::vector<Event> taken;
-      {
-        std::unique_lock guard(mutex_);
-        wake_.wait(guard, [this] { return closing_ || !waiting_.empty(); });
-        taken = std::exchange(waiting_, {});
-      }
-      if (taken.empty()) return;
-      if (!database_) continue;
-      try {
-        write(*database_, taken, rows_max_);
-      } catch (const std::exception& error) {
-        give_up(error.what());
-      }
-    }
-  }
-
-  const std::string path_;
-  const std::size_t rows_max_;
-  const std::function<void(const std::string&)> warn_;
-  std::optional<SQLite::Database> database_;  // The writer's, once it runs.
-  std::vector<Event> loaded_;
-
-  std::mutex mutex_;  // Of what follows.
-  std::condition_variable wake_;
-  std::vector<Event> waiting_;
-  bool closing_ = false;
-
-  std::thread writer_;
-};
-
-EventStore::EventStore(const std::string& folder, std::size_t rows_max,
-                       std::function<void(const std::string&)> warn)
-    : impl_(std::make_unique<Impl>(folder, rows_max, std::move(warn))) {}
-
-EventStore::~EventStore() = default;
-
-std::vector<Event> EventStore::loaded() { return impl_->loaded(); }
-
-void EventStore::keep(std::vector<Event> events) { impl_->keep(std::move(events)); }
+}
 
 }  // namespace cierzo

@@ -5,13 +5,21 @@
 //
 // An administrator may open it: sqlite3 events.db 'SELECT * FROM events'.
 #pragma once
+#include <condition_variable>
 #include <functional>
 #include <memory>
+#include <mutex>
 #include <string>
+#include <thread>
+#include <utility>
 #include <vector>
 
 #include "agent/proto/messages.hpp"
 #include "agent/store/store.hpp"
+
+namespace SQLite {
+class Database;
+}
 
 namespace cierzo {
 
@@ -25,12 +33,26 @@ class EventStore final : public EventArchive {
   EventStore(const EventStore&) = delete;
   EventStore& operator=(const EventStore&) = delete;
 
-  [[nodiscard]] std::vector<Event> loaded() override;
+  [[nodiscard]] std::vector<Event> loaded() override { return std::exchange(loaded_, {}); }
   void keep(std::vector<Event> events) override;
 
  private:
-  class Impl;
-  std::unique_ptr<Impl> impl_;
+  void begin();
+  void give_up(const std::string& why);
+  void run();
+
+  const std::string path_;
+  const std::size_t rows_max_;
+  const std::function<void(const std::string&)> warn_;
+  std::unique_ptr<SQLite::Database> database_;  // The writer's, once it runs.
+  std::vector<Event> loaded_;
+
+  std::mutex mutex_;  // Of what follows.
+  std::condition_variable wake_;
+  std::vector<Event> waiting_;
+  bool closing_ = false;
+
+  std::thread writer_;
 };
 
 }  // namespace cierzo

@@ -8,9 +8,13 @@
 // QEMU runs as libvirt-qemu, which must pass through. Every file of the store is 0600: they hold
 // secrets.
 #pragma once
+#include <condition_variable>
 #include <functional>
 #include <memory>
+#include <mutex>
 #include <string>
+#include <thread>
+#include <vector>
 
 #include "agent/store/store.hpp"
 
@@ -19,6 +23,8 @@ class io_context;
 }
 
 namespace cierzo {
+
+class Database;
 
 class SqliteStore : public Store {
  public:
@@ -32,14 +38,33 @@ class SqliteStore : public Store {
               Failed failed);
   ~SqliteStore() override;  // Writes what was handed over, then gives the lock back.
 
-  [[nodiscard]] const StoredState& loaded() const override;
+  [[nodiscard]] const StoredState& loaded() const override { return loaded_; }
 
   // By one writer thread; batches that queued up meanwhile share a sync.
   void commit(Batch batch, std::function<void()> done) override;
 
  private:
-  class Impl;
-  std::unique_ptr<Impl> impl_;
+  struct Waiting {
+    Batch batch;
+    std::function<void()> done;
+  };
+
+  void run();
+  std::vector<Waiting> take();
+  void fail(const std::string& why);
+
+  boost::asio::io_context& io_;
+  const Failed failed_;
+  const std::unique_ptr<Database> database_;
+  const StoredState loaded_;
+
+  std::mutex mutex_;  // Of what follows.
+  std::condition_variable wake_;
+  std::vector<Waiting> waiting_;
+  bool closing_ = false;
+  bool failed_once_ = false;
+
+  std::thread writer_;
 };
 
 }  // namespace cierzo

@@ -33,9 +33,6 @@ struct Batch {
   election::Persist persist;
   std::vector<Command> received;  // Raises the mark and adds the unfinished entry. (rule 17)
   std::vector<Stamp> finished;    // Takes the entry away.
-  [[nodiscard]] bool empty() const {
-    return persist.empty() && received.empty() && finished.empty();
-  }
 };
 
 class Store {

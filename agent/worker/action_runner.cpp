@@ -23,12 +23,6 @@ constexpr Duration cloud_init_timeout = 90s;  // The script waits for a minute o
 
 using Done = std::function<void(ActionResult)>;
 
-ActionResult result(Outcome outcome) {
-  ActionResult made;
-  made.outcome = std::move(outcome);
-  return made;
-}
-
 Outcome overdue(const std::string& what) {
   return {FailureKind::timeout, what + " did not return in time; its outcome is unknown"};
 }
@@ -73,13 +67,15 @@ class ActionRunner : public std::enable_shared_from_this<ActionRunner> {
   }
 
  private:
-  void finish(Outcome outcome) { done_(result(std::move(outcome))); }
+  void finish(Outcome outcome) { done_({false, std::move(outcome)}); }
+
+  // Returns a callback that ends the action with the outcome of its last step.
+  std::function<void(Outcome)> finisher() {
+    return [self = shared_from_this()](Outcome outcome) { self->finish(std::move(outcome)); };
+  }
 
   void refuse() {
-    ActionResult made;
-    made.refused = true;
-    made.outcome = {FailureKind::other, "the permit of this term ended before it could begin"};
-    done_(std::move(made));
+    done_({true, {FailureKind::other, "the permit of this term ended before it could begin"}});
   }
 
   // Calls a driver on the pool; a call that overruns is a failure with an unknown outcome.
@@ -104,11 +100,7 @@ class ActionRunner : public std::enable_shared_from_this<ActionRunner> {
   // The worker keeps the counts: it forgets them when this is done.
   void begin(const ForgetFailures&) { finish({}); }
   void begin(const CopyImage& copy) { finish(context_.copy_image(copy)); }
-  void begin(const MigrateVm& migrate) {
-    context_.migrate(migrate, [self = shared_from_this()](Outcome outcome) {
-      self->finish(std::move(outcome));
-    });
-  }
+  void begin(const MigrateVm& migrate) { context_.migrate(migrate, finisher()); }
 
   void hand_over(const StartVm& start);
   void undo(const StartVm& start, std::function<void()> then);
@@ -175,7 +167,7 @@ void ActionRunner::let_run(const StartVm& start) {
       [compute = context_.compute, name, incarnation = start.incarnation] {
         return compute->run(name, incarnation);
       },
-      [self = shared_from_this()](Outcome outcome) { self->finish(std::move(outcome)); });
+      finisher());
 }
 
 void ActionRunner::begin(const StopVm& stop) {
@@ -246,7 +238,7 @@ void ActionRunner::remove_disk(const RemoveDisk& remove) {
       [compute = context_.compute, name = action_.instance, remove, reason = action_.reason] {
         return compute->remove_disk(name, remove.disposal, {reason, remove.switched});
       },
-      [self = shared_from_this()](Outcome outcome) { self->finish(std::move(outcome)); });
+      finisher());
 }
 
 void ActionRunner::begin(const RestoreDisk& restore) {
@@ -255,7 +247,7 @@ void ActionRunner::begin(const RestoreDisk& restore) {
       [compute = context_.compute, name = action_.instance, restore] {
         return compute->restore_disk(name, restore);
       },
-      [self = shared_from_this()](Outcome outcome) { self->finish(std::move(outcome)); });
+      finisher());
 }
 
 void ActionRunner::begin(const ResetVm& reset) {

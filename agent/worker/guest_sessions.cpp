@@ -184,18 +184,12 @@ void GuestSessions::script_logs(const api::LogsRequest& request, api::LogsView v
 void GuestSessions::console(const InstanceName& name, const api::ConsoleRequest& request,
                             const api::Answer& answer) {
   if (request.session().empty()) return open_console(name, request.take(), answer);
-  const auto session = sessions_.find(name);
-  if (session == sessions_.end() || session->second.id != request.session()) {
-    return answer(not_yours(name));
-  }
-  session->second.heard = executor_.now();
+  if (!is_open(name, request.session())) return answer(not_yours(name));
+  sessions_.at(name).heard = executor_.now();
   if (!request.close()) {
     return talk(name, request.session(), request.input(), executor_.now() + console_wait, answer);
   }
-  sessions_.erase(session);
-  executor_.offload(
-      console_strand(name), console_deadline,
-      [consoles = consoles_, name] { consoles->close(name); }, [](bool) {});
+  close_console(name);
   answer(console_response(request.session(), host_, {}));
 }
 
@@ -237,9 +231,7 @@ void GuestSessions::talk(const InstanceName& name, const std::string& session,
         if (!said->outcome.ok()) return answer(api::refused(said->outcome.text, {}));
         if (said->output.empty() && executor_.now() < until) {
           return executor_.after(console_look, [this, name, session, until, answer] {
-            const auto still = sessions_.find(name);
-            const bool ours = still != sessions_.end() && still->second.id == session;
-            if (!ours) return answer(not_yours(name));
+            if (!is_open(name, session)) return answer(not_yours(name));
             talk(name, session, {}, until, answer);
           });
         }
@@ -247,15 +239,23 @@ void GuestSessions::talk(const InstanceName& name, const std::string& session,
       });
 }
 
+void GuestSessions::close_console(const InstanceName& name) {
+  sessions_.erase(name);
+  executor_.offload(
+      console_strand(name), console_deadline,
+      [consoles = consoles_, name] { consoles->close(name); }, [](bool) {});
+}
+
+bool GuestSessions::is_open(const InstanceName& name, const std::string& session) const {
+  const auto found = sessions_.find(name);
+  return found != sessions_.end() && found->second.id == session;
+}
+
 void GuestSessions::close_idle(const InstanceName& name, const std::string& session) {
   executor_.after(console_idle, [this, name, session] {
-    const auto found = sessions_.find(name);
-    if (found == sessions_.end() || found->second.id != session) return;
-    if (executor_.now() - found->second.heard < console_idle) return close_idle(name, session);
-    sessions_.erase(found);
-    executor_.offload(
-        console_strand(name), console_deadline,
-        [consoles = consoles_, name] { consoles->close(name); }, [](bool) {});
+    if (!is_open(name, session)) return;
+    if (executor_.now() - sessions_.at(name).heard < console_idle) return close_idle(name, session);
+    close_console(name);
   });
 }
 

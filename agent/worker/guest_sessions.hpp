@@ -47,6 +47,8 @@ class GuestSessions {
   void open_console(const InstanceName& name, bool take, const api::Answer& answer);
   void talk(const InstanceName& name, const std::string& session, const std::string& input,
             Time until, const api::Answer& answer);
+  void close_console(const InstanceName& name);
+  [[nodiscard]] bool is_open(const InstanceName& name, const std::string& session) const;
   void close_idle(const InstanceName& name, const std::string& session);
 
   Executor& executor_;

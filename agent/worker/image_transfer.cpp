@@ -1,4 +1,5 @@
 #include "agent/worker/image_transfer.hpp"
+#include "resources/common/text.hpp"
 
 #include <algorithm>
 #include <utility>
@@ -28,11 +29,8 @@ ImageCopier::ImageCopier(Executor& executor, ImageStore& folder, PeerSender& pee
 template <class Result>
 void ImageCopier::call(const char* strand, std::function<Result()> work,
                        std::function<void(std::optional<Result>)> then) {
-  offload<Result>(
-      executor_, strand, disk_deadline, std::move(work),
-      [weak = std::weak_ptr<bool>(alive_), then = std::move(then)](std::optional<Result> result) {
-        if (weak.lock()) then(std::move(result));
-      });
+  offload<Result>(executor_, strand, disk_deadline, std::move(work),
+                  lifetime_.bind(std::move(then)));
 }
 
 void ImageCopier::learn() {
@@ -45,9 +43,7 @@ void ImageCopier::learn_on() {
       [this](std::optional<bool> more) {
         if (more.value_or(false)) {
           learned_ = true;
-          return executor_.after(learn_pause, [this, weak = std::weak_ptr<bool>(alive_)] {
-            if (weak.lock()) learn_on();
-          });
+          return executor_.after(learn_pause, lifetime_.bind([this] { learn_on(); }));
         }
         learning_ = false;
         if (std::exchange(learned_, false)) trigger_.poll_soon();
@@ -86,16 +82,13 @@ void ImageCopier::ask() {
   copy_->writing = false;
   (void)peers_.send(copy_->order.from,
                     ImageRequest{copy_->order.image, copy_->digest, copy_->done});
-  executor_.after(ask_again, [this, turn, weak = std::weak_ptr<bool>(alive_)] {
-    if (!weak.lock() || turn != turns_ || !copy_ || copy_->writing) return;
+  executor_.after(ask_again, lifetime_.bind([this, turn] {
+    if (turn != turns_ || !copy_ || copy_->writing) return;
     if (executor_.now() - copy_->heard >= patience) {
-      return fail(
-          copy_->order.from_name + " has sent nothing for " +
-          std::to_string(std::chrono::duration_cast<std::chrono::seconds>(patience).count()) +
-          " s");
+      return fail(copy_->order.from_name + " has sent nothing for " + in_words(patience));
     }
     ask();
-  });
+  }));
 }
 
 void ImageCopier::received(HostId from, ImageBytes part) {
@@ -174,9 +167,9 @@ void ImageCopier::tidy() {
       continue;
     }
     if (!copy.under_way) {
-      call<bool>(
-          writing, [&folder = folder_, image = image] { return folder.drop(image), true; },
-          [](std::optional<bool>) {});
+      executor_.offload(
+          writing, disk_deadline, [&folder = folder_, image = image] { folder.drop(image); },
+          [](bool) {});
     }
     at = past_.erase(at);
   }
@@ -220,11 +213,10 @@ void ImageCopier::asked(HostId by, const ImageRequest& request) {
         auto part = std::make_shared<ImageBytes>(
             ImageBytes{request.image, request.digest, request.offset, std::move(read->second),
                        read->first.ok() ? "" : read->first.text});
-        executor_.after(sent_until_ - now, [this, by, part, weak = std::weak_ptr<bool>(alive_)] {
-          if (!weak.lock()) return;
+        executor_.after(sent_until_ - now, lifetime_.bind([this, by, part] {
           --reading_;
           (void)peers_.send(by, std::move(*part));
-        });
+        }));
       });
 }
 

@@ -10,13 +10,13 @@
 #include <cstdint>
 #include <functional>
 #include <map>
-#include <memory>
 #include <optional>
 #include <string>
 #include <vector>
 
 #include "agent/proto/messages.hpp"
 #include "agent/proto/peer_sender.hpp"
+#include "agent/runtime/lifetime.hpp"
 #include "agent/runtime/log_sink.hpp"
 #include "agent/worker/report_trigger.hpp"
 #include "resources/common/executor.hpp"
@@ -85,7 +85,7 @@ class ImageCopier {
   std::map<std::string, ImageCopy> past_;  // By image: failed, or come and not polled yet.
   int reading_ = 0;                        // For others, until it is sent.
   Time sent_until_{};                      // When what is sent by now has had its time.
-  std::shared_ptr<bool> alive_ = std::make_shared<bool>(true);
+  Lifetime lifetime_;
 };
 
 }  // namespace cierzo

@@ -26,25 +26,30 @@ std::string leaving_strand(const InstanceName& name) { return "leaving " + name.
 
 }  // namespace
 
+template <class Callback>
+auto Migrator::while_current(const InstanceName& name, Callback callback) {
+  return lifetime_.bind(
+      [this, name, id = moves_.at(name).id, then = std::move(callback)](const auto&... results) {
+        const auto move = moves_.find(name);
+        if (move != moves_.end() && move->second.id == id) then(results...);
+      });
+}
+
 template <class Result>
-void Migrator::call(const InstanceName& name, Duration deadline, std::function<Result()> work,
+void Migrator::call(const InstanceName& name, std::function<Result()> work,
                     std::function<void(std::optional<Result>)> then) {
-  offload<Result>(executor_, leaving_strand(name), deadline, std::move(work),
-                  [this, weak = std::weak_ptr<bool>(alive_), name, id = moves_.at(name).id,
-                   then = std::move(then)](std::optional<Result> result) {
-                    if (!weak.lock()) return;
-                    const auto move = moves_.find(name);
-                    if (move != moves_.end() && move->second.id == id) then(std::move(result));
-                  });
+  offload<Result>(executor_, leaving_strand(name), migration_call_deadline, std::move(work),
+                  while_current(name, std::move(then)));
 }
 
 void Migrator::later(const InstanceName& name, Duration delay, std::function<void()> then) {
-  executor_.after(delay, [this, weak = std::weak_ptr<bool>(alive_), name, id = moves_.at(name).id,
-                          then = std::move(then)] {
-    if (!weak.lock()) return;
-    const auto move = moves_.find(name);
-    if (move != moves_.end() && move->second.id == id) then();
-  });
+  executor_.after(delay, while_current(name, std::move(then)));
+}
+
+void Migrator::abort(const InstanceName& name) {
+  executor_.offload(
+      leaving_strand(name), migration_call_deadline,
+      [driver = driver_, name] { driver->abort(name); }, [](bool) {});
 }
 
 // ---- The host that it leaves
@@ -58,8 +63,7 @@ void Migrator::begin(Stamp id, const MigrateVm& migrate, std::function<bool()> m
   moves_[name] = {id, migrate, std::move(may_begin), std::move(done), {}, executor_.now()};
   auto bytes = std::make_shared<std::uint64_t>(0);
   call<Outcome>(
-      name, migration_call_deadline,
-      [driver = driver_, name, bytes] { return driver->disk_size(name, *bytes); },
+      name, [driver = driver_, name, bytes] { return driver->disk_size(name, *bytes); },
       [this, name, bytes](std::optional<Outcome> outcome) {
         if (!outcome) return end(name, timed_out("looking at its disk"));
         if (!outcome->ok()) return end(name, *outcome);
@@ -96,15 +100,12 @@ void Migrator::received(HostId from, const VmExpected& answer) {
 }
 
 void Migrator::open(const InstanceName& name, const std::string& there) {
-  tunnel_->open(moves_.at(name).order.to, name,
-                [this, weak = std::weak_ptr<bool>(alive_), name, id = moves_.at(name).id, there](
-                    const Outcome& outcome, const MigrationSockets& way) {
-                  if (!weak.lock()) return;
-                  const auto move = moves_.find(name);
-                  if (move == moves_.end() || move->second.id != id) return;
-                  if (!outcome.ok()) return end(name, outcome);
-                  migrate(name, way, there);
-                });
+  tunnel_->open(
+      moves_.at(name).order.to, name,
+      while_current(name, [this, name, there](const Outcome& outcome, const MigrationSockets& way) {
+        if (!outcome.ok()) return end(name, outcome);
+        migrate(name, way, there);
+      }));
 }
 
 void Migrator::migrate(const InstanceName& name, const MigrationSockets& way,
@@ -114,7 +115,7 @@ void Migrator::migrate(const InstanceName& name, const MigrationSockets& way,
     return end(name, {FailureKind::other, "the permit of this term ended before it could begin"});
   }
   call<Outcome>(
-      name, migration_call_deadline,
+      name,
       [driver = driver_, name, copy = move.order.incarnation, way, there] {
         return driver->migrate(name, copy, way, there);
       },
@@ -128,7 +129,7 @@ void Migrator::migrate(const InstanceName& name, const MigrationSockets& way,
 void Migrator::watch(const InstanceName& name) {
   later(name, look_every, [this, name] {
     call<MigrationProgress>(
-        name, migration_call_deadline, [driver = driver_, name] { return driver->progress(name); },
+        name, [driver = driver_, name] { return driver->progress(name); },
         [this, name](std::optional<MigrationProgress> progress) {
           // A hypervisor that hangs says nothing about what it does. (rule 18)
           if (!progress || progress->outcome.kind == FailureKind::timeout) return watch(name);
@@ -148,13 +149,7 @@ void Migrator::look(const InstanceName& name, const MigrationProgress& progress)
   if (progress.done != leave.done || progress.bytes != leave.bytes) move.moved = now;
   if (now - move.moved >= stall) {
     move.moved = now;
-    call<bool>(
-        name, migration_call_deadline,
-        [driver = driver_, name] {
-          driver->abort(name);
-          return true;
-        },
-        [](std::optional<bool>) {});
+    abort(name);
   }
   const bool told = hundredth(progress.done, progress.bytes) == hundredth(leave.done, leave.bytes);
   leave.bytes = progress.bytes;
@@ -186,14 +181,7 @@ void Migrator::abandon(const InstanceName& name) {
       end(name, {FailureKind::other, "it was paused: the permit of its host has ended"});
     });
   }
-  if (driver_ == nullptr) return;
-  offload<bool>(
-      executor_, leaving_strand(name), migration_call_deadline,
-      [driver = driver_, name] {
-        driver->abort(name);
-        return true;
-      },
-      [](std::optional<bool>) {});
+  if (driver_ != nullptr) abort(name);
 }
 
 const Leave* Migrator::leave(const InstanceName& name) const {
@@ -241,9 +229,7 @@ void Migrator::received(HostId from, const ExpectVm& wanted) {
       [driver = driver_, wanted, there] {
         return driver->expect(wanted.like, wanted.disk_bytes, *there);
       },
-      [this, weak = std::weak_ptr<bool>(alive_), from, id = wanted.id, name,
-       there](std::optional<Outcome> outcome) {
-        if (!weak.lock()) return;
+      lifetime_.bind([this, from, id = wanted.id, name, there](std::optional<Outcome> outcome) {
         if (!outcome) outcome = timed_out("making a disk for it");
         if (outcome->ok()) {
           admitted_[name] = false;
@@ -252,7 +238,7 @@ void Migrator::received(HostId from, const ExpectVm& wanted) {
         }
         answer(from, {id, name, outcome->ok() ? std::string() : outcome->text,
                       outcome->ok() ? *there : std::string()});
-      });
+      }));
 }
 
 void Migrator::tidy(const HostPoll& poll) {

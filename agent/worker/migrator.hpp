@@ -10,13 +10,13 @@
 #pragma once
 #include <functional>
 #include <map>
-#include <memory>
 #include <optional>
 #include <string>
 #include <utility>
 
 #include "agent/proto/messages.hpp"
 #include "agent/proto/peer_sender.hpp"
+#include "agent/runtime/lifetime.hpp"
 #include "agent/worker/migration_tunnel.hpp"
 #include "agent/worker/report_trigger.hpp"
 #include "resources/common/executor.hpp"
@@ -90,9 +90,13 @@ class Migrator {
   void look(const InstanceName& name, const MigrationProgress& progress);
   void end(const InstanceName& name, const Outcome& outcome);
   void answer(HostId to, const VmExpected& answer);
-  // On the pool; `then` only while this object lives, and the same move is under way.
+  void abort(const InstanceName& name);
+  // Wraps a callback so that it runs only while this object lives and the same migration runs.
+  template <class Callback>
+  auto while_current(const InstanceName& name, Callback callback);
+  // These two wrap `then` with while_current().
   template <class Result>
-  void call(const InstanceName& name, Duration deadline, std::function<Result()> work,
+  void call(const InstanceName& name, std::function<Result()> work,
             std::function<void(std::optional<Result>)> then);
   void later(const InstanceName& name, Duration delay, std::function<void()> then);
 
@@ -106,7 +110,7 @@ class Migrator {
   // By the host that it leaves, which sends one at a time.
   std::map<HostId, Announced> announced_;
   std::map<InstanceName, bool> admitted_;  // Seen by a poll?
-  std::shared_ptr<bool> alive_ = std::make_shared<bool>(true);
+  Lifetime lifetime_;
 };
 
 }  // namespace cierzo

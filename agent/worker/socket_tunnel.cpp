@@ -189,10 +189,8 @@ void SocketTunnel::Impl::close(const InstanceName& who) {
     refuse(other, stream->id);
     end(stream);
   }
-  for (const auto& door : way->second.doors) {
-    Error ignored;
-    door->close(ignored);
-  }
+  Error ignored;
+  for (const auto& door : way->second.doors) door->close(ignored);
   ways_.erase(way);
   remove_sockets(who);
   const bool more = std::any_of(ways_.begin(), ways_.end(),

@@ -76,9 +76,7 @@ void StorageMonitor::identify(const std::string& strand, const Sources& sources)
         }
         return found;
       },
-      [this, weak = std::weak_ptr<bool>(alive_), strand,
-       sources](const std::optional<StorageIdentities>& found) {
-        if (!weak.lock()) return;
+      lifetime_.bind([this, strand, sources](const std::optional<StorageIdentities>& found) {
         identifying_.erase(strand);
         const auto wanted = sources_.find(strand);
         if (wanted == sources_.end()) return;
@@ -87,7 +85,7 @@ void StorageMonitor::identify(const std::string& strand, const Sources& sources)
         for (const auto& [source, mark] : sources)
           identities_[source] = found ? found->at(source) : "";
         if (identities_ != before) trigger_.report_soon();
-      });
+      }));
 }
 
 void StorageMonitor::update(const DiskInventory& disks) {
@@ -156,9 +154,8 @@ void StorageMonitor::remove(const RetainedDisk& disk, const std::string& why,
   offload<Outcome>(
       executor_, disk.instance.value, purge_deadline,
       [&storage = storage_, disk] { return storage.purge(disk.instance, disk.id); },
-      [this, weak = std::weak_ptr<bool>(alive_), disk, why,
-       done = std::move(done)](const std::optional<Outcome>& result) {
-        if (!weak.lock()) return;
+      lifetime_.bind([this, disk, why,
+                      done = std::move(done)](const std::optional<Outcome>& result) {
         const Outcome outcome =
             result.value_or(Outcome{FailureKind::timeout, "the deletion has not ended in time"});
         if (outcome.ok()) {
@@ -170,7 +167,7 @@ void StorageMonitor::remove(const RetainedDisk& disk, const std::string& why,
           trigger_.poll_soon();
         }
         done(outcome);
-      });
+      }));
 }
 
 std::string StorageMonitor::describe(const RetainedDisk& disk) const {

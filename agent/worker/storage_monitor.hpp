@@ -4,11 +4,11 @@
 #pragma once
 #include <functional>
 #include <map>
-#include <memory>
 #include <set>
 #include <string>
 #include <vector>
 
+#include "agent/runtime/lifetime.hpp"
 #include "agent/worker/report_trigger.hpp"
 #include "monitor/events/event_sink.hpp"
 #include "resources/common/executor.hpp"
@@ -58,7 +58,7 @@ class StorageMonitor {
   std::set<std::string> deleted_;  // Ids that a poll from before their deletion may still list.
   std::map<std::string, Time> retry_at_;  // By id, after a deletion has failed.
   bool listed_ = false, evicting_ = false, shortage_reported_ = false;
-  std::shared_ptr<bool> alive_ = std::make_shared<bool>(true);
+  Lifetime lifetime_;
 };
 
 // "2026-03-01T17:04:05Z", from seconds since 1970.

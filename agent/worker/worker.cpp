@@ -70,6 +70,11 @@ bool hand_over(const HostPoll& poll, Guard& guard) {
   return all;
 }
 
+election::CommandHeader header(const Command& command) {
+  return {command.id.term, command.id.sequence, command.boot, command.state_id,
+          command.permit_spell};
+}
+
 }  // namespace
 
 Worker::Worker(const WorkerDependencies& dependencies, WorkerConfig config)
@@ -123,11 +128,6 @@ election::CommandContext Worker::context() const {
   context.state_id = config_.state_id;
   context.high_water = high_water_;
   return context;
-}
-
-election::CommandHeader Worker::header(const Command& command) const {
-  return {command.id.term, command.id.sequence, command.boot, command.state_id,
-          command.permit_spell};
 }
 
 void Worker::command(const Command& command) {
@@ -299,12 +299,10 @@ void Worker::poll() {
         }
         return poll;
       },
-      [this, weak = std::weak_ptr<bool>(alive_), number,
-       asked = images_asked_](std::optional<HostPoll> poll) {
-        if (!weak.lock()) return;
+      lifetime_.bind([this, number, asked = images_asked_](std::optional<HostPoll> poll) {
         if (poll && poll->outcome.ok()) images_looked_for_ = asked;
         take_poll(std::move(poll), number);
-      });
+      }));
 }
 
 void Worker::take_poll(std::optional<HostPoll> poll, unsigned number) {
@@ -335,9 +333,9 @@ void Worker::take_poll(std::optional<HostPoll> poll, unsigned number) {
   report_soon();
   if (poll_wanted_) return this->poll();
   const unsigned turn = ++poll_turns_;
-  deps_.executor.after(poll_every, [this, weak = std::weak_ptr<bool>(alive_), turn] {
-    if (weak.lock() && turn == poll_turns_ && !poll_running_) this->poll();
-  });
+  deps_.executor.after(poll_every, lifetime_.bind([this, turn] {
+    if (turn == poll_turns_ && !poll_running_) this->poll();
+  }));
 }
 
 void Worker::note_answer(const Outcome& outcome, unsigned poll) {
@@ -454,14 +452,12 @@ void Worker::report_soon() {
   changed_pending_ = true;
   // At once where nothing was told lately: a single change must not wait for company.
   const Duration pause = changed_at_ + coalesce - deps_.executor.now();
-  deps_.executor.after(std::max(pause, Duration::zero()),
-                       [this, weak = std::weak_ptr<bool>(alive_)] {
-                         if (!weak.lock()) return;
-                         changed_pending_ = false;
-                         changed_at_ = deps_.executor.now();
-                         for (auto& [name, local] : locals_) local.note_health();
-                         deps_.owner.report_changed();
-                       });
+  deps_.executor.after(std::max(pause, Duration::zero()), lifetime_.bind([this] {
+    changed_pending_ = false;
+    changed_at_ = deps_.executor.now();
+    for (auto& [name, local] : locals_) local.note_health();
+    deps_.owner.report_changed();
+  }));
 }
 
 void Worker::ask_images(std::vector<std::string> paths) {
@@ -512,7 +508,7 @@ Report Worker::report() const {
   for (const NetworkConfig& network : config_.networks) {
     if (!poll.bridges_missing.contains(network.bridge)) report.networks.push_back(network.cidr);
   }
-  if (report.networks.size() < config_.networks.size() && report.networks.empty()) {
+  if (report.networks.empty() && !config_.networks.empty()) {
     report.networks.emplace_back("none");  // Without any it would take every address.
   }
   report.migrates = migrator_.able() && poll.migrates;

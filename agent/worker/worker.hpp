@@ -16,6 +16,7 @@
 #include "agent/guard/client/guard.hpp"
 #include "agent/proto/messages.hpp"
 #include "agent/proto/peer_sender.hpp"
+#include "agent/runtime/lifetime.hpp"
 #include "agent/runtime/log_sink.hpp"
 #include "agent/store/store.hpp"
 #include "agent/worker/action_runner.hpp"
@@ -133,7 +134,6 @@ class Worker final : private MigratorOwner {
   void end_command(Stamp id);
   void end_commands_shown_by(unsigned poll);
   [[nodiscard]] election::CommandContext context() const;
-  [[nodiscard]] election::CommandHeader header(const Command& command) const;
 
   const WorkerDependencies deps_;
   WorkerConfig config_;
@@ -156,7 +156,7 @@ class Worker final : private MigratorOwner {
   bool poll_wanted_ = false, poll_running_ = false, changed_pending_ = false;
   unsigned polls_ = 0, poll_turns_ = 0;
   Time changed_at_{};  // The last call of report_changed().
-  std::shared_ptr<bool> alive_ = std::make_shared<bool>(true);
+  Lifetime lifetime_;
 };
 
 }  // namespace cierzo

@@ -107,10 +107,9 @@ void Fencer::begin(HostId host, const FenceDevice& device) {
   offload<FenceEnd>(
       executor_, "fence " + std::to_string(host.value), fence_deadline,
       [run = run_, device] { return run(device); },
-      [this, host, weak = std::weak_ptr<bool>(alive_)](const std::optional<FenceEnd>& how) {
-        if (!weak.lock()) return;
+      lifetime_.bind([this, host](const std::optional<FenceEnd>& how) {
         end(host, how ? *how : FenceEnd{false, "it did not end in time"});
-      });
+      }));
 }
 
 void Fencer::end(HostId host, const FenceEnd& how) {
@@ -130,9 +129,7 @@ void Fencer::end(HostId host, const FenceEnd& how) {
     tried.next = executor_.now() + fence_pause(tried.failed);
     targets_.fencing_failed(host, progress(host));
   }
-  executor_.after(tried.next - executor_.now(), [this, weak = std::weak_ptr<bool>(alive_)] {
-    if (weak.lock()) begin_due();
-  });
+  executor_.after(tried.next - executor_.now(), lifetime_.bind([this] { begin_due(); }));
   begin_due();
 }
 

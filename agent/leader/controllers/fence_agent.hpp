@@ -4,11 +4,11 @@
 #pragma once
 #include <functional>
 #include <map>
-#include <memory>
 #include <set>
 #include <string>
 
 #include "agent/config/fence_device.hpp"
+#include "agent/runtime/lifetime.hpp"
 #include "resources/common/executor.hpp"
 
 namespace cierzo {
@@ -76,7 +76,7 @@ class Fencer {
   const FenceRun run_;
   std::map<HostId, Try> tries_;
   std::set<HostId> running_;  // Includes hosts that are no longer wanted.
-  std::shared_ptr<bool> alive_ = std::make_shared<bool>(true);
+  Lifetime lifetime_;
 };
 
 }  // namespace cierzo

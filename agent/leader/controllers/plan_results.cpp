@@ -55,10 +55,8 @@ class PlanResultsController final : public Controller {
 
   void catalog_changed(const election::Catalog& catalog) override {
     stored_types_.clear();
-    const std::string types = type_key("");
-    for (auto entry = catalog.entries.lower_bound(types);
-         entry != catalog.entries.end() && entry->first.starts_with(types); ++entry) {
-      stored_types_.insert(entry->first.substr(types.size()));
+    for (const CatalogEntry& entry : entries_under(catalog, type_key(""))) {
+      stored_types_.insert(entry.name);
     }
   }
 

@@ -22,17 +22,15 @@ class VoterPromotionController final : public Controller {
     const election::Node& node = context_.node;
     if (context_.catalog.is_writing() || !node.ready(context_.now())) return;
     if (context_.now() < not_before_) return;
-    const auto& entries = node.committed().entries;
     std::set<HostId> candidates;
     std::vector<election::CatalogChange> obsolete;
-    for (auto entry = entries.lower_bound(vote_prefix);
-         entry != entries.end() && entry->first.starts_with(vote_prefix); ++entry) {
+    for (const CatalogEntry& entry : entries_under(node.committed(), vote_prefix)) {
       const auto& all = node.members().all();
       const auto host = std::find_if(all.begin(), all.end(), [&](const election::Member& member) {
-        return vote_key(member.id) == entry->first && member.key == entry->second;
+        return vote_key(member.id) == entry.key && member.key == entry.value;
       });
       if (host == all.end() || host->voter) {
-        obsolete.push_back({entry->first, std::nullopt});
+        obsolete.push_back({entry.key, std::nullopt});
       } else {
         const election::HostStatus status = node.host(host->id, context_.now());
         const bool online = status.heard && status.liveness == election::Liveness::alive;

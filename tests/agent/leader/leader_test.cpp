@@ -500,18 +500,20 @@ TEST(Telling, NamesBadHealthUntilACheckPassesAgain) {
   InstanceStatus status;
   status.state = InstanceState::running;
   status.health = Health::unknown;
-  EXPECT_EQ(event_state(status, "configuring"), "running");
+  EXPECT_EQ(to_string(event_state(status, {InstanceState::configuring})), "running");
   status.health = Health::failing;
-  EXPECT_EQ(event_state(status, "running"), "running, failing");
+  EXPECT_EQ(to_string(event_state(status, {InstanceState::running})), "running, failing");
   status.health = Health::unknown;  // `start` was run again; nothing was checked since.
-  EXPECT_EQ(event_state(status, "running, failing"), "running, failing");
+  EXPECT_EQ(to_string(event_state(status, {InstanceState::running, Health::failing})),
+            "running, failing");
   status.health = Health::flapping;
-  EXPECT_EQ(event_state(status, "running, failing"), "running, flapping");
+  EXPECT_EQ(to_string(event_state(status, {InstanceState::running, Health::failing})),
+            "running, flapping");
   status.health = Health::passing;
-  EXPECT_EQ(event_state(status, "running, flapping"), "running");
+  EXPECT_EQ(to_string(event_state(status, {InstanceState::running, Health::flapping})), "running");
   status.state = InstanceState::unknown;
   status.health = Health::unknown;
-  EXPECT_EQ(event_state(status, "running, failing"), "unknown");
+  EXPECT_EQ(to_string(event_state(status, {InstanceState::running, Health::failing})), "unknown");
 }
 
 TEST_F(LeaderTest, TellsEveryTransitionOnce) {
