@@ -118,12 +118,8 @@ std::vector<ExternalDisk> find_external_disks(const Instance& instance) {
   if (instance.domain_template.empty()) return disks;
   // The UUID and the path of a local disk are known on the host alone. They differ for each VM.
   const std::string& name = instance.name.value;
-  const PlaceholderValues values = {{"name", name},
-                                    {"uuid", "UUID-of-" + name},
-                                    {"mem", std::to_string(instance.memory_kib)},
-                                    {"ncpu", std::to_string(instance.vcpus)},
-                                    {"disk", shared ? instance.image : "disks/" + name + ".qcow2"},
-                                    {"mac", instance.mac}};
+  const PlaceholderValues values = placeholder_values(
+      instance, "UUID-of-" + name, shared ? instance.image : "disks/" + name + ".qcow2");
   pugi::xml_document document;
   try {
     const std::string xml = fill_placeholders(instance.domain_template, values);

@@ -1,9 +1,7 @@
 #include "resources/domain_xml/domain.hpp"
 
 #include <algorithm>
-#include <cstdio>
 #include <pugixml.hpp>
-#include <sstream>
 #include <stdexcept>
 
 #include "resources/common/digest.hpp"
@@ -31,30 +29,6 @@ constexpr const char* built_in_template = R"(<domain>
     <rng model="virtio"><backend model="random">/dev/urandom</backend></rng>
   </devices>
 </domain>)";
-
-// Parsed, and a <domain> that can be used. Throws std::invalid_argument with what is wrong.
-void parse_template(const std::string& text, const std::map<std::string, std::string>& values,
-                    pugi::xml_document& document) {
-  const std::string xml = fill_placeholders(text, values);
-  const pugi::xml_parse_result parsed =
-      document.load_buffer(xml.data(), xml.size(), pugi::parse_default);
-  if (!parsed) throw std::invalid_argument(parsed.description());
-  const xml_node domain = document.document_element();
-  if (std::string_view(domain.name()) != "domain") {
-    throw std::invalid_argument("no <domain>");
-  }
-}
-
-std::map<std::string, std::string> placeholder_values(const DomainInput& input,
-                                                      const std::string& uuid) {
-  const Instance& instance = input.instance;
-  return {{"name", instance.name.value},
-          {"uuid", uuid},
-          {"mem", std::to_string(instance.memory_kib)},
-          {"ncpu", std::to_string(instance.vcpus)},
-          {"disk", input.disk_path},
-          {"mac", instance.mac}};
-}
 
 // Version 5 in form: derived from the name and the incarnation, so the same start gives the same
 // XML, and two copies of an instance are never one machine. With a secret of the host in it
@@ -203,11 +177,6 @@ void set_nvram(xml_node domain, const std::string& path) {
   os.child("nvram").remove_attribute("type");  // Of the source that was in it.
 }
 
-const char* name_of(OnIsolation on_isolation) {
-  return on_isolation == OnIsolation::pause ? "pause" : "ignore";
-}
-std::string name_of(Disk disk) { return std::string(storage_traits(disk).name); }
-
 // Fills an element with what VmMetadata says; its name and namespace are the caller's.
 void fill_metadata(xml_node node, const VmMetadata& metadata, const std::string& prefix) {
   set_attribute(node, "name", metadata.instance.value);
@@ -216,14 +185,13 @@ void fill_metadata(xml_node node, const VmMetadata& metadata, const std::string&
   set_attribute(node, "owner", std::to_string(metadata.incarnation.term.owner.value));
   set_attribute(node, "sequence", std::to_string(metadata.incarnation.sequence));
   set_attribute(node, "spec", metadata.spec_digest);
-  set_attribute(node, "on_isolation", name_of(metadata.on_isolation));
-  set_attribute(node, "disk", name_of(metadata.disk));
+  set_attribute(node, "on_isolation",
+                metadata.on_isolation == OnIsolation::pause ? "pause" : "ignore");
+  set_attribute(node, "disk", std::string(storage_traits(metadata.disk).name));
   set_attribute(node, "fresh_disk", metadata.fresh_disk ? "yes" : "no");
   if (metadata.external_disks) set_attribute(node, "external_disks", "yes");
   for (const RoleName& role : metadata.roles) {
-    node.append_child((prefix + "role").c_str())
-        .append_child(pugi::node_pcdata)
-        .set_value(role.value.c_str());
+    node.append_child((prefix + "role").c_str()).text().set(role.value.c_str());
   }
 }
 
@@ -247,21 +215,19 @@ std::string_view local_name(const xml_node& node) {
   return colon == std::string_view::npos ? name : name.substr(colon + 1);
 }
 
-std::string printed(const pugi::xml_node& node) {
-  std::ostringstream text;
-  node.print(text, "  ", pugi::format_indent | pugi::format_no_declaration);
-  return text.str();
-}
-
 }  // namespace
 
 std::string domain_xml(const DomainInput& input) {
   pugi::xml_document document;
   const std::string uuid = uuid_of(input);
   const std::string& text = input.instance.domain_template;
-  parse_template(text.empty() ? built_in_template : text, placeholder_values(input, uuid),
-                 document);
+  const std::string xml =
+      fill_placeholders(text.empty() ? built_in_template : text,
+                        placeholder_values(input.instance, uuid, input.disk_path));
+  const pugi::xml_parse_result parsed = document.load_buffer(xml.data(), xml.size());
+  if (!parsed) throw std::invalid_argument(parsed.description());
   xml_node domain = document.document_element();
+  if (std::string_view(domain.name()) != "domain") throw std::invalid_argument("no <domain>");
   forget_vm(domain);
   set_text(domain, "name", input.instance.name.value);
   set_text(domain, "uuid", uuid);

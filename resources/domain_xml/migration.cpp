@@ -2,7 +2,6 @@
 
 #include <cstdlib>
 #include <pugixml.hpp>
-#include <sstream>
 #include <stdexcept>
 #include <string_view>
 
@@ -14,10 +13,10 @@ namespace {
 
 using pugi::xml_node;
 
-void load(pugi::xml_document& document, const std::string& xml) {
-  if (!document.load_buffer(xml.data(), xml.size())) {
-    throw std::invalid_argument("the text of a domain cannot be read");
-  }
+pugi::xml_document load(const std::string& xml) {
+  pugi::xml_document document;
+  if (document.load_buffer(xml.data(), xml.size())) return document;
+  throw std::invalid_argument("the text of a domain cannot be read");
 }
 
 std::string_view target_of(xml_node disk) { return disk.child("target").attribute("dev").value(); }
@@ -74,9 +73,7 @@ void take_console(xml_node devices, xml_node there) {
 
 std::string moved_xml(const std::string& running, const std::string& there,
                       const std::string& disk_id) {
-  pugi::xml_document document, other;
-  load(document, running);
-  load(other, there);
+  const pugi::xml_document document = load(running), other = load(there);
   xml_node domain = document.document_element();
   const xml_node domain_there = other.document_element();
   const xml_node os_there = domain_there.child("os");
@@ -95,20 +92,15 @@ std::string moved_xml(const std::string& running, const std::string& there,
   const std::string ours = std::string(metadata_prefix) + ":instance";
   set_attribute(domain.child("metadata").child(ours.c_str()), "disk_id", disk_id);
   domain.remove_child("seclabel");  // Of the user that runs QEMU here.
-  std::ostringstream text;
-  domain.print(text, "  ", pugi::format_indent | pugi::format_no_declaration);
-  return text.str();
+  return printed(domain);
 }
 
 std::string moved_disk_id(const std::string& metadata) {
-  pugi::xml_document document;
-  load(document, metadata);
-  return document.document_element().attribute("disk_id").value();
+  return load(metadata).document_element().attribute("disk_id").value();
 }
 
 std::string disk_target(const std::string& xml, const std::string& path) {
-  pugi::xml_document document;
-  load(document, xml);
+  const pugi::xml_document document = load(xml);
   for (const xml_node disk : document.document_element().child("devices").children("disk")) {
     if (disk.child("source").attribute("file").value() == path) return std::string(target_of(disk));
   }
@@ -116,27 +108,24 @@ std::string disk_target(const std::string& xml, const std::string& path) {
 }
 
 bool has_processor_of_host(const std::string& xml) {
-  pugi::xml_document document;
-  load(document, xml);
+  const pugi::xml_document document = load(xml);
   const std::string_view mode = document.document_element().child("cpu").attribute("mode").value();
   return mode == "host-passthrough";
 }
 
 QemuUser qemu_user(const std::string& capabilities) {
-  pugi::xml_document document;
-  load(document, capabilities);
-  QemuUser found;
+  const pugi::xml_document document = load(capabilities);
+
   for (const xml_node model : document.document_element().child("host").children("secmodel")) {
     if (std::string_view(model.child_value("model")) != "dac") continue;
     // "+64055:+64055"
     const std::string label = model.child_value("baselabel");
     const std::size_t colon = label.find(':');
     if (colon == std::string::npos) continue;
-    found.user = static_cast<unsigned>(std::strtoul(label.c_str(), nullptr, 10));
-    found.group = static_cast<unsigned>(std::strtoul(label.c_str() + colon + 1, nullptr, 10));
-    break;
+    return {static_cast<unsigned>(std::strtoul(label.c_str(), nullptr, 10)),
+            static_cast<unsigned>(std::strtoul(label.c_str() + colon + 1, nullptr, 10))};
   }
-  return found;
+  return {};
 }
 
 }  // namespace cierzo

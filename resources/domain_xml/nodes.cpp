@@ -1,6 +1,7 @@
 #include "resources/domain_xml/nodes.hpp"
 
 #include <pugixml.hpp>
+#include <sstream>
 #include <string_view>
 
 namespace cierzo {
@@ -27,6 +28,12 @@ void set_attribute(xml_node node, const char* name, const std::string& value) {
 void remove_all(xml_node parent, const char* name) {
   while (parent.remove_child(name)) {
   }
+}
+
+std::string printed(xml_node node) {
+  std::ostringstream text;
+  node.print(text, "  ", pugi::format_indent | pugi::format_no_declaration);
+  return text.str();
 }
 
 pugi::xml_node own_disk(pugi::xml_node devices) {

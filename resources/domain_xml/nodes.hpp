@@ -15,6 +15,9 @@ void set_text(pugi::xml_node parent, const char* name, const std::string& text);
 void set_attribute(pugi::xml_node node, const char* name, const std::string& value);
 void remove_all(pugi::xml_node parent, const char* name);
 
+// The node as indented text, without an XML declaration.
+std::string printed(pugi::xml_node node);
+
 // The boot disk, which the instance's disk replaces: the first in the boot order or, without one,
 // the first that is no CD-ROM or floppy. A null node when there is none.
 pugi::xml_node own_disk(pugi::xml_node devices);

@@ -10,11 +10,6 @@
 namespace cierzo {
 namespace {
 
-const std::vector<std::string>& placeholder_names() {
-  static const std::vector<std::string> names = {"name", "uuid", "mem", "ncpu", "disk", "mac"};
-  return names;
-}
-
 struct Placeholder {
   std::size_t begin, end;  // of the whole of it; end is npos where "%>" is missing
   std::string key;         // empty: it is no vm[:key]
@@ -41,28 +36,10 @@ std::vector<Placeholder> placeholders_of(std::string_view text) {
 }
 
 std::string escaped(std::string_view text) {
+  static const std::map<char, std::string> entities = {
+      {'<', "&lt;"}, {'>', "&gt;"}, {'&', "&amp;"}, {'"', "&quot;"}, {'\'', "&apos;"}};
   std::string out;
-  for (const char c : text) {
-    switch (c) {
-      case '<':
-        out += "&lt;";
-        break;
-      case '>':
-        out += "&gt;";
-        break;
-      case '&':
-        out += "&amp;";
-        break;
-      case '"':
-        out += "&quot;";
-        break;
-      case '\'':
-        out += "&apos;";
-        break;
-      default:
-        out += c;
-    }
-  }
+  for (const char c : text) out += entities.contains(c) ? entities.at(c) : std::string(1, c);
   return out;
 }
 
@@ -79,6 +56,16 @@ std::string without_placeholders(std::string_view text, const std::vector<Placeh
 }
 
 }  // namespace
+
+PlaceholderValues placeholder_values(const Instance& instance, const std::string& uuid,
+                                     const std::string& disk) {
+  return {{"name", instance.name.value},
+          {"uuid", uuid},
+          {"mem", std::to_string(instance.memory_kib)},
+          {"ncpu", std::to_string(instance.vcpus)},
+          {"disk", disk},
+          {"mac", instance.mac}};
+}
 
 std::string fill_placeholders(const std::string& text, const PlaceholderValues& values) {
   std::string out;
@@ -99,6 +86,7 @@ std::vector<manifests::Diagnostic> template_errors(const std::string& text, cons
   std::vector<manifests::Diagnostic> found;
   const manifests::Source source(text, file);
   if (auto defect = source.defect()) return {*std::move(defect)};
+  const std::vector<std::string> names = {"name", "uuid", "mem", "ncpu", "disk", "mac"};
   const std::string_view body = source.text();
   const std::vector<Placeholder> placeholders = placeholders_of(body);
   for (const Placeholder& each : placeholders) {
@@ -107,8 +95,7 @@ std::vector<manifests::Diagnostic> template_errors(const std::string& text, cons
       found.push_back(manifests::mistake(at, where, "'<%' without '%>'"));
       return found;
     }
-    const auto& names = placeholder_names();
-    if (std::find(names.begin(), names.end(), each.key) != names.end()) continue;
+    if (std::ranges::count(names, each.key) > 0) continue;
     const std::string shown(
         body.substr(each.begin, std::min<std::size_t>(each.end - each.begin, 60)));
     found.push_back(manifests::unknown_name(

@@ -7,11 +7,16 @@
 #include <vector>
 
 #include "manifests/diagnostic.hpp"
+#include "resources/model/instance.hpp"
 
 namespace cierzo {
 
 // The placeholders are `<%= vm[:name] %>`, and likewise uuid, mem, ncpu, disk and mac.
 using PlaceholderValues = std::map<std::string, std::string>;
+
+[[nodiscard]] PlaceholderValues placeholder_values(const Instance& instance,
+                                                   const std::string& uuid,
+                                                   const std::string& disk);
 
 // Puts the values in, escaped as XML. Throws std::invalid_argument for a placeholder without a
 // value, or one without an end.

@@ -23,10 +23,8 @@ read -r cierzo_boot </proc/sys/kernel/random/boot_id || exit 1
 
 // How the script wants to be run: the words after `#!`, none for a POSIX shell.
 std::string interpreter_of(const std::string& text) {
-  if (text.rfind("#!", 0) != 0) return {};
-  const auto end = text.find_first_of("\r\n");
-  const std::string words = text.substr(2, end == std::string::npos ? end : end - 2);
-  std::istringstream in(words);
+  if (!text.starts_with("#!")) return {};
+  std::istringstream in(text.substr(2, text.find_first_of("\r\n") - 2));
   std::string program, argument;
   in >> program >> argument;
   const bool shell = program == "/bin/sh" || program == "/usr/bin/sh" ||

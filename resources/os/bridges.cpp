@@ -4,10 +4,11 @@
 #include <net/if.h>
 #include <sys/ioctl.h>
 #include <sys/socket.h>
-#include <unistd.h>
 
 #include <cstring>
 #include <filesystem>
+
+#include "resources/os/unique_fd.hpp"
 
 namespace cierzo {
 namespace {
@@ -28,11 +29,8 @@ bool plug_in(const Plug& plug) {
   if (plug.bridge.size() >= sizeof request.ifr_name) return false;
   std::memcpy(request.ifr_name, plug.bridge.c_str(), plug.bridge.size());
   request.ifr_ifindex = static_cast<int>(index);
-  const int socket = ::socket(AF_INET, SOCK_DGRAM | SOCK_CLOEXEC, 0);
-  if (socket < 0) return false;
-  const bool done = ioctl(socket, SIOCBRADDIF, &request) == 0;
-  ::close(socket);
-  return done;
+  const UniqueFd socket(::socket(AF_INET, SOCK_DGRAM | SOCK_CLOEXEC, 0));
+  return socket && ioctl(socket.get(), SIOCBRADDIF, &request) == 0;
 }
 
 }  // namespace cierzo

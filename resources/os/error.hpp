@@ -16,6 +16,8 @@ struct Refused {
   throw Refused{{kind, std::move(text)}};
 }
 
+[[noreturn]] inline void refuse(std::string text) { refuse(FailureKind::other, std::move(text)); }
+
 // Where exceptions end.
 template <class Call>
 Outcome guarded(Call work) {

@@ -17,6 +17,8 @@
 #include <cstring>
 #include <fstream>
 
+#include "resources/os/unique_fd.hpp"
+
 extern char** environ;
 
 namespace cierzo {
@@ -54,15 +56,11 @@ bool follow(int process, int output_end, Time until, int over, std::string& outp
 
 // The program's standard input, in memory: it may be read or not, nobody waits for that. Secrets
 // are in it, so it is on no disk.
-int input_of(const std::string& text) {
-  const int fd = memfd_create("input", MFD_CLOEXEC);
-  if (fd < 0) return fd;
-  if (write(fd, text.data(), text.size()) == static_cast<ssize_t>(text.size()) &&
-      lseek(fd, 0, SEEK_SET) == 0) {
-    return fd;
-  }
-  close(fd);
-  return -1;
+UniqueFd input_of(const std::string& text) {
+  UniqueFd file(memfd_create("input", MFD_CLOEXEC));
+  const auto size = static_cast<ssize_t>(text.size());
+  if (!file || pwrite(file.get(), text.data(), text.size(), 0) != size) return {};
+  return file;
 }
 
 std::vector<char*> pointers(const std::vector<std::string>& words) {
@@ -112,32 +110,23 @@ void let_yield(pid_t pid) {
 ProgramEnd run_program(const std::vector<std::string>& words, Duration limit,
                        const std::string& input, const ProgramOptions& options) {
   if (is_over(options.over)) return {false, true, -1, "it was not begun: the agent stops"};
-  const int in = input_of(input);
-  if (in < 0) return {false, false, -1, std::strerror(errno)};
+  const UniqueFd in = input_of(input);
   std::array<int, 2> ends{};
-  if (pipe2(ends.data(), O_CLOEXEC) != 0) {
-    close(in);
-    return {false, false, -1, std::strerror(errno)};
-  }
+  if (!in || pipe2(ends.data(), O_CLOEXEC) != 0) return {false, false, -1, std::strerror(errno)};
+  const UniqueFd output(ends[0]);
   pid_t pid = 0;
-  const int error = spawn(pid, in, ends[1], words, options.environment);
+  const int error = spawn(pid, in.get(), ends[1], words, options.environment);
   close(ends[1]);
-  close(in);
-  if (error != 0) {
-    close(ends[0]);
-    return {false, false, -1, words.front() + ": " + std::strerror(error)};
-  }
+  if (error != 0) return {false, false, -1, words.front() + ": " + std::strerror(error)};
   if (options.yields) let_yield(pid);
   ProgramEnd end;
-  const int process = static_cast<int>(syscall(SYS_pidfd_open, pid, 0));
-  if (!follow(process, ends[0], now() + limit, options.over, end.output)) {
+  const UniqueFd process(static_cast<int>(syscall(SYS_pidfd_open, pid, 0)));
+  if (!follow(process.get(), output.get(), now() + limit, options.over, end.output)) {
     end.timed_out = true;
     end.output = is_over(options.over) ? "the agent stops" : "it took too long";
   }
   // Before it is reaped: its number is nobody else's yet. What it has left behind goes as well.
   kill(-pid, SIGKILL);
-  close(process);
-  close(ends[0]);
   int status = 0;
   while (waitpid(pid, &status, 0) < 0 && errno == EINTR) {
   }

@@ -1,16 +1,12 @@
 #include "resources/guest/ssh/guests.hpp"
 
-#include <fcntl.h>
 #include <sys/stat.h>
-#include <unistd.h>
 
 #include <algorithm>
 #include <cctype>
 #include <cerrno>
 #include <chrono>
 #include <cstdio>
-#include <cstring>
-#include <fstream>
 #include <iterator>
 #include <random>
 #include <sstream>
@@ -20,8 +16,7 @@
 #include "resources/common/digest.hpp"
 #include "resources/common/text.hpp"
 #include "resources/guest/qemu_agent_protocol.hpp"
-#include "resources/os/atomic_file.hpp"
-#include "resources/os/error.hpp"
+#include "resources/os/files.hpp"
 
 namespace cierzo {
 namespace {
@@ -32,11 +27,6 @@ using std::chrono::steady_clock;
 constexpr auto answer_limit = 1s, start_limit = 5s, power_off_limit = 1s;
 constexpr auto connect_limit = 15s;  // In all: an emulated guest may need seconds for its part.
 constexpr std::size_t host_keys_max = 4;  // Of the last disks: an image may be gone back to.
-
-std::string read_file(const std::string& path) {
-  std::ifstream in(path, std::ios::binary);
-  return {std::istreambuf_iterator<char>(in), {}};
-}
 
 // The user's own shell reads this, whichever it is. What a login has in its environment is not for
 // scripts.
@@ -72,9 +62,7 @@ struct SshGuests::Guest {
 };
 
 SshGuests::SshGuests(std::string folder) : folder_(std::move(folder)) {
-  if (mkdir(folder_.c_str(), 0700) != 0 && errno != EEXIST) {
-    refuse(FailureKind::other, folder_ + ": " + std::strerror(errno));
-  }
+  if (mkdir(folder_.c_str(), 0700) != 0 && errno != EEXIST) refuse_errno(folder_);
 }
 
 SshGuests::~SshGuests() = default;
@@ -82,7 +70,7 @@ SshGuests::~SshGuests() = default;
 SshKey SshGuests::own_key() {
   const std::lock_guard lock(mutex_);
   const std::string path = folder_ + "/host.key";
-  const std::string known = read_file(path);
+  const std::string known = file_text(path);
   if (!known.empty()) return {known, public_ssh_key(known)};
   SshKey made = make_ssh_key();
   write_whole_file(path, made.private_key);
@@ -100,8 +88,8 @@ void SshGuests::prepare(const Instance& instance, const std::string& disk_id) {
   const Ssh& ssh = instance.ssh;
   if (!ssh.user.empty()) {
     write_whole_file(path, instance.address + "\n" + ssh.user + "\n" + disk_id + "\n" + ssh.key);
-  } else if (std::remove(path.c_str()) != 0 && errno != ENOENT) {
-    refuse(FailureKind::other, path + ": " + std::strerror(errno));
+  } else {
+    remove_file(path);
   }
   const std::lock_guard lock(mutex_);
   guests_.erase(instance.name);
@@ -119,7 +107,7 @@ std::shared_ptr<SshGuests::Guest> SshGuests::find(const InstanceName& name) {
   const std::lock_guard lock(mutex_);
   const auto [found, added] = guests_.try_emplace(name);
   if (!added) return found->second;
-  std::istringstream in(read_file(folder_ + "/" + name.value));
+  std::istringstream in(file_text(folder_ + "/" + name.value));
   auto guest = std::make_shared<Guest>();
   if (std::getline(in, guest->address) && std::getline(in, guest->user) &&
       std::getline(in, guest->disk)) {
@@ -139,7 +127,7 @@ void SshGuests::connect(const InstanceName& name, Guest& guest, const std::strin
   if (!guest.link) {
     SshTarget target{guest.address, guest.user, guest.private_key, {}, known_path};
     if (target.private_key.empty()) target.private_key = own_key().private_key;
-    std::istringstream known(read_file(known_path));
+    std::istringstream known(file_text(known_path));
     for (std::string disk, key; known >> disk && std::getline(known >> std::ws, key);) {
       if (disk == guest.disk) target.host_key = key;
     }
@@ -168,18 +156,17 @@ void SshGuests::prove(const InstanceName& name, Guest& guest, Until until) {
   if (!said.ended) return;
   const std::string where = "ssh to " + guest.address + ": ";
   if (said.exit_code != 0) {
-    refuse(FailureKind::other,
-           where + guest.user + " is let in, but cannot find out as root " +
-               "which machine it is: " + brief(last_lines(said.errors + said.output)));
+    refuse(where + guest.user + " is let in, but cannot find out as root " +
+           "which machine it is: " + brief(last_lines(said.errors + said.output)));
   }
   if (lower(said.output) != lower(guest.machine) + "\n") {
-    refuse(FailureKind::other, where + "another machine than " + name.value +
-                                   " answers there: which address has it given itself?");
+    refuse(where + "another machine than " + name.value +
+           " answers there: which address has it given itself?");
   }
   guest.is_proven = true;
   const std::string path = folder_ + "/" + name.value + ".hostkeys";
   std::vector<std::string> lines;
-  std::istringstream known(read_file(path));
+  std::istringstream known(file_text(path));
   for (std::string line; std::getline(known, line);) lines.push_back(line);
   const std::string now = guest.disk + " " + guest.link->host_key();
   if (std::find(lines.begin(), lines.end(), now) != lines.end()) return;
@@ -213,13 +200,8 @@ void SshGuests::answer(const InstanceName& name, const std::string& machine) {
 
 GuestHandle SshGuests::start(const InstanceName& name, const std::string& machine,
                              const GuestCommand& command) {
-  if (auto mistake = command_error(command)) {
-    refuse(FailureKind::other, std::move(*mistake));
-  }
-  GuestHandle handle;
-  handle.token = new_token();
-  handle.whole = command.log.empty();
-  handle.apart = command.apart;
+  if (const auto error = command_error(command)) refuse(*error);
+  GuestHandle handle{0, new_token(), command.log.empty(), command.apart};
   const Until until = steady_clock::now() + start_limit;
   with(name, machine, until, [&](Guest& guest) {
     handle.pid = guest.link->start(shell_of(guest.user), shell_input(command, handle.token), until);

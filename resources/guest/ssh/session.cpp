@@ -46,7 +46,7 @@ using Text = std::unique_ptr<char, Free<ssh_string_free_char>>;
 std::string public_text(const ssh_key_struct* key) {
   char* text = nullptr;
   if (ssh_pki_export_pubkey_base64(const_cast<ssh_key>(key), &text) != SSH_OK) {
-    refuse(FailureKind::other, "a public key cannot be read");
+    refuse("a public key cannot be read");
   }
   const Text held(text);
   const auto type = ssh_key_type(const_cast<ssh_key>(key));
@@ -60,7 +60,7 @@ std::string public_text(const ssh_key_struct* key) {
 Key read_key(const std::string& text) {
   ssh_key key = nullptr;
   if (ssh_pki_import_privkey_base64(text.c_str(), nullptr, nullptr, nullptr, &key) != SSH_OK) {
-    refuse(FailureKind::other, "the private key for ssh cannot be read");
+    refuse("the private key for ssh cannot be read");
   }
   return Key(key);
 }
@@ -139,7 +139,7 @@ void SshSession::State::reach() {
   to.sin_family = AF_INET;
   to.sin_port = htons(port);
   if (inet_pton(AF_INET, target.address.c_str(), &to.sin_addr) != 1) {
-    refuse(FailureKind::other, where() + ": this is no address");
+    refuse(where() + ": this is no address");
   }
   file = socket(AF_INET, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
   const bool begun =
@@ -162,10 +162,10 @@ bool SshSession::State::is_reached() const {
 
 void SshSession::State::greet() {
   session.reset(ssh_new());
-  if (!session) refuse(FailureKind::other, "libssh cannot be used");
+  if (!session) refuse("libssh cannot be used");
   const auto set = [&](ssh_options_e option, const void* value) {
     if (ssh_options_set(session.get(), option, value) != SSH_OK) {
-      refuse(FailureKind::other, where() + ": " + ssh_get_error(session.get()));
+      refuse(where() + ": " + ssh_get_error(session.get()));
     }
   };
   const bool no = false;
@@ -183,11 +183,11 @@ void SshSession::State::look_at_host_key() {
   const Key held(shown);
   host_key = public_text(shown);
   if (target.host_key.empty() || target.host_key == host_key) return;
-  refuse(FailureKind::other, where() +
-                                 ": its host key is not the one that it had at its first boot, so "
-                                 "another machine may answer there; if it was changed on purpose, "
-                                 "remove " +
-                                 target.host_key_from + " on its host");
+  refuse(where() +
+         ": its host key is not the one that it had at its first boot, so "
+         "another machine may answer there; if it was changed on purpose, "
+         "remove " +
+         target.host_key_from + " on its host");
 }
 
 SshSession::SshSession(SshTarget target) : state_(std::make_unique<State>(std::move(target))) {}
@@ -228,8 +228,8 @@ bool SshSession::connect(Until until) {
     if (answer == SSH_AUTH_SUCCESS) {
       it.stage = Stage::ready;
     } else if (answer != SSH_AUTH_AGAIN) {
-      refuse(FailureKind::other, it.where() + ": " + it.target.user +
-                                     " is not let in with the key " + public_text(it.key.get()));
+      refuse(it.where() + ": " + it.target.user + " is not let in with the key " +
+             public_text(it.key.get()));
     } else if (!it.wait(until)) {
       return false;
     }
@@ -342,12 +342,10 @@ SshOutput SshSession::wait(std::int64_t command, Until until) {
 SshKey make_ssh_key() {
   ssh_key key = nullptr;
   char* text = nullptr;
-  if (ssh_pki_generate(SSH_KEYTYPE_ED25519, 0, &key) != SSH_OK) {
-    refuse(FailureKind::other, "libssh cannot make a key");
-  }
+  if (ssh_pki_generate(SSH_KEYTYPE_ED25519, 0, &key) != SSH_OK) refuse("libssh cannot make a key");
   const Key held(key);
   if (ssh_pki_export_privkey_base64(key, nullptr, nullptr, nullptr, &text) != SSH_OK) {
-    refuse(FailureKind::other, "libssh cannot write a key");
+    refuse("libssh cannot write a key");
   }
   const Text written(text);
   return {text, public_text(key)};

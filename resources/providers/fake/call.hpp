@@ -12,7 +12,7 @@ namespace cierzo {
 // and the events afterwards, when the listener may call back.
 class FakeProvider::Call {
  public:
-  Call(FakeProvider& provider, const std::string& call, const std::string& about)
+  explicit Call(FakeProvider& provider, const std::string& call = {}, const std::string& about = {})
       : provider_(provider), lock_(provider.mutex_) {
     provider_.settle();
     if (call.empty()) return;  // Something that befalls the host.

@@ -31,11 +31,6 @@ void FakeImageStore::set_corrupt(bool is) {
   corrupt_ = is;
 }
 
-void FakeImageStore::set_full(bool is) {
-  const std::lock_guard lock(mutex_);
-  full_ = is;
-}
-
 Outcome FakeImageStore::read(const std::string& image, const std::string& digest,
                              std::uint64_t offset, std::size_t count, std::string& bytes) {
   const std::lock_guard lock(mutex_);
@@ -53,7 +48,6 @@ Outcome FakeImageStore::begin(const std::string& image, const ImageContent& cont
                               std::uint64_t& done) {
   const std::lock_guard lock(mutex_);
   if (images_.contains(image)) return {FailureKind::already_exists, image + " is there already"};
-  if (full_) return {FailureKind::no_capacity, "there is no room for it"};
   Writing& writing = writing_[image];
   if (writing.content != content) writing = {content};
   done = writing.done;

@@ -21,7 +21,6 @@ class FakeImageStore : public ImageStore {
 
   void set(std::map<std::string, std::string> images);
   void set_corrupt(bool is);  // What is read of them is not what they should have.
-  void set_full(bool is);     // There is no room for another one.
 
   [[nodiscard]] ImageInventory list() const override { return {all(), contents(), false}; }
   // All hosts have mounted /shared/, and every file below it exists.
@@ -48,7 +47,7 @@ class FakeImageStore : public ImageStore {
   std::map<std::string, std::string> images_;
   const std::uint64_t bytes_;
   std::map<std::string, Writing> writing_;
-  bool corrupt_ = false, full_ = false;
+  bool corrupt_ = false;
 };
 
 }  // namespace cierzo

@@ -162,7 +162,7 @@ Outcome FakeMigration::begin_arrival(const InstanceName& name, const Vm& vm,
 
 Outcome FakeMigration::end_arrival(const InstanceName& name, const Vm& vm, Time now_there,
                                    std::vector<std::uint64_t> data) {
-  const Call call(host_, "", {});
+  const Call call(host_);
   Vm* const here = host_.find(name);
   if (here == nullptr || here->arrival != Arrival::coming) {
     return {FailureKind::not_found, "the other host has ended it"};
@@ -181,7 +181,7 @@ Outcome FakeMigration::end_arrival(const InstanceName& name, const Vm& vm, Time 
 }
 
 void FakeMigration::note_outrun(const InstanceName& name) {
-  const Call call(host_, "", {});
+  const Call call(host_);
   if (Vm* const here = host_.find(name)) here->outrun = true;
 }
 

@@ -329,18 +329,18 @@ Outcome FakeProvider::purge(const InstanceName& instance, const std::string& id)
 }
 
 std::string FakeProvider::identify(const std::string& source, bool /*mark*/) {
-  const Call call(*this, "", {});
+  const Call call(*this);
   const auto found = disks_.identities.find(source);
   return found == disks_.identities.end() ? "shared:" + source : found->second;
 }
 
 void FakeProvider::set_free_space(std::uint64_t bytes) {
-  const Call call(*this, "", {});
+  const Call call(*this);
   disks_.free_bytes = bytes;
 }
 
 void FakeProvider::set_storage(const std::string& source, const std::string& identity) {
-  const Call call(*this, "", {});
+  const Call call(*this);
   disks_.identities[source] = identity;
 }
 
@@ -458,37 +458,37 @@ void FakeProvider::close(const InstanceName& name) {
 }
 
 void FakeProvider::listen(std::function<void(VmEvent)> listener) {
-  const Call call(*this, "", {});
+  const Call call(*this);
   listener_ = std::move(listener);
 }
 
 // ---- What befalls the host
 
-void FakeProvider::tick() { const Call call(*this, "", {}); }
+void FakeProvider::tick() { const Call call(*this); }
 
 void FakeProvider::fail_next(const std::string& name, Outcome outcome, int times) {
-  const Call call(*this, "", {});
+  const Call call(*this);
   for (int i = 0; i < times; ++i) failures_[name].push_back(outcome);
 }
 
 void FakeProvider::forget_failures() {
-  const Call call(*this, "", {});
+  const Call call(*this);
   failures_.clear();
 }
 
 void FakeProvider::set_hypervisor_answers(bool is) {
-  const Call call(*this, "", {});
+  const Call call(*this);
   if (std::exchange(hypervisor_answers_, is) == is) return;
   remember(is ? What::hypervisor_back : What::hypervisor_gone, {});
 }
 
 void FakeProvider::set_disk_full(bool is) {
-  const Call call(*this, "", {});
+  const Call call(*this);
   disks_.full = is;
 }
 
 void FakeProvider::lose_disks() {
-  const Call call(*this, "", {});
+  const Call call(*this);
   disks_.overlays.clear();
   disks_.retained.clear();
   disks_.expected.clear();
@@ -496,7 +496,7 @@ void FakeProvider::lose_disks() {
 }
 
 void FakeProvider::lose_power() {
-  const Call call(*this, "", {});
+  const Call call(*this);
   ++changes_;
   vms_.clear();
   migration_->lose_power();
@@ -506,19 +506,19 @@ void FakeProvider::lose_power() {
 }
 
 void FakeProvider::add_foreign_domain(std::uint64_t memory_kib, int vcpus) {
-  const Call call(*this, "", {});
+  const Call call(*this);
   foreign_memory_kib_ += memory_kib;
   foreign_vcpus_ += vcpus;
 }
 
 void FakeProvider::set_name_taken(const InstanceName& name, bool is) {
-  const Call call(*this, "", {});
+  const Call call(*this);
   if (is) names_taken_.insert(name);
   if (!is) names_taken_.erase(name);
 }
 
 void FakeProvider::crash(const InstanceName& name) {
-  const Call call(*this, "", {});
+  const Call call(*this);
   const Vm* const vm = find(name);
   if (vm == nullptr) return;
   remember(What::died, name, vm->metadata.incarnation);
@@ -526,14 +526,14 @@ void FakeProvider::crash(const InstanceName& name) {
 }
 
 void FakeProvider::pause(const InstanceName& name) {
-  const Call call(*this, "", {});
+  const Call call(*this);
   Vm* const vm = find(name);
   if (vm != nullptr && !std::exchange(vm->paused, true)) remember(What::paused, name);
 }
 
 void FakeProvider::set_disk_fails(const InstanceName& name, bool is) {
   {
-    const Call call(*this, "", {});
+    const Call call(*this);
     faults_[name].disk_fails = is;
   }
   if (is) pause(name);
@@ -541,7 +541,7 @@ void FakeProvider::set_disk_fails(const InstanceName& name, bool is) {
 
 void FakeProvider::set_stopped(const InstanceName& name, const HypervisorProcess& process,
                                bool is) {
-  const Call call(*this, "", {});
+  const Call call(*this);
   Vm* const vm = find(name);
   if (vm == nullptr || vm->process != process) return;
   // The hypervisor's daemon does not notice: no event.
@@ -549,7 +549,7 @@ void FakeProvider::set_stopped(const InstanceName& name, const HypervisorProcess
 }
 
 void FakeProvider::kill(const InstanceName& name, const HypervisorProcess& process) {
-  const Call call(*this, "", {});
+  const Call call(*this);
   const Vm* const vm = find(name);
   if (vm == nullptr || vm->process != process) return;
   remember(What::died, name, vm->metadata.incarnation);
@@ -557,7 +557,7 @@ void FakeProvider::kill(const InstanceName& name, const HypervisorProcess& proce
 }
 
 void FakeProvider::reboot_guest(const InstanceName& name) {
-  const Call call(*this, "", {});
+  const Call call(*this);
   Vm* const vm = find(name);
   if (vm == nullptr) return;
   if (vm->connected) remember(What::guest_gone, name);
@@ -565,18 +565,18 @@ void FakeProvider::reboot_guest(const InstanceName& name) {
 }
 
 void FakeProvider::set_guest_silent(const InstanceName& name, bool is) {
-  const Call call(*this, "", {});
+  const Call call(*this);
   faults_[name].silent = is;
 }
 
 void FakeProvider::set_ignores_shutdown(const InstanceName& name, bool is) {
-  const Call call(*this, "", {});
+  const Call call(*this);
   faults_[name].ignores_shutdown = is;
 }
 
 void FakeProvider::set_script(const InstanceName& name, ScriptPurpose::Kind kind,
                               const RoleName& role, ScriptResult result) {
-  const Call call(*this, "", {});
+  const Call call(*this);
   scripts_[{name, kind, role}] = std::move(result);
 }
 

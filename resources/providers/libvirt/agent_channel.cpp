@@ -37,50 +37,6 @@ bool set_guest_clock(const DomainFound& domain) {
   return ask(domain, set_time_request(nanoseconds), start_seconds) != nullptr;
 }
 
-GuestHandle guest_start(Link& link, const Connection& connection, const DomainFound& domain,
-                        const GuestCommand& command) {
-  if (auto mistake = command_error(command)) {
-    throw Refused{{FailureKind::other, std::move(*mistake)}};
-  }
-  GuestHandle handle;
-  handle.token = new_token();
-  const auto answer = ask(domain, exec_request(command, handle.token), start_seconds);
-  if (!answer) {
-    throw Refused{outcome_of(link, connection, last_error(), "starting a command in the guest")};
-  }
-  const auto pid = read_exec(answer.get());
-  if (!pid) {
-    throw Refused{{FailureKind::other, "the guest agent answered something else than asked"}};
-  }
-  handle.pid = *pid;
-  handle.whole = command.log.empty();
-  handle.apart = command.apart;
-  return handle;
-}
-
-GuestProgress guest_progress(Link& link, const Connection& connection, const DomainFound& domain,
-                             const GuestHandle& handle) {
-  GuestProgress progress;
-  const auto answer = ask(domain, status_request(handle.pid), status_seconds);
-  if (!answer) {
-    progress.outcome =
-        outcome_of(link, connection, last_error(), "asking after a command in the guest");
-    // An agent that answers everything else has refused this: it does not know the command, because
-    // the guest has rebooted. Its words are not looked at; whether it answers is.
-    if (progress.outcome.kind == FailureKind::other) {
-      progress.outcome.kind =
-          guest_answers(domain) ? FailureKind::not_found : FailureKind::unreachable;
-    }
-    return progress;
-  }
-  const auto status = read_status(answer.get());
-  if (!status) {
-    progress.outcome = {FailureKind::other, "the guest agent answered something else than asked"};
-    return progress;
-  }
-  return progress_of(*status, handle);
-}
-
 }  // namespace
 
 // The agent answers only failures, and virDomainShutdownFlags would wait for the end of the guest:
@@ -92,9 +48,7 @@ void ask_to_power_off(const DomainFound& domain) {
 
 DomainFound AgentChannel::require_guest(const Connection& connection, const InstanceName& name) {
   auto found = hypervisor_.find_guest(connection, name);
-  if (!found) {
-    throw Refused{{FailureKind::not_found, "there is no domain " + name.value + " of ours"}};
-  }
+  if (!found) refuse(FailureKind::not_found, "there is no domain " + name.value + " of ours");
   return std::move(*found);
 }
 
@@ -111,7 +65,14 @@ Outcome AgentChannel::start_command(const InstanceName& name, const GuestCommand
                                     GuestHandle& handle) {
   return guarded([&] {
     const auto connection = hypervisor_.link.get();
-    handle = guest_start(hypervisor_.link, connection, require_guest(connection, name), command);
+    const DomainFound domain = require_guest(connection, name);
+    if (const auto error = command_error(command)) refuse(*error);
+    const std::string token = new_token();
+    const auto answer = ask(domain, exec_request(command, token), start_seconds);
+    if (!answer) hypervisor_.refuse_last(connection, "starting a command in the guest");
+    const auto pid = read_exec(answer.get());
+    if (!pid) refuse("the guest agent answered something else than asked");
+    handle = {*pid, token, command.log.empty(), command.apart};
   });
 }
 
@@ -119,8 +80,21 @@ GuestProgress AgentChannel::command_progress(const InstanceName& name, const Gue
   GuestProgress progress;
   const auto outcome = guarded([&] {
     const auto connection = hypervisor_.link.get();
-    progress =
-        guest_progress(hypervisor_.link, connection, require_guest(connection, name), handle);
+    const DomainFound domain = require_guest(connection, name);
+    const auto answer = ask(domain, status_request(handle.pid), status_seconds);
+    if (!answer) {
+      Outcome failure = outcome_of(hypervisor_.link, connection, last_error(),
+                                   "asking after a command in the guest");
+      // An agent that answers everything else has refused this: it does not know the command,
+      // because the guest has rebooted. Its words are not looked at; whether it answers is.
+      if (failure.kind == FailureKind::other) {
+        failure.kind = guest_answers(domain) ? FailureKind::not_found : FailureKind::unreachable;
+      }
+      throw Refused{failure};
+    }
+    const auto status = read_status(answer.get());
+    if (!status) refuse("the guest agent answered something else than asked");
+    progress = progress_of(*status, handle);
   });
   if (!outcome.ok()) progress.outcome = outcome;
   return progress;
@@ -131,8 +105,7 @@ Outcome AgentChannel::set_clock(const InstanceName& name) {
     const auto connection = hypervisor_.link.get();
     const auto found = hypervisor_.find_guest(connection, name);
     if (found && set_guest_clock(*found)) return;
-    throw Refused{
-        {FailureKind::unreachable, "the guest agent of " + name.value + " did not set it"}};
+    refuse(FailureKind::unreachable, "the guest agent of " + name.value + " did not set it");
   });
 }
 

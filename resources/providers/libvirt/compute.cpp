@@ -56,11 +56,11 @@ HostPoll LibvirtCompute::poll() {
     const auto connection = hypervisor_.link.get();
     hypervisor_.domains.undefine_ours(connection);
     auto rows = hypervisor_.domains.list(hypervisor_.link, connection);
-    std::map<ProcessName, bool> shown;
+    std::set<ProcessName> shown;
     std::erase_if(rows, [&](DomainRow& row) {
       if (!row.metadata) return false;
       hypervisor_.pending.apply(row.name, *row.metadata);
-      shown[row.name] = true;
+      shown.insert(row.name);
       hypervisor_.processes.follow(row.name, row.metadata->incarnation);
       // libvirt may show it for a while yet; the process is what ran, and it does not any more.
       return hypervisor_.processes.state(row.name) == ProcessState::dead;
@@ -124,7 +124,7 @@ std::string LibvirtCompute::prepare_domain(const StartVm& start, const Image& im
   const auto* network = network_of(config_.networks, start.instance.address);
   if (network) input.bridge = network->bridge;
   if (start.instance.network == NetworkBy::cloud_init) {
-    if (!network) throw Refused{{FailureKind::other, no_network(start.instance.address)}};
+    if (!network) refuse(no_network(start.instance.address));
     const auto& name = start.instance.name;
     const auto& ssh = start.instance.ssh;
     const std::string key = ssh.user.empty() ? "" : ssh_.public_key(ssh);
@@ -157,7 +157,7 @@ void LibvirtCompute::wait_for_name(const Connection& connection, const InstanceN
     if (is_left && undefine(found->handle.get())) continue;
     const bool ours_and_dying = found->metadata && name_is_dying(*found);
     if (!ours_and_dying || steady_clock::now() > until) {
-      throw Refused{{FailureKind::already_exists, "there is a domain " + name.value + " already"}};
+      refuse(FailureKind::already_exists, "there is a domain " + name.value + " already");
     }
     // Makes libvirt look at the process. Whatever it answers, the next look decides.
     if (steady_clock::now() > nudge_from) virDomainDestroy(found->handle.get());
@@ -193,9 +193,7 @@ Outcome LibvirtCompute::create(const StartVm& start) {
   return guarded([&] {
     const auto& name = start.instance.name;
     const auto until = steady_clock::now() + name_limit;
-    if (!is_file_name(name.value)) {
-      throw Refused{{FailureKind::other, "'" + name.value + "' cannot name a domain"}};
-    }
+    if (!is_file_name(name.value)) refuse("'" + name.value + "' cannot name a domain");
     const auto connection = hypervisor_.link.get();
     wait_for_name(connection, name, until);  // Before the disk that it may still hold is touched.
     StorageDriver& storage = storage_.of(start.instance.disk);
@@ -224,8 +222,8 @@ Outcome LibvirtCompute::find_process(const InstanceName& name, const Incarnation
     hypervisor_.processes.follow(domain.name, incarnation);
     found = hypervisor_.processes.process(domain.name);
     if (found.pid != 0 || test_driver_) return;
-    throw Refused{{FailureKind::other, "the process of " + name.value + " cannot be found: is " +
-                                           config_.process_folder + " where libvirt keeps pids?"}};
+    refuse("the process of " + name.value + " cannot be found: is " + config_.process_folder +
+           " where libvirt keeps pids?");
   });
 }
 
@@ -276,12 +274,11 @@ Outcome LibvirtCompute::shutdown(const InstanceName& name, const Incarnation& in
     const auto found = hypervisor_.must_find(connection, name, incarnation);
     const auto domain = found.handle.get();
     if (virDomainShutdownFlags(domain, VIR_DOMAIN_SHUTDOWN_ACPI_POWER_BTN) != 0) {
-      throw Refused{
-          outcome_of(hypervisor_.link, connection, last_error(), "shutting down " + name.value)};
+      hypervisor_.refuse_last(connection, "shutting down " + name.value);
     }
     // It may ignore the button and still have an agent.
     if (!ssh_.has(name)) return libvirt::ask_to_power_off(found);
-    ssh_.ask_to_power_off(name, uuid_of(found));
+    ssh_.ask_to_power_off(name, found.name.uuid);
   });
 }
 
@@ -294,7 +291,7 @@ Outcome LibvirtCompute::destroy(const InstanceName& name, const Incarnation& inc
       // Another copy under this name, or somebody else's domain, is not the one that was meant.
       if (!found || !found->metadata || found->metadata->incarnation != incarnation) return;
       if (steady_clock::now() > until) {
-        throw Refused{{FailureKind::timeout, name.value + " is not proven stopped"}};
+        refuse(FailureKind::timeout, name.value + " is not proven stopped");
       }
       if (first) {
         hypervisor_.processes.follow(found->name, incarnation);
@@ -319,11 +316,9 @@ Outcome LibvirtCompute::reset(const InstanceName& name, const Incarnation& incar
 }
 
 void LibvirtCompute::require_no_domain(const InstanceName& name) {
-  if (!is_file_name(name.value)) {
-    throw Refused{{FailureKind::other, "'" + name.value + "' cannot name a disk"}};
-  }
+  if (!is_file_name(name.value)) refuse("'" + name.value + "' cannot name a disk");
   if (hypervisor_.find(hypervisor_.link.get(), name)) {
-    throw Refused{{FailureKind::already_exists, "the domain " + name.value + " still exists"}};
+    refuse(FailureKind::already_exists, "the domain " + name.value + " still exists");
   }
 }
 

@@ -106,10 +106,6 @@ class Registrations {
   std::vector<int> ids_;
 };
 
-}  // namespace
-
-namespace {
-
 using State = std::shared_ptr<LinkState>;
 
 void lost(LinkState& state) {  // With the mutex held.

@@ -6,18 +6,12 @@
 
 #include <array>
 #include <cerrno>
-#include <cstring>
 #include <fstream>
 #include <utility>
 
+#include "resources/os/files.hpp"
+
 namespace cierzo::libvirt {
-namespace {
-
-Outcome failed(const std::string& what) {
-  return {FailureKind::other, what + ": " + std::strerror(errno)};
-}
-
-}  // namespace
 
 ConsoleText LibvirtConsole::read_log(const InstanceName& name, std::optional<std::uint64_t> from) {
   if (!is_file_name(name.value)) return {{FailureKind::not_found, "no such console"}, {}, 0};
@@ -39,39 +33,35 @@ ConsoleText LibvirtConsole::read_log(const InstanceName& name, std::optional<std
 }
 
 Outcome LibvirtConsole::open(const InstanceName& name, bool take) {
-  std::string device;
-  const auto found = guarded([&] {
+  return guarded([&] {
     const auto connection = hypervisor_.link.get();
     const auto domain = hypervisor_.find_guest(connection, name);
-    if (!domain) throw Refused{{FailureKind::not_found, name.value + " has no machine here"}};
+    if (!domain) refuse(FailureKind::not_found, name.value + " has no machine here");
     const Text xml(virDomainGetXMLDesc(domain->handle.get(), 0));
     if (!xml) hypervisor_.refuse_last(connection, "asking for its console");
-    device = console_device(xml.get());
+    const std::string device = console_device(xml.get());
     if (device.empty()) {
-      throw Refused{{FailureKind::other, "the machine of " + name.value +
-                                             " was started without a console that takes keys"}};
+      refuse("the machine of " + name.value + " was started without a console that takes keys");
     }
+    open_device(name, device, take);
   });
-  return found.ok() ? open_device(name, device, take) : found;
 }
 
-Outcome LibvirtConsole::open_device(const InstanceName& name, const std::string& device,
-                                    bool take) {
+void LibvirtConsole::open_device(const InstanceName& name, const std::string& device, bool take) {
   const std::lock_guard guard(mutex_);
   if (open_.contains(name) && !take) {
-    return {FailureKind::already_exists, "somebody else has the console of " + name.value};
+    refuse(FailureKind::already_exists, "somebody else has the console of " + name.value);
   }
   open_.erase(name);
   const int fd = ::open(device.c_str(), O_RDWR | O_NOCTTY | O_NONBLOCK | O_CLOEXEC);
-  if (fd < 0) return failed("the console of " + name.value + " (" + device + ")");
+  if (fd < 0) refuse_errno("the console of " + name.value + " (" + device + ")");
   Device made{UniqueFd(fd)};
   // Every key as it is, and nothing echoed but by the guest.
   termios mode{};
-  if (::tcgetattr(fd, &mode) != 0) return failed(device + " is no terminal");
+  if (::tcgetattr(fd, &mode) != 0) refuse_errno(device + " is no terminal");
   ::cfmakeraw(&mode);
-  if (::tcsetattr(fd, TCSANOW, &mode) != 0) return failed(device);
+  if (::tcsetattr(fd, TCSANOW, &mode) != 0) refuse_errno(device);
   open_[name] = std::move(made);
-  return {};
 }
 
 Outcome LibvirtConsole::exchange(const InstanceName& name, const std::string& input,

@@ -33,8 +33,8 @@ class LibvirtConsole : public Console {
     UniqueFd fd;
     std::string unsent{};  // Input that the guest has not taken yet.
   };
-  // `device` is a path such as "/dev/pts/3".
-  [[nodiscard]] Outcome open_device(const InstanceName& name, const std::string& device, bool take);
+  // `device` is a path such as "/dev/pts/3". Throws Refused.
+  void open_device(const InstanceName& name, const std::string& device, bool take);
 
   Hypervisor& hypervisor_;
   const LogPath log_path_;

@@ -71,8 +71,6 @@ std::optional<DomainFound> find_domain(Link& link, const Connection& connection,
     error = last_error();
   } else {
     found.name = name_of(found.handle.get());
-    const auto id = virDomainGetID(found.handle.get());
-    found.id = static_cast<int>(id);
     found.metadata = metadata_of(found.handle.get(), error);
   }
   // It may have gone between the two calls.
@@ -81,12 +79,6 @@ std::optional<DomainFound> find_domain(Link& link, const Connection& connection,
     throw Refused{outcome_of(link, connection, error, "looking for " + name)};
   }
   return found;
-}
-
-std::string uuid_of(const DomainFound& domain) {
-  char text[VIR_UUID_STRING_BUFLEN] = {};
-  virDomainGetUUIDString(domain.handle.get(), text);  // Of what the handle has: it cannot fail.
-  return text;
 }
 
 bool is_occupied(const Domain& domain) {
@@ -115,10 +107,8 @@ std::vector<DomainRow> DomainList::list(Link& link, const Connection& connection
       connection.get(), VIR_DOMAIN_STATS_STATE, &records,
       VIR_CONNECT_GET_ALL_DOMAINS_STATS_ACTIVE | VIR_CONNECT_GET_ALL_DOMAINS_STATS_NOWAIT);
   if (count < 0) throw Refused{outcome_of(link, connection, last_error(), "listing domains")};
-  struct FreeRecords {
-    void operator()(virDomainStatsRecordPtr* list) const { virDomainStatsRecordListFree(list); }
-  };
-  const std::unique_ptr<virDomainStatsRecordPtr, FreeRecords> freed(records);
+  const std::unique_ptr<virDomainStatsRecordPtr, decltype(&virDomainStatsRecordListFree)> freed(
+      records, virDomainStatsRecordListFree);
 
   const std::lock_guard lock(mutex_);
   std::map<ProcessName, Known> seen;
@@ -212,7 +202,7 @@ std::optional<DomainFound> DomainList::listed(const Connection& connection,
     lock.unlock();
   }
   virDomainRef(handle.get());
-  return DomainFound{Domain(handle.get()), key, known.id, known.metadata};
+  return DomainFound{Domain(handle.get()), key, known.metadata};
 }
 
 void DomainList::drop_handles() {

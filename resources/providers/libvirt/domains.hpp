@@ -17,7 +17,6 @@ namespace cierzo::libvirt {
 struct DomainFound {
   Domain handle;
   ProcessName name;
-  int id = -1;                         // Of this run of the domain; libvirt never repeats one.
   std::optional<VmMetadata> metadata;  // None: it is not ours and is never touched.
 };
 
@@ -54,9 +53,6 @@ struct DomainRow {
 // False: libvirt would not.
 bool undefine(virDomainPtr domain);
 
-// What its guest has as the UUID of its machine.
-[[nodiscard]] std::string uuid_of(const DomainFound& domain);
-
 // The domain's state now. None: it is gone.
 [[nodiscard]] std::optional<RunState> run_state(const Domain& domain);
 
@@ -85,7 +81,7 @@ class DomainList {
   struct Known {
     std::shared_ptr<virDomain> handle;
     std::shared_ptr<virDomain> other;  // The same on another connection.
-    int id = -1;
+    int id = -1;                       // Of this run of the domain; libvirt never repeats one.
     std::optional<VmMetadata> metadata;
     std::uint64_t memory_kib = 0;
     int vcpus = 0;

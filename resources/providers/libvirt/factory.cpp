@@ -17,7 +17,7 @@ struct Host {
   std::optional<std::string> find_uuid(const InstanceName& name) {
     const auto connection = hypervisor.link.get();
     const auto found = hypervisor.find_guest(connection, name);
-    return found ? std::optional(uuid_of(*found)) : std::nullopt;
+    return found ? std::optional(found->name.uuid) : std::nullopt;
   }
 
   const LibvirtConfig config;

@@ -4,12 +4,12 @@
 
 #include <chrono>
 #include <condition_variable>
-#include <filesystem>
 #include <sstream>
 #include <thread>
 #include <utility>
 
 #include "resources/domain_xml/migration.hpp"
+#include "resources/os/files.hpp"
 #include "resources/os/host_info.hpp"
 #include "resources/providers/libvirt/compute.hpp"
 
@@ -25,12 +25,18 @@ constexpr unsigned long sockets_since = 6'008'000;  // "Migration over UNIX sock
 // For which the guest may stand still at the end: QEMU hands it over once the rest takes no longer.
 constexpr unsigned long long downtime_ms = 300;
 
-[[noreturn]] void refuse(std::string text) { throw Refused{{FailureKind::other, std::move(text)}}; }
-
 struct Destination {
   Processor processor;
   std::string domain;
 };
+
+// What the other host must know of this one: the domain's text here, and its processor.
+std::string arrival_text(const std::string& domain_xml) {
+  const Processor processor = processor_here();
+  std::string flags;
+  for (const std::string& flag : processor.flags) flags += flag + " ";
+  return processor.kind + "\n" + flags + "\n" + domain_xml;
+}
 
 Destination read_arrival(const std::string& there) {
   std::istringstream in(there);
@@ -119,7 +125,7 @@ void Migrations::begin(const Connection& connection, DomainFound copy, const Mig
   if (const auto last = runs_.find(name); last != runs_.end()) {
     const std::lock_guard its(last->second->mutex);
     if (!last->second->over) {
-      throw Refused{{FailureKind::already_exists, name + " is on its way to another host already"}};
+      refuse(FailureKind::already_exists, name + " is on its way to another host already");
     }
   }
   const Text xml(
@@ -198,13 +204,6 @@ MigrationProgress Migrations::progress(Link& link, const InstanceName& name) {
   return run->progress;
 }
 
-std::string arrival_text(const std::string& domain_xml) {
-  const Processor processor = processor_here();
-  std::string flags;
-  for (const std::string& flag : processor.flags) flags += flag + " ";
-  return processor.kind + "\n" + flags + "\n" + domain_xml;
-}
-
 std::string id_of_arrived_disk(const DomainFound& domain) {
   int state = 0, reason = 0;
   const bool known = virDomainGetState(domain.handle.get(), &state, &reason, 0) == 0;
@@ -215,30 +214,22 @@ std::string id_of_arrived_disk(const DomainFound& domain) {
   return moved_disk_id(metadata.get());
 }
 
-void make_migration_directory(const Connection& connection, const std::string& folder) {
-  std::error_code error;
-  std::filesystem::create_directories(folder, error);
-  if (!error) std::filesystem::permissions(folder, std::filesystem::perms(0711), error);
-  if (error) refuse(folder + ": " + error.message());
-  give(folder, qemu_user_of(connection));
-}
-
 Outcome LibvirtMigration::expect(const StartVm& like, std::uint64_t disk_bytes,
                                  std::string& destination) {
   return guarded([&] {
     const Instance& instance = like.instance;
     const auto connection = hypervisor_.link.get();
     if (!is_file_name(instance.name.value) || hypervisor_.find(connection, instance.name)) {
-      throw Refused{
-          {FailureKind::already_exists, "there is a domain " + instance.name.value + " already"}};
+      refuse(FailureKind::already_exists, "there is a domain " + instance.name.value + " already");
     }
     if (!instance.ssh.user.empty()) {
-      throw Refused{{FailureKind::other, "its guest lets only the host in that it was started on"}};
+      refuse("its guest lets only the host in that it was started on");
     }
     StorageDriver& storage = storage_.of(instance.disk);
     const auto image = storage.find_image(instance.image);
     storage.expect(instance, image, disk_bytes);
-    make_migration_directory(connection, directory_);
+    make_qemu_directory(directory_);
+    give(directory_, qemu_user_of(connection));
     destination = arrival_text(compute_.prepare_domain(like, image));
   });
 }
@@ -256,9 +247,8 @@ Outcome LibvirtMigration::migrate(const InstanceName& name, const Incarnation& i
     const auto connection = hypervisor_.link.get();
     auto found = hypervisor_.must_find(connection, name, incarnation);
     if (virDomainSnapshotNum(found.handle.get(), 0) > 0) {
-      throw Refused{
-          {FailureKind::other, "it has snapshots, which cannot move; forget each with: virsh " +
-                                   ("snapshot-delete --metadata " + name.value) + " NAME"}};
+      refuse("it has snapshots, which cannot move; forget each with: virsh " +
+             ("snapshot-delete --metadata " + name.value) + " NAME");
     }
     const StorageDriver& storage = storage_.of(found.metadata->disk);
     const bool copied = storage_traits(found.metadata->disk).copied_on_migration;

@@ -67,15 +67,9 @@ class LibvirtMigration : public Migration {
   const std::string directory_;
 };
 
-// What the other host must know of this one: the domain's text here, and its processor.
-[[nodiscard]] std::string arrival_text(const std::string& domain_xml);
-
 // The id that its disk had on the host that it has come from. Throws Refused where less than all of
 // it is here. (rule 24)
 [[nodiscard]] std::string id_of_arrived_disk(const DomainFound& domain);
-
-// A folder where QEMU, as whoever it runs, can make the sockets that the copy comes in by.
-void make_migration_directory(const Connection& connection, const std::string& folder);
 
 // Why no domain can leave or come to this host while it runs; empty: it can.
 [[nodiscard]] std::string migration_problem(const Connection& connection);

@@ -13,12 +13,13 @@
 #include <cstdio>
 #include <cstdlib>
 #include <cstring>
-#include <fstream>
 #include <iterator>
 #include <optional>
 #include <sstream>
 #include <utility>
 #include <vector>
+
+#include "resources/os/files.hpp"
 
 namespace cierzo {
 namespace {
@@ -30,19 +31,11 @@ Time now() { return std::chrono::steady_clock::now().time_since_epoch(); }
   std::abort();
 }
 
-std::string read_file(const std::string& path) {
-  std::ifstream in(path, std::ios::binary);
-  return {std::istreambuf_iterator<char>(in), {}};
-}
-
 // "qemu-system-x86_64\0-name\0guest=NAME,debug-threads=on\0...-uuid\0UUID\0"
 std::vector<std::string> words_of(const std::string& command_line) {
   std::vector<std::string> words;
-  for (std::size_t at = 0; at < command_line.size();) {
-    const auto end = std::min(command_line.find('\0', at), command_line.size());
-    words.push_back(command_line.substr(at, end - at));
-    at = end + 1;
-  }
+  std::istringstream in(command_line);
+  for (std::string word; std::getline(in, word, '\0');) words.push_back(word);
   return words;
 }
 
@@ -53,7 +46,7 @@ bool has_passed_through_device(const std::string& command_line) {
   for (std::size_t i = 0; i + 1 < words.size(); ++i) {
     const std::string& device = words[i + 1];
     const bool vfio =
-        device.rfind("vfio-", 0) == 0 || device.find("\"driver\":\"vfio-") != std::string::npos;
+        device.starts_with("vfio-") || device.find("\"driver\":\"vfio-") != std::string::npos;
     if (words[i] == "-device" && vfio) return true;
   }
   return false;
@@ -65,7 +58,7 @@ bool is_process_of(const std::string& command_line, const ProcessName& name) {
     const auto at = std::find(words.begin(), words.end(), option);
     if (at == words.end() || std::next(at) == words.end()) return false;
     const std::string& word = *std::next(at);
-    return word == value || (!whole && word.rfind(value + ",", 0) == 0);
+    return word == value || (!whole && word.starts_with(value + ","));
   };
   return follows("-name", "guest=" + name.domain, false) && follows("-uuid", name.uuid, true);
 }
@@ -73,7 +66,7 @@ bool is_process_of(const std::string& command_line, const ProcessName& name) {
 // When it was started, in ticks since boot. The name in parentheses may hold anything, so the
 // fields are counted from its end: the 20th after it.
 std::uint64_t started(pid_t pid) {
-  const std::string stat = read_file("/proc/" + std::to_string(pid) + "/stat");
+  const std::string stat = file_text("/proc/" + std::to_string(pid) + "/stat");
   const auto end = stat.rfind(')');
   if (end == std::string::npos) return 0;
   std::istringstream fields(stat.substr(end + 1));
@@ -84,7 +77,7 @@ std::uint64_t started(pid_t pid) {
 
 // Stopped, it follows nobody but SIGKILL.
 bool is_stopped(std::int64_t pid) {
-  const std::string stat = read_file("/proc/" + std::to_string(pid) + "/stat");
+  const std::string stat = file_text("/proc/" + std::to_string(pid) + "/stat");
   const auto end = stat.rfind(") ");
   return end != std::string::npos && stat.size() > end + 2 && stat[end + 2] == 'T';
 }
@@ -126,11 +119,11 @@ bool ProcessWatch::follow(const ProcessName& name, const Incarnation& incarnatio
     known->second.incarnation = incarnation;
     return true;
   }
-  const pid_t pid = std::atoi(read_file(folder_ + "/" + name.domain + ".pid").c_str());
+  const pid_t pid = std::atoi(file_text(folder_ + "/" + name.domain + ".pid").c_str());
   if (pid <= 0) return false;
   UniqueFd pidfd(static_cast<int>(syscall(SYS_pidfd_open, pid, 0)));  // glibc 2.36 has it in C.
   if (!pidfd) return false;
-  const std::string command_line = read_file("/proc/" + std::to_string(pid) + "/cmdline");
+  const std::string command_line = file_text("/proc/" + std::to_string(pid) + "/cmdline");
   if (!is_process_of(command_line, name)) return false;
   const bool dma = has_passed_through_device(command_line);
   epoll_event event{};
@@ -168,12 +161,10 @@ void ProcessWatch::kill_after(const ProcessName& name, Duration delay) {
   wake();
 }
 
-void ProcessWatch::forget_dead_except(const std::map<ProcessName, bool>& shown) {
+void ProcessWatch::forget_dead_except(const std::set<ProcessName>& shown) {
   const std::lock_guard lock(mutex_);
-  for (auto at = processes_.begin(); at != processes_.end();) {
-    const bool forget = at->second.dead && shown.count(at->first) == 0;
-    at = forget ? processes_.erase(at) : std::next(at);
-  }
+  std::erase_if(processes_,
+                [&](const auto& one) { return one.second.dead && !shown.contains(one.first); });
 }
 
 int ProcessWatch::kill_due_ones() {
@@ -211,18 +202,14 @@ void ProcessWatch::run() {
         [[maybe_unused]] const auto got = read(wakeup_.get(), &counter, sizeof counter);
         continue;
       }
-      std::string domain;
-      Incarnation incarnation;
-      {
-        const std::lock_guard lock(mutex_);
-        const auto name = numbers_.extract(number).mapped();
-        auto& process = processes_.at(name);
-        process.dead = true;
-        process.pidfd = UniqueFd();  // Closing it takes it out of the epoll set.
-        domain = name.domain;
-        incarnation = process.incarnation;
-      }
-      died_(domain, incarnation);
+      std::unique_lock lock(mutex_);
+      const ProcessName name = numbers_.extract(number).mapped();
+      Process& process = processes_.at(name);
+      process.dead = true;
+      process.pidfd = UniqueFd();  // Closing it takes it out of the epoll set.
+      const Incarnation incarnation = process.incarnation;
+      lock.unlock();
+      died_(name.domain, incarnation);
     }
   }
 }

@@ -7,6 +7,7 @@
 #include <map>
 #include <mutex>
 #include <optional>
+#include <set>
 #include <string>
 #include <thread>
 #include <utility>
@@ -51,7 +52,7 @@ class ProcessWatch {
   void kill_after(const ProcessName& name, Duration delay);
 
   // Forgets processes that died, but those of these domains, which libvirt still shows.
-  void forget_dead_except(const std::map<ProcessName, bool>& shown);
+  void forget_dead_except(const std::set<ProcessName>& shown);
 
  private:
   struct Process {

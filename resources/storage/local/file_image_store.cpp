@@ -10,13 +10,11 @@
 #include <array>
 #include <cerrno>
 #include <chrono>
-#include <cstring>
 #include <filesystem>
 #include <fstream>
 
 #include "manifests/print.hpp"
-#include "resources/os/atomic_file.hpp"
-#include "resources/os/error.hpp"
+#include "resources/os/files.hpp"
 
 namespace cierzo {
 namespace {
@@ -35,17 +33,13 @@ constexpr std::uint64_t sync_every = 16 * 1024 * 1024;
 constexpr int niceness = 10;  // The other threads of the agent come first.
 constexpr std::string_view partial_copy_suffix = ".copy";
 
-[[noreturn]] void refuse_last(const std::string& path) {
-  refuse(FailureKind::other, path + ": " + std::strerror(errno));
-}
-
 // Reads on where it stopped, learn_bytes at most; false at the end of the file. The buffer is small
 // since each thread of the pool would keep a large one.
 bool hash_on(int fd, const std::string& path, Sha256& hash) {
   std::array<char, piece_bytes> piece;
   for (std::size_t done = 0; done < learn_bytes;) {
     const ssize_t got = ::read(fd, piece.data(), piece.size());
-    if (got < 0) refuse_last(path);
+    if (got < 0) refuse_errno(path);
     if (got == 0) return false;
     hash.add(std::string_view(piece.data(), static_cast<std::size_t>(got)));
     done += static_cast<std::size_t>(got);
@@ -78,14 +72,6 @@ const char* suffix_of(ImagePart part) {
       return ".initrd";
   }
   return "";
-}
-
-void remove_file(const std::string& path) {
-  if (::unlink(path.c_str()) != 0 && errno != ENOENT) refuse_last(path);
-}
-
-void rename_file(const std::string& from, const std::string& to) {
-  if (::rename(from.c_str(), to.c_str()) != 0) refuse_last(to);
 }
 
 // What a VM is booted with: the files have other names here.
@@ -129,9 +115,8 @@ FileImageStore::FileImageStore(const Disks& disks, std::string images_folder,
 
 const FileImageStore::Known* FileImageStore::current(const std::string& image) const {
   const auto known = known_.find(image);
-  const bool is =
-      known != known_.end() && identity_of(known->second.watched) == known->second.identity;
-  return is ? &known->second : nullptr;
+  if (known == known_.end()) return nullptr;
+  return identity_of(known->second.watched) == known->second.identity ? &known->second : nullptr;
 }
 
 ImageInventory FileImageStore::list() const {
@@ -156,16 +141,16 @@ bool FileImageStore::has_path(const std::string& path) const {
 // The descriptor says where it really is, whatever links are made meanwhile.
 UniqueFd FileImageStore::open_inside(const std::string& path) const {
   UniqueFd file(::open(path.c_str(), O_RDONLY | O_CLOEXEC | O_NONBLOCK | O_NOCTTY));
-  if (file.get() < 0) refuse_last(path);
+  if (!file) refuse_errno(path);
   struct stat status {};
   if (::fstat(file.get(), &status) != 0 || !S_ISREG(status.st_mode)) {
-    refuse(FailureKind::other, path + " is no regular file");
+    refuse(path + " is no regular file");
   }
   const fs::path real = fs::read_symlink("/proc/self/fd/" + std::to_string(file.get()));
   const fs::path folder = fs::canonical(folder_);
   const auto parts = std::mismatch(folder.begin(), folder.end(), real.begin(), real.end());
   if (parts.first != folder.end()) {
-    refuse(FailureKind::other, path + " lies outside of " + folder_ + ", in " + real.string());
+    refuse(path + " lies outside of " + folder_ + ", in " + real.string());
   }
   return file;
 }
@@ -189,7 +174,7 @@ FileImageStore::Known FileImageStore::look_at(const std::string& image) const {
       if (part != ImagePart::disk) known.watched.push_back(where);
       const UniqueFd file = open_inside(where);
       struct stat status {};
-      if (::fstat(file.get(), &status) != 0) refuse_last(where);
+      if (::fstat(file.get(), &status) != 0) refuse_errno(where);
       if (part == ImagePart::disk) known.content.mode = status.st_mode & 0777;
       const auto digest = digests_.find(file_identity(where) + " " + where);
       known.paths.push_back(where);
@@ -198,9 +183,9 @@ FileImageStore::Known FileImageStore::look_at(const std::string& image) const {
     }
     const std::string below = backing_file(path);
     if (!below.empty()) {
-      refuse(FailureKind::other, "it is an overlay of " + below +
-                                     ", and only whole images are copied; qemu-img convert -O "
-                                     "qcow2 makes one of both");
+      refuse("it is an overlay of " + below +
+             ", and only whole images are copied; qemu-img convert -O "
+             "qcow2 makes one of both");
     }
   });
   if (!outcome.ok()) {
@@ -264,7 +249,7 @@ void FileImageStore::read_on() {
   while (reading.at < files.size() && !files[reading.at].sha256.empty()) ++reading.at;
   if (reading.at < files.size()) {
     const std::string& path = reading.known.paths[reading.at];
-    if (reading.file.get() < 0) {
+    if (!reading.file) {
       reading.file = open_inside(path);
       reading.hash = Sha256();
     }
@@ -314,19 +299,19 @@ Outcome FileImageStore::read(const std::string& image, const std::string& digest
       const Known* known = current(image);
       if (!known)
         refuse(FailureKind::not_found, "there is no " + image + " here, or it was not read");
-      if (!known->content.problem.empty()) refuse(FailureKind::other, known->content.problem);
-      if (known->digest != digest) refuse(FailureKind::other, image + " is another one by now");
+      if (!known->content.problem.empty()) refuse(known->content.problem);
+      if (known->digest != digest) refuse(image + " is another one by now");
       std::size_t at = 0;
       const auto& files = known->content.files;
       while (at < files.size() && offset >= files[at].bytes) offset -= files[at++].bytes;
-      if (at == files.size()) refuse(FailureKind::other, image + " is not as long");
+      if (at == files.size()) refuse(image + " is not as long");
       path = known->paths[at];
       count = std::min<std::uint64_t>(count, files[at].bytes - offset);
     }
     const UniqueFd file = open_inside(path);
     bytes.resize(count);
     const ssize_t got = ::pread(file.get(), bytes.data(), count, static_cast<off_t>(offset));
-    if (got <= 0) refuse(FailureKind::other, path + " cannot be read");
+    if (got <= 0) refuse(path + " cannot be read");
     bytes.resize(static_cast<std::size_t>(got));
   });
 }
@@ -339,7 +324,7 @@ std::string FileImageStore::part_path(const std::string& image, ImagePart part) 
 
 void FileImageStore::check_capacity(std::uint64_t bytes) const {
   struct statvfs status {};
-  if (::statvfs(folder_.c_str(), &status) != 0) refuse_last(folder_);
+  if (::statvfs(folder_.c_str(), &status) != 0) refuse_errno(folder_);
   const std::uint64_t free = std::uint64_t{status.f_bavail} * status.f_frsize;
   const std::uint64_t stays = std::uint64_t{status.f_blocks} * status.f_frsize / kept_free_share;
   if (free >= stays && free - stays >= bytes) return;
@@ -352,7 +337,7 @@ Outcome FileImageStore::begin(const std::string& image, const ImageContent& cont
                               std::uint64_t& done) {
   return guarded([&] {
     if (!is_image_name(image) || !is_whole(content)) {
-      refuse(FailureKind::other, "'" + image + "' cannot be copied: it is no whole image");
+      refuse("'" + image + "' cannot be copied: it is no whole image");
     }
     if (::access((folder_ + "/" + image).c_str(), F_OK) == 0) {
       refuse(FailureKind::already_exists, image + " is there already");
@@ -386,7 +371,7 @@ void FileImageStore::open_part(const std::string& image, Writing& writing) const
   const std::string path = part_path(image, writing.content.files[writing.at].part);
   remove_file(path);
   writing.file = UniqueFd(::open(path.c_str(), O_RDWR | O_CREAT | O_EXCL | O_CLOEXEC, 0600));
-  if (writing.file.get() < 0) refuse_last(path);
+  if (!writing.file) refuse_errno(path);
   writing.hash = Sha256();
   writing.offset = 0;
 }
@@ -415,7 +400,7 @@ void FileImageStore::put(const std::string& image, Writing& writing, std::string
     for (std::size_t at = 0; !zeros && at < now.size();) {
       const ssize_t put =
           ::pwrite(fd, now.data() + at, now.size() - at, static_cast<off_t>(writing.offset + at));
-      if (put < 0 && errno != EINTR) refuse_last(folder_ + "/" + image);
+      if (put < 0 && errno != EINTR) refuse_errno(folder_ + "/" + image);
       at += static_cast<std::size_t>(std::max<ssize_t>(put, 0));
     }
     writing.hash.add(now);
@@ -424,31 +409,30 @@ void FileImageStore::put(const std::string& image, Writing& writing, std::string
     writing.unsynced += now.size();
     bytes.remove_prefix(now.size());
     if (writing.offset < file.bytes) {
-      if (writing.unsynced >= sync_every && ::fdatasync(fd) != 0) refuse_last(folder_);
+      if (writing.unsynced >= sync_every && ::fdatasync(fd) != 0) refuse_errno(folder_);
       if (writing.unsynced >= sync_every) writing.unsynced = 0;
       return;
     }
     const std::string came = writing.hash.end();
     if (came != file.sha256) {
-      refuse(FailureKind::other, "what came of " + image + suffix_of(file.part) +
-                                     " has the sha256 " + came + ", and should have " +
-                                     file.sha256);
+      refuse("what came of " + image + suffix_of(file.part) + " has the sha256 " + came +
+             ", and should have " + file.sha256);
     }
     const mode_t mode = 0600 | (writing.content.mode & 0444);
     if (::ftruncate(fd, static_cast<off_t>(file.bytes)) != 0 || ::fchmod(fd, mode) != 0 ||
         ::fsync(fd) != 0) {
-      refuse_last(folder_ + "/" + image);
+      refuse_errno(folder_ + "/" + image);
     }
     if (++writing.at < files.size()) open_part(image, writing);
   }
-  if (!bytes.empty()) refuse(FailureKind::other, "more came of " + image + " than it has");
+  if (!bytes.empty()) refuse("more came of " + image + " than it has");
 }
 
 // The disk last: where it is, the image is.
 void FileImageStore::put_in_place(const std::string& image, const Writing& writing) const {
   const std::string path = folder_ + "/" + image, disk = part_path(image, ImagePart::disk);
   if (const std::string below = backing_file(disk); !below.empty()) {
-    refuse(FailureKind::other, image + " is an overlay of " + below + ": it is not taken");
+    refuse(image + " is an overlay of " + below + ": it is not taken");
   }
   for (const ImageFile& file : writing.content.files) {
     if (file.part == ImagePart::disk) continue;
@@ -462,13 +446,13 @@ void FileImageStore::put_in_place(const std::string& image, const Writing& writi
     out << sidecar_text(image, writing.content);
     out.close();
     const UniqueFd made(::open(text.c_str(), O_RDONLY | O_CLOEXEC));
-    if (!out || made.get() < 0 || ::fsync(made.get()) != 0) refuse_last(sidecar);
+    if (!out || !made || ::fsync(made.get()) != 0) refuse_errno(sidecar);
     rename_file(text, sidecar);
   } else {
     remove_file(sidecar);
   }
   // Not rename(): whoever has put an image there meanwhile keeps it.
-  if (::link(disk.c_str(), path.c_str()) != 0) refuse_last(path);
+  if (::link(disk.c_str(), path.c_str()) != 0) refuse_errno(path);
   remove_file(disk);
   sync_directory(folder_);
 }

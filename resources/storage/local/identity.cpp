@@ -8,8 +8,7 @@
 #include <fstream>
 #include <set>
 
-#include "resources/os/atomic_file.hpp"
-#include "resources/os/error.hpp"
+#include "resources/os/files.hpp"
 #include "resources/storage/driver.hpp"
 #include "resources/storage/local/owner_file.hpp"
 

@@ -3,17 +3,16 @@
 #include <fcntl.h>
 #include <unistd.h>
 
-#include <cerrno>
 #include <chrono>
 #include <cstdio>
-#include <cstring>
 #include <fstream>
 #include <iterator>
 #include <vector>
 
 #include "resources/guest/nocloud_seed.hpp"
-#include "resources/os/error.hpp"
+#include "resources/os/files.hpp"
 #include "resources/os/subprocess.hpp"
+#include "resources/os/unique_fd.hpp"
 
 namespace cierzo {
 namespace {
@@ -23,18 +22,6 @@ using namespace std::chrono_literals;
 constexpr off_t floppy_bytes =
     1440 * 1024;             // Of a floppy disk, whose geometry mtools knows by itself.
 constexpr auto limit = 10s;  // Each takes 5 ms.
-
-[[noreturn]] void refuse(const std::string& text) { throw Refused{{FailureKind::other, text}}; }
-
-// Nobody but its owner may read it at any time: not even while it is empty.
-void make_empty(const std::string& path) {
-  const int file = open(path.c_str(), O_CREAT | O_EXCL | O_WRONLY | O_CLOEXEC, 0600);
-  if (file < 0) refuse(path + ": " + std::strerror(errno));
-  const bool sized = ftruncate(file, floppy_bytes) == 0;
-  const int error = errno;
-  close(file);
-  if (!sized) refuse(path + ": " + std::strerror(error));
-}
 
 void run(const std::vector<std::string>& words, const std::string& input = {}) {
   const auto ended = run_program(words, limit, input);
@@ -47,7 +34,9 @@ void run(const std::vector<std::string>& words, const std::string& input = {}) {
 
 void make_seed_image(const std::string& path, const std::map<std::string, std::string>& files) {
   (void)std::remove(path.c_str());
-  make_empty(path);
+  // Nobody but its owner may read it at any time: not even while it is empty.
+  const UniqueFd file(open(path.c_str(), O_CREAT | O_EXCL | O_WRONLY | O_CLOEXEC, 0600));
+  if (!file || ftruncate(file.get(), floppy_bytes) != 0) refuse_errno(path);
   run({"mformat", "-i", path, "-f", "1440", "-v", seed_label, "::"});
   // On standard input: what is in them is in no other file.
   for (const auto& [name, text] : files) run({"mcopy", "-i", path, "-", "::" + name}, text);

@@ -7,8 +7,7 @@
 #include <sstream>
 #include <string_view>
 
-#include "resources/os/atomic_file.hpp"
-#include "resources/os/error.hpp"
+#include "resources/os/files.hpp"
 
 namespace cierzo {
 namespace {
@@ -66,7 +65,7 @@ DiskOwner read_owner(const std::string& path) {
   std::error_code error;
   if (!in && !std::filesystem::exists(path, error) && !error) return owner;
   for (std::string line; std::getline(in, line);) read_line(line, owner);
-  if (!in.eof()) throw Refused{{FailureKind::other, path + ": cannot be read"}};
+  if (!in.eof()) refuse(path + ": cannot be read");
   return owner;
 }
 

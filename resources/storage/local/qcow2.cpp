@@ -3,8 +3,6 @@
 #include <sys/stat.h>
 
 #include <algorithm>
-#include <array>
-#include <cerrno>
 #include <cstdio>
 #include <filesystem>
 #include <fstream>
@@ -14,8 +12,7 @@
 
 #include "manifests/yaml_tree.hpp"
 #include "resources/common/digest.hpp"
-#include "resources/os/atomic_file.hpp"
-#include "resources/os/error.hpp"
+#include "resources/os/files.hpp"
 #include "resources/os/subprocess.hpp"
 #include "resources/storage/local/nocloud_image.hpp"
 #include "resources/storage/local/snapshots.hpp"
@@ -59,7 +56,7 @@ std::optional<DirectKernel> read_sidecar(const std::string& path) {
   if (!fs::exists(path, error)) return std::nullopt;
   std::ifstream in(path, std::ios::binary);
   const std::string text{std::istreambuf_iterator<char>(in), {}};
-  if (!in) refuse(FailureKind::other, path + ": cannot be read");
+  if (!in) refuse(path + ": cannot be read");
   auto tree = manifests::parse_yaml_tree(text, path);
   std::map<std::string, std::string> fields{{"kernel", ""}, {"initrd", ""}, {"cmdline", ""}};
   for (const auto& entry : tree.root.entries) {
@@ -75,18 +72,10 @@ std::optional<DirectKernel> read_sidecar(const std::string& path) {
     tree.diagnostics.push_back(
         manifests::mistake({path, 1, 1}, "kernel", "the path of a kernel is required"));
   }
-  if (!tree.ok()) refuse(FailureKind::other, to_string(tree.diagnostics.front()));
+  if (!tree.ok()) refuse(to_string(tree.diagnostics.front()));
   const auto folder = fs::path(path).parent_path();
   return DirectKernel{resolved(folder, fields["kernel"]), resolved(folder, fields["initrd"]),
                       fields["cmdline"]};
-}
-
-// What cannot be looked at is not "not there": a disk that was taken for missing is made anew.
-bool there(const std::string& path) {
-  std::error_code error;
-  const bool found = fs::exists(path, error);
-  if (error) refuse(FailureKind::other, path + ": " + error.message());
-  return found;
 }
 
 std::string new_id() { return random_hex(16); }
@@ -107,7 +96,7 @@ std::string sample_of(const std::string& path) {
     hash.add(std::string_view(bytes).substr(0, static_cast<std::size_t>(in.gcount())));
     if (in.eof()) in.clear();  // It is shorter than that.
   }
-  if (!in) refuse(FailureKind::other, path + ": cannot be read");
+  if (!in) refuse(path + ": cannot be read");
   return hash.end().substr(0, 32);
 }
 
@@ -116,27 +105,16 @@ void check_image(const InstanceName& name, const DiskOwner& owner, const std::st
                  const std::string& sample) {
   const auto created_on = owner.samples.find(image);  // None: the owner file is incomplete.
   if (created_on == owner.samples.end() || created_on->second == sample) return;
-  refuse(FailureKind::other, image + " was changed since the disk of " + name.value +
-                                 " was begun on it, and they do not fit together any more: " +
-                                 "put back the image there was, and give the new one a new name");
+  refuse(image + " was changed since the disk of " + name.value +
+         " was begun on it, and they do not fit together any more: " +
+         "put back the image there was, and give the new one a new name");
 }
 
 bool is_mounted(const std::string& folder, const std::string& above) {
   struct stat inner {};
   struct stat outer {};
-  if (stat(folder.c_str(), &inner) != 0 || stat(above.c_str(), &outer) != 0) {
-    refuse(FailureKind::other, folder + ": " + std::generic_category().message(errno));
-  }
+  if (stat(folder.c_str(), &inner) != 0 || stat(above.c_str(), &outer) != 0) refuse_errno(folder);
   return inner.st_dev != outer.st_dev;
-}
-
-void make_directory(const std::string& path) {
-  std::error_code error;
-  fs::create_directories(path, error);  // The store, or the unit, has made what is above it.
-  // QEMU may run as a user of its own: it must reach the files that libvirt gives it, not list
-  // them.
-  if (!error) fs::permissions(path, fs::perms(0711), error);
-  if (error) refuse(FailureKind::other, path + ": " + error.message());
 }
 
 }  // namespace
@@ -175,14 +153,14 @@ Disks::Disks(std::string images_folder, std::string state_folder)
       seeds_folder_(state_folder + "/seeds"),
       nvram_folder_(state_folder + "/nvram"),
       retention_(disks_folder_) {
-  make_directory(disks_folder_);
-  make_directory(console_folder_);
-  make_directory(seeds_folder_);
-  make_directory(nvram_folder_);
+  make_qemu_directory(disks_folder_);
+  make_qemu_directory(console_folder_);
+  make_qemu_directory(seeds_folder_);
+  make_qemu_directory(nvram_folder_);
   const std::string note = state_folder_ + std::string(mounted_note);
   if (is_mounted(disks_folder_, state_folder_)) {
-    if (!there(note)) write_whole_file(note, "");
-  } else if (there(note)) {
+    if (!path_exists(note)) write_whole_file(note, "");
+  } else if (path_exists(note)) {
     return;  // See check_mounted().
   }
   clear_unfinished();
@@ -190,9 +168,9 @@ Disks::Disks(std::string images_folder, std::string state_folder)
 
 void Disks::check_mounted() const {
   const std::string note = state_folder_ + std::string(mounted_note);
-  if (!there(note) || is_mounted(disks_folder_, state_folder_)) return;
-  refuse(FailureKind::other, disks_folder_ + " was a file system of its own, and is not mounted; " +
-                                 "if the disks lie in the folder itself now: rm " + note);
+  if (!path_exists(note) || is_mounted(disks_folder_, state_folder_)) return;
+  refuse(disks_folder_ + " was a file system of its own, and is not mounted; " +
+         "if the disks lie in the folder itself now: rm " + note);
 }
 
 // Cleans up after an agent that was killed. An owner file without an overlay remains when the agent
@@ -200,17 +178,16 @@ void Disks::check_mounted() const {
 void Disks::clear_unfinished() const {
   const std::lock_guard lock(clearing_);
   if (cleared_) return;
-  for (const InstanceName& name : owned()) {
+  for (const InstanceName& name : named(owner_suffix)) {
     const std::string path = overlay_path(name);
     std::error_code error;
     fs::remove(path + std::string(unfinished_suffix), error);
-    if (!there(path)) remove(name);
+    if (!path_exists(path)) remove(name);
   }
   retention_.clear_unfinished();
   cleared_ = true;
 }
 
-std::vector<InstanceName> Disks::owned() const { return named(owner_suffix); }
 std::vector<InstanceName> Disks::expected() const { return named(expected_suffix); }
 
 std::vector<InstanceName> Disks::named(std::string_view suffix) const {
@@ -222,10 +199,10 @@ std::vector<InstanceName> Disks::named(std::string_view suffix) const {
   }
   // Made anew at once it would have blank disks for what may only be away.
   if (error == std::errc::no_such_file_or_directory) {
-    refuse(FailureKind::other, disks_folder_ + " is gone: bring it back, or to begin with none: " +
-                                   "systemctl restart agentd");
+    refuse(disks_folder_ +
+           " is gone: bring it back, or to begin with none: " + "systemctl restart agentd");
   }
-  if (error) refuse(FailureKind::other, disks_folder_ + ": " + error.message());
+  check_error(error, disks_folder_);
   return names;
 }
 
@@ -246,7 +223,7 @@ std::map<std::string, std::string> Disks::images() const {
 Image Disks::find(const std::string& name) const {
   const bool absolute = !name.empty() && name.front() == '/';
   if (!absolute && (name.empty() || name.find('/') != std::string::npos)) {
-    refuse(FailureKind::other, "image '" + name + "' is neither a file's name nor a whole path");
+    refuse("image '" + name + "' is neither a file's name nor a whole path");
   }
   const std::string path = absolute ? name : images_folder_ + "/" + name;
   std::error_code error;
@@ -265,8 +242,8 @@ std::map<InstanceName, DiskUse> Disks::overlays() const {
   check_mounted();
   clear_unfinished();
   std::map<InstanceName, DiskUse> found;
-  for (const InstanceName& name : owned()) {
-    if (!there(overlay_path(name)) || there(expected_path(name))) continue;
+  for (const InstanceName& name : named(owner_suffix)) {
+    if (!path_exists(overlay_path(name)) || path_exists(expected_path(name))) continue;
     const DiskOwner owner = owner_of(name);
     found[name] = {owner.unused ? Incarnation{} : owner.last, owner.unused};
   }
@@ -320,11 +297,11 @@ void Disks::make_overlay(const Image& image, std::optional<std::uint64_t> bytes,
   // What a guest writes is no business of others, and the folder lets them pass. libvirt gives the
   // file to the user that QEMU runs as (`dynamic_ownership`, its default).
   fs::permissions(path, fs::perms(0600), error);
-  if (error) refuse(FailureKind::other, path + ": " + error.message());
+  check_error(error, path);
 }
 
 void Disks::note_use(const InstanceName& name, const Incarnation& copy) const {
-  if (!there(owner_path(name))) return;
+  if (!path_exists(owner_path(name))) return;
   change_owner(name, [&](DiskOwner& owner) {
     if (copy < owner.last) return;
     owner.last = copy;
@@ -346,8 +323,8 @@ void Disks::follow_image(const InstanceName& name, const Image& image,
       {"qemu-img", "rebase", "-u", "-f", "qcow2", "-F", image.format, "-b", image.path, path},
       overlay_limit);
   if (ended.ok) return;
-  refuse(FailureKind::other, "qemu-img could not tell the disk that its image is " + image.path +
-                                 " now: " + ended.output);
+  refuse("qemu-img could not tell the disk that its image is " + image.path +
+         " now: " + ended.output);
 }
 
 // Returns true when the instance has an overlay of this image afterwards, and false when it needs a
@@ -364,9 +341,8 @@ bool Disks::reuse_overlay(const StartVm& start, const Image& image,
     check_image(name, current, image.path, sample);
   } else if (instance.stateful && !current.unused && current.image == instance.image) {
     // Nobody has asked for another image: the disk is damaged, or the image was exchanged.
-    refuse(FailureKind::other,
-           path + " is based on " + (base.empty() ? "no image" : base) + ", not on " + image.path +
-               "; repair it, or give up its data: agentctl disk abandon " + name.value);
+    refuse(path + " is based on " + (base.empty() ? "no image" : base) + ", not on " + image.path +
+           "; repair it, or give up its data: agentctl disk abandon " + name.value);
   } else {
     const std::vector<RetainedDisk> retained = retention_.list();
     const auto earlier = std::find_if(retained.rbegin(), retained.rend(), [&](const auto& disk) {
@@ -391,10 +367,10 @@ bool Disks::prepare(const StartVm& start, const Image& image) const {
   const InstanceName& name = instance.name;
   check_mounted();
   clear_unfinished();
-  if (there(expected_path(name))) remove(name);
+  if (path_exists(expected_path(name))) remove(name);
   const std::string path = overlay_path(name);
-  const bool present = there(path);
-  if (present && !there(owner_path(name))) {
+  const bool present = path_exists(path);
+  if (present && !path_exists(owner_path(name))) {
     refuse(FailureKind::already_exists,
            path + " was not made by this agent: move it away, or name the resource otherwise");
   }
@@ -428,9 +404,7 @@ bool Disks::prepare(const StartVm& start, const Image& image) const {
   }
   drop_snapshots(path);
   (void)std::remove(nvram_path(name).c_str());  // It refers to what was on the old disk.
-  std::error_code error;
-  fs::rename(made, path, error);
-  if (error) refuse(FailureKind::other, path + ": " + error.message());
+  rename_file(made, path);
   sync_directory(disks_folder_);
   return true;
 }
@@ -439,14 +413,9 @@ bool Disks::prepare(const StartVm& start, const Image& image) const {
 void Disks::set_aside(const InstanceName& name, bool stateful, const RetentionReason& reason,
                       bool image_changed) const {
   const std::string path = overlay_path(name);
-  if (!there(path) || !there(owner_path(name))) return;
+  if (!path_exists(path) || !path_exists(owner_path(name))) return;
   DiskOwner owner = owner_of(name);
-  if (owner.unused || there(expected_path(name))) {
-    std::error_code error;
-    fs::remove(path, error);
-    if (error) refuse(FailureKind::other, path + ": " + error.message());
-    return;
-  }
+  if (owner.unused || path_exists(expected_path(name))) return remove_file(path);
   owner.stateful = owner.stateful || stateful;
   owner.reason = reason.text;
   owner.switched = reason.switched;
@@ -462,8 +431,8 @@ void Disks::set_aside(const InstanceName& name, bool stateful, const RetentionRe
                                      [](const RetainedDisk& disk) { return disk.stateful; });
     const bool is_full = space.total > 0 && space.free < full_below;
     if (owner.stateful || !is_next || !is_full || std::remove(path.c_str()) != 0) throw;
-    refuse(FailureKind::other, disks_folder_ + " is full, so the stateless disk of " + name.value +
-                                   " was deleted instead of retained");
+    refuse(disks_folder_ + " is full, so the stateless disk of " + name.value +
+           " was deleted instead of retained");
   }
 }
 
@@ -488,9 +457,9 @@ void Disks::restore(const InstanceName& name, const RestoreDisk& restore) const 
   check_mounted();
   const std::string base = backing_file(retention_.disk_path(name, restore.id));
   const DiskOwner owner = retention_.owner(name, restore.id);
-  if (there(base)) check_image(name, owner, base, sample_of(base));
+  if (path_exists(base)) check_image(name, owner, base, sample_of(base));
   retain(name, owner.stateful, {switched_to_disk(restore.id), true});
-  if (there(overlay_path(name))) {
+  if (path_exists(overlay_path(name))) {
     refuse(FailureKind::already_exists,
            overlay_path(name) + " was not made by this agent: move it away");
   }
@@ -501,8 +470,8 @@ void Disks::expect(const Instance& instance, const Image& image,
                    std::optional<std::uint64_t> bytes) const {
   const InstanceName& name = instance.name;
   const std::string mark = expected_path(name), path = overlay_path(name);
-  if (there(mark)) remove(name);
-  if (there(path)) refuse(FailureKind::already_exists, "there is a disk of " + name.value);
+  if (path_exists(mark)) remove(name);
+  if (path_exists(path)) refuse(FailureKind::already_exists, "there is a disk of " + name.value);
   // On the disk before the overlay is: never is half a disk taken for a whole one.
   write_whole_file(mark, name.value + " is on its way here from another host\n");
   if (!bytes) return;
@@ -521,16 +490,14 @@ std::uint64_t Disks::size(const InstanceName& name) const {
   return header.size() < 32 ? 0 : big_endian(std::string_view(header).substr(24, 8));
 }
 
-bool Disks::is_expected(const InstanceName& name) const { return there(expected_path(name)); }
+bool Disks::is_expected(const InstanceName& name) const { return path_exists(expected_path(name)); }
 
 void Disks::arrived(const InstanceName& name, const std::string& disk_id) const {
-  if (there(seed_path(name))) rename_in_seed(seed_path(name), this->disk_id(name), disk_id);
-  if (there(owner_path(name)) && disk_id.size() > name.value.size()) {
+  if (path_exists(seed_path(name))) rename_in_seed(seed_path(name), this->disk_id(name), disk_id);
+  if (path_exists(owner_path(name)) && disk_id.size() > name.value.size()) {
     change_owner(name, [&](DiskOwner& owner) { owner.id = disk_id.substr(name.value.size() + 1); });
   }
-  std::error_code error;
-  fs::remove(expected_path(name), error);
-  if (error) refuse(FailureKind::other, expected_path(name) + ": " + error.message());
+  remove_file(expected_path(name));
   sync_directory(disks_folder_);
 }
 
@@ -555,20 +522,16 @@ void Disks::remove(const InstanceName& name) const {
   // last, so that an interrupted removal is continued.
   std::vector<std::string> paths = {console_path(name), seed_path(name), nvram_path(name)};
   // virtlogd begins a new file after 2 MiB, and keeps the last ones as NAME.log.0 and so on.
-  for (int i = 0; there(console_path(name) + "." + std::to_string(i)); ++i) {
+  for (int i = 0; path_exists(console_path(name) + "." + std::to_string(i)); ++i) {
     paths.push_back(console_path(name) + "." + std::to_string(i));
   }
-  if (there(owner_path(name))) {
+  if (path_exists(owner_path(name))) {
     drop_snapshots(overlay);
     paths.insert(paths.end(), {owner_path(name) + ".new", overlay + std::string(unfinished_suffix),
                                overlay, owner_path(name)});
   }
   paths.push_back(expected_path(name));
-  for (const auto& path : paths) {
-    std::error_code error;
-    fs::remove(path, error);
-    if (error) refuse(FailureKind::other, path + ": " + error.message());
-  }
+  for (const auto& path : paths) remove_file(path);
 }
 
 }  // namespace cierzo

@@ -102,8 +102,6 @@ class Disks {
   [[nodiscard]] std::string expected_path(const InstanceName& name) const;
   // Of the files that end so.
   [[nodiscard]] std::vector<InstanceName> named(std::string_view suffix) const;
-  // With an owner, with or without a disk.
-  [[nodiscard]] std::vector<InstanceName> owned() const;
   void make_overlay(const Image& image, std::optional<std::uint64_t> bytes,
                     const std::string& path) const;
   [[nodiscard]] DiskOwner owner_of(const InstanceName& name) const;

@@ -8,8 +8,7 @@
 #include <filesystem>
 #include <tuple>
 
-#include "resources/os/atomic_file.hpp"
-#include "resources/os/error.hpp"
+#include "resources/os/files.hpp"
 #include "resources/storage/local/qcow2.hpp"
 #include "resources/storage/local/snapshots.hpp"
 
@@ -24,17 +23,6 @@ constexpr const char* owner_file = "owner";
 constexpr const char* nvram_file = "nvram.fd";
 constexpr const char* snapshots_directory = "snapshots";
 
-void check(const std::error_code& error, const fs::path& path) {
-  if (error) throw Refused{{FailureKind::other, path.string() + ": " + error.message()}};
-}
-
-bool is_there(const fs::path& path) {
-  std::error_code error;
-  const bool found = fs::exists(path, error);
-  check(error, path);
-  return found;
-}
-
 bool is_id(const std::string& text) {
   return text.size() == id_digits && text.find_first_not_of("0123456789abcdef") == text.npos;
 }
@@ -46,7 +34,7 @@ std::vector<fs::path> entries_of(const fs::path& directory) {
   for (fs::directory_iterator at(directory, error), end; !error && at != end; at.increment(error)) {
     entries.push_back(at->path());
   }
-  if (error != std::errc::no_such_file_or_directory) check(error, directory);
+  if (error != std::errc::no_such_file_or_directory) check_error(error, directory);
   return entries;
 }
 
@@ -62,9 +50,7 @@ std::vector<fs::path> disk_directories(const fs::path& root) {
 }
 
 void make_private_directory(const fs::path& path) {
-  if (::mkdir(path.c_str(), 0700) != 0 && errno != EEXIST) {
-    check({errno, std::generic_category()}, path);
-  }
+  if (::mkdir(path.c_str(), 0700) != 0 && errno != EEXIST) refuse_errno(path);
 }
 
 // Hard links keep the files in both places until the rename of the disk decides where they belong.
@@ -72,7 +58,7 @@ void link_into(const std::vector<fs::path>& files, const fs::path& directory) {
   for (const fs::path& file : files) {
     std::error_code error;
     fs::create_hard_link(file, directory / file.filename(), error);
-    check(error, file);
+    check_error(error, file);
   }
   if (!files.empty()) sync_directory(directory);
 }
@@ -80,14 +66,14 @@ void link_into(const std::vector<fs::path>& files, const fs::path& directory) {
 // UEFI variables are small, and may be on another file system.
 void duplicate_if_there(const fs::path& from, const fs::path& to) {
   std::error_code error;
-  if (is_there(from)) fs::copy_file(from, to, fs::copy_options::overwrite_existing, error);
-  check(error, to);
+  if (path_exists(from)) fs::copy_file(from, to, fs::copy_options::overwrite_existing, error);
+  check_error(error, to);
 }
 
 void move_durably(const fs::path& from, const fs::path& to) {
   std::error_code error;
   fs::rename(from, to, error);
-  check(error, from);
+  check_error(error, from);
   sync_directory(to.parent_path());
   sync_directory(from.parent_path());
 }
@@ -98,7 +84,7 @@ std::string base_image_of(const fs::path& disk) { return fs::path(backing_file(d
 void remove_tree(const fs::path& path) {
   std::error_code error;
   fs::remove_all(path, error);
-  check(error, path);
+  check_error(error, path);
 }
 
 }  // namespace
@@ -148,7 +134,7 @@ void RetentionArea::add(const InstanceName& instance, const DiskFiles& files,
   fs::path directory;
   do {
     directory = fs::path(root_) / (instance.value + "." + random_hex(id_digits));
-  } while (is_there(directory));
+  } while (path_exists(directory));
   make_private_directory(directory);
   try {
     owner.retained_at = retention_clock();
@@ -160,7 +146,7 @@ void RetentionArea::add(const InstanceName& instance, const DiskFiles& files,
     sync_directory(root_);
     move_durably(files.overlay, directory / disk_file);
   } catch (const Refused&) {
-    if (!is_there(directory / disk_file)) remove_tree(directory);
+    if (!path_exists(directory / disk_file)) remove_tree(directory);
     throw;
   }
   drop_snapshots(files.overlay);
@@ -193,7 +179,7 @@ std::string RetentionArea::disk_path(const InstanceName& instance, const std::st
 
 void RetentionArea::clear_unfinished() const {
   for (const fs::path& directory : disk_directories(root_)) {
-    if (!is_there(directory / disk_file)) remove_tree(directory);
+    if (!path_exists(directory / disk_file)) remove_tree(directory);
   }
 }
 
@@ -201,8 +187,8 @@ std::string RetentionArea::find(const InstanceName& instance, const std::string&
   // Both parts come from the network, and must not lead out of the directory.
   const bool is_name = is_id(id) && instance.value.find_first_of(std::string("/\0", 2)) == id.npos;
   const fs::path directory = fs::path(root_) / (instance.value + "." + id);
-  if (is_name && is_there(directory / disk_file)) return directory;
-  throw Refused{{FailureKind::not_found, instance.value + " has no retained disk " + id + " here"}};
+  if (is_name && path_exists(directory / disk_file)) return directory;
+  refuse(FailureKind::not_found, instance.value + " has no retained disk " + id + " here");
 }
 
 }  // namespace cierzo

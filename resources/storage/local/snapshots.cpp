@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <filesystem>
 
-#include "resources/os/error.hpp"
+#include "resources/os/files.hpp"
 #include "resources/os/subprocess.hpp"
 #include "resources/storage/local/qcow2.hpp"
 
@@ -24,7 +24,7 @@ std::vector<std::string> snapshots_on(const std::string& disk) {
   for (fs::directory_iterator at(folder, error), end; !error && at != end; at.increment(error)) {
     if (at->path().filename().string().starts_with(begins)) beside.push_back(at->path());
   }
-  if (error) throw Refused{{FailureKind::other, folder.string() + ": " + error.message()}};
+  check_error(error, folder);
   std::vector<std::string> found;
   for (std::string below = disk;;) {
     const auto next = std::find_if(beside.begin(), beside.end(), [&](const std::string& path) {
@@ -46,18 +46,14 @@ void fold_snapshots(const std::string& disk) {
     std::error_code error;
     if (ended.ok) fs::remove(last, error);
     if (ended.ok && !error) continue;
-    throw Refused{{ended.timed_out ? FailureKind::timeout : FailureKind::other,
-                   "what was written since a snapshot is in " + last + ", and cannot be put into " +
-                       disk + ": " + (error ? error.message() : ended.output)}};
+    refuse(ended.timed_out ? FailureKind::timeout : FailureKind::other,
+           "what was written since a snapshot is in " + last + ", and cannot be put into " + disk +
+               ": " + (error ? error.message() : ended.output));
   }
 }
 
 void drop_snapshots(const std::string& disk) {
-  for (const std::string& snapshot : snapshots_on(disk)) {
-    std::error_code error;
-    fs::remove(snapshot, error);
-    if (error) throw Refused{{FailureKind::other, snapshot + ": " + error.message()}};
-  }
+  for (const std::string& snapshot : snapshots_on(disk)) remove_file(snapshot);
 }
 
 }  // namespace cierzo

@@ -1,0 +1,71 @@
+#include "resources/os/files.hpp"
+
+#include <fcntl.h>
+#include <unistd.h>
+
+#include <cerrno>
+#include <cstdio>
+#include <cstring>
+#include <filesystem>
+#include <fstream>
+
+#include "resources/os/unique_fd.hpp"
+
+namespace cierzo {
+
+void refuse_errno(const std::string& path) {
+  const int error = errno;
+  refuse(path + ": " + std::strerror(error));
+}
+
+void check_error(const std::error_code& error, const std::string& path) {
+  if (error) refuse(path + ": " + error.message());
+}
+
+bool path_exists(const std::string& path) {
+  std::error_code error;
+  const bool found = std::filesystem::exists(path, error);
+  check_error(error, path);
+  return found;
+}
+
+void remove_file(const std::string& path) {
+  if (std::remove(path.c_str()) != 0 && errno != ENOENT) refuse_errno(path);
+}
+
+void rename_file(const std::string& from, const std::string& to) {
+  if (std::rename(from.c_str(), to.c_str()) != 0) refuse_errno(to);
+}
+
+void make_qemu_directory(const std::string& path) {
+  std::error_code error;
+  std::filesystem::create_directories(path, error);
+  if (!error) std::filesystem::permissions(path, std::filesystem::perms(0711), error);
+  check_error(error, path);
+}
+
+std::string file_text(const std::string& path) {
+  std::ifstream in(path, std::ios::binary);
+  return {std::istreambuf_iterator<char>(in), {}};
+}
+
+void write_whole_file(const std::string& path, const std::string& text) {
+  const std::string draft = path + ".new";
+  const UniqueFd file(
+      open(draft.c_str(), O_CREAT | O_TRUNC | O_WRONLY | O_CLOEXEC | O_NOFOLLOW, 0600));
+  if (!file) refuse_errno(draft);
+  errno = ENOSPC;  // A short write does not set errno.
+  const auto size = static_cast<ssize_t>(text.size());
+  if (write(file.get(), text.data(), text.size()) != size || fsync(file.get()) != 0) {
+    refuse_errno(draft);
+  }
+  rename_file(draft, path);
+  sync_directory(std::filesystem::path(path).parent_path());
+}
+
+void sync_directory(const std::string& path) {
+  const UniqueFd directory(open(path.c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC));
+  if (!directory || fsync(directory.get()) != 0) refuse_errno(path);
+}
+
+}  // namespace cierzo

@@ -1,0 +1,32 @@
+// File operations for the drivers. They throw Refused with the path and the system's error text.
+#pragma once
+#include <string>
+#include <system_error>
+
+#include "resources/os/error.hpp"
+
+namespace cierzo {
+
+// Throws the error in errno.
+[[noreturn]] void refuse_errno(const std::string& path);
+// Throws `error`, if it is set.
+void check_error(const std::error_code& error, const std::string& path);
+
+// Throws when the path cannot be examined, so that an unreadable disk never counts as missing.
+[[nodiscard]] bool path_exists(const std::string& path);
+// Succeeds when there is no such file.
+void remove_file(const std::string& path);
+void rename_file(const std::string& from, const std::string& to);
+// Creates the directory and its parents. Its mode is 0711: QEMU may run as a user of its own, which
+// must reach the files that libvirt gives it, but not list them.
+void make_qemu_directory(const std::string& path);
+
+// Does not throw: a file that cannot be read is empty.
+[[nodiscard]] std::string file_text(const std::string& path);
+
+// Replaces the file atomically and durably, by way of PATH.new. Its mode is 0600 from the start.
+void write_whole_file(const std::string& path, const std::string& text);
+// Makes the creations, renames and removals in the directory durable.
+void sync_directory(const std::string& path);
+
+}  // namespace cierzo
