@@ -1,12 +1,20 @@
 #include "agent/ctl/api_client.hpp"
 
+#include <fmt/core.h>
+
+#include <cctype>
 #include <filesystem>
 #include <utility>
 
 #include "agent/api/http/client.hpp"
+#include "resources/common/shell.hpp"
 
 namespace cierzo::ctl {
 namespace {
+
+bool is_plain(char c) {
+  return std::isalnum(static_cast<unsigned char>(c)) != 0 || c == '-' || c == '_' || c == '.';
+}
 
 int exit_of(int status) {
   if (status == 400) return exit_usage;
@@ -56,18 +64,16 @@ Refusal to_refusal(int exit, const api::ErrorView& error) {
 }
 
 void print(Context& context, const google::protobuf::Message& view, const std::string& text) {
-  switch (context.output) {
-    case Output::table:
-    case Output::dot:
-      context.out << text;
-      break;
-    case Output::json:
-      context.out << api::to_json(view) << "\n";
-      break;
-    case Output::yaml:
-      context.out << api::to_yaml(view);
-      break;
+  if (context.output == Output::json) {
+    context.out << api::to_json(view) << "\n";
+  } else {
+    context.out << (context.output == Output::yaml ? api::to_yaml(view) : text);
   }
+}
+
+void print_warnings(Context& context,
+                    const google::protobuf::RepeatedPtrField<std::string>& warnings) {
+  for (const std::string& warning : warnings) context.err << "warning: " << warning << "\n";
 }
 
 int fail(Context& context, const Refusal& refusal) {
@@ -83,26 +89,19 @@ int fail(Context& context, const Refusal& refusal) {
 }
 
 std::string quote_argument(const std::string& text) {
-  const auto plain = [](char c) {
-    return (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z') || (c >= '0' && c <= '9') || c == '-' ||
-           c == '_' || c == '.' || c == '/';
-  };
-  for (const char c : text) {
-    if (plain(c)) continue;
-    std::string out = "'";
-    for (const char inner : text) out += inner == '\'' ? "'\\''" : std::string(1, inner);
-    return out + "'";
-  }
-  return text;
+  const bool plain = std::ranges::all_of(text, [](char c) { return is_plain(c) || c == '/'; });
+  return plain ? text : shell_quote(text);
 }
 
-bool ask_confirmation(Context& context, const std::string& question) {
+std::string command_hint(const Context& context, const std::string& arguments) {
+  return "agentctl --socket " + quote_argument(context.socket) + " " + arguments;
+}
+
+void require_confirmation(Context& context, const std::string& question) {
   context.err << question << " [y/N] " << std::flush;
   std::string answer;
   std::getline(context.in, answer);
-  if (answer == "y" || answer == "yes") return true;
-  context.err << "nothing was changed\n";
-  return false;
+  if (answer != "y" && answer != "yes") throw Declined{};
 }
 
 std::string resource_path(const std::string& name) {
@@ -110,17 +109,9 @@ std::string resource_path(const std::string& name) {
 }
 
 std::string encode_path_segment(const std::string& name) {
-  constexpr char digits[] = "0123456789ABCDEF";
   std::string out;
   for (const char c : name) {
-    const auto byte = static_cast<unsigned char>(c);
-    const bool plain = (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z') || (c >= '0' && c <= '9') ||
-                       c == '-' || c == '_' || c == '.';
-    if (plain) {
-      out += c;
-    } else {
-      out += {'%', digits[byte >> 4], digits[byte & 15]};
-    }
+    out += is_plain(c) ? std::string(1, c) : fmt::format("%{:02X}", static_cast<unsigned char>(c));
   }
   return out;
 }

@@ -13,13 +13,16 @@
 
 namespace cierzo::ctl {
 
-// A failure of a subcommand, for fail().
+// A failure of a subcommand. A subcommand throws it, and the command line passes it to fail().
 struct Refusal {
   int exit = exit_failed;
   std::string message{};               // One line that names the object and its state.
   std::string next{};                  // What to do about it, as a command where possible.
   std::vector<std::string> details{};  // The individual errors, if there are several.
 };
+
+// Thrown when the user answers a confirmation with no.
+struct Declined {};
 
 // Converts the error response of an agent.
 [[nodiscard]] Refusal to_refusal(int exit, const api::ErrorView& error);
@@ -49,6 +52,24 @@ template <class View>
                  "compare the versions with: agentctl version"};
 }
 
+template <class View>
+View value_or_throw(std::variant<View, Refusal> answer) {
+  if (const auto* refusal = std::get_if<Refusal>(&answer)) throw *refusal;
+  return std::move(std::get<View>(answer));
+}
+
+// These two are like ask_view(), but throw the Refusal.
+template <class View>
+[[nodiscard]] View api_get(const Context& context, const std::string& target) {
+  return value_or_throw(ask_view<View>(context, "GET", target));
+}
+
+template <class View = api::ApplyAnswer>
+[[nodiscard]] View api_post(const Context& context, const std::string& target,
+                            const google::protobuf::Message& request) {
+  return value_or_throw(ask_view<View>(context, "POST", target, api::to_json(request)));
+}
+
 // Prints the details, "SUBCOMMAND failed: ..." and the next step to stderr. With --output json or
 // yaml it also prints them to stdout as an object. Returns the exit code.
 int fail(Context& context, const Refusal& refusal);
@@ -56,15 +77,15 @@ int fail(Context& context, const Refusal& refusal);
 // Prints `view` to stdout as JSON or YAML, or `text` for the other output formats.
 void print(Context& context, const google::protobuf::Message& view, const std::string& text);
 
-// Prints an answer with `format`, or reports the refusal. Returns the exit code.
+// Prints the result of a subcommand, with `format` for the text form. Returns exit_done.
 template <class View>
-int print_answer(Context& context, const std::variant<View, Refusal>& answer,
-                 std::string (*format)(const View&)) {
-  if (const auto* refusal = std::get_if<Refusal>(&answer)) return fail(context, *refusal);
-  const View& view = std::get<View>(answer);
+int print_answer(Context& context, const View& view, std::string (*format)(const View&)) {
   print(context, view, format(view));
   return exit_done;
 }
+
+void print_warnings(Context& context,
+                    const google::protobuf::RepeatedPtrField<std::string>& warnings);
 
 // Removes the rows of a repeated field for which `predicate` is true.
 template <class Rows, class Predicate>
@@ -75,8 +96,11 @@ void erase_rows(Rows& rows, Predicate predicate) {
 // Quotes an argument for the shell if it contains special characters.
 [[nodiscard]] std::string quote_argument(const std::string& text);
 
-// Asks a yes-or-no question. Only "y" and "yes" confirm.
-[[nodiscard]] bool ask_confirmation(Context& context, const std::string& question);
+// Asks a yes-or-no question. Throws Declined unless the answer is "y" or "yes".
+void require_confirmation(Context& context, const std::string& question);
+
+// Returns a command line for a hint: "agentctl --socket PATH " and the arguments.
+[[nodiscard]] std::string command_hint(const Context& context, const std::string& arguments);
 
 // Percent-encodes a name: "my%20web".
 [[nodiscard]] std::string encode_path_segment(const std::string& name);

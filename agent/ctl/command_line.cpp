@@ -6,6 +6,7 @@
 #include <map>
 #include <ostream>
 
+#include "agent/ctl/api_client.hpp"
 #include "agent/ctl/complete.hpp"
 #include "manifests/nearest.hpp"
 
@@ -97,7 +98,6 @@ void bind_option(CLI::App& app, const Option& option) {
   }
   // A named option takes one value each time it is given.
   if (option.is_repeated() && !option.is_positional()) bound->allow_extra_args(false);
-  if (option.single) bound->expected(1);
   if (!option.time_units.empty()) {
     const bool wide = std::holds_alternative<std::uint64_t*>(option.target);
     bound->transform(wide ? time_converter<std::uint64_t>(option.time_units)
@@ -148,6 +148,17 @@ void report_unknown_subcommand(Terminal& terminal, const Subcommand& table,
   const auto near = manifests::nearest(word, known);
   terminal.err << "agentctl: unknown verb '" << word << "'"
                << (near ? "; did you mean '" + *near + "'?" : "; see: agentctl --help") << "\n";
+}
+
+int run_subcommand(Context& context, const std::function<int(Context&)>& function) {
+  try {
+    return function(context);
+  } catch (const Refusal& refusal) {
+    return fail(context, refusal);
+  } catch (const Declined&) {
+    context.err << "nothing was changed\n";
+    return exit_failed;
+  }
 }
 
 void report_usage_error(Terminal& terminal, const Parser& parser, const CLI::ParseError& error,
@@ -204,7 +215,8 @@ std::variant<std::function<int()>, int> parse_command_line(int argc, const char*
     terminal.err << "agentctl: --output dot is for graph alone; accepted: table, json, yaml\n";
     return exit_usage;
   }
-  return [context, function = selected->run]() mutable { return function(context); };
+  return
+      [context, function = selected->run]() mutable { return run_subcommand(context, function); };
 }
 
 int run(int argc, const char* const* argv, Terminal& terminal) {

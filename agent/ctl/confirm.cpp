@@ -11,7 +11,7 @@
 
 #include "agent/ctl/api_client.hpp"
 #include "agent/ctl/output/format.hpp"
-#include "agent/ctl/wait.hpp"
+#include "resources/os/unique_fd.hpp"
 
 namespace cierzo::ctl {
 namespace {
@@ -35,78 +35,57 @@ Option new_disks_option(bool& new_disks) {
           "let stateful VMs restart on new, empty disks; the old disks are retained"};
 }
 
-std::variant<Stored, int> store_declarations(Context& context, const ChangeOptions& options,
-                                             Declarations request, WithoutTerminal unasked,
-                                             const std::string& command) {
-  const bool asks = context.interactive && !options.yes;
+Stored store_declarations(Context& context, const ChangeOptions& options, Declarations request,
+                          const std::string& command) {
   bool shown = false;
-  if (!asks && !options.yes && unasked == WithoutTerminal::refuse) {
-    return fail(context, {exit_failed,
-                          "it asks before it changes anything, and there is no terminal to ask on",
-                          "to do it without a question: agentctl --socket " +
-                              quote_argument(context.socket) + " " + command});
+  if (!context.interactive && !options.yes && !command.empty()) {
+    throw Refusal{exit_failed,
+                  "it asks before it changes anything, and there is no terminal to ask on",
+                  "to do it without a question: " + command_hint(context, command)};
   }
-  if (asks) {
-    auto answer =
-        ask_view<api::PlanView>(context, "POST", "/v1/plan", api::to_json(to_request(request)));
-    if (const auto* refusal = std::get_if<Refusal>(&answer)) {
-      return fail(context, *refusal);
-    }
-    const auto& view = std::get<api::PlanView>(answer);
+  if (context.interactive && !options.yes) {
+    const auto view = api_post<api::PlanView>(context, "/v1/plan", to_request(request));
     // The agent refuses the request if somebody else changes these resources in the meantime.
     for (const api::ChangeRow& row : view.changes()) request.planned[row.name()] = row.before();
     if (!changes_nothing(view.changes())) {
       context.messages() << show_plan(view) << std::flush;
       shown = true;
-      const bool removes = std::any_of(view.changes().begin(), view.changes().end(),
-                                       [](const auto& row) { return row.removes_disks(); });
-      if (!ask_confirmation(context,
-                            removes ? "disks are removed for good. Change this?" : "change this?"))
-        return exit_failed;
+      const bool removes =
+          std::ranges::any_of(view.changes(), [](const auto& row) { return row.removes_disks(); });
+      require_confirmation(context,
+                           removes ? "disks are removed for good. Change this?" : "change this?");
     }
   }
-  auto answer =
-      ask_view<api::ApplyAnswer>(context, "POST", "/v1/apply", api::to_json(to_request(request)));
-  if (const auto* refusal = std::get_if<Refusal>(&answer)) return fail(context, *refusal);
-  auto& accepted = std::get<api::ApplyAnswer>(answer);
+  auto accepted = api_post(context, "/v1/apply", to_request(request));
   if (!shown) context.messages() << show_changes(accepted) << std::flush;
   Goals goals = goals_of(accepted.changes(), request);
   return Stored{std::move(accepted), std::move(goals)};
 }
 
 int apply_declarations(Context& context, const ChangeOptions& options, Declarations request,
-                       WithoutTerminal unasked, const std::string& command) {
-  auto stored = store_declarations(context, options, std::move(request), unasked, command);
-  if (const int* code = std::get_if<int>(&stored)) return *code;
-  auto& [answer, goals] = std::get<Stored>(stored);
+                       const std::string& command) {
+  auto [answer, goals] = store_declarations(context, options, std::move(request), command);
   return finish_change(context, options, std::move(answer), goals, true);
 }
 
-std::string write_private(const std::string& file, const std::string& text) {
-  const std::string made = file + ".new";
-  const auto failed = [&](const std::string& what) {
-    const std::string why = what + ": " + std::strerror(errno);
-    ::unlink(made.c_str());
-    return why;
+void write_private(const std::string& file, const std::string& text) {
+  const std::string draft = file + ".new";
+  const auto refuse = [&](const std::string& path) {
+    const Refusal refusal{exit_failed, path + ": " + std::strerror(errno)};
+    ::unlink(draft.c_str());
+    throw refusal;
   };
-  ::unlink(made.c_str());
-  const int fd = ::open(made.c_str(), O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC | O_NOFOLLOW, 0600);
-  if (fd < 0) return made + ": " + std::strerror(errno);
-  std::size_t written = 0;
-  while (written < text.size()) {
-    const ssize_t more = ::write(fd, text.data() + written, text.size() - written);
-    if (more < 0 && errno == EINTR) continue;
-    if (more < 0) {
-      const std::string why = failed(made);
-      ::close(fd);
-      return why;
-    }
-    written += static_cast<std::size_t>(more);
+  ::unlink(draft.c_str());
+  const UniqueFd fd(
+      ::open(draft.c_str(), O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC | O_NOFOLLOW, 0600));
+  if (!fd) throw Refusal{exit_failed, draft + ": " + std::strerror(errno)};
+  for (std::string_view rest = text; !rest.empty();) {
+    const ssize_t written = ::write(fd.get(), rest.data(), rest.size());
+    if (written < 0 && errno != EINTR) refuse(draft);
+    if (written > 0) rest.remove_prefix(static_cast<std::size_t>(written));
   }
-  const bool synced = ::fsync(fd) == 0;
-  if (::close(fd) != 0 || !synced) return failed(made);
-  if (std::rename(made.c_str(), file.c_str()) != 0) return failed(file);
-  return {};
+  if (::fsync(fd.get()) != 0) refuse(draft);
+  if (std::rename(draft.c_str(), file.c_str()) != 0) refuse(file);
 }
 
 }  // namespace cierzo::ctl

@@ -34,9 +34,7 @@ std::string network_of_interface(const Interface& interface) {
 }
 
 std::string text_of(const sockaddr* address) {
-  char text[INET_ADDRSTRLEN] = {};
-  ::inet_ntop(AF_INET, &reinterpret_cast<const sockaddr_in*>(address)->sin_addr, text, sizeof text);
-  return text;
+  return print_ipv4(ntohl(reinterpret_cast<const sockaddr_in*>(address)->sin_addr.s_addr));
 }
 
 }  // namespace
@@ -76,10 +74,8 @@ std::optional<DefaultRoute> read_default_route(std::string_view text) {
     for (int i = 0; i < 4; ++i) words >> skipped;
     words >> mask;
     if (!words || destination != "00000000" || mask != "00000000") continue;
-    const in_addr address{static_cast<in_addr_t>(std::stoul(gateway, nullptr, 16))};
-    char dotted[INET_ADDRSTRLEN] = {};
-    ::inet_ntop(AF_INET, &address, dotted, sizeof dotted);
-    return DefaultRoute{interface, address.s_addr == 0 ? std::string() : dotted};
+    const auto address = ntohl(static_cast<in_addr_t>(std::stoul(gateway, nullptr, 16)));
+    return DefaultRoute{interface, address == 0 ? std::string() : print_ipv4(address)};
   }
   return std::nullopt;
 }

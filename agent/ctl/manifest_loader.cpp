@@ -167,15 +167,13 @@ LoadedManifests load_manifests(const Context& context, const std::vector<std::st
     }
   }
   std::vector<Claimant> claimants;
-  for (const Compared& each : compared) claimants.push_back({&each.resource, &each.places});
-  for (std::string& conflict : conflicts(claimants)) out.errors.push_back(std::move(conflict));
   std::vector<DiskClaimant> writers;
   for (const Compared& each : compared) {
+    claimants.push_back({&each.resource, &each.places});
     if (each.expanded) writers.push_back({&*each.expanded, &each.places});
   }
-  for (std::string& conflict : find_disk_conflicts(writers, {})) {
-    out.errors.push_back(std::move(conflict));
-  }
+  std::ranges::copy(conflicts(claimants), std::back_inserter(out.errors));
+  std::ranges::copy(find_disk_conflicts(writers, {}), std::back_inserter(out.errors));
   // The errors of a type that no manifest uses are only warnings.
   for (const auto& [name, errors] : types.unusable) {
     for (Diagnostic diagnostic : errors) {
@@ -189,14 +187,14 @@ LoadedManifests load_manifests(const Context& context, const std::vector<std::st
   return out;
 }
 
-int report_diagnostics(Context& context, const LoadedManifests& declared) {
+void require_valid(Context& context, const LoadedManifests& declared) {
   for (const std::string& warning : declared.warnings) context.err << warning << "\n";
-  if (declared.errors.empty()) return exit_done;
-  return fail(context, {exit_failed,
-                        counted(declared.errors.size(), "mistake") + " in " +
-                            named(declared.files) + "; nothing was changed",
-                        {},
-                        declared.errors});
+  if (declared.errors.empty()) return;
+  throw Refusal{exit_failed,
+                counted(declared.errors.size(), "mistake") + " in " + named(declared.files) +
+                    "; nothing was changed",
+                {},
+                declared.errors};
 }
 
 }  // namespace cierzo::ctl

@@ -34,9 +34,8 @@ struct LoadedManifests {
 [[nodiscard]] LoadedManifests load_manifests(const Context& context,
                                              const std::vector<std::string>& files);
 
-// Prints the warnings and errors to stderr. Returns exit_failed if there are errors, otherwise
-// exit_done.
-[[nodiscard]] int report_diagnostics(Context& context, const LoadedManifests& declared);
+// Prints the warnings to stderr. Throws Refusal if there are errors.
+void require_valid(Context& context, const LoadedManifests& declared);
 
 // Returns the content of a file of at most `most` bytes. "-" reads from `in`. After a failure it
 // returns nothing and sets `error`.

@@ -36,7 +36,7 @@ std::string option_items(const Subcommand& subcommand) {
       term += " " + italic(option.value_name);
     }
     const std::string& fallback = option.default_text;
-    out += item(term, option.help + (fallback.empty() ? "" : "; as it stands: " + fallback));
+    out += item(term, option.help + prefixed("; as it stands: ", fallback));
   }
   return out;
 }

@@ -12,6 +12,9 @@
 
 #include "agent/config/address.hpp"
 #include "agent/config/config.hpp"
+#include "agent/ctl/output/format.hpp"
+#include "manifests/join.hpp"
+#include "resources/os/unique_fd.hpp"
 
 namespace cierzo::ctl {
 namespace {
@@ -27,31 +30,21 @@ constexpr const char* heads = R"(# The agent of this host. man agentd.yaml expla
 # agentd --check && systemctl restart agentd
 )";
 
-// Quotes a YAML string. Keys need this, because they may contain '#', ':' and brackets.
-std::string text(const std::string& value) {
-  std::string out = "\"";
-  for (const char c : value) {
-    if (c == '"' || c == '\\') out += '\\';
-    out += c;
-  }
-  return out + "\"";
-}
-
 std::string host_line(const api::MemberRow& host) {
   return fmt::format("  - {{id: {}, name: {}, address: {}, key: {}, voter: {}{}}}\n", host.id(),
-                     text(host.name()), text(host.address()), text(host.key()), host.voter(),
+                     double_quoted(host.name()), double_quoted(host.address()),
+                     double_quoted(host.key()), host.voter(),
                      host.witness() ? ", witness: true" : "");
 }
 
 std::string network_line(const api::NetworkRow& network) {
-  std::string out = "  - {name: " + text(network.name()) + ", cidr: " + text(network.cidr()) +
-                    ", bridge: " + text(network.bridge());
-  if (!network.gateway().empty()) out += ", gateway: " + text(network.gateway());
-  std::string servers;
-  for (const std::string& server : network.dns()) {
-    servers += (servers.empty() ? "" : ", ") + text(server);
-  }
-  return out + (servers.empty() ? "" : ", dns: [" + servers + "]") + "}\n";
+  std::string out = "  - {name: " + double_quoted(network.name()) +
+                    ", cidr: " + double_quoted(network.cidr()) +
+                    ", bridge: " + double_quoted(network.bridge());
+  if (!network.gateway().empty()) out += ", gateway: " + double_quoted(network.gateway());
+  if (!network.dns().empty())
+    out += ", dns: [" + manifests::join(network.dns(), ", ", double_quoted) + "]";
+  return out + "}\n";
 }
 
 // Groups settings such as "timing.permit" into YAML sections.
@@ -65,13 +58,6 @@ std::string sections(const std::vector<api::SettingRow>& settings) {
     out += "  " + setting.key().substr(dot + 1) + ": " + setting.value() + "\n";
   }
   return out;
-}
-
-std::string reason() { return std::strerror(errno); }
-
-bool write_all(int fd, const std::string& bytes) {
-  return ::write(fd, bytes.data(), bytes.size()) == static_cast<ssize_t>(bytes.size()) &&
-         ::fsync(fd) == 0;
 }
 
 }  // namespace
@@ -90,11 +76,11 @@ std::vector<Option> declare_setup_options(SetupOptions& options) {
 
 std::string config_text(const ConfigFile& file) {
   std::string out = heads;
-  out += "host: {id: " + std::to_string(file.id) + ", name: " + text(file.name) + "}\n";
+  out += "host: {id: " + std::to_string(file.id) + ", name: " + double_quoted(file.name) + "}\n";
   const std::string endpoint = endpoint_of(file.address).value_or("");
   const std::string listen = "tcp://*" + endpoint.substr(endpoint.rfind(':'));
-  if (listen != usual_listen) out += "listen: " + text(listen.substr(6)) + "\n";
-  out += "secret_key_file: " + text(file.key_file) + "\nhosts:\n";
+  if (listen != usual_listen) out += "listen: " + double_quoted(listen.substr(6)) + "\n";
+  out += "secret_key_file: " + double_quoted(file.key_file) + "\nhosts:\n";
   for (const api::MemberRow& host : file.hosts) out += host_line(host);
   if (file.networks.empty()) {
     out +=
@@ -109,7 +95,7 @@ std::string config_text(const ConfigFile& file) {
 KeyPair load_or_create_keys(const std::string& file) {
   try {
     std::error_code ignored;
-    if (fs::exists(fs::symlink_status(file, ignored))) {
+    if (path_exists(file)) {
       const std::string secret = read_secret_key(file);
       return {public_key_of(secret), secret};
     }
@@ -118,7 +104,7 @@ KeyPair load_or_create_keys(const std::string& file) {
     write_secret_key(file, made);
     return made;
   } catch (const KeyError& error) {
-    throw SetupError{error.what(), ::geteuid() == 0 ? "" : "run this as root"};
+    throw Refusal{exit_failed, error.what(), ::geteuid() == 0 ? "" : "run this as root"};
   }
 }
 
@@ -127,20 +113,21 @@ void write_config(const std::string& path, const std::string& text) {
   if (!read.config) {
     std::string all;
     for (const auto& diagnostic : read.diagnostics) all += to_string(diagnostic) + "\n";
-    throw SetupError{"no good configuration can be made of this:\n" + all,
-                     "correct what is given; see --help"};
+    throw Refusal{exit_failed, "no good configuration can be made of this:\n" + all,
+                  "correct what is given; see --help"};
   }
   std::error_code ignored;
   fs::create_directories(fs::path(path).parent_path(), ignored);
   const std::string draft = path + ".new-" + std::to_string(::getpid());
-  const int fd = ::open(draft.c_str(), O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0644);
-  const bool written = fd >= 0 && write_all(fd, text) && ::fchmod(fd, 0644) == 0;
-  std::string why = written ? "" : reason();
-  if (fd >= 0) ::close(fd);
+  const UniqueFd fd(::open(draft.c_str(), O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0644));
   // Unlike rename(), link() never replaces an existing file.
-  if (written && ::link(draft.c_str(), path.c_str()) != 0) why = reason();
+  const bool created = fd && ::write(fd.get(), text.data(), text.size()) == std::ssize(text) &&
+                       ::fsync(fd.get()) == 0 && ::fchmod(fd.get(), 0644) == 0 &&
+                       ::link(draft.c_str(), path.c_str()) == 0;
+  const std::string why = created ? "" : std::strerror(errno);
   ::unlink(draft.c_str());
-  if (!why.empty()) throw SetupError{path + " cannot be made: " + why, "run this as root"};
+  if (!why.empty())
+    throw Refusal{exit_failed, path + " cannot be made: " + why, "run this as root"};
 }
 
 bool start_units(const SetupOptions& setup, Warnings& warnings) {
@@ -166,10 +153,17 @@ bool start_units(const SetupOptions& setup, Warnings& warnings) {
   return false;
 }
 
-std::string show_setup(const api::SetupView& view) {
-  return fmt::format("{} {}: this host is {} ({}) at {}{}\n", view.file(), view.change(),
-                     view.name(), view.id(), view.address(),
-                     view.started() ? "; its agent runs" : "");
+void print_setup(Context& context, const api::SetupView& view) {
+  print_warnings(context, view.warnings());
+  print(
+      context, view,
+      fmt::format("{} {}: this host is {} ({}) at {}{}\n", view.file(), view.change(), view.name(),
+                  view.id(), view.address(), view.started() ? "; its agent runs" : ""));
+}
+
+bool path_exists(const std::string& path) {
+  std::error_code ignored;
+  return fs::exists(fs::symlink_status(path, ignored));
 }
 
 }  // namespace cierzo::ctl

@@ -33,23 +33,21 @@ struct ConfigFile {
 // Returns the configuration as commented YAML. Pure.
 [[nodiscard]] std::string config_text(const ConfigFile& file);
 
-// An error message and the next step, for fail().
-struct SetupError {
-  std::string text, next;
-};
-
-// Returns the host's keys from `file`, which is created if it is missing. Throws SetupError.
+// Returns the host's keys from `file`, which is created if it is missing. Throws Refusal.
 [[nodiscard]] KeyPair load_or_create_keys(const std::string& file);
 
 // Validates the text as agentd would and creates the file atomically. It never overwrites a file.
-// Throws SetupError.
+// Throws Refusal.
 void write_config(const std::string& path, const std::string& text);
 
 // Enables and starts the guard and the agent. Returns false if they were not started, and then adds
 // a warning unless --no-start was given.
 [[nodiscard]] bool start_units(const SetupOptions& setup, Warnings& warnings);
 
-// Returns the line that reports the result.
-[[nodiscard]] std::string show_setup(const api::SetupView& view);
+// Prints the warnings and the result.
+void print_setup(Context& context, const api::SetupView& view);
+
+// Returns true if the path exists, even as a dangling symbolic link.
+[[nodiscard]] bool path_exists(const std::string& path);
 
 }  // namespace cierzo::ctl

@@ -40,7 +40,7 @@ Option::Option(std::string_view synopsis, Target variable, std::string text)
 }
 
 bool Option::is_repeated() const {
-  return std::holds_alternative<std::vector<std::string>*>(target) && !single;
+  return std::holds_alternative<std::vector<std::string>*>(target);
 }
 
 std::string Subcommand::name() const {

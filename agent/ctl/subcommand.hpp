@@ -44,7 +44,6 @@ struct Option {
   Option& accept_range(int least, int most) { return set(range, std::pair{least, most}); }
   Option& accept_positive() { return set(positive, true); }
   Option& accept_directory() { return set(directory, true); }
-  Option& accept_one() { return set(single, true); }
   Option& show_default(std::string_view text) { return set(default_text, text); }
   Option& read_environment(std::string_view variable) { return set(environment, variable); }
   Option& need(std::string_view option) { return set(needs, option); }
@@ -68,7 +67,6 @@ struct Option {
   std::optional<std::pair<int, int>> range;  // Inclusive.
   bool positive = false;
   bool directory = false;    // The value must be an existing directory.
-  bool single = false;       // A second value is an error, although the variable is a vector.
   std::string default_text;  // Only shown. The real default is the variable's initial value.
   std::string environment;   // The environment variable to read if the option is not given.
   std::string needs;         // This and `excludes` name options that were declared earlier.
@@ -108,7 +106,7 @@ struct Subcommand {
 };
 
 // Adds a subcommand to agentctl during static initialization. A run function returns the exit code
-// and throws nothing.
+// or throws a Refusal.
 class Registration {
  public:
   // Registers a subcommand without options or, without `run`, a group.

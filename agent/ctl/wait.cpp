@@ -39,15 +39,8 @@ Outcome wait_for(Context& context, const WaitOptions& options, Progress& progres
 }
 
 const char* reached_text(Ensure goal) {
-  switch (goal) {
-    case Ensure::running:
-      return "running";
-    case Ensure::stopped:
-      return "stopped";
-    case Ensure::absent:
-      return "deleted";
-  }
-  return "";
+  if (goal == Ensure::absent) return "deleted";
+  return goal == Ensure::running ? "running" : "stopped";
 }
 
 }  // namespace
@@ -99,6 +92,7 @@ Duration Waiting::poll_deadline() const {
 
 bool Waiting::again() {
   if (limit_ > Duration::zero() && elapsed() >= limit_) return false;
+  // The API has no notification for state changes, so agentctl polls.
   std::this_thread::sleep_for(context_.poll);
   return true;
 }
@@ -145,10 +139,9 @@ int finish_change(Context& context, const WaitOptions& options, api::ApplyAnswer
 
 int change_resource(Context& context, const ResourceOptions& options, const std::string& method,
                     const std::string& suffix, Ensure goal) {
-  auto answer = ask_view<api::ApplyAnswer>(context, method, resource_path(options.name) + suffix);
-  if (const auto* refusal = std::get_if<Refusal>(&answer)) return fail(context, *refusal);
-  return finish_change(context, options, std::get<api::ApplyAnswer>(answer),
-                       {{options.name, goal}});
+  const auto answer =
+      ask_view<api::ApplyAnswer>(context, method, resource_path(options.name) + suffix);
+  return finish_change(context, options, value_or_throw(answer), {{options.name, goal}});
 }
 
 }  // namespace cierzo::ctl

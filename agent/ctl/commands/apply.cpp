@@ -2,13 +2,10 @@
 // the cluster has converged. On a terminal it first shows the changes and asks for confirmation.
 //
 // agentctl apply --plan FILE: applies exactly what was planned, or nothing.
-#include <istream>
 
-#include "agent/ctl/api_client.hpp"
 #include "agent/ctl/commands/plan.hpp"
 #include "agent/ctl/confirm.hpp"
 #include "agent/ctl/manifest_loader.hpp"
-#include "agent/ctl/subcommand.hpp"
 
 namespace cierzo::ctl {
 namespace {
@@ -29,25 +26,24 @@ int apply_plan(Context& context, const ApplyOptions& options) {
   if (text) error = api::parse_json(*text, plan).value_or(api::JsonError{}).text;
   if (error.empty()) request = read_declarations(plan, error);
   if (!request) {
-    return fail(context, {exit_failed, options.plan_file + ": " + error + "; nothing was changed",
-                          "make such a file with: agentctl plan --out FILE MANIFEST"});
+    throw Refusal{exit_failed, options.plan_file + ": " + error + "; nothing was changed",
+                  "make such a file with: agentctl plan --out FILE MANIFEST"};
   }
 
   if (request->resources.empty() || request->planned.empty()) {
-    return fail(context, {exit_failed, options.plan_file + ": is no plan; nothing was changed",
-                          "make one with: agentctl plan --out FILE MANIFEST"});
+    throw Refusal{exit_failed, options.plan_file + ": is no plan; nothing was changed",
+                  "make one with: agentctl plan --out FILE MANIFEST"};
   }
-  return apply_declarations(context, options, std::move(*request), WithoutTerminal::proceed, "");
+  return apply_declarations(context, options, std::move(*request));
 }
 
 int run_apply(Context& context, const ApplyOptions& options) {
   if (options.dry_run) return run_plan(context, {options.files, {}, options.new_disks});
   if (!options.plan_file.empty()) return apply_plan(context, options);
   LoadedManifests declared = load_manifests(context, options.files);
-  if (const int errors = report_diagnostics(context, declared)) return errors;
+  require_valid(context, declared);
   declared.request.new_disks = options.new_disks;
-  return apply_declarations(context, options, std::move(declared.request), WithoutTerminal::proceed,
-                            "");
+  return apply_declarations(context, options, std::move(declared.request));
 }
 
 std::vector<Option> declare_apply(ApplyOptions& options) {

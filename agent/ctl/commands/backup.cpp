@@ -3,16 +3,12 @@
 // agentctl restore FILE: imports it into this or another cluster. The import is one atomic apply
 // unless it is too large for one request. The disks of VMs are not included.
 
-#include <istream>
-
 #include <set>
 
 #include "agent/api/http/server.hpp"
-#include "agent/ctl/api_client.hpp"
 #include "agent/ctl/confirm.hpp"
 #include "agent/ctl/manifest_loader.hpp"
 #include "agent/ctl/output/format.hpp"
-#include "agent/ctl/subcommand.hpp"
 #include "agent/ctl/wait.hpp"
 
 namespace cierzo::ctl {
@@ -87,21 +83,17 @@ std::vector<Declarations> parts_of(const Declarations& whole) {
 }
 
 int run_backup(Context& context, const BackupOptions& options) {
-  auto answer = ask_view<api::BackupView>(context, "GET", "/v1/backup");
-  if (const auto* refusal = std::get_if<Refusal>(&answer)) return fail(context, *refusal);
-  const auto& view = std::get<api::BackupView>(answer);
+  const auto view = api_get<api::BackupView>(context, "/v1/backup");
   const std::string text = api::to_json(view) + "\n";
   if (options.file.empty() || options.file == "-") {
     if (context.live) {
-      return fail(context,
-                  {exit_usage, "it has all secrets in clear, and would be shown on this terminal",
-                   "name a file: agentctl backup FILE"});
+      throw Refusal{exit_usage, "it has all secrets in clear, and would be shown on this terminal",
+                    "name a file: agentctl backup FILE"};
     }
     context.out << text;
     return exit_done;
   }
-  const std::string error = write_private(options.file, text);
-  if (!error.empty()) return fail(context, {exit_failed, error});
+  write_private(options.file, text);
   context.err << options.file << ": " << held_in(view)
               << "; nothing of the disks of VMs. Whoever can read it has all secrets\n";
   return exit_done;
@@ -117,18 +109,17 @@ int run_restore(Context& context, const BackupOptions& options) {
   if (declared && view.format() != api::backup_format)
     error = "is no backup that this version knows";
   if (!error.empty()) {
-    return fail(context, {exit_failed, options.file + ": " + error + "; nothing was changed",
-                          "such a file is made by: agentctl backup FILE"});
+    throw Refusal{exit_failed, options.file + ": " + error + "; nothing was changed",
+                  "such a file is made by: agentctl backup FILE"};
   }
   if (declared->resources.empty()) {
     context.err << options.file << ": declares no resource; there is nothing to restore\n";
     return exit_done;
   }
-  auto status = ask_view<api::StatusView>(context, "GET", "/v1/status");
-  if (const auto* refusal = std::get_if<Refusal>(&status)) return fail(context, *refusal);
+  const auto status = api_get<api::StatusView>(context, "/v1/status");
   context.err << options.file << ": of " << view.time() << ": " << held_in(view) << "\n";
-  report_hosts(context, view, std::get<api::StatusView>(status));
-  report_other_resources(context, *declared, std::get<api::StatusView>(status));
+  report_hosts(context, view, status);
+  report_other_resources(context, *declared, status);
   // All parts are stored before waiting, so that a VM that cannot start does not block the others.
   std::vector<Declarations> parts = parts_of(*declared);
   Stored all;
@@ -139,19 +130,20 @@ int run_restore(Context& context, const BackupOptions& options) {
                   << counted(parts[i].resources.size(), "resource") << "\n";
     }
     parts[i].new_disks = options.new_disks;
-    auto stored = store_declarations(context, options, std::move(parts[i]), WithoutTerminal::refuse,
-                                     "restore --yes " + quote_argument(options.file));
-    if (const int* code = std::get_if<int>(&stored)) {
+    try {
+      auto [answer, goals] = store_declarations(context, options, std::move(parts[i]),
+                                                "restore --yes " + quote_argument(options.file));
+      api::append(*all.answer.mutable_changes(), answer.changes());
+      api::append(*all.answer.mutable_warnings(), answer.warnings());
+      all.goals.merge(goals);
+    } catch (...) {
       if (parts.size() > 1) {
-        context.err << "part " << i + 1 << " and what comes after it was not restored; "
-                    << "the same command goes on there\n";
+        context.err
+            << "part " << i + 1
+            << " and what comes after it was not restored; the same command goes on there\n";
       }
-      return *code;
+      throw;
     }
-    auto& [answer, goals] = std::get<Stored>(stored);
-    api::append(*all.answer.mutable_changes(), answer.changes());
-    api::append(*all.answer.mutable_warnings(), answer.warnings());
-    all.goals.merge(goals);
   }
   return finish_change(context, options, std::move(all.answer), all.goals, true);
 }

@@ -1,13 +1,8 @@
 // agentctl site init: creates a cluster that consists of this host. It detects and prints the
 // settings that are not given. Running it again changes nothing.
-#include <unistd.h>
-
-#include <filesystem>
-
 #include "agent/config/config.hpp"
 #include "agent/ctl/host_detection.hpp"
 #include "agent/ctl/setup.hpp"
-#include "agent/ctl/subcommand.hpp"
 
 namespace cierzo::ctl {
 namespace {
@@ -62,17 +57,16 @@ int check_existing_config(Context& context, const InitOptions& options) {
       refusal.details.push_back(to_string(problem));
     }
     refusal.next = "mend it, or move it away";
-    return fail(context, refusal);
+    throw refusal;
   }
   api::SetupView view = view_of(*read.config, options.config);
   refusal.details = differences(options, *read.config, view);
   if (!refusal.details.empty()) {
     refusal.next = "edit it, then: agentd --check && systemctl restart agentd";
-    return fail(context, refusal);
+    throw refusal;
   }
   view.set_started(start_units(options, *view.mutable_warnings()));
-  for (const std::string& warning : view.warnings()) context.err << "warning: " << warning << "\n";
-  print(context, view, show_setup(view));
+  print_setup(context, view);
   return exit_done;
 }
 
@@ -92,8 +86,9 @@ ConfigFile filled(const InitOptions& options, Warnings& warnings) {
     profile.set_value(options.timing);
   }
   if (file.address.empty()) {
-    throw SetupError{"where other hosts reach this one is not clear: it has no default route",
-                     "say it: agentctl site init --address ADDRESS"};
+    throw Refusal{exit_failed,
+                  "where other hosts reach this one is not clear: it has no default route",
+                  "say it: agentctl site init --address ADDRESS"};
   }
   api::NetworkRow network;
   network.set_name("guests");
@@ -107,8 +102,8 @@ ConfigFile filled(const InitOptions& options, Warnings& warnings) {
       warnings.Add("there is no bridge " + network.bridge() + " here yet");
     }
   } else if (!options.bridge.empty() || !options.network.empty()) {
-    throw SetupError{"guests need a bridge and its network",
-                     "say both: agentctl site init --bridge br0 --network 10.77.0.0/16"};
+    throw Refusal{exit_failed, "guests need a bridge and its network",
+                  "say both: agentctl site init --bridge br0 --network 10.77.0.0/16"};
   } else {
     warnings.Add(
         "no bridge that guests could use was found: VMs have no network before networks: in " +
@@ -120,37 +115,30 @@ ConfigFile filled(const InitOptions& options, Warnings& warnings) {
 }
 
 int run_cluster_init(Context& context, const InitOptions& options) {
-  std::error_code ignored;
-  if (std::filesystem::exists(std::filesystem::symlink_status(options.config, ignored))) {
-    return check_existing_config(context, options);
-  }
+  if (path_exists(options.config)) return check_existing_config(context, options);
   api::SetupView view;
-  try {
-    ConfigFile file = filled(options, *view.mutable_warnings());
-    view.set_key(load_or_create_keys(options.key_file).public_key);
-    api::MemberRow& self = file.hosts.emplace_back();
-    self.set_id(file.id);
-    self.set_name(file.name);
-    self.set_address(file.address);
-    self.set_key(view.key());
-    self.set_voter(true);
-    write_config(options.config, config_text(file));
-    view.set_change("created");
-    view.set_file(options.config);
-    view.set_id(file.id);
-    view.set_name(file.name);
-    view.set_address(file.address);
-    for (const api::NetworkRow& network : file.networks) {
-      context.err << "guests: " << network.cidr() << " on " << network.bridge()
-                  << (network.gateway().empty() ? ", no gateway" : ", gateway " + network.gateway())
-                  << "\n";
-    }
-  } catch (const SetupError& error) {
-    return fail(context, {exit_failed, error.text, error.next});
+  ConfigFile file = filled(options, *view.mutable_warnings());
+  view.set_key(load_or_create_keys(options.key_file).public_key);
+  api::MemberRow& self = file.hosts.emplace_back();
+  self.set_id(file.id);
+  self.set_name(file.name);
+  self.set_address(file.address);
+  self.set_key(view.key());
+  self.set_voter(true);
+  write_config(options.config, config_text(file));
+  view.set_change("created");
+  view.set_file(options.config);
+  view.set_id(file.id);
+  view.set_name(file.name);
+  view.set_address(file.address);
+  for (const api::NetworkRow& network : file.networks) {
+    context.err << "guests: " << network.cidr() << " on " << network.bridge()
+                << (network.gateway().empty() ? ", no gateway" : ", gateway " + network.gateway())
+                << "\n";
   }
+
   view.set_started(start_units(options, *view.mutable_warnings()));
-  for (const std::string& warning : view.warnings()) context.err << "warning: " << warning << "\n";
-  print(context, view, show_setup(view));
+  print_setup(context, view);
   context.err << invite_next;
   return exit_done;
 }

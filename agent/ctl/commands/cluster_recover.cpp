@@ -49,8 +49,7 @@ std::string next_steps(const api::RecoverView& view) {
 
 Refusal needs_yes(const Context& context, const RecoverOptions& options,
                   const api::RecoverView& view) {
-  std::string command =
-      "agentctl --socket " + quote_argument(context.socket) + " site recover --yes";
+  std::string command = command_hint(context, "site recover --yes");
   for (const std::string& host : options.lost) command += " --lost " + quote_argument(host);
   for (const std::string& text : options.addresses) command += " --address " + quote_argument(text);
   return {exit_failed,
@@ -59,13 +58,11 @@ Refusal needs_yes(const Context& context, const RecoverOptions& options,
           {show_recovery(view)}};
 }
 
-bool typed(Context& context, const std::string& name) {
+void require_typed(Context& context, const std::string& name) {
   context.err << "Type the name of this host (" << name << ") to go on: " << std::flush;
   std::string answer;
   std::getline(context.in, answer);
-  if (answer == name) return true;
-  context.err << "nothing was changed\n";
-  return false;
+  if (answer != name) throw Declined{};
 }
 
 int run_cluster_recover(Context& context, const RecoverOptions& options) {
@@ -73,29 +70,15 @@ int run_cluster_recover(Context& context, const RecoverOptions& options) {
   api::append(*request.mutable_lost(), options.lost);
   api::append(*request.mutable_addresses(), options.addresses);
   request.set_dry_run(options.dry_run || !options.yes);
-  const auto ask = [&] {
-    return ask_view<api::RecoverView>(context, "POST", "/v1/site/recover", api::to_json(request));
-  };
-  auto answer = ask();
-  if (const auto* refusal = std::get_if<Refusal>(&answer)) return fail(context, *refusal);
-  if (options.dry_run) {
-    const auto& view = std::get<api::RecoverView>(answer);
-    print(context, view, show_recovery(view) + compare_advice);
-    return exit_done;
-  }
-  if (!options.yes) {
-    const auto& view = std::get<api::RecoverView>(answer);
-    if (!context.interactive) return fail(context, needs_yes(context, options, view));
+  auto view = api_post<api::RecoverView>(context, "/v1/site/recover", request);
+  if (!options.dry_run && !options.yes) {
+    if (!context.interactive) throw needs_yes(context, options, view);
     context.err << show_recovery(view) << recover_warning << "\n";
-    if (!typed(context, view.host())) return exit_failed;
+    require_typed(context, view.host());
     request.set_dry_run(false);
-    answer = ask();
-    if (const auto* refusal = std::get_if<Refusal>(&answer)) {
-      return fail(context, *refusal);
-    }
+    view = api_post<api::RecoverView>(context, "/v1/site/recover", request);
   }
-  const auto& view = std::get<api::RecoverView>(answer);
-  print(context, view, show_recovery(view) + next_steps(view));
+  print(context, view, show_recovery(view) + (options.dry_run ? compare_advice : next_steps(view)));
   return exit_done;
 }
 

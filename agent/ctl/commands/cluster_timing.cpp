@@ -16,21 +16,20 @@ std::string show_timing(const api::TimingView& view) {
 
 int run_cluster_timing(Context& context, const std::vector<std::string>& settings) {
   if (settings.empty()) {
-    const auto answer = ask_view<api::TimingView>(context, "GET", "/v1/site/timing");
+    const auto answer = api_get<api::TimingView>(context, "/v1/site/timing");
     return print_answer(context, answer, show_timing);
   }
   api::TimingView request;
   for (const std::string& word : settings) {
     const std::size_t equals = word.find('=');
     if (equals == word.npos) {
-      return fail(context, {exit_usage, "'" + word + "': must be KEY=VALUE, as permit=4s"});
+      throw Refusal{exit_usage, "'" + word + "': must be KEY=VALUE, as permit=4s"};
     }
     api::SettingRow& setting = *request.add_settings();
     setting.set_key(word.substr(0, equals));
     setting.set_value(word.substr(equals + 1));
   }
-  const auto answer =
-      ask_view<api::ApplyAnswer>(context, "POST", "/v1/site/timing", api::to_json(request));
+  const auto answer = api_post(context, "/v1/site/timing", request);
   return print_answer(context, answer, show_changes);
 }
 

@@ -27,8 +27,7 @@ std::string starts(const api::ConfirmView& view) {
 
 Refusal needs_yes(const Context& context, const ConfirmLostOptions& options,
                   const api::ConfirmView& view) {
-  std::string command =
-      "agentctl --socket " + quote_argument(context.socket) + " confirm-lost --yes";
+  std::string command = command_hint(context, "confirm-lost --yes");
   for (const std::string& host : options.hosts) command += " " + quote_argument(host);
   std::vector<std::string> details(view.warnings().begin(), view.warnings().end());
   for (const api::ActionRow& action : view.actions()) details.push_back("would " + action.text());
@@ -42,29 +41,18 @@ int run_confirm_lost(Context& context, const ConfirmLostOptions& options) {
   api::ConfirmRequest request;
   api::append(*request.mutable_hosts(), options.hosts);
   request.set_dry_run(!options.yes);
-  const auto ask = [&] {
-    return ask_view<api::ConfirmView>(context, "POST", "/v1/confirm-lost", api::to_json(request));
-  };
-  auto answer = ask();
-  if (const auto* refusal = std::get_if<Refusal>(&answer)) return fail(context, *refusal);
+  auto view = api_post<api::ConfirmView>(context, "/v1/confirm-lost", request);
   if (!options.yes) {
-    const auto& view = std::get<api::ConfirmView>(answer);
-    if (!context.interactive) return fail(context, needs_yes(context, options, view));
-    for (const std::string& warning : view.warnings())
-      context.err << "warning: " << warning << "\n";
-    const std::string names = joined(options.hosts, ", ");
+    if (!context.interactive) throw needs_yes(context, options, view);
+    print_warnings(context, view.warnings());
+    const std::string names = join(options.hosts, ", ");
     context.err << "confirm-lost " << names << ":\n"
                 << starts(view) << confirm_lost_warning << "\n";
-    if (!ask_confirmation(context, "Is the power of " + names + " off?")) return exit_failed;
+    require_confirmation(context, "Is the power of " + names + " off?");
     request.set_dry_run(false);
-    answer = ask();
-    if (const auto* refusal = std::get_if<Refusal>(&answer)) {
-      return fail(context, *refusal);
-    }
+    view = api_post<api::ConfirmView>(context, "/v1/confirm-lost", request);
   }
-  const auto& view = std::get<api::ConfirmView>(answer);
-  print(context, view, show_confirmed(view));
-  return exit_done;
+  return print_answer(context, view, show_confirmed);
 }
 
 std::vector<Option> declare_confirm_lost(ConfirmLostOptions& options) {

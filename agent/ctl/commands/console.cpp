@@ -65,16 +65,13 @@ class Session {
         options_(options),
         path_("/v1/instances/" + encode_path_segment(options.name) + "/console") {}
 
-  std::optional<Refusal> open() {
+  void open() {
     api::ConsoleRequest request;
     request.set_take(options_.take);
-    auto answer = ask_view<api::ConsoleView>(context_, "POST", path_, api::to_json(request));
-    if (auto* refusal = std::get_if<Refusal>(&answer)) return std::move(*refusal);
-    const auto& view = std::get<api::ConsoleView>(answer);
+    const auto view = api_post<api::ConsoleView>(context_, path_, request);
     session_ = view.session();
     context_.err << options_.name << " on " << view.host()
                  << "; Ctrl-] ends this, Enter may show a prompt\n";
-    return std::nullopt;
   }
 
   // Relays input and output until Ctrl-] is pressed or a request fails permanently.
@@ -100,6 +97,7 @@ class Session {
       const bool may_come = refusal->exit == exit_no_leader || refusal->exit == exit_unreachable;
       if (!may_come || now - last_answer > console_timeout) return refusal;
       if (refusal->exit != exit_no_leader) keys.clear();
+      // Pause before the retry, so that an election or a restart of the agent can finish.
       std::this_thread::sleep_for(context_.poll);
     }
   }
@@ -124,17 +122,15 @@ class Session {
 
 int run_console(Context& context, const ConsoleOptions& options) {
   if (!context.interactive || !context.live) {
-    return fail(context, {exit_failed, "it needs a terminal",
-                          "what it has written: agentctl logs " + quote_argument(options.name) +
-                              "; a command in it: agentctl exec " + quote_argument(options.name) +
-                              " -- CMD"});
+    throw Refusal{exit_failed, "it needs a terminal",
+                  "what it has written: agentctl logs " + quote_argument(options.name) +
+                      "; a command in it: agentctl exec " + quote_argument(options.name) +
+                      " -- CMD"};
   }
   Session session(context, options);
-  auto refusal = session.open();
-  if (!refusal) {
-    refusal = session.run();
-    context.err << "\n";
-  }
+  session.open();
+  const auto refusal = session.run();
+  context.err << "\n";
   return refusal ? fail(context, *refusal) : exit_done;
 }
 

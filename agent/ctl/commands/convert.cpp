@@ -13,15 +13,15 @@ namespace cierzo::ctl {
 namespace {
 
 struct ConvertOptions {
-  std::vector<std::string> files;  // Exactly one.
-  std::string to;                  // "puppet", "yaml", or empty for the other syntax.
+  std::string file;
+  std::string to;  // "puppet", "yaml", or empty for the other syntax.
 };
 
 int run_convert(Context& context, const ConvertOptions& options) {
-  const std::string& file = options.files.front();
+  const std::string& file = options.file;
   std::string error;
   const auto text = read_text(file, context.in, manifests::text_max, error);
-  if (!text) return fail(context, {exit_failed, file + ": cannot be read: " + error});
+  if (!text) throw Refusal{exit_failed, file + ": cannot be read: " + error};
   const manifests::Parsed parsed = manifests::parse(*text, file);
   std::vector<std::string> errors;
   for (const manifests::Diagnostic& diagnostic : parsed.diagnostics) {
@@ -33,7 +33,7 @@ int run_convert(Context& context, const ConvertOptions& options) {
   }
   if (!parsed.ok()) {
     const std::string count = counted(errors.size(), "mistake");
-    return fail(context, {exit_failed, count + " in " + file, {}, errors});
+    throw Refusal{exit_failed, count + " in " + file, {}, errors};
   }
   for (const manifests::Declaration& declaration : parsed.declarations) {
     for (const manifests::Entry& entry : declaration.attributes) {
@@ -55,7 +55,7 @@ int run_convert(Context& context, const ConvertOptions& options) {
 }
 
 std::vector<Option> declare_convert(ConvertOptions& options) {
-  return {Option("FILE TEXT", &options.files, "a manifest, or -").require().accept_one(),
+  return {Option("FILE TEXT", &options.file, "a manifest, or -").require(),
           Option("--to SYNTAX", &options.to, "puppet or yaml; as it stands: the other one")
               .accept({"puppet", "yaml"})};
 }

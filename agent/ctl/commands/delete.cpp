@@ -2,8 +2,6 @@
 // it asks for confirmation. Without a terminal it needs --yes.
 #include <string>
 
-#include "agent/ctl/api_client.hpp"
-#include "agent/ctl/subcommand.hpp"
 #include "agent/ctl/wait.hpp"
 
 namespace cierzo::ctl {
@@ -15,17 +13,17 @@ struct DeleteOptions : ResourceOptions {
 
 int run_delete(Context& context, const DeleteOptions& options) {
   if (!options.yes && !context.interactive) {
-    const std::string command = "agentctl --socket " + quote_argument(context.socket) +
-                                " delete --yes " + quote_argument(options.name);
-    return fail(context,
-                {exit_failed,
-                 "it removes the disks of " + options.name + ", and there is no terminal to ask on",
-                 "to do it without a question: " + command});
+    const std::string command =
+        command_hint(context, "delete --yes " + quote_argument(options.name));
+    throw Refusal{
+        exit_failed,
+        "it removes the disks of " + options.name + ", and there is no terminal to ask on",
+        "to do it without a question: " + command};
   }
   if (!options.yes) {
     const std::string question = "delete " + options.name +
                                  ": its VMs are stopped and their disks removed for good. Delete?";
-    if (!ask_confirmation(context, question)) return exit_failed;
+    require_confirmation(context, question);
   }
   return change_resource(context, options, "DELETE", "", Ensure::absent);
 }

@@ -21,10 +21,9 @@ std::string line(std::string name, const std::string& value, const Style& style)
 
 std::string show_host(const api::HostRow& host, bool itself, const Style& style) {
   std::string out = itself ? "" : "\nhost " + host.name() + "\n";
-  out += line("state",
-              painted(state_cell(host.state()), style.color) +
-                  (host.reason().empty() ? "" : ": " + host.reason()),
-              style);
+  out +=
+      line("state", painted(state_cell(host.state()), style.color) + prefixed(": ", host.reason()),
+           style);
   if (!itself) return out;
   out += line("address", host.address(), style);
   out += line("part", host.witness() ? "witness" : host.voter() ? "votes" : "does not vote", style);
@@ -40,12 +39,12 @@ std::string show_host(const api::HostRow& host, bool itself, const Style& style)
 }
 
 std::string show_instance(const api::InstanceRow& instance, const Style& style) {
-  std::string out = line("state",
-                         painted(state_cell(instance.state()), style.color) +
-                             (instance.reason().empty() ? "" : ": " + instance.reason()),
-                         style);
+  std::string out =
+      line("state",
+           painted(state_cell(instance.state()), style.color) + prefixed(": ", instance.reason()),
+           style);
   out += line("health", painted(state_cell(instance.health()), style.color), style);
-  out += line("roles", joined(instance.roles(), ", "), style);
+  out += line("roles", join(instance.roles(), ", "), style);
   out += line("address", instance.address(), style);
   return out + line("host", instance.host().empty() ? "none" : instance.host(), style);
 }
@@ -94,7 +93,7 @@ std::string show_described(const api::DescribeView& view, const Style& style) {
   for (const api::RoleRow& role : view.roles()) {
     out += line("role " + role.name(),
                 role.count() + " in use" +
-                    (role.after().empty() ? "" : ", after " + joined(role.after(), ", ")),
+                    (role.after().empty() ? "" : ", after " + join(role.after(), ", ")),
                 style);
   }
   for (const api::ResourceRow& resource : view.resources()) {
@@ -116,10 +115,8 @@ std::string show_described(const api::DescribeView& view, const Style& style) {
 }
 
 int run_describe(Context& context, const std::string& name) {
-  auto answer =
-      ask_view<api::DescribeView>(context, "GET", "/v1/describe/" + encode_path_segment(name));
-  if (const auto* refusal = std::get_if<Refusal>(&answer)) return fail(context, *refusal);
-  const auto& view = std::get<api::DescribeView>(answer);
+  const auto view =
+      api_get<api::DescribeView>(context, "/v1/describe/" + encode_path_segment(name));
   print(context, view, show_described(view, {context.color, context.columns, true}));
   return exit_done;
 }

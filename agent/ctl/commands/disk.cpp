@@ -3,7 +3,6 @@
 #include <algorithm>
 
 #include "agent/ctl/output/format.hpp"
-#include "agent/ctl/subcommand.hpp"
 
 #include "agent/ctl/wait.hpp"
 #include "resources/model/image.hpp"
@@ -16,19 +15,14 @@ struct DiskOptions : WaitOptions {
   bool all = false, yes = false, dry_run = false;
 };
 
-using Disks = std::variant<api::DisksView, Refusal>;
-using Change = std::variant<api::ApplyAnswer, Refusal>;
-
 // The retained disks that the command line selects, the newest first.
-Disks select_disks(const Context& context, const DiskOptions& options) {
-  Disks answer = ask_view<api::DisksView>(context, "GET", "/v1/disks");
-  if (auto* view = std::get_if<api::DisksView>(&answer)) {
-    erase_rows(*view->mutable_disks(), [&](const api::DiskRow& disk) {
-      return (!options.instance.empty() && disk.instance() != options.instance) ||
-             (!options.id.empty() && disk.id() != options.id);
-    });
-  }
-  return answer;
+api::DisksView select_disks(const Context& context, const DiskOptions& options) {
+  auto view = api_get<api::DisksView>(context, "/v1/disks");
+  erase_rows(*view.mutable_disks(), [&](const api::DiskRow& disk) {
+    return (!options.instance.empty() && disk.instance() != options.instance) ||
+           (!options.id.empty() && disk.id() != options.id);
+  });
+  return view;
 }
 
 // The name may be misspelled, so the answer must not suggest that the data is gone.
@@ -37,7 +31,7 @@ constexpr const char* check_the_name =
 
 std::string no_such_disk(const DiskOptions& options) {
   if (options.instance.empty()) return "no disks are retained";
-  return options.instance + " has no retained disk" + (options.id.empty() ? "" : " " + options.id);
+  return options.instance + " has no retained disk" + prefixed(" ", options.id);
 }
 
 std::string nothing_found(const DiskOptions& options) {
@@ -65,13 +59,13 @@ api::ApplyAnswer purge_answer(const api::DisksView& view, const std::string& out
   return answer;
 }
 
-Change post(const Context& context, const std::string& what, const std::string& instance,
-            const std::string& id, bool dry_run) {
+api::ApplyAnswer post(const Context& context, const std::string& what, const std::string& instance,
+                      const std::string& id, bool dry_run) {
   api::DiskRequest request;
   request.set_instance(instance);
   request.set_id(id);
   request.set_dry_run(dry_run);
-  return ask_view<api::ApplyAnswer>(context, "POST", "/v1/disks/" + what, api::to_json(request));
+  return api_post(context, "/v1/disks/" + what, request);
 }
 
 std::vector<std::string> effects_of(const api::ApplyAnswer& answer) {
@@ -82,48 +76,38 @@ std::vector<std::string> effects_of(const api::ApplyAnswer& answer) {
   return effects;
 }
 
-void print_effects(Context& context, const DiskOptions& options, const api::ApplyAnswer& answer) {
+int print_effects(Context& context, const DiskOptions& options, const api::ApplyAnswer& answer) {
   const std::string prefix = options.dry_run ? "dry run: " : "";
   std::string text;
   for (const std::string& effect : effects_of(answer)) text += prefix + effect + "\n";
   print(context, answer, text);
+  return exit_done;
 }
 
-// Returns the exit code when the command ends here, and nothing when it may go on.
-std::optional<int> confirm(Context& context, const DiskOptions& options,
-                           const api::ApplyAnswer& preview, const std::string& question) {
-  if (options.dry_run) {
-    print_effects(context, options, preview);
-    return exit_done;
-  }
-  if (options.yes) return std::nullopt;
+// Shows the effects and asks for confirmation, unless --yes is given.
+void confirm(Context& context, const DiskOptions& options, const api::ApplyAnswer& preview,
+             const std::string& question) {
+  if (options.yes) return;
   if (!context.interactive) {
-    return fail(context, {exit_failed, "it needs confirmation, and there is no terminal to ask on",
-                          "to confirm, run it again with --yes", effects_of(preview)});
+    throw Refusal{exit_failed, "it needs confirmation, and there is no terminal to ask on",
+                  "to confirm, run it again with --yes", effects_of(preview)};
   }
   for (const std::string& effect : effects_of(preview)) context.err << effect << "\n";
-  return ask_confirmation(context, question) ? std::nullopt : std::optional<int>(exit_failed);
+  require_confirmation(context, question);
 }
 
-// Previews, confirms and stores a restore or an abandon. Returns the answer, or the exit code.
-std::variant<api::ApplyAnswer, int> change(Context& context, const DiskOptions& options,
-                                           const std::string& what, const std::string& instance,
-                                           const std::string& id, const std::string& question) {
-  for (const bool dry_run : {true, false}) {
-    Change answer = post(context, what, instance, id, dry_run);
-    if (const auto* refusal = std::get_if<Refusal>(&answer)) return fail(context, *refusal);
-    auto& result = std::get<api::ApplyAnswer>(answer);
-    const bool unchanged =
-        result.changes().empty() || result.changes(0).change() == api::ChangeKind::unchanged;
-    if (!dry_run || unchanged) return std::move(result);
-    if (const auto code = confirm(context, options, result, question)) return *code;
-  }
-  return exit_failed;
+// Previews, confirms and stores a restore or an abandon. With --dry-run it returns the preview.
+api::ApplyAnswer change(Context& context, const DiskOptions& options, const std::string& what,
+                        const std::string& instance, const std::string& id,
+                        const std::string& question) {
+  const api::ApplyAnswer preview = post(context, what, instance, id, true);
+  if (options.dry_run || changes_nothing(preview.changes())) return preview;
+  confirm(context, options, preview, question);
+  return post(context, what, instance, id, false);
 }
 
-// Waits until the disk has left the retention area. Returns why it has not, or nothing.
-std::optional<Refusal> await_restore(Context& context, const DiskOptions& options,
-                                     const api::DiskRow& disk) {
+// Waits until the disk has left the retention area. Throws Refusal if it does not.
+void await_restore(Context& context, const DiskOptions& options, const api::DiskRow& disk) {
   const std::string see = "see: agentctl describe " + disk.instance();
   Waiting waiting(context, options.timeout);
   waiting.print_line(disk.instance() + ": restoring disk " + disk.id() + " on " + disk.host());
@@ -132,18 +116,17 @@ std::optional<Refusal> await_restore(Context& context, const DiskOptions& option
     const auto* view = std::get_if<api::DisksView>(&answer);
     waiting.report_problem(view ? "" : std::get<Refusal>(answer).message + "; waiting");
     if (!view) continue;
-    const auto listed =
-        std::find_if(view->disks().begin(), view->disks().end(),
-                     [&](const api::DiskRow& row) { return row.id() == disk.id(); });
+    const auto listed = std::ranges::find_if(
+        view->disks(), [&](const api::DiskRow& row) { return row.id() == disk.id(); });
     // A host that has not reported to a new leader lists nothing.
     const auto& offline = view->offline_hosts();
-    const bool host_known = std::find(offline.begin(), offline.end(), disk.host()) == offline.end();
-    if (listed == view->disks().end() && host_known) return std::nullopt;
+    const bool host_known = std::ranges::find(offline, disk.host()) == offline.end();
+    if (listed == view->disks().end() && host_known) return;
     if (listed != view->disks().end() && !listed->restoring()) {
-      return Refusal{exit_failed, "disk " + disk.id() + " could not be restored", see};
+      throw Refusal{exit_failed, "disk " + disk.id() + " could not be restored", see};
     }
   } while (waiting.again());
-  return Refusal{exit_failed, "disk " + disk.id() + " is not restored yet; that goes on", see};
+  throw Refusal{exit_failed, "disk " + disk.id() + " is not restored yet; that goes on", see};
 }
 
 // The resource of the instance if it is to run; otherwise empty.
@@ -161,25 +144,21 @@ std::string running_resource_of(const Context& context, const std::string& insta
 }
 
 int run_disk_list(Context& context, const DiskOptions& options) {
-  const Disks answer = select_disks(context, options);
-  if (const auto* refusal = std::get_if<Refusal>(&answer)) return fail(context, *refusal);
-  const auto& view = std::get<api::DisksView>(answer);
-  for (const std::string& warning : view.warnings()) context.err << "warning: " << warning << "\n";
+  const api::DisksView view = select_disks(context, options);
+  print_warnings(context, view.warnings());
   print(context, view, view.disks().empty() ? nothing_found(options) : show_disks(view));
   return exit_done;
 }
 
 int run_disk_restore(Context& context, const DiskOptions& options) {
-  const Disks answer = select_disks(context, options);
-  if (const auto* refusal = std::get_if<Refusal>(&answer)) return fail(context, *refusal);
-  const auto& view = std::get<api::DisksView>(answer);
+  const api::DisksView view = select_disks(context, options);
   if (view.disks().empty()) {
-    return fail(context, {exit_failed,
-                          no_such_disk(options),
-                          check_the_name,
-                          {view.warnings().begin(), view.warnings().end()}});
+    throw Refusal{exit_failed,
+                  no_such_disk(options),
+                  check_the_name,
+                  {view.warnings().begin(), view.warnings().end()}};
   }
-  for (const std::string& warning : view.warnings()) context.err << "warning: " << warning << "\n";
+  print_warnings(context, view.warnings());
   const api::DiskRow& disk = view.disks(0);
   if (options.id.empty() && disk.reason_code() == api::DiskReason::switched) {
     const std::string text =
@@ -189,21 +168,15 @@ int run_disk_restore(Context& context, const DiskOptions& options) {
         disk.instance() + " --id " + disk.id();
     api::ApplyAnswer unchanged;
     add_change(unchanged, disk.instance(), api::ChangeKind::unchanged, text);
-    print_effects(context, options, unchanged);
-    return exit_done;
+    return print_effects(context, options, unchanged);
   }
-  auto result = change(
+  api::ApplyAnswer accepted = change(
       context, options, "restore", disk.instance(), disk.id(),
       "Restore the disk that was retained at " + disk.retained_at() + " (" + disk.reason() + ")?");
-  if (const int* code = std::get_if<int>(&result)) return *code;
-  auto& accepted = std::get<api::ApplyAnswer>(result);
-  if (options.no_wait) {
-    print_effects(context, options, accepted);
-    return exit_done;
+  if (options.no_wait || options.dry_run) {
+    return print_effects(context, options, accepted);
   }
-  if (const auto refusal = await_restore(context, options, disk)) {
-    return fail(context, *refusal);
-  }
+  await_restore(context, options, disk);
   accepted.mutable_changes(0)->clear_effects();
   accepted.mutable_changes(0)->add_effects(disk.instance() + ": disk " + disk.id() +
                                            " is restored on " + disk.host());
@@ -216,43 +189,39 @@ int run_disk_restore(Context& context, const DiskOptions& options) {
 
 int run_disk_purge(Context& context, const DiskOptions& options) {
   if (options.instance.empty() && !options.all) {
-    return fail(context,
-                {exit_usage, "name an instance, or give --all", "see: agentctl disk list"});
+    throw Refusal{exit_usage, "name an instance, or give --all", "see: agentctl disk list"};
   }
-  const Disks answer = select_disks(context, options);
-  if (const auto* refusal = std::get_if<Refusal>(&answer)) return fail(context, *refusal);
-  const auto& view = std::get<api::DisksView>(answer);
-  for (const std::string& warning : view.warnings()) context.err << "warning: " << warning << "\n";
+  const api::DisksView view = select_disks(context, options);
+  print_warnings(context, view.warnings());
   if (view.disks().empty()) {
     print(context, purge_answer(view, {}), "nothing was deleted: " + nothing_found(options));
     return exit_done;
   }
   const std::string question = "Delete " + counted(view.disks().size(), "disk") + " permanently?";
-  if (const auto code = confirm(context, options, purge_answer(view, "will be deleted"), question))
-    return *code;
+  const api::ApplyAnswer preview = purge_answer(view, "will be deleted");
+  if (options.dry_run) return print_effects(context, options, preview);
+  confirm(context, options, preview, question);
   std::vector<std::string> errors;
   for (const api::DiskRow& disk : view.disks()) {
-    const Change result = post(context, "purge", disk.instance(), disk.id(), false);
-    if (const auto* refusal = std::get_if<Refusal>(&result)) {
-      errors.push_back(disk.instance() + ": " + refusal->message);
+    try {
+      post(context, "purge", disk.instance(), disk.id(), false);
+    } catch (const Refusal& refusal) {
+      errors.push_back(disk.instance() + ": " + refusal.message);
     }
   }
   if (!errors.empty()) {
-    return fail(context, {exit_failed,
-                          std::to_string(errors.size()) + " of " +
-                              counted(view.disks().size(), "disk") + " could not be deleted",
-                          "see what is left: agentctl disk list", errors});
+    throw Refusal{exit_failed,
+                  std::to_string(errors.size()) + " of " + counted(view.disks().size(), "disk") +
+                      " could not be deleted",
+                  "see what is left: agentctl disk list", errors};
   }
-  print_effects(context, options, purge_answer(view, "was deleted"));
-  return exit_done;
+  return print_effects(context, options, purge_answer(view, "was deleted"));
 }
 
 int run_disk_abandon(Context& context, const DiskOptions& options) {
   const auto result = change(context, options, "abandon", options.instance, {},
                              "If the disk comes back, it is retained. Give up this data?");
-  if (const int* code = std::get_if<int>(&result)) return *code;
-  print_effects(context, options, std::get<api::ApplyAnswer>(result));
-  return exit_done;
+  return print_effects(context, options, result);
 }
 
 Option confirm_option(DiskOptions& options) {

@@ -6,7 +6,6 @@
 #include <map>
 
 #include "agent/ctl/output/format.hpp"
-#include "agent/ctl/subcommand.hpp"
 #include "agent/ctl/wait.hpp"
 
 namespace cierzo::ctl {
@@ -28,19 +27,18 @@ std::string body_of(const DrainOptions& options, bool dry_run) {
   return api::to_json(request);
 }
 
-std::variant<api::DrainView, Refusal> ask(const Context& context, const DrainOptions& options,
-                                          bool dry_run) {
-  return ask_view<api::DrainView>(context, "POST", "/v1/hosts/drain", body_of(options, dry_run));
+api::DrainView request_drain(const Context& context, const DrainOptions& options, bool dry_run) {
+  return value_or_throw(
+      ask_view<api::DrainView>(context, "POST", "/v1/hosts/drain", body_of(options, dry_run)));
 }
 
 bool loses(const api::LeavingRow& row) {
   return row.loses_disk() && row.way() != api::Evacuation::stays;
 }
 bool stays(const api::LeavingRow& row) { return row.way() == api::Evacuation::stays; }
-bool is_live(const api::LeavingRow& row) { return row.live(); }
+
 Refusal needs_yes(const Context& context, const DrainOptions& options, const api::DrainView& view) {
-  std::string command = "agentctl --socket " + quote_argument(context.socket) + " drain ";
-  command += quote_argument(options.host);
+  const std::string command = command_hint(context, "drain " + quote_argument(options.host));
   std::vector<std::string> details;
   for (const api::LeavingRow& row : view.instances()) {
     if (loses(row))
@@ -72,8 +70,8 @@ int end(Context& context, const api::DrainView& view, const std::string& why) {
   for (const api::LeavingRow& row : view.instances()) {
     if (is_on_host(row)) context.err << row.instance() << " " << describe_evacuation(row) << "\n";
   }
-  const bool stuck = std::all_of(view.instances().begin(), view.instances().end(),
-                                 [](const auto& row) { return stays(row) || !is_on_host(row); });
+  const bool stuck = std::ranges::all_of(
+      view.instances(), [](const auto& row) { return stays(row) || !is_on_host(row); });
   context.err << "drain failed: " << why << "; " << view.host()
               << " stays drained, and gets nothing new\n"
               << (stuck ? "to switch it off all the same stop the resources of these first: their "
@@ -99,12 +97,9 @@ int wait_until_empty(Context& context, const DrainOptions& options, api::DrainVi
     view = std::move(std::get<api::DrainView>(answer));
     report_changes(waiting, view, known);
     const auto& rows = view.instances();
-    if (std::none_of(rows.begin(), rows.end(), is_on_host)) {
-      print(context, view, show_drain(view));
-      return exit_done;
-    }
+    if (std::ranges::none_of(rows, is_on_host)) return print_answer(context, view, show_drain);
     const auto leaves = [](const auto& row) { return is_on_host(row) && !stays(row); };
-    if (std::any_of(rows.begin(), rows.end(), leaves)) moved = waiting.elapsed();
+    if (std::ranges::any_of(rows, leaves)) moved = waiting.elapsed();
     if (waiting.elapsed() - moved >= stuck_timeout) {
       return end(context, view, "some VMs cannot leave " + view.host());
     }
@@ -114,37 +109,28 @@ int wait_until_empty(Context& context, const DrainOptions& options, api::DrainVi
 
 int run_drain(Context& context, const DrainOptions& wanted) {
   DrainOptions options = wanted;
-  auto answer = ask(context, options, true);
-  if (const auto* refusal = std::get_if<Refusal>(&answer)) return fail(context, *refusal);
-  const auto& preview = std::get<api::DrainView>(answer);
-  if (options.dry_run) {
-    print(context, preview, show_drain(preview));
-    return exit_done;
-  }
+  const api::DrainView preview = request_drain(context, options, true);
+  if (options.dry_run) return print_answer(context, preview, show_drain);
   const auto& rows = preview.instances();
-  if (!options.yes && std::any_of(rows.begin(), rows.end(), loses)) {
-    if (!context.interactive) return fail(context, needs_yes(context, options, preview));
+  if (!options.yes && std::ranges::any_of(rows, loses)) {
+    if (!context.interactive) throw needs_yes(context, options, preview);
     context.err << show_drain(preview)
                 << "The old disks are retained (agentctl disk list), but not used. To leave these "
                    "VMs on the host: --keep-disks\n";
-    if (!ask_confirmation(context, "Drain " + preview.host() + "?")) return exit_failed;
-  } else if (!options.yes && std::any_of(rows.begin(), rows.end(), is_live)) {
+    require_confirmation(context, "Drain " + preview.host() + "?");
+  } else if (!options.yes && std::ranges::any_of(rows, &api::LeavingRow::live)) {
     options.keep_disks = true;
   }
-  answer = ask(context, options, false);
-  if (const auto* refusal = std::get_if<Refusal>(&answer)) return fail(context, *refusal);
-  auto& view = std::get<api::DrainView>(answer);
+  api::DrainView view = request_drain(context, options, false);
   if (!options.no_wait) return wait_until_empty(context, options, std::move(view));
-  print(context, view, show_drain(view));
-  return exit_done;
+  return print_answer(context, view, show_drain);
 }
 
 int run_undrain(Context& context, const DrainOptions& options) {
   api::DrainRequest request;
   request.set_host(options.host);
   request.set_undo(true);
-  const auto answer =
-      ask_view<api::DrainView>(context, "POST", "/v1/hosts/drain", api::to_json(request));
+  const auto answer = api_post<api::DrainView>(context, "/v1/hosts/drain", request);
   return print_answer(context, answer, show_drain);
 }
 

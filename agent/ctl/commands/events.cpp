@@ -59,9 +59,10 @@ int follow(Context& context, const EventsOptions& options, const EventFilter& fi
                                             {}, follow_wait + answer_deadline);
     if (const auto* refusal = std::get_if<Refusal>(&answer)) {
       // After the first response, leader changes and restarts of the agent are tolerated.
-      if (source.empty()) return fail(context, *refusal);
+      if (source.empty()) throw *refusal;
       if (refusal->message != problem) context.err << refusal->message << "; waiting\n";
       problem = refusal->message;
+      // A failed long poll returns at once, so pause before the retry.
       std::this_thread::sleep_for(context.poll);
       continue;
     }
@@ -91,16 +92,14 @@ int run_events(Context& context, const EventsOptions& options) {
     const auto now = std::chrono::floor<std::chrono::seconds>(std::chrono::system_clock::now());
     since = read_since(options.since, now);
     if (!since) {
-      return fail(context, {exit_usage, "--since " + options.since + ": is no time",
-                            "it wants 90s, 10m, 2h, 3d, or 2024-05-01T10:00"});
+      throw Refusal{exit_usage, "--since " + options.since + ": is no time",
+                    "it wants 90s, 10m, 2h, 3d, or 2024-05-01T10:00"};
     }
   }
   const EventFilter filter{options.name, since};
   const bool from_given = since || options.after > 0;
   if (options.follow) return follow(context, options, filter, from_given);
-  auto answer = ask_view<api::EventsView>(context, "GET", filter.target(options.after, false));
-  if (const auto* refusal = std::get_if<Refusal>(&answer)) return fail(context, *refusal);
-  auto& view = std::get<api::EventsView>(answer);
+  auto view = api_get<api::EventsView>(context, filter.target(options.after, false));
   if (options.lines) keep_last(*view.mutable_events(), *options.lines);
   for (const api::EventRow& event : view.events()) print_event(context, event);
   return exit_done;

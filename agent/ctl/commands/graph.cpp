@@ -7,15 +7,13 @@ namespace cierzo::ctl {
 namespace {
 
 int run_graph(Context& context, const std::string& name) {
-  auto answer =
-      ask_view<api::DescribeView>(context, "GET", "/v1/describe/" + encode_path_segment(name));
-  if (const auto* refusal = std::get_if<Refusal>(&answer)) return fail(context, *refusal);
-  const auto& view = std::get<api::DescribeView>(answer);
+  const auto view =
+      api_get<api::DescribeView>(context, "/v1/describe/" + encode_path_segment(name));
   if (view.kind() != "resource") {
-    return fail(context, {exit_failed,
-                          name + " is no resource but " + (view.kind() == "host" ? "a " : "an ") +
-                              view.kind(),
-                          "see: agentctl describe " + quote_argument(name)});
+    throw Refusal{
+        exit_failed,
+        name + " is no resource but " + (view.kind() == "host" ? "a " : "an ") + view.kind(),
+        "see: agentctl describe " + quote_argument(name)};
   }
   print(context, view,
         context.output == Output::dot ? to_dot(view)

@@ -16,7 +16,7 @@ std::string show_history(const api::HistoryView& view) {
 }
 
 int run_history(Context& context, const std::string& name) {
-  const auto answer = ask_view<api::HistoryView>(context, "GET", resource_path(name) + "/history");
+  const auto answer = api_get<api::HistoryView>(context, resource_path(name) + "/history");
   return print_answer(context, answer, show_history);
 }
 

@@ -17,12 +17,12 @@ struct HostOptions {
 // Confirmation is asked only on a terminal. The leader refuses an unsafe removal in any case.
 int run_host_change(Context& context, const HostOptions& options) {
   const bool takes_out = options.action == "remove" || options.action == "replace";
-  if (takes_out && !options.yes && context.interactive &&
-      !ask_confirmation(context,
-                        options.action == "remove"
-                            ? "Take " + options.name + " out of the site?"
-                            : "Take " + options.name + " out and put a new machine there?"))
-    return exit_failed;
+  if (takes_out && !options.yes && context.interactive) {
+    require_confirmation(context,
+                         options.action == "remove"
+                             ? "Take " + options.name + " out of the site?"
+                             : "Take " + options.name + " out and put a new machine there?");
+  }
   api::HostChange change;
   change.set_action(options.action);
   change.set_name(options.name);
@@ -33,8 +33,7 @@ int run_host_change(Context& context, const HostOptions& options) {
   change.set_witness(options.witness);
   change.set_force(options.force);
 
-  const auto answer =
-      ask_view<api::ApplyAnswer>(context, "POST", "/v1/hosts/change", api::to_json(change));
+  const auto answer = api_post(context, "/v1/hosts/change", change);
   return print_answer(context, answer, show_changes);
 }
 

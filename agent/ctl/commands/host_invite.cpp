@@ -19,10 +19,7 @@ int revoke_tokens(Context& context, const InviteOptions& options) {
   api::InviteRequest request;
   request.set_name(options.name);
   request.set_revoke(true);
-  auto answer =
-      ask_view<api::InviteView>(context, "POST", "/v1/site/invite", api::to_json(request));
-  if (const auto* refusal = std::get_if<Refusal>(&answer)) return fail(context, *refusal);
-  const auto& view = std::get<api::InviteView>(answer);
+  const auto view = api_post<api::InviteView>(context, "/v1/site/invite", request);
   std::string text;
   for (const std::string& one : view.revoked()) text += "taken back: a token " + one + "\n";
   print(context, view, text.empty() ? "no token was open\n" : text);
@@ -36,10 +33,7 @@ int run_host_invite(Context& context, const InviteOptions& options) {
   request.set_key(keys.public_key);
   request.set_name(options.name);
   request.set_seconds(static_cast<std::uint32_t>(options.validity.count()));
-  auto answer =
-      ask_view<api::InviteView>(context, "POST", "/v1/site/invite", api::to_json(request));
-  if (const auto* refusal = std::get_if<Refusal>(&answer)) return fail(context, *refusal);
-  const auto& view = std::get<api::InviteView>(answer);
+  const auto view = api_post<api::InviteView>(context, "/v1/site/invite", request);
   api::JoinToken token;
   token.set_secret_key(keys.secret_key);
   token.set_name(options.name);

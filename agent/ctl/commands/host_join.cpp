@@ -4,7 +4,6 @@
 #include <termios.h>
 #include <unistd.h>
 
-#include <filesystem>
 #include <istream>
 
 #include "agent/cluster/join_tokens.hpp"
@@ -12,7 +11,6 @@
 #include "agent/config/config.hpp"
 #include "agent/ctl/host_detection.hpp"
 #include "agent/ctl/setup.hpp"
-#include "agent/ctl/subcommand.hpp"
 #include "agent/ctl/wait.hpp"
 #include "agent/net/join_client.hpp"
 
@@ -53,8 +51,8 @@ std::string read_token(Context& context, const JoinOptions& options) {
     return line;
   }
   if (!context.interactive) {
-    throw SetupError{"no token, and there is no terminal to ask on",
-                     "agentctl host join - < FILE, with what agentctl host invite has printed"};
+    throw Refusal{exit_failed, "no token, and there is no terminal to ask on",
+                  "agentctl host join - < FILE, with what agentctl host invite has printed"};
   }
   {
     const EchoOff hidden;  // This discards pending input, so it precedes the prompt.
@@ -78,11 +76,13 @@ std::string way_out(const std::string& config) {
          state + " away";
 }
 
-Refusal refusal_of(const api::ApiResponse& response) {
-  auto view = api::from_json<api::ErrorView>(response.body);
+api::JoinView read_join_response(const api::ApiResponse& response) {
   const int exit = response.status == 503 ? exit_no_leader : exit_failed;
-  if (auto* error = std::get_if<api::ErrorView>(&view)) return to_refusal(exit, *error);
-  return {exit, "the site's answer is not understood", "are all of one version?"};
+  if (api::JoinView view; response.status == 200 && !api::parse_json(response.body, view))
+    return view;
+  if (api::ErrorView error; response.status != 200 && !api::parse_json(response.body, error))
+    throw to_refusal(exit, error);
+  throw Refusal{exit, "the site's answer is not understood", "are all of one version?"};
 }
 
 // Adapts the cluster's networks to the bridge of this host.
@@ -123,18 +123,16 @@ std::string about_votes(std::size_t hosts) {
 int run_host_join(Context& context, const JoinOptions& options) {
   api::SetupView view;
   view.set_file(options.config);
-  std::error_code ignored;
-  if (std::filesystem::exists(std::filesystem::symlink_status(options.config, ignored))) {
-    return fail(
-        context,
-        {exit_failed, options.config + " exists: this host belongs to a site; nothing was changed",
-         way_out(options.config)});
+  if (path_exists(options.config)) {
+    throw Refusal{exit_failed,
+                  options.config + " exists: this host belongs to a site; nothing was changed",
+                  way_out(options.config)};
   }
   api::JoinView cluster;
   try {
     std::string error;
     const auto token = decode_token(read_token(context, options), error);
-    if (!token) throw SetupError{"the token cannot be used: " + error, ""};
+    if (!token) throw Refusal{exit_failed, "the token cannot be used: " + error, ""};
     const std::string first = endpoint_of(token->members(0).address()).value_or("");
     view.set_name(!options.name.empty()    ? options.name
                   : !token->name().empty() ? token->name()
@@ -142,8 +140,8 @@ int run_host_join(Context& context, const JoinOptions& options) {
     view.set_address(options.address.empty() ? address_towards(first) : options.address);
     const auto endpoint = endpoint_of(view.address());
     if (!endpoint) {
-      throw SetupError{"where other hosts reach this one is not clear",
-                       "say it: agentctl host join --address ADDRESS"};
+      throw Refusal{exit_failed, "where other hosts reach this one is not clear",
+                    "say it: agentctl host join --address ADDRESS"};
     }
     const KeyPair keys = load_or_create_keys(options.key_file);
     view.set_key(keys.public_key);
@@ -155,12 +153,7 @@ int run_host_join(Context& context, const JoinOptions& options) {
     const api::ApiResponse response =
         ask_to_join(*token, request, listen, keys,
                     [&](const std::string& text) { context.err << text << "\n"; });
-    if (response.status != 200) return fail(context, refusal_of(response));
-    auto parsed = api::from_json<api::JoinView>(response.body);
-    if (!std::holds_alternative<api::JoinView>(parsed)) {
-      throw SetupError{"the site's answer is not understood", "are all of one version?"};
-    }
-    cluster = std::move(std::get<api::JoinView>(parsed));
+    cluster = read_join_response(response);
     ConfigFile file{cluster.id(),
                     view.name(),
                     view.address(),
@@ -170,17 +163,15 @@ int run_host_join(Context& context, const JoinOptions& options) {
                     {cluster.settings().begin(), cluster.settings().end()}};
     fit_networks(options, file, *view.mutable_warnings());
     write_config(options.config, config_text(file));
-  } catch (const SetupError& error) {
-    return fail(context, {exit_failed, error.text, error.next});
+
   } catch (const KeyError& error) {
-    return fail(context, {exit_failed, error.what()});
+    throw Refusal{exit_failed, error.what()};
   }
   view.set_change("created");
   view.set_id(cluster.id());
   view.set_started(start_units(options, *view.mutable_warnings()));
   if (view.started()) wait_until_online(context, view);
-  for (const std::string& warning : view.warnings()) context.err << "warning: " << warning << "\n";
-  print(context, view, show_setup(view));
+  print_setup(context, view);
   context.err << about_votes(static_cast<std::size_t>(cluster.members_size()));
   return exit_done;
 }

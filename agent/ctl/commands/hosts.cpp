@@ -7,9 +7,7 @@ namespace cierzo::ctl {
 namespace {
 
 int run_hosts(Context& context) {
-  auto answer = ask_view<api::StatusView>(context, "GET", "/v1/hosts");
-  if (const auto* refusal = std::get_if<Refusal>(&answer)) return fail(context, *refusal);
-  const auto& view = std::get<api::StatusView>(answer);
+  const auto view = api_get<api::StatusView>(context, "/v1/hosts");
   print(context, view, show_hosts(view, context.color));
   return view.local_view() ? exit_no_leader : exit_done;
 }

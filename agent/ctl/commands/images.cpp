@@ -7,7 +7,7 @@ namespace cierzo::ctl {
 namespace {
 
 int run_images(Context& context) {
-  const auto answer = ask_view<api::ImagesView>(context, "GET", "/v1/images");
+  const auto answer = api_get<api::ImagesView>(context, "/v1/images");
   return print_answer(context, answer, show_images);
 }
 

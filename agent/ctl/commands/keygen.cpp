@@ -1,11 +1,8 @@
 // agentctl keygen [FILE]: generates a host's key pair. The secret key is written only to FILE, with
 // mode 0600. The public key is printed.
 #include <cstdio>
-#include <filesystem>
 
-#include "agent/config/host_keys.hpp"
-#include "agent/ctl/api_client.hpp"
-#include "agent/ctl/subcommand.hpp"
+#include "agent/ctl/setup.hpp"
 
 namespace cierzo::ctl {
 namespace {
@@ -17,12 +14,11 @@ struct KeygenOptions {
 
 int run_keygen(Context& context, const KeygenOptions& options) {
   const std::string file = options.file.empty() ? default_key_file : options.file;
-  std::error_code ignored;
-  const bool exists = std::filesystem::exists(std::filesystem::symlink_status(file, ignored));
+  const bool exists = path_exists(file);
   if (exists && !options.force) {
-    return fail(context, {exit_failed,
-                          file + " exists, and a lost key is a lost identity; nothing was changed",
-                          "to make this host another one: agentctl keygen --force " + file});
+    throw Refusal{exit_failed,
+                  file + " exists, and a lost key is a lost identity; nothing was changed",
+                  "to make this host another one: agentctl keygen --force " + file};
   }
   const KeyPair keys = generate_keys();
   // The new key is renamed into place, so that a full disk cannot destroy the old one.
@@ -30,10 +26,10 @@ int run_keygen(Context& context, const KeygenOptions& options) {
   try {
     write_secret_key(target, keys);
   } catch (const KeyError& error) {
-    return fail(context, {exit_failed, error.what()});
+    throw Refusal{exit_failed, error.what()};
   }
   if (target != file && std::rename(target.c_str(), file.c_str()) != 0) {
-    return fail(context, {exit_failed, file + " cannot be replaced"});
+    throw Refusal{exit_failed, file + " cannot be replaced"};
   }
   api::KeyView view;
   view.set_file(file);

@@ -1,6 +1,5 @@
 // agentctl leader handover [HOST]: transfers the leadership to another host and waits until that
 // host leads.
-#include "agent/ctl/subcommand.hpp"
 #include "agent/ctl/wait.hpp"
 
 namespace cierzo::ctl {
@@ -12,10 +11,7 @@ constexpr Duration hand_over_timeout =
 int run_leader_handover(Context& context, const std::string& host) {
   api::HandOverRequest request;
   request.set_host(host);
-  auto answer =
-      ask_view<api::ApplyAnswer>(context, "POST", "/v1/leader/handover", api::to_json(request));
-  if (const auto* refusal = std::get_if<Refusal>(&answer)) return fail(context, *refusal);
-  const auto& done = std::get<api::ApplyAnswer>(answer);
+  const auto done = api_post(context, "/v1/leader/handover", request);
   const std::string wanted = done.changes().empty() ? "" : done.changes(0).name();
   std::string leads;
   Waiting waiting(context, hand_over_timeout);
@@ -29,9 +25,9 @@ int run_leader_handover(Context& context, const std::string& host) {
       return exit_done;
     }
   } while (waiting.again());
-  return fail(context, {exit_failed,
-                        wanted + " does not lead" + (leads.empty() ? "" : ": " + leads + " does"),
-                        "see who answers with: agentctl hosts"});
+  throw Refusal{exit_failed,
+                wanted + " does not lead" + (leads.empty() ? "" : ": " + leads + " does"),
+                "see who answers with: agentctl hosts"};
 }
 
 const Registration leader_group({120, "leader", "choose who leads",

@@ -41,7 +41,7 @@ int run_logs(Context& context, const LogsOptions& options) {
     std::string lacks;
     if (const auto* refusal = std::get_if<Refusal>(&answer)) {
       // After the first response, --follow tolerates changes of the leader and the host.
-      if (!options.follow || request.marks().empty()) return fail(context, *refusal);
+      if (!options.follow || request.marks().empty()) throw *refusal;
       lacks = refusal->message;
     } else {
       const auto& view = std::get<api::LogsView>(answer);
@@ -54,6 +54,7 @@ int run_logs(Context& context, const LogsOptions& options) {
     if (lacks != lacked && !lacks.empty()) context.err << "logs: " << lacks << "\n";
     lacked = lacks;
     if (!options.follow || !context.out.good()) return exit_done;
+    // Logs have no long poll. Each request runs a command in the guest, so poll at half the rate.
     std::this_thread::sleep_for(2 * context.poll);
   }
 }

@@ -19,10 +19,9 @@ int run_maintenance(Context& context, const MaintenanceOptions& options) {
   request.set_on(options.mode == "on");
   request.set_seconds(api::to_number(options.seconds));
   if (!request.on() && request.seconds() > 0) {
-    return fail(context, {exit_usage, "--for says how long it lasts: it goes with 'on'"});
+    throw Refusal{exit_usage, "--for says how long it lasts: it goes with 'on'"};
   }
-  const auto answer =
-      ask_view<api::ApplyAnswer>(context, "POST", "/v1/maintenance", api::to_json(request));
+  const auto answer = api_post(context, "/v1/maintenance", request);
   return print_answer(context, answer, show_changes);
 }
 

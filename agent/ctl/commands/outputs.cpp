@@ -19,7 +19,7 @@ std::string show_outputs(const api::OutputsView& view) {
 }
 
 int run_outputs(Context& context, const std::string& name) {
-  const auto answer = ask_view<api::OutputsView>(context, "GET", resource_path(name) + "/outputs");
+  const auto answer = api_get<api::OutputsView>(context, resource_path(name) + "/outputs");
   return print_answer(context, answer, show_outputs);
 }
 

@@ -1,11 +1,9 @@
 // agentctl plan [FILE...]: prints the changes and actions that apply would cause, or without files
 // the current plan of the leader. It changes nothing. --out saves the plan for `apply --plan`.
 #include "agent/ctl/commands/plan.hpp"
-#include "agent/ctl/api_client.hpp"
 #include "agent/ctl/confirm.hpp"
 #include "agent/ctl/manifest_loader.hpp"
 #include "agent/ctl/output/format.hpp"
-#include "agent/ctl/subcommand.hpp"
 
 namespace cierzo::ctl {
 
@@ -13,19 +11,15 @@ int run_plan(Context& context, const PlanOptions& options) {
   Declarations request;
   if (!options.files.empty()) {
     LoadedManifests declared = load_manifests(context, options.files);
-    if (const int errors = report_diagnostics(context, declared)) return errors;
+    require_valid(context, declared);
     request = std::move(declared.request);
     request.new_disks = options.new_disks;
   }
-  auto answer = ask_view<api::PlanView>(
-      context, "POST", "/v1/plan", options.files.empty() ? "" : api::to_json(to_request(request)));
-  if (const auto* refusal = std::get_if<Refusal>(&answer)) return fail(context, *refusal);
-  const auto& view = std::get<api::PlanView>(answer);
+  const auto view = value_or_throw(ask_view<api::PlanView>(
+      context, "POST", "/v1/plan", options.files.empty() ? "" : api::to_json(to_request(request))));
   if (!options.out_file.empty()) {
     for (const api::ChangeRow& row : view.changes()) request.planned[row.name()] = row.before();
-    const std::string error =
-        write_private(options.out_file, api::to_json(to_request(request)) + "\n");
-    if (!error.empty()) return fail(context, {exit_failed, error});
+    write_private(options.out_file, api::to_json(to_request(request)) + "\n");
   }
   print(context, view, show_plan(view));
   if (!options.out_file.empty()) {

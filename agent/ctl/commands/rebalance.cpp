@@ -4,7 +4,6 @@
 #include <set>
 
 #include "agent/ctl/output/format.hpp"
-#include "agent/ctl/subcommand.hpp"
 #include "agent/ctl/wait.hpp"
 
 namespace cierzo::ctl {
@@ -29,9 +28,8 @@ Refusal needs_yes(const Context& context, const api::RebalanceView& view) {
           counted(view.moves().size(), "VM") +
               " would be stopped and started elsewhere, and there "
               "is no terminal to ask on",
-          "see which: agentctl rebalance --dry-run; to do it without a question: agentctl "
-          "--socket " +
-              quote_argument(context.socket) + " rebalance --yes"};
+          "see which: agentctl rebalance --dry-run; to do it without a question: " +
+              command_hint(context, "rebalance --yes")};
 }
 
 // Performs the moves that the user approved, and none that were proposed later.
@@ -70,7 +68,7 @@ class Mover {
     auto answer = ask(context_, next.instance());
     if (const auto* refusal = std::get_if<Refusal>(&answer)) {
       if (refusal->exit != exit_failed) return std::nullopt;
-      return fail(context_, *refusal);
+      throw *refusal;
     }
     const auto& begun = std::get<api::RebalanceView>(answer);
     if (begun.moving() == next.instance()) {
@@ -83,9 +81,9 @@ class Mover {
   }
 
   int stop(const std::string& why) {
-    return fail(context_, {exit_failed, why + "; nothing more is moved",
-                           "see agentctl status, then: agentctl "
-                           "rebalance"});
+    throw Refusal{exit_failed, why + "; nothing more is moved",
+                  "see agentctl status, then: agentctl "
+                  "rebalance"};
   }
 
   Context& context_;
@@ -95,18 +93,13 @@ class Mover {
 };
 
 int run_rebalance(Context& context, const RebalanceOptions& options) {
-  auto answer = ask(context, {});
-  if (const auto* refusal = std::get_if<Refusal>(&answer)) return fail(context, *refusal);
-  const auto& view = std::get<api::RebalanceView>(answer);
-  if (options.dry_run || (view.moves().empty() && view.moving().empty())) {
-    print(context, view, show_rebalance(view));
-    return exit_done;
-  }
+  const auto view = value_or_throw(ask(context, {}));
+  if (options.dry_run || (view.moves().empty() && view.moving().empty()))
+    return print_answer(context, view, show_rebalance);
   if (!options.yes && !view.moves().empty()) {
-    if (!context.interactive) return fail(context, needs_yes(context, view));
+    if (!context.interactive) throw needs_yes(context, view);
     context.err << show_rebalance(view);
-    if (!ask_confirmation(context, "Move " + counted(view.moves().size(), "VM") + "?"))
-      return exit_failed;
+    require_confirmation(context, "Move " + counted(view.moves().size(), "VM") + "?");
   }
   return Mover(context, options, view).run();
 }

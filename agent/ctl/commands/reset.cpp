@@ -12,7 +12,7 @@ int run_reset(Context& context, const std::string& name) {
   api::ResetRequest request;
   if (slash != std::string::npos) request.set_instance(name.substr(slash + 1));
   const std::string path = resource_path(name.substr(0, slash)) + "/reset";
-  const auto answer = ask_view<api::ApplyAnswer>(context, "POST", path, api::to_json(request));
+  const auto answer = api_post(context, path, request);
   return print_answer(context, answer, show_changes);
 }
 

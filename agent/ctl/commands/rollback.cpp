@@ -1,8 +1,6 @@
 // agentctl rollback NAME [--to N]: applies an earlier revision of a resource with its current
 // secrets.
-#include "agent/ctl/api_client.hpp"
 #include "agent/ctl/confirm.hpp"
-#include "agent/ctl/subcommand.hpp"
 
 namespace cierzo::ctl {
 namespace {
@@ -19,7 +17,7 @@ int run_rollback(Context& context, const RollbackOptions& options) {
   std::string command = "rollback --yes " + quote_argument(options.name);
   if (options.revision != 0) command += " --to " + std::to_string(options.revision);
   if (options.new_disks) command += " --new-disks";
-  return apply_declarations(context, options, std::move(request), WithoutTerminal::refuse, command);
+  return apply_declarations(context, options, std::move(request), command);
 }
 
 std::vector<Option> declare_rollback(RollbackOptions& options) {

@@ -3,8 +3,6 @@
 #include <charconv>
 #include <optional>
 
-#include "agent/ctl/api_client.hpp"
-#include "agent/ctl/subcommand.hpp"
 #include "agent/ctl/wait.hpp"
 
 namespace cierzo::ctl {
@@ -56,20 +54,16 @@ int run_scale(Context& context, const ScaleOptions& options) {
     }
   }
   if (!errors.empty()) {
-    return fail(context, {exit_usage, "nothing was changed", {}, errors});
+    throw Refusal{exit_usage, "nothing was changed", {}, errors};
   }
   if (context.interactive && !options.yes) {
-    auto status = ask_view<api::StatusView>(context, "GET", "/v1/status");
-    if (const auto* refusal = std::get_if<Refusal>(&status)) return fail(context, *refusal);
-    const std::string less = shrinks(std::get<api::StatusView>(status), options.name, request);
+    const std::string less =
+        shrinks(api_get<api::StatusView>(context, "/v1/status"), options.name, request);
     const std::string question =
         less + ": the surplus VMs are stopped and their disks retained. Scale?";
-    if (!less.empty() && !ask_confirmation(context, question)) return exit_failed;
+    if (!less.empty()) require_confirmation(context, question);
   }
-  auto answer = ask_view<api::ApplyAnswer>(context, "POST", resource_path(options.name) + "/scale",
-                                           api::to_json(request));
-  if (const auto* refusal = std::get_if<Refusal>(&answer)) return fail(context, *refusal);
-  const auto& accepted = std::get<api::ApplyAnswer>(answer);
+  const auto accepted = api_post(context, resource_path(options.name) + "/scale", request);
   return finish_change(context, options, accepted, {{options.name, Ensure::running}});
 }
 

@@ -1,6 +1,4 @@
 // agentctl start NAME: starts a stopped resource on its existing disks.
-#include "agent/ctl/api_client.hpp"
-#include "agent/ctl/subcommand.hpp"
 #include "agent/ctl/wait.hpp"
 
 namespace cierzo::ctl {

@@ -37,7 +37,7 @@ std::variant<api::StatusView, Refusal> fetch_status(const Context& context,
   if (options.name.empty() || std::holds_alternative<Refusal>(answer)) return answer;
   auto& view = std::get<api::StatusView>(answer);
   const auto named = [&](const api::ResourceRow& r) { return r.name() == options.name; };
-  if (std::none_of(view.resources().begin(), view.resources().end(), named)) {
+  if (std::ranges::none_of(view.resources(), named)) {
     return unknown_name(options.name, view);
   }
   erase_rows(*view.mutable_resources(), [&](const api::ResourceRow& r) { return !named(r); });
@@ -77,7 +77,7 @@ int watch(Context& context, const StatusOptions& options) {
     std::string now;
     if (const auto* refusal = std::get_if<Refusal>(&answer)) {
       // An unknown name is an error at the start. Later it means that the resource was deleted.
-      if (!begun) return fail(context, *refusal);
+      if (!begun) throw *refusal;
       now = refusal->message;
     }
     if (context.measure != nullptr) context.measure(context);
@@ -104,6 +104,7 @@ int watch(Context& context, const StatusOptions& options) {
     }
     problem = now;
     context.out.flush();
+    // The API has no notification for state changes, so --watch polls.
     std::this_thread::sleep_for(context.poll);
   }
   return exit_done;
@@ -111,9 +112,7 @@ int watch(Context& context, const StatusOptions& options) {
 
 int run_status(Context& context, const StatusOptions& options) {
   if (options.watch) return watch(context, options);
-  auto answer = fetch_status(context, options);
-  if (const auto* refusal = std::get_if<Refusal>(&answer)) return fail(context, *refusal);
-  const auto& view = std::get<api::StatusView>(answer);
+  const auto view = value_or_throw(fetch_status(context, options));
   print(context, view, show_status(view, {context.color, context.columns, !options.name.empty()}));
   return view.local_view() ? exit_no_leader : exit_done;
 }

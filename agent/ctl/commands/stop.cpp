@@ -1,6 +1,4 @@
 // agentctl stop NAME: stops a resource, dependent roles first. The disks are kept.
-#include "agent/ctl/api_client.hpp"
-#include "agent/ctl/subcommand.hpp"
 #include "agent/ctl/wait.hpp"
 
 namespace cierzo::ctl {

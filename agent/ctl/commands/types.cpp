@@ -17,9 +17,9 @@ std::string show_types(const api::TypesView& view) {
     std::vector<std::string> roles;
     for (const api::RoleRow& role : type.roles()) roles.push_back(role.name() + " " + role.count());
     rows.push_back({{type.name()}, {type.summary()}});
-    rows.push_back({{"roles: " + joined(roles, ", ")}});
+    rows.push_back({{"roles: " + join(roles, ", ")}});
     if (!type.attributes().empty()) {
-      rows.push_back({{"attributes: " + joined(type.attributes(), ", ")}});
+      rows.push_back({{"attributes: " + join(type.attributes(), ", ")}});
     }
   }
   return table({{"TYPE"}, {"SUMMARY"}}, rows, false);
@@ -28,11 +28,11 @@ std::string show_types(const api::TypesView& view) {
 int run_types(Context& context) {
   auto answer = ask_view<api::TypesView>(context, "GET", "/v1/types");
   if (const auto* refusal = std::get_if<Refusal>(&answer)) {
-    if (refusal->exit != exit_unreachable) return fail(context, *refusal);
+    if (refusal->exit != exit_unreachable) throw *refusal;
     context.err << refusal->message << "; these are the types of this machine\n";
     answer = types_view(type_roots(context));
   }
-  return print_answer(context, answer, show_types);
+  return print_answer(context, value_or_throw(answer), show_types);
 }
 
 const Registration types_subcommand(

@@ -23,7 +23,7 @@ int run_validate(Context& context, const std::vector<std::string>& files) {
                 << named(declared.files) << "\n";
   }
   print(context, view,
-        view.valid() ? named(declared.files) + ": good: " + joined(view.resources(), ", ") + "\n"
+        view.valid() ? named(declared.files) + ": good: " + join(view.resources(), ", ") + "\n"
                      : std::string());
   return view.valid() ? exit_done : exit_failed;
 }

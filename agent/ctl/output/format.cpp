@@ -4,7 +4,9 @@
 #include "agent/proto/json.hpp"
 
 #include <algorithm>
+#include <iomanip>
 #include <set>
+#include <sstream>
 #include <utility>
 #include <vector>
 
@@ -18,6 +20,10 @@ namespace {
 std::string gib(double kib) {
   const std::uint64_t tenths = api::to_integer(kib) * 10 / (1024 * 1024);
   return fmt::format("{}.{} GiB", tenths / 10, tenths % 10);
+}
+
+std::string warning_lines(const google::protobuf::RepeatedPtrField<std::string>& warnings) {
+  return join(warnings, "", [](const std::string& text) { return "warning: " + text + "\n"; });
 }
 
 // Shows each resource with its changes and their effects on VMs.
@@ -39,6 +45,14 @@ std::string show_rows(const Changes& changes) {
 }
 
 }  // namespace
+
+std::string double_quoted(const std::string& text) {
+  return (std::ostringstream() << std::quoted(text)).str();
+}
+
+std::string prefixed(const std::string& prefix, const std::string& text) {
+  return text.empty() ? text : prefix + text;
+}
 
 Cell state_cell(api::HostState::Value state) {
   return {api::word(state), state == api::HostState::alive  ? Paint::good
@@ -77,7 +91,7 @@ bool is_unhealthy(const api::InstanceRow& instance) {
 }
 
 bool changes_nothing(const Changes& changes) {
-  return std::all_of(changes.begin(), changes.end(), [](const api::ChangeRow& row) {
+  return std::ranges::all_of(changes, [](const api::ChangeRow& row) {
     return row.change() == api::ChangeKind::unchanged;
   });
 }
@@ -112,9 +126,7 @@ std::string show_hosts(const api::StatusView& view, bool color) {
 }
 
 std::string show_plan(const api::PlanView& view) {
-  std::string out;
-  for (const std::string& warning : view.warnings()) out += "warning: " + warning + "\n";
-  out += show_rows(view.changes());
+  std::string out = warning_lines(view.warnings()) + show_rows(view.changes());
   if (!view.changes().empty()) out += "\n";
   for (const api::ActionRow& action : view.actions()) out += action.text() + "\n";
   for (const api::BlockedRow& blocked : view.blocked()) {
@@ -132,7 +144,7 @@ std::string show_confirmed(const api::ConfirmView& view) {
                                                         : ": confirmed lost") +
            "\n";
   }
-  for (const std::string& warning : view.warnings()) out += "warning: " + warning + "\n";
+  out += warning_lines(view.warnings());
   if (view.actions().empty()) out += "nothing of them can be started elsewhere now\n";
   for (const api::ActionRow& action : view.actions()) out += action.text() + "\n";
   return out;
@@ -174,9 +186,7 @@ std::string show_event(const api::EventRow& event) {
 }
 
 std::string show_changes(const api::ApplyAnswer& answer) {
-  std::string out;
-  for (const std::string& warning : answer.warnings()) out += "warning: " + warning + "\n";
-  return out + show_rows(answer.changes());
+  return warning_lines(answer.warnings()) + show_rows(answer.changes());
 }
 
 std::string show_disks(const api::DisksView& view) {
@@ -203,7 +213,7 @@ std::string describe_evacuation(const api::LeavingRow& row) {
   if (row.way() == api::Evacuation::disk) return row.reason();
   const std::string how = row.loses_disk() ? ", and begins on a fresh disk elsewhere" : "";
   return (row.way() == api::Evacuation::waits ? "will leave" : "leaves") + how +
-         (row.reason().empty() ? "" : ": " + row.reason());
+         prefixed(": ", row.reason());
 }
 
 std::string show_drain(const api::DrainView& view) {
@@ -222,8 +232,7 @@ std::string show_drain(const api::DrainView& view) {
 std::string show_rebalance(const api::RebalanceView& view) {
   std::string out;
   if (!view.moving().empty()) {
-    out = view.moving() + " is on its way" + (view.reason().empty() ? "" : ": " + view.reason()) +
-          "\n";
+    out = view.moving() + " is on its way" + prefixed(": ", view.reason()) + "\n";
   }
   for (const std::string& line : view.staying()) out += line + "\n";
   if (view.moves().empty() && !view.moving().empty()) return out;

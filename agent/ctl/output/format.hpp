@@ -1,11 +1,11 @@
 // Formats API messages as text. Pure. The results of the show_ functions end with a newline.
 #pragma once
 
-#include <optional>
 #include <string>
 
 #include "agent/ctl/output/table.hpp"
 #include "agent/proto/api.pb.h"
+#include "manifests/join.hpp"
 
 namespace cierzo::ctl {
 
@@ -54,11 +54,12 @@ template <class Integer>
   return std::to_string(count) + " " + thing + (count == 1 ? "" : "s");
 }
 
-template <class Texts>
-[[nodiscard]] std::string joined(const Texts& texts, const std::string& between) {
-  std::string out;
-  for (const std::string& text : texts) out += (out.empty() ? "" : between) + text;
-  return out;
-}
+// Puts text in double quotes, with the escapes that both YAML and DOT need.
+[[nodiscard]] std::string double_quoted(const std::string& text);
+
+// Returns `prefix` and `text`, or an empty string if `text` is empty.
+[[nodiscard]] std::string prefixed(const std::string& prefix, const std::string& text);
+
+using manifests::join;
 
 }  // namespace cierzo::ctl

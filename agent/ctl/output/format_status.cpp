@@ -22,7 +22,7 @@ std::string hosts_line(const api::StatusView& view) {
   for (const api::HostRow& host : view.hosts()) ++count[api::word(host.state())];
   std::vector<std::string> parts;
   for (const auto& [state, number] : count) parts.push_back(std::to_string(number) + " " + state);
-  return "hosts:  " + (parts.empty() ? "not known" : joined(parts, ", ")) + "\n";
+  return "hosts:  " + (parts.empty() ? "not known" : join(parts, ", ")) + "\n";
 }
 
 // Shows the intended conditions of hosts, such as maintenance.
@@ -82,9 +82,9 @@ std::string fitting(const std::vector<Row>& rows, const Style& style) {
 }
 
 std::string show_resource(const api::ResourceRow& resource, bool whole, const Style& style) {
-  const auto running = std::count_if(
-      resource.instances().begin(), resource.instances().end(),
-      [](const api::InstanceRow& one) { return one.state() == api::InstanceState::running; });
+  const auto running = std::ranges::count_if(resource.instances(), [](const api::InstanceRow& one) {
+    return one.state() == api::InstanceState::running;
+  });
   std::string out = "\n" + resource.type() + " " + resource.name() + ": " +
                     painted(state_cell(resource.state()), style.color);
   if (resource.ensure() != api::DesiredState::running &&
@@ -102,7 +102,7 @@ std::string show_resource(const api::ResourceRow& resource, bool whole, const St
       continue;
     }
     rows.push_back({{instance.name()},
-                    {joined(instance.roles(), ",")},
+                    {join(instance.roles(), ",")},
                     {instance.address()},
                     {instance.host().empty() ? "-" : instance.host()},
                     state_cell(instance.state()),

@@ -13,7 +13,7 @@ std::vector<const api::InstanceRow*> in_role(const api::DescribeView& view,
   std::vector<const api::InstanceRow*> found;
   for (const api::ResourceRow& resource : view.resources()) {
     for (const api::InstanceRow& one : resource.instances()) {
-      const bool has = std::find(one.roles().begin(), one.roles().end(), role) != one.roles().end();
+      const bool has = std::ranges::find(one.roles(), role) != one.roles().end();
       if (has) found.push_back(&one);
     }
   }
@@ -41,28 +41,11 @@ Cell condition_of(const api::InstanceRow& one) {
   return is_unhealthy(one) ? state_cell(one.health()) : state_cell(one.state());
 }
 
-std::string dot_text(const std::string& text) {
-  std::string out = "\"";
-  for (const char c : text) {
-    if (c == '"' || c == '\\') out += '\\';
-    out += c;
-  }
-  return out + "\"";
-}
-
 const char* dot_color(const api::InstanceRow& one) {
-  switch (condition_of(one).paint) {
-    case Paint::good:
-      return "palegreen";
-    case Paint::bad:
-      return "lightcoral";
-    case Paint::faint:
-      return "lightgrey";
-    case Paint::plain:
-    case Paint::busy:
-      break;
-  }
-  return "khaki";
+  const Paint paint = condition_of(one).paint;
+  if (paint == Paint::good) return "palegreen";
+  if (paint == Paint::bad) return "lightcoral";
+  return paint == Paint::faint ? "lightgrey" : "khaki";
 }
 
 }  // namespace
@@ -87,12 +70,11 @@ std::string draw(const api::DescribeView& view, const Style& style) {
       if (levels.at(role.name()) != level) continue;
       --left;
       out += "  [" + role.name() + "]  " + role.count();
-      if (!role.after().empty()) out += ", after " + joined(role.after(), ", ");
+      if (!role.after().empty()) out += ", after " + join(role.after(), ", ");
       out += "\n";
       for (const api::InstanceRow* one : in_role(view, role.name())) {
         out += "      " + one->name() + std::string(names - width(one->name()) + 2, ' ') +
-               painted(condition_of(*one), style.color) +
-               (one->host().empty() ? "" : " on " + one->host()) + "\n";
+               painted(condition_of(*one), style.color) + prefixed(" on ", one->host()) + "\n";
       }
     }
   }
@@ -100,31 +82,31 @@ std::string draw(const api::DescribeView& view, const Style& style) {
 }
 
 std::string to_dot(const api::DescribeView& view) {
-  std::string out = "digraph " + dot_text(view.name()) +
+  std::string out = "digraph " + double_quoted(view.name()) +
                     " {\n  rankdir=LR;\n  compound=true;\n  node [shape=box, style=filled];\n";
   std::map<std::string, std::string> anchors;  // Of each role's cluster: edges join nodes only.
   for (const api::RoleRow& role : view.roles()) {
-    out += "  subgraph " + dot_text("cluster_" + role.name()) +
-           " {\n    label=" + dot_text(role.name() + " (" + role.count() + ")") + ";\n";
+    out += "  subgraph " + double_quoted("cluster_" + role.name()) +
+           " {\n    label=" + double_quoted(role.name() + " (" + role.count() + ")") + ";\n";
     for (const api::InstanceRow* one : in_role(view, role.name())) {
       const std::string node = role.name() + "/" + one->name();
       anchors.emplace(role.name(), node);
-      out += "    " + dot_text(node) + " [label=" +
-             dot_text(one->name() + "\n" + condition_of(*one).text +
-                      (one->host().empty() ? "" : " on " + one->host())) +
+      out += "    " + double_quoted(node) + " [label=" +
+             double_quoted(one->name() + "\n" + condition_of(*one).text +
+                           prefixed(" on ", one->host())) +
              ", fillcolor=" + dot_color(*one) + "];\n";
     }
     if (anchors.emplace(role.name(), role.name()).second) {
-      out += "    " + dot_text(role.name()) + " [label=\"none\", style=dashed];\n";
+      out += "    " + double_quoted(role.name()) + " [label=\"none\", style=dashed];\n";
     }
     out += "  }\n";
   }
   for (const api::RoleRow& role : view.roles()) {
     for (const std::string& before : role.after()) {
       if (!anchors.contains(before)) continue;
-      out += "  " + dot_text(anchors[before]) + " -> " + dot_text(anchors[role.name()]) +
-             " [ltail=" + dot_text("cluster_" + before) +
-             ", lhead=" + dot_text("cluster_" + role.name()) + "];\n";
+      out += "  " + double_quoted(anchors[before]) + " -> " + double_quoted(anchors[role.name()]) +
+             " [ltail=" + double_quoted("cluster_" + before) +
+             ", lhead=" + double_quoted("cluster_" + role.name()) + "];\n";
     }
   }
   return out + "}\n";

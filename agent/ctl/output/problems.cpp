@@ -15,9 +15,9 @@ constexpr std::size_t named_max = 5;         // Names in a problem that affects 
 constexpr std::size_t listed_hosts_max = 3;  // More hosts in one state form a single problem.
 
 std::string some_of(const std::vector<std::string>& names) {
-  if (names.size() <= named_max) return joined(names, ", ");
+  if (names.size() <= named_max) return join(names, ", ");
   const std::vector<std::string> first(names.begin(), names.begin() + named_max);
-  return joined(first, ", ") + " and " + std::to_string(names.size() - named_max) + " more";
+  return join(first, ", ") + " and " + std::to_string(names.size() - named_max) + " more";
 }
 
 std::string host_advice(const api::HostRow& host) {
@@ -97,8 +97,7 @@ Problem instance_problem(const std::string& resource,
   const std::string why = first.reason().empty() ? "" : ": " + first.reason();
   Problem problem;
   if (instances.size() == 1) {
-    problem.what =
-        first.name() + is(first, false) + (first.host().empty() ? "" : " on " + first.host()) + why;
+    problem.what = first.name() + is(first, false) + prefixed(" on ", first.host()) + why;
   } else {
     std::vector<std::string> names;
     for (const api::InstanceRow* one : instances) names.push_back(one->name());

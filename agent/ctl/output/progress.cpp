@@ -22,10 +22,8 @@ bool there(const api::InstanceRow& instance, Ensure goal) {
 }
 
 std::string described(const api::InstanceRow& instance) {
-  std::string out = api::word(instance.state());
-  if (!instance.host().empty()) out += " (" + instance.host() + ")";
-  if (!instance.reason().empty()) out += ": " + instance.reason();
-  return out;
+  const std::string host = instance.host().empty() ? "" : " (" + instance.host() + ")";
+  return api::word(instance.state()) + host + prefixed(": ", instance.reason());
 }
 
 }  // namespace

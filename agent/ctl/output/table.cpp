@@ -8,7 +8,7 @@ namespace {
 std::string_view code(Paint paint) {
   switch (paint) {
     case Paint::plain:
-      return "";
+      break;
     case Paint::good:
       return "\x1b[32m";
     case Paint::busy:
@@ -50,9 +50,8 @@ std::vector<std::size_t> widths_of(const Row& heads, const std::vector<Row>& row
 
 // Combining and double-width ones do not occur in our names.
 std::size_t width(std::string_view text) {
-  return static_cast<std::size_t>(std::count_if(text.begin(), text.end(), [](char c) {
-    return (static_cast<unsigned char>(c) & 0xc0) != 0x80;
-  }));
+  return static_cast<std::size_t>(std::ranges::count_if(
+      text, [](char c) { return (static_cast<unsigned char>(c) & 0xc0) != 0x80; }));
 }
 
 std::size_t table_width(const Row& heads, const std::vector<Row>& rows) {

@@ -59,29 +59,25 @@ std::vector<std::string> Watch::update(const api::StatusView& view, Duration ela
        view.has_leader() ? "" : ": " + view.no_leader(), lines);
   // The local view of a host says nothing new about the other hosts.
   if (view.local_view()) return lines;
-  const auto why = [](const std::string& reason) { return reason.empty() ? "" : ": " + reason; };
   for (const api::HostRow& host : view.hosts()) {
     there.insert("host " + host.name());
-    note("host " + host.name(), api::word(host.state()), why(host.reason()), lines);
+    note("host " + host.name(), api::word(host.state()), prefixed(": ", host.reason()), lines);
   }
   for (const api::ResourceRow& resource : view.resources()) {
     for (const api::InstanceRow& one : resource.instances()) {
       there.insert(one.name());
       note(one.name(),
            api::word(one.state()) + (is_unhealthy(one) ? ", " + api::word(one.health()) : ""),
-           (one.host().empty() ? "" : " (" + one.host() + ")") + why(one.reason()), lines);
+           (one.host().empty() ? "" : " (" + one.host() + ")") + prefixed(": ", one.reason()),
+           lines);
     }
     there.insert(resource.type() + " " + resource.name());
     note(resource.type() + " " + resource.name(), api::word(resource.state()), "", lines);
   }
-  for (auto known = seen_.begin(); known != seen_.end();) {
-    if (there.contains(known->first)) {
-      ++known;
-      continue;
-    }
-    lines.push_back(known->first + ": gone");
-    known = seen_.erase(known);
+  for (const auto& [name, seen] : seen_) {
+    if (!there.contains(name)) lines.push_back(name + ": gone");
   }
+  std::erase_if(seen_, [&](const auto& entry) { return !there.contains(entry.first); });
   first_ = false;
   return lines;
 }
@@ -89,9 +85,9 @@ std::vector<std::string> Watch::update(const api::StatusView& view, Duration ela
 std::string Watch::progress(const api::StatusView& view, const Style& style) const {
   std::string out;
   for (const api::ResourceRow& resource : view.resources()) {
-    const auto done = static_cast<std::size_t>(
-        std::count_if(resource.instances().begin(), resource.instances().end(),
-                      [&](const api::InstanceRow& one) { return is_there(one, resource); }));
+    const auto done = static_cast<std::size_t>(std::ranges::count_if(
+        resource.instances(),
+        [&](const api::InstanceRow& one) { return is_there(one, resource); }));
     const auto all = static_cast<std::size_t>(resource.instances().size());
     const bool on_its_way = done < all || (resource.state() != api::ResourceState::running &&
                                            resource.state() != api::ResourceState::stopped);
@@ -99,25 +95,21 @@ std::string Watch::progress(const api::StatusView& view, const Style& style) con
     out += painted({bar(done, all, bar_characters), Paint::busy}, style.color) + " " +
            resource.name() + ": " + std::to_string(done) + " of " + std::to_string(all) +
            (resource.ensure() == api::DesiredState::running ? " run" : " stopped") + "\n";
-    std::size_t shown = 0, more = 0;
+    std::size_t shown = 0;
     for (const api::InstanceRow& one : resource.instances()) {
-      if (!moves(one)) continue;
-      if (++shown > moving_shown_max) {
-        ++more;
-        continue;
-      }
+      if (!moves(one) || ++shown > moving_shown_max) continue;
       const auto seen = seen_.find(one.name());
       std::string text = api::word(one.state());
       if (seen != seen_.end()) {
         text += (seen->second.from_begin ? " for more than " : " for ") +
                 seconds(now_ - seen->second.since);
       }
-      if (!one.host().empty()) text += " on " + one.host();
-      if (!one.load().empty()) text += ", busy: " + one.load();
-      if (!one.reason().empty()) text += ": " + one.reason();
+      text += prefixed(" on ", one.host()) + prefixed(", busy: ", one.load()) +
+              prefixed(": ", one.reason());
       out += wrap_text("  " + one.name() + " ", text, style.columns);
     }
-    if (more > 0) out += "  and " + std::to_string(more) + " more\n";
+    if (shown > moving_shown_max)
+      out += "  and " + std::to_string(shown - moving_shown_max) + " more\n";
   }
   return out;
 }

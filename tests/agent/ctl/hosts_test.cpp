@@ -66,8 +66,8 @@ TEST_F(Ctl, SiteRecoverAsksForTheNameOrRefuses) {
           "node1\n", true),
       exit_done);
   EXPECT_FALSE(sent().dry_run());
-  EXPECT_EQ(joined(sent().lost(), " "), "node2 node4");
-  EXPECT_EQ(joined(sent().addresses(), " "), "node3=10.0.0.3");
+  EXPECT_EQ(join(sent().lost(), " "), "node2 node4");
+  EXPECT_EQ(join(sent().addresses(), " "), "node3=10.0.0.3");
   EXPECT_NE(out_.find("Next:\n  agentctl hosts "), std::string::npos) << out_;
   EXPECT_EQ(run({"site", "recover", "--yes"}), exit_done);
   EXPECT_FALSE(sent().dry_run());

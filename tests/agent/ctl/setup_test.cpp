@@ -118,7 +118,7 @@ TEST_F(CtlSetup, what_a_site_says_becomes_a_good_configuration) {
   EXPECT_EQ(read.config->listen, "*:7500");
   EXPECT_EQ(read.config->timing.permit, std::chrono::seconds(3));
   EXPECT_DOUBLE_EQ(read.config->brake_share, 0.4);
-  EXPECT_THROW(write_config(config_, config_text(file)), SetupError) << "never overwritten";
+  EXPECT_THROW(write_config(config_, config_text(file)), Refusal) << "never overwritten";
 }
 
 TEST_F(CtlSetup, a_token_is_printed_and_its_secret_told_to_nobody) {
