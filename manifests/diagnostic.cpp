@@ -37,17 +37,16 @@ std::string to_string(const Diagnostic& diagnostic) {
 }
 
 Diagnostic mistake(Position at, std::string what, std::string expected) {
-  Diagnostic result;
-  result.at = std::move(at);
-  result.what = std::move(what);
-  result.expected = std::move(expected);
-  return result;
+  return {std::move(at), std::move(what), std::move(expected)};
 }
 
 Diagnostic warning(Position at, std::string what, std::string expected) {
-  Diagnostic result = mistake(std::move(at), std::move(what), std::move(expected));
-  result.severity = Severity::warning;
-  return result;
+  return {std::move(at), std::move(what), std::move(expected), {}, {}, Severity::warning};
+}
+
+Diagnostic name_too_long(Position at, std::string_view kind, std::string_view name) {
+  return mistake(std::move(at), fmt::format("a {} of {} bytes", kind, name.size()),
+                 fmt::format("at most {}", name_max));
 }
 
 Diagnostic unknown_name(Position at, std::string what, std::string_view name,
@@ -63,8 +62,8 @@ Diagnostic unknown_name(Position at, std::string what, std::string_view name,
 }
 
 bool has_errors(const std::vector<Diagnostic>& diagnostics) {
-  return std::any_of(diagnostics.begin(), diagnostics.end(),
-                     [](const Diagnostic& d) { return d.severity == Severity::error; });
+  return std::ranges::any_of(diagnostics,
+                             [](const Diagnostic& d) { return d.severity == Severity::error; });
 }
 
 void put_in_order(std::vector<Diagnostic>& diagnostics) {

@@ -33,6 +33,9 @@ struct Diagnostic {
 [[nodiscard]] Diagnostic mistake(Position at, std::string what, std::string expected = {});
 [[nodiscard]] Diagnostic warning(Position at, std::string what, std::string expected = {});
 
+// The error for a name of more than name_max bytes. `kind` is a noun such as "title".
+[[nodiscard]] Diagnostic name_too_long(Position at, std::string_view kind, std::string_view name);
+
 // A name that is none of `known`: names the nearest and, while they fit on a line, all of them.
 // unknown_name(at, "web.db.flavour", "flavour", {"image", "flavor"}, "unknown field")
 [[nodiscard]] Diagnostic unknown_name(Position at, std::string what, std::string_view name,

@@ -2,20 +2,14 @@
 
 #include <algorithm>
 
+#include "manifests/ascii.hpp"
+
 namespace cierzo::manifests {
 
 namespace {
 
 // Longer names are nobody's typing error, and comparing them costs the product of the lengths.
 constexpr std::size_t typed_max = 64;
-
-std::string to_lowercase(std::string_view text) {
-  std::string result(text);
-  for (char& c : result) {
-    if (c >= 'A' && c <= 'Z') c = static_cast<char>(c - 'A' + 'a');
-  }
-  return result;
-}
 
 }  // namespace
 
@@ -39,7 +33,7 @@ std::size_t edit_distance(std::string_view a, std::string_view b) {
 
 std::optional<std::string> nearest(std::string_view name, const std::vector<std::string>& known) {
   if (name.empty() || name.size() > typed_max) return std::nullopt;
-  const std::string wanted = to_lowercase(name);
+  const std::string wanted = to_lowercase(std::string(name));
   std::size_t least = std::max<std::size_t>(1, name.size() / 3) + 1;
   std::optional<std::string> best;
   for (const std::string& candidate : known) {

@@ -6,10 +6,6 @@ namespace cierzo::manifests {
 
 namespace {
 
-bool ends_with(std::string_view text, std::string_view end) {
-  return text.size() >= end.size() && text.substr(text.size() - end.size()) == end;
-}
-
 // From the first line that says something on; empty when none does.
 std::string_view skip_comments(std::string_view text) {
   for (;;) {
@@ -37,8 +33,8 @@ bool looks_like_yaml(std::string_view text) {
 }  // namespace
 
 Syntax syntax_of(std::string_view text, std::string_view file_name) {
-  if (ends_with(file_name, ".pp")) return Syntax::puppet;
-  if (ends_with(file_name, ".yaml") || ends_with(file_name, ".yml")) return Syntax::yaml;
+  if (file_name.ends_with(".pp")) return Syntax::puppet;
+  if (file_name.ends_with(".yaml") || file_name.ends_with(".yml")) return Syntax::yaml;
   return looks_like_yaml(text) ? Syntax::yaml : Syntax::puppet;
 }
 

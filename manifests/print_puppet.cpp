@@ -1,8 +1,8 @@
-#include <algorithm>
-#include <cstdio>
+#include <fmt/core.h>
 
-#include "manifests/join.hpp"
-#include "manifests/number.hpp"
+#include <algorithm>
+
+#include "manifests/ascii.hpp"
 #include "manifests/print.hpp"
 
 namespace cierzo::manifests {
@@ -15,8 +15,6 @@ constexpr std::size_t line_width_max = 90;  // an array or hash on one line up t
 bool needs_no_quotes(std::string_view text) {
   return is_attribute_name(text) && is_type_name(text);
 }
-
-bool is_control(char c) { return static_cast<unsigned char>(c) < 0x20 || c == 0x7f; }
 
 std::string single_quoted(std::string_view text) {
   std::string out = "'";
@@ -35,9 +33,7 @@ std::string double_quoted(std::string_view text) {
     } else if (c == '\t') {
       out += "\\t";
     } else if (is_control(c)) {
-      char code[16];
-      std::snprintf(code, sizeof code, "\\u{%x}", static_cast<unsigned>(c));
-      out += code;
+      out += fmt::format("\\u{{{:x}}}", static_cast<unsigned>(c));
     } else {
       if (c == '"' || c == '\\' || c == '$') out += '\\';
       out += c;
@@ -48,38 +44,19 @@ std::string double_quoted(std::string_view text) {
 
 // Single quotes keep everything as it is; only control characters need the escapes of double
 // quotes.
-std::string puppet_string(std::string_view text) {
-  const bool control = std::any_of(text.begin(), text.end(), is_control);
-  return control ? double_quoted(text) : single_quoted(text);
+std::string puppet_string(const std::string& text) {
+  return std::ranges::any_of(text, is_control) ? double_quoted(text) : single_quoted(text);
 }
 
 std::string key_text(const std::string& key) {
   return needs_no_quotes(key) ? key : puppet_string(key);
 }
 
-struct OneLine {
-  std::string operator()(std::monostate) const { return "undef"; }
-  std::string operator()(bool value) const { return value ? "true" : "false"; }
-  std::string operator()(std::int64_t value) const { return std::to_string(value); }
-  std::string operator()(double value) const { return print_double(value); }
-  std::string operator()(const std::string& value) const { return puppet_string(value); }
-  std::string operator()(const Array& value) const {
-    const auto print = [this](const Value& item) { return std::visit(*this, item.data); };
-    return "[" + join(value, ", ", print) + "]";
-  }
-  std::string operator()(const Hash& value) const {
-    const auto print = [this](const Entry& entry) {
-      return key_text(entry.key) + " => " + std::visit(*this, entry.value.data);
-    };
-    return "{" + join(value, ", ", print) + "}";
-  }
-};
-
 void append_value(std::string& out, const Value& value, std::size_t indent) {
-  const std::string line = std::visit(OneLine{}, value.data);
-  const auto* array = std::get_if<Array>(&value.data);
-  const auto* hash = std::get_if<Hash>(&value.data);
-  if (line.size() <= line_width_max || (array == nullptr && hash == nullptr)) {
+  const std::string line = to_line(value, {"undef", " => ", puppet_string, key_text});
+  const auto* array = value.get<Array>();
+  const auto* hash = value.get<Hash>();
+  if (line.size() <= line_width_max || !value.is_collection()) {
     out += line;
     return;
   }
@@ -104,7 +81,7 @@ void append_declaration(std::string& out, const Declaration& declaration) {
   out += declaration.type + " { " + puppet_string(declaration.title) + ":\n";
   for (const Entry& entry : declaration.attributes) {
     out += "  " + entry.key + std::string(longest - entry.key.size(), ' ') + " => ";
-    const auto* text = std::get_if<std::string>(&entry.value.data);
+    const auto* text = entry.value.get<std::string>();
     if (text != nullptr && needs_no_quotes(*text)) {
       out += *text;
     } else {

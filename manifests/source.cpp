@@ -4,6 +4,7 @@
 
 #include <algorithm>
 
+#include "manifests/ascii.hpp"
 #include "manifests/utf8.hpp"
 
 namespace cierzo::manifests {
@@ -19,9 +20,7 @@ bool continues_character(char c) { return (static_cast<unsigned char>(c) & 0xc0)
 }  // namespace
 
 Source::Source(std::string_view text, std::string file) : text_(text), file_(std::move(file)) {
-  if (text_.substr(0, byte_order_mark.size()) == byte_order_mark) {
-    text_.remove_prefix(byte_order_mark.size());
-  }
+  if (text_.starts_with(byte_order_mark)) text_.remove_prefix(byte_order_mark.size());
   if (text_.size() > text_max) return;  // a defect: nobody will ask for places in it
   lines_.push_back(0);
   std::size_t characters = 0;
@@ -65,19 +64,14 @@ std::optional<Diagnostic> Source::defect() const {
 
 std::string token_shown(std::string_view rest) {
   if (rest.empty()) return "end of the file";
-  const auto is_word = [](char c) {
-    return (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z') || (c >= '0' && c <= '9') || c == '_';
-  };
   for (const std::string_view pair : {"=>", "->", "~>", "+>", "==", "<|", "@@", "/*"}) {
     if (rest.substr(0, 2) == pair) return "'" + std::string(pair) + "'";
   }
   std::size_t end = 0;
-  while (end < rest.size() && end < token_shown_max && is_word(rest[end])) ++end;
+  while (end < rest.size() && end < token_shown_max && is_word_character(rest[end])) ++end;
   if (end == 0) end = std::max<std::size_t>(1, utf8_length(rest));
   if (rest[0] == '\n' || rest[0] == '\r') return "end of the line";
-  if (const auto byte = static_cast<unsigned char>(rest[0]); byte < 0x20 || byte == 0x7f) {
-    return rest[0] == '\t' ? "a tab" : "a control character";
-  }
+  if (is_control(rest[0])) return rest[0] == '\t' ? "a tab" : "a control character";
   if (rest[0] == '\'') return "\"'\"";
   return "'" + std::string(rest.substr(0, end)) + "'";
 }

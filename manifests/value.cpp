@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <array>
 
+#include "manifests/ascii.hpp"
+#include "manifests/join.hpp"
 #include "manifests/number.hpp"
 
 namespace cierzo::manifests {
@@ -18,52 +20,11 @@ constexpr std::array<std::string_view, 27> reserved{
     "import",   "in",          "inherits", "node",        "or",    "plan",     "private",
     "produces", "site",        "true",     "type",        "undef", "unless"};
 
-bool is_word_character(char c) {
-  return (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z') || (c >= '0' && c <= '9') || c == '_';
+std::string quote_for_message(const std::string& value) {
+  std::string text = "'" + value + "'";
+  std::ranges::replace_if(text, is_control, ' ');
+  return text;
 }
-
-struct Shower {
-  std::string operator()(std::monostate) const { return "undef"; }
-  std::string operator()(bool value) const { return value ? "true" : "false"; }
-  std::string operator()(std::int64_t value) const { return std::to_string(value); }
-  std::string operator()(double value) const { return print_double(value); }
-  std::string operator()(const std::string& value) const {
-    std::string text = "'";
-    for (const char c : value) {
-      const bool control = static_cast<unsigned char>(c) < 0x20 || c == 0x7f;
-      text += control ? ' ' : c;
-    }
-    return text + "'";
-  }
-  std::string operator()(const Array& value) const {
-    std::string text = "[";
-    for (const Value& item : value) {
-      if (text.size() > 1) text += ", ";
-      if (text.size() > shown_max) break;
-      text += std::visit(*this, item.data);
-    }
-    return text + "]";
-  }
-  std::string operator()(const Hash& value) const {
-    std::string text = "{";
-    for (const Entry& entry : value) {
-      if (text.size() > 1) text += ", ";
-      if (text.size() > shown_max) break;
-      text += entry.key + " => " + std::visit(*this, entry.value.data);
-    }
-    return text + "}";
-  }
-};
-
-struct KindName {
-  std::string_view operator()(std::monostate) const { return "undef"; }
-  std::string_view operator()(bool) const { return "a boolean"; }
-  std::string_view operator()(std::int64_t) const { return "a number"; }
-  std::string_view operator()(double) const { return "a number"; }
-  std::string_view operator()(const std::string&) const { return "a string"; }
-  std::string_view operator()(const Array&) const { return "an array"; }
-  std::string_view operator()(const Hash&) const { return "a hash"; }
-};
 
 }  // namespace
 
@@ -74,8 +35,7 @@ bool operator==(const Declaration& a, const Declaration& b) {
 }
 
 const Entry* find_entry(const Hash& hash, std::string_view key) {
-  const auto found = std::find_if(hash.begin(), hash.end(),
-                                  [key](const Entry& entry) { return entry.key == key; });
+  const auto found = std::ranges::find(hash, key, &Entry::key);
   return found == hash.end() ? nullptr : &*found;
 }
 
@@ -84,10 +44,33 @@ const Value* find(const Hash& hash, std::string_view key) {
   return entry == nullptr ? nullptr : &entry->value;
 }
 
-std::string_view kind_name(const Value& value) { return std::visit(KindName{}, value.data); }
+std::string_view kind_name(const Value& value) {
+  constexpr std::array names{"undef",    "a boolean", "a number", "a number",
+                             "a string", "an array",  "a hash"};
+  static_assert(names.size() == std::variant_size_v<decltype(value.data)>);
+  return names[value.data.index()];
+}
+
+std::string to_line(const Value& value, const Notation& notation) {
+  const auto item = [&](const Value& each) { return to_line(each, notation); };
+  const auto entry = [&](const Entry& each) {
+    return notation.key(each.key).append(notation.arrow) + item(each.value);
+  };
+  if (const auto* flag = value.get<bool>()) return *flag ? "true" : "false";
+  if (const auto* number = value.get<std::int64_t>()) return std::to_string(*number);
+  if (const auto* number = value.get<double>()) return print_double(*number);
+  if (const auto* text = value.get<std::string>()) return notation.string(*text);
+  if (const auto* array = value.get<Array>()) return "[" + join(*array, ", ", item) + "]";
+  if (const auto* hash = value.get<Hash>()) return "{" + join(*hash, ", ", entry) + "}";
+  return std::string(notation.null);
+}
+
+Array as_list(const Value& value) {
+  return value.get<Array>() ? *value.get<Array>() : Array{value};
+}
 
 std::string shown(const Value& value) {
-  std::string text = std::visit(Shower{}, value.data);
+  std::string text = to_line(value, {"undef", " => ", quote_for_message, verbatim});
   if (text.size() <= shown_max) return text;
   std::size_t end = shown_max;
   while (end > 0 && (static_cast<unsigned char>(text[end]) & 0xc0) == 0x80)
@@ -96,8 +79,7 @@ std::string shown(const Value& value) {
 }
 
 bool is_attribute_name(std::string_view text) {
-  return !text.empty() && text[0] >= 'a' && text[0] <= 'z' &&
-         std::all_of(text.begin(), text.end(), is_word_character);
+  return !text.empty() && is_lower(text[0]) && std::ranges::all_of(text, is_word_character);
 }
 
 bool is_type_name(std::string_view text) {

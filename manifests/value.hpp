@@ -34,6 +34,13 @@ struct Value {
 
   // Equality is of meaning: where something was written does not count, the order of keys does.
   friend bool operator==(const Value& a, const Value& b);
+
+  template <class T>
+  [[nodiscard]] const T* get() const {
+    return std::get_if<T>(&data);
+  }
+  [[nodiscard]] bool is_null() const { return data.index() == 0; }
+  [[nodiscard]] bool is_collection() const { return get<Array>() || get<Hash>(); }
 };
 
 struct Entry {
@@ -69,6 +76,19 @@ inline constexpr int value_nesting_max = nesting_max - 3;
 // What a value is, for a message: "undef", "a boolean", "a number", "a string", "an array", "a
 // hash".
 [[nodiscard]] std::string_view kind_name(const Value& value);
+
+// The parts of a one-line notation that differ between YAML, Puppet and messages.
+struct Notation {
+  std::string_view null, arrow;  // `arrow` separates a key from its value.
+  std::string (*string)(const std::string&);
+  std::string (*key)(const std::string&);
+};
+[[nodiscard]] std::string to_line(const Value& value, const Notation& notation);
+// For a Notation that does not quote.
+[[nodiscard]] inline std::string verbatim(const std::string& text) { return text; }
+
+// Returns the elements of an array. Any other value counts as a list of one.
+[[nodiscard]] Array as_list(const Value& value);
 
 // The value as a message quotes it: one line, cut to a readable length, strings in single quotes.
 [[nodiscard]] std::string shown(const Value& value);

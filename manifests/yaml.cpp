@@ -3,6 +3,7 @@
 #include <iterator>
 #include <utility>
 
+#include "manifests/ascii.hpp"
 #include "manifests/number.hpp"
 #include "manifests/parse.hpp"
 #include "manifests/scalar.hpp"
@@ -117,9 +118,7 @@ Number split_sign(std::string_view text) {
   return {text[0] == '-', text.substr(1)};
 }
 
-bool all_digits(std::string_view text) {
-  return !text.empty() && text.find_first_not_of("0123456789") == std::string_view::npos;
-}
+bool all_digits(std::string_view text) { return consists_of(text, decimal_digits); }
 
 // [0-9]* ( \. [0-9]* )? ( [eE] [-+]? [0-9]+ )?, with a digit in front of the exponent.
 bool is_decimal(std::string_view text) {
@@ -148,10 +147,7 @@ Scalar integer(std::string_view text, std::string_view digits, int base, bool ne
 }
 
 bool is_one_of(std::string_view text, std::initializer_list<std::string_view> words) {
-  for (const std::string_view word : words) {
-    if (text == word) return true;
-  }
-  return false;
+  return std::ranges::count(words, text) > 0;
 }
 
 }  // namespace
@@ -164,16 +160,11 @@ Scalar read_plain_scalar(std::string_view text) {
   if (is_one_of(digits, {".inf", ".Inf", ".INF", ".nan", ".NaN", ".NAN"})) {
     return refused(text, "is no number here; in quotes it is a string");
   }
-  const std::string_view prefix = digits.substr(0, 2);
-  const std::string_view behind = digits.size() > 2 ? digits.substr(2) : std::string_view{};
-  const bool has_sign = digits.size() != text.size();
-  if (prefix == "0x" && !has_sign && !behind.empty() &&
-      behind.find_first_not_of("0123456789abcdefABCDEF") == std::string_view::npos) {
-    return integer(text, behind, 16, false);
+  if (text.starts_with("0x") && consists_of(text.substr(2), hex_digits)) {
+    return integer(text, text.substr(2), 16, false);
   }
-  if (prefix == "0o" && !has_sign && !behind.empty() &&
-      behind.find_first_not_of("01234567") == std::string_view::npos) {
-    return integer(text, behind, 8, false);
+  if (text.starts_with("0o") && consists_of(text.substr(2), octal_digits)) {
+    return integer(text, text.substr(2), 8, false);
   }
   if (all_digits(digits)) {
     if (digits.size() > 1 && digits[0] == '0') {

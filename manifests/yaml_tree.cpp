@@ -12,6 +12,7 @@
 #include <sstream>
 #include <utility>
 
+#include "manifests/ascii.hpp"
 #include "manifests/source.hpp"
 #include "manifests/utf8.hpp"
 
@@ -72,8 +73,7 @@ class TreeBuilder : public YAML::EventHandler {
 
   void OnDocumentStart(const YAML::Mark& mark) override {
     if (std::exchange(begun_, true)) {
-      diagnostics_.push_back(
-          mistake(place(mark), "a second document ('---')", "one file holds one document"));
+      report(place(mark), "a second document ('---')", "one file holds one document");
       throw Stop{};
     }
   }
@@ -88,16 +88,15 @@ class TreeBuilder : public YAML::EventHandler {
   void OnAlias(const YAML::Mark& mark, YAML::anchor_t anchor) override {
     const auto found = anchors_.find(anchor);
     if (found == anchors_.end()) {
-      diagnostics_.push_back(mistake(place(mark), "an alias (*)", "stands within what it means"));
+      report(place(mark), "an alias (*)", "stands within what it means");
       return add(node(YamlNode::Kind::null, mark));
     }
     const Extent extent = extent_of(found->second);
     check_depth(open_.size() + extent.levels, place(mark));
     aliased_ += extent.nodes;
     if (aliased_ > aliased_max) {
-      diagnostics_.push_back(
-          mistake(place(mark), "an alias (*)",
-                  fmt::format("all of them stand for more than {} values", aliased_max)));
+      report(place(mark), "an alias (*)",
+             fmt::format("all of them stand for more than {} values", aliased_max));
       throw Stop{};
     }
     add(found->second);
@@ -111,7 +110,7 @@ class TreeBuilder : public YAML::EventHandler {
     scalar.text = with_latin_escapes_fixed(value);
     if (scalar.quoted) check_quotes(mark);
     if (value.find('\0') != std::string::npos) {
-      diagnostics_.push_back(mistake(scalar.at, "a NUL in a string", "no value can hold one"));
+      report(scalar.at, "a NUL in a string", "no value can hold one");
       scalar.text.clear();
     }
     if (anchor != YAML::NullAnchor) anchors_[anchor] = scalar;
@@ -151,16 +150,16 @@ class TreeBuilder : public YAML::EventHandler {
   };
 
   [[nodiscard]] YamlNode node(YamlNode::Kind kind, const YAML::Mark& mark) const {
-    YamlNode result;
-    result.kind = kind;
-    result.at = place(mark);
-    return result;
+    return {kind, {}, false, place(mark), {}, {}};
+  }
+
+  void report(const Position& at, std::string what, std::string expected) {
+    diagnostics_.push_back(mistake(at, std::move(what), std::move(expected)));
   }
 
   void check_tag(const YAML::Mark& mark, const std::string& tag) {
     if (!tag.empty() && tag != "?" && tag != "!") {
-      diagnostics_.push_back(
-          mistake(place(mark), "the tag '" + tag + "'", "leave it out: the value says what it is"));
+      report(place(mark), "the tag '" + tag + "'", "leave it out: the value says what it is");
     }
   }
 
@@ -169,7 +168,7 @@ class TreeBuilder : public YAML::EventHandler {
     const std::string_view rest = source_.text().substr(
         std::min(source_.text().size(), static_cast<std::size_t>(std::max(0, mark.pos))));
     const char quote = rest.empty() ? '\0' : rest[0];
-    if (quote == '!') diagnostics_.push_back(mistake(place(mark), "the tag '!'", "leave it out"));
+    if (quote == '!') report(place(mark), "the tag '!'", "leave it out");
     if (quote != '"' && quote != '\'') return;
     for (std::size_t i = 1; i < rest.size(); ++i) {
       if (quote == '"' && rest[i] == '\\') {
@@ -179,13 +178,12 @@ class TreeBuilder : public YAML::EventHandler {
         ++i;  // '' is a quote inside single quotes
       }
     }
-    diagnostics_.push_back(mistake(place(mark), "a string", "its closing quote is missing"));
+    report(place(mark), "a string", "its closing quote is missing");
   }
 
   void check_depth(std::size_t levels, const Position& at) {
     if (levels <= static_cast<std::size_t>(nesting_max)) return;
-    diagnostics_.push_back(
-        mistake(at, "nested too deep", fmt::format("at most {} levels", nesting_max)));
+    report(at, "nested too deep", fmt::format("at most {} levels", nesting_max));
     throw Stop{};
   }
 
@@ -212,8 +210,7 @@ class TreeBuilder : public YAML::EventHandler {
     } else if (from.kind == YamlNode::Kind::mapping) {
       std::move(from.entries.begin(), from.entries.end(), std::back_inserter(parent.merged));
     } else {
-      diagnostics_.push_back(
-          mistake(from.at, "'<<'", "takes in a mapping that has an anchor: '<<: *name'"));
+      report(from.at, "'<<'", "takes in a mapping that has an anchor: '<<: *name'");
     }
   }
 
@@ -241,14 +238,13 @@ class TreeBuilder : public YAML::EventHandler {
     parent.key_refused = true;
     if (cut_off_) return;
     if (key.kind != YamlNode::Kind::scalar) {
-      diagnostics_.push_back(mistake(key.at, "a key that is no text", "write a name, or quote it"));
+      report(key.at, "a key that is no text", "write a name, or quote it");
     } else if (key.text.size() > name_max) {
-      diagnostics_.push_back(mistake(key.at, fmt::format("a key of {} bytes", key.text.size()),
-                                     "at most " + std::to_string(name_max)));
+      diagnostics_.push_back(name_too_long(key.at, "key", key.text));
     } else if (!parent.keys.insert(key.text).second) {
       const Position first = first_place(parent.node, key.text);
-      diagnostics_.push_back(mistake(key.at, "'" + key.text + "'",
-                                     "given twice, first in line " + std::to_string(first.line)));
+      report(key.at, "'" + key.text + "'",
+             "given twice, first in line " + std::to_string(first.line));
     } else if (key.text == "<<" && !key.quoted) {
       parent.merges = true;
     } else {
@@ -279,10 +275,7 @@ class TreeBuilder : public YAML::EventHandler {
 std::optional<Diagnostic> unprintable(const Source& source) {
   const std::string_view text = source.text();
   for (std::size_t i = 0; i < text.size(); ++i) {
-    const auto byte = static_cast<unsigned char>(text[i]);
-    const bool control =
-        (byte < 0x20 && byte != '\t' && byte != '\n' && byte != '\r') || byte == 0x7f;
-    if (control) {
+    if (is_control(text[i]) && text[i] != '\t' && text[i] != '\n' && text[i] != '\r') {
       return mistake(source.at(i), "a control character", "write it as an escape in double quotes");
     }
   }
@@ -305,20 +298,6 @@ Diagnostic syntax_error(const Source& source, Position at, const YAML::Exception
                  error.msg + "; look at the indentation, brackets and quotes up to here");
 }
 
-// Runs yaml-cpp over the text. Its exceptions end here.
-void read_events(const Source& source, TreeBuilder& builder, std::vector<Diagnostic>& diagnostics) {
-  try {
-    std::istringstream stream{std::string(source.text())};
-    YAML::Parser parser(stream);
-    while (parser.HandleNextDocument(builder)) {
-    }
-  } catch (const Stop&) {
-    // The builder has said so.
-  } catch (const YAML::Exception& error) {
-    diagnostics.push_back(syntax_error(source, builder.place(error.mark), error));
-  }
-}
-
 }  // namespace
 
 const YamlNode* YamlNode::find(std::string_view key) const {
@@ -339,7 +318,16 @@ YamlTree parse_yaml_tree(std::string_view text, std::string file_name) {
     return tree;
   }
   TreeBuilder builder(source, tree.diagnostics);
-  read_events(source, builder, tree.diagnostics);
+  try {
+    std::istringstream stream{std::string(source.text())};
+    YAML::Parser parser(stream);
+    while (parser.HandleNextDocument(builder)) {
+    }
+  } catch (const Stop&) {
+    // The builder has reported the error.
+  } catch (const YAML::Exception& error) {
+    tree.diagnostics.push_back(syntax_error(source, builder.place(error.mark), error));
+  }
   tree.root = builder.take();
   put_in_order(tree.diagnostics);
   return tree;

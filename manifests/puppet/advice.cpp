@@ -1,6 +1,6 @@
 #include "manifests/puppet/advice.hpp"
+#include "manifests/ascii.hpp"
 
-#include <algorithm>
 #include <utility>
 
 namespace cierzo::manifests {
@@ -38,70 +38,67 @@ constexpr std::pair<std::string_view, std::string_view> keywords[] = {
     {"default", no_expressions},
 };
 
-bool begins_with(std::string_view text, std::string_view start) {
-  return text.substr(0, start.size()) == start;
-}
-
 }  // namespace
 
 std::string_view keyword_advice(std::string_view word) {
-  const auto found = std::find_if(std::begin(keywords), std::end(keywords),
-                                  [word](const auto& entry) { return entry.first == word; });
-  return found == std::end(keywords) ? std::string_view{} : found->second;
+  for (const auto& [keyword, advice] : keywords) {
+    if (keyword == word) return advice;
+  }
+  return {};
 }
 
 std::string_view statement_advice(std::string_view rest) {
-  if (begins_with(rest, "(")) return no_functions;
-  if (begins_with(rest, "[")) return no_overrides;
-  if (begins_with(rest, ":")) return "this looks like YAML: call the file .yaml";
-  if (begins_with(rest, "<|") || begins_with(rest, "<<|")) {
+  if (rest.starts_with("(")) return no_functions;
+  if (rest.starts_with("[")) return no_overrides;
+  if (rest.starts_with(":")) return "this looks like YAML: call the file .yaml";
+  if (rest.starts_with("<|") || rest.starts_with("<<|")) {
     return "collectors are not read; write the attributes in the resource itself";
   }
   return {};
 }
 
 std::string_view operator_advice(std::string_view rest) {
-  if (begins_with(rest, "?")) return "selectors are not read; write the value itself";
-  if (begins_with(rest, "(") || begins_with(rest, ".")) return no_functions;
+  if (rest.starts_with("?")) return "selectors are not read; write the value itself";
+  if (rest.starts_with("(") || rest.starts_with(".")) return no_functions;
   if (rest.size() > 1 && rest[0] == '=' &&
       std::string_view(">=~").find(rest[1]) == std::string_view::npos) {
     return "one value is given to one name at a time";
   }
-  if (begins_with(rest, "[")) return "elements are not taken out of values; write the value itself";
+  if (rest.starts_with("[")) return "elements are not taken out of values; write the value itself";
   for (const std::string_view symbol :
        {"==", "!=", "=~", "!~", "<", ">", "+", "-", "*", "/", "%"}) {
-    if (begins_with(rest, symbol)) return no_expressions;
+    if (rest.starts_with(symbol)) return no_expressions;
   }
   return {};
 }
 
 std::string_view value_advice(std::string_view rest) {
-  if (begins_with(rest, "@(")) return "heredocs are not read; write the text in quotes";
-  if (begins_with(rest, "(") || begins_with(rest, "!") || begins_with(rest, "-") ||
-      begins_with(rest, "*")) {
+  if (rest.starts_with("@(")) return "heredocs are not read; write the text in quotes";
+  if (rest.starts_with("(") || rest.starts_with("!") || rest.starts_with("-") ||
+      rest.starts_with("*")) {
     return no_expressions;
   }
-  if (begins_with(rest, "/")) {
+  if (rest.starts_with("/")) {
     return "regular expressions are not read; a path is written in quotes";
   }
   return {};
 }
 
 std::string_view name_advice(std::string_view rest) {
-  if (begins_with(rest, "'") || begins_with(rest, "\"")) {
+  if (rest.starts_with("'") || rest.starts_with("\"")) {
     return "an attribute's name has no quotes";
   }
-  if (!rest.empty() && ((rest[0] >= 'A' && rest[0] <= 'Z') || rest[0] == '_')) {
+  if (!rest.empty() && (is_upper(rest[0]) || rest[0] == '_')) {
     return "an attribute's name begins with a lower-case letter";
   }
   return {};
 }
 
 std::string_view arrow_advice(std::string_view rest) {
-  if (begins_with(rest, "+>")) return "values are not appended to; write the whole value with =>";
-  if (begins_with(rest, "-") && !begins_with(rest, "->"))
+  if (rest.starts_with("+>")) return "values are not appended to; write the whole value with =>";
+  if (rest.starts_with("-") && !rest.starts_with("->"))
     return "names have no hyphens; _ joins words, and => stands behind";
-  if (begins_with(rest, ":")) return "in Puppet it is 'name => value'; in YAML 'name: value'";
+  if (rest.starts_with(":")) return "in Puppet it is 'name => value'; in YAML 'name: value'";
   return {};
 }
 

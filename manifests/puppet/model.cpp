@@ -4,7 +4,7 @@
 
 #include <algorithm>
 
-#include "manifests/number.hpp"
+#include "manifests/ascii.hpp"
 
 namespace cierzo::manifests {
 
@@ -18,11 +18,11 @@ constexpr std::size_t compared_max = 200;  // variables that a misspelt one is c
 
 std::size_t weight_of(const Value& value) {
   std::size_t weight = 16;
-  if (const auto* text = std::get_if<std::string>(&value.data)) weight += text->size();
-  if (const auto* array = std::get_if<Array>(&value.data)) {
+  if (const auto* text = value.get<std::string>()) weight += text->size();
+  if (const auto* array = value.get<Array>()) {
     for (const Value& item : *array) weight += weight_of(item);
   }
-  if (const auto* hash = std::get_if<Hash>(&value.data)) {
+  if (const auto* hash = value.get<Hash>()) {
     for (const Entry& entry : *hash) weight += entry.key.size() + weight_of(entry.value);
   }
   return weight;
@@ -30,11 +30,11 @@ std::size_t weight_of(const Value& value) {
 
 int depth_of(const Value& value) {
   int depth = 0;
-  if (const auto* array = std::get_if<Array>(&value.data)) {
+  if (const auto* array = value.get<Array>()) {
     for (const Value& item : *array) depth = std::max(depth, depth_of(item));
     ++depth;
   }
-  if (const auto* hash = std::get_if<Hash>(&value.data)) {
+  if (const auto* hash = value.get<Hash>()) {
     for (const Entry& entry : *hash) depth = std::max(depth, depth_of(entry.value));
     ++depth;
   }
@@ -42,27 +42,9 @@ int depth_of(const Value& value) {
 }
 
 // A value inside a string, as Puppet writes it there: undef is nothing, strings have no quotes.
-struct Interpolated {
-  std::string operator()(std::monostate) const { return ""; }
-  std::string operator()(bool value) const { return value ? "true" : "false"; }
-  std::string operator()(std::int64_t value) const { return std::to_string(value); }
-  std::string operator()(double value) const { return print_double(value); }
-  std::string operator()(const std::string& value) const { return value; }
-  std::string operator()(const Array& value) const {
-    std::string text = "[";
-    for (std::size_t i = 0; i < value.size(); ++i) {
-      text += (i > 0 ? ", " : "") + std::visit(*this, value[i].data);
-    }
-    return text + "]";
-  }
-  std::string operator()(const Hash& value) const {
-    std::string text = "{";
-    for (std::size_t i = 0; i < value.size(); ++i) {
-      text += (i > 0 ? ", " : "") + value[i].key + " => " + std::visit(*this, value[i].value.data);
-    }
-    return text + "}";
-  }
-};
+std::string interpolate(const Value& value) {
+  return to_line(value, {"", " => ", verbatim, verbatim});
+}
 
 std::string in_line(int line) { return "first in line " + std::to_string(line); }
 
@@ -99,17 +81,13 @@ void PuppetModel::close_hash() {
   for (std::size_t i = collection.first; i + 1 < values_.size(); i += 2) {
     const Value& key = values_[i];
     // Keys of ours are strings; Puppet's numbers and booleans as keys become their text.
-    if (std::holds_alternative<Array>(key.data) || std::holds_alternative<Hash>(key.data) ||
-        std::holds_alternative<std::monostate>(key.data)) {
+    if (key.is_collection() || key.is_null()) {
       report(mistake(key.at, shown(key),
                      "a key must be a string, got " + std::string(kind_name(key))));
       continue;
     }
-    std::string text = std::visit(Interpolated{}, key.data);
-    if (text.size() > name_max) {
-      report(mistake(key.at, fmt::format("a key of {} bytes", text.size()),
-                     "at most " + std::to_string(name_max)));
-    }
+    std::string text = interpolate(key);
+    if (text.size() > name_max) report(name_too_long(key.at, "key", text));
     const auto [first, added] = line_of.emplace(text, key.at.line);
     if (!added) {
       report(mistake(key.at, "'" + text + "'", "given twice, " + in_line(first->second)));
@@ -131,7 +109,7 @@ const PuppetModel::Variable* PuppetModel::find_variable(std::string_view name, s
     known.push_back("$" + known_name);
   }
   const std::string shown_name = in_secret() ? "a variable" : "$" + std::string(name);
-  const bool is_for_shell = !name.empty() && name[0] >= 'A' && name[0] <= 'Z';
+  const bool is_for_shell = !name.empty() && is_upper(name[0]);
   Diagnostic unknown = unknown_name(
       source_.at(offset), shown_name, shown_name, std::move(known),
       is_for_shell
@@ -164,7 +142,7 @@ void PuppetModel::push_variable(std::string_view name, std::size_t offset) {
 void PuppetModel::append_variable(std::string_view name, std::size_t offset) {
   const Variable* variable = find_variable(name, offset);
   if (variable == nullptr || !charge(variable->weight, source_.at(offset))) return;
-  text_ += std::visit(Interpolated{}, variable->value.data);
+  text_ += interpolate(variable->value);
 }
 
 void PuppetModel::push_text(std::size_t offset) {
@@ -187,7 +165,7 @@ bool PuppetModel::charge(std::size_t weight, const Position& at) {
 void PuppetModel::begin_assignment(std::string_view name, std::size_t offset) {
   variable_ = std::string(name);
   variable_at_ = source_.at(offset);
-  const bool begins_well = name[0] == '_' || (name[0] >= 'a' && name[0] <= 'z');
+  const bool begins_well = name[0] == '_' || is_lower(name[0]);
   if (!begins_well || name.find(':') != std::string_view::npos) {
     report(mistake(variable_at_, "$" + variable_,
                    "a variable's name is a lower-case letter or _, then letters, digits and _"));
@@ -218,9 +196,7 @@ void PuppetModel::begin_statement(std::string_view type) {
 
 void PuppetModel::begin_defaults(std::string_view type) {
   begin_statement(type);
-  for (char& c : type_) {
-    if (c >= 'A' && c <= 'Z') c = static_cast<char>(c - 'A' + 'a');
-  }
+  type_ = to_lowercase(type_);
   in_defaults_ = true;
 }
 
@@ -228,19 +204,18 @@ void PuppetModel::end_title() { add_title(pop()); }
 
 // Of a list each element, also of a list in it, is a title; an empty one declares nothing.
 void PuppetModel::add_title(const Value& title) {
-  if (const auto* titles = std::get_if<Array>(&title.data)) {
+  if (const auto* titles = title.get<Array>()) {
     for (const Value& each : *titles) add_title(each);
     return;
   }
-  const auto* text = std::get_if<std::string>(&title.data);
+  const auto* text = title.get<std::string>();
   if (text == nullptr) {
     report(mistake(title.at, shown(title),
                    "a title must be a string, got " + std::string(kind_name(title))));
   } else if (text->empty()) {
     report(mistake(title.at, type_, "a title must not be empty"));
   } else if (text->size() > name_max) {
-    report(mistake(title.at, fmt::format("a title of {} bytes", text->size()),
-                   "at most " + std::to_string(name_max)));
+    report(name_too_long(title.at, "title", *text));
   } else {
     body_.titles.emplace_back(*text, title.at);
   }
@@ -275,8 +250,7 @@ void PuppetModel::end_attribute() {
 
 void PuppetModel::add_attribute(Entry attribute) {
   if (attribute.key.size() > name_max) {
-    report(mistake(attribute.at, fmt::format("a name of {} bytes", attribute.key.size()),
-                   "at most " + std::to_string(name_max)));
+    report(name_too_long(attribute.at, "name", attribute.key));
     return;
   }
   AttributeList& list = body_.attributes;
@@ -383,7 +357,7 @@ void PuppetModel::warn_of_idle_defaults() {
     const auto is_of_type = [&](const Declaration& each) { return each.type == defaults.first; };
     const auto& all = parsed_.declarations;
     const Hash& entries = defaults.second.entries;
-    if (entries.empty() || std::any_of(all.begin(), all.end(), is_of_type)) continue;
+    if (entries.empty() || std::ranges::any_of(all, is_of_type)) continue;
     report(warning(entries.front().at, "defaults of " + defaults.first,
                    "this file has no resource of that type, so they do nothing"));
   }

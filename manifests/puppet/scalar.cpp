@@ -1,5 +1,6 @@
 #include <algorithm>
 
+#include "manifests/ascii.hpp"
 #include "manifests/number.hpp"
 #include "manifests/scalar.hpp"
 
@@ -8,12 +9,6 @@ namespace cierzo::manifests {
 namespace {
 
 Scalar refused(std::string why) { return Scalar{Value{}, std::move(why)}; }
-
-bool only(std::string_view text, std::string_view characters) {
-  return !text.empty() && text.find_first_not_of(characters) == std::string_view::npos;
-}
-
-constexpr std::string_view decimals = "0123456789";
 
 Scalar integer(std::string_view text, int base, bool negative) {
   const std::optional<std::int64_t> value = parse_integer(text, base, negative);
@@ -27,12 +22,13 @@ bool is_float(std::string_view text) {
   if (exponent != std::string_view::npos) {
     std::string_view power = text.substr(exponent + 1);
     if (!power.empty() && power[0] == '-') power.remove_prefix(1);
-    if (!only(power, decimals)) return false;
+    if (!consists_of(power, decimal_digits)) return false;
   }
   const std::string_view mantissa = text.substr(0, exponent);
   const std::size_t point = mantissa.find('.');
-  if (point != std::string_view::npos && !only(mantissa.substr(point + 1), decimals)) return false;
-  return only(mantissa.substr(0, point), decimals);
+  if (point != std::string_view::npos && !consists_of(mantissa.substr(point + 1), decimal_digits))
+    return false;
+  return consists_of(mantissa.substr(0, point), decimal_digits);
 }
 
 // Puppet's WORD: parts joined by ::, each of letters, digits, _ and, not at its end, -.
@@ -41,13 +37,10 @@ bool is_bare_word(std::string_view text) {
   for (;;) {
     const std::size_t separator = text.find("::");
     const std::string_view part = text.substr(0, separator);
-    const auto in_word = [](char c) {
-      return (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z') || (c >= '0' && c <= '9') ||
-             c == '_' || c == '-';
-    };
+    const auto in_word = [](char c) { return is_word_character(c) || c == '-'; };
     if (part.empty() || part.back() == '-') return false;
-    if (!((part[0] >= 'a' && part[0] <= 'z') || part[0] == '_')) return false;
-    if (!std::all_of(part.begin(), part.end(), in_word)) return false;
+    if (!is_lower(part[0]) && part[0] != '_') return false;
+    if (!std::ranges::all_of(part, in_word)) return false;
     if (separator == std::string_view::npos) return true;
     text.remove_prefix(separator + 2);
   }
@@ -58,9 +51,7 @@ bool is_reserved(std::string_view text) {
   constexpr std::string_view also_values[] = {"environment", "site",     "application",
                                               "plan",        "attr",     "private",
                                               "type",        "consumes", "produces"};
-  if (std::find(std::begin(also_values), std::end(also_values), text) != std::end(also_values)) {
-    return false;
-  }
+  if (std::ranges::count(also_values, text) > 0) return false;
   return is_attribute_name(text) && !is_type_name(text);
 }
 
@@ -68,15 +59,15 @@ bool is_reserved(std::string_view text) {
 
 Scalar read_puppet_number(std::string_view text) {
   const bool negative = !text.empty() && text[0] == '-';
-  if (negative) text.remove_prefix(std::min(text.find_first_of(decimals), text.size()));
+  if (negative) text.remove_prefix(std::min(text.find_first_of(decimal_digits), text.size()));
   const std::string_view behind = text.substr(std::min<std::size_t>(2, text.size()));
   if (text.substr(0, 2) == "0x" || text.substr(0, 2) == "0X") {
-    if (!only(behind, "0123456789abcdefABCDEF")) return refused("is no hexadecimal number");
+    if (!consists_of(behind, hex_digits)) return refused("is no hexadecimal number");
     return integer(behind, 16, negative);
   }
-  if (only(text, decimals)) {
+  if (consists_of(text, decimal_digits)) {
     if (text.size() == 1 || text[0] != '0') return integer(text, 10, negative);
-    if (!only(text, "01234567")) {
+    if (!consists_of(text, octal_digits)) {
       return refused("a leading zero means octal; write the number without it, or quote it");
     }
     return integer(text, 8, negative);

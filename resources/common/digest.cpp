@@ -23,27 +23,12 @@ void require(bool works) {
   std::abort();
 }
 
-using Raw = std::array<unsigned char, EVP_MAX_MD_SIZE>;
-
-std::string in_digits(const Raw& raw, unsigned int size) {
-  constexpr const char* digits = "0123456789abcdef";
-  std::string text;
-  text.reserve(std::size_t{size} * 2);
-  for (unsigned int i = 0; i < size; ++i) {
-    text += digits[raw[i] >> 4U];
-    text += digits[raw[i] & 0xfU];
-  }
-  return text;
-}
-
 }  // namespace
 
 std::string sha256(std::string_view bytes) {
-  Raw raw{};
-  unsigned int size = 0;
-  require(algorithm() != nullptr &&
-          EVP_Digest(bytes.data(), bytes.size(), raw.data(), &size, algorithm(), nullptr) == 1);
-  return in_digits(raw, size);
+  Sha256 digest;
+  digest.add(bytes);
+  return digest.end();
 }
 
 Sha256::Sha256() : context_(EVP_MD_CTX_new()) {
@@ -58,10 +43,17 @@ void Sha256::add(std::string_view bytes) {
 }
 
 std::string Sha256::end() {
-  Raw raw{};
+  std::array<unsigned char, EVP_MAX_MD_SIZE> raw{};
   unsigned int size = 0;
   require(EVP_DigestFinal_ex(context_, raw.data(), &size) == 1);
-  return in_digits(raw, size);
+  constexpr const char* digits = "0123456789abcdef";
+  std::string text;
+  text.reserve(std::size_t{size} * 2);
+  for (unsigned int i = 0; i < size; ++i) {
+    text += digits[raw[i] >> 4U];
+    text += digits[raw[i] & 0xfU];
+  }
+  return text;
 }
 
 void append_part(std::string& bytes, std::string_view part) {

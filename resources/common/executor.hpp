@@ -56,11 +56,7 @@ void offload(Executor& executor, const std::string& strand, Duration deadline, C
   executor.offload(
       strand, deadline, [slot, call = std::move(call)]() mutable { *slot = call(); },
       [slot, done = std::move(done)](bool in_time) {
-        if (in_time) {
-          done(std::move(*slot));
-        } else {
-          done(std::nullopt);
-        }
+        done(in_time ? std::move(*slot) : std::optional<Result>());
       });
 }
 

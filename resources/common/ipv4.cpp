@@ -1,5 +1,7 @@
 #include "resources/common/ipv4.hpp"
 
+#include <fmt/core.h>
+
 #include <charconv>
 
 namespace cierzo {
@@ -58,12 +60,8 @@ std::optional<std::uint32_t> parse_ipv4(std::string_view text) {
 }
 
 std::string print_ipv4(std::uint32_t address) {
-  std::string text;
-  for (int shift = 24; shift >= 0; shift -= 8) {
-    if (!text.empty()) text += '.';
-    text += std::to_string(address >> static_cast<unsigned>(shift) & 0xffU);
-  }
-  return text;
+  return fmt::format("{}.{}.{}.{}", address >> 24U, address >> 16U & 0xffU, address >> 8U & 0xffU,
+                     address & 0xffU);
 }
 
 std::string_view unusable_address(std::uint32_t address) {
@@ -125,14 +123,8 @@ std::optional<std::uint64_t> parse_mac(std::string_view text) {
 }
 
 std::string print_mac(std::uint64_t mac) {
-  constexpr const char* digits = "0123456789abcdef";
-  std::string text;
-  for (int shift = 40; shift >= 0; shift -= 8) {
-    const std::uint64_t byte = mac >> static_cast<unsigned>(shift) & 0xffU;
-    if (!text.empty()) text += ':';
-    text += digits[byte >> 4U];
-    text += digits[byte & 0xfU];
-  }
+  std::string text = fmt::format("{:012x}", mac & 0xffffffffffffU);
+  for (std::size_t i = 10; i > 0; i -= 2) text.insert(i, 1, ':');
   return text;
 }
 

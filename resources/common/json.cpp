@@ -1,9 +1,10 @@
 #include "resources/common/json.hpp"
 
+#include <fmt/core.h>
+
 namespace cierzo {
 
 std::string json_string(std::string_view text) {
-  constexpr std::string_view hex = "0123456789abcdef";
   std::string out = "\"";
   out.reserve(text.size() + text.size() / 8 + 2);
   for (const char c : text) {
@@ -14,9 +15,7 @@ std::string json_string(std::string_view text) {
     } else if (c == '\n') {
       out += "\\n";
     } else if (byte < 0x20 || byte == 0x7f) {
-      out += "\\u00";
-      out += hex[byte >> 4];
-      out += hex[byte & 15];
+      out += fmt::format("\\u{:04x}", byte);
     } else {
       out += c;
     }

@@ -16,7 +16,6 @@ namespace {
 struct Machine {
   std::string image;
   std::map<RoleName, int> positions;  // declared ones
-  bool wanted = false;                // of at least one role within its count
   int slot = 0;                       // place among all declared addresses, from 0
   std::vector<RoleName> roles;        // all that have the address, also beyond their count
 };
@@ -48,9 +47,7 @@ std::map<std::string, Machine> vms_of(const Resource& resource, const Type& type
       }
       machine.image = slot.image;  // the last role's image wins
       machine.roles.push_back(role.name);
-      if (!wanted.contains(slot.position)) continue;
-      machine.wanted = true;
-      machine.positions[role.name] = slot.position;
+      if (wanted.contains(slot.position)) machine.positions[role.name] = slot.position;
     }
   }
   return machines;
@@ -116,7 +113,7 @@ std::vector<Instance> expand(const Resource& resource, const Type& type) {
   std::vector<Instance> instances;
   for (const std::string& address : order) {
     const Machine& machine = machines.at(address);
-    if (!machine.wanted) continue;
+    if (machine.positions.empty()) continue;
     Instance instance;
     const std::set<RoleName> roles = roles_of(machine, type, present);
     const RoleName* first = nullptr;  // the first declared one: names do not depend on parts

@@ -2,8 +2,6 @@
 
 #include <algorithm>
 
-#include "resources/model/attribute_table.hpp"
-
 namespace cierzo {
 namespace {
 
@@ -11,7 +9,8 @@ std::string override_key(const RoleName& role, const BuiltInAttribute& attribute
   return role.value + "." + std::string(attribute.name);
 }
 
-// Returns null if the role does not override the attribute.
+}  // namespace
+
 const std::string* find_override(const Resource& resource, const Type& type, const RoleName& role,
                                  const BuiltInAttribute& attribute) {
   if (!attribute.vm.parse) return nullptr;
@@ -19,8 +18,6 @@ const std::string* find_override(const Resource& resource, const Type& type, con
   const auto found = all.find(override_key(role, attribute));
   return found == all.end() || !is_role_override(type, found->first) ? nullptr : &found->second;
 }
-
-}  // namespace
 
 bool is_role_override(const Type& type, std::string_view key) {
   const std::size_t point = key.rfind('.');
@@ -71,47 +68,6 @@ VmSettings vm_settings_of(const std::vector<RoleName>& roles, const Resource& re
   if (settings.network != NetworkBy::cloud_init) settings.cloud_init = {};
   if (settings.ssh.user.empty()) settings.ssh = {};
   return settings;
-}
-
-void warn_of_images(const Resource& resource, const Type& type,
-                    const std::map<RoleName, manifests::Position>& role_at,
-                    const std::string& prefix, std::vector<manifests::Diagnostic>& diagnostics) {
-  std::map<std::string, std::string> images;
-  for (const RoleType& role : type.roles) {
-    const auto slots = resource.slots.find(role.name);
-    if (slots == resource.slots.end()) continue;
-    for (const Slot& slot : slots->second) {
-      const auto [known, added] = images.emplace(slot.address, slot.image);
-      if (added || known->second == slot.image) continue;
-      diagnostics.push_back(manifests::warning(role_at.at(role.name), prefix + role.name.value,
-                                               slot.address + " has other roles with the image " +
-                                                   known->second + ": " + slot.image + " is used"));
-      known->second = slot.image;
-    }
-  }
-}
-
-void warn_of_overrides(const Resource& resource, const Type& type,
-                       const std::map<RoleName, manifests::Position>& role_at,
-                       const std::string& prefix, std::vector<manifests::Diagnostic>& diagnostics) {
-  for (const BuiltInAttribute& attribute : built_in_attributes()) {
-    std::map<std::string, std::pair<RoleName, std::string>> known;  // by address
-    for (const RoleType& role : type.roles) {
-      const auto slots = resource.slots.find(role.name);
-      const std::string* text = find_override(resource, type, role.name, attribute);
-      if (slots == resource.slots.end() || !text) continue;
-      for (const Slot& slot : slots->second) {
-        const std::pair said{role.name, *text};
-        const auto [before, added] = known.emplace(slot.address, said);
-        if (added || before->second.second == *text) continue;
-        diagnostics.push_back(manifests::warning(
-            role_at.at(role.name), prefix + override_key(role.name, attribute),
-            slot.address + " has the role " + before->second.first.value +
-                ", too, which says otherwise: what " + role.name.value + " says is used"));
-        before->second = said;
-      }
-    }
-  }
 }
 
 }  // namespace cierzo

@@ -3,13 +3,12 @@
 // Scripts do not receive them. Pure.
 #pragma once
 
-#include <map>
 #include <set>
 #include <string>
 #include <string_view>
 #include <vector>
 
-#include "manifests/diagnostic.hpp"
+#include "resources/model/attribute_table.hpp"
 #include "resources/model/resource.hpp"
 
 namespace cierzo {
@@ -36,13 +35,9 @@ void store_role_overrides(const RoleName& role, const VmSettings& settings,
 [[nodiscard]] VmSettings vm_settings_of(const std::vector<RoleName>& roles,
                                         const Resource& resource, const Type& type);
 
-// An address with several roles is one VM. These functions add a warning for each role that
-// replaces the image or an override of an earlier role. `prefix` starts each attribute's path.
-void warn_of_images(const Resource& resource, const Type& type,
-                    const std::map<RoleName, manifests::Position>& role_at,
-                    const std::string& prefix, std::vector<manifests::Diagnostic>& diagnostics);
-void warn_of_overrides(const Resource& resource, const Type& type,
-                       const std::map<RoleName, manifests::Position>& role_at,
-                       const std::string& prefix, std::vector<manifests::Diagnostic>& diagnostics);
+// Returns null if the role does not override the attribute.
+[[nodiscard]] const std::string* find_override(const Resource& resource, const Type& type,
+                                               const RoleName& role,
+                                               const BuiltInAttribute& attribute);
 
 }  // namespace cierzo

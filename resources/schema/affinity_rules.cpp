@@ -9,7 +9,6 @@
 namespace cierzo {
 namespace {
 
-using manifests::Array;
 using manifests::Diagnostic;
 using manifests::Value;
 
@@ -42,7 +41,7 @@ bool is_apart(const Resource& resource, const RoleName& role, const RoleName& ot
 
 // Has any machine this role: declared, or brought along by one that is?
 bool has_vms(const std::vector<Instance>& machines, const RoleName& role) {
-  return std::any_of(machines.begin(), machines.end(), [&](const Instance& one) {
+  return std::ranges::any_of(machines, [&](const Instance& one) {
     return std::find(one.roles.begin(), one.roles.end(), role) != one.roles.end();
   });
 }
@@ -61,16 +60,15 @@ void read_rule(const manifests::Entry& entry, const std::string& where, RoleRule
         manifests::mistake(value.at, what, expected + ", got " + manifests::shown(value)));
   };
   if (entry.key == "apart") {
-    const auto* text = std::get_if<std::string>(&entry.value.data);
+    const auto* text = entry.value.get<std::string>();
     if (!text || (*text != "required" && *text != "preferred")) {
       return refuse(entry.value, "must be required or preferred");
     }
     rules.apart = *text == "required";
     return;
   }
-  const auto* array = std::get_if<Array>(&entry.value.data);
-  for (const Value& name : array ? *array : Array{entry.value}) {
-    const auto* text = std::get_if<std::string>(&name.data);
+  for (const Value& name : as_list(entry.value)) {
+    const auto* text = name.get<std::string>();
     if (!text || text->empty()) {
       refuse(name, "must be a name, or a list of names");
     } else if (entry.key == "with") {
@@ -81,37 +79,33 @@ void read_rule(const manifests::Entry& entry, const std::string& where, RoleRule
   }
 }
 
-void check_rules(const Resource& resource, const Type& type,
-                 const std::map<RoleName, manifests::Position>& role_at, const std::string& prefix,
-                 std::vector<Diagnostic>& diagnostics) {
-  // Which machines there are is not known while something else is wrong.
+void check_rules(const ResourceContext& context) {
+  const auto& [resource, type, role_at, prefix, diagnostics] = context;
+  // The VMs are unknown if the resource has other errors.
   std::optional<std::vector<Instance>> machines;
   if (!resource.rules.empty() && !manifests::has_errors(diagnostics)) {
     machines = expand(resource, type);
   }
   for (const auto& [role, rules] : resource.rules) {
-    const manifests::Position& at = role_at.at(role);
-    const std::string what = prefix + role.value;
     for (const RoleName& other : rules.with) {
       if (!type.role(other)) {
         std::vector<std::string> known;
         for (const RoleType& one : type.roles) known.push_back(one.name.value);
-        diagnostics.push_back(manifests::unknown_name(
-            at, what + ".with", other.value, std::move(known), "no role '" + other.value + "'"));
+        diagnostics.push_back(
+            manifests::unknown_name(role_at.at(role), prefix + role.value + ".with", other.value,
+                                    std::move(known), "no role '" + other.value + "'"));
       } else if (is_apart(resource, role, other) || is_apart(resource, other, role)) {
-        diagnostics.push_back(manifests::mistake(
-            at, what, "is to be with " + other.value + " and apart from it: say one of the two"));
+        context.error(role, "",
+                      "is to be with " + other.value + " and apart from it: say one of the two");
       } else if (machines && !role_at.contains(other) && !has_vms(*machines, other)) {
-        diagnostics.push_back(manifests::mistake(at, what + ".with",
-                                                 "there is no " + other.value +
-                                                     " in this resource: declare one, or "
-                                                     "leave this out"));
+        context.error(
+            role, ".with",
+            "there is no " + other.value + " in this resource: declare one, or leave this out");
       }
     }
     if (goes_round(resource, role)) {
-      diagnostics.push_back(
-          manifests::mistake(at, what + ".with",
-                             "comes back to " + role.value + ": one of them must be placed first"));
+      context.error(role, ".with",
+                    "comes back to " + role.value + ": one of them must be placed first");
     }
   }
 }

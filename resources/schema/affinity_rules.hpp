@@ -6,14 +6,12 @@
 #pragma once
 
 #include <array>
-#include <map>
 #include <string>
 #include <string_view>
 #include <vector>
 
 #include "manifests/diagnostic.hpp"
-#include "manifests/value.hpp"
-#include "resources/model/resource.hpp"
+#include "resources/schema/colocated_roles.hpp"
 
 namespace cierzo {
 
@@ -26,8 +24,6 @@ void read_rule(const manifests::Entry& entry, const std::string& where, RoleRule
 
 // Rules that cannot hold: `with` a role that the type does not have or no machine has, or in a
 // circle; apart from what it is to be with, or that from it.
-void check_rules(const Resource& resource, const Type& type,
-                 const std::map<RoleName, manifests::Position>& role_at, const std::string& prefix,
-                 std::vector<manifests::Diagnostic>& diagnostics);
+void check_rules(const ResourceContext& context);
 
 }  // namespace cierzo

@@ -29,19 +29,14 @@ std::string expected_of(const AttributeType& attribute) {
 }
 
 std::optional<std::string> scalar_text(const Value& value) {
-  if (const auto* text = std::get_if<std::string>(&value.data)) return *text;
-  if (const auto* number = std::get_if<std::int64_t>(&value.data)) return std::to_string(*number);
-  if (const auto* flag = std::get_if<bool>(&value.data)) return *flag ? "true" : "false";
-  if (const auto* number = std::get_if<double>(&value.data)) {
-    return manifests::print_double(*number);
-  }
-  return std::nullopt;
+  if (value.is_null() || value.is_collection()) return std::nullopt;
+  return to_line(value, {"", "", manifests::verbatim, manifests::verbatim});
 }
 
 std::optional<std::string> attribute_text(const Value& value, const AttributeType& attribute) {
   const AttributeKind kind = attribute.kind;
   if (kind == AttributeKind::strings) {
-    const auto* array = std::get_if<manifests::Array>(&value.data);
+    const auto* array = value.get<manifests::Array>();
     if (!array) return scalar_text(value);  // one string is a list of one
     std::string text;
     for (const Value& element : *array) {
@@ -65,10 +60,12 @@ std::optional<std::string> attribute_text(const Value& value, const AttributeTyp
     return std::to_string(*number);
   }
   const auto& choices = attribute.choices;
-  if (!choices.empty() && std::find(choices.begin(), choices.end(), *text) == choices.end()) {
-    return std::nullopt;
-  }
+  if (!choices.empty() && std::ranges::count(choices, *text) == 0) return std::nullopt;
   return text;
+}
+
+std::string invalid_value(const Value& value, const AttributeType& attribute) {
+  return "must be " + expected_of(attribute) + (attribute.secret ? "" : ", got " + shown(value));
 }
 
 }  // namespace cierzo

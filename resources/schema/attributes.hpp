@@ -20,4 +20,8 @@ namespace cierzo {
 [[nodiscard]] std::optional<std::string> attribute_text(const manifests::Value& value,
                                                         const AttributeType& attribute);
 
+// The message for a value that attribute_text() rejects. It does not quote a secret.
+[[nodiscard]] std::string invalid_value(const manifests::Value& value,
+                                        const AttributeType& attribute);
+
 }  // namespace cierzo

@@ -45,9 +45,8 @@ std::string_view key_error(std::string_view line) {
   if (line.find("PRIVATE KEY") != line.npos) {
     return "is a private key: it stays where it is; give the public one (.pub)";
   }
-  const bool printable = std::none_of(line.begin(), line.end(), [](char c) {
-    return static_cast<unsigned char>(c) < 0x20 && c != '\t';
-  });
+  const bool printable = std::ranges::none_of(
+      line, [](char c) { return static_cast<unsigned char>(c) < 0x20 && c != '\t'; });
   if (!printable || line.size() > key_max || line.find(" AAAA") == line.npos) {
     return "must be a public key as OpenSSH writes it (ssh-ed25519 AAAA...), or the absolute path "
            "of a file of them";
@@ -62,7 +61,7 @@ class KeyReader {
       : where_(where), read_file_(read_file), diagnostics_(diagnostics) {}
 
   void read(const Value& value) {
-    const auto* text = std::get_if<std::string>(&value.data);
+    const auto* text = value.get<std::string>();
     if (!text) return error(value.at, "must be a public key, a file of them, or a list of both");
     if (!text->starts_with('/')) return add(*text, value.at);
     const auto lines = read_text(*text, value.at, where_, read_file_, diagnostics_);
@@ -110,27 +109,24 @@ class KeyReader {
 
 std::string read_user_data(const Value& value, const std::string& where,
                            const FileReader& read_file, std::vector<Diagnostic>& diagnostics) {
-  const auto* path = std::get_if<std::string>(&value.data);
-  if (!path || !path->starts_with('/')) {
-    // What stands there instead may be user data itself, with its passwords: it is not quoted.
-    diagnostics.push_back(
-        manifests::mistake(value.at, where, "must be the absolute path of a file"));
-    return {};
-  }
+  const auto refuse = [&](const Position& at, const std::string& text) {
+    diagnostics.push_back(manifests::mistake(at, where, text));
+    return std::string();
+  };
+  const auto* path = value.get<std::string>();
+  // The value may be the user data itself, with passwords, so the message does not quote it.
+  if (!path || !path->starts_with('/'))
+    return refuse(value.at, "must be the absolute path of a file");
   auto text = read_text(*path, value.at, where, read_file, diagnostics);
   if (!text) return {};
   if (text->size() > user_data_max) {
-    diagnostics.push_back(manifests::mistake(
-        value.at, where, *path + ": is longer than 64 KiB; let it `#include` the rest"));
-    return {};
+    return refuse(value.at, *path + ": is longer than 64 KiB; let it `#include` the rest");
   }
-  if (std::none_of(std::begin(user_data_forms), std::end(user_data_forms),
-                   [&](std::string_view form) { return text->starts_with(form); })) {
-    diagnostics.push_back(manifests::mistake(
-        {*path, 1, 1}, where,
+  if (std::ranges::none_of(user_data_forms, [&](auto form) { return text->starts_with(form); })) {
+    return refuse(
+        {*path, 1, 1},
         "its first line must say what it is, such as #cloud-config or #!/bin/sh: cloud-init "
-        "ignores anything else"));
-    return {};
+        "ignores anything else");
   }
   return *std::move(text);
 }
@@ -140,7 +136,7 @@ std::string read_private_key(const Value& value, const std::string& where,
   // A file of OpenSSH begins with this, its magic, where no passphrase is needed to read it.
   constexpr std::string_view open_key =
       "-----BEGIN OPENSSH PRIVATE KEY-----\nb3BlbnNzaC1rZXktdjEAAAAABG5vbmU";
-  const auto* path = std::get_if<std::string>(&value.data);
+  const auto* path = value.get<std::string>();
   if (!path || !path->starts_with('/')) {  // It may be the key itself: it is not quoted.
     diagnostics.push_back(manifests::mistake(
         value.at, where, "must be the absolute path of a file with a private key"));
@@ -162,11 +158,7 @@ std::vector<std::string> read_ssh_keys(const Value& value, const std::string& wh
                                        const FileReader& read_file,
                                        std::vector<Diagnostic>& diagnostics) {
   KeyReader reader(where, read_file, diagnostics);
-  if (const auto* array = std::get_if<manifests::Array>(&value.data)) {
-    for (const Value& element : *array) reader.read(element);
-  } else {
-    reader.read(value);
-  }
+  for (const Value& element : as_list(value)) reader.read(element);
   return std::move(reader.keys);
 }
 

@@ -3,59 +3,88 @@
 #include <fmt/core.h>
 
 #include "manifests/join.hpp"
+#include "resources/desired/role_overrides.hpp"
 
 namespace cierzo {
+namespace {
+
+// Calls `visit` with each role name and declared slot, in the order of the type's roles.
+template <class Visit>
+void for_each_slot(const ResourceContext& context, Visit visit) {
+  for (const RoleType& role : context.type.roles) {
+    const auto slots = context.resource.slots.find(role.name);
+    if (slots == context.resource.slots.end()) continue;
+    for (const Slot& slot : slots->second) visit(role.name, slot);
+  }
+}
+
+void warn_of_shared_addresses(const ResourceContext& context) {
+  std::map<std::string, RoleName> first_role;  // By address.
+  std::map<std::pair<RoleName, RoleName>, std::set<std::string>> shared;
+  for_each_slot(context, [&](const RoleName& role, const Slot& slot) {
+    const RoleName& first = first_role.emplace(slot.address, role).first->second;
+    if (first != role) shared[{role, first}].insert(slot.address);
+  });
+  for (const auto& [roles, addresses] : shared) {
+    const std::string more =
+        addresses.size() > 1 ? fmt::format(" and {} more", addresses.size() - 1) : "";
+    context.warn(
+        roles.first, "",
+        *addresses.begin() + more + " is in the role " + roles.second.value +
+            ", too: one machine does both; if that is not meant, give each its own address");
+  }
+}
+
+void warn_of_images(const ResourceContext& context) {
+  std::map<std::string, std::string> images;  // By address.
+  for_each_slot(context, [&](const RoleName& role, const Slot& slot) {
+    std::string& image = images.emplace(slot.address, slot.image).first->second;
+    if (image == slot.image) return;
+    context.warn(
+        role, "",
+        slot.address + " has other roles with the image " + image + ": " + slot.image + " is used");
+    image = slot.image;
+  });
+}
+
+void warn_of_overrides(const ResourceContext& context, const BuiltInAttribute& attribute) {
+  std::map<std::string, std::pair<RoleName, std::string>> known;  // By address.
+  for_each_slot(context, [&](const RoleName& role, const Slot& slot) {
+    const std::string* text = find_override(context.resource, context.type, role, attribute);
+    if (!text) return;
+    auto& earlier = known.try_emplace(slot.address, role, *text).first->second;
+    if (earlier.second == *text) return;
+    context.warn(role, "." + std::string(attribute.name),
+                 slot.address + " has the role " + earlier.first.value +
+                     ", too, which says otherwise: what " + role.value + " says is used");
+    earlier = {role, *text};
+  });
+}
+
+}  // namespace
 
 std::string names_of(const std::set<RoleName>& roles) {
   return manifests::join(roles, ", ", &RoleName::value);
 }
 
-void check_anti_affinity(const Resource& resource, const Type& type,
-                         const std::map<RoleName, manifests::Position>& role_at,
-                         const std::string& prefix,
-                         std::vector<manifests::Diagnostic>& diagnostics) {
-  for (const std::set<RoleName>& apart : type.apart) {
-    std::map<std::string, RoleName> taken;  // by address
-    for (const RoleType& role : type.roles) {
-      const auto slots = resource.slots.find(role.name);
-      if (slots == resource.slots.end() || apart.count(role.name) == 0) continue;
-      for (const Slot& slot : slots->second) {
-        const auto [first, added] = taken.emplace(slot.address, role.name);
-        if (added || first->second == role.name) continue;
-        diagnostics.push_back(
-            manifests::mistake(role_at.at(role.name), prefix + role.name.value,
-                               slot.address + " is in the role " + first->second.value +
-                                   ", too: a machine has only one of {" + names_of(apart) + "}"));
-      }
-    }
+void check_exclusive_roles(const ResourceContext& context) {
+  for (const std::set<RoleName>& exclusive : context.type.apart) {
+    std::map<std::string, RoleName> first_role;  // By address.
+    for_each_slot(context, [&](const RoleName& role, const Slot& slot) {
+      if (!exclusive.contains(role)) return;
+      const RoleName& first = first_role.emplace(slot.address, role).first->second;
+      if (first == role) return;
+      context.error(role, "",
+                    slot.address + " is in the role " + first.value +
+                        ", too: a machine has only one of {" + names_of(exclusive) + "}");
+    });
   }
 }
 
-void warn_of_colocated_roles(const Resource& resource, const Type& type,
-                             const std::map<RoleName, manifests::Position>& role_at,
-                             const std::string& prefix,
-                             std::vector<manifests::Diagnostic>& diagnostics) {
-  if (type.shared_machines) return;
-  std::map<std::string, const RoleType*> first_role;
-  for (const RoleType& role : type.roles) {
-    const auto slots = resource.slots.find(role.name);
-    if (slots == resource.slots.end()) continue;
-    std::map<std::string, std::set<std::string>> shared;  // by the other role
-    for (const Slot& slot : slots->second) {
-      const auto [first, added] = first_role.emplace(slot.address, &role);
-      if (!added && first->second != &role) {
-        shared[first->second->name.value].insert(slot.address);
-      }
-    }
-    for (const auto& [other, addresses] : shared) {
-      const std::string more =
-          addresses.size() > 1 ? fmt::format(" and {} more", addresses.size() - 1) : "";
-      diagnostics.push_back(manifests::warning(
-          role_at.at(role.name), prefix + role.name.value,
-          *addresses.begin() + more + " is in the role " + other +
-              ", too: one machine does both; if that is not meant, give each its own address"));
-    }
-  }
+void warn_of_colocated_roles(const ResourceContext& context) {
+  if (!context.type.shared_machines) warn_of_shared_addresses(context);
+  warn_of_images(context);
+  for (const BuiltInAttribute& each : built_in_attributes()) warn_of_overrides(context, each);
 }
 
 }  // namespace cierzo

@@ -1,15 +1,13 @@
 #include "resources/schema/inline_roles.hpp"
 
+#include <fmt/core.h>
+
 #include <algorithm>
-#include <array>
-#include <iterator>
 #include <map>
-#include <optional>
 #include <string>
-#include <string_view>
 #include <utility>
 
-#include "manifests/join.hpp"
+#include "manifests/ascii.hpp"
 #include "resources/common/ipv4.hpp"
 #include "resources/desired/role_overrides.hpp"
 #include "resources/model/attribute_table.hpp"
@@ -28,48 +26,46 @@ using manifests::Hash;
 using manifests::Position;
 using manifests::Value;
 
-// Fields of a role in a manifest. The others are read as in every type (role_addresses.hpp).
-constexpr std::array<std::string_view, 5> commands = {"start", "check", "stop", "drain", "metrics"};
-constexpr std::array<std::string_view, 2> list_keys = {"after", "reads"};
-constexpr std::array<std::string_view, 2> word_keys = {"tries", "dispensable"};
-constexpr std::array<std::string_view, 2> other_keys = {"edges", "outputs"};
-constexpr std::array<std::string_view, 6> slot_keys = {"ip",     "ips",   "image",
-                                                       "images", "count", stateful_field};
+// How a field of an inline role is converted. `kept` fields stay in the declaration and are parsed
+// as for every other type (role_addresses.hpp).
+enum class FieldKind { kept, command, list, word, edges, outputs };
+using RoleFields = std::vector<std::pair<std::string, FieldKind>>;
 
-template <class List>
-bool contains(const List& list, std::string_view word) {
-  return std::find(list.begin(), list.end(), word) != list.end();
+const RoleFields& role_fields() {
+  static const RoleFields table = [] {
+    RoleFields all;
+    const auto add = [&](FieldKind kind, const std::vector<std::string>& names) {
+      for (const std::string& name : names) all.emplace_back(name, kind);
+    };
+    add(FieldKind::kept, {"ip", "ips", "image", "images", "count", stateful_field});
+    add(FieldKind::command, {"start", "check", "stop", "drain", "metrics"});
+    add(FieldKind::list, {"after", "reads"});
+    add(FieldKind::word, {"tries", "dispensable"});
+    add(FieldKind::edges, {"edges"});
+    add(FieldKind::outputs, {"outputs"});
+    add(FieldKind::kept, {rule_fields.begin(), rule_fields.end()});
+    add(FieldKind::kept, vm_attribute_names());
+    return all;
+  }();
+  return table;
 }
 
 // A YAML scalar in double quotes, whatever the text is.
-std::string yaml_quote(std::string_view text) {
-  constexpr std::string_view hex = "0123456789abcdef";
+std::string yaml_quote(const std::string& text) {
   std::string out = "\"";
   for (const char c : text) {
-    const auto byte = static_cast<unsigned char>(c);
-    if (c == '"' || c == '\\') {
-      out += '\\';
-      out += c;
-    } else if (byte < 0x20 || byte == 0x7f) {
-      out += "\\x";
-      out += hex[byte >> 4];
-      out += hex[byte & 15];
-    } else {
-      out += c;
-    }
+    if (c == '"' || c == '\\') out += '\\';
+    out += manifests::is_control(c) ? fmt::format("\\x{:02x}", int{c}) : std::string(1, c);
   }
   return out + "\"";
 }
 
-std::string pair(std::string_view key, const std::string& value) {
-  return yaml_quote(key) + ": " + value;
+Entry make_entry(std::string key, decltype(Value::data) data) {
+  return {std::move(key), {std::move(data), {}}, {}};
 }
 
-bool is_known(std::string_view field) {
-  return contains(slot_keys, field) || contains(commands, field) || contains(list_keys, field) ||
-         contains(word_keys, field) || contains(other_keys, field) || is_rule_field(field) ||
-         is_vm_attribute(field);
-}
+// Returns no entries if the value is not a hash.
+Hash entries_of(const Value& value) { return value.get<Hash>() ? *value.get<Hash>() : Hash{}; }
 
 class Opener {
  public:
@@ -121,7 +117,7 @@ class Opener {
   // that the attribute never has.
   [[nodiscard]] bool is_role(const Entry& entry) const {
     if (is_reserved(entry.key) || type_.attributes.count(entry.key) != 0) return false;
-    if (const auto* hash = std::get_if<Hash>(&entry.value.data)) {
+    if (const auto* hash = entry.value.get<Hash>()) {
       return !find_built_in(entry.key) || manifests::find_entry(*hash, "ip") != nullptr ||
              manifests::find_entry(*hash, "ips") != nullptr;
     }
@@ -149,131 +145,117 @@ class Opener {
   // The entry without what makes the role, which is added to the roles.
   Entry read_role(const Entry& entry) {
     Entry rest{entry.key, {Hash{}, entry.value.at}, entry.at};
-    const auto* hash = std::get_if<Hash>(&entry.value.data);
-    // What is given one address, `ip`, there is one of, always; with `ips` there are some, or none.
+    const auto* hash = entry.value.get<Hash>();
+    // A role with `ip` always has one instance. A role with `ips` has any number.
     const bool one = hash && manifests::find_entry(*hash, "ip") != nullptr;
-    std::string fields = pair("count", yaml_quote(one ? "1" : "0.."));
+    Hash fields{make_entry("count", std::string(one ? "1" : "0.."))};
     if (!hash) rest.value = entry.value;
-    for (const Entry& field : hash ? *hash : Hash{}) {
-      if (std::holds_alternative<std::monostate>(field.value.data) && is_known(field.key)) continue;
-      if (contains(slot_keys, field.key) || is_rule_field(field.key) ||
-          is_vm_attribute(field.key)) {
-        std::get<Hash>(rest.value.data).push_back(field);
-      } else if (contains(commands, field.key)) {
-        fields += command(entry.key + "-" + field.key, prefix_ + entry.key, field);
-      } else if (contains(list_keys, field.key)) {
-        fields += ", " + pair(field.key, list(field.value));
-      } else if (contains(word_keys, field.key)) {
-        const std::string where = prefix_ + entry.key + "." + field.key;
-        fields += ", " + pair(field.key, scalar(field.value, where));
-      } else if (field.key == "edges") {
-        fields += ", " + pair("edges", edges(entry.key, field));
-      } else if (field.key == "outputs") {
-        fields += ", " + pair("outputs", outputs(field, prefix_ + entry.key));
-      } else {
-        std::vector<std::string> known(slot_keys.begin(), slot_keys.end());
-        known.insert(known.end(), commands.begin(), commands.end());
-        known.insert(known.end(), list_keys.begin(), list_keys.end());
-        known.insert(known.end(), word_keys.begin(), word_keys.end());
-        known.insert(known.end(), other_keys.begin(), other_keys.end());
-        known.insert(known.end(), rule_fields.begin(), rule_fields.end());
-        for (const std::string& name : vm_attribute_names()) known.push_back(name);
-        diagnostics_.push_back(
-            unknown_field(field.at, prefix_ + entry.key + "." + field.key, field.key, known));
+    for (const Entry& field : entries_of(entry.value)) {
+      const std::string where = prefix_ + entry.key + "." + field.key;
+      const auto known =
+          std::ranges::find(role_fields(), field.key, &RoleFields::value_type::first);
+      if (known == role_fields().end()) {
+        std::vector<std::string> names;
+        for (const auto& [name, kind] : role_fields()) names.push_back(name);
+        diagnostics_.push_back(unknown_field(field.at, where, field.key, names));
+        continue;
+      }
+      if (field.value.is_null()) continue;
+      switch (known->second) {
+        case FieldKind::kept:
+          std::get<Hash>(rest.value.data).push_back(field);
+          break;
+        case FieldKind::command:
+          add_command(fields, entry.key + "-" + field.key, where, field);
+          break;
+        case FieldKind::list:
+          fields.push_back(make_entry(field.key, list(field.value)));
+          break;
+        case FieldKind::word:
+          fields.push_back(scalar(field, where));
+          break;
+        case FieldKind::edges:
+          fields.push_back(make_entry(field.key, edges(entry.key, field.value, where)));
+          break;
+        case FieldKind::outputs:
+          fields.push_back(make_entry(field.key, outputs(field.value, where)));
+          break;
       }
     }
     names_.push_back(entry.key);
-    yaml_ += pair(entry.key, "{" + fields + "}") + "\n";
+    yaml_ += yaml_quote(entry.key) + ": " +
+             to_line(Value{fields}, {"", ": ", yaml_quote, yaml_quote}) + "\n";
     return rest;
   }
 
-  // A comma and the field, with the text as a file of that name: start: {run: ROLE-start}. Empty
-  // where there is none.
-  std::string command(const std::string& file, const std::string& of, const Entry& field) {
-    const std::string where = of + "." + field.key;
-    const auto* hash = std::get_if<Hash>(&field.value.data);
+  // Stores a command as the script `file`, and adds a field such as `start: {run: ROLE-start}`.
+  void add_command(Hash& to, const std::string& file, const std::string& where,
+                   const Entry& field) {
+    const auto* hash = field.value.get<Hash>();
     const Value* text = hash ? manifests::find(*hash, "run") : &field.value;
-    const auto* said = text ? std::get_if<std::string>(&text->data) : nullptr;
-    if (!said || said->find_first_not_of(" \t\r\n") == std::string::npos) {
-      error(text ? text->at : field.at, where, "must be a command for the guest's shell");
-      return {};
+    const auto* command = text ? text->get<std::string>() : nullptr;
+    if (!command || command->find_first_not_of(" \t\r\n") == std::string::npos) {
+      return error(text ? text->at : field.at, where, "must be a command for the guest's shell");
     }
-    files_[file] = *said + (said->ends_with('\n') ? "" : "\n");
-    std::string made = pair("run", yaml_quote(file));
-    for (const Entry& more : hash ? *hash : Hash{}) {
-      if (more.key == "run") continue;
-      made += ", " + pair(more.key, scalar(more.value, where + "." + more.key));
+    files_[file] = *command + (command->ends_with('\n') ? "" : "\n");
+    Hash options{make_entry("run", file)};
+    for (const Entry& option : entries_of(field.value)) {
+      if (option.key != "run") options.push_back(scalar(option, where + "." + option.key));
     }
-    return ", " + pair(field.key, "{" + made + "}");
+    to.push_back(make_entry(field.key, options));
   }
 
   // {head: {join: COMMAND, leave: COMMAND}}
-  std::string edges(const std::string& role, const Entry& field) {
-    const std::string where = prefix_ + role + ".edges";
-    std::string made;
-    const auto* told = std::get_if<Hash>(&field.value.data);
-    if (!told) error(field.value.at, where, "must be {ROLE: {join: COMMAND, leave: COMMAND}}");
-    for (const Entry& other : told ? *told : Hash{}) {
-      const auto* programs = std::get_if<Hash>(&other.value.data);
-      if (!programs) {
-        error(other.value.at, where + "." + other.key, "must be {join: COMMAND, leave: COMMAND}");
-      }
-      std::string both;
-      for (const Entry& program : programs ? *programs : Hash{}) {
-        if (program.key == "join" || program.key == "leave") {
-          both +=
-              command(role + "-" + program.key + "-" + other.key, where + "." + other.key, program);
+  Hash edges(const std::string& role, const Value& value, const std::string& where) {
+    Hash result;
+    if (!value.get<Hash>())
+      error(value.at, where, "must be {ROLE: {join: COMMAND, leave: COMMAND}}");
+    for (const Entry& other : entries_of(value)) {
+      const std::string path = where + "." + other.key;
+      if (!other.value.get<Hash>())
+        error(other.value.at, path, "must be {join: COMMAND, leave: COMMAND}");
+      Hash scripts;
+      for (const Entry& script : entries_of(other.value)) {
+        if (script.key == "join" || script.key == "leave") {
+          add_command(scripts, role + "-" + script.key + "-" + other.key, path + "." + script.key,
+                      script);
         } else {
           diagnostics_.push_back(
-              manifests::unknown_name(program.at, where + "." + other.key + "." + program.key,
-                                      program.key, {"join", "leave"}, "unknown field"));
+              unknown_field(script.at, path + "." + script.key, script.key, {"join", "leave"}));
         }
       }
-      // Each begins with a comma.
-      made += (made.empty() ? "" : ", ") +
-              pair(other.key, "{" + (both.empty() ? both : both.substr(2)) + "}");
+      result.push_back(make_entry(other.key, scripts));
     }
-    return "{" + made + "}";
+    return result;
   }
 
-  // A list of names, or {NAME: {secret: true}}; one name is a list of one.
-  std::string outputs(const Entry& field, const std::string& role) {
-    const std::string where = role + ".outputs";
-    std::string made;
-    const auto add = [&](const std::string& name, const std::string& more) {
-      made += (made.empty() ? "" : ", ") + pair(name, "{" + more + "}");
-    };
-    const auto* named = std::get_if<Hash>(&field.value.data);
-    for (const Entry& one : named ? *named : Hash{}) {
-      std::string more;
-      const auto* marks = std::get_if<Hash>(&one.value.data);
-      for (const Entry& mark : marks ? *marks : Hash{}) {
-        more += (more.empty() ? "" : ", ") +
-                pair(mark.key, scalar(mark.value, where + "." + one.key + "." + mark.key));
+  // Accepts one name, a list of names, or {NAME: {secret: true}}.
+  Hash outputs(const Value& value, const std::string& where) {
+    Hash result;
+    for (const Entry& output : entries_of(value)) {
+      Hash options;
+      for (const Entry& option : entries_of(output.value)) {
+        options.push_back(scalar(option, where + "." + output.key + "." + option.key));
       }
-      add(one.key, more);
+      result.push_back(make_entry(output.key, options));
     }
-    if (named) return "{" + made + "}";
-    const auto* list = std::get_if<Array>(&field.value.data);
-    for (const Value& name : list ? *list : Array{field.value}) {
-      add(scalar_text(name).value_or(""), {});
+    if (value.get<Hash>()) return result;
+    for (const Value& name : as_list(value)) {
+      result.push_back(make_entry(scalar_text(name).value_or(""), Hash{}));
     }
-    return "{" + made + "}";
+    return result;
   }
 
-  // One name is a list of one.
-  std::string list(const Value& value) {
-    const auto* array = std::get_if<Array>(&value.data);
-    const auto quoted = [](const Value& name) {
-      return yaml_quote(scalar_text(name).value_or(""));
-    };
-    return "[" + manifests::join(array ? *array : Array{value}, ", ", quoted) + "]";
+  static Array list(const Value& value) {
+    Array names = as_list(value);
+    for (Value& name : names) name.data = scalar_text(name).value_or("");
+    return names;
   }
 
-  std::string scalar(const Value& value, const std::string& where) {
-    const auto text = scalar_text(value);
-    if (!text) error(value.at, where, "must be one value, got " + manifests::shown(value));
-    return yaml_quote(text.value_or(""));
+  Entry scalar(const Entry& field, const std::string& where) {
+    const auto text = scalar_text(field.value);
+    if (!text) error(field.value.at, where, "must be one value, got " + shown(field.value));
+    return make_entry(field.key, text.value_or(""));
   }
 
   // What read_type() says of "roles.store.check.every" stands in the manifest, as far as it can be
@@ -292,7 +274,7 @@ class Opener {
         const Entry* entry = manifests::find_entry(*hash, key);
         if (!entry) break;
         mine.at = path.empty() ? entry->value.at : entry->at;
-        hash = std::get_if<Hash>(&entry->value.data);
+        hash = entry->value.get<Hash>();
       }
     }
     diagnostics_.push_back(std::move(mine));

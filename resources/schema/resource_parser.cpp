@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <set>
 
+#include "manifests/ascii.hpp"
 #include "resources/desired/expand.hpp"
 #include "resources/desired/role_overrides.hpp"
 #include "resources/domain_xml/template.hpp"
@@ -28,23 +29,19 @@ using manifests::Value;
 constexpr std::size_t name_max = 40;  // with role and position a host name of at most 63
 
 bool holds_undef(const Value& value) {
-  if (const auto* array = std::get_if<manifests::Array>(&value.data)) {
-    return std::any_of(array->begin(), array->end(), holds_undef);
+  if (const auto* array = value.get<manifests::Array>()) {
+    return std::ranges::any_of(*array, holds_undef);
   }
-  if (const auto* hash = std::get_if<manifests::Hash>(&value.data)) {
-    return std::any_of(hash->begin(), hash->end(),
-                       [](const Entry& entry) { return holds_undef(entry.value); });
+  if (const auto* hash = value.get<manifests::Hash>()) {
+    return std::ranges::any_of(*hash, [](const Entry& entry) { return holds_undef(entry.value); });
   }
-  return std::holds_alternative<std::monostate>(value.data);
+  return value.is_null();
 }
 
 // One that `useradd` takes, and that no shell or ssh could take for something else.
 bool is_user_name(std::string_view text) {
-  constexpr std::string_view first = "abcdefghijklmnopqrstuvwxyz_", more = "0123456789-";
-  return !text.empty() && text.size() <= 32 && first.find(text.front()) != first.npos &&
-         std::all_of(text.begin(), text.end(), [&](char c) {
-           return first.find(c) != first.npos || more.find(c) != more.npos;
-         });
+  return manifests::consists_of(text, "abcdefghijklmnopqrstuvwxyz_0123456789-") &&
+         text.size() <= 32 && !manifests::is_digit(text[0]) && text[0] != '-';
 }
 
 class ResourceReader {
@@ -60,8 +57,7 @@ class ResourceReader {
     resource_.type_digest = type_.digest;
     resource_.name = ResourceName{declaration_.title};
     for (const Entry& entry : declaration_.attributes) {
-      const bool given = !std::holds_alternative<std::monostate>(entry.value.data);
-      if (!given && is_known(entry.key)) continue;
+      if (entry.value.is_null() && is_known(entry.key)) continue;
       // In what could not be read whole an undef may stand for what is wrong, which is said
       // already.
       if (!declaration_.complete && holds_undef(entry.value)) continue;
@@ -69,19 +65,18 @@ class ResourceReader {
     }
     check_name();
     const Value* ensure = manifests::find(declaration_.attributes, "ensure");
-    if (!ensure || std::holds_alternative<std::monostate>(ensure->data)) {
+    if (!ensure || ensure->is_null()) {
       missing(declaration_.at, "ensure", "required (running, stopped or absent)");
     }
     fill_defaults();
     check_layout();
-    check_anti_affinity(resource_, type_, role_at_, prefix_, diagnostics_);
+    const ResourceContext context{resource_, type_, role_at_, prefix_, diagnostics_};
+    check_exclusive_roles(context);
     check_cardinality();
     check_most_of();
-    check_rules(resource_, type_, role_at_, prefix_, diagnostics_);
+    check_rules(context);
     read_overrides();
-    warn_of_colocated_roles(resource_, type_, role_at_, prefix_, diagnostics_);
-    warn_of_images(resource_, type_, role_at_, prefix_, diagnostics_);
-    warn_of_overrides(resource_, type_, role_at_, prefix_, diagnostics_);
+    warn_of_colocated_roles(context);
     places_.title = to_string(declaration_.at);
     if (places_.first_mac.empty()) places_.first_mac = places_.title;
     ResourceRead result{{}, std::move(diagnostics_), std::move(resource_), std::move(places_), {}};
@@ -155,15 +150,8 @@ class ResourceReader {
 
   void read_attribute(const Entry& entry, const AttributeType& attribute) {
     auto text = attribute_text(entry.value, attribute);
-    if (!text) {
-      // A secret of the wrong kind is still a secret: it is not quoted.
-      const std::string expected = "must be " + expected_of(attribute);
-      if (attribute.secret)
-        error(entry.value.at, prefix_ + entry.key, expected);
-      else
-        refuse(entry, expected);
-      return;
-    }
+    if (!text)
+      return error(entry.value.at, prefix_ + entry.key, invalid_value(entry.value, attribute));
     if (attribute.secret) {
       diagnostics_.push_back(manifests::warning(
           entry.at, prefix_ + entry.key, "is a secret in clear text: keep this file private"));
@@ -206,15 +194,14 @@ class ResourceReader {
   }
 
   void read_pool(const Entry& entry) {
-    manifests::Array one{entry.value};
-    const auto* array = std::get_if<manifests::Array>(&entry.value.data);
+    const auto* array = entry.value.get<manifests::Array>();
     resource_.pool.clear();
     if (array && array->empty()) {
       return error(entry.value.at, prefix_ + "pool",
                    "names no host; leave it out where any host may run it");
     }
-    for (const Value& element : array ? *array : one) {
-      const auto* text = std::get_if<std::string>(&element.data);
+    for (const Value& element : as_list(entry.value)) {
+      const auto* text = element.get<std::string>();
       if (!text || text->empty()) {
         error(element.at, prefix_ + "pool",
               "must be names or addresses of hosts, got " + manifests::shown(element));
@@ -268,7 +255,7 @@ class ResourceReader {
       diagnostics_.insert(diagnostics_.end(), own.diagnostics_.begin(), own.diagnostics_.end());
     }
     check_cloud_init(cloud_init);
-    const bool none_is_so = std::all_of(role_at_.begin(), role_at_.end(), [&](const auto& role) {
+    const bool none_is_so = std::ranges::all_of(role_at_, [&](const auto& role) {
       const auto own = overrides_.find(role.first);
       return own != overrides_.end() && manifests::find(own->second, "network");
     });
@@ -324,8 +311,8 @@ class ResourceReader {
             "a guest without an address cannot be reached by ssh: say `network: cloud-init` beside "
             "it, or `network: image` where the image has its own");
     } else if (resource_.network == NetworkBy::image && resource_.ssh.key.empty() &&
-               std::none_of(for_ssh_.begin(), for_ssh_.end(),
-                            [](const Entry* entry) { return entry->key == "ssh_key"; })) {
+               std::ranges::none_of(for_ssh_,
+                                    [](const Entry* entry) { return entry->key == "ssh_key"; })) {
       error(channel_->at, what,
             "needs `ssh_key` beside it: with `network: image` nothing brings a key into the guest");
     }
@@ -334,16 +321,14 @@ class ResourceReader {
   // Instances are named after the resource, and guests after them: it must do as a host name.
   void check_name() {
     const std::string& name = resource_.name.value;
-    const auto good = [](char c) {
-      return (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z') || (c >= '0' && c <= '9') || c == '-';
-    };
+    const auto good = [](char c) { return manifests::is_alnum(c) || c == '-'; };
     const Value* given = manifests::find(declaration_.attributes, "name");
-    if (given && std::holds_alternative<std::monostate>(given->data)) given = nullptr;
+    if (given && given->is_null()) given = nullptr;
     const auto refuse_name = [&](const std::string& rule) {
       error(given ? given->at : declaration_.at, declaration_.type + "." + declaration_.title,
             rule + (given ? ", got " + manifests::shown(*given) : std::string()));
     };
-    if (name.empty() || name.size() > name_max || !std::all_of(name.begin(), name.end(), good)) {
+    if (name.empty() || name.size() > name_max || !std::ranges::all_of(name, good)) {
       refuse_name(fmt::format("a name is at most {} letters, digits and hyphens", name_max));
     } else if (name.front() == '-') {
       refuse_name("a name does not begin with a hyphen");
@@ -382,19 +367,16 @@ class ResourceReader {
     layout_ = &*std::max_element(
         type_.layouts.begin(), type_.layouts.end(),
         [&](const auto& a, const auto& b) { return declared_of(a) < declared_of(b); });
-    std::string chosen;  // a declared role of it
-    for (const RoleType& role : type_.roles) {
-      if (role_at_.count(role.name) != 0 && layout_->count(role.name) != 0 && chosen.empty()) {
-        chosen = role.name.value;
-      }
-    }
+    const auto chosen = std::ranges::find_if(type_.roles, [&](const RoleType& role) {
+      return role_at_.contains(role.name) && layout_->contains(role.name);
+    });
     for (const RoleType& role : type_.roles) {
       if (role_at_.count(role.name) == 0 || in_use(role)) continue;
-      const auto found = std::find_if(
-          type_.layouts.begin(), type_.layouts.end(),
-          [&](const std::set<RoleName>& layout) { return layout.count(role.name) != 0; });
+      const auto found = std::ranges::find_if(type_.layouts, [&](const std::set<RoleName>& layout) {
+        return layout.count(role.name) != 0;
+      });
       error(role_at_.at(role.name), prefix_ + role.name.value,
-            "cannot be mixed with " + chosen + ": use roles of {" + names_of(*layout_) +
+            "cannot be mixed with " + chosen->name.value + ": use roles of {" + names_of(*layout_) +
                 "} or of {" + names_of(*found) + "}");
     }
   }
@@ -420,14 +402,14 @@ class ResourceReader {
 
   [[nodiscard]] bool in_use(const RoleType& role) const {
     if (!layout_ || layout_->count(role.name) != 0) return true;
-    return std::none_of(type_.layouts.begin(), type_.layouts.end(),
-                        [&](const auto& layout) { return layout.count(role.name) != 0; });
+    return std::ranges::none_of(type_.layouts,
+                                [&](const auto& layout) { return layout.count(role.name) != 0; });
   }
 
   // Does another declared role bring this one along?
   [[nodiscard]] bool brought_along(const RoleType& role) const {
     if (role.taken_by_if_missing && role_at_.count(*role.taken_by_if_missing) != 0) return true;
-    return std::any_of(role_at_.begin(), role_at_.end(), [&](const auto& declared) {
+    return std::ranges::any_of(role_at_, [&](const auto& declared) {
       const auto& parts = type_.role(declared.first)->composed_of;
       return std::find(parts.begin(), parts.end(), role.name) != parts.end();
     });

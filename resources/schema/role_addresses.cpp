@@ -38,6 +38,15 @@ std::string counted(std::size_t count, const std::string& what, const std::strin
   return std::to_string(count) + " " + what + (count == 1 ? "" : plural);
 }
 
+// An absolute path, or the name of a file in the host's image directory.
+bool is_image(const std::string& text) {
+  for (const char c : text) {
+    if (static_cast<unsigned char>(c) < 0x20) return false;
+  }
+  if (text.starts_with('/')) return text.size() > 1 && text.back() != '/';
+  return !text.empty() && text != "." && text != ".." && text.find('/') == std::string::npos;
+}
+
 class Reader {
  public:
   Reader(const RoleType& role, const std::string& where, const FileReader& read_file,
@@ -45,21 +54,24 @@ class Reader {
       : role_(role), where_(where), read_file_(read_file), diagnostics_(diagnostics) {}
 
   void read(const Value& value) {
-    if (const auto* hash = std::get_if<Hash>(&value.data)) {
-      read_hash(*hash, value.at);
-      return;
-    }
-    const auto* array = std::get_if<Array>(&value.data);
-    if (!array || array->empty()) {
+    if (const auto* hash = value.get<Hash>()) return read_hash(*hash, value.at);
+    const Array parts = value.get<Array>() ? *value.get<Array>() : Array{};
+    if (!parts.empty() && parts[0].is_collection()) {
+      for (const Value& part : parts) read(part);
+    } else if (parts.size() == 2 && parts[0].get<std::string>() && parts[1].get<std::string>()) {
+      read_pair({*parts[0].get<std::string>(), parts[0].at},
+                {*parts[1].get<std::string>(), parts[1].at});
+    } else {
       error(value.at, where_, std::string(forms) + ", got " + manifests::shown(value));
-      return;
     }
-    if (std::holds_alternative<Array>(array->front().data) ||
-        std::holds_alternative<Hash>(array->front().data)) {
-      for (const Value& element : *array) read(element);
-      return;
+  }
+
+  void check_count() {
+    const int slots = static_cast<int>(values.slots.size());
+    if (values.count && slots > 0 && *values.count > slots) {
+      error(count_at_, where_ + ".count",
+            fmt::format("is {} but there are {} addresses", *values.count, slots));
     }
-    read_pair(*array, value);
   }
 
   RoleValues values;
@@ -69,22 +81,10 @@ class Reader {
     diagnostics_.push_back(manifests::mistake(at, what, expected));
   }
 
-  void read_pair(const Array& array, const Value& whole) {
-    std::vector<Word> words;
-    for (const Value& element : array) {
-      const auto* text = std::get_if<std::string>(&element.data);
-      if (text) words.push_back({*text, element.at});
-    }
-    if (words.size() != 2 || array.size() != 2) {
-      error(whole.at, where_, std::string(forms) + ", got " + manifests::shown(whole));
-      return;
-    }
-    if (words[0].text.starts_with('/')) {
-      const std::vector<Word> addresses = addresses_of(lines_of(words[0]));
-      add(addresses, lines_of(words[1]), words[1].at);
-    } else {
-      add(addresses_of({words[0]}), {words[1]}, words[1].at);
-    }
+  void read_pair(const Word& ip, const Word& image) {
+    if (!ip.text.starts_with('/')) return add(addresses_of({ip}), {image}, image.at);
+    const std::vector<Word> addresses = addresses_of(lines_of(ip));
+    add(addresses, lines_of(image), image.at);
   }
 
   void read_hash(const Hash& hash, const Position& at) {
@@ -92,8 +92,7 @@ class Reader {
     Position images_at = at;
     bool ips_given = false, images_given = false;
     for (const Entry& entry : hash) {
-      const bool given = !std::holds_alternative<std::monostate>(entry.value.data);
-      if (!given && is_known(entry.key)) continue;
+      if (entry.value.is_null() && is_known(entry.key)) continue;
       if (entry.key == "ip" || entry.key == "ips") {
         if (ips_given) error(entry.at, where_, "has both ip and ips");
         ips_given = true;
@@ -129,22 +128,16 @@ class Reader {
 
   // One string; where several are allowed also a list of them, or a file with one a line.
   std::vector<Word> words_of(const Value& value, bool several) {
-    if (const auto* text = std::get_if<std::string>(&value.data)) {
-      if (several && text->starts_with('/')) return lines_of({*text, value.at});
-      return {{*text, value.at}};
-    }
+    const auto* path = value.get<std::string>();
+    if (several && path && path->starts_with('/')) return lines_of({*path, value.at});
     std::vector<Word> words;
-    if (const auto* array = std::get_if<Array>(&value.data); array && several) {
-      for (const Value& element : *array) {
-        const auto* text = std::get_if<std::string>(&element.data);
-        if (text)
-          words.push_back({*text, element.at});
-        else
-          error(element.at, where_, "must be a string, got " + manifests::shown(element));
+    for (const Value& element : several ? as_list(value) : Array{value}) {
+      if (const auto* text = element.get<std::string>()) {
+        words.push_back({*text, element.at});
+      } else {
+        error(element.at, where_, "must be a string, got " + manifests::shown(element));
       }
-      return words;
     }
-    error(value.at, where_, "must be a string, got " + manifests::shown(value));
     return words;
   }
 
@@ -169,7 +162,7 @@ class Reader {
     const auto text = attribute_text(entry.value, boolean);
     const std::string at = where_ + "." + entry.key;
     if (!text) {
-      error(entry.value.at, at, "must be true or false, got " + manifests::shown(entry.value));
+      error(entry.value.at, at, invalid_value(entry.value, boolean));
     } else if (values.stateful && *values.stateful != (*text == "true")) {
       error(entry.at, at, "is both true and false; it applies to all VMs of the role");
     } else {
@@ -204,10 +197,7 @@ class Reader {
     if (auto text = attribute_text(entry.value, known->second)) {
       values.attributes[entry.key] = *text;
     } else {
-      const bool show = !known->second.secret;
-      error(entry.value.at, at,
-            "must be " + expected_of(known->second) +
-                (show ? ", got " + manifests::shown(entry.value) : std::string()));
+      error(entry.value.at, at, invalid_value(entry.value, known->second));
     }
   }
 
@@ -291,8 +281,7 @@ class Reader {
     for (std::size_t i = 0; i < addresses.size(); ++i) {
       const Word& address = addresses[i];
       const auto [first, added] = values.places.emplace(address.text, address.at);
-      if (!added && (!said || said->at.line != address.at.line ||
-                     said->at.column != address.at.column || said->at.file != address.at.file)) {
+      if (!added && (!said || to_string(said->at) != to_string(address.at))) {
         error(address.at, where_,
               "has the address " + address.text + " twice, first at " + to_string(first->second));
         said = &address;
@@ -307,16 +296,6 @@ class Reader {
     }
   }
 
- public:
-  void finish() {
-    const int slots = static_cast<int>(values.slots.size());
-    if (values.count && slots > 0 && *values.count > slots) {
-      error(count_at_, where_ + ".count",
-            fmt::format("is {} but there are {} addresses", *values.count, slots));
-    }
-  }
-
- private:
   const RoleType& role_;
   const std::string& where_;
   const FileReader& read_file_;
@@ -326,19 +305,11 @@ class Reader {
 
 }  // namespace
 
-bool is_image(const std::string& text) {
-  for (const char c : text) {
-    if (static_cast<unsigned char>(c) < 0x20) return false;
-  }
-  if (text.starts_with('/')) return text.size() > 1 && text.back() != '/';
-  return !text.empty() && text != "." && text != ".." && text.find('/') == std::string::npos;
-}
-
 RoleValues read_role_values(const Value& value, const RoleType& role, const std::string& where,
                             const FileReader& read_file, std::vector<Diagnostic>& diagnostics) {
   Reader reader(role, where, read_file, diagnostics);
   reader.read(value);
-  reader.finish();
+  reader.check_count();
   return std::move(reader.values);
 }
 

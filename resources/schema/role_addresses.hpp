@@ -37,7 +37,4 @@ struct RoleValues {
                                           const std::string& where, const FileReader& read_file,
                                           std::vector<manifests::Diagnostic>& diagnostics);
 
-// An absolute path, or the name of a file in the host's folder of images.
-[[nodiscard]] bool is_image(const std::string& text);
-
 }  // namespace cierzo

@@ -18,7 +18,8 @@ std::optional<int> small_number(const std::string& text) {
   return value;
 }
 
-std::optional<Duration> parse_duration(const std::string& text) {
+// Accepts "500ms", "5s" and "2m", but not 0.
+static std::optional<Duration> parse_duration(const std::string& text) {
   const std::size_t digits = text.find_first_not_of("0123456789");
   if (digits == std::string::npos) return std::nullopt;
   const auto number = small_number(text.substr(0, digits));

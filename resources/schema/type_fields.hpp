@@ -21,9 +21,6 @@ namespace cierzo {
 // 0 to 9999, as decimal digits; none otherwise.
 [[nodiscard]] std::optional<int> small_number(const std::string& text);
 
-// "500ms", "5s", "2m"; none otherwise, and for 0.
-[[nodiscard]] std::optional<Duration> parse_duration(const std::string& text);
-
 class TypeFields {
  public:
   TypeFields(const std::map<std::string, std::string>& files,

@@ -59,14 +59,9 @@ TypesRead load_types(const std::vector<std::string>& roots) {
     for (const std::string& folder : folders) {
       std::string error;
       const auto files = read_type_directory(folder, error);
-      if (!error.empty()) {
-        read.diagnostics.push_back(manifests::mistake({folder, 0, 0}, "type", error));
-        const std::string name = fs::path(folder).filename().string();
-        read.unusable[name] = {read.diagnostics.back()};
-        read.types.erase(name);
-        continue;
-      }
-      TypeRead one = read_type(files, folder);
+      TypeRead one = error.empty()
+                         ? read_type(files, folder)
+                         : TypeRead{{}, {}, {manifests::mistake({folder, 0, 0}, "type", error)}};
       read.diagnostics.insert(read.diagnostics.end(), one.diagnostics.begin(),
                               one.diagnostics.end());
       if (one.type) {

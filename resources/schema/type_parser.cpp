@@ -22,19 +22,13 @@ using Kind = YamlNode::Kind;
 // A port is an integer with the range that ports have.
 void read_kind(const YamlNode& node, const std::string& where, AttributeType& attribute,
                TypeFields& fields) {
-  const auto known = std::map<std::string, AttributeKind>{{"string", AttributeKind::string},
-                                                          {"integer", AttributeKind::integer},
-                                                          {"port", AttributeKind::integer},
-                                                          {"boolean", AttributeKind::boolean},
-                                                          {"strings", AttributeKind::strings}};
-  const auto found = known.find(node.text);
-  if (found == known.end()) {
-    fields.unknown(node.at, where + ".kind", node.text,
-                   {"string", "integer", "port", "boolean", "strings"},
-                   "unknown kind '" + node.text + "'");
-    return;
+  const std::vector<std::string> kinds{"string", "integer", "port", "boolean", "strings"};
+  if (std::ranges::count(kinds, node.text) == 0) {
+    fields.unknown(node.at, where + ".kind", node.text, kinds, "unknown kind '" + node.text + "'");
   }
-  attribute.kind = found->second;
+  if (node.text == "integer" || node.text == "port") attribute.kind = AttributeKind::integer;
+  if (node.text == "boolean") attribute.kind = AttributeKind::boolean;
+  if (node.text == "strings") attribute.kind = AttributeKind::strings;
   if (node.text == "port") {
     attribute.least = 1;
     attribute.most = 65535;
@@ -47,7 +41,7 @@ void read_range(const YamlNode& node, const std::string& where, AttributeType& a
     const YamlNode* found = node.find(key);
     if (!found) return;
     const auto read = manifests::yaml_value(*found, fields.diagnostics);
-    const auto* number = std::get_if<std::int64_t>(&read.data);
+    const auto* number = read.get<std::int64_t>();
     if (!number || attribute.kind != AttributeKind::integer) {
       fields.error(found->at, where + "." + key, "must be a whole number, of a kind that is one");
       return;
@@ -115,76 +109,42 @@ std::map<std::string, AttributeType> read_attributes(const YamlNode& node, const
   return attributes;
 }
 
-std::optional<Program> read_program(const YamlNode& node, const std::string& where,
-                                    TypeFields& fields) {
-  Program program;
-  if (node.kind == Kind::scalar) {
-    program.script = node.text;
+void read_positive(const YamlNode& node, const std::string& where, const std::string& key,
+                   int& value, TypeFields& fields) {
+  const YamlNode* found = node.find(key);
+  if (!found) return;
+  if (const auto number = small_number(found->text); number && *number >= 1) {
+    value = *number;
   } else {
-    fields.known_keys(node, where, {"run", "timeout"});
-    const YamlNode* run = node.find("run");
-    program.script = run ? run->text : "";
-    fields.duration(node, where, "timeout", program.timeout);
+    fields.error(found->at, where + "." + key, "must be 1 or more, got '" + found->text + "'");
   }
-  if (!fields.has_script(program.script, node.at, where)) return std::nullopt;
-  return program;
 }
 
-std::optional<Check> read_check(const YamlNode& node, const std::string& where,
-                                TypeFields& fields) {
-  Check check;
-  if (node.kind == Kind::scalar) {
-    check.script = node.text;
-  } else {
-    fields.known_keys(node, where, {"run", "every", "timeout", "failures"});
-    const YamlNode* run = node.find("run");
-    check.script = run ? run->text : "";
-    fields.duration(node, where, "every", check.every);
-    fields.duration(node, where, "timeout", check.timeout);
-    if (const YamlNode* failures = node.find("failures")) {
-      if (const auto number = small_number(failures->text); number && *number >= 1) {
-        check.failures = *number;
-      } else {
-        fields.error(failures->at, where + ".failures",
-                     "must be 1 or more, got '" + failures->text + "'");
-      }
+// Reads the script under `key`, which is a file name or a mapping with `run` and options. The
+// options are the members that `Script` has.
+template <class Script>
+void read_script(const YamlNode& parent, const std::string& path, const std::string& key,
+                 std::optional<Script>& to, TypeFields& fields) {
+  const YamlNode* node = parent.find(key);
+  if (!node) return;
+  const std::string where = path + "." + key;
+  Script script;
+  script.script = node->text;
+  if (node->kind != Kind::scalar) {
+    if (const YamlNode* run = node->find("run")) script.script = run->text;
+    std::vector<std::string> keys{"run"};
+    const auto duration = [&](const char* name, Duration& value) {
+      fields.duration(*node, where, keys.emplace_back(name), value);
+    };
+    if constexpr (!std::is_same_v<Script, Program>) duration("every", script.every);
+    duration("timeout", script.timeout);
+    if constexpr (std::is_same_v<Script, Drain>) duration("deadline", script.deadline);
+    if constexpr (std::is_same_v<Script, Check>) {
+      read_positive(*node, where, keys.emplace_back("failures"), script.failures, fields);
     }
+    fields.known_keys(*node, where, keys);
   }
-  if (!fields.has_script(check.script, node.at, where)) return std::nullopt;
-  return check;
-}
-
-std::optional<Drain> read_drain(const YamlNode& node, const std::string& where,
-                                TypeFields& fields) {
-  Drain drain;
-  if (node.kind == Kind::scalar) {
-    drain.script = node.text;
-  } else {
-    fields.known_keys(node, where, {"run", "every", "timeout", "deadline"});
-    const YamlNode* run = node.find("run");
-    drain.script = run ? run->text : "";
-    fields.duration(node, where, "every", drain.every);
-    fields.duration(node, where, "timeout", drain.timeout);
-    fields.duration(node, where, "deadline", drain.deadline);
-  }
-  if (!fields.has_script(drain.script, node.at, where)) return std::nullopt;
-  return drain;
-}
-
-std::optional<Metrics> read_metrics(const YamlNode& node, const std::string& where,
-                                    TypeFields& fields) {
-  Metrics metrics;
-  if (node.kind == Kind::scalar) {
-    metrics.script = node.text;
-  } else {
-    fields.known_keys(node, where, {"run", "every", "timeout"});
-    const YamlNode* run = node.find("run");
-    metrics.script = run ? run->text : "";
-    fields.duration(node, where, "every", metrics.every);
-    fields.duration(node, where, "timeout", metrics.timeout);
-  }
-  if (!fields.has_script(metrics.script, node.at, where)) return std::nullopt;
-  return metrics;
+  if (fields.has_script(script.script, node->at, where)) to = std::move(script);
 }
 
 std::vector<Edge> read_edges(const YamlNode& node, const std::string& where, TypeFields& fields) {
@@ -193,12 +153,8 @@ std::vector<Edge> read_edges(const YamlNode& node, const std::string& where, Typ
     const std::string at = where + "." + entry.key;
     Edge edge{fields.role(entry.key, entry.at, at), {}, {}};
     fields.known_keys(entry.value, at, {"join", "leave"});
-    if (const YamlNode* join = entry.value.find("join")) {
-      edge.join = read_program(*join, at + ".join", fields);
-    }
-    if (const YamlNode* leave = entry.value.find("leave")) {
-      edge.leave = read_program(*leave, at + ".leave", fields);
-    }
+    read_script(entry.value, at, "join", edge.join, fields);
+    read_script(entry.value, at, "leave", edge.leave, fields);
     edges.push_back(std::move(edge));
   }
   return edges;
@@ -236,16 +192,6 @@ void read_never_below(const YamlNode& node, const std::string& where, RoleType& 
   role.never_below = *number;
 }
 
-void read_tries(const YamlNode& node, const std::string& where, RoleType& role,
-                TypeFields& fields) {
-  const auto number = small_number(node.text);
-  if (number && *number >= 1) {
-    role.tries = *number;
-  } else {
-    fields.error(node.at, where + ".tries", "must be 1 or more, got '" + node.text + "'");
-  }
-}
-
 // {url: {}, token: {secret: true}}
 std::map<std::string, bool> read_outputs(const YamlNode& node, const std::string& where,
                                          TypeFields& fields) {
@@ -278,22 +224,12 @@ RoleType read_role(const YamlEntry& entry, TypeFields& fields) {
     read_never_below(*below, where, role, fields);
   for (const RoleName& name : fields.roles(node, where, "after")) role.after.insert(name);
   for (const RoleName& name : fields.roles(node, where, "reads")) role.reads.insert(name);
-  const auto program = [&](const char* key) -> std::optional<Program> {
-    const YamlNode* found = node.find(key);
-    return found ? read_program(*found, where + "." + key, fields) : std::nullopt;
-  };
-  role.start = program("start");
-  role.stop = program("stop");
-  if (const YamlNode* check = node.find("check")) {
-    role.check = read_check(*check, where + ".check", fields);
-  }
-  if (const YamlNode* drain = node.find("drain")) {
-    role.drain = read_drain(*drain, where + ".drain", fields);
-  }
-  if (const YamlNode* metrics = node.find("metrics")) {
-    role.metrics = read_metrics(*metrics, where + ".metrics", fields);
-  }
-  if (const YamlNode* tries = node.find("tries")) read_tries(*tries, where, role, fields);
+  read_script(node, where, "start", role.start, fields);
+  read_script(node, where, "stop", role.stop, fields);
+  read_script(node, where, "check", role.check, fields);
+  read_script(node, where, "drain", role.drain, fields);
+  read_script(node, where, "metrics", role.metrics, fields);
+  read_positive(node, where, "tries", role.tries, fields);
   if (const YamlNode* edges = node.find("edges")) {
     role.edges = read_edges(*edges, where + ".edges", fields);
   }
@@ -387,9 +323,7 @@ void refuse_cycles(const Type& type, const YamlNode& roles, TypeFields& fields) 
     const RoleType* role = type.role(RoleName{entry.key});
     if (role && cyclic(*role)) {
       const std::string chain = manifests::join(path, " after ", &RoleName::value);
-      const auto first =
-          std::find_if(roles.entries.begin(), roles.entries.end(),
-                       [&](const YamlEntry& one) { return one.key == path.front().value; });
+      const auto first = std::ranges::find(roles.entries, path.front().value, &YamlEntry::key);
       fields.error(first->at, "roles." + first->key + ".after", "waits for itself: " + chain);
       return;
     }
