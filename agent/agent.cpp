@@ -81,7 +81,7 @@ WorkerConfig Agent::worker_config() const {
   worker.process = process_;
   worker.networks = config_.networks;
   worker.fresh_boot = !stored.last_boot.empty() && stored.last_boot != boot_;
-  worker.high_water = stored.command_mark;
+  worker.high_water = stored.command_high_water;
   worker.unfinished = stored.unfinished;
   worker.mutations = mutations_;
   worker.tunnel = deps_.tunnel;
@@ -92,9 +92,9 @@ WorkerConfig Agent::worker_config() const {
 
 election::CommandContext Agent::host_lease() const {
   election::CommandContext context;
-  context.heard = node_.permit_term();
+  context.leader_term = node_.host_lease_term();
   context.host_lease_valid = node_.host_lease_valid(now());
-  context.permit_spell = node_.permit_spell(now());
+  context.lease_epoch = node_.lease_epoch(now());
   return context;
 }
 
@@ -124,7 +124,7 @@ void Agent::start() {
 void Agent::tick() {
   if (Leader* leader = leadership_.leader()) {
     for (const election::HostStatus& host : node_.hosts(now())) {
-      if (host.heard && host.liveness == election::Liveness::alive) check_report(host);
+      if (host.seen && host.liveness == election::Liveness::online) check_report(host);
     }
     leader->want_report(config_.self, reports_.digest());
     leader->tick();
@@ -234,7 +234,7 @@ void Agent::handle(const election::CatalogCommitted&) {
   if (Leader* leader = leadership_.leader()) leader->catalog_changed(node_.committed());
 }
 
-void Agent::handle(const election::HostHeard& fact) {
+void Agent::handle(const election::HostOnline& fact) {
   if (Leader* leader = leadership_.leader()) {
     leader->host_acknowledged(fact.host, fact.boot, fact.state_id, fact.run);
   }
@@ -242,11 +242,11 @@ void Agent::handle(const election::HostHeard& fact) {
   deps_.executor.post([this] { leadership_.clear_fencing_records(); });
 }
 
-void Agent::handle(const election::HostSuspect& fact) {
+void Agent::handle(const election::HostUnreachable& fact) {
   host_changed(fact.host, HostState::suspect, "suspect: it does not answer");
 }
 
-void Agent::handle(const election::HostHeld& fact) {
+void Agent::handle(const election::HostStopped& fact) {
   host_changed(fact.host, HostState::held, "held: its agent was stopped, its VMs run on");
 }
 

@@ -84,9 +84,9 @@ class Agent final : private ElectionListener, private WorkerOwner {
   void handle(const election::WriteCommitted& fact) { catalog_.finish(fact); }
   void handle(const election::WriteUnknown& fact) { catalog_.finish(fact); }
   void handle(const election::WriteRefused& fact) { catalog_.finish(fact); }
-  void handle(const election::HostHeard& fact);
-  void handle(const election::HostSuspect& fact);
-  void handle(const election::HostHeld& fact);
+  void handle(const election::HostOnline& fact);
+  void handle(const election::HostUnreachable& fact);
+  void handle(const election::HostStopped& fact);
   void handle(const election::HostLost& fact);
   void handle(const election::InventoryDigest& fact);
   void handle(const election::MembersChanged& fact) { deps_.network.set_members(fact.members); }

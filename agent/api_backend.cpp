@@ -28,7 +28,7 @@ std::vector<api::HostRow> ApiBackend::host_rows() const {
   const Leader* leader = parts_.leadership.leader();
   std::map<HostId, Time> last_seen;
   for (const election::HostStatus& host : node_.hosts(now())) {
-    if (host.heard) last_seen[host.id] = host.last_heard;
+    if (host.seen) last_seen[host.id] = host.last_seen;
   }
   std::vector<api::HostRow> rows;
   const HostMaintenance upkeep =
@@ -126,8 +126,8 @@ std::string ApiBackend::explain_removal() const {
 std::string ApiBackend::explain_no_leader() const {
   if (const std::string out = explain_removal(); !out.empty()) return out;
   const auto state = node_.state_status(now());
-  const election::Shortage shortage = node_.shortage(now());
-  std::string text = election::to_string(shortage, node_.members());
+  const election::QuorumStatus quorum_status = node_.quorum_status(now());
+  std::string text = election::to_string(quorum_status, node_.members());
   if (!state.has_state && !state.silent.empty()) {
     text +=
         "; this host has no state, and a new site starts only when every voter answers; silent:";

@@ -166,7 +166,7 @@ class Daemon::Impl final : private PeerNetwork, private AgentProcess, private Tu
             [this](HostId peer, bool up) {
               if (!up) agent_.connection_broken(peer);
             },
-            [this](const api::JoinRequest& request, const GuestAnswer& answer) {
+            [this](const api::JoinRequest& request, const JoinReply& answer) {
               agent_.request(
                   {"POST", "/v1/site/join", api::to_json(request), 0, 0},
                   [answer](const api::ApiResponse& done) { answer(done.status, done.body); });
@@ -176,7 +176,7 @@ class Daemon::Impl final : private PeerNetwork, private AgentProcess, private Tu
   }
 
   bool send_part(HostId to, const TunnelPart& part) override { return transport_.send(to, part); }
-  void set_passing(HostId other, bool is_open) override { transport_.set_passing(other, is_open); }
+  void set_tunnel_open(HostId other, bool is_open) override { transport_.set_tunnel_open(other, is_open); }
 
   asio::io_context& io_;
   const std::string boot_;

@@ -4,15 +4,15 @@ namespace cierzo {
 
 void ReportPublisher::publish_if_lease_changed() {
   const election::Node& node = election_.node();
-  if (lease_term_ != node.permit_term() || lease_epoch_ != node.permit_spell(executor_.now())) {
+  if (lease_term_ != node.host_lease_term() || lease_epoch_ != node.lease_epoch(executor_.now())) {
     publish_if_changed();
   }
 }
 
 void ReportPublisher::update(bool even_if_unchanged) {
   const election::Node& node = election_.node();
-  lease_term_ = node.permit_term();
-  lease_epoch_ = node.permit_spell(executor_.now());
+  lease_term_ = node.host_lease_term();
+  lease_epoch_ = node.lease_epoch(executor_.now());
   const std::string current = report_digest(worker_.report());
   if (current == digest_ && !even_if_unchanged) return;
   digest_ = current;

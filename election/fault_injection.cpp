@@ -17,14 +17,14 @@ constexpr std::array<const char*, static_cast<std::size_t>(Mutation::count)> nam
     "12",
     "12-boot",
     "14",
-    "14-held",
-    "14-heard-since",
+    "14-stopped",
+    "14-seen-since",
     "15",
     "15-last-led",
     "16",
     "17",
     "17-boot",
-    "17-spell",
+    "17-epoch",
     "20",
     "20-follows",
     "22",
@@ -33,10 +33,10 @@ constexpr std::array<const char*, static_cast<std::size_t>(Mutation::count)> nam
     "22-suffice",
     "22-called",
     "22-led",
-    "23-both-majorities",
+    "23-both-quorums",
     "23-one-at-a-time",
     "23-committed-first",
-    "23-newest-heard"};
+    "23-newest-seen"};
 }
 
 std::string to_string(Mutation mutation) { return names.at(static_cast<std::size_t>(mutation)); }

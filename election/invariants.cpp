@@ -15,8 +15,8 @@ struct Inspection {
 static std::vector<std::string> broken_invariants(const Node& node, Time now) {
   std::vector<std::string> broken;
   const auto& s = Inspection::of(node);
-  const auto require = [&](bool holds, const char* sentence) {
-    if (!holds) broken.emplace_back(sentence);
+  const auto require = [&](bool holds, const char* message_text) {
+    if (!holds) broken.emplace_back(message_text);
   };
   const Record& record = s.record;
   require(record.promised_before <= record.promised, "promised_before is above promised (rule 15)");
@@ -24,9 +24,9 @@ static std::vector<std::string> broken_invariants(const Node& node, Time now) {
           "the catalog is of a term above the promise (rule 20)");
   require(!s.grant.held(now) || s.grant.term <= record.promised,
           "a grant in a term that is not promised (rule 4)");
-  require(s.permit.heard() <= record.last_led, "a permit of a leader that was not heard (rule 12)");
-  require(s.permit.deadline() <= now + record.longest.permit + s.timing.lease ||
-              s.permit.deadline() <= s.config.guard_deadline,
+  require(s.host_lease.term() <= record.last_led, "a permit of a leader that was not heard (rule 12)");
+  require(s.host_lease.deadline() <= now + record.longest.host_lease + s.timing.leader_lease ||
+              s.host_lease.deadline() <= s.config.guard_deadline,
           "a deadline further away than the longest permit (rule 12)");
   require(!s.candidacy || s.candidacy->term.owner == s.config.self,
           "stands in a term of somebody else (rule 3)");
@@ -50,8 +50,8 @@ void check_invariants(const Node& node, Time now) {
   const std::vector<std::string> broken = broken_invariants(node, now);
   if (broken.empty()) return;
   const auto& s = Inspection::of(node);
-  for (const std::string& sentence : broken)
-    std::fprintf(stderr, "host %u: invariant broken: %s\n", s.config.self.value, sentence.c_str());
+  for (const std::string& message_text : broken)
+    std::fprintf(stderr, "host %u: invariant broken: %s\n", s.config.self.value, message_text.c_str());
   std::fprintf(stderr, "  promised (%llu,%u), last led (%llu,%u), now %lld ns\n",
                static_cast<unsigned long long>(s.record.promised.counter),
                s.record.promised.owner.value,

@@ -50,7 +50,7 @@ struct Accept {
   Stamp catalog;         // Stamp of the sender's catalog. (rule 5)
   Term last_led;         // The last leader the sender heard a heartbeat from. (rule 15)
   Term promised_before;  // What it had promised before `term`; the same in duplicates. (rule 15)
-  Longest longest;
+  LongestLeases longest;
   Configuration members{};  // That the sender goes by; text only of another version. (rule 23)
   std::string key{};        // The sender's own: who it is, whatever its id. (rule 22)
 };
@@ -80,8 +80,8 @@ struct HeartbeatAck {
                                    // since no guard would end it. (rules 12, 13)
   Term promised;                   // Lets a leader meet a higher promise. (rule 12)
   Stamp catalog;                   // Lets the leader bring a voter up to date.
-  Term permit_term;                // From which term the sender holds a valid permit; zero: none.
-  std::uint64_t permit_spell = 0;  // Which unbroken stretch of permits; 0: none. (rule 17)
+  Term host_lease_term;                // From which term the sender holds a valid permit; zero: none.
+  std::uint64_t lease_epoch = 0;  // Which unbroken stretch of permits; 0: none. (rule 17)
   bool has_state = false;          // False: it cannot vote; as a voter it must be let in. (rule 22)
   std::string state_id;            // Random, made with the sender's state directory. (rules 17, 22)
   std::string run;                 // Random, made at the start of the sender's agent. (rule 14)

@@ -21,13 +21,13 @@ const Term* owned_term(const Body& body) {
 }
 
 // Is any host held, lost by proof, or not joined? Seldom: asked once, and not of each.
-bool any_marked(const Catalog& catalog) {
-  const auto has_like = [&](const std::string& key) {  // "held/0"
-    const std::string folder = key.substr(0, key.find('/') + 1);
-    const auto first = catalog.entries.lower_bound(folder);
-    return first != catalog.entries.end() && first->first.starts_with(folder);
+bool has_any_host_record(const Catalog& catalog) {
+  const auto has_prefix_of = [&](const std::string& key) {  // "held/0"
+    const std::string prefix = key.substr(0, key.find('/') + 1);
+    const auto first = catalog.entries.lower_bound(prefix);
+    return first != catalog.entries.end() && first->first.starts_with(prefix);
   };
-  return has_like(held_key({})) || has_like(lost_key({})) || has_like(unjoined_key({}));
+  return has_prefix_of(stopped_key({})) || has_prefix_of(lost_key({})) || has_prefix_of(unjoined_key({}));
 }
 
 template <class... Kinds>
@@ -44,25 +44,25 @@ Node::State::State(Config given, Durable durable, Time now)
       record(std::move(durable.record)),
       catalog(std::move(durable.catalog)),
       timing(record.timing.value_or(config.timing)),
-      permit(config.boot, config.guard_deadline, record.last_led, record.permit_interruptions),
+      host_lease(config.boot, config.guard_deadline, record.last_led, record.host_lease_interruptions),
       next(now) {
   if (record.state_id.empty()) {
     record.state_id = config.fresh_state_id;
     record_changed = true;
   }
-  recall_members();
+  load_members();
   if (record.longest.include(timing)) record_changed = true;
-  saw(record.promised);
-  saw(record.last_led);
-  saw(catalog.stamp.term);
+  observe_term(record.promised);
+  observe_term(record.last_led);
+  observe_term(catalog.stamp.term);
   // Whatever it granted before the restart has ended on every clock by then. (rule 7)
   wait_until = now;
-  if (!off(Mutation::rule_7)) wait_until += timing.at_most(record.longest.lease);
+  if (!is_disabled(Mutation::rule_7)) wait_until += timing.at_most(record.longest.leader_lease);
 }
 
-bool Node::State::belongs(HostId from, const Message& message) {
+bool Node::State::accepts_message(HostId from, const Message& message) {
   if (from == config.self) return false;
-  if (off(Mutation::rule_22) && voter && !record.votes && !message.site.empty()) {
+  if (is_disabled(Mutation::rule_22) && voter && !record.votes && !message.site.empty()) {
     record.site = message.site;
     record.votes = true;
   }
@@ -71,7 +71,7 @@ bool Node::State::belongs(HostId from, const Message& message) {
     return is_one_of<StateQuery, StateAnswer, Found, Heartbeat, Store, MembersNews>(message.body);
   const bool here = message.site == record.site ||
                     (message.site.empty() && is_one_of<StateQuery, HeartbeatAck>(message.body)) ||
-                    calls_home(message);
+                    is_from_recovered_cluster(message);
   // A leader may be one of whom this host has not heard: what says so is a majority, not this
   // host's list. Who may speak at all is the transport's to know. (rule 23)
   return here && (members.is_member(from) ||
@@ -80,16 +80,16 @@ bool Node::State::belongs(HostId from, const Message& message) {
 }
 
 void Node::State::step(Time now, HostId from, const Message& message) {
-  if (!belongs(from, message)) return;
-  last_heard[from] = now;
+  if (!accepts_message(from, message)) return;
+  last_seen[from] = now;
   if (const Term* term = owned_term(message.body)) {
     if (term->owner != from) return;
-    const auto released = dead.find(from);
+    const auto released = released_terms.find(from);
     // A released term is dead: every later message of it is ignored. (rule 8)
-    if (released != dead.end() && term->counter <= released->second) return;
+    if (released != released_terms.end() && term->counter <= released->second) return;
     // Not of another site: terms of the former one must stay below those of the recovered. (rule
     // 22)
-    if (message.site == record.site || record.site.empty() || message.site.empty()) saw(*term);
+    if (message.site == record.site || record.site.empty() || message.site.empty()) observe_term(*term);
   }
   if (has_state() && !record.founding.empty() && !message.site.empty() &&
       record.founding.erase(from) > 0)
@@ -119,7 +119,7 @@ void Node::State::advance(Time now) {
     send_to_all(Release{record.promised});
     next_release = now + timing.heartbeat;
   }
-  if (lead) lead_on(now);
+  if (lead) advance_leadership(now);
   if (candidacy) repeat_coordinator(now);
   campaign(now);
   schedule(now);
@@ -131,7 +131,7 @@ void Node::State::schedule(Time now) {
   if (known_leader && !lead) consider(known_until);
   if (candidacy) consider(std::min(candidacy->deadline, candidacy->repeat));
   if (lead) {
-    consider(lead->authority.until());
+    consider(lead->leader_lease.until());
     consider(lead->next_heartbeat);
     consider(lead->liveness_due);
     return;
@@ -145,7 +145,7 @@ void Node::State::schedule(Time now) {
     if (record.promised.owner == config.self && now < wait_until) consider(next_release);
     return;
   }
-  if (candidacy || retired) return;
+  if (candidacy || stopping) return;
   if (now < may_stand_from()) return consider(may_stand_from());
   if (grant.held(now)) return consider(grant.until);
   if (!round) return consider(retry_at);
@@ -155,9 +155,9 @@ void Node::State::schedule(Time now) {
 }
 
 Output Node::State::finish() {
-  if (record.permit_interruptions !=
-      permit.interruptions()) {  // On disk before reported. (rule 17)
-    record.permit_interruptions = permit.interruptions();
+  if (record.host_lease_interruptions !=
+      host_lease.interruptions()) {  // On disk before reported. (rule 17)
+    record.host_lease_interruptions = host_lease.interruptions();
     record_changed = true;
   }
   if (record_changed) {
@@ -176,7 +176,7 @@ void Node::State::set_leader(std::optional<Term> term, Time until) {
   known_until = until;
   if (known_leader == term) return;
   known_leader = term;
-  fact(LeaderChanged{term});
+  emit(LeaderChanged{term});
 }
 
 void Node::State::use_timing(const Timing& in_force) {
@@ -189,7 +189,7 @@ void Node::State::use_timing(const Timing& in_force) {
 
 void Node::State::change_catalog(const CatalogDelta& delta) {
   apply(catalog, delta);
-  members_of_catalog();
+  update_members_from_catalog();
   // Two changes in one Output are written as their result.
   out.persist.catalog = out.persist.catalog ? whole_of(catalog) : delta;
   for (const CatalogChange& change : delta.changes) {
@@ -202,31 +202,31 @@ void Node::State::change_catalog(const CatalogDelta& delta) {
 }
 
 // Of the present voters; of those before while the change of voters waits for them. (rule 23)
-Shortage Node::State::shortage(Time now) const {
+QuorumStatus Node::State::quorum_status(Time now) const {
   const auto among = [&](const std::vector<HostId>& voters) {
-    Shortage shortage;
-    shortage.needed = quorum_of(voters.size());
-    shortage.voters = voters.size();
+    QuorumStatus quorum_status;
+    quorum_status.needed = quorum_of(voters.size());
+    quorum_status.voters = voters.size();
     for (const HostId id : voters) {
-      const auto heard = last_heard.find(id);
-      const bool lately = heard != last_heard.end() && now < heard->second + 2 * timing.lease;
-      if (id == config.self || lately)
-        ++shortage.reachable;
+      const auto heard = last_seen.find(id);
+      const bool recent = heard != last_seen.end() && now < heard->second + 2 * timing.leader_lease;
+      if (id == config.self || recent)
+        ++quorum_status.reachable;
       else
-        shortage.missing.push_back(id);
+        quorum_status.missing.push_back(id);
     }
-    return shortage;
+    return quorum_status;
   };
-  const Shortage before = among(members.before());
+  const QuorumStatus before = among(members.before());
   const bool waits_for_them = members.changing() && before.reachable < before.needed;
   return waits_for_them ? before : among(members.present());
 }
 
-std::string to_string(const Shortage& shortage, const Members& members) {
-  std::string text = std::to_string(shortage.reachable) + " of " + std::to_string(shortage.voters) +
-                     " voters reachable, " + std::to_string(shortage.needed) + " needed";
-  for (std::size_t i = 0; i < shortage.missing.size(); ++i)
-    text += (i == 0 ? "; missing: " : ", ") + members.name(shortage.missing[i]);
+std::string to_string(const QuorumStatus& quorum_status, const Members& members) {
+  std::string text = std::to_string(quorum_status.reachable) + " of " + std::to_string(quorum_status.voters) +
+                     " voters reachable, " + std::to_string(quorum_status.needed) + " needed";
+  for (std::size_t i = 0; i < quorum_status.missing.size(); ++i)
+    text += (i == 0 ? "; missing: " : ", ") + members.name(quorum_status.missing[i]);
   return text;
 }
 
@@ -272,12 +272,12 @@ Output Node::recover(Time now, const Recovery& recovery) {
 }
 
 bool Node::is_rival(HostId host, Time now) const {
-  const auto heard = state_->rivals_heard.find(host);
-  return heard != state_->rivals_heard.end() && now < heard->second + 2 * state_->timing.lease;
+  const auto heard = state_->rivals_seen.find(host);
+  return heard != state_->rivals_seen.end() && now < heard->second + 2 * state_->timing.leader_lease;
 }
 
 Output Node::release(Time now) {
-  state_->retired = true;
+  state_->stopping = true;
   state_->round.reset();
   if (state_->lead || state_->candidacy) state_->give_up(now);
   return tick(now);
@@ -314,52 +314,52 @@ bool Node::ready(Time now) const {
   return state_->has_leader_lease(now) && state_->lead->phase == Phase::ready;
 }
 Time Node::leader_lease_until() const {
-  return state_->lead ? state_->lead->authority.until() : Time{};
+  return state_->lead ? state_->lead->leader_lease.until() : Time{};
 }
-std::optional<Beat> Node::newest_beat() const {
-  const Beat& beat = state_->newest_beat;
+std::optional<HeartbeatStamp> Node::last_heartbeat() const {
+  const HeartbeatStamp& beat = state_->last_heartbeat;
   if (state_->known_leader != beat.term || beat.term == Term{}) return std::nullopt;
   return beat;
 }
-std::optional<Duration> Node::age_of(const Beat& beat, Time now) const {
+std::optional<Duration> Node::age_of(const HeartbeatStamp& beat, Time now) const {
   const bool ours = state_->lead && state_->lead->term == beat.term;
   if (!ours || beat.at <= Time{} || beat.at > now) return std::nullopt;
   return now - beat.at;
 }
-Shortage Node::shortage(Time now) const { return state_->shortage(now); }
+QuorumStatus Node::quorum_status(Time now) const { return state_->quorum_status(now); }
 const Members& Node::members() const { return state_->members; }
 const Timing& Node::timing() const { return state_->timing; }
-bool Node::host_lease_valid(Time now) const { return state_->permit.valid(now); }
-Term Node::permit_term() const { return state_->permit.heard(); }
-std::uint64_t Node::permit_spell(Time now) const { return state_->permit.spell(now); }
-Time Node::deadline() const { return state_->permit.deadline(); }
+bool Node::host_lease_valid(Time now) const { return state_->host_lease.valid(now); }
+Term Node::host_lease_term() const { return state_->host_lease.term(); }
+std::uint64_t Node::lease_epoch(Time now) const { return state_->host_lease.epoch(now); }
+Time Node::deadline() const { return state_->host_lease.deadline(); }
 
 std::vector<HostStatus> Node::hosts(Time now) const {
   std::vector<HostStatus> all;
   if (!has_leader_lease(now)) return all;
   const Leadership& lead = *state_->lead;
-  std::optional<FencingRecords> unmarked;
-  if (lead.phase == Phase::ready && !any_marked(lead.committed))
-    unmarked = FencingRecords{lead.term, false, {}, false};
+  std::optional<HostRecords> no_records;
+  if (lead.phase == Phase::ready && !has_any_host_record(lead.committed))
+    no_records = HostRecords{lead.term, false, {}, false};
   all.reserve(state_->members.all().size());
   for (const Member& member : state_->members.all()) {
     if (member.id == state_->config.self) continue;
     all.push_back(
-        state_->host_status(now, member.id, unmarked ? unmarked : state_->marks(member.id)));
+        state_->host_status(now, member.id, no_records ? no_records : state_->host_records(member.id)));
   }
   return all;
 }
 
 HostStatus Node::host(HostId id, Time now) const {
   if (!has_leader_lease(now)) return {};
-  return state_->host_status(now, id, state_->marks(id));
+  return state_->host_status(now, id, state_->host_records(id));
 }
 
-bool Node::may_unhold(HostId id, const std::string& held_run, Time now) const {
+bool Node::may_clear_stopped(HostId id, const std::string& stopped_run, Time now) const {
   if (!ready(now)) return false;
   const HostStatus status = host(id, now);
-  return status.liveness == Liveness::alive && status.run != held_run &&
-         status.permit_term == state_->lead->term;
+  return status.liveness == Liveness::online && status.run != stopped_run &&
+         status.host_lease_term == state_->lead->term;
 }
 
 const Catalog& Node::committed() const {

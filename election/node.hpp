@@ -71,14 +71,14 @@ struct Send {
 };
 
 // Why there is no leader to ask, or why a write is refused. (rule 21)
-struct Shortage {
+struct QuorumStatus {
   std::size_t reachable = 0;  // Voters heard lately, this host included if it votes.
   std::size_t needed = 0;
   std::size_t voters = 0;
   std::vector<HostId> missing;
 };
 // "1 of 3 voters reachable, 2 needed; missing: node2, node3"
-std::string to_string(const Shortage& shortage, const Members& members);
+std::string to_string(const QuorumStatus& quorum_status, const Members& members);
 
 // Facts: what changed, in the order in which it did.
 struct LeaderChanged {
@@ -111,24 +111,24 @@ enum class RefusalReason {
   too_many,
   changing,      // Another change of the members is not finished. (rule 23)
   invalid,       // errors_of_change(), or a write of members_key by propose().
-  voter_silent,  // The host that is to vote does not answer, or cannot be given the catalog.
-  no_majority,   // Too few of the voters that would be needed answer.
+  voter_unreachable,  // The host that is to vote does not answer, or cannot be given the catalog.
+  no_quorum,   // Too few of the voters that would be needed answer.
 };
 struct WriteRefused {
   WriteId write;
   RefusalReason reason;
-  Shortage shortage;
+  QuorumStatus quorum_status;
 };  // Nothing was stored.
-struct HostHeard {
+struct HostOnline {
   HostId host;
   std::string boot;
   std::string state_id;
   std::string run;
 };
-struct HostSuspect {
+struct HostUnreachable {
   HostId host;
 };
-struct HostHeld {
+struct HostStopped {
   HostId host;
 };
 struct HostLost {
@@ -157,8 +157,8 @@ struct RivalCluster {
   std::string site;
 };  // `by` leads a site that was made out of this one, which lives. Told once. (rule 22)
 using Fact = std::variant<LeaderChanged, LeaderLeaseBegan, LeadershipReady, LeaderLeaseEnded,
-                          CatalogCommitted, WriteCommitted, WriteUnknown, WriteRefused, HostHeard,
-                          HostSuspect, HostHeld, HostLost, InventoryDigest, MembersChanged,
+                          CatalogCommitted, WriteCommitted, WriteUnknown, WriteRefused, HostOnline,
+                          HostUnreachable, HostStopped, HostLost, InventoryDigest, MembersChanged,
                           ClusterFounded, StateJoined, ClusterRecovered, RivalCluster>;
 
 struct Output {
@@ -186,15 +186,15 @@ struct Recovery {
 
 enum class RecoveryRefusal {
   no_vote,         // It has no vote, or has lost its state: another voter has more than it.
-  led,             // There is a leader.
-  led_lately,      // There was one, or this agent started, less than a permit ago.
-  others_suffice,  // Those that are not lost could elect a leader without this host.
+  has_leader,             // There is a leader.
+  had_leader_recently,      // There was one, or this agent started, less than a permit ago.
+  others_have_quorum,  // Those that are not lost could elect a leader without this host.
 };
 
 // A heartbeat that was heard: of which term, and the leader's clock when it was sent. Whoever asks
 // a leader for something names the newest: then the leader knows by its own clock how old that
 // can be at most. (rule 10)
-struct Beat {
+struct HeartbeatStamp {
   Term term;
   Time at{};
 };
@@ -253,26 +253,26 @@ class Node {
   bool has_leader_lease(Time now) const;  // Ask with a fresh clock, at each effect. (rule 10)
   bool ready(Time now) const;             // Authority, and the catalog recovered: may act. (rule 5)
   Time leader_lease_until() const;        // Zero: none.
-  std::optional<Beat> newest_beat() const;  // Of leader(), where it is another host.
+  std::optional<HeartbeatStamp> last_heartbeat() const;  // Of leader(), where it is another host.
   // Since that one was sent, as the leader in its term; none: it is not of this leadership.
-  std::optional<Duration> age_of(const Beat& beat, Time now) const;
-  Shortage shortage(Time now) const;  // Who can be heard, of how many needed. (rule 21)
+  std::optional<Duration> age_of(const HeartbeatStamp& beat, Time now) const;
+  QuorumStatus quorum_status(Time now) const;  // Who can be heard, of how many needed. (rule 21)
   const Members& members() const;     // In force here; maybe not committed yet. (rule 23)
   const Timing& timing() const;       // In force.
 
   // This host's permit
   bool host_lease_valid(
       Time now) const;       // Of the highest term heard, by a fresh clock. (rules 12, 17)
-  Term permit_term() const;  // The highest term a heartbeat was heard from. (rule 12)
-  std::uint64_t permit_spell(Time now) const;  // Which unbroken stretch; 0: none. (rule 17)
+  Term host_lease_term() const;  // The highest term a heartbeat was heard from. (rule 12)
+  std::uint64_t lease_epoch(Time now) const;  // Which unbroken stretch; 0: none. (rule 17)
   Time deadline() const;  // Until when its VMs may run: for the guard. (rules 12, 13)
 
   // The other hosts, as the leader sees them; empty without authority. Every member but this host.
   std::vector<HostStatus> hosts(Time now) const;
   HostStatus host(HostId id, Time now) const;
-  // The held mark of `host`, written by the agent started as `held_run`, may be deleted: a later
+  // The held mark of `host`, written by the agent started as `stopped_run`, may be deleted: a later
   // start of its agent reports a permit of this term. (rule 14)
-  bool may_unhold(HostId host, const std::string& held_run, Time now) const;
+  bool may_clear_stopped(HostId host, const std::string& stopped_run, Time now) const;
 
   // The catalog
   const Catalog& committed() const;   // The leader's, once ready: what reads return. (rule 20)

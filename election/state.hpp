@@ -35,7 +35,7 @@ struct Candidacy {
   Timing timing;    // The one it named.
   std::map<HostId, Accept> accepts;  // This host's own included.
   std::set<HostId> refused;
-  std::set<HostId> hopeful;  // Answered the round without naming a leader, this host included.
+  std::set<HostId> responsive;  // Answered the round without naming a leader, this host included.
 };
 
 // One Store under way: the re-stamping of a new leader, or writes.
@@ -60,17 +60,17 @@ enum class Phase { fetching, storing, ready };  // Of the catalog's recovery. (r
 
 // What a leader knows, in one term.
 struct Leadership {
-  Leadership(Term t, const Members& members, HostId self) : term(t), authority(members, self) {}
+  Leadership(Term t, const Members& members, HostId self) : term(t), leader_lease(members, self) {}
 
   Term term;
-  LeaderLease authority;
-  Time first_authority{};     // When the majority was complete. (rule 15)
+  LeaderLease leader_lease;
+  Time elected_at{};     // When the majority was complete. (rule 15)
   std::set<HostId> accepted;  // The others get the Coordinator again.
   std::uint64_t seq = 0;
   Time next_heartbeat{};
-  Time next_bump{};  // Not more often is a higher promise met by a new Coordinator.
+  Time next_term_bump{};  // Not more often is a higher promise met by a new Coordinator.
 
-  HostLeaseLedger permits;
+  HostLeaseLedger host_leases;
   std::map<HostId, Liveness> reported;  // The last fact about each host.
   Timing former;                        // Before it got shorter: silence is judged by it until
   Time former_until{};                  // everybody was asked at the new pace.
@@ -84,13 +84,13 @@ struct Leadership {
   std::map<HostId, Stamp> stamps;     // What each voter has stored.
   std::map<HostId, Time> whole_sent;  // When it was last sent everything.
   std::uint64_t sequence = 0;         // Of the last Store.
-  std::optional<Batch> under_way;
+  std::optional<Batch> in_flight;
   std::deque<PendingWrite> pending;
   Catalog committed;
 
   std::optional<PendingChange> change;
   Stamp members_version;         // Of the committed members, once no change is under way.
-  std::vector<HostId> farewell;  // Removed by the change that is being finished.
+  std::vector<HostId> removed_hosts;  // Removed by the change that is being finished.
   Time leave_at = Time::max();   // Its own vote was removed: hands over then. (rule 23)
   Time next_call{};              // Of the hosts that have not joined the recovered site, (rule 22)
   unsigned calls = 0;            // and how often that was done.
@@ -108,12 +108,12 @@ struct Node::State {
 
   // node.cpp
   void step(Time now, HostId from, const Message& message);
-  bool belongs(HostId from, const Message& message);
+  bool accepts_message(HostId from, const Message& message);
   void expire(Time now);
   void advance(Time now);
   void schedule(Time now);
   Output finish();
-  bool off(Mutation mutation) const { return has(config.mutations, mutation); }
+  bool is_disabled(Mutation mutation) const { return has(config.mutations, mutation); }
   void send(HostId to, Body body) { out.messages.push_back({to, {record.site, std::move(body)}}); }
   template <class B>
   void send_to_voters(const B& body) {
@@ -121,35 +121,35 @@ struct Node::State {
       if (id != config.self) send(id, body);
   }
   void send_to_all(const Body& body);
-  void fact(Fact f) { out.facts.push_back(std::move(f)); }
-  void saw(Term term) { seen_counter = std::max(seen_counter, term.counter); }
+  void emit(Fact f) { out.facts.push_back(std::move(f)); }
+  void observe_term(Term term) { seen_counter = std::max(seen_counter, term.counter); }
   void set_leader(std::optional<Term> term, Time until);
   void use_timing(const Timing& in_force);
-  Timing patient_timing(Time now) const;  // By which a leader judges who is silent.
+  Timing liveness_timing(Time now) const;  // By which a leader judges who is silent.
   void change_catalog(const CatalogDelta& delta);
-  Shortage shortage(Time now) const;
+  QuorumStatus quorum_status(Time now) const;
 
   // reconfiguration.cpp
-  void recall_members();
-  void members_of_catalog();
-  [[nodiscard]] bool hear_members(const Configuration& heard);
+  void load_members();
+  void update_members_from_catalog();
+  [[nodiscard]] bool learn_members(const Configuration& heard);
   void use_members(Stamp as_of, Members in_force);
-  void lead_under(const Members& former);
-  Configuration configuration(const Stamp& told_version) const;
+  void apply_members_to_leadership(const Members& former);
+  Configuration configuration(const Stamp& peer_version) const;
   Time may_stand_from() const;
   bool may_ask_for_votes(HostId from, const Stamp& members_as_of) const;
   void on(Time now, HostId from, const MembersNews& message);
   void propose_members(Time now, WriteId write, std::vector<Member> to);
-  bool wants_in(HostId host) const;
+  bool is_pending_voter(HostId host) const;
   void begin_change(Time now);
   bool finish_change(Time now, std::vector<WriteId>& writes);
   void members_committed();
-  void tell_members(HostId host);
+  void send_members(HostId host);
 
   // voter.cpp
   bool has_state() const { return voter ? record.votes : !record.site.empty(); }
   bool can_vote(Time now) const { return record.votes && now >= votes_from(); }
-  Time votes_from() const { return std::max(wait_until, called_until); }
+  Time votes_from() const { return std::max(wait_until, suspended_until); }
   bool may_lead() const { return voter && members.stays_voter(config.self); }
   void promise(Term term);
   void stop_suspecting();
@@ -170,26 +170,26 @@ struct Node::State {
   void on(Time now, HostId from, const Answer& message);
   void on(Time now, HostId from, const Accept& message);
   void on(Time now, HostId from, const Refuse& message);
-  Accept own_accept(const Stamp& told_version) const;
-  bool counts(HostId from) const;
+  Accept own_accept(const Stamp& peer_version) const;
+  bool is_accepted_by(HostId from) const;
   void check_elected(Time now);
   void repeat_coordinator(Time now);
   void elected(Time now);
   void assume_host_leases(Time now, const Candidacy& won);
 
   // leader.cpp
-  bool has_leader_lease(Time now) const { return lead && now < lead->authority.until(); }
+  bool has_leader_lease(Time now) const { return lead && now < lead->leader_lease.until(); }
   void give_up(Time now, HostId successor = {});
   void end_candidacy(Time now);
   void end_leadership(Time now);
   void lower_own_deadline(Time now);
   void leader_lease_moved();
-  void lead_on(Time now);
+  void advance_leadership(Time now);
   void heartbeat(Time now);
   void on(Time now, HostId from, const HeartbeatAck& message);
-  void meet_higher_promise(Time now, Term promised);
-  std::optional<FencingRecords> marks(HostId host) const;
-  HostStatus host_status(Time now, HostId host, const std::optional<FencingRecords>& records) const;
+  void outbid_higher_promise(Time now, Term promised);
+  std::optional<HostRecords> host_records(HostId host) const;
+  HostStatus host_status(Time now, HostId host, const std::optional<HostRecords>& records) const;
   void review_host(Time now, HostId host);
   void review_hosts(Time now);
 
@@ -213,20 +213,20 @@ struct Node::State {
   Time ask_members_at() const;
   void consider_founding();
   void repeat_found(Time now);
-  void admitted(Time now, HostId from, const std::string& site, const Store& store);
+  void handle_admission(Time now, HostId from, const std::string& site, const Store& store);
   void on(Time now, HostId from, const StateQuery& message);
   void on(Time now, HostId from, const StateAnswer& message);
   void on(Time now, HostId from, const Found& message);
   StateStatus state_status(Time now) const;
 
   // recovery.cpp
-  bool left_alone(Time now) const;
-  bool calls_home(const Message& message) const;
+  bool is_leaderless(Time now) const;
+  bool is_from_recovered_cluster(const Message& message) const;
   std::optional<RecoveryRefusal> recovery_refused(Time now, const std::set<HostId>& lost) const;
   void leave_cluster(Time now, const std::string& site);
   void recover_cluster(Time now, const Recovery& recovery);
   bool ignores_call(Time now, HostId from);
-  void called(Time now);
+  void suspend_voting(Time now);
   bool join_recovered(Time now);
   void call_former_members(Time now);
 
@@ -236,8 +236,8 @@ struct Node::State {
   bool voter = false;   // Of either set. (rule 23)
   Time started{};
   Time wait_until{};                    // A restarted voter has forgotten its grants. (rule 7)
-  std::map<HostId, Time> rivals_heard;  // Leaders of record.rivals.
-  Time called_until{};  // Called into a recovered site: neither stands nor votes. (rule 22)
+  std::map<HostId, Time> rivals_seen;  // Leaders of record.rivals.
+  Time suspended_until{};  // Called into a recovered site: neither stands nor votes. (rule 22)
 
   Record record;
   bool record_changed = false;
@@ -246,15 +246,15 @@ struct Node::State {
 
   std::uint64_t seen_counter = 0;  // Of any term in any message.
   std::map<HostId, std::uint64_t>
-      dead;  // By owner: terms up to this counter were released. (rule 8)
-  std::map<HostId, Time> last_heard;
+      released_terms;  // By owner: terms up to this counter were released. (rule 8)
+  std::map<HostId, Time> last_seen;
   ElectionTimeouts patience;
-  Grant grant;
-  HostLease permit;
+  LeaseGrant grant;
+  HostLease host_lease;
   bool guarded = true;
   std::optional<Term> known_leader;
   Time known_until{};
-  Beat newest_beat;  // Of whatever leader.
+  HeartbeatStamp last_heartbeat;  // Of whatever leader.
   std::string digest;
   std::string site_of_message;  // Of the message being handled.
 
@@ -266,7 +266,7 @@ struct Node::State {
   int failures = 0;  // Candidacies since the last leader.
   std::optional<Leadership> lead;
   Time yield_until{};    // Another was named to lead next: until then it does not stand.
-  bool retired = false;  // Released for a clean stop: stands no more. (rule 8)
+  bool stopping = false;  // Released for a clean stop: stands no more. (rule 8)
   Time next_release{};   // A restarted leader's Release is repeated while it waits. (rule 8)
   StateRound state_round;
   Time members_asked{};  // (rule 23)

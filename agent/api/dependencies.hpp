@@ -38,7 +38,7 @@ class ClusterView {
   // Returns the term of the current leader, on whichever host it is.
   [[nodiscard]] virtual std::optional<Term> leader_term() const = 0;
   // Returns the newest heartbeat from a leader on another host.
-  [[nodiscard]] virtual std::optional<election::Beat> newest_beat() const = 0;
+  [[nodiscard]] virtual std::optional<election::HeartbeatStamp> last_heartbeat() const = 0;
   // Returns whether a forwarded change may still begin: this host leads in the term that it names,
   // and the heartbeat that it names is recent enough. (rule 10)
   [[nodiscard]] virtual bool is_in_time(const Forward& forward) const = 0;

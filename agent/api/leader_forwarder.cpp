@@ -26,11 +26,11 @@ constexpr std::size_t forwards_max = 256;  // Pending in each direction.
 
 bool LeaderForwarder::send_to_leader(HostId leader, const Call& call,
                                      std::function<void(Result)> done) {
-  const auto beat = deps_.cluster.newest_beat();
+  const auto beat = deps_.cluster.last_heartbeat();
   if (!beat || beat->term.owner != leader || to_leader_.size() >= forwards_max) return false;
   const std::string id = deps_.host.random_id();
   const ApiRequest& request = call.request;
-  const Duration lease = deps_.cluster.timing().lease;
+  const Duration lease = deps_.cluster.timing().leader_lease;
   const Forward message{id,         request.method, request.target,        request.body,
                         beat->term, beat->at,       forward_valid + lease, request.user};
   if (!peers_.send(leader, message)) return false;

@@ -22,9 +22,9 @@ std::pair<WriteOutcome, std::string> outcome_of_refusal(election::RefusalReason 
       return {WriteOutcome::rejected, "another change of the members is under way: "};
     case election::RefusalReason::invalid:
       return {WriteOutcome::rejected, "the members are others by now: "};
-    case election::RefusalReason::voter_silent:
+    case election::RefusalReason::voter_unreachable:
       return {WriteOutcome::rejected, "the host that is to vote does not answer: "};
-    case election::RefusalReason::no_majority:
+    case election::RefusalReason::no_quorum:
       return {WriteOutcome::rejected, "too few voters answer to change them: "};
     case election::RefusalReason::not_leader:
     case election::RefusalReason::recovering:
@@ -62,7 +62,7 @@ void ReplicatedCatalogWriter::change_members(std::vector<election::Member> membe
     added.push_back(member.id);
     ++recording_loss_[member.id];
     keys.push_back(election::lost_key(member.id));
-    keys.push_back(election::held_key(member.id));
+    keys.push_back(election::stopped_key(member.id));
     keys.push_back(election::unjoined_key(member.id));
   }
   const auto finished = [this, added, leaving, done](WriteOutcome outcome, const std::string& why) {
@@ -110,7 +110,7 @@ election::FencingRecord ReplicatedCatalogWriter::fencing_record(HostId host, boo
   election::FencingRecord record;
   record.fenced = fenced;
   record.term = node_.leader().value_or(Term{});
-  record.seq = status.heard ? status.seq : 0;
+  record.seq = status.seen ? status.seq : 0;
   record.boot = status.stamp.boot;
   record.state_id = status.state_id;
   return record;
@@ -123,7 +123,7 @@ void ReplicatedCatalogWriter::write_fencing_records(
     ++recording_loss_[host];
     changes.push_back({election::lost_key(host), election::encode(record)});
     // The state "stopped" never expires, but fencing ends it.
-    changes.push_back({election::held_key(host), std::nullopt});
+    changes.push_back({election::stopped_key(host), std::nullopt});
     changes.push_back({held_instances_key(host), std::nullopt});
   }
   write(std::move(changes), [this, records, done](WriteOutcome outcome, const std::string& why) {
@@ -157,7 +157,7 @@ void ReplicatedCatalogWriter::finish(const election::WriteUnknown& fact) {
 
 void ReplicatedCatalogWriter::finish(const election::WriteRefused& fact) {
   const auto [outcome, text] = outcome_of_refusal(fact.reason);
-  complete(fact.write, outcome, text + election::to_string(fact.shortage, node_.members()));
+  complete(fact.write, outcome, text + election::to_string(fact.quorum_status, node_.members()));
 }
 
 election::WriteId ReplicatedCatalogWriter::add_pending(std::vector<std::string> keys,

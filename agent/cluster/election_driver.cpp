@@ -44,7 +44,7 @@ void ElectionDriver::recover(const election::Recovery& recovery) {
 
 void ElectionDriver::release(bool keep_vms_running) {
   perform(node_.release(now()));
-  if (keep_vms_running) guard_.stand_down();
+  if (keep_vms_running) guard_.disarm();
   guard_disarmed_ = keep_vms_running;
 }
 
@@ -95,8 +95,8 @@ void ElectionDriver::write_deadline(bool lower_only) {
   // earlier, longer lease must still fit, or the guard would take the deadline for invalid.
   const Duration left = std::max(deadline, written) - now();
   const Duration lease =
-      std::max(node_.timing().permit, std::min(left, node_.record().longest.permit));
-  guard_.set_lengths(lease, node_.timing().destroy_after);
+      std::max(node_.timing().host_lease, std::min(left, node_.record().longest.host_lease));
+  guard_.set_durations(lease, node_.timing().destroy_after);
   guard_.set_deadline(deadline, now());
 }
 

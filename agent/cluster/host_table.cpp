@@ -10,13 +10,13 @@ namespace {
 
 HostState host_state_of(election::Liveness liveness) {
   switch (liveness) {
-    case election::Liveness::alive:
+    case election::Liveness::online:
       return HostState::alive;
-    case election::Liveness::suspect:
+    case election::Liveness::unreachable:
       return HostState::suspect;
     case election::Liveness::lost:
       return HostState::lost;
-    case election::Liveness::held:
+    case election::Liveness::stopped:
       return HostState::held;
   }
   return HostState::suspect;
@@ -27,13 +27,13 @@ void copy_host_status(HostFacts& facts, const election::HostStatus& host, Time n
   facts.state = host_state_of(host.liveness);
   // The host answers, but its fencing record is not deleted yet. Until then it gets no command and
   // does not count toward mass-failure protection.
-  if (host.marked && facts.state == HostState::alive) {
+  if (host.has_fencing_record && facts.state == HostState::alive) {
     facts.state = HostState::suspect;
     facts.confirmed_lost = true;
     facts.returning = true;
   }
   facts.disks_released_at = host.disks_released_at;
-  facts.proof_due = host.proof_due;
+  facts.fencing_due = host.fencing_due;
   facts.unjoined = host.unjoined;
   if (host.fencing_record) {
     facts.lost_proof = FencingStatus::proven;
@@ -87,13 +87,13 @@ std::vector<HostFacts> HostTable::usable_hosts() const {
 }
 
 std::uint64_t HostTable::lease_epoch(HostId host) const {
-  if (host == self_) return node_.permit_spell(executor_.now());
+  if (host == self_) return node_.lease_epoch(executor_.now());
   const election::HostStatus status = node_.host(host, executor_.now());
-  return status.permit_term == node_.term() ? status.permit_spell : 0;
+  return status.host_lease_term == node_.term() ? status.lease_epoch : 0;
 }
 
 bool HostTable::is_recorded_stopped(HostId host) const {
-  const std::string key = election::held_key(host);
+  const std::string key = election::stopped_key(host);
   return node_.committed().entries.contains(key) || catalog_.is_writing_key(key);
 }
 

@@ -31,8 +31,8 @@ std::vector<std::string> unsafe(const election::Timing& from, const election::Ti
     Duration election::Timing::*length;
   };
   constexpr Part parts[] = {{"heartbeat", &election::Timing::heartbeat},
-                            {"lease", &election::Timing::lease},
-                            {"permit", &election::Timing::permit},
+                            {"lease", &election::Timing::leader_lease},
+                            {"permit", &election::Timing::host_lease},
                             {"answer", &election::Timing::answer},
                             {"guard_delay", &election::Timing::guard_delay}};
   std::vector<std::string> found;
@@ -44,7 +44,7 @@ std::vector<std::string> unsafe(const election::Timing& from, const election::Ti
                     ", got " + config::length(to.*part.length));
   }
   // The longest of these is waited for ever after: "400m" for "400ms" could not be taken back.
-  for (const Part& part : {Part{"permit", &election::Timing::permit},
+  for (const Part& part : {Part{"permit", &election::Timing::host_lease},
                            Part{"destroy_after", &election::Timing::destroy_after}}) {
     const Duration most = std::max(growth_most * (from.*part.length), plausible);
     if (to.*part.length <= most) continue;
@@ -75,8 +75,8 @@ api::SettingRow setting_row(const std::string& key, const std::string& value) {
 
 std::vector<api::SettingRow> timing_rows(const election::Timing& timing) {
   return {setting_row("heartbeat", config::length(timing.heartbeat)),
-          setting_row("lease", config::length(timing.lease)),
-          setting_row("permit", config::length(timing.permit)),
+          setting_row("lease", config::length(timing.leader_lease)),
+          setting_row("permit", config::length(timing.host_lease)),
           setting_row("answer", config::length(timing.answer)),
           setting_row("drift", config::percent(timing.drift)),
           setting_row("guard_delay", config::length(timing.guard_delay)),

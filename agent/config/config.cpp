@@ -331,7 +331,7 @@ class Checks {
       const std::size_t colon = sentence.find(": ");
       refuse("timing." + sentence.substr(0, colon), sentence.substr(colon + 2));
     }
-    if (draft_.config.converge < timing.lease)
+    if (draft_.config.converge < timing.leader_lease)
       refuse("timing.converge", "must be at least the lease");
   }
 

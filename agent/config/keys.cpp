@@ -57,8 +57,8 @@ election::Timing timing_of(const Draft& draft, const election::Timing& base) {
   election::Timing timing = base;
   if (draft.fast) timing = *draft.fast ? election::fast_timing() : election::default_timing();
   timing.heartbeat = draft.heartbeat.value_or(timing.heartbeat);
-  timing.lease = draft.lease.value_or(timing.lease);
-  timing.permit = draft.permit.value_or(timing.permit);
+  timing.leader_lease = draft.leader_lease.value_or(timing.leader_lease);
+  timing.host_lease = draft.host_lease.value_or(timing.host_lease);
   timing.answer = draft.answer.value_or(timing.answer);
   timing.drift = draft.drift.value_or(timing.drift);
   timing.guard_delay = draft.guard_delay.value_or(timing.guard_delay);
@@ -181,10 +181,10 @@ const std::vector<Key>& keys() {
       {"timing.heartbeat", "100ms (fast: 20ms)", "pause between two heartbeats of the leader",
        [](Draft& d, const Field& f) { d.heartbeat = f.duration(); }},
       {"timing.lease", "500ms (fast: 100ms)", "how long a vote binds: at least 3 heartbeats",
-       [](Draft& d, const Field& f) { d.lease = f.duration(); }},
+       [](Draft& d, const Field& f) { d.leader_lease = f.duration(); }},
       {"timing.permit", "2s (fast: 400ms)",
        "how long a host may run VMs without the leader: at least 3 leases",
-       [](Draft& d, const Field& f) { d.permit = f.duration(); }},
+       [](Draft& d, const Field& f) { d.host_lease = f.duration(); }},
       {"timing.answer", "25ms (fast: 5ms)", "how long a candidate waits for a better one",
        [](Draft& d, const Field& f) { d.answer = f.duration(); }},
       {"timing.drift", "1%", "bound on how much faster one host's clock may run than another's",

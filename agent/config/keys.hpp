@@ -22,7 +22,7 @@ struct Draft {
   Config config;
   std::vector<DraftHost> hosts;
   std::optional<bool> fast;  // timing.profile
-  std::optional<Duration> heartbeat, lease, permit, answer, guard_delay, destroy_after;
+  std::optional<Duration> heartbeat, leader_lease, host_lease, answer, guard_delay, destroy_after;
   std::optional<double> drift;
   std::vector<std::string> types;
   // "hosts[1].key" -> where; lists and mappings too.

@@ -25,21 +25,21 @@ constexpr Duration agent_hangs_after = 1s;
 constexpr Duration agent_starts_within = 30s;
 constexpr Duration start_agent_again = 1s;
 
-Duration timeouts_with(const SharedMemory& page) {
-  if (page.agent_beat == 0 || page.permit == 0) return agent_starts_within;
-  return std::max(Duration{page.permit.load() / 2}, agent_hangs_after);
+Duration agent_timeout(const SharedMemory& shm) {
+  if (shm.agent_beat == 0 || shm.host_lease == 0) return agent_starts_within;
+  return std::max(Duration{shm.host_lease.load() / 2}, agent_hangs_after);
 }
 
 bool has_ended(int pidfd) {
-  pollfd look{pidfd, POLLIN, 0};
-  return poll(&look, 1, 0) > 0;
+  pollfd entry{pidfd, POLLIN, 0};
+  return poll(&entry, 1, 0) > 0;
 }
 
 }  // namespace
 
 Enforcer::Enforcer(EnforcerConfig config)
-    : config_(std::move(config)), page_([this]() -> SharedMemory& {
-        mapped_.create(config_.page, boot_id());
+    : config_(std::move(config)), shm_([this]() -> SharedMemory& {
+        mapped_.create(config_.shared_memory, boot_id());
         return *mapped_.get();
       }()) {
   pidfds_.fill(-1);
@@ -48,9 +48,9 @@ Enforcer::Enforcer(EnforcerConfig config)
   asked_.reserve(slots_max);
   offered_.reserve(slots_max);
   const std::int64_t self = getpid();
-  page_.guard.started = see_process(self).started;
-  page_.guard.pid = self;
-  if (mapped_.taken_over()) other_agent_ = page_.agent.pid;
+  shm_.guard.started = read_process_stat(self).started;
+  shm_.guard.pid = self;
+  if (mapped_.taken_over()) other_agent_ = shm_.agent.pid;
   take_over();
 }
 
@@ -65,42 +65,42 @@ Enforcer::~Enforcer() {
 // calls stopped: it writes first. The other way round is seen here: a process that stands still
 // although nobody says so is counted as paused, so that a command can resume it.
 void Enforcer::take_over() {
-  memory_ = {page_.generation, page_.late_seen, Time{page_.paused_at.load()}, page_.pausing != 0};
+  memory_ = {shm_.generation, shm_.late_seen, Time{shm_.paused_at.load()}, shm_.pausing != 0};
   for (std::size_t i = 0; i < slots_max; ++i) {
-    Slot& slot = page_.slots[i];
+    Slot& slot = shm_.slots[i];
     if (slot.state != SlotState::held) continue;
-    // One that died in carry_out() may have used a number that it had not noted yet.
+    // One that died in apply_orders() may have used a number that it had not noted yet.
     memory_.generation = std::max<Generation>(memory_.generation, slot.stopped_under);
     pidfds_[i] = open_process(slot.process.pid, slot.process.started);
     if (pidfds_[i] < 0) {
       release(i);
-    } else if (see_process(slot.process.pid).state == 'T' && slot.stopped_under == 0) {
+    } else if (read_process_stat(slot.process.pid).state == 'T' && slot.stopped_under == 0) {
       slot.stopped_under = ++memory_.generation;
     }
   }
-  page_.generation = memory_.generation;
+  shm_.generation = memory_.generation;
 }
 
 // ---- Looking
 
-Wishes Enforcer::wishes() const {
-  Wishes wishes;
-  wishes.deadline = Time{page_.deadline.load()};  // First. (page.hpp)
-  wishes.late = page_.late;
-  wishes.permit = Duration{page_.permit.load()};
-  wishes.destroy_after = Duration{page_.destroy_after.load()};
-  return wishes;
+LeaseState Enforcer::lease_state() const {
+  LeaseState lease_state;
+  lease_state.deadline = Time{shm_.deadline.load()};  // First. (page.hpp)
+  lease_state.late = shm_.late;
+  lease_state.host_lease = Duration{shm_.host_lease.load()};
+  lease_state.destroy_after = Duration{shm_.destroy_after.load()};
+  return lease_state;
 }
 
-void Enforcer::look() {
-  Look seen;
+void Enforcer::enforce() {
+  Evaluation seen;
   do {
     processes_.clear();
     slots_.clear();
     asked_.clear();
     for (std::size_t i = 0; i < slots_max; ++i) {
       if (pidfds_[i] < 0) continue;
-      const Slot& slot = page_.slots[i];
+      const Slot& slot = shm_.slots[i];
       const std::uint32_t flags = slot.flags;
       Process process;
       process.ignore = (flags & flag_ignore) != 0;
@@ -112,48 +112,48 @@ void Enforcer::look() {
       processes_.push_back(process);
       slots_.push_back(i);
     }
-    const Wishes wanted = wishes();
+    const LeaseState wanted = lease_state();
     const Time now = clock_.now();
-    page_.guard_beat = now.count();
-    seen = guard::look(wanted, now, memory_, processes_);
-    carry_out();
+    shm_.guard_beat = now.count();
+    seen = guard::evaluate(wanted, now, memory_, processes_);
+    apply_orders();
     if (seen.paused && !slots_.empty()) {
-      voice_.say("the permit has ended: this host's VMs are paused");
+      logger_.write_line("the permit has ended: this host's VMs are paused");
     }
   } while (seen.again);
   next_ = seen.next;
 }
 
 // The page first, then the signals. (rules.hpp)
-void Enforcer::carry_out() {
+void Enforcer::apply_orders() {
   // In this order: until every process is noted as stopped, the next guard must see what this one
   // saw, and pause again.
   for (std::size_t n = 0; n < slots_.size(); ++n) {
-    page_.slots[slots_[n]].stopped_under = processes_[n].stopped_under;
+    shm_.slots[slots_[n]].stopped_under = processes_[n].stopped_under;
   }
-  page_.generation = memory_.generation;
-  page_.paused_at = memory_.paused_at.count();
-  page_.pausing = memory_.pausing ? 1 : 0;
-  page_.late_seen = memory_.late_seen;
+  shm_.generation = memory_.generation;
+  shm_.paused_at = memory_.paused_at.count();
+  shm_.pausing = memory_.pausing ? 1 : 0;
+  shm_.late_seen = memory_.late_seen;
   bool answered = false;
   for (std::size_t n = 0; n < slots_.size(); ++n) {
-    Slot& slot = page_.slots[slots_[n]];
+    Slot& slot = shm_.slots[slots_[n]];
     const int pidfd = pidfds_[slots_[n]];
     const Order order = processes_[n].order;
     if (order == Order::kill) {
       send_signal(pidfd, SIGKILL);
-    } else if (order == Order::go_on) {
+    } else if (order == Order::resume) {
       send_signal(pidfd, SIGCONT);
     } else if (processes_[n].stopped_under != 0) {
       // Also what is stopped already: others may have continued it. Only the guard does.
       send_signal(pidfd, SIGSTOP);
     }
-    if (order != Order::none) ++page_.changes;
+    if (order != Order::none) ++shm_.changes;
     // Only the request that was looked at: another may have come since.
     Generation asked = asked_[n];
     if (asked != 0 && slot.continue_under.compare_exchange_strong(asked, 0)) answered = true;
   }
-  if (answered) ring(page_.answers);
+  if (answered) futex_wake(shm_.answers);
 }
 
 // ---- Processes that come and go
@@ -163,36 +163,36 @@ void Enforcer::carry_out() {
 void Enforcer::adopt() {
   offered_.clear();
   for (std::size_t i = 0; i < slots_max; ++i) {
-    Slot& slot = page_.slots[i];
+    Slot& slot = shm_.slots[i];
     if (slot.state != SlotState::offered) continue;
     offered_.push_back(i);
     slot.stopped_under = 0;
     slot.continue_under = 0;
     pidfds_[i] = open_process(slot.process.pid, slot.process.started);
     // A guard before this one may have stopped it, and died before it could say so.
-    if (pidfds_[i] >= 0 && see_process(slot.process.pid).state == 'T') {
+    if (pidfds_[i] >= 0 && read_process_stat(slot.process.pid).state == 'T') {
       slot.stopped_under = ++memory_.generation;
     }
   }
   if (offered_.empty()) return;
-  look();
+  enforce();
   for (const std::size_t i : offered_) {
     if (pidfds_[i] >= 0) {
-      page_.slots[i].state = SlotState::held;
+      shm_.slots[i].state = SlotState::held;
     } else {
       release(i);
     }
   }
-  ring(page_.answers);
+  futex_wake(shm_.answers);
 }
 
 void Enforcer::release(std::size_t which) {
   if (pidfds_[which] >= 0) close(pidfds_[which]);
   pidfds_[which] = -1;
-  page_.slots[which].stopped_under = 0;
-  page_.slots[which].continue_under = 0;
-  page_.slots[which].state = SlotState::ended;
-  ++page_.changes;
+  shm_.slots[which].stopped_under = 0;
+  shm_.slots[which].continue_under = 0;
+  shm_.slots[which].state = SlotState::ended;
+  ++shm_.changes;
 }
 
 void Enforcer::reap() {
@@ -201,46 +201,46 @@ void Enforcer::reap() {
   }
 }
 
-void Enforcer::go_round() {
-  const std::uint32_t rung = page_.doorbell;
-  look();
+void Enforcer::run_once() {
+  const std::uint32_t rung = shm_.doorbell;
+  enforce();
   // Whoever offers a process rings after that; and the slots are more than a cache holds.
   if (std::exchange(adopted_, rung) != rung) adopt();
   reap();
   const Time now = clock_.now();
   watch_agent(now);
-  await(page_.doorbell, rung, std::min(next_ - now, look_every));
+  futex_wait(shm_.doorbell, rung, std::min(next_ - now, check_interval));
 }
 
 void Enforcer::end() {
-  look();
-  guard::end(wishes(), processes_);
-  carry_out();
-  page_.guard.pid = 0;
+  enforce();
+  guard::end(lease_state(), processes_);
+  apply_orders();
+  shm_.guard.pid = 0;
 }
 
 // ---- The agent
 
 void Enforcer::watch_agent(Time now) {
-  const Duration passed = std::min(now - std::exchange(last_look_, now), 2 * look_every);
+  const Duration passed = std::min(now - std::exchange(last_check_, now), 2 * check_interval);
   if (child_ && waitpid(static_cast<pid_t>(*child_), nullptr, WNOHANG) != 0) child_.reset();
-  const std::int64_t pid = page_.agent.pid;
+  const std::int64_t pid = shm_.agent.pid;
   if (pid != agent_pid_) {
     agent_pid_ = pid;
     if (agent_pidfd_ >= 0) close(agent_pidfd_);
-    agent_pidfd_ = open_process(pid, page_.agent.started);
+    agent_pidfd_ = open_process(pid, shm_.agent.started);
     agent_killed_ = false;
     agent_silent_ = {};
   }
   if (pid == 0) return;  // It was stopped on purpose.
   if (agent_pidfd_ < 0 || has_ended(agent_pidfd_)) return start_agent(now);
-  const std::int64_t beat = page_.agent_beat;
+  const std::int64_t beat = shm_.agent_beat;
   agent_silent_ = beat == std::exchange(agent_beat_, beat) ? agent_silent_ + passed : Duration{};
   const bool other = pid == other_agent_;  // It knows another page only: the permit does not wait.
-  if ((agent_silent_ < timeouts_with(page_) && !other) || agent_killed_) return;
+  if ((agent_silent_ < agent_timeout(shm_) && !other) || agent_killed_) return;
   // Its successor begins only once it is gone: it is awaited above. (rule 8)
   agent_killed_ = send_signal(agent_pidfd_, SIGKILL);
-  voice_.say(other ? "the agent is of another version: killed" : "the agent hangs: killed");
+  logger_.write_line(other ? "the agent is of another version: killed" : "the agent hangs: killed");
 }
 
 void Enforcer::start_agent(Time now) {
@@ -249,7 +249,7 @@ void Enforcer::start_agent(Time now) {
   std::vector<char*> words;
   for (const std::string& word : config_.agent) words.push_back(const_cast<char*>(word.c_str()));
   words.push_back(nullptr);
-  voice_.say("starting the agent: ", words[0]);
+  logger_.write_line("starting the agent: ", words[0]);
   const pid_t child = fork();
   if (child > 0) child_ = child;
   if (child != 0) return;

@@ -14,11 +14,11 @@
 namespace cierzo::guard {
 
 struct EnforcerConfig {
-  std::string page = default_page;
+  std::string shared_memory = default_shared_memory;
   // Starts the agent again where nothing else does (systemd does): a program and its words. Empty:
   // not this guard's business.
   std::vector<std::string> agent;
-  std::uint32_t version = page_version;  // See MappedMemory.
+  std::uint32_t version = layout_version;  // See MappedMemory.
 };
 
 class Enforcer {
@@ -30,20 +30,20 @@ class Enforcer {
   ~Enforcer();
 
   // One look at everything; then waits until there is more to do, or a signal arrives, or
-  // `look_every` has passed.
-  void go_round();
+  // `check_interval` has passed.
+  void run_once();
 
   // The guard ends for good: what is paused is killed, unless it stands down. (rule 13)
   void end();
 
   // How often it looks, whatever happens; its beat in the page.
-  static constexpr Duration look_every = std::chrono::milliseconds(20);
+  static constexpr Duration check_interval = std::chrono::milliseconds(20);
 
  private:
   void take_over();
-  void look();
-  [[nodiscard]] Wishes wishes() const;
-  void carry_out();
+  void enforce();
+  [[nodiscard]] LeaseState lease_state() const;
+  void apply_orders();
   void adopt();
   void reap();
   void release(std::size_t which);
@@ -53,17 +53,17 @@ class Enforcer {
   void start_agent(Time now);
 
   const EnforcerConfig config_;
-  const StderrLog voice_;
+  const StderrLog logger_;
   Clock clock_;
   MappedMemory mapped_{config_.version};
-  SharedMemory& page_;
+  SharedMemory& shm_;
   std::array<int, slots_max> pidfds_{};  // -1: none.
   // What the rules are about: the slots that are held, and which those are.
   std::vector<Process> processes_;
   std::vector<Generation> asked_;  // What each was asked to continue under, beside them.
   std::vector<std::size_t> slots_, offered_;
   std::optional<std::uint32_t> adopted_;  // The doorbell when offers were looked for last.
-  Memory memory_;
+  PauseState memory_;
   Time next_{};
 
   int agent_pidfd_ = -1;
@@ -73,7 +73,7 @@ class Enforcer {
   bool agent_killed_ = false;
   std::int64_t other_agent_ = 0;       // It was named by the page of another version; 0: none was.
   std::optional<std::int64_t> child_;  // An agent that this guard has started.
-  Time last_look_{}, start_agent_at_{};
+  Time last_check_{}, start_agent_at_{};
 };
 
 }  // namespace cierzo::guard

@@ -32,23 +32,23 @@ volatile std::sig_atomic_t stop_wanted = 0;
 
 // What keeps it in time on a host that is short of memory or CPU. It does its work without, and
 // says what to allow.
-void claim_resources(const cierzo::guard::StderrLog& voice) {
+void claim_resources(const cierzo::guard::StderrLog& logger) {
   if (mlockall(MCL_CURRENT | MCL_FUTURE) != 0) {
-    voice.say("its memory is not locked: ", std::strerror(errno),
+    logger.write_line("its memory is not locked: ", std::strerror(errno),
               "; allow it: CAP_IPC_LOCK, or LimitMEMLOCK=infinity");
   }
   sched_param wanted{};
   wanted.sched_priority = priority;
   // What it starts (the agent) is an ordinary process again.
   if (sched_setscheduler(0, SCHED_FIFO | SCHED_RESET_ON_FORK, &wanted) != 0) {
-    voice.say("it has no real-time priority, so a busy host may pause its VMs late: ",
+    logger.write_line("it has no real-time priority, so a busy host may pause its VMs late: ",
               std::strerror(errno), "; allow it: CAP_SYS_NICE, or LimitRTPRIO=10");
     setpriority(PRIO_PROCESS, 0, -20);
   }
   if (FILE* const score = std::fopen("/proc/self/oom_score_adj", "we")) {
     std::fputs("-1000", score);
     if (std::fclose(score) != 0) {
-      voice.say("it may be killed when memory runs out: ", std::strerror(errno),
+      logger.write_line("it may be killed when memory runs out: ", std::strerror(errno),
                 "; allow it: OOMScoreAdjust=-1000");
     }
   }
@@ -77,7 +77,7 @@ int main(int count, char** words) {
                    usage);
       return exit_usage;
     }
-    config.page = words[++i];
+    config.shared_memory = words[++i];
   }
   struct sigaction action {};
   action.sa_handler = [](int) { stop_wanted = 1; };
@@ -85,15 +85,15 @@ int main(int count, char** words) {
   sigaction(SIGINT, &action, nullptr);
   std::signal(SIGPIPE, SIG_IGN);
   std::signal(SIGHUP, SIG_IGN);
-  const cierzo::guard::StderrLog voice;
+  const cierzo::guard::StderrLog logger;
   try {
-    cierzo::guard::Enforcer keeper(std::move(config));
-    claim_resources(voice);
-    voice.say(CIERZO_VERSION " looks after this host's VMs");
-    while (stop_wanted == 0) keeper.go_round();
-    keeper.end();
+    cierzo::guard::Enforcer enforcer(std::move(config));
+    claim_resources(logger);
+    logger.write_line(CIERZO_VERSION " looks after this host's VMs");
+    while (stop_wanted == 0) enforcer.run_once();
+    enforcer.end();
   } catch (const std::exception& error) {
-    voice.say(error.what());
+    logger.write_line(error.what());
     return exit_failed;
   }
   return 0;

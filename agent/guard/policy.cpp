@@ -25,67 +25,67 @@ std::optional<Mutation> mutation_named(std::string_view name) {
   return static_cast<Mutation>(found - names.begin());
 }
 
-bool is_over(const Wishes& wishes, Time now, const Mutations& mutations) {
-  if (wishes.deadline == stood_down) return false;
-  if (wishes.deadline <= now) return true;
+bool is_expired(const LeaseState& lease_state, Time now, const Mutations& mutations) {
+  if (lease_state.deadline == disarmed) return false;
+  if (lease_state.deadline <= now) return true;
   // Nobody gives a permit of that length: whoever wrote it is wrong, and what it stands for is
   // unknown. The safe side is a pause.
-  return wishes.deadline > now + wishes.permit + clocks_apart && !off(mutations, Mutation::beyond);
+  return lease_state.deadline > now + lease_state.host_lease + clocks_apart && !off(mutations, Mutation::beyond);
 }
 
-Look look(const Wishes& wishes, Time now, Memory& memory, std::span<Process> processes,
+Evaluation evaluate(const LeaseState& lease_state, Time now, PauseState& memory, std::span<Process> processes,
           const Mutations& mutations) {
-  Look look;
-  const bool over = is_over(wishes, now, mutations) && !off(mutations, Mutation::pause);
+  Evaluation result;
+  const bool over = is_expired(lease_state, now, mutations) && !off(mutations, Mutation::pause);
   // Extensions that came after their deadline had passed. The one that ends the pause which this
   // guard is in begins no other; every further one means that a deadline passed unseen (the whole
   // host was frozen): what ran then may have been replaced elsewhere, so it stops all the same, and
   // what was commanded then must not count any more.
-  const std::uint64_t late = off(mutations, Mutation::thaw) ? 0 : wishes.late - memory.late_seen;
-  memory.late_seen = wishes.late;
+  const std::uint64_t late = off(mutations, Mutation::thaw) ? 0 : lease_state.late - memory.late_seen;
+  memory.late_seen = lease_state.late;
   // Others have the shared disks of a host that was silent for so long, whatever it is permitted
   // since. (rule 14)
-  const bool too_late = late > 0 && now >= memory.paused_at + wishes.destroy_after;
+  const bool too_late = late > 0 && now >= memory.paused_at + lease_state.destroy_after;
   const bool ends_this_one = memory.pausing && !over && late == 1;
   if ((late > 0 && !ends_this_one) || (over && !memory.pausing)) {
     ++memory.generation;
-    memory.paused_at = wishes.deadline > Time{} && wishes.deadline <= now ? wishes.deadline : now;
-    look.paused = true;
+    memory.paused_at = lease_state.deadline > Time{} && lease_state.deadline <= now ? lease_state.deadline : now;
+    result.paused = true;
   }
   // The next look may find only that this one has passed.
-  if (!over) memory.paused_at = std::min(wishes.deadline, now + wishes.permit);
+  if (!over) memory.paused_at = std::min(lease_state.deadline, now + lease_state.host_lease);
   memory.pausing = over;
-  const Time destroy_at = memory.paused_at + wishes.destroy_after;
+  const Time destroy_at = memory.paused_at + lease_state.destroy_after;
 
   for (Process& process : processes) {
     process.order = Process::Order::none;
     const Generation wanted = process.continue_under;
     process.continue_under = 0;
     if (process.ignore) continue;
-    if (look.paused) {
+    if (result.paused) {
       stop(process, memory.generation);
     } else if (over && process.stopped_under == 0 && !off(mutations, Mutation::starting)) {
       stop(process, memory.generation);  // It was being started at that moment.
     } else if (!over && wanted != 0 && process.stopped_under != 0 &&
                (wanted == process.stopped_under || off(mutations, Mutation::generation))) {
       process.stopped_under = 0;
-      process.order = Process::Order::go_on;
-      look.again = true;
+      process.order = Process::Order::resume;
+      result.again = true;
     }
     if (!process.shared || off(mutations, Mutation::destroy)) continue;
     if (too_late || (over && now >= destroy_at)) {
       process.order = Process::Order::kill;
     } else if (over) {
-      look.next = std::min(look.next, destroy_at);
+      result.next = std::min(result.next, destroy_at);
     }
   }
-  if (!over && wishes.deadline != stood_down) look.next = std::min(look.next, wishes.deadline);
-  return look;
+  if (!over && lease_state.deadline != disarmed) result.next = std::min(result.next, lease_state.deadline);
+  return result;
 }
 
-void end(const Wishes& wishes, std::span<Process> processes) {
+void end(const LeaseState& lease_state, std::span<Process> processes) {
   for (Process& process : processes) {
-    const bool kill = process.stopped_under != 0 && wishes.deadline != stood_down;
+    const bool kill = process.stopped_under != 0 && lease_state.deadline != disarmed;
     process.order = kill ? Process::Order::kill : Process::Order::none;
   }
 }

@@ -5,7 +5,7 @@
 // The guard lets this host's hypervisor processes run until a deadline, and stops them there. It
 // trusts nobody for that: neither the agent nor libvirtd has to answer. It continues one only on a
 // command that names the pause it is about. It reads no clock, allocates nothing and keeps
-// everything it must remember in `Memory` and `Process`, which lie in the page: a guard that was
+// everything it must remember in `PauseState` and `Process`, which lie in the page: a guard that was
 // killed goes on where it was.
 #pragma once
 #include <bitset>
@@ -24,17 +24,17 @@ using Generation = std::uint64_t;
 
 // As a deadline: the guard stands down, and lets everything run. (A clean stop, after the host was
 // marked held.)
-inline constexpr Time stood_down = Time{std::numeric_limits<std::int64_t>::max()};
+inline constexpr Time disarmed = Time{std::numeric_limits<std::int64_t>::max()};
 
 // Two processes of a host read the clock of LEADERSHIP.md up to this far apart: after a suspend
 // each finds out by itself how long it was. (agent/runtime/clock.hpp)
 inline constexpr Duration clocks_apart = std::chrono::milliseconds(5);
 
 // What the agent wants, in its part of the page.
-struct Wishes {
-  Time deadline{};         // Of the permit; `stood_down`; zero: there never was a permit.
+struct LeaseState {
+  Time deadline{};         // Of the permit; `disarmed`; zero: there never was a permit.
   std::uint64_t late = 0;  // How many extensions were written after the deadline had passed.
-  Duration permit{};       // The longest length of a permit. No deadline lies further ahead.
+  Duration host_lease{};       // The longest length of a permit. No deadline lies further ahead.
   Duration destroy_after{};
 };
 
@@ -48,17 +48,17 @@ struct Process {
   Generation continue_under = 0;  // The agent asks that this pause end for it; 0: it does not.
 
   // What is to be done now; done by the caller, in the order of the list.
-  enum class Order { none, stop, go_on, kill } order = Order::none;
+  enum class Order { none, stop, resume, kill } order = Order::none;
 };
 
-struct Memory {
+struct PauseState {
   Generation generation = 0;
   std::uint64_t late_seen = 0;
   Time paused_at{};      // The deadline that passed last; while none has, the next.
   bool pausing = false;  // It still is in the past.
 };
 
-struct Look {
+struct Evaluation {
   Time next = Time::max();  // When time alone asks for another look.
   bool again = false;       // Look again at once, with a fresh clock, after what was ordered. (13)
   bool paused = false;      // A pause has begun.
@@ -79,16 +79,16 @@ using Mutations = std::bitset<static_cast<std::size_t>(Mutation::count)>;
 [[nodiscard]] std::optional<Mutation> mutation_named(std::string_view name);
 
 // Is the permit over?
-[[nodiscard]] bool is_over(const Wishes& wishes, Time now, const Mutations& mutations = {});
+[[nodiscard]] bool is_expired(const LeaseState& lease_state, Time now, const Mutations& mutations = {});
 
 // Looks once. Sets the order of every process, and what follows from it in `memory` and in the
 // processes: these changes must be where the next guard finds them before the orders are carried
 // out, so that a guard that dies in between leaves nothing running that is thought stopped.
-[[nodiscard]] Look look(const Wishes& wishes, Time now, Memory& memory,
+[[nodiscard]] Evaluation evaluate(const LeaseState& lease_state, Time now, PauseState& memory,
                         std::span<Process> processes, const Mutations& mutations = {});
 
 // The guard is about to end for good (its unit is stopped, the host shuts down): others may
 // continue what is stopped then, so it is killed first, unless the guard stands down. (rule 13)
-void end(const Wishes& wishes, std::span<Process> processes);
+void end(const LeaseState& lease_state, std::span<Process> processes);
 
 }  // namespace cierzo::guard

@@ -19,7 +19,7 @@
 namespace cierzo::guard {
 namespace {
 
-constexpr std::array<char, 8> page_magic = {'c', 'i', 'e', 'r', 'z', 'o', 'G', '\n'};
+constexpr std::array<char, 8> layout_magic = {'c', 'i', 'e', 'r', 'z', 'o', 'G', '\n'};
 
 std::string reason() { return std::strerror(errno); }
 
@@ -27,7 +27,7 @@ std::string reason() { return std::strerror(errno); }
   throw std::runtime_error("the guard's page " + path + " " + why);
 }
 
-std::string start_it() { return "start the guard: systemctl start cierzo-guard"; }
+std::string start_hint() { return "start the guard: systemctl start cierzo-guard"; }
 
 void* map_file(int fd) {
   void* const memory =
@@ -39,38 +39,38 @@ void* map_file(int fd) {
 }
 
 struct Verdict {
-  enum class Is { ours, of_another_version, of_another_boot, no_page } is;
+  enum class Is { ours, of_another_version, of_another_boot, invalid } is;
   std::string why;  // Where it is not ours: "is torn ...".
 };
 
 // What the open file is for us, whatever anybody wrote there.
-Verdict judge(int fd, const std::string& boot, std::uint32_t version) {
+Verdict inspect_file(int fd, const std::string& boot, std::uint32_t version) {
   using Is = Verdict::Is;
   struct stat file {};
-  if (fstat(fd, &file) != 0) return {Is::no_page, "cannot be looked at: " + reason()};
+  if (fstat(fd, &file) != 0) return {Is::invalid, "cannot be looked at: " + reason()};
   SharedMemory header;
   constexpr auto length = offsetof(SharedMemory, guard_beat);
   static_assert(length < 128);
   if (pread(fd, static_cast<void*>(&header), length, 0) != static_cast<ssize_t>(length) ||
-      header.magic != page_magic) {
-    return {Is::no_page, "is something else, or torn"};
+      header.magic != layout_magic) {
+    return {Is::invalid, "is something else, or torn"};
   }
   const std::string versions = "is of version " + std::to_string(header.version) +
                                ", and this program knows version " + std::to_string(version);
-  if (header.version < page_version_first) return {Is::no_page, versions};
+  if (header.version < oldest_layout_version) return {Is::invalid, versions};
   const std::uint64_t end =
       header.slots_at + std::uint64_t{header.slot_size} * std::uint64_t{header.slot_count};
   if (file.st_size != static_cast<off_t>(header.size) || end > header.size ||
-      header.slots_at < common_page || header.slots_at % alignof(Slot) != 0 ||
-      header.slot_size < common_slot || header.slot_size % alignof(Slot) != 0) {
-    return {Is::no_page, "is torn: it has another size than it says"};
+      header.slots_at < common_header_size || header.slots_at % alignof(Slot) != 0 ||
+      header.slot_size < common_slot_size || header.slot_size % alignof(Slot) != 0) {
+    return {Is::invalid, "is torn: it has another size than it says"};
   }
   const std::size_t size = strnlen(header.boot.data(), header.boot.size());
   if (boot != std::string(header.boot.data(), size)) {
     return {Is::of_another_boot, "is of another boot of this host"};
   }
   if (header.version != version) return {Is::of_another_version, versions};
-  if (header.size != sizeof(SharedMemory)) return {Is::no_page, "is torn: it has another size"};
+  if (header.size != sizeof(SharedMemory)) return {Is::invalid, "is torn: it has another size"};
   return {Is::ours, {}};
 }
 
@@ -85,7 +85,7 @@ void copy_common(const SharedMemory& other, SharedMemory& mine) {
   mine.agent.started = other.agent.started.load();
   mine.deadline = other.deadline.load();
   mine.late = other.late.load();
-  mine.permit = other.permit.load();
+  mine.host_lease = other.host_lease.load();
   mine.destroy_after = other.destroy_after.load();
   mine.complete = other.complete.load();
   mine.serials = other.serials.load();
@@ -113,20 +113,20 @@ void copy_common(const SharedMemory& other, SharedMemory& mine) {
 
 // Of guards that start at once one makes the page: each step below would find the other's half.
 // The folder is locked meanwhile, which outlives every page in it.
-class Making {
+class CreationLock {
  public:
-  explicit Making(const std::string& path) {
+  explicit CreationLock(const std::string& path) {
     const std::size_t name = path.rfind('/');
-    const std::string folder = name == std::string::npos ? "." : path.substr(0, name + 1);
-    fd_ = ::open(folder.c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-    if (fd_ < 0) refuse(path, "cannot be made: " + folder + ": " + reason());
+    const std::string directory = name == std::string::npos ? "." : path.substr(0, name + 1);
+    fd_ = ::open(directory.c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    if (fd_ < 0) refuse(path, "cannot be made: " + directory + ": " + reason());
     if (flock(fd_, LOCK_EX | LOCK_NB) == 0) return;
     ::close(fd_);
     refuse(path, "is being made by another guard");
   }
-  Making(const Making&) = delete;
-  Making& operator=(const Making&) = delete;
-  ~Making() { ::close(fd_); }
+  CreationLock(const CreationLock&) = delete;
+  CreationLock& operator=(const CreationLock&) = delete;
+  ~CreationLock() { ::close(fd_); }
 
  private:
   int fd_;
@@ -134,18 +134,18 @@ class Making {
 
 }  // namespace
 
-const Slot& slot_of(const SharedMemory& page, std::size_t which) {
-  const char* const bytes = reinterpret_cast<const char*>(&page);
-  return *reinterpret_cast<const Slot*>(bytes + page.slots_at + which * page.slot_size);
+const Slot& slot_of(const SharedMemory& shm, std::size_t which) {
+  const char* const bytes = reinterpret_cast<const char*>(&shm);
+  return *reinterpret_cast<const Slot*>(bytes + shm.slots_at + which * shm.slot_size);
 }
 
 MappedMemory::~MappedMemory() { close(); }
 
 void MappedMemory::close() {
-  if (page_ != nullptr) munmap(page_, sizeof(SharedMemory));
+  if (shm_ != nullptr) munmap(shm_, sizeof(SharedMemory));
   if (other_ != nullptr) munmap(const_cast<SharedMemory*>(other_), other_size_);
   if (fd_ >= 0) ::close(fd_);  // And with it the lock of the guard.
-  page_ = nullptr;
+  shm_ = nullptr;
   other_ = nullptr;
   fd_ = -1;
 }
@@ -154,7 +154,7 @@ std::string MappedMemory::map(int fd) {
   close();
   void* const memory = map_file(fd);
   if (memory == nullptr) return "cannot be mapped: " + reason();
-  page_ = static_cast<SharedMemory*>(memory);
+  shm_ = static_cast<SharedMemory*>(memory);
   fd_ = fd;
   return {};
 }
@@ -179,19 +179,19 @@ void MappedMemory::make(const std::string& path, const std::string& boot,
   if (fd < 0) refuse(path, "cannot be made: " + made + ": " + reason());
   if (ftruncate(fd, sizeof(SharedMemory)) != 0 || !map(fd).empty()) refuse(path, "cannot be made");
   if (flock(fd, LOCK_EX | LOCK_NB) != 0) refuse(path, "cannot be locked: " + reason());
-  page_->magic = page_magic;
-  page_->version = version_;
-  page_->size = sizeof(SharedMemory);
-  page_->slots_at = offsetof(SharedMemory, slots);
-  page_->slot_size = sizeof(Slot);
-  page_->slot_count = slots_max;
-  if (other != nullptr) copy_common(*other, *page_);
-  boot.copy(page_->boot.data(), page_->boot.size() - 1);
+  shm_->magic = layout_magic;
+  shm_->version = version_;
+  shm_->size = sizeof(SharedMemory);
+  shm_->slots_at = offsetof(SharedMemory, slots);
+  shm_->slot_size = sizeof(Slot);
+  shm_->slot_count = slots_max;
+  if (other != nullptr) copy_common(*other, *shm_);
+  boot.copy(shm_->boot.data(), shm_->boot.size() - 1);
   if (rename(made.c_str(), path.c_str()) != 0) refuse(path, "cannot be put there: " + reason());
 }
 
 void MappedMemory::create(const std::string& path, const std::string& boot) {
-  const Making only_one(path);
+  const CreationLock only_one(path);
   const int fd = ::open(path.c_str(), O_RDWR | O_CLOEXEC | O_NOFOLLOW);
   if (fd < 0 && errno == ENOENT) return make(path, boot);
   if (fd < 0) refuse(path, "cannot be opened: " + reason());
@@ -199,7 +199,7 @@ void MappedMemory::create(const std::string& path, const std::string& boot) {
     ::close(fd);
     refuse(path, "has a guard already");
   }
-  const Verdict verdict = judge(fd, boot, version_);
+  const Verdict verdict = inspect_file(fd, boot, version_);
   switch (verdict.is) {
     case Verdict::Is::ours:
       if (const std::string why = map(fd); !why.empty()) refuse(path, why);
@@ -209,7 +209,7 @@ void MappedMemory::create(const std::string& path, const std::string& boot) {
       return make(path, boot);
     case Verdict::Is::of_another_version:
       return take_over(path, boot, fd);
-    case Verdict::Is::no_page:
+    case Verdict::Is::invalid:
       ::close(fd);
       refuse(path,
              verdict.why + "; where no VM of the site runs, remove it and start the guard again");
@@ -231,14 +231,14 @@ std::string MappedMemory::open(const std::string& path, const std::string& boot,
   const int fd = ::open(path.c_str(), O_RDWR | O_CLOEXEC | O_NOFOLLOW);
   if (fd < 0) {
     const std::string why = errno == ENOENT ? std::string() : " (" + path + ": " + reason() + ")";
-    return "no guard runs" + why + "; " + start_it();
+    return "no guard runs" + why + "; " + start_hint();
   }
-  Verdict verdict = judge(fd, boot, version_);
+  Verdict verdict = inspect_file(fd, boot, version_);
   if (verdict.is == Verdict::Is::ours) {
     verdict.why = map(fd);
     if (verdict.why.empty()) return {};
   }
-  std::string next = start_it();
+  std::string next = start_hint();
   if (verdict.is == Verdict::Is::of_another_version) {
     // Kept: what may run is in it, and until when.
     if (const std::string why = map_other(fd); !why.empty()) verdict.why = why;
@@ -260,12 +260,12 @@ bool MappedMemory::is_at(const std::string& path) const {
 
 // ---- Waiting
 
-void ring(std::atomic<std::uint32_t>& word) {
+void futex_wake(std::atomic<std::uint32_t>& word) {
   word.fetch_add(1);
   syscall(SYS_futex, &word, FUTEX_WAKE, INT_MAX, nullptr, nullptr, 0);
 }
 
-void await(std::atomic<std::uint32_t>& word, std::uint32_t seen, Duration most) {
+void futex_wait(std::atomic<std::uint32_t>& word, std::uint32_t seen, Duration most) {
   const auto nanoseconds = std::max(most, Duration::zero()).count();
   const timespec left{nanoseconds / 1'000'000'000, nanoseconds % 1'000'000'000};
   syscall(SYS_futex, &word, FUTEX_WAIT, seen, &left, nullptr, 0);
@@ -273,7 +273,7 @@ void await(std::atomic<std::uint32_t>& word, std::uint32_t seen, Duration most) 
 
 // ---- Processes
 
-ProcessSeen see_process(std::int64_t pid) {
+ProcessStat read_process_stat(std::int64_t pid) {
   char path[64], text[1024];
   std::snprintf(path, sizeof path, "/proc/%lld/stat", static_cast<long long>(pid));
   const int fd = ::open(path, O_RDONLY | O_CLOEXEC);
@@ -285,7 +285,7 @@ ProcessSeen see_process(std::int64_t pid) {
   // "PID (NAME) STATE ..." where the name may hold anything; the start is the 22nd field.
   const char* at = std::strrchr(text, ')');
   if (at == nullptr || at[1] != ' ') return {};
-  ProcessSeen seen;
+  ProcessStat seen;
   seen.state = at[2];
   at += 2;
   for (int field = 3; field < 22 && at != nullptr; ++field) {
@@ -301,7 +301,7 @@ int open_process(std::int64_t pid, std::uint64_t started) {
   const int fd = static_cast<int>(syscall(SYS_pidfd_open, static_cast<pid_t>(pid), 0));
   if (fd < 0) return -1;
   // Looked at after it was opened: what is seen now is what the descriptor names, or has ended.
-  const ProcessSeen seen = see_process(pid);
+  const ProcessStat seen = read_process_stat(pid);
   if (seen.started == started && seen.state != 'Z' && seen.state != 'X') return fd;
   ::close(fd);
   return -1;

@@ -10,7 +10,7 @@
 // Sequential consistency throughout: there is nothing to be won here by less.
 //
 // Another version of this program finds everything that is here at the same place: a version adds
-// fields behind the page's last before `slots`, or behind a slot's last, raises page_version, and
+// fields behind the page's last before `slots`, or behind a slot's last, raises layout_version, and
 // changes nothing else, ever. So a guard that finds a page of another version makes one of its own
 // from it, and no VM notices (an upgrade, or the way back).
 #pragma once
@@ -27,10 +27,10 @@ namespace cierzo::guard {
 
 // Rises with every change of what follows: an agent and a guard work together only with a page of
 // their own version. Version 1 said nothing of where its slots are.
-inline constexpr std::uint32_t page_version = 2, page_version_first = 2;
+inline constexpr std::uint32_t layout_version = 2, oldest_layout_version = 2;
 inline constexpr std::size_t slots_max = 1024;
 inline constexpr std::size_t name_max = 255;
-inline constexpr const char* default_page = "/run/cierzo/guard.page";
+inline constexpr const char* default_shared_memory = "/run/cierzo/guard.page";
 
 enum class SlotState : std::uint32_t {
   empty,    // Free.                                                  Written by the agent.
@@ -81,7 +81,7 @@ struct SharedMemory {
   ProcessId agent;                       // pid 0: it has stopped cleanly, or never ran.
   std::atomic<std::int64_t> deadline;    // These four: Wishes.
   std::atomic<std::uint64_t> late;
-  std::atomic<std::int64_t> permit;
+  std::atomic<std::int64_t> host_lease;
   std::atomic<std::int64_t> destroy_after;
   std::atomic<std::uint32_t> complete;  // Every domain of ours that may run is in a slot.
   std::atomic<std::uint64_t> serials;
@@ -90,11 +90,11 @@ struct SharedMemory {
 };
 static_assert(std::atomic<std::uint64_t>::is_always_lock_free, "shared between processes");
 // What all versions have in common: these are sizes of version 2, and stay.
-inline constexpr std::size_t common_page = 224, common_slot = 304;
-static_assert(offsetof(SharedMemory, slots) == common_page && sizeof(Slot) == common_slot);
+inline constexpr std::size_t common_header_size = 224, common_slot_size = 304;
+static_assert(offsetof(SharedMemory, slots) == common_header_size && sizeof(Slot) == common_slot_size);
 
 // A slot of a page of whatever version: of what all have in common.
-[[nodiscard]] const Slot& slot_of(const SharedMemory& page, std::size_t which);
+[[nodiscard]] const Slot& slot_of(const SharedMemory& shm, std::size_t which);
 
 // The guard of a page that an older version made. pid 0: there is none.
 struct OlderGuard {
@@ -106,7 +106,7 @@ struct OlderGuard {
 class MappedMemory {
  public:
   // `version`: for tests, which play other releases.
-  explicit MappedMemory(std::uint32_t version = page_version) : version_(version) {}
+  explicit MappedMemory(std::uint32_t version = layout_version) : version_(version) {}
   MappedMemory(const MappedMemory&) = delete;
   MappedMemory& operator=(const MappedMemory&) = delete;
   ~MappedMemory();
@@ -123,10 +123,10 @@ class MappedMemory {
 
   // Has create() made it from another version's?
   [[nodiscard]] bool taken_over() const { return taken_over_; }
-  [[nodiscard]] SharedMemory* get() const { return page_; }
+  [[nodiscard]] SharedMemory* get() const { return shm_; }
   // Also the page of another version that open() has found: for reading, and only what all versions
   // have in common.
-  [[nodiscard]] const SharedMemory* seen() const { return page_ != nullptr ? page_ : other_; }
+  [[nodiscard]] const SharedMemory* seen() const { return shm_ != nullptr ? shm_ : other_; }
   // Is the file at `path` still this one? Somebody may have removed it.
   [[nodiscard]] bool is_at(const std::string& path) const;
 
@@ -136,7 +136,7 @@ class MappedMemory {
   [[nodiscard]] std::string map(int fd);
   [[nodiscard]] std::string map_other(int fd);
   const std::uint32_t version_;
-  SharedMemory* page_ = nullptr;
+  SharedMemory* shm_ = nullptr;
   const SharedMemory* other_ = nullptr;
   std::size_t other_size_ = 0;
   int fd_ = -1;
@@ -145,16 +145,16 @@ class MappedMemory {
 
 // Wakes whoever waits for `word` to change, in any process; waits for that, at most so long (or
 // until a signal). `seen`: its value when there was nothing to do.
-void ring(std::atomic<std::uint32_t>& word);
-void await(std::atomic<std::uint32_t>& word, std::uint32_t seen, Duration most);
+void futex_wake(std::atomic<std::uint32_t>& word);
+void futex_wait(std::atomic<std::uint32_t>& word, std::uint32_t seen, Duration most);
 
 // When the process was started, as ProcessId has it; 0: there is none. And whether it is stopped by
 // a signal. Async-signal-safe, no allocation.
-struct ProcessSeen {
+struct ProcessStat {
   std::uint64_t started = 0;
   char state = 0;  // 'R', 'S', 'T', 'Z' ...
 };
-[[nodiscard]] ProcessSeen see_process(std::int64_t pid);
+[[nodiscard]] ProcessStat read_process_stat(std::int64_t pid);
 
 // A pidfd of exactly that process, or -1: it has ended. Close it.
 [[nodiscard]] int open_process(std::int64_t pid, std::uint64_t started);

@@ -28,9 +28,9 @@ StderrLog::~StderrLog() {
   if (own_ >= 0) close(own_);
 }
 
-void StderrLog::say(const char* what, const char* about, const char* cure) const {
+void StderrLog::write_line(const char* what, const char* about, const char* hint) const {
   char line[512];
-  const int length = std::snprintf(line, sizeof line, "cierzo-guard: %s%s%s\n", what, about, cure);
+  const int length = std::snprintf(line, sizeof line, "cierzo-guard: %s%s%s\n", what, about, hint);
   if (length <= 0) return;
   const auto size = std::min(static_cast<std::size_t>(length), sizeof line - 1);
   if (socket_) {

@@ -12,7 +12,7 @@ class StderrLog {
   ~StderrLog();
 
   // "cierzo-guard: ..." and a newline. A line that finds no room is lost. Takes no memory.
-  void say(const char* what, const char* about = "", const char* cure = "") const;
+  void write_line(const char* what, const char* about = "", const char* hint = "") const;
 
  private:
   int own_ = -1;  // Standard error once more, as a description of its own that does not block.

@@ -61,7 +61,7 @@ void CommandDispatcher::issue(const Action& action) {
   command.id = header.stamp();
   command.boot = header.boot;
   command.state_id = header.state_id;
-  command.permit_spell = header.permit_spell;
+  command.lease_epoch = header.lease_epoch;
   pending_[action.on][header.number] = {command, deps_.executor.now()};
   const bool sets_checks = std::holds_alternative<SetHealthChecks>(action.work);
   const auto* script = std::get_if<RunScript>(&action.work);

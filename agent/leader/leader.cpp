@@ -70,7 +70,7 @@ void Leader::update_images_wanted() {
 
 void Leader::report(const Report& report) {
   // A report from an earlier lease epoch may miss commands that were sent in that epoch.
-  if (report.term != term_ || report.permit_spell < deps_.election.lease_epoch(report.host)) return;
+  if (report.term != term_ || report.lease_epoch < deps_.election.lease_epoch(report.host)) return;
   NewestReport& newest = newest_[report.host];
   if (newest.process == report.process && report.number < newest.number) return;
   newest = {report.process, report.number};

@@ -15,7 +15,7 @@ std::optional<int> ConnectionLimiter::accepted(int connection, std::string addre
     ++count;
     ++silent[one.address];
   }
-  if (count <= strangers_max + hosts_) return std::nullopt;
+  if (count <= unauthenticated_max + hosts_) return std::nullopt;
   const auto most =
       std::max_element(silent.begin(), silent.end(), [](const auto& a, const auto& b) {
         return a.second < b.second;
@@ -30,7 +30,7 @@ std::optional<int> ConnectionLimiter::accepted(int connection, std::string addre
   return open_.extract(oldest).key();
 }
 
-std::optional<int> ConnectionLimiter::spoke(int connection, HostId from, Instant now) {
+std::optional<int> ConnectionLimiter::authenticated(int connection, HostId from, Instant now) {
   const auto known = open_.find(connection);
   // One that was hung up on, or that nobody told of: what it said before is still read.
   if (known == open_.end() || known->second.host == from) return std::nullopt;
@@ -46,13 +46,13 @@ std::optional<int> ConnectionLimiter::spoke(int connection, HostId from, Instant
       leaves = it;
     }
   }
-  if (count <= of_host_max) return std::nullopt;
+  if (count <= per_host_max) return std::nullopt;
   return open_.extract(leaves).key();
 }
 
 bool ConnectionLimiter::admits(int connection, std::size_t bytes, Instant now) {
   const auto known = open_.find(connection);
-  return known != open_.end() && known->second.budget.admit(bytes, now);
+  return known != open_.end() && known->second.rate_limit.admit(bytes, now);
 }
 
 bool ConnectionLimiter::unread(int connection) {
@@ -65,7 +65,7 @@ bool ConnectionLimiter::unread(int connection) {
 std::vector<int> ConnectionLimiter::overdue(Instant now) {
   std::vector<int> all;
   for (const auto& [fd, one] : open_) {
-    if (!one.host && now - one.since > silent_for_most) all.push_back(fd);
+    if (!one.host && now - one.since > authentication_timeout) all.push_back(fd);
   }
   for (const int fd : all) open_.erase(fd);
   return all;

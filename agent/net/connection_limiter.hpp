@@ -25,13 +25,13 @@ class ConnectionLimiter {
   // Connections over which nobody has proven who he is, beside one for each host of the site, since
   // all of them may connect at once. Each of these may hold one message that is coming in, so they
   // bound what strangers can make the agent allocate: 32 times message_bytes_max.
-  static constexpr std::size_t strangers_max = 32;
+  static constexpr std::size_t unauthenticated_max = 32;
   // An agent says who it is within some round trips, or, where only the connection was made anew,
   // with its next Hello.
-  static constexpr std::chrono::seconds silent_for_most{15};
+  static constexpr std::chrono::seconds authentication_timeout{15};
   // Of one host: the one in use, one for parts of images, one for a domain that moves, and one that
   // it has given up and that nobody noticed yet.
-  static constexpr std::size_t of_host_max = 4;
+  static constexpr std::size_t per_host_max = 4;
   // Of a connection, before it is hung up on: while somebody floods with the key of its host, the
   // first words of a new one have nothing to draw on.
   static constexpr std::uint64_t unread_max = 64;
@@ -43,7 +43,7 @@ class ConnectionLimiter {
   // A message came whose sender's key is listed. Too many of one host: the one of which most was
   // left unread, so that somebody who floods with its key does not push its own agent out; of those
   // with as much its oldest.
-  [[nodiscard]] std::optional<int> spoke(int connection, HostId from, Instant now);
+  [[nodiscard]] std::optional<int> authenticated(int connection, HostId from, Instant now);
   // Those that have been silent for too long.
   [[nodiscard]] std::vector<int> overdue(Instant now);
 
@@ -65,7 +65,7 @@ class ConnectionLimiter {
     std::string address;
     Instant since;
     std::optional<HostId> host;  // Proven.
-    RateLimit budget;
+    RateLimit rate_limit;
     std::uint64_t unread = 0;
   };
 

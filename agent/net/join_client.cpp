@@ -18,7 +18,7 @@ namespace {
 using namespace std::chrono_literals;
 
 constexpr std::chrono::seconds connected_within{3};
-constexpr std::chrono::seconds heard_within{7};  // Invited has 5 s to reach us.
+constexpr std::chrono::seconds reply_connection_timeout{7};  // Invited has 5 s to reach us.
 constexpr std::chrono::seconds answered_within{45};
 constexpr std::chrono::seconds ask_every{1};
 constexpr Duration join_link_timeout = 2s;
@@ -35,9 +35,9 @@ std::optional<api::ApiResponse> answer_of(const Endpoint::Frames& frames) {
   return api::ApiResponse{std::stoi(digits), frames[1].to_string()};
 }
 
-class Asking {
+class JoinClient {
  public:
-  Asking(const api::JoinToken& token, const std::string& listen, const KeyPair& own)
+  JoinClient(const api::JoinToken& token, const std::string& listen, const KeyPair& own)
       : context_(new_context()),
         zap_(io_, context_, [](const std::string&, const std::string&) {}) {
     std::set<std::string> keys;
@@ -49,23 +49,23 @@ class Asking {
     inbox_ = std::make_shared<Endpoint>(io_, std::move(socket), [this](Endpoint::Frames frames) {
       auto answer = answer_of(frames);
       if (!answer) return;
-      heard_ = true;
-      if (answer->status != Invited::heard) answer_ = std::move(answer);
+      reached_ = true;
+      if (answer->status != JoinListener::status_processing) answer_ = std::move(answer);
     });
     inbox_->start();
   }
-  ~Asking() {
+  ~JoinClient() {
     inbox_->stop();
     zap_.stop();
   }
-  Asking(const Asking&) = delete;
-  Asking& operator=(const Asking&) = delete;
+  JoinClient(const JoinClient&) = delete;
+  JoinClient& operator=(const JoinClient&) = delete;
 
-  enum class Outcome { answered, refused, silent, unreachable, unheard };
+  enum class Outcome { answered, refused, silent, unreachable, no_reply_connection };
 
   Outcome ask(const api::MemberRow& member, const KeyPair& invitation, const std::string& text) {
     const std::string endpoint = endpoint_of(member.address()).value_or("");
-    heard_ = refused_ = false;
+    reached_ = refused_ = false;
     answer_.reset();
     zmq::socket_t socket =
         sending_socket(context_, endpoint, member.key(), invitation, join_link_timeout);
@@ -107,9 +107,9 @@ class Asking {
     while (true) {
       const Clock::time_point now = Clock::now();
       if (answer_) return Outcome::answered;
-      if (refused_ && !heard_) return Outcome::refused;
+      if (refused_ && !reached_) return Outcome::refused;
       if (!sent && now - began > connected_within) return Outcome::unreachable;
-      if (sent && !heard_ && now - *sent > heard_within) return Outcome::unheard;
+      if (sent && !reached_ && now - *sent > reply_connection_timeout) return Outcome::no_reply_connection;
       if (sent && now - *sent > answered_within) return Outcome::silent;
       if (!again || now >= *again) {
         const bool went = try_send(socket, text);
@@ -125,7 +125,7 @@ class Asking {
   Zap zap_;
   std::shared_ptr<Endpoint> inbox_;
   std::optional<api::ApiResponse> answer_;
-  bool heard_ = false, refused_ = false;
+  bool reached_ = false, refused_ = false;
   int watched_ = 0;
 };
 
@@ -140,24 +140,24 @@ std::string list_of(const api::JoinToken& token) {
 
 api::ApiResponse ask_to_join(const api::JoinToken& token, const api::JoinRequest& request,
                              const std::string& listen, const KeyPair& own,
-                             const std::function<void(const std::string&)>& tell) {
-  using Outcome = Asking::Outcome;
+                             const std::function<void(const std::string&)>& progress) {
+  using Outcome = JoinClient::Outcome;
   const KeyPair invitation{public_key_of(token.secret_key()), token.secret_key()};
   const std::string text = api::to_json(request);
   std::set<Outcome> seen;
   std::optional<api::ApiResponse> last;
   try {
-    Asking asking(token, listen, own);
+    JoinClient client(token, listen, own);
     for (int round = 0; round < rounds; ++round) {
-      if (round > 0) asking.run(round_pause);
+      if (round > 0) client.run(round_pause);
       for (const api::MemberRow& member : token.members()) {
-        tell("asking " + member.name() + " (" + member.address() + ")");
-        const Outcome outcome = asking.ask(member, invitation, text);
+        progress("asking " + member.name() + " (" + member.address() + ")");
+        const Outcome outcome = client.ask(member, invitation, text);
         if (outcome != Outcome::answered) {
           seen.insert(outcome);
           continue;
         }
-        last = asking.answer();
+        last = client.answer();
         // Nobody leads now, or it is not known whether it was stored: asked again it goes on there.
         if (last->status != no_leader_status && last->status != unknown_status) return *last;
       }
@@ -168,7 +168,7 @@ api::ApiResponse ask_to_join(const api::JoinToken& token, const api::JoinRequest
         "stop what listens there: an agent of another site? (systemctl stop agentd)");
   }
   if (last) return *last;
-  if (seen.contains(Outcome::unheard)) {
+  if (seen.contains(Outcome::no_reply_connection)) {
     return api::failure(
         503, "the site does not reach this host at " + request.address(),
         "is that its address (--address), and does its firewall let the others in?");

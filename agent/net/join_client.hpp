@@ -17,10 +17,10 @@ class JoinRequest;
 // Listens where the host's agent will, asks one after the other of those whom the token names, and
 // waits for the answer of one of them: that of the leader, or a refusal in the same form. 503: none
 // could be asked, or none has answered; then it may be asked again with the same keys.
-// `tell`: what is being done, for people.
+// `progress`: what is being done, for people.
 [[nodiscard]] api::ApiResponse ask_to_join(const api::JoinToken& token,
                                            const api::JoinRequest& request,
                                            const std::string& listen, const KeyPair& own,
-                                           const std::function<void(const std::string&)>& tell);
+                                           const std::function<void(const std::string&)>& progress);
 
 }  // namespace cierzo

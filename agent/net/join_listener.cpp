@@ -22,7 +22,7 @@ bool push(zmq::socket_t& socket, int status, const std::string& body) {
 
 }  // namespace
 
-bool Invited::said(const std::string& key, const Endpoint::Frames& frames, Instant now) {
+bool JoinListener::on_request(const std::string& key, const Endpoint::Frames& frames, Instant now) {
   if (frames.size() != 1 || frames.front().size() > bytes_max) return false;
   auto parsed = api::from_json<api::JoinRequest>(frames.front().to_string_view());
   auto* request = std::get_if<api::JoinRequest>(&parsed);
@@ -31,49 +31,49 @@ bool Invited::said(const std::string& key, const Endpoint::Frames& frames, Insta
   if (!endpoint || host_of(*endpoint) == "*" || key_error(request->key())) return false;
   // It says so again and again until it hears something; of several machines with one token the
   // first is answered first.
-  if (guests_.contains(key) || guests_.size() >= guests_max) return true;
+  if (joiners_.contains(key) || joiners_.size() >= joiners_max) return true;
   request->set_invitation(key);  // What is proven, whatever it says.
   try {
     zmq::socket_t socket = sending_socket(shared_.context, *endpoint, request->key(),
                                           {shared_.public_key, shared_.config.secret_key},
                                           shared_.config.link_timeout);
     socket.connect(*endpoint);
-    guests_.emplace(key,
-                    Guest{std::make_shared<api::JoinRequest>(*request), std::move(socket), now});
+    joiners_.emplace(key,
+                    Joiner{std::make_shared<api::JoinRequest>(*request), std::move(socket), now});
   } catch (const zmq::error_t& error) {
     shared_.log("warning: cannot connect to a new host: " + std::string(error.what()));
   }
   return true;
 }
 
-void Invited::tick(Instant now) {
-  for (auto entry = guests_.begin(); entry != guests_.end();) {
-    Guest& guest = entry->second;
-    const auto age = now - guest.since;
-    if (!guest.asked && push(guest.way_back, heard, "{}")) {
-      guest.asked = true;
-      guest.since = now;
-      asked_(*guest.request, [this, alive = std::weak_ptr<bool>(alive_), key = entry->first](
+void JoinListener::tick(Instant now) {
+  for (auto entry = joiners_.begin(); entry != joiners_.end();) {
+    Joiner& joiner = entry->second;
+    const auto age = now - joiner.since;
+    if (!joiner.asked && push(joiner.reply_socket, status_processing, "{}")) {
+      joiner.asked = true;
+      joiner.since = now;
+      asked_(*joiner.request, [this, alive = std::weak_ptr<bool>(alive_), key = entry->first](
                                  int status, const std::string& body) {
         if (alive.lock()) answer(key, status, body);
       });
-    } else if (!guest.asked && age > reached_within) {
+    } else if (!joiner.asked && age > reached_within) {
       shared_.log("a new host asked to be let in, but is not reached at " +
-                  guest.request->address() +
+                  joiner.request->address() +
                   ": is that its address, and does a firewall let this host through?");
-      entry = guests_.erase(entry);
+      entry = joiners_.erase(entry);
       continue;
     }
-    const auto patience = guest.answered ? linger : answer_timeout;
-    entry = guest.asked && now - guest.since > patience ? guests_.erase(entry) : std::next(entry);
+    const auto patience = joiner.answered ? linger : answer_timeout;
+    entry = joiner.asked && now - joiner.since > patience ? joiners_.erase(entry) : std::next(entry);
   }
 }
 
 // A guest that has gone asks again, with the same result.
-void Invited::answer(const std::string& key, int status, const std::string& body) {
-  const auto found = guests_.find(key);
-  if (found == guests_.end() || found->second.answered) return;
-  found->second.answered = push(found->second.way_back, status, body);
+void JoinListener::answer(const std::string& key, int status, const std::string& body) {
+  const auto found = joiners_.find(key);
+  if (found == joiners_.end() || found->second.answered) return;
+  found->second.answered = push(found->second.reply_socket, status, body);
   found->second.since = std::chrono::steady_clock::now();
 }
 

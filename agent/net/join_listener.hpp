@@ -14,30 +14,30 @@
 
 namespace cierzo {
 
-class Invited {
+class JoinListener {
  public:
-  using Asked = std::function<void(const api::JoinRequest&, const GuestAnswer&)>;
+  using Asked = std::function<void(const api::JoinRequest&, const JoinReply&)>;
 
   static constexpr std::size_t bytes_max = 4096;  // Of what a guest says.
-  static constexpr std::size_t guests_max = 8;    // That are being answered at once.
+  static constexpr std::size_t joiners_max = 8;    // That are being answered at once.
   // Said when the connection to the guest stands: the rest may take a while. (102 Processing)
-  static constexpr int heard = 102;
+  static constexpr int status_processing = 102;
 
   // `shared` outlives this.
-  Invited(PeerConnection::Shared& shared, Asked asked)
+  JoinListener(PeerConnection::Shared& shared, Asked asked)
       : shared_(shared), asked_(std::move(asked)) {}
 
   // `key` is what the guest has proven. False: it is nothing that a guest may say.
-  [[nodiscard]] bool said(const std::string& key, const Endpoint::Frames& frames, Instant now);
+  [[nodiscard]] bool on_request(const std::string& key, const Endpoint::Frames& frames, Instant now);
   // To be called every PeerConnection::tick_every while not calm.
   void tick(Instant now);
-  [[nodiscard]] bool calm() const { return guests_.empty(); }
-  void clear() { guests_.clear(); }
+  [[nodiscard]] bool is_idle() const { return joiners_.empty(); }
+  void clear() { joiners_.clear(); }
 
  private:
-  struct Guest {
+  struct Joiner {
     std::shared_ptr<const api::JoinRequest> request;
-    zmq::socket_t way_back;
+    zmq::socket_t reply_socket;
     Instant since;
     bool asked = false, answered = false;
   };
@@ -46,7 +46,7 @@ class Invited {
 
   PeerConnection::Shared& shared_;
   Asked asked_;
-  std::map<std::string, Guest> guests_;  // By their invitations.
+  std::map<std::string, Joiner> joiners_;  // By their invitations.
   std::shared_ptr<bool> alive_ = std::make_shared<bool>(true);
 };
 

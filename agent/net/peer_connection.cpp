@@ -14,22 +14,22 @@ using std::chrono::milliseconds;
 
 // While a Hello is not answered: the first new attempt, and the longest pause between two. A socket
 // that is being made anew loses nothing: `immediate` keeps nothing for peers that are not there.
-constexpr milliseconds pause_least{1000};
-constexpr milliseconds pause_most{8000};
+constexpr milliseconds pause_min{1000};
+constexpr milliseconds pause_max{8000};
 // A peer that says Hello is there: then it is worth to try at once, but not over and over.
-constexpr milliseconds pause_when_heard{300};
+constexpr milliseconds pause_after_hello{300};
 constexpr milliseconds hello_every{5000};    // While up.
 constexpr milliseconds answer_within{2000};  // Then the link is down.
 // A refused peer repeats its Hello. After this much silence, its agent is probably stopped.
 constexpr milliseconds version_refusal_lasts{30'000};
 constexpr int ticks_until_down = 2;
-constexpr std::uint64_t rubbish_told_every = 1000;
-constexpr std::uint64_t rubbish_in_a_row_max = 64;
-constexpr std::uint64_t unread_told_every = 100'000;
+constexpr std::uint64_t malformed_log_interval = 1000;
+constexpr std::uint64_t malformed_in_a_row_max = 64;
+constexpr std::uint64_t unread_log_interval = 100'000;
 constexpr int bulk_queued_max =
     4;  // The next is asked for when one has come: more are repetitions.
-constexpr milliseconds passing_ends{1000};  // For the last words to leave.
-constexpr milliseconds bulk_rests{10'000};  // Then its connection is closed.
+constexpr milliseconds tunnel_linger{1000};  // For the last words to leave.
+constexpr milliseconds bulk_idle_timeout{10'000};  // Then its connection is closed.
 
 // Querying the events also makes libzmq update the queue's fill level, which send() does only
 // occasionally.
@@ -42,8 +42,8 @@ bool is_writable(zmq::socket_t& socket) {
 PeerConnection::PeerConnection(Shared& shared, Peer peer, Instant now)
     : shared_(shared),
       peer_(std::move(peer)),
-      pause_(pause_least),
-      budget_(RateLimit::for_host(now)) {
+      pause_(pause_min),
+      rate_limit_(RateLimit::for_host(now)) {
   link_.id = peer_.id;
   connect(now);
 }
@@ -64,18 +64,18 @@ void PeerConnection::connect(Instant now) {
     socket_ = socket_to(endpoint);
     watch_events(events);
     socket_->connect(endpoint);
-    unmade_told_ = false;
+    connect_error_logged_ = false;
   } catch (const zmq::error_t& error) {
     // No descriptors are left, for instance: the other links go on, and this one is tried again.
     disconnect();
-    if (!std::exchange(unmade_told_, true)) {
+    if (!std::exchange(connect_error_logged_, true)) {
       shared_.log("warning: cannot connect to " + peer_.name + ": " + error.what() +
                   "; it is tried again");
     }
   }
   connected_at_ = now;
   next_connect_ = now + pause_;
-  pause_ = std::min(pause_ * 2, pause_most);
+  pause_ = std::min(pause_ * 2, pause_max);
   next_hello_ = now;
 }
 
@@ -92,9 +92,9 @@ void PeerConnection::disconnect() {
 
 PeerConnection::~PeerConnection() { disconnect(); }
 
-bool PeerConnection::calm() const {
+bool PeerConnection::is_idle() const {
   return link_.up && !asked_ && !owes_answer_ && !broken_ && ticks_unconnected_ == 0 && !bulk_ &&
-         !passed_;
+         !tunnel_closed_at_;
 }
 
 bool PeerConnection::send(const std::string& bytes, Instant now) {
@@ -109,7 +109,7 @@ bool PeerConnection::send(const std::string& bytes, Instant now) {
   ++link_.unsent;
   if (link_.up) {
     next_hello_ = std::min(next_hello_, now);  // Ask soon whether it is still there.
-    shared_.look();
+    shared_.request_tick();
   }
   return false;
 }
@@ -129,54 +129,54 @@ bool PeerConnection::send_bulk(const std::string& bytes, Instant now) {
     return false;
   }
   bulk_used_ = now;
-  shared_.look();
+  shared_.request_tick();
   if (is_writable(*bulk_) && try_send(*bulk_, bytes)) return true;
   bulk_.reset();  // Nobody reads, or this one was refused once (S7): the next begins anew.
   return false;
 }
 
-void PeerConnection::set_passing(bool is, Instant now) {
-  if (is && passing_ && !passed_) return;  // For another domain.
-  budget_ = is ? RateLimit::for_tunnel(now) : RateLimit::for_host(now);
-  passed_.reset();
+void PeerConnection::set_tunnel_open(bool is, Instant now) {
+  if (is && tunnel_ && !tunnel_closed_at_) return;  // For another domain.
+  rate_limit_ = is ? RateLimit::for_tunnel(now) : RateLimit::for_host(now);
+  tunnel_closed_at_.reset();
   if (!is) {
-    passed_ = now;
-    return shared_.look();
+    tunnel_closed_at_ = now;
+    return shared_.request_tick();
   }
   try {
     const std::string endpoint = endpoint_of(peer_.address).value_or("");
-    passing_ = socket_to(endpoint);
-    passing_->set(zmq::sockopt::immediate, 0);
-    passing_->connect(endpoint);
+    tunnel_ = socket_to(endpoint);
+    tunnel_->set(zmq::sockopt::immediate, 0);
+    tunnel_->connect(endpoint);
   } catch (const zmq::error_t&) {  // No descriptors are left: nothing passes, and that is noticed.
-    passing_.reset();
+    tunnel_.reset();
   }
 }
 
-bool PeerConnection::send_passing(const std::string& bytes) {
-  return passing_ && is_writable(*passing_) && try_send(*passing_, bytes);
+bool PeerConnection::send_tunnel(const std::string& bytes) {
+  return tunnel_ && is_writable(*tunnel_) && try_send(*tunnel_, bytes);
 }
 
 // A mistake of ours, and one that repetition does not mend: it must not look like a slow peer. Told
 // once, since senders repeat themselves; the count goes on.
 void PeerConnection::refuse_oversized(std::size_t bytes) {
   ++link_.unsent;
-  if (std::exchange(oversized_told_, true)) return;
+  if (std::exchange(oversized_logged_, true)) return;
   shared_.log("a message of " + std::to_string(bytes) + " bytes to " + peer_.name +
               " was not sent: at most " + std::to_string(message_bytes_max) +
               " bytes fit; further ones are only counted");
 }
 
-bool PeerConnection::say_hello(bool answer) {
+bool PeerConnection::send_hello(bool answer) {
   return socket_ && try_send(*socket_, encode(Hello{wire_version, shared_.config.software,
                                                     shared_.process, answer}));
 }
 
 void PeerConnection::tick(Instant now) {
-  if (bulk_ && now - bulk_used_ >= bulk_rests) bulk_.reset();
-  if (passed_ && now - *passed_ >= passing_ends) {
-    passed_.reset();
-    passing_.reset();
+  if (bulk_ && now - bulk_used_ >= bulk_idle_timeout) bulk_.reset();
+  if (tunnel_closed_at_ && now - *tunnel_closed_at_ >= tunnel_linger) {
+    tunnel_closed_at_.reset();
+    tunnel_.reset();
   }
   if (now - version_refused_at_ >= version_refusal_lasts) set_version_refusal({});
   broken_ = false;
@@ -184,25 +184,25 @@ void PeerConnection::tick(Instant now) {
   ticks_unconnected_ = open ? 0 : ticks_unconnected_ + 1;
   const bool silent = asked_ && now - *asked_ >= answer_within;
   if (link_.up && (ticks_unconnected_ >= ticks_until_down || silent)) {
-    set_up(false);
-    pause_ = pause_least;
+    set_link_up(false);
+    pause_ = pause_min;
     next_connect_ =
         silent ? now : now + pause_;  // Without a connection libzmq is already making a new one.
     next_hello_ = now;
   }
   if (!link_.up && now >= next_connect_) connect(now);
-  if (owes_answer_ && say_hello(true)) owes_answer_ = false;
-  if (now >= next_hello_ && say_hello(false)) {
+  if (owes_answer_ && send_hello(true)) owes_answer_ = false;
+  if (now >= next_hello_ && send_hello(false)) {
     if (!asked_) asked_ = now;
-    next_hello_ = now + (link_.up ? hello_every : pause_least);
+    next_hello_ = now + (link_.up ? hello_every : pause_min);
   }
 }
 
 // The Hello is not answered, and decode() rejects all other messages of the peer. To the election,
 // the peer is therefore an unreachable host, and its lease expires.
 void PeerConnection::refuse_version(const Hello& hello, Instant now) {
-  set_up(false);
-  shared_.look();
+  set_link_up(false);
+  shared_.request_tick();
   version_refused_at_ = now;
   set_version_refusal("the agent on " + peer_.name + " is refused: it uses protocol version " +
                       std::to_string(hello.version) + " (Cierzo " + hello.software +
@@ -216,33 +216,33 @@ void PeerConnection::set_version_refusal(std::string reason) {
   shared_.refused(peer_.id, version_refusal_);
 }
 
-void PeerConnection::heard(const Hello& hello, Instant now) {
+void PeerConnection::on_hello(const Hello& hello, Instant now) {
   if (hello.version != wire_version) return refuse_version(hello, now);
   set_version_refusal({});
   const bool restarted = !link_.process.empty() && link_.process != hello.process;
   link_.software = hello.software;
   link_.process = hello.process;
-  if (!hello.answer) shared_.look();
+  if (!hello.answer) shared_.request_tick();
   if (hello.answer) {
     asked_.reset();
-    pause_ = pause_least;
-    set_up(true);
+    pause_ = pause_min;
+    set_link_up(true);
     return;
   }
   if (restarted) next_hello_ = now;
-  owes_answer_ = !say_hello(true);
+  owes_answer_ = !send_hello(true);
   // It can reach us, so it is worth to try again at once; and its list of keys may have changed
   // meanwhile.
-  if (owes_answer_ && !link_.up && now - connected_at_ >= pause_when_heard) connect(now);
+  if (owes_answer_ && !link_.up && now - connected_at_ >= pause_after_hello) connect(now);
 }
 
-void PeerConnection::set_up(bool up) {
+void PeerConnection::set_link_up(bool up) {
   if (link_.up == up) return;
   link_.up = up;
   asked_.reset();
   ticks_unconnected_ = 0;
   if (up) {
-    refusal_told_ = false;
+    refusal_logged_ = false;
     shared_.log(peer_.name + " is connected, version " + link_.software);
   } else {
     shared_.log("lost the connection to " + peer_.name);
@@ -259,7 +259,7 @@ void PeerConnection::watch_events(const std::string& name) {
   events.set(zmq::sockopt::rcvhwm, 0);
   if (zmq_socket_monitor(socket_->handle(), name.c_str(), watched) != 0) {
     // The link works without: tick() finds out, later. Told once, since it befalls every link.
-    if (std::exchange(shared_.unwatched_told, true)) return;
+    if (std::exchange(shared_.monitor_error_logged, true)) return;
     return shared_.log("warning: libzmq cannot watch the connection to " + peer_.name + ": " +
                        zmq_strerror(zmq_errno()) +
                        "; broken ones are noticed only after seconds, " +
@@ -277,9 +277,9 @@ void PeerConnection::take_event(const Endpoint::Frames& frames) {
   const auto kind = *frames[0].data<std::uint16_t>();
   if (kind == ZMQ_EVENT_DISCONNECTED) {
     broken_ = true;
-    return shared_.look();
+    return shared_.request_tick();
   }
-  if (std::exchange(refusal_told_, true)) return;
+  if (std::exchange(refusal_logged_, true)) return;
   const std::string at = " at " + peer_.address;
   if (kind == ZMQ_EVENT_HANDSHAKE_FAILED_AUTH) {
     shared_.log(peer_.name + at + " does not accept our key: add " + shared_.public_key +
@@ -293,8 +293,8 @@ void PeerConnection::take_event(const Endpoint::Frames& frames) {
 
 bool PeerConnection::received(std::size_t bytes, bool admitted, Instant now) {
   ++link_.received;
-  if (admitted || budget_.admit(bytes, now)) return true;
-  if (++link_.unread % unread_told_every == 1) {
+  if (admitted || rate_limit_.admit(bytes, now)) return true;
+  if (++link_.unread % unread_log_interval == 1) {
     shared_.log("warning: " + peer_.name + " sends far more than an agent does: hung up, and " +
                 std::to_string(link_.unread) +
                 " of its messages left unread so far; look at that host");
@@ -302,14 +302,14 @@ bool PeerConnection::received(std::size_t bytes, bool admitted, Instant now) {
   return false;
 }
 
-bool PeerConnection::rubbish(const std::string& why) {
-  ++link_.rubbish;
-  if (link_.rubbish % rubbish_told_every == 1) {
+bool PeerConnection::malformed(const std::string& why) {
+  ++link_.malformed;
+  if (link_.malformed % malformed_log_interval == 1) {
     shared_.log(
         "dropped a message of " + peer_.name + ": " + why +
-        (link_.rubbish > 1 ? " (" + std::to_string(link_.rubbish) + " so far)" : std::string()));
+        (link_.malformed > 1 ? " (" + std::to_string(link_.malformed) + " so far)" : std::string()));
   }
-  return ++rubbish_in_a_row_ % rubbish_in_a_row_max == 0;
+  return ++malformed_in_a_row_ % malformed_in_a_row_max == 0;
 }
 
 }  // namespace cierzo

@@ -19,7 +19,7 @@ constexpr int connections_waiting = 512;
 constexpr int zap_enforce_domain = 93;
 constexpr milliseconds connect_timeout{500};
 constexpr milliseconds reconnect_first{100};
-constexpr milliseconds reconnect_most{500};
+constexpr milliseconds reconnect_max{500};
 
 int count(milliseconds length) { return static_cast<int>(length.count()); }
 
@@ -68,7 +68,7 @@ zmq::socket_t sending_socket(zmq::context_t& context, const std::string& endpoin
   const auto timeout = std::chrono::duration_cast<milliseconds>(link_timeout);
   socket.set(zmq::sockopt::connect_timeout, count(connect_timeout));
   socket.set(zmq::sockopt::reconnect_ivl, count(reconnect_first));
-  socket.set(zmq::sockopt::reconnect_ivl_max, count(reconnect_most));
+  socket.set(zmq::sockopt::reconnect_ivl_max, count(reconnect_max));
   // A ping is due after two thirds and must be answered within as long: few of them, since each
   // wakes a thread on either side, and a silent peer is found out after 1.3 timeouts at the latest.
   socket.set(zmq::sockopt::heartbeat_ivl, count(timeout * 2 / 3));

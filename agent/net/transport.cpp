@@ -24,8 +24,8 @@
 namespace cierzo {
 namespace {
 
-constexpr std::uint64_t hung_up_told_every = 10'000;
-constexpr std::chrono::minutes shortage_told_every{1};
+constexpr std::uint64_t dropped_log_interval = 10'000;
+constexpr std::chrono::minutes shortage_log_interval{1};
 
 // The port and the other side's address of a TCP connection; none: it is no such thing any more.
 struct Ends {
@@ -66,7 +66,7 @@ class Transport::Impl : public std::enable_shared_from_this<Transport::Impl> {
   void start(std::vector<Peer> peers);
   void stop();
   bool send(HostId to, const PeerMessage& message);
-  void set_passing(HostId other, bool is);
+  void set_tunnel_open(HostId other, bool is);
   void set_peers(std::vector<Peer> peers);
   void set_invited(std::set<std::string> public_keys);
   [[nodiscard]] std::vector<Link> links() const;
@@ -78,17 +78,17 @@ class Transport::Impl : public std::enable_shared_from_this<Transport::Impl> {
   void schedule_tick();
   void allow();
   void on_frames(Endpoint::Frames frames);
-  void on_guest(const std::string& key, int connection, const Endpoint::Frames& frames);
+  void on_join_request(const std::string& key, int connection, const Endpoint::Frames& frames);
   void watch_connections(zmq::socket_t& socket);
   void connection_event(const Endpoint::Frames& frames);
-  void nobody_enters(int error);
-  void hang_up(std::optional<int> connection);
+  void on_accept_failed(int error);
+  void drop(std::optional<int> connection);
   void log(const std::string& text) const {
     if (events_.log) events_.log(text);
   }
 
   // First, so that its number is low: it is of use below a limit that was lowered meanwhile, too.
-  ReservedDescriptor spare_;
+  ReservedDescriptor reserved_descriptor_;
   asio::io_context& io_;
   Events events_;
   // In the order of their making, and destroyed in the opposite one: the handler before any server
@@ -96,19 +96,19 @@ class Transport::Impl : public std::enable_shared_from_this<Transport::Impl> {
   PeerConnection::Shared shared_;
   Zap zap_;
   std::shared_ptr<Endpoint> receiver_;
-  ConnectionLimiter door_;
-  std::shared_ptr<Endpoint> door_events_;  // What libzmq tells of the receiver's connections.
-  std::optional<Instant> shortage_told_;
-  std::uint64_t hung_up_ = 0;
+  ConnectionLimiter limiter_;
+  std::shared_ptr<Endpoint> listener_events_;  // What libzmq tells of the receiver's connections.
+  std::optional<Instant> shortage_logged_at_;
+  std::uint64_t dropped_ = 0;
   std::map<HostId, PeerConnection> links_;
   std::map<std::string, HostId> by_key_;
   std::set<std::string> invited_;
-  Invited guests_;
+  JoinListener joiners_;
   asio::steady_timer tick_;
   Instant tick_at_ = Instant::max();  // When the next tick is due.
   std::string endpoint_;
   std::uint16_t port_ = 0;
-  bool stranger_told_ = false;
+  bool unknown_key_logged_ = false;
   bool stopped_ = false;
 };
 
@@ -120,15 +120,15 @@ Transport::Impl::Impl(asio::io_context& io, TransportConfig config, Events event
            [this](const std::string& key, const std::string& address) {
              log("refused " + address + ": its key " + key + "... is no host's");
            }),
-      guests_(shared_,
-              [this](const api::JoinRequest& request, const GuestAnswer& answer) {
-                if (events_.guest) events_.guest(request, answer);
+      joiners_(shared_,
+              [this](const api::JoinRequest& request, const JoinReply& answer) {
+                if (events_.join_request) events_.join_request(request, answer);
               }),
       tick_(io) {
   shared_.public_key = public_key_of(shared_.config.secret_key);
   shared_.log = [this](const std::string& text) { log(text); };
   // No sooner than after tick_every, so that what is torn down and up again costs no loop.
-  shared_.look = [this] { schedule_tick(); };
+  shared_.request_tick = [this] { schedule_tick(); };
   // Posted: it happens amid a walk over the links, and whoever is told may change them.
   shared_.changed = [this](HostId id, bool up) {
     asio::post(io_, [self = shared_from_this(), id, up] {
@@ -169,29 +169,29 @@ void Transport::Impl::stop() {
   tick_.cancel();
   // As of a link (Z10): the watching ends before its reader does.
   if (receiver_) zmq_socket_monitor(receiver_->socket().handle(), nullptr, 0);
-  if (door_events_) door_events_->stop();
+  if (listener_events_) listener_events_->stop();
   if (receiver_) receiver_->stop();
   links_.clear();
-  guests_.clear();
+  joiners_.clear();
   zap_.stop();
 }
 
 void Transport::Impl::tick() {
   const Instant now = instant_now();
   for (auto& [id, link] : links_) link.tick(now);
-  guests_.tick(now);
-  for (const int connection : door_.overdue(now)) hang_up(connection);
+  joiners_.tick(now);
+  for (const int connection : limiter_.overdue(now)) drop(connection);
   tick_at_ = Instant::max();
   schedule_tick();
 }
 
 // Seldom while all is calm; what ends the calm asks for a tick itself.
 void Transport::Impl::schedule_tick() {
-  const bool calm =
-      guests_.calm() && std::all_of(links_.begin(), links_.end(),
-                                    [](const auto& entry) { return entry.second.calm(); });
+  const bool is_idle =
+      joiners_.is_idle() && std::all_of(links_.begin(), links_.end(),
+                                    [](const auto& entry) { return entry.second.is_idle(); });
   const Instant next =
-      instant_now() + (calm ? PeerConnection::tick_every_calm : PeerConnection::tick_every);
+      instant_now() + (is_idle ? PeerConnection::tick_every_idle : PeerConnection::tick_every);
   if (next >= tick_at_) return;  // It comes sooner anyway.
   tick_at_ = next;
   tick_.expires_at(next);
@@ -210,41 +210,41 @@ void Transport::Impl::on_frames(Endpoint::Frames frames) {
   const auto known = key == nullptr ? by_key_.end() : by_key_.find(key);
   const int connection = frames.empty() ? -1 : zmq_msg_get(frames.front().handle(), ZMQ_SRCFD);
   if (known == by_key_.end() && key != nullptr && invited_.contains(key)) {
-    return on_guest(key, connection, frames);
+    return on_join_request(key, connection, frames);
   }
   if (known == by_key_.end()) {
-    hang_up(connection);
-    if (!std::exchange(stranger_told_, true))
+    drop(connection);
+    if (!std::exchange(unknown_key_logged_, true))
       log("dropped a message over a connection whose key is on the list no more");
     return;
   }
   const HostId from = known->second;
   const Instant now = instant_now();
-  hang_up(door_.spoke(connection, from, now));
+  drop(limiter_.authenticated(connection, from, now));
   PeerConnection& link = links_.at(from);
   std::size_t bytes = 0;
   for (const zmq::message_t& frame : frames) bytes += frame.size();
-  if (!link.received(bytes, door_.admits(connection, bytes, now), now)) {
-    if (door_.unread(connection)) hang_up(connection);
+  if (!link.received(bytes, limiter_.admits(connection, bytes, now), now)) {
+    if (limiter_.unread(connection)) drop(connection);
     return;
   }
   std::string error = "it has more than one part";
   std::optional<PeerMessage> message;
   if (frames.size() == 1) message = decode(frames.front().to_string_view(), error);
   if (!message) {
-    if (link.rubbish(error)) hang_up(connection);
+    if (link.malformed(error)) drop(connection);
     return;
   }
-  link.understood();
-  if (const auto* hello = std::get_if<Hello>(&*message)) return link.heard(*hello, now);
+  link.on_valid_message();
+  if (const auto* hello = std::get_if<Hello>(&*message)) return link.on_hello(*hello, now);
   events_.message(from, std::move(*message));
 }
 
 // Its connection stays one of a stranger: it is hung up on after some seconds. (ConnectionLimiter)
-void Transport::Impl::on_guest(const std::string& key, int connection,
+void Transport::Impl::on_join_request(const std::string& key, int connection,
                                const Endpoint::Frames& frames) {
-  const bool proper = guests_.said(key, frames, instant_now());
-  if (!proper || door_.unread(connection)) hang_up(connection);
+  const bool valid = joiners_.on_request(key, frames, instant_now());
+  if (!valid || limiter_.unread(connection)) drop(connection);
   schedule_tick();
 }
 
@@ -260,8 +260,8 @@ void Transport::Impl::watch_connections(zmq::socket_t& socket) {
   }
   events.connect(name);
   const auto take = [this](const Endpoint::Frames& frames) { connection_event(frames); };
-  door_events_ = std::make_shared<Endpoint>(io_, std::move(events), take);
-  door_events_->start();
+  listener_events_ = std::make_shared<Endpoint>(io_, std::move(events), take);
+  listener_events_->start();
 }
 
 // Two frames: number and value of the event, address. The value is the connection's descriptor, or
@@ -274,31 +274,31 @@ void Transport::Impl::connection_event(const Endpoint::Frames& frames) {
   std::memcpy(&connection, static_cast<const char*>(frames[0].data()) + sizeof kind,
               sizeof connection);
   if (kind == ZMQ_EVENT_DISCONNECTED) {
-    door_.ended(connection);
+    limiter_.ended(connection);
     return;
   }
-  if (kind == ZMQ_EVENT_ACCEPT_FAILED) return nobody_enters(connection);
+  if (kind == ZMQ_EVENT_ACCEPT_FAILED) return on_accept_failed(connection);
   // Where the spare one cannot be had back, it is he who has it, or what was left of somebody
   // before him; when he has gone the next one can come in.
-  if (!spare_.take()) return hang_up(connection);
+  if (!reserved_descriptor_.take()) return drop(connection);
   const auto ends = ends_of(connection);
   if (!ends) return;  // It has gone already; its end will be told.
-  const auto leaves = door_.accepted(connection, ends->far, instant_now());
-  if (leaves && ++hung_up_ % hung_up_told_every == 1) {
+  const auto leaves = limiter_.accepted(connection, ends->far, instant_now());
+  if (leaves && ++dropped_ % dropped_log_interval == 1) {
     log("warning: too many connections over which nobody says who he is, now from " + ends->far +
-        ": hung up on " + std::to_string(hung_up_) +
+        ": hung up on " + std::to_string(dropped_) +
         " so far; only hosts of the site should reach " + "port " + std::to_string(port_));
   }
-  hang_up(leaves);
+  drop(leaves);
 }
 
 // libzmq tells it again and again, and does nothing else meanwhile.
-void Transport::Impl::nobody_enters(int error) {
+void Transport::Impl::on_accept_failed(int error) {
   if (error != EMFILE && error != ENFILE) return;
-  spare_.give_up();
+  reserved_descriptor_.give_up();
   const Instant now = instant_now();
-  if (shortage_told_ && now - *shortage_told_ < shortage_told_every) return;
-  shortage_told_ = now;
+  if (shortage_logged_at_ && now - *shortage_logged_at_ < shortage_log_interval) return;
+  shortage_logged_at_ = now;
   log(std::string("warning: ") + std::strerror(error) + ": who connects to port " +
       std::to_string(port_) +
       " is hung up on until there is room; connections that are open stay, "
@@ -307,7 +307,7 @@ void Transport::Impl::nobody_enters(int error) {
 
 // libzmq sees the end and closes it. The number may be another's by now: of whatever is no
 // connection to our port nothing is touched, and what is one will be made anew.
-void Transport::Impl::hang_up(std::optional<int> connection) {
+void Transport::Impl::drop(std::optional<int> connection) {
   if (!connection || *connection < 0) return;
   const auto ends = ends_of(*connection);
   if (ends && ends->port == port_) ::shutdown(*connection, SHUT_RDWR);
@@ -324,15 +324,15 @@ bool Transport::Impl::send(HostId to, const PeerMessage& message) {
   const auto link = links_.find(to);
   if (link == links_.end()) return false;
   if (std::holds_alternative<TunnelPart>(message))
-    return link->second.send_passing(encode(message));
+    return link->second.send_tunnel(encode(message));
   const bool bulk = std::holds_alternative<ImageBytes>(message);
   return bulk ? link->second.send_bulk(encode(message), instant_now())
               : link->second.send(encode(message), instant_now());
 }
 
-void Transport::Impl::set_passing(HostId other, bool is) {
+void Transport::Impl::set_tunnel_open(HostId other, bool is) {
   const auto link = links_.find(other);
-  if (link != links_.end()) link->second.set_passing(is, instant_now());
+  if (link != links_.end()) link->second.set_tunnel_open(is, instant_now());
 }
 
 void Transport::Impl::set_peers(std::vector<Peer> peers) {
@@ -346,7 +346,7 @@ void Transport::Impl::set_peers(std::vector<Peer> peers) {
     return still == wanted.end() || still->second != entry.second.peer();
   });
   by_key_.clear();
-  stranger_told_ = false;
+  unknown_key_logged_ = false;
   for (auto& [id, peer] : wanted) {
     by_key_.emplace(peer.public_key, id);
     // The address and key were checked with the configuration; a link to neither is not worth a
@@ -354,7 +354,7 @@ void Transport::Impl::set_peers(std::vector<Peer> peers) {
     links_.try_emplace(id, shared_, peer, instant_now());
   }
   allow();
-  door_.set_hosts(wanted.size());
+  limiter_.set_hosts(wanted.size());
   schedule_tick();
 }
 
@@ -392,7 +392,7 @@ Transport::Transport(boost::asio::io_context& io, TransportConfig config, Events
 Transport::~Transport() { impl_->stop(); }
 
 bool Transport::send(HostId to, const PeerMessage& message) { return impl_->send(to, message); }
-void Transport::set_passing(HostId other, bool is) { impl_->set_passing(other, is); }
+void Transport::set_tunnel_open(HostId other, bool is) { impl_->set_tunnel_open(other, is); }
 void Transport::set_peers(std::vector<Peer> peers) { impl_->set_peers(std::move(peers)); }
 void Transport::set_invited(std::set<std::string> public_keys) {
   impl_->set_invited(std::move(public_keys));

@@ -46,7 +46,7 @@ namespace api {
 class JoinRequest;
 }
 // With the status and the body of api::ApiResponse.
-using GuestAnswer = std::function<void(int status, const std::string& body)>;
+using JoinReply = std::function<void(int status, const std::string& body)>;
 
 struct Peer {
   HostId id;
@@ -73,7 +73,7 @@ struct Link {
   bool up = false;                // Our last Hello was answered: keys are accepted, both ways work.
   std::string software, process;  // Of its last Hello.
   std::uint64_t sent = 0, unsent = 0;  // Unsent: not connected, its queue was full, or too long.
-  std::uint64_t received = 0, rubbish = 0;  // Rubbish: decode() refused it.
+  std::uint64_t received = 0, malformed = 0;  // Rubbish: decode() refused it.
   std::uint64_t unread = 0;                 // Beyond its RateLimit.
 };
 
@@ -87,7 +87,7 @@ class Transport {
     std::function<void(HostId, bool up)> link;  // May be empty.
     // Somebody who has an open invitation asks to be let in. `answer` may be called once, at any
     // time on the loop, also when the transport has gone. May be empty: nobody is answered.
-    std::function<void(const api::JoinRequest&, GuestAnswer answer)> guest{};
+    std::function<void(const api::JoinRequest&, JoinReply answer)> join_request{};
     std::function<void(const std::string&)> log;  // One line for people; seldom. May be empty.
     // A peer is refused for its protocol version: none of its messages is delivered. An empty
     // `reason` ends the refusal. May be empty.
@@ -108,7 +108,7 @@ class Transport {
 
   // A domain moves between here and there, or no more: only meanwhile PassageParts are sent to that
   // host, and as much is read of it as that takes.
-  void set_passing(HostId other, bool is);
+  void set_tunnel_open(HostId other, bool is);
 
   // Replaces the list: keys, addresses, everything. Links to unchanged peers go on undisturbed.
   void set_peers(std::vector<Peer> peers);

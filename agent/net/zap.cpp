@@ -8,7 +8,7 @@ namespace cierzo {
 namespace {
 
 // Keys of strangers that are remembered to say each only once.
-constexpr std::size_t refused_told_max = 256;
+constexpr std::size_t refused_logged_max = 256;
 
 // The frames of a request, RFC 27.
 enum Frame { version, request_id, domain, address, identity, mechanism, credentials, frame_count };
@@ -47,12 +47,12 @@ void Zap::allow(std::set<std::string> public_keys) {
 void Zap::answer(Endpoint::Frames request) {
   // libzmq itself asks, over inproc: what is not a proper question about CURVE is denied like an
   // unknown key.
-  const bool proper = request.size() == frame_count && request[version].to_string_view() == "1.0" &&
+  const bool valid = request.size() == frame_count && request[version].to_string_view() == "1.0" &&
                       request[domain].to_string_view() == zap_domain &&
                       request[mechanism].to_string_view() == "CURVE";
-  const std::string key = proper ? z85(request[credentials]) : std::string();
+  const std::string key = valid ? z85(request[credentials]) : std::string();
   const bool allowed = !key.empty() && allowed_.contains(key);
-  if (!allowed && proper && refused_.size() < refused_told_max && refused_.insert(key).second) {
+  if (!allowed && valid && refused_.size() < refused_logged_max && refused_.insert(key).second) {
     on_refused_(key.substr(0, 8), request[address].to_string());
   }
 

@@ -43,7 +43,7 @@ using TypeFiles = std::map<std::string, std::string>;
 [[nodiscard]] std::optional<TypeFiles> decode_type_files(std::string_view bytes,
                                                          std::string& error);
 
-// Beside the held mark (election::held_key): what ran on the host when it was stopped cleanly.
+// Beside the held mark (election::stopped_key): what ran on the host when it was stopped cleanly.
 struct HeldRecord {
   std::vector<InstanceName> instances;
   bool operator==(const HeldRecord&) const = default;

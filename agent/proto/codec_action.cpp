@@ -392,7 +392,7 @@ wire::Command put(const Command& command) {
   *to.mutable_id() = put(command.id);
   to.set_boot(command.boot);
   to.set_state_id(command.state_id);
-  to.set_permit_spell(command.permit_spell);
+  to.set_lease_epoch(command.lease_epoch);
   *to.mutable_action() = put(command.action);
   return to;
 }
@@ -427,7 +427,7 @@ VmExpected get(const wire::VmExpected& from, Checker& check) {
 Command get(const wire::Command& from, Checker& check) {
   check.require(from.has_id() && from.has_action(), "command: a part is missing");
   return {get(from.id(), check), check.name(from.boot(), "command: boot id too long"),
-          check.name(from.state_id(), "command: state id too long"), from.permit_spell(),
+          check.name(from.state_id(), "command: state id too long"), from.lease_epoch(),
           get(from.action(), check)};
 }
 

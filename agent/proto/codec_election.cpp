@@ -129,17 +129,17 @@ void put(const election::HeartbeatAck& from, wire::ElectionMessage& to) {
   *ack.mutable_stamp() = codec::put(from.stamp);
   *ack.mutable_promised() = codec::put(from.promised);
   *ack.mutable_catalog() = codec::put(from.catalog);
-  *ack.mutable_permit_term() = codec::put(from.permit_term);
+  *ack.mutable_host_lease_term() = codec::put(from.host_lease_term);
   ack.set_has_state(from.has_state);
   ack.set_state_id(from.state_id);
   ack.set_run(from.run);
   ack.set_inventory_digest(from.inventory_digest);
-  ack.set_permit_spell(from.permit_spell);
+  ack.set_lease_epoch(from.lease_epoch);
   *ack.mutable_members() = codec::put(from.members);
 }
 election::HeartbeatAck get(const wire::HeartbeatAck& from, Checker& check) {
   check.require(from.has_stamp() && from.has_promised() && from.has_catalog() &&
-                    from.has_permit_term() && from.has_members(),
+                    from.has_host_lease_term() && from.has_members(),
                 "heartbeat ack: a part is missing");
   election::HeartbeatAck to;
   to.term = term_of(from, check);
@@ -148,12 +148,12 @@ election::HeartbeatAck get(const wire::HeartbeatAck& from, Checker& check) {
   to.stamp = codec::get(from.stamp(), check);
   to.promised = codec::get(from.promised());
   to.catalog = codec::get(from.catalog(), check);
-  to.permit_term = codec::get(from.permit_term());
+  to.host_lease_term = codec::get(from.host_lease_term());
   to.has_state = from.has_state();
   to.state_id = check.name(from.state_id(), "heartbeat ack: state id too long");
   to.run = check.name(from.run(), "heartbeat ack: run too long");
   to.inventory_digest = check.name(from.inventory_digest(), "heartbeat ack: digest too long");
-  to.permit_spell = from.permit_spell();
+  to.lease_epoch = from.lease_epoch();
   to.members = codec::get(from.members(), check);
   return to;
 }

@@ -309,7 +309,7 @@ void put(const Report& report, wire::Envelope& envelope) {
   to.set_state_id(report.state_id);
   to.set_process(report.process);
   *to.mutable_term() = put(report.term);
-  to.set_permit_spell(report.permit_spell);
+  to.set_lease_epoch(report.lease_epoch);
   to.set_number(report.number);
   *to.mutable_executed() = put(report.executed);
   for (const Unfinished& unfinished : report.unfinished) {
@@ -352,7 +352,7 @@ Report get(const wire::Report& from, Checker& check) {
   to.state_id = check.name(from.state_id(), "report: state id too long");
   to.process = check.name(from.process(), "report: process too long");
   to.term = get(from.term());
-  to.permit_spell = from.permit_spell();
+  to.lease_epoch = from.lease_epoch();
   to.number = from.number();
   to.executed = get(from.executed(), check);
   for (const wire::Unfinished& unfinished : from.unfinished()) {

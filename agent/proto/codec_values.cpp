@@ -50,8 +50,8 @@ BootTime get(const wire::BootTime& from, Checker& check) {
 wire::Timing put(const election::Timing& timing) {
   wire::Timing to;
   to.set_heartbeat(timing.heartbeat.count());
-  to.set_lease(timing.lease.count());
-  to.set_permit(timing.permit.count());
+  to.set_leader_lease(timing.leader_lease.count());
+  to.set_host_lease(timing.host_lease.count());
   to.set_answer(timing.answer.count());
   to.set_drift(timing.drift);
   to.set_guard_delay(timing.guard_delay.count());
@@ -70,8 +70,8 @@ election::Timing get(const wire::Timing& from, Checker& check) {
   };
   election::Timing to;
   to.heartbeat = length(from.heartbeat());
-  to.lease = length(from.lease());
-  to.permit = length(from.permit());
+  to.leader_lease = length(from.leader_lease());
+  to.host_lease = length(from.host_lease());
   to.answer = length(from.answer());
   to.drift = from.drift();
   to.guard_delay = length(from.guard_delay());
@@ -81,18 +81,18 @@ election::Timing get(const wire::Timing& from, Checker& check) {
   return to;
 }
 
-wire::Longest put(const election::Longest& longest) {
-  wire::Longest to;
-  to.set_lease(longest.lease.count());
-  to.set_permit(longest.permit.count());
-  to.set_permit_minus_lease(longest.permit_minus_lease.count());
+wire::LongestLeases put(const election::LongestLeases& longest) {
+  wire::LongestLeases to;
+  to.set_leader_lease(longest.leader_lease.count());
+  to.set_host_lease(longest.host_lease.count());
+  to.set_host_minus_leader_lease(longest.host_minus_leader_lease.count());
   return to;
 }
 
-election::Longest get(const wire::Longest& from, Checker& check) {
+election::LongestLeases get(const wire::LongestLeases& from, Checker& check) {
   constexpr const char* negative = "longest: an impossible length";
-  return {get_length(from.lease(), check, negative), get_length(from.permit(), check, negative),
-          get_length(from.permit_minus_lease(), check, negative)};
+  return {get_length(from.leader_lease(), check, negative), get_length(from.host_lease(), check, negative),
+          get_length(from.host_minus_leader_lease(), check, negative)};
 }
 
 wire::Configuration put(const election::Configuration& members) {

@@ -27,7 +27,7 @@ struct Hello {
 struct Command {
   Stamp id;  // (term, n), n rising for each host.
   std::string boot, state_id;
-  std::uint64_t permit_spell = 0;  // The unbroken stretch of permits it was sent under.
+  std::uint64_t lease_epoch = 0;  // The unbroken stretch of permits it was sent under.
   Action action;
 };
 
@@ -122,7 +122,7 @@ struct TunnelPart {
   std::uint64_t stream = 0;  // Random: which connection.
   // Of the first part, from the host that the domain leaves. Then the others lack it.
   InstanceName instance{};
-  TunnelEndpoint door{};
+  TunnelEndpoint endpoint{};
   std::uint64_t offset = 0;  // Of the first of the bytes. Where some are missing it is over.
   std::string bytes;
   std::uint64_t taken = 0;

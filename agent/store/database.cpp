@@ -25,7 +25,7 @@ constexpr mode_t folder_mode = S_IRWXU | S_IXGRP | S_IXOTH;
 constexpr const char* key_schema = "schema";
 constexpr const char* key_record = "record";  // encode_record
 constexpr const char* key_catalog_stamp = "catalog_stamp";
-constexpr const char* key_command_mark = "command_mark";
+constexpr const char* key_command_high_water = "command_mark";
 constexpr const char* key_last_boot = "last_boot";
 
 constexpr const char* tables = R"(
@@ -186,7 +186,7 @@ StoredState Database::read() {
       state.durable.catalog.entries.emplace(entries.getColumn(0).getString(),
                                             entries.getColumn(1).getString());
     }
-    state.command_mark = stamp_of(get(key_command_mark));
+    state.command_high_water = stamp_of(get(key_command_high_water));
     SQLite::Statement commands(database_, "SELECT command FROM unfinished");
     while (commands.executeStep()) {
       state.unfinished.push_back(
@@ -230,7 +230,7 @@ void Database::write(const Batch& batch) {
     insert.bind(4, bytes.data(), static_cast<int>(bytes.size()));
     insert.exec();
     // The mark only rises, whatever order the caller has. (rule 17)
-    if (stamp_of(get(key_command_mark)) < command.id) set(key_command_mark, text_of(command.id));
+    if (stamp_of(get(key_command_high_water)) < command.id) set(key_command_high_water, text_of(command.id));
   }
   for (const Stamp& id : batch.finished) {
     SQLite::Statement remove(database_,

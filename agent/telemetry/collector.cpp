@@ -37,7 +37,7 @@ double TelemetryCollector::lease_seconds_left() const {
 void TelemetryCollector::sample_timer(Time due) {
   registry_.loop_delay.add(std::max(0.0, seconds(executor_.now() - due)));
   if (node_.deadline() == Time{}) return;  // This host never had a lease.
-  registry_.permit_slack.add(executor_.now(), lease_seconds_left());
+  registry_.host_lease_remaining.add(executor_.now(), lease_seconds_left());
 }
 
 std::string TelemetryCollector::render_metrics(const Leader* leader, std::size_t forwarded_requests,
@@ -59,7 +59,7 @@ std::string TelemetryCollector::render_metrics(const Leader* leader, std::size_t
   out.gauge("permit_slack_seconds", "How long this host's VMs may run on without a new permit.",
             slack);
   out.gauge("permit_slack_lowest_seconds", "The least of it within the last one to two minutes.",
-            std::min(registry_.permit_slack.value(), slack));
+            std::min(registry_.host_lease_remaining.value(), slack));
   out.gauge("guard_alive", "1 where a guard looks after this host's VMs.", guard_alive ? 1 : 0);
   out.histogram("loop_delay_seconds", "How late the agent's main loop did what was due.",
                 registry_.loop_delay);

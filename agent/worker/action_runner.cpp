@@ -282,7 +282,7 @@ void ActionRunner::go_on(const Resume& resume) {
   call(
       "resuming the domain", call_deadline,
       [compute = context_.compute, guard = context_.guard, name = action_.instance, resume] {
-        Outcome outcome = guard->go_on(name, resume.generation);
+        Outcome outcome = guard->resume(name, resume.generation);
         if (outcome.kind == FailureKind::not_found && resume.generation == 0) {
           // The guard has not paused it and does not hold it. That is right only for a VM without a
           // process, as under libvirt's test driver. Any other is handed over by the next poll.

@@ -23,11 +23,11 @@ using Error = boost::system::error_code;
 constexpr std::chrono::seconds speak_every{1};
 constexpr std::chrono::milliseconds try_again{2};
 constexpr std::size_t acknowledge_every = SocketTunnel::window / 8;
-constexpr std::array doors{TunnelEndpoint::hypervisor, TunnelEndpoint::memory,
+constexpr std::array endpoints{TunnelEndpoint::hypervisor, TunnelEndpoint::memory,
                            TunnelEndpoint::disks};
 
-const std::string& socket_of(const MigrationSockets& way, TunnelEndpoint door) {
-  switch (door) {
+const std::string& socket_of(const MigrationSockets& way, TunnelEndpoint endpoint) {
+  switch (endpoint) {
     case TunnelEndpoint::memory:
       return way.memory;
     case TunnelEndpoint::disks:
@@ -93,14 +93,14 @@ class SocketTunnel::Impl : public std::enable_shared_from_this<SocketTunnel::Imp
   struct Way {
     HostId other;
     bool leaves = false;
-    std::vector<std::shared_ptr<Local::acceptor>> doors{};
+    std::vector<std::shared_ptr<Local::acceptor>> endpoints{};
     Clock::time_point used = Clock::now();
     bool told = false;  // Why a connection broke.
   };
 
   void make_directory() const;
   void remove_sockets(const InstanceName& who) const;
-  void accept(const std::shared_ptr<Local::acceptor>& acceptor, TunnelEndpoint door,
+  void accept(const std::shared_ptr<Local::acceptor>& acceptor, TunnelEndpoint endpoint,
               const InstanceName& who);
   void let_in(HostId from, const TunnelPart& part);
   StreamPtr add(Local::socket socket, HostId other, const InstanceName& who, std::uint64_t id);
@@ -154,18 +154,18 @@ MigrationSockets SocketTunnel::Impl::open(HostId to, const InstanceName& who) {
   remove_sockets(who);  // Of an agent that was killed.
   const MigrationSockets way = migration_sockets(config_.folder, who);
   Way made{to, true};
-  for (const TunnelEndpoint door : doors) {
+  for (const TunnelEndpoint endpoint : endpoints) {
     const auto acceptor = std::make_shared<Local::acceptor>(io_);
     acceptor->open();
     // Before it has a name: whoever can connect to it reaches the other host's hypervisor.
     ::fchmod(acceptor->native_handle(), 0600);
-    acceptor->bind(Local::endpoint(socket_of(way, door)));
+    acceptor->bind(Local::endpoint(socket_of(way, endpoint)));
     acceptor->listen();
-    made.doors.push_back(acceptor);
+    made.endpoints.push_back(acceptor);
   }
   ways_.insert_or_assign(who, made);
-  for (std::size_t i = 0; i < doors.size(); ++i) accept(made.doors[i], doors[i], who);
-  carrier_.set_passing(to, true);
+  for (std::size_t i = 0; i < endpoints.size(); ++i) accept(made.endpoints[i], endpoints[i], who);
+  carrier_.set_tunnel_open(to, true);
   tick_later();
   return way;
 }
@@ -174,7 +174,7 @@ void SocketTunnel::Impl::admit(HostId from, const InstanceName& who) {
   close(who);
   make_directory();
   ways_.insert_or_assign(who, Way{from});
-  carrier_.set_passing(from, true);
+  carrier_.set_tunnel_open(from, true);
   tick_later();
 }
 
@@ -190,12 +190,12 @@ void SocketTunnel::Impl::close(const InstanceName& who) {
     end(stream);
   }
   Error ignored;
-  for (const auto& door : way->second.doors) door->close(ignored);
+  for (const auto& endpoint : way->second.endpoints) endpoint->close(ignored);
   ways_.erase(way);
   remove_sockets(who);
   const bool more = std::any_of(ways_.begin(), ways_.end(),
                                 [&](const auto& one) { return one.second.other == other; });
-  if (!more) carrier_.set_passing(other, false);
+  if (!more) carrier_.set_tunnel_open(other, false);
 }
 
 void SocketTunnel::Impl::tell(const InstanceName& who, const std::string& what) {
@@ -208,9 +208,9 @@ void SocketTunnel::Impl::tell(const InstanceName& who, const std::string& what) 
 // ---- Connections begin
 
 void SocketTunnel::Impl::accept(const std::shared_ptr<Local::acceptor>& acceptor,
-                                TunnelEndpoint door, const InstanceName& who) {
+                                TunnelEndpoint endpoint, const InstanceName& who) {
   acceptor->async_accept(
-      [self = shared_from_this(), acceptor, door, who](Error error, Local::socket socket) {
+      [self = shared_from_this(), acceptor, endpoint, who](Error error, Local::socket socket) {
         if (!acceptor->is_open()) return;
         if (error) {  // No descriptors are left: who waits must not wait for ever.
           self->tell(who, error.message());
@@ -218,11 +218,11 @@ void SocketTunnel::Impl::accept(const std::shared_ptr<Local::acceptor>& acceptor
         }
         const HostId to = self->ways_.at(who).other;
         if (const StreamPtr stream = self->add(std::move(socket), to, who, self->random_())) {
-          stream->opens = door;
+          stream->opens = endpoint;
           self->speak(stream);
           self->read(stream);
         }
-        self->accept(acceptor, door, who);
+        self->accept(acceptor, endpoint, who);
       });
 }
 
@@ -248,7 +248,7 @@ void SocketTunnel::Impl::let_in(HostId from, const TunnelPart& part) {
   if (!admitted) return refuse(from, part.stream);
   MigrationSockets here = migration_sockets(config_.folder, part.instance);
   here.hypervisor = config_.hypervisor();
-  const std::string& path = socket_of(here, part.door);
+  const std::string& path = socket_of(here, part.endpoint);
   Local::socket socket(io_);
   Error error;
   socket.open(Local(), error);
@@ -328,7 +328,7 @@ void SocketTunnel::Impl::speak(const StreamPtr& stream) {
   part.stream = stream->id;
   if (stream->opens) {
     part.instance = stream->who;
-    part.door = *stream->opens;
+    part.endpoint = *stream->opens;
   }
   part.offset = stream->sent;
   part.bytes = std::move(stream->unsent);

@@ -40,8 +40,8 @@ class TunnelCarrier {
 
   // Returns false when the part cannot be queued now.
   virtual bool send_part(HostId to, const TunnelPart& part) = 0;
-  // A tunnel to that host has opened, or the last one has closed. See Transport::set_passing().
-  virtual void set_passing(HostId other, bool is_open) = 0;
+  // A tunnel to that host has opened, or the last one has closed. See Transport::set_tunnel_open().
+  virtual void set_tunnel_open(HostId other, bool is_open) = 0;
 };
 
 class SocketTunnel : public MigrationTunnel {

@@ -72,7 +72,7 @@ bool hand_over(const HostPoll& poll, Guard& guard) {
 
 election::CommandHeader header(const Command& command) {
   return {command.id.term, command.id.sequence, command.boot, command.state_id,
-          command.permit_spell};
+          command.lease_epoch};
 }
 
 }  // namespace
@@ -113,7 +113,7 @@ Worker::~Worker() {
 
 void Worker::start() {
   // Domains are transient: after a boot there is none that the guard could not know of. (rule 13)
-  if (config_.fresh_boot) deps_.guard.note_complete(deps_.guard.era());
+  if (config_.fresh_boot) deps_.guard.set_complete(deps_.guard.mapping_id());
   for (const Command& command : config_.unfinished) {
     if (std::holds_alternative<MigrateVm>(command.action.work)) {
       migrator_.abandon(command.action.instance);
@@ -133,12 +133,12 @@ election::CommandContext Worker::context() const {
 void Worker::command(const Command& command) {
   const auto* migrate = std::get_if<MigrateVm>(&command.action.work);
   if (migrate != nullptr && migrate->to == config_.self && command.action.on != config_.self) {
-    if (command.id.term == context().heard) migrator_.announced(command);
+    if (command.id.term == context().leader_term) migrator_.announced(command);
     return;
   }
-  auto verdict = election::judge_at_receipt(header(command), context(), config_.mutations);
+  auto verdict = election::check_at_receipt(header(command), context(), config_.mutations);
   if (retired_ && verdict == election::CommandVerdict::accepted) {
-    verdict = election::CommandVerdict::no_permit;
+    verdict = election::CommandVerdict::no_host_lease;
   }
   // A repeated one was answered, or will be by the report: silence is right.
   if (verdict == election::CommandVerdict::repeated) return;
@@ -188,7 +188,7 @@ void Worker::run_next(const InstanceName& name) {
   job.guard = &deps_.guard;
   job.networks = config_.networks;
   job.may_begin = [this, command] {
-    return election::judge_at_begin(header(command), context(), config_.mutations) ==
+    return election::check_at_begin(header(command), context(), config_.mutations) ==
            election::CommandVerdict::accepted;
   };
   job.watch = [this, name]() -> std::shared_ptr<GuestMonitor> {
@@ -290,9 +290,9 @@ void Worker::poll() {
   offload<HostPoll>(
       deps_.executor, poll_strand, poll_deadline,
       [drivers = deps_.drivers, &guard = deps_.guard, asked = images_asked_] {
-        const std::uint64_t era = guard.era();
+        const std::uint64_t mapping_id = guard.mapping_id();
         HostPoll poll = drivers.compute.poll();
-        if (poll.outcome.ok() && hand_over(poll, guard)) guard.note_complete(era);
+        if (poll.outcome.ok() && hand_over(poll, guard)) guard.set_complete(mapping_id);
         for (const std::string& path : asked) {
           auto& digests = poll.images.digests;
           if (!digests.contains(path) && drivers.images.has_path(path)) digests[path] = path;
@@ -483,14 +483,14 @@ std::shared_ptr<GuestMonitor> Worker::guest(const InstanceName& name, std::strin
 
 Report Worker::report() const {
   const Time now = deps_.executor.now();
-  const election::CommandContext permit = deps_.owner.host_lease();
+  const election::CommandContext host_lease = deps_.owner.host_lease();
   Report report;
   report.host = config_.self;
   report.boot = config_.boot;
   report.state_id = config_.state_id;
   report.process = config_.process;
-  report.term = permit.heard;
-  report.permit_spell = permit.permit_spell;
+  report.term = host_lease.leader_term;
+  report.lease_epoch = host_lease.lease_epoch;
   report.executed = high_water_;
   for (const auto& [id, action] : unfinished_) report.unfinished.push_back({id, action});
   // After a boot no VM of ours can be there, seen or not; but disks can.

@@ -10,12 +10,12 @@ constexpr int failures_max = 4;  // More do not make it more patient.
 
 void ElectionTimeouts::measured(Duration round_trip, const Timing& timing) {
   // It may contain a pause of a process, which says nothing about the network.
-  round_trip = std::min(round_trip, timing.lease / 4);
+  round_trip = std::min(round_trip, timing.leader_lease / 4);
   round_trip_ = round_trip_ == Duration{0} ? round_trip : (7 * round_trip_ + round_trip) / 8;
 }
 
 Duration ElectionTimeouts::answer(const Timing& timing) const {
-  return std::clamp(4 * round_trip_, timing.answer, std::max(timing.answer, timing.lease / 4));
+  return std::clamp(4 * round_trip_, timing.answer, std::max(timing.answer, timing.leader_lease / 4));
 }
 
 Duration ElectionTimeouts::standing(const Timing& timing, int failures) const {
@@ -49,7 +49,7 @@ RoundDecision decide(const Round& round, const RoundContext& context, Time now) 
     if (voter < context.self) wait_until(since + ++turn * patience);
 
   const Time over = round.at + context.patience.round(context.timing);
-  const bool agreed = context.members.majority([&](HostId voter) {
+  const bool agreed = context.members.has_quorum([&](HostId voter) {
     const auto answer = round.answers.find(voter);
     const bool agrees = answer != round.answers.end() && answer->second != AnswerKind::leader;
     return voter == context.self || agrees;

@@ -19,7 +19,7 @@ void Node::State::give_up(Time now, HostId successor) {
   if (grant.term.owner == config.self) grant.until = std::min(grant.until, now);
   retry_at = now + patience.answer(timing);
   stop_suspecting();  // The next election waits for a better id again: once in each. (rule 6)
-  if (successor != HostId{}) yield_until = now + timing.lease;
+  if (successor != HostId{}) yield_until = now + timing.leader_lease;
   for (const Term term : given_up) {
     // The successor last: those it asks for their votes are to know by then.
     for (const Member& member : members.all()) {
@@ -32,49 +32,49 @@ void Node::State::give_up(Time now, HostId successor) {
 }
 
 void Node::State::end_candidacy(Time now) {
-  if (!off(Mutation::rule_8_every_term) || !lead) return give_up(now);
+  if (!is_disabled(Mutation::rule_8_every_term) || !lead) return give_up(now);
   send_to_all(Release{candidacy->term});
   candidacy.reset();
 }
 
 void Node::State::lower_own_deadline(Time now) {
-  if (off(Mutation::rule_8_deadline)) return;
-  permit.lower(now + timing.at_least(timing.permit - timing.lease));
+  if (is_disabled(Mutation::rule_8_deadline)) return;
+  host_lease.lower(now + timing.at_least(timing.host_lease - timing.leader_lease));
 }
 
 void Node::State::end_leadership(Time now) {
   const Leadership ended = std::move(*lead);
   lead.reset();
-  fact(LeaderLeaseEnded{ended.term});
+  emit(LeaderLeaseEnded{ended.term});
   // What was sent to a voter may be stored there: unknown, not refused. (rule 10)
-  if (ended.under_way)
-    for (const WriteId write : ended.under_way->writes) fact(WriteUnknown{write});
+  if (ended.in_flight)
+    for (const WriteId write : ended.in_flight->writes) emit(WriteUnknown{write});
   for (const PendingWrite& pending : ended.pending)
-    fact(WriteRefused{pending.write, RefusalReason::not_leader, shortage(now)});
+    emit(WriteRefused{pending.write, RefusalReason::not_leader, quorum_status(now)});
   if (ended.change)
-    fact(WriteRefused{ended.change->write, RefusalReason::not_leader, shortage(now)});
+    emit(WriteRefused{ended.change->write, RefusalReason::not_leader, quorum_status(now)});
   set_leader(std::nullopt, now);
 }
 
 // Authority may have grown: the grant to oneself and the own host's deadline follow it. (rules 9,
 // 15)
 void Node::State::leader_lease_moved() {
-  const Time until = lead->authority.until();
+  const Time until = lead->leader_lease.until();
   const bool moved = until > known_until;
   if (moved) known_until = until;
   if (moved && grant.term == lead->term) grant.until = until;
   // No later than a permit from now, since it may have begun under a longer lease: until that has
   // ended authority does not move, and the deadline does.
-  const Time deadline = std::min(known_until + timing.at_least(timing.permit - timing.lease),
-                                 last_now + timing.at_least(timing.permit));
+  const Time deadline = std::min(known_until + timing.at_least(timing.host_lease - timing.leader_lease),
+                                 last_now + timing.at_least(timing.host_lease));
   if (guarded) {
-    if (moved || deadline > permit.deadline()) permit.follow(lead->term, deadline, last_now);
+    if (moved || deadline > host_lease.deadline()) host_lease.follow(lead->term, deadline, last_now);
   } else if (moved) {
-    permit.lower(deadline);
+    host_lease.lower(deadline);
   }
 }
 
-void Node::State::lead_on(Time now) {
+void Node::State::advance_leadership(Time now) {
   if (now >= lead->leave_at) return give_up(now);  // (rule 23)
   if (now >= lead->next_heartbeat) heartbeat(now);
   begin_change(now);
@@ -84,13 +84,13 @@ void Node::State::lead_on(Time now) {
 
 void Node::State::heartbeat(Time now) {
   lead->next_heartbeat = now + timing.heartbeat;
-  lead->authority.sent(++lead->seq, now, timing);  // (rule 9)
+  lead->leader_lease.sent(++lead->seq, now, timing);  // (rule 9)
   leader_lease_moved();
   const Stamp committed = lead->committed.stamp;
   for (const Member& member : members.all()) {
     if (member.id == config.self) continue;
     // Echoes, that is permits, only with authority; this runs right after it was checked. (rule 12)
-    send(member.id, Heartbeat{lead->term, lead->seq, lead->permits.echo(member.id, timing),
+    send(member.id, Heartbeat{lead->term, lead->seq, lead->host_leases.echo(member.id, timing),
                               committed, timing, now});
     if (!members.is_voter(member.id)) continue;
     // A lost Coordinator is repeated to those that have not accepted. (rule 5)
@@ -105,8 +105,8 @@ void Node::State::heartbeat(Time now) {
 void Node::State::on(Time now, HostId from, const HeartbeatAck& message) {
   if (!lead || message.term != lead->term) return;
   // An acknowledgement of a host as a host is not a vote. (rule 9)
-  if (message.granted || off(Mutation::rule_9_granted)) {
-    lead->authority.granted(from, message.seq);
+  if (message.granted || is_disabled(Mutation::rule_9_granted)) {
+    lead->leader_lease.granted(from, message.seq);
     leader_lease_moved();
   }
   HostStatus status;
@@ -114,26 +114,26 @@ void Node::State::on(Time now, HostId from, const HeartbeatAck& message) {
   status.stamp = message.stamp;
   status.state_id = message.state_id;
   status.run = message.run;
-  status.permit_term = message.permit_term;
-  status.permit_spell = message.permit_spell;
+  status.host_lease_term = message.host_lease_term;
+  status.lease_epoch = message.lease_epoch;
   status.has_state = message.has_state;
   status.inventory_digest = message.inventory_digest;
   const HostStatus before = host_status(now, from, std::nullopt);
-  if (!lead->permits.hear(now, message.seq, status)) return;  // Older than one already here.
+  if (!lead->host_leases.record_ack(now, message.seq, status)) return;  // Older than one already here.
 
   const auto reported = lead->reported.find(from);
-  const bool known = reported != lead->reported.end() && reported->second == Liveness::alive;
+  const bool known = reported != lead->reported.end() && reported->second == Liveness::online;
   const bool same = known && before.stamp.boot == status.stamp.boot &&
                     before.state_id == status.state_id && before.run == status.run;
-  lead->reported[from] = Liveness::alive;
-  if (!same) fact(HostHeard{from, status.stamp.boot, status.state_id, status.run});
-  const bool same_permit =
-      before.permit_term == status.permit_term && before.permit_spell == status.permit_spell;
-  if (!before.heard || !same_permit || before.inventory_digest != status.inventory_digest)
-    fact(InventoryDigest{from, status.inventory_digest});
-  lead->liveness_due = std::min(lead->liveness_due, now + timing.lease);
+  lead->reported[from] = Liveness::online;
+  if (!same) emit(HostOnline{from, status.stamp.boot, status.state_id, status.run});
+  const bool same_host_lease =
+      before.host_lease_term == status.host_lease_term && before.lease_epoch == status.lease_epoch;
+  if (!before.seen || !same_host_lease || before.inventory_digest != status.inventory_digest)
+    emit(InventoryDigest{from, status.inventory_digest});
+  lead->liveness_due = std::min(lead->liveness_due, now + timing.leader_lease);
 
-  if (members.is_voter(from) || wants_in(from)) {
+  if (members.is_voter(from) || is_pending_voter(from)) {
     if (message.has_state) {
       Stamp& stamp = lead->stamps[from];
       stamp = std::max(stamp, message.catalog);
@@ -143,82 +143,82 @@ void Node::State::on(Time now, HostId from, const HeartbeatAck& message) {
       // Let in only by a leader that a majority without it grants authority: then nothing that it
       // may have promised and forgotten can be under way. (rule 22)
       const auto sent = lead->whole_sent.find(from);
-      const bool again = sent == lead->whole_sent.end() || now >= sent->second + timing.lease;
-      if (again && lead->phase == Phase::ready && lead->authority.until_without(from) > now)
+      const bool again = sent == lead->whole_sent.end() || now >= sent->second + timing.leader_lease;
+      if (again && lead->phase == Phase::ready && lead->leader_lease.until_without(from) > now)
         send_whole(now, from, message.state_id);
     }
-    meet_higher_promise(now, message.promised);
+    outbid_higher_promise(now, message.promised);
   } else if (message.members != lead->members_version) {
-    tell_members(from);
+    send_members(from);
   }
 }
 
 // A voter that promised more, to a candidate that failed, could never grant to this leader again:
 // so it is asked for a promise above that. (rule 12)
-void Node::State::meet_higher_promise(Time now, Term promised) {
-  saw(promised);
-  if (promised <= lead->term || candidacy || now < lead->next_bump) return;
-  lead->next_bump = now + timing.lease;
+void Node::State::outbid_higher_promise(Time now, Term promised) {
+  observe_term(promised);
+  if (promised <= lead->term || candidacy || now < lead->next_term_bump) return;
+  lead->next_term_bump = now + timing.leader_lease;
   stand(now);
 }
 
 // None while the catalog is not recovered: the marks are not known yet. (rule 14)
-std::optional<FencingRecords> Node::State::marks(HostId host) const {
+std::optional<HostRecords> Node::State::host_records(HostId host) const {
   if (lead->phase != Phase::ready) return std::nullopt;
   const auto& entries = lead->committed.entries;
-  FencingRecords found{lead->term, entries.count(held_key(host)) > 0, std::nullopt,
+  HostRecords found{lead->term, entries.count(stopped_key(host)) > 0, std::nullopt,
                        entries.count(unjoined_key(host)) > 0};
   if (const auto lost = entries.find(lost_key(host)); lost != entries.end())
     found.lost = lost->second;
   return found;
 }
 
-Timing Node::State::patient_timing(Time now) const {
+Timing Node::State::liveness_timing(Time now) const {
   Timing judged = timing;
   if (now >= lead->former_until) return judged;
-  judged.lease = std::max(judged.lease, lead->former.lease);
-  judged.permit = std::max(judged.permit, lead->former.permit);
+  judged.leader_lease = std::max(judged.leader_lease, lead->former.leader_lease);
+  judged.host_lease = std::max(judged.host_lease, lead->former.host_lease);
   return judged;
 }
 
 HostStatus Node::State::host_status(Time now, HostId host,
-                                    const std::optional<FencingRecords>& records) const {
-  return lead->permits.status(host, now, patient_timing(now), records, config.mutations);
+                                    const std::optional<HostRecords>& records) const {
+  return lead->host_leases.status(host, now, liveness_timing(now), records, config.mutations);
 }
 
 void Node::State::review_host(Time now, HostId host) {
-  const HostStatus status = host_status(now, host, marks(host));
+  const HostStatus status = host_status(now, host, host_records(host));
   // A host of which a new leader has not heard gets a lease to speak.
-  if (!status.heard && status.liveness == Liveness::suspect &&
-      now < lead->first_authority + timing.lease)
+  if (!status.seen && status.liveness == Liveness::unreachable &&
+      now < lead->elected_at + timing.leader_lease)
     return;
   const auto [reported, is_first] = lead->reported.try_emplace(host, status.liveness);
   if (!is_first && reported->second == status.liveness) return;
   reported->second = status.liveness;
   switch (status.liveness) {
-    case Liveness::alive:
+    case Liveness::online:
       break;  // Said when it is heard.
-    case Liveness::suspect:
-      fact(HostSuspect{host});
+    case Liveness::unreachable:
+      emit(HostUnreachable{host});
       break;
-    case Liveness::held:
-      fact(HostHeld{host});
+    case Liveness::stopped:
+      emit(HostStopped{host});
       break;
     case Liveness::lost:
-      fact(HostLost{host});
+      emit(HostLost{host});
       break;
   }
 }
 
 void Node::State::review_hosts(Time now) {
   lead->liveness_due = Time::max();
-  const Time first_word = lead->first_authority + timing.lease;
-  if (now < first_word) lead->liveness_due = first_word;
+  const Time grace_ends = lead->elected_at + timing.leader_lease;
+  if (now < grace_ends) lead->liveness_due = grace_ends;
   for (const Member& member : members.all()) {
     if (member.id == config.self) continue;
     review_host(now, member.id);
     lead->liveness_due = std::min(lead->liveness_due,
-                                  lead->permits.next_change(member.id, now, patient_timing(now)));
+                                  lead->host_leases.next_change(member.id, now, liveness_timing(now)));
   }
 }
 

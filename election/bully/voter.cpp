@@ -19,20 +19,20 @@ void Node::State::stop_suspecting() {
 
 // Extends, never shortens. False: another's grant still stands.
 bool Node::State::extend_grant(Time now, Term term, Duration lease) {
-  if (grant.held_by_other(term.owner, now) && !off(Mutation::rule_4)) return false;
+  if (grant.held_by_other(term.owner, now) && !is_disabled(Mutation::rule_4)) return false;
   const Time so_far = grant.term.owner == term.owner ? grant.until : Time{};
   grant = {term, std::max(so_far, now + lease)};
   return true;
 }
 
 void Node::State::on(Time now, HostId from, const Election& message) {
-  saw(message.term);
+  observe_term(message.term);
   // A voter that waits, or has no state, leaves elections unanswered. (rules 2, 7, 22)
   if (!can_vote(now) || !may_ask_for_votes(from, message.members)) return;
   AnswerKind kind = AnswerKind::ok;
   if (grant.held_by_other(from, now)) {
     kind = AnswerKind::leader;  // A better id that comes back does not depose. (rule 2)
-  } else if (from > config.self && !grant.held(now) && !retired && may_lead() &&
+  } else if (from > config.self && !grant.held(now) && !stopping && may_lead() &&
              now >= yield_until) {
     kind = AnswerKind::stand;
     // Starts its own election; one in which it heard of a leader that is gone by now starts anew.
@@ -48,11 +48,11 @@ void Node::State::on(Time now, HostId from, const Election& message) {
 void Node::State::on(Time now, HostId from, const Coordinator& message) {
   if (!can_vote(now) || !may_ask_for_votes(from, message.members.as_of)) return;  // (rules 7, 22)
   // Both halves of rule 4. Equal terms: a duplicate of the one accepted, accepted again.
-  const bool granted_elsewhere = grant.held_by_other(from, now) && !off(Mutation::rule_4);
+  const bool granted_elsewhere = grant.held_by_other(from, now) && !is_disabled(Mutation::rule_4);
   if (message.term < record.promised || granted_elsewhere) return refuse(now, from, message.term);
   promise(message.term);
   if (record.longest.include(message.timing)) record_changed = true;
-  extend_grant(now, message.term, message.timing.lease);
+  extend_grant(now, message.term, message.timing.leader_lease);
   stop_suspecting();
   send(from, own_accept(message.members.version));
 }
@@ -87,18 +87,18 @@ void Node::State::on(Time now, HostId from, const Heartbeat& message) {
     record_changed = true;
   }
   use_timing(message.timing);
-  if (newest_beat.term != message.term || newest_beat.at < message.at)
-    newest_beat = {message.term, message.at};
-  permit.hear(message.term, message.echo, message.timing.permit, now, config.mutations);
+  if (last_heartbeat.term != message.term || last_heartbeat.at < message.at)
+    last_heartbeat = {message.term, message.at};
+  host_lease.on_heartbeat(message.term, message.echo, message.timing.host_lease, now, config.mutations);
 
   // A grant comes from the promise to exactly this term; during rule 7's wait too: a heartbeat of
   // the promised term takes nothing from anybody else. (rules 7, 9)
   // One that is about to become a voter grants too: only who counts it must know. (rule 23)
   bool granted = record.votes && record.promised == message.term;
-  granted = granted && extend_grant(now, message.term, message.timing.lease);
-  if (granted && !off(Mutation::rule_4_own)) stop_suspecting();
+  granted = granted && extend_grant(now, message.term, message.timing.leader_lease);
+  if (granted && !is_disabled(Mutation::rule_4_own)) stop_suspecting();
   if (granted) failures = 0;
-  set_leader(message.term, now + message.timing.lease);
+  set_leader(message.term, now + message.timing.leader_lease);
   acknowledge(now, from, message, granted);
 }
 
@@ -111,8 +111,8 @@ void Node::State::acknowledge(Time now, HostId to, const Heartbeat& heartbeat, b
   if (guarded) ack.stamp.at = now;  // Without a live guard no stamp, so no permit. (rule 13)
   ack.promised = record.promised;
   ack.catalog = catalog.stamp;
-  if (permit.valid(now)) ack.permit_term = permit.heard();
-  ack.permit_spell = permit.spell(now);
+  if (host_lease.valid(now)) ack.host_lease_term = host_lease.term();
+  ack.lease_epoch = host_lease.epoch(now);
   ack.has_state = record.votes;
   ack.state_id = record.state_id;
   ack.run = config.run;
@@ -122,8 +122,8 @@ void Node::State::acknowledge(Time now, HostId to, const Heartbeat& heartbeat, b
 }
 
 void Node::State::on(Time now, HostId from, const Store& message) {
-  if (!record.votes) return admitted(now, from, site_of_message, message);
-  if (message.term < record.promised && !off(Mutation::rule_20))
+  if (!record.votes) return handle_admission(now, from, site_of_message, message);
+  if (message.term < record.promised && !is_disabled(Mutation::rule_20))
     return refuse(now, from, message.term);
   if ((lead && lead->term < message.term) || (candidacy && candidacy->term < message.term))
     give_up(now);
@@ -131,24 +131,24 @@ void Node::State::on(Time now, HostId from, const Store& message) {
   promise(message.term);
   const CatalogDelta& delta = message.delta;
   const bool follows =
-      delta.whole || delta.follows == catalog.stamp || off(Mutation::rule_20_follows);
+      delta.whole || delta.follows == catalog.stamp || is_disabled(Mutation::rule_20_follows);
   if (delta.stamp > catalog.stamp && follows) change_catalog(delta);
   send(from, Stored{message.term, catalog.stamp, catalog.stamp < delta.stamp});
 }
 
 void Node::State::on(Time now, HostId from, const Release& message) {
-  std::uint64_t& released = dead[from];
+  std::uint64_t& released = released_terms[from];
   released = std::max(released, message.term.counter);
   // Cancels a grant to its sender in exactly that term, no other. (rule 8)
   const bool same = grant.term == message.term ||
-                    (off(Mutation::rule_8) && grant.term.owner == message.term.owner);
+                    (is_disabled(Mutation::rule_8) && grant.term.owner == message.term.owner);
   if (same && grant.held(now)) {
     grant.until = now;
     retry_at = now;
     const bool yields = message.successor != HostId{} && message.successor != config.self;
-    if (yields) yield_until = now + timing.lease;
+    if (yields) yield_until = now + timing.leader_lease;
   }
-  permit.end(message.term);
+  host_lease.end(message.term);
   if (known_leader == message.term) set_leader(std::nullopt, now);
 }
 

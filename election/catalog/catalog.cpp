@@ -21,7 +21,7 @@ CatalogDelta whole_of(const Catalog& catalog) {
   return delta;
 }
 
-std::string held_key(HostId host) { return "held/" + std::to_string(host.value); }
+std::string stopped_key(HostId host) { return "held/" + std::to_string(host.value); }
 
 std::string lost_key(HostId host) { return "lost/" + std::to_string(host.value); }
 
@@ -60,41 +60,41 @@ std::optional<Term> first_term(const Catalog& catalog) {
 
 std::string settled_key(const std::string& resource) { return settled_prefix + resource; }
 
-std::string encode(const FencingRecord& mark) {
+std::string encode(const FencingRecord& fencing_record) {
   std::ostringstream out;
-  const char* kind = mark.added ? "added" : mark.fenced ? "fenced" : "confirmed";
-  out << kind << " term=" << mark.term.counter << "." << mark.term.owner.value
-      << " seq=" << mark.seq << " boot=" << mark.boot << " state=" << mark.state_id
-      << (mark.in_brake ? " in-brake" : "");
+  const char* kind = fencing_record.added ? "added" : fencing_record.fenced ? "fenced" : "confirmed";
+  out << kind << " term=" << fencing_record.term.counter << "." << fencing_record.term.owner.value
+      << " seq=" << fencing_record.seq << " boot=" << fencing_record.boot << " state=" << fencing_record.state_id
+      << (fencing_record.in_brake ? " in-brake" : "");
   return out.str();
 }
 
 std::optional<FencingRecord> decode_fencing_record(const std::string& text) {
   std::istringstream in(text);
-  FencingRecord mark;
+  FencingRecord fencing_record;
   std::string word;
   if (!(in >> word)) return std::nullopt;
-  mark.fenced = word == "fenced";
-  mark.added = word == "added";
-  if (!mark.fenced && !mark.added && word != "confirmed") return std::nullopt;
+  fencing_record.fenced = word == "fenced";
+  fencing_record.added = word == "added";
+  if (!fencing_record.fenced && !fencing_record.added && word != "confirmed") return std::nullopt;
   const auto skip = [&in](const char* name) {
     in >> std::ws;
     for (; *name != '\0'; ++name)
       if (in.get() != *name) in.setstate(std::ios::failbit);
   };
   skip("term=");
-  in >> mark.term.counter;
+  in >> fencing_record.term.counter;
   skip(".");
-  in >> mark.term.owner.value;
+  in >> fencing_record.term.owner.value;
   skip("seq=");
-  in >> mark.seq;
+  in >> fencing_record.seq;
   if (!in) return std::nullopt;
   while (in >> word) {
-    if (word.starts_with("boot=")) mark.boot = word.substr(5);
-    if (word.starts_with("state=")) mark.state_id = word.substr(6);
-    if (word == "in-brake") mark.in_brake = true;
+    if (word.starts_with("boot=")) fencing_record.boot = word.substr(5);
+    if (word.starts_with("state=")) fencing_record.state_id = word.substr(6);
+    if (word == "in-brake") fencing_record.in_brake = true;
   }
-  return mark;
+  return fencing_record;
 }
 
 }  // namespace cierzo::election

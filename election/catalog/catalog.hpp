@@ -40,8 +40,8 @@ void apply(Catalog& catalog, const CatalogDelta& delta);
 CatalogDelta whole_of(const Catalog& catalog);
 
 // The held mark of rule 14: the host was stopped cleanly with its VMs running; it is never lost by
-// time. The value is the `run` of the agent that stopped (Config::run), see Node::may_unhold.
-std::string held_key(HostId host);
+// time. The value is the `run` of the agent that stopped (Config::run), see Node::may_clear_stopped.
+std::string stopped_key(HostId host);
 
 // Rule 14: proof that a host is off. It is about the host as it was last heard: one that is heard
 // later has disproved it. From its proposal until it is removed again the host gets no command, so
@@ -60,7 +60,7 @@ struct FencingRecord {
 };
 std::string lost_key(HostId host);
 std::string encode(
-    const FencingRecord& mark);  // "confirmed|fenced|added term=3.1 seq=17 boot=... state=..."
+    const FencingRecord& fencing_record);  // "confirmed|fenced|added term=3.1 seq=17 boot=... state=..."
 std::optional<FencingRecord> decode_fencing_record(const std::string& text);
 
 // The ids of the sites that this one was recovered from, oldest first. (rule 22)

@@ -11,10 +11,10 @@ constexpr int recover_leases = 4;
 
 // Takes the highest stamp among the majority; fetches it if it is not its own. (rule 5)
 void Node::State::recover(Time now, const Candidacy& won) {
-  lead->recover_by = now + recover_leases * timing.lease;
+  lead->recover_by = now + recover_leases * timing.leader_lease;
   for (const auto& [voter_id, accept] : won.accepts)
     lead->target = std::max(lead->target, accept.catalog);
-  if (catalog.stamp >= lead->target || off(Mutation::rule_5)) return restamp(now);
+  if (catalog.stamp >= lead->target || is_disabled(Mutation::rule_5)) return restamp(now);
   for (const auto& [voter_id, accept] : won.accepts)
     if (accept.catalog == lead->target) lead->holders.push_back(voter_id);
   fetch_next(now);
@@ -47,7 +47,7 @@ void Node::State::restamp(Time now) {
   if (members_as_of > catalog.stamp)
     delta.changes.push_back(
         {members_key, encode(Members(members.all(), members.before(), delta.stamp))});
-  if (members.changing() && off(Mutation::rule_23_committed_first))
+  if (members.changing() && is_disabled(Mutation::rule_23_committed_first))
     delta.changes.push_back({members_key, encode(finished(members, delta.stamp))});
   begin_batch(now, std::move(delta), {});
 }
@@ -55,13 +55,13 @@ void Node::State::restamp(Time now) {
 void Node::State::begin_batch(Time now, CatalogDelta delta, std::vector<WriteId> writes) {
   change_catalog(delta);
   lead->stamps[config.self] = delta.stamp;
-  lead->under_way = Batch{std::move(delta), std::move(writes)};
-  send_to_voters(Store{lead->term, lead->under_way->delta, ""});
+  lead->in_flight = Batch{std::move(delta), std::move(writes)};
+  send_to_voters(Store{lead->term, lead->in_flight->delta, ""});
   try_commit(now);
 }
 
 void Node::State::begin_next_batch(Time now) {
-  if (lead->phase != Phase::ready || lead->under_way || lead->pending.empty()) return;
+  if (lead->phase != Phase::ready || lead->in_flight || lead->pending.empty()) return;
   CatalogDelta delta{false, catalog.stamp, {lead->term, ++lead->sequence}, {}};
   std::vector<WriteId> writes;
   while (!lead->pending.empty() && writes.size() < writes_per_store_max) {
@@ -76,9 +76,9 @@ void Node::State::begin_next_batch(Time now) {
 // Committed when a majority of voters has it, under this term, and authority still holds. (rules
 // 10, 20)
 void Node::State::try_commit(Time now) {
-  if (!lead || !lead->under_way || !has_leader_lease(now)) return;
-  const Stamp wanted = lead->under_way->delta.stamp;
-  const bool stored = members.majority([&](HostId id) {
+  if (!lead || !lead->in_flight || !has_leader_lease(now)) return;
+  const Stamp wanted = lead->in_flight->delta.stamp;
+  const bool stored = members.has_quorum([&](HostId id) {
     const auto stamp = lead->stamps.find(id);
     return stamp != lead->stamps.end() && stamp->second >= wanted;
   });
@@ -86,8 +86,8 @@ void Node::State::try_commit(Time now) {
 }
 
 void Node::State::commit(Time now) {
-  Batch done = std::move(*lead->under_way);
-  lead->under_way.reset();
+  Batch done = std::move(*lead->in_flight);
+  lead->in_flight.reset();
   const bool first = lead->phase == Phase::storing;
   CatalogCommitted committed{done.delta.stamp, {}, first};
   if (first) {
@@ -97,15 +97,15 @@ void Node::State::commit(Time now) {
       record.founding.clear();
       record_changed = true;
     }
-    fact(LeadershipReady{lead->term});
+    emit(LeadershipReady{lead->term});
   } else {
     apply(lead->committed, done.delta);
     for (const CatalogChange& change : done.delta.changes) committed.keys.push_back(change.key);
   }
-  fact(std::move(committed));
+  emit(std::move(committed));
   members_committed();
   const bool finishing = finish_change(now, done.writes);
-  for (const WriteId write : done.writes) fact(WriteCommitted{write, done.delta.stamp});
+  for (const WriteId write : done.writes) emit(WriteCommitted{write, done.delta.stamp});
   lead->liveness_due = now;  // Held marks may have changed. (rule 14)
 
   const auto entry = lead->committed.entries.find(timing_key);
@@ -113,7 +113,7 @@ void Node::State::commit(Time now) {
     if (const auto in_force = decode_timing(entry->second)) {
       if (*in_force != timing) {
         lead->former = timing;
-        lead->former_until = now + timing.lease;
+        lead->former_until = now + timing.leader_lease;
         lead->next_heartbeat = now;
       }
       use_timing(*in_force);
@@ -136,12 +136,12 @@ void Node::State::store_again(Time now, HostId voter_id) {
   if (lead->phase == Phase::fetching) return;
   const auto stamp = lead->stamps.find(voter_id);
   if (stamp == lead->stamps.end() || stamp->second >= catalog.stamp) return;
-  const auto heard = last_heard.find(voter_id);
-  if (heard == last_heard.end() || now >= heard->second + timing.lease) return;
-  if (lead->under_way && lead->under_way->delta.follows == stamp->second)
-    return send(voter_id, Store{lead->term, lead->under_way->delta, ""});
+  const auto heard = last_seen.find(voter_id);
+  if (heard == last_seen.end() || now >= heard->second + timing.leader_lease) return;
+  if (lead->in_flight && lead->in_flight->delta.follows == stamp->second)
+    return send(voter_id, Store{lead->term, lead->in_flight->delta, ""});
   const auto sent = lead->whole_sent.find(voter_id);
-  if (sent != lead->whole_sent.end() && now < sent->second + timing.lease) return;
+  if (sent != lead->whole_sent.end() && now < sent->second + timing.leader_lease) return;
   send_whole(now, voter_id, "");
 }
 
@@ -151,14 +151,14 @@ void Node::State::send_whole(Time now, HostId voter_id, const std::string& admit
 }
 
 void Node::State::propose(Time now, WriteId write, std::vector<CatalogChange> changes) {
-  const auto refuse_it = [&](RefusalReason reason) {
-    fact(WriteRefused{write, reason, shortage(now)});
+  const auto refuse_write = [&](RefusalReason reason) {
+    emit(WriteRefused{write, reason, quorum_status(now)});
   };
-  if (!has_leader_lease(now)) return refuse_it(RefusalReason::not_leader);  // (rule 21)
+  if (!has_leader_lease(now)) return refuse_write(RefusalReason::not_leader);  // (rule 21)
   for (const CatalogChange& change : changes)
-    if (change.key == members_key) return refuse_it(RefusalReason::invalid);  // change_members()
-  if (lead->phase != Phase::ready) return refuse_it(RefusalReason::recovering);
-  if (lead->pending.size() >= writes_pending_max) return refuse_it(RefusalReason::too_many);
+    if (change.key == members_key) return refuse_write(RefusalReason::invalid);  // change_members()
+  if (lead->phase != Phase::ready) return refuse_write(RefusalReason::recovering);
+  if (lead->pending.size() >= writes_pending_max) return refuse_write(RefusalReason::too_many);
   lead->pending.push_back({write, std::move(changes)});
   begin_next_batch(now);
 }

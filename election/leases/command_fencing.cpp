@@ -12,7 +12,7 @@ std::string to_string(CommandVerdict verdict) {
       return "meant for another state directory of this host";
     case CommandVerdict::old_term:
       return "of an older term than this host has seen";
-    case CommandVerdict::no_permit:
+    case CommandVerdict::no_host_lease:
       return "this host holds no valid permit of that term";
     case CommandVerdict::repeated:
       return "at or below the highest command received";
@@ -20,24 +20,24 @@ std::string to_string(CommandVerdict verdict) {
   return "";
 }
 
-CommandVerdict judge_at_begin(const CommandHeader& header, const CommandContext& context,
+CommandVerdict check_at_begin(const CommandHeader& header, const CommandContext& context,
                               const Mutations& mutations) {
   if (!has(mutations, Mutation::rule_17_boot)) {
     if (header.boot != context.boot) return CommandVerdict::other_boot;
     if (header.state_id != context.state_id) return CommandVerdict::other_state;
   }
-  if (header.term < context.heard || header.term < context.high_water.term)
+  if (header.term < context.leader_term || header.term < context.high_water.term)
     return CommandVerdict::old_term;
   // Also when the command's term is above the heard one: its permit has not arrived yet.
-  if (header.term != context.heard || !context.host_lease_valid) return CommandVerdict::no_permit;
-  if (header.permit_spell != context.permit_spell && !has(mutations, Mutation::rule_17_spell))
-    return CommandVerdict::no_permit;
+  if (header.term != context.leader_term || !context.host_lease_valid) return CommandVerdict::no_host_lease;
+  if (header.lease_epoch != context.lease_epoch && !has(mutations, Mutation::rule_17_epoch))
+    return CommandVerdict::no_host_lease;
   return CommandVerdict::accepted;
 }
 
-CommandVerdict judge_at_receipt(const CommandHeader& header, const CommandContext& context,
+CommandVerdict check_at_receipt(const CommandHeader& header, const CommandContext& context,
                                 const Mutations& mutations) {
-  const CommandVerdict verdict = judge_at_begin(header, context, mutations);
+  const CommandVerdict verdict = check_at_begin(header, context, mutations);
   if (verdict != CommandVerdict::accepted) return verdict;
   if (header.stamp() <= context.high_water && !has(mutations, Mutation::rule_17))
     return CommandVerdict::repeated;
@@ -45,10 +45,10 @@ CommandVerdict judge_at_receipt(const CommandHeader& header, const CommandContex
 }
 
 CommandHeader CommandLedger::issue(HostId host, std::string boot, std::string state_id,
-                                   std::uint64_t permit_spell) {
+                                   std::uint64_t lease_epoch) {
   Host& entry = hosts_[host];
   entry.open.insert(++entry.last);
-  return {term_, entry.last, std::move(boot), std::move(state_id), permit_spell};
+  return {term_, entry.last, std::move(boot), std::move(state_id), lease_epoch};
 }
 
 void CommandLedger::answered(HostId host, std::uint64_t number) { hosts_[host].open.erase(number); }
@@ -67,7 +67,7 @@ const std::set<std::uint64_t>& CommandLedger::outstanding(HostId host) const {
   return found == hosts_.end() ? none : found->second.open;
 }
 
-int compare_copies(Incarnation a, Incarnation b, const Mutations& mutations) {
+int compare_incarnations(Incarnation a, Incarnation b, const Mutations& mutations) {
   if (a == b) return 0;
   return (a > b) != has(mutations, Mutation::rule_16) ? 1 : -1;
 }

@@ -23,7 +23,7 @@ struct CommandHeader {
   // The stretch of permits that the host reported, as in its HeartbeatAck. A host whose permit has
   // ended may have been lost and its instances started elsewhere: what was sent before must not be
   // obeyed when it comes back in the same term, however late it arrives.
-  std::uint64_t permit_spell = 0;
+  std::uint64_t lease_epoch = 0;
   Stamp stamp() const { return {term, number}; }
 };
 
@@ -32,20 +32,20 @@ struct CommandHeader {
 struct CommandContext {
   std::string boot;
   std::string state_id;
-  Term heard;                      // Node::permit_term()
+  Term leader_term;                      // Node::host_lease_term()
   bool host_lease_valid = false;   // Node::host_lease_valid(now), read now.
-  std::uint64_t permit_spell = 0;  // Node::permit_spell(now)
+  std::uint64_t lease_epoch = 0;  // Node::lease_epoch(now)
   Stamp high_water;
 };
 
-enum class CommandVerdict { accepted, other_boot, other_state, old_term, no_permit, repeated };
+enum class CommandVerdict { accepted, other_boot, other_state, old_term, no_host_lease, repeated };
 std::string to_string(CommandVerdict verdict);
 
 // At receipt. (rule 17)
-CommandVerdict judge_at_receipt(const CommandHeader& header, const CommandContext& context,
+CommandVerdict check_at_receipt(const CommandHeader& header, const CommandContext& context,
                                 const Mutations& mutations = {});
 // Again when the call begins: the mark has been passed, term and permit must still hold. (rule 17)
-CommandVerdict judge_at_begin(const CommandHeader& header, const CommandContext& context,
+CommandVerdict check_at_begin(const CommandHeader& header, const CommandContext& context,
                               const Mutations& mutations = {});
 
 // The leader's side, one object per term of leadership.
@@ -54,7 +54,7 @@ class CommandLedger {
   explicit CommandLedger(Term term) : term_(term) {}
 
   CommandHeader issue(HostId host, std::string boot, std::string state_id,
-                      std::uint64_t permit_spell);
+                      std::uint64_t lease_epoch);
   void answered(HostId host, std::uint64_t number);
   // The host reported an inventory of this term, at or above `number`: it knows of all up to it.
   void inventory(HostId host, Term term, std::uint64_t number);
@@ -77,6 +77,6 @@ class CommandLedger {
 
 // Of two copies of an instance the one with the higher incarnation is right: negative, zero or
 // positive as `a` is the wrong one, the same one, or the right one. (rule 16)
-int compare_copies(Incarnation a, Incarnation b, const Mutations& mutations = {});
+int compare_incarnations(Incarnation a, Incarnation b, const Mutations& mutations = {});
 
 }  // namespace cierzo::election

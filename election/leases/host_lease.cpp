@@ -5,31 +5,31 @@
 namespace cierzo::election {
 
 // A newer term commands from now on; the deadline already given stands.
-void HostLease::hear_term(Term term) {
-  if (term <= heard_) return;
-  heard_ = term;
+void HostLease::observe_term(Term term) {
+  if (term <= term_) return;
+  term_ = term;
   until_in_term_ = Time{};
   interruptions_ = 0;
   held_ = false;
 }
 
-void HostLease::hear(Term term, const std::optional<BootTime>& echo, Duration permit, Time now,
+void HostLease::on_heartbeat(Term term, const std::optional<BootTime>& echo, Duration host_lease, Time now,
                      const Mutations& mutations) {
-  hear_term(term);
+  observe_term(term);
   if (!echo || echo->at > now) return;
   if (echo->boot != boot_ && !has(mutations, Mutation::rule_12_boot)) return;
   // From when this host wrote the stamp: however long the echo was under way, the leader's bound,
   // which starts when it received the stamp, is later. (rule 12)
   const Time from = has(mutations, Mutation::rule_12) ? now : echo->at;
-  if (from + permit <= now) return;
+  if (from + host_lease <= now) return;
   if (!valid(now) && held_) ++interruptions_;
   held_ = true;
-  until_in_term_ = std::max(until_in_term_, from + permit);
+  until_in_term_ = std::max(until_in_term_, from + host_lease);
   deadline_ = std::max(deadline_, until_in_term_);
 }
 
 void HostLease::follow(Term term, Time deadline, Time now) {
-  hear_term(term);
+  observe_term(term);
   if (!valid(now) && held_) ++interruptions_;
   held_ = true;
   until_in_term_ = deadline;
@@ -37,7 +37,7 @@ void HostLease::follow(Term term, Time deadline, Time now) {
 }
 
 void HostLease::end(Term term) {
-  if (term == heard_) until_in_term_ = Time{};
+  if (term == term_) until_in_term_ = Time{};
 }
 
 void HostLease::lower(Time deadline) {
@@ -52,15 +52,15 @@ void HostLeaseLedger::begin(HostId host, Time bound) {
   hosts_[host] = {status, 0};
 }
 
-bool HostLeaseLedger::hear(Time now, std::uint64_t seq, const HostStatus& status) {
+bool HostLeaseLedger::record_ack(Time now, std::uint64_t seq, const HostStatus& status) {
   const auto found = hosts_.find(status.id);
   if (found == hosts_.end()) return false;
   Entry& entry = found->second;
-  if (entry.last.heard && seq <= entry.seq) return false;
+  if (entry.last.seen && seq <= entry.seq) return false;
   const Time bound = entry.last.bound;
   entry.last = status;
-  entry.last.heard = true;
-  entry.last.last_heard = now;
+  entry.last.seen = true;
+  entry.last.last_seen = now;
   entry.last.bound = bound;
   entry.seq = seq;
   return true;
@@ -68,59 +68,59 @@ bool HostLeaseLedger::hear(Time now, std::uint64_t seq, const HostStatus& status
 
 std::optional<BootTime> HostLeaseLedger::echo(HostId host, const Timing& timing) {
   const auto found = hosts_.find(host);
-  if (found == hosts_.end() || !found->second.last.heard) return std::nullopt;
+  if (found == hosts_.end() || !found->second.last.seen) return std::nullopt;
   if (found->second.last.stamp.at == Time{}) return std::nullopt;  // It has no guard. (rule 13)
   HostStatus& last = found->second.last;
-  last.bound = std::max(last.bound, last.last_heard + timing.at_most(timing.permit));
+  last.bound = std::max(last.bound, last.last_seen + timing.at_most(timing.host_lease));
   return last.stamp;
 }
 
 HostStatus HostLeaseLedger::status(HostId host, Time now, const Timing& timing,
-                                   const std::optional<FencingRecords>& marks,
+                                   const std::optional<HostRecords>& host_records,
                                    const Mutations& mutations) const {
   const auto found = hosts_.find(host);
   if (found == hosts_.end()) return {};
   HostStatus status = found->second.last;
   status.seq = found->second.seq;
-  status.disks_released_at = status.bound + timing.disks_held();
-  if (marks && marks->lost) {
-    status.marked = true;
-    const auto mark = decode_fencing_record(*marks->lost);
+  status.disks_released_at = status.bound + timing.disk_release_delay();
+  if (host_records && host_records->lost) {
+    status.has_fencing_record = true;
+    const auto fencing_record = decode_fencing_record(*host_records->lost);
     // Heard since: whoever said that it is off was wrong, or it is on again. (rule 14)
     const bool stands =
-        mark && (!status.heard || (mark->term == marks->term && status.seq <= mark->seq) ||
-                 has(mutations, Mutation::rule_14_heard_since));
-    if (stands) status.fencing_record = mark;
+        fencing_record && (!status.seen || (fencing_record->term == host_records->term && status.seq <= fencing_record->seq) ||
+                 has(mutations, Mutation::rule_14_seen_since));
+    if (stands) status.fencing_record = fencing_record;
   }
-  if (status.heard && now < status.last_heard + timing.lease) {
-    status.liveness = Liveness::alive;
+  if (status.seen && now < status.last_seen + timing.leader_lease) {
+    status.liveness = Liveness::online;
     return status;
   }
-  status.liveness = Liveness::suspect;
-  if (!marks) return status;
+  status.liveness = Liveness::unreachable;
+  if (!host_records) return status;
   // Others may lead it, in the site that it has not left. (rule 22)
-  status.unjoined = marks->unjoined && !status.heard && !status.fencing_record &&
+  status.unjoined = host_records->unjoined && !status.seen && !status.fencing_record &&
                     !has(mutations, Mutation::rule_22_unjoined);
   if (status.unjoined) return status;
-  if (marks->held && !status.fencing_record && !has(mutations, Mutation::rule_14_held)) {
-    status.liveness = Liveness::held;
+  if (host_records->stopped && !status.fencing_record && !has(mutations, Mutation::rule_14_stopped)) {
+    status.liveness = Liveness::stopped;
     return status;
   }
-  const bool silent_is_lost = status.heard && has(mutations, Mutation::rule_14);
+  const bool silent_is_lost = status.seen && has(mutations, Mutation::rule_14);
   // An administrator's word does not shorten the wait: whoever mistakes a host that is cut off for
   // a dead one must not thereby run what its guard would have paused. A power cut is a fact; but a
   // new leader, that has heard nobody yet, hears the others first, so that its brake knows them.
-  const bool fenced = status.fencing_record && status.fencing_record->fenced && status.heard;
+  const bool fenced = status.fencing_record && status.fencing_record->fenced && status.seen;
   // Without a guard nobody pauses its VMs in time: then time alone proves nothing. (rules 13, 14)
-  const bool unguarded = status.heard && status.stamp.at == Time{} && !status.fencing_record;
+  const bool unguarded = status.seen && status.stamp.at == Time{} && !status.fencing_record;
   const bool bound_passed = now >= status.bound + timing.at_most(timing.guard_delay);
   if (fenced || silent_is_lost || (bound_passed && !unguarded)) {
     status.liveness = Liveness::lost;
   } else if (unguarded) {
     // It is waited for as long as one with a guard: a false alarm must not cost its VMs.
-    const Time silent_for_a_permit = status.last_heard + timing.at_most(timing.permit);
-    status.proof_due =
-        std::max(status.bound, silent_for_a_permit) + timing.at_most(timing.guard_delay);
+    const Time silent_for_a_host_lease = status.last_seen + timing.at_most(timing.host_lease);
+    status.fencing_due =
+        std::max(status.bound, silent_for_a_host_lease) + timing.at_most(timing.guard_delay);
   }
   return status;
 }
@@ -131,7 +131,7 @@ Time HostLeaseLedger::next_change(HostId host, Time now, const Timing& timing) c
   const auto consider = [&](Time at) {
     if (at > now) next = std::min(next, at);
   };
-  if (last.heard) consider(last.last_heard + timing.lease);
+  if (last.seen) consider(last.last_seen + timing.leader_lease);
   consider(last.bound + timing.at_most(timing.guard_delay));
   return next;
 }

@@ -9,7 +9,7 @@ namespace cierzo::election {
 
 // A voter's promise to the owner of `term` not to accept another before `until`. Only in memory: a
 // restart forgets it, which is why rule 7 waits.
-struct Grant {
+struct LeaseGrant {
   Term term;
   Time until{};
 

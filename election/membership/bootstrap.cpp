@@ -29,7 +29,7 @@ void Node::State::ask_for_members(Time now) {
 }
 
 Time Node::State::ask_members_at() const {
-  return std::max({known_until, started, members_asked}) + 2 * timing.lease;
+  return std::max({known_until, started, members_asked}) + 2 * timing.leader_lease;
 }
 
 void Node::State::on(Time, HostId from, const StateQuery& message) {
@@ -41,7 +41,7 @@ void Node::State::on(Time, HostId from, const StateQuery& message) {
 }
 
 void Node::State::on(Time now, HostId from, const StateAnswer& message) {
-  (void)hear_members(message.members);
+  (void)learn_members(message.members);
   if (has_state() || !members.is_voter(from)) return;
   if (message.at >= started && message.at <= now) patience.measured(now - message.at, timing);
   // Only of this round: an answer to an earlier boot of this host may carry any time.
@@ -64,7 +64,7 @@ void Node::State::consider_founding() {
   record.votes = true;
   record.founding = others;
   record_changed = true;
-  fact(ClusterFounded{record.site});
+  emit(ClusterFounded{record.site});
   for (const auto& [id, state_id] : others) send(id, Found{state_id});
 }
 
@@ -80,21 +80,21 @@ void Node::State::on(Time, HostId from, const Found& message) {
   record.site = site_of_message;
   record.votes = true;
   record_changed = true;
-  fact(StateJoined{record.site, catalog.stamp});
+  emit(StateJoined{record.site, catalog.stamp});
 }
 
-void Node::State::admitted(Time now, HostId from, const std::string& site, const Store& store) {
+void Node::State::handle_admission(Time now, HostId from, const std::string& site, const Store& store) {
   // What it granted before it lost its state has ended by then: also under the lease in force,
   // which its file may not have, and a heartbeat has told. (rule 7)
-  const Time forgotten = started + timing.at_most(record.longest.lease);
-  if (now < wait_until || (now < forgotten && !off(Mutation::rule_7)) || site.empty()) return;
+  const Time forgotten = started + timing.at_most(record.longest.leader_lease);
+  if (now < wait_until || (now < forgotten && !is_disabled(Mutation::rule_7)) || site.empty()) return;
   if (store.admits != record.state_id || !store.delta.whole) return;
   record.site = site;
   record.votes = true;
   promise(store.term);
   change_catalog(store.delta);
   record_changed = true;
-  fact(StateJoined{site, catalog.stamp});
+  emit(StateJoined{site, catalog.stamp});
   send(from, Stored{store.term, catalog.stamp, false});
 }
 
@@ -102,11 +102,11 @@ StateStatus Node::State::state_status(Time now) const {
   StateStatus status;
   status.has_state = has_state();
   if (status.has_state) return status;
-  const Duration lately = 3 * std::max(timing.heartbeat, patience.round(timing));
+  const Duration recent = 3 * std::max(timing.heartbeat, patience.round(timing));
   for (const HostId id : members.voters()) {
     if (id == config.self) continue;
     const auto answer = state_round.answers.find(id);
-    if (answer == state_round.answers.end() || answer->second.at + lately <= now) {
+    if (answer == state_round.answers.end() || answer->second.at + recent <= now) {
       status.silent.push_back(id);
       continue;
     }

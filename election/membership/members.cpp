@@ -16,7 +16,7 @@ Duration Timing::at_least(Duration length) const {
   return length - Duration{static_cast<std::int64_t>(std::ceil(less))};
 }
 
-Duration Timing::disks_held() const {
+Duration Timing::disk_release_delay() const {
   return at_most(guard_delay) + at_most(destroy_after) + at_most(time_to_kill);
 }
 
@@ -32,26 +32,26 @@ Timing fast_timing() {
 
 std::vector<std::string> mistakes(const Timing& timing) {
   std::vector<std::string> found;
-  const auto require = [&](bool holds, const char* sentence) {
-    if (!holds) found.emplace_back(sentence);
+  const auto require = [&](bool holds, const char* message_text) {
+    if (!holds) found.emplace_back(message_text);
   };
   require(timing.heartbeat > Duration{0}, "heartbeat: must be above 0");
   require(timing.answer > Duration{0}, "answer: must be above 0");
   require(timing.drift >= 0 && timing.drift < 0.5, "drift: must be at least 0 and below 0.5");
   require(timing.guard_delay >= Duration{0}, "guard_delay: must not be negative");
   require(timing.destroy_after >= Duration{0}, "destroy_after: must not be negative");
-  require(timing.lease >= 3 * timing.heartbeat,
+  require(timing.leader_lease >= 3 * timing.heartbeat,
           "lease: must be at least 3 heartbeats, so that one lost message costs no leader");
-  require(timing.answer * 4 <= timing.lease, "answer: must be at most a quarter of lease");
-  require(timing.permit >= 3 * timing.lease,
+  require(timing.answer * 4 <= timing.leader_lease, "answer: must be at most a quarter of lease");
+  require(timing.host_lease >= 3 * timing.leader_lease,
           "permit: must be at least 3 leases, so that a change of leader pauses no VM");
   return found;
 }
 
 std::string encode(const Timing& timing) {
   std::ostringstream out;
-  out << "heartbeat=" << timing.heartbeat.count() << " lease=" << timing.lease.count()
-      << " permit=" << timing.permit.count() << " answer=" << timing.answer.count()
+  out << "heartbeat=" << timing.heartbeat.count() << " lease=" << timing.leader_lease.count()
+      << " permit=" << timing.host_lease.count() << " answer=" << timing.answer.count()
       << " drift_ppm=" << std::llround(timing.drift * 1e6)
       << " guard_delay=" << timing.guard_delay.count()
       << " destroy_after=" << timing.destroy_after.count();
@@ -74,9 +74,9 @@ std::optional<Timing> decode_timing(const std::string& text) {
     if (name == "heartbeat")
       timing.heartbeat = Duration{value};
     else if (name == "lease")
-      timing.lease = Duration{value};
+      timing.leader_lease = Duration{value};
     else if (name == "permit")
-      timing.permit = Duration{value};
+      timing.host_lease = Duration{value};
     else if (name == "answer")
       timing.answer = Duration{value};
     else if (name == "drift_ppm")
@@ -93,15 +93,15 @@ std::optional<Timing> decode_timing(const std::string& text) {
   return timing;
 }
 
-bool Longest::include(const Timing& timing) {
-  return include(Longest{timing.lease, timing.permit, timing.permit - timing.lease});
+bool LongestLeases::include(const Timing& timing) {
+  return include(LongestLeases{timing.leader_lease, timing.host_lease, timing.host_lease - timing.leader_lease});
 }
 
-bool Longest::include(const Longest& other) {
-  const Longest before = *this;
-  lease = std::max(lease, other.lease);
-  permit = std::max(permit, other.permit);
-  permit_minus_lease = std::max(permit_minus_lease, other.permit_minus_lease);
+bool LongestLeases::include(const LongestLeases& other) {
+  const LongestLeases before = *this;
+  leader_lease = std::max(leader_lease, other.leader_lease);
+  host_lease = std::max(host_lease, other.host_lease);
+  host_minus_leader_lease = std::max(host_minus_leader_lease, other.host_minus_leader_lease);
   return *this != before;
 }
 

@@ -54,7 +54,7 @@ class Members {
   const Stamp& version() const { return version_; }
 
   // Do those for which `has` holds include a majority of every set?
-  bool majority(const std::function<bool(HostId)>& has) const;
+  bool has_quorum(const std::function<bool(HostId)>& has) const;
   // The latest instant that a majority of every set reaches, each voter reaching `until`.
   Time reached(const std::function<Time(HostId)>& until) const;
 
@@ -96,8 +96,8 @@ std::vector<std::string> mistakes(const std::vector<Member>& members);
 // message that gives it.
 struct Timing {
   Duration heartbeat{};      // Leader to every host.
-  Duration lease{};          // Length of a grant, so of authority.
-  Duration permit{};         // Length of a permit; at least 3 leases, so that a change of leader
+  Duration leader_lease{};          // Length of a grant, so of authority.
+  Duration host_lease{};         // Length of a permit; at least 3 leases, so that a change of leader
                              // pauses nobody's VMs.
   Duration answer{};         // How long a candidate waits for a better one; adapts upwards.
   double drift = 0.01;       // Bound on the ratio of two clocks' rates, minus 1.
@@ -111,7 +111,7 @@ struct Timing {
 
   // How long after the bound of its last permit a host may still write to shared disks: until its
   // guard has paused, waited destroy_after, and killed. (rule 14)
-  Duration disks_held() const;
+  Duration disk_release_delay() const;
 };
 
 // From SIGKILL until the last write of the killed process has ended. What is handed to a remote
@@ -132,16 +132,16 @@ std::optional<Timing> decode_timing(const std::string& text);
 
 // The longest values ever in force: rules 7, 14 and 15 must outlast grants and permits that were
 // given under an earlier timing. Durable on every voter.
-struct Longest {
-  Duration lease{};
-  Duration permit{};
+struct LongestLeases {
+  Duration leader_lease{};
+  Duration host_lease{};
   Duration
-      permit_minus_lease{};  // One value: the maxima of its parts may never have met. (rule 15)
-  bool operator==(const Longest&) const = default;
+      host_minus_leader_lease{};  // One value: the maxima of its parts may never have met. (rule 15)
+  bool operator==(const LongestLeases&) const = default;
 
   // True when something grew.
   bool include(const Timing& timing);
-  bool include(const Longest& other);
+  bool include(const LongestLeases& other);
 };
 
 }  // namespace cierzo::election

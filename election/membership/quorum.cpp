@@ -96,7 +96,7 @@ std::string Members::key(HostId id) const {
   return member != nullptr ? member->key : std::string();
 }
 
-bool Members::majority(const std::function<bool(HostId)>& has) const {
+bool Members::has_quorum(const std::function<bool(HostId)>& has) const {
   for (const std::vector<HostId>* voters : {&present_, &before_}) {
     if (voters->empty()) continue;
     const auto count = std::count_if(voters->begin(), voters->end(), has);
@@ -169,13 +169,13 @@ std::vector<std::string> mistakes(const std::vector<Member>& members) {
     if (member.id.value == 0) found.push_back(member.name + ": id must be at least 1, got 0");
     for (std::size_t j = 0; j < i; ++j) {
       const Member& other = members[j];
-      const auto is_others = [&](const std::string& what) {
+      const auto report_duplicate = [&](const std::string& what) {
         found.push_back(member.name + ": " + what + " is " + other.name + "'s");
       };
-      if (other.id == member.id) is_others("id " + std::to_string(member.id.value));
+      if (other.id == member.id) report_duplicate("id " + std::to_string(member.id.value));
       if (!member.address.empty() && other.address == member.address)
-        is_others("address " + member.address);
-      if (!member.key.empty() && other.key == member.key) is_others("key " + member.key);
+        report_duplicate("address " + member.address);
+      if (!member.key.empty() && other.key == member.key) report_duplicate("key " + member.key);
     }
   }
   if (voters_of(members).empty()) found.push_back("no host is a voter: at least 1 must be");

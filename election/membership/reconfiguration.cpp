@@ -25,7 +25,7 @@ constexpr int leaving_leases = 2;
 }  // namespace
 
 // At the start, from what is on disk: the catalog's members, newer ones heard, or the file's.
-void Node::State::recall_members() {
+void Node::State::load_members() {
   voter = members.is_voter(config.self) && members.key(config.self) == config.key;
   const auto entry = catalog.entries.find(members_key);
   if (entry != catalog.entries.end()) {
@@ -39,7 +39,7 @@ void Node::State::recall_members() {
 }
 
 // The catalog stored here has changed; a newer one that was heard of still wins.
-void Node::State::members_of_catalog() {
+void Node::State::update_members_from_catalog() {
   const auto entry = catalog.entries.find(members_key);
   if (entry == catalog.entries.end() || catalog.stamp < members_as_of) return;
   if (record.members.as_of != Stamp{}) {
@@ -50,7 +50,7 @@ void Node::State::members_of_catalog() {
 }
 
 // False: it means a version that is not in force here any more, and must be told again.
-bool Node::State::hear_members(const Configuration& heard) {
+bool Node::State::learn_members(const Configuration& heard) {
   if (heard.as_of <= members_as_of) return true;
   if (heard.text.empty()) {
     if (heard.version != members.version()) return false;
@@ -72,40 +72,40 @@ void Node::State::use_members(Stamp as_of, Members in_force) {
   // Under another key its place was given to another machine. (rule 22)
   voter = members.is_voter(config.self) && members.key(config.self) == config.key;
   if (former.all() != members.all() || former.before() != members.before())
-    fact(MembersChanged{members});  // Not only their version: who leads first writes the file's.
+    emit(MembersChanged{members});  // Not only their version: who leads first writes the file's.
   if (!voter) stop_suspecting();
   if (candidacy) {  // They are asked too, and may all accept.
-    candidacy->hopeful.insert(members.voters().begin(), members.voters().end());
+    candidacy->responsive.insert(members.voters().begin(), members.voters().end());
     candidacy->repeat = last_now;
     if (!lead && !voter) end_candidacy(last_now);
   }
-  if (lead) lead_under(former);
+  if (lead) apply_members_to_leadership(former);
 }
 
-void Node::State::lead_under(const Members& former) {
+void Node::State::apply_members_to_leadership(const Members& former) {
   for (const Member& member : members.all()) {
     if (member.id == config.self) continue;
     const bool replaced = former.is_member(member.id) && former.key(member.id) != member.key;
     if (replaced) {  // What the other machine granted and stored is nothing to this one.
-      lead->authority.forget(member.id);
+      lead->leader_lease.forget(member.id);
       lead->accepted.erase(member.id);
       lead->stamps.erase(member.id);
     }
     // Nothing is known of permits that others may have given it.
-    if (replaced || !lead->permits.knows(member.id))
-      lead->permits.begin(member.id, last_now + timing.at_most(record.longest.permit));
+    if (replaced || !lead->host_leases.knows(member.id))
+      lead->host_leases.begin(member.id, last_now + timing.at_most(record.longest.host_lease));
   }
   std::erase_if(lead->reported, [this](const auto& it) { return !members.is_member(it.first); });
   lead->liveness_due = last_now;
   // Under other voters authority may end sooner; the own host's deadline follows it. (rule 15)
-  lead->authority.recount();
+  lead->leader_lease.recount();
   known_until = Time{};
   leader_lease_moved();
 }
 
-// `told_version`: what the receiver goes by, which then needs no text.
-Configuration Node::State::configuration(const Stamp& told_version) const {
-  const bool same = told_version == members.version();
+// `peer_version`: what the receiver goes by, which then needs no text.
+Configuration Node::State::configuration(const Stamp& peer_version) const {
+  const bool same = peer_version == members.version();
   return {members_as_of, members.version(), same ? std::string() : encode(members)};
 }
 
@@ -114,7 +114,7 @@ Configuration Node::State::configuration(const Stamp& told_version) const {
 Time Node::State::may_stand_from() const {
   if (may_lead()) return yield_until;
   if (!voter) return Time::max();
-  return std::max(grant.until, wait_until) + leaving_leases * timing.lease;
+  return std::max(grant.until, wait_until) + leaving_leases * timing.leader_lease;
 }
 
 // Between voters; and by one that knows newer members, of which this host may be: its answer says
@@ -126,31 +126,31 @@ bool Node::State::may_ask_for_votes(HostId from, const Stamp& as_of) const {
 void Node::State::on(Time now, HostId from, const MembersNews& message) {
   const bool elsewhere = !record.site.empty() && site_of_message != record.site;
   if (elsewhere && ignores_call(now, from)) return;
-  if (elsewhere && !join_recovered(now)) return called(now);
+  if (elsewhere && !join_recovered(now)) return suspend_voting(now);
   // A host without a site may be of none of those in its file: this is where it belongs.
-  (void)hear_members(message.members);
+  (void)learn_members(message.members);
 }
 
 void Node::State::propose_members(Time now, WriteId write, std::vector<Member> to) {
-  const auto refuse_it = [&](RefusalReason reason) {
-    fact(WriteRefused{write, reason, shortage(now)});
+  const auto refuse_write = [&](RefusalReason reason) {
+    emit(WriteRefused{write, reason, quorum_status(now)});
   };
-  if (!has_leader_lease(now)) return refuse_it(RefusalReason::not_leader);  // (rule 21)
+  if (!has_leader_lease(now)) return refuse_write(RefusalReason::not_leader);  // (rule 21)
   // A leader has committed something in its own term first. (rule 23)
-  if (lead->phase != Phase::ready) return refuse_it(RefusalReason::recovering);
-  if (lead->change || (members.changing() && !off(Mutation::rule_23_one_at_a_time)))
-    return refuse_it(RefusalReason::changing);
+  if (lead->phase != Phase::ready) return refuse_write(RefusalReason::recovering);
+  if (lead->change || (members.changing() && !is_disabled(Mutation::rule_23_one_at_a_time)))
+    return refuse_write(RefusalReason::changing);
   const bool this_one_replaced = std::any_of(to.begin(), to.end(), [this](const Member& member) {
     return member.id == config.self && member.key != config.key;
   });
   if (this_one_replaced || !errors_of_change(members, to).empty())
-    return refuse_it(RefusalReason::invalid);
-  lead->change = PendingChange{write, std::move(to), now + change_leases * timing.lease};
+    return refuse_write(RefusalReason::invalid);
+  lead->change = PendingChange{write, std::move(to), now + change_leases * timing.leader_lease};
   begin_change(now);
 }
 
 // Is to vote when the change that waits has begun.
-bool Node::State::wants_in(HostId host) const {
+bool Node::State::is_pending_voter(HostId host) const {
   if (!lead || !lead->change || members.is_voter(host)) return false;
   const auto& to = lead->change->members;
   return std::any_of(to.begin(), to.end(),
@@ -159,32 +159,32 @@ bool Node::State::wants_in(HostId host) const {
 
 void Node::State::begin_change(Time now) {
   if (!lead || !lead->change || lead->phase != Phase::ready) return;
-  const bool waits = lead->under_way && !off(Mutation::rule_23_one_at_a_time);
+  const bool waits = lead->in_flight && !is_disabled(Mutation::rule_23_one_at_a_time);
   CatalogDelta delta{false, catalog.stamp, {lead->term, lead->sequence + 1}, {}};
   Members then = joint(members, lead->change->members, delta.stamp);
-  if (off(Mutation::rule_23_both_majorities)) then = finished(then, delta.stamp);
+  if (is_disabled(Mutation::rule_23_both_quorums)) then = finished(then, delta.stamp);
 
-  RefusalReason lacks = RefusalReason::no_majority;
-  bool ready = !waits && lead->authority.until_under(then) > now;
+  RefusalReason refusal = RefusalReason::no_quorum;
+  bool ready = !waits && lead->leader_lease.until_under(then) > now;
   for (const Member& member : lead->change->members) {
-    if (!wants_in(member.id)) continue;
+    if (!is_pending_voter(member.id)) continue;
     const HostStatus status = host_status(now, member.id, std::nullopt);
-    if (status.liveness == Liveness::alive && status.has_state) continue;
+    if (status.liveness == Liveness::online && status.has_state) continue;
     ready = false;
-    lacks = RefusalReason::voter_silent;
+    refusal = RefusalReason::voter_unreachable;
   }
   const WriteId write = lead->change->write;
   if (!ready) {
     if (now < lead->change->give_up) return;
     lead->change.reset();
-    return fact(WriteRefused{write, lacks, shortage(now)});
+    return emit(WriteRefused{write, refusal, quorum_status(now)});
   }
   lead->change.reset();
   ++lead->sequence;
   delta.changes.push_back({members_key, encode(then)});
   for (const Member& member : then.all()) {
     if (members.is_member(member.id) && members.key(member.id) == member.key) continue;
-    delta.changes.push_back({held_key(member.id), std::nullopt});
+    delta.changes.push_back({stopped_key(member.id), std::nullopt});
     // The former site may have had it, by a change that this catalog never had. (rule 22)
     const std::vector<std::string> former = former_sites(lead->committed);
     if (!members.is_member(member.id) && !former.empty()) {
@@ -193,9 +193,9 @@ void Node::State::begin_change(Time now) {
       continue;
     }
     // A new machine: until it is heard it is known that nothing is there. (rule 14)
-    FencingRecord mark;
-    mark.added = true;
-    delta.changes.push_back({lost_key(member.id), encode(mark)});
+    FencingRecord fencing_record;
+    fencing_record.added = true;
+    delta.changes.push_back({lost_key(member.id), encode(fencing_record)});
     delta.changes.push_back({unjoined_key(member.id), std::nullopt});
   }
   begin_batch(now, std::move(delta), {write});
@@ -212,7 +212,7 @@ bool Node::State::finish_change(Time now, std::vector<WriteId>& writes) {
   CatalogDelta delta{false, catalog.stamp, {lead->term, ++lead->sequence}, {}};
   delta.changes.push_back({members_key, encode(finished(members, delta.stamp))});
   for (const Member& member : members.all())
-    if (member.leaving) lead->farewell.push_back(member.id);
+    if (member.leaving) lead->removed_hosts.push_back(member.id);
   begin_batch(now, std::move(delta), std::exchange(writes, {}));
   return true;
 }
@@ -221,10 +221,10 @@ bool Node::State::finish_change(Time now, std::vector<WriteId>& writes) {
 void Node::State::members_committed() {
   if (members.changing()) return;
   lead->members_version = members.version();
-  for (const HostId host : std::exchange(lead->farewell, {})) tell_members(host);
+  for (const HostId host : std::exchange(lead->removed_hosts, {})) send_members(host);
 }
 
-void Node::State::tell_members(HostId host) {
+void Node::State::send_members(HostId host) {
   if (lead->phase != Phase::ready || lead->members_version == Stamp{}) return;
   const auto entry = lead->committed.entries.find(members_key);
   if (entry == lead->committed.entries.end()) return;

@@ -24,21 +24,21 @@ namespace {
 constexpr std::uint64_t terms_skipped = 1'000'000;
 constexpr std::size_t former_max = 16;  // Sites that are remembered,
 constexpr std::size_t rivals_max = 16;  // and those that are not joined.
-constexpr int calls_for_a_lease = 4;  // More than one while a voter waits after its start. (rule 7)
-constexpr unsigned calls_for_a_text = 8;
+constexpr int calls_per_lease = 4;  // More than one while a voter waits after its start. (rule 7)
+constexpr unsigned calls_per_text = 8;
 
 }  // namespace
 
 // Nobody leads this host, or has for as long as the longest permit: whatever it was given by then
 // has ended.
-bool Node::State::left_alone(Time now) const {
+bool Node::State::is_leaderless(Time now) const {
   const Time since = std::max(known_until, started);
   return !lead && !known_leader && !grant.held_by_other(config.self, now) &&
-         now >= since + timing.at_most(record.longest.permit);
+         now >= since + timing.at_most(record.longest.host_lease);
 }
 
 // A leader of the site that was made out of this host's.
-bool Node::State::calls_home(const Message& message) const {
+bool Node::State::is_from_recovered_cluster(const Message& message) const {
   const auto* news = std::get_if<MembersNews>(&message.body);
   if (news == nullptr || message.site.empty()) return false;
   return std::find(news->former.begin(), news->former.end(), record.site) != news->former.end();
@@ -47,8 +47,8 @@ bool Node::State::calls_home(const Message& message) const {
 std::optional<RecoveryRefusal> Node::State::recovery_refused(Time now,
                                                              const std::set<HostId>& lost) const {
   if (!voter || !record.votes) return RecoveryRefusal::no_vote;
-  if (lead || known_leader) return RecoveryRefusal::led;
-  if (!left_alone(now)) return RecoveryRefusal::led_lately;
+  if (lead || known_leader) return RecoveryRefusal::has_leader;
+  if (!is_leaderless(now)) return RecoveryRefusal::had_leader_recently;
   // While voters change nobody knows by which set the others go: either may be enough. (rule 23)
   const auto suffice = [&](const std::vector<HostId>& voters) {
     const auto others = std::count_if(voters.begin(), voters.end(), [&](HostId id) {
@@ -56,8 +56,8 @@ std::optional<RecoveryRefusal> Node::State::recovery_refused(Time now,
     });
     return !voters.empty() && static_cast<std::size_t>(others) >= quorum_of(voters.size());
   };
-  const bool others_suffice = suffice(members.present()) || suffice(members.before());
-  if (others_suffice && !off(Mutation::rule_22_suffice)) return RecoveryRefusal::others_suffice;
+  const bool others_have_quorum = suffice(members.present()) || suffice(members.before());
+  if (others_have_quorum && !is_disabled(Mutation::rule_22_suffice)) return RecoveryRefusal::others_have_quorum;
   return std::nullopt;
 }
 
@@ -69,7 +69,7 @@ void Node::State::leave_cluster(Time now, const std::string& site) {
   record.founding.clear();
   record.members = {};
   record.rivals.clear();
-  rivals_heard.clear();
+  rivals_seen.clear();
   record.site = site;
   record_changed = true;
 }
@@ -87,7 +87,7 @@ void Node::State::recover_cluster(Time now, const Recovery& recovery) {
     member.leaving = false;
     if (member.voter) continue;
     // Marks of the former site may be older than what its last leader knew.
-    delta.changes.push_back({held_key(member.id), std::nullopt});
+    delta.changes.push_back({stopped_key(member.id), std::nullopt});
     if (recovery.lost.count(member.id) > 0) {
       delta.changes.push_back({lost_key(member.id), encode(FencingRecord{})});
       delta.changes.push_back({unjoined_key(member.id), std::nullopt});
@@ -107,69 +107,69 @@ void Node::State::recover_cluster(Time now, const Recovery& recovery) {
   delta.changes.push_back({members_key, encode(Members(std::move(all), {}, delta.stamp))});
   change_catalog(delta);
   retry_at = now;
-  fact(ClusterRecovered{former, record.site, true});
+  emit(ClusterRecovered{former, record.site, true});
 }
 
 // Whoever is led knows that its site lives, and that the other was made by mistake. It must
 // remember that: its leader may have just restarted when the next call comes, and with a majority
 // that joined then, what the former site has stored would be gone. (S3)
 bool Node::State::ignores_call(Time now, HostId from) {
-  if (off(Mutation::rule_22_led)) return false;
+  if (is_disabled(Mutation::rule_22_led)) return false;
   std::vector<std::string>& rivals = record.rivals;
   const bool known = std::find(rivals.begin(), rivals.end(), site_of_message) != rivals.end();
   // The heartbeat of a dead leader may have been long on its way, or have waited for a host that
   // stood still. A permit proves that the leader has lately heard this host (rule 12); only where
   // no guard asks for one does any heartbeat have to do.
-  const bool led = lead || (known_leader && (permit.valid(now) || !guarded));
+  const bool led = lead || (known_leader && (host_lease.valid(now) || !guarded));
   if (!known && !led) return false;
-  rivals_heard[from] = now;
+  rivals_seen[from] = now;
   if (known) return true;
   if (rivals.size() == rivals_max) rivals.erase(rivals.begin());
   rivals.push_back(site_of_message);
   record_changed = true;
-  fact(RivalCluster{from, site_of_message});
+  emit(RivalCluster{from, site_of_message});
   return true;
 }
 
 // Called while it is not led, or is led no more: until it may join it stays still. Of hosts that
 // were called lost and are switched on together a majority of the former site would otherwise elect
 // a leader, before any of them has been left alone for long enough to join.
-void Node::State::called(Time now) {
+void Node::State::suspend_voting(Time now) {
   const bool led = lead || known_leader;  // Then it ignores the call, but where 22-led is off.
-  if (led || off(Mutation::rule_22_called)) return;
+  if (led || is_disabled(Mutation::rule_22_called)) return;
   if (candidacy) end_candidacy(now);
   stop_suspecting();
-  called_until = std::max(called_until, now + timing.at_most(record.longest.permit));
+  suspended_until = std::max(suspended_until, now + timing.at_most(record.longest.host_lease));
 }
 
 // False: this host is led, or was a moment ago.
 bool Node::State::join_recovered(Time now) {
-  const bool led_is_no_matter = off(Mutation::rule_22_alone) && !lead && !candidacy;
-  if (!left_alone(now) && !led_is_no_matter) return false;
+  const bool ignores_leader = is_disabled(Mutation::rule_22_alone) && !lead && !candidacy;
+  if (!is_leaderless(now) && !ignores_leader) return false;
   const std::string former = record.site;
   leave_cluster(now, site_of_message);
   record.votes = false;
   members_as_of = Stamp{};  // The new site's are in force, whatever this host had heard.
-  fact(ClusterRecovered{former, record.site});
+  emit(ClusterRecovered{former, record.site});
   return true;
 }
 
 void Node::State::call_former_members(Time now) {
   if (now < lead->next_call || former_sites(lead->committed).empty()) return;
-  lead->next_call = now + timing.lease / calls_for_a_lease;
+  lead->next_call = now + timing.leader_lease / calls_per_lease;
   const bool known =
       lead->members_version != Stamp{} && lead->committed.entries.count(members_key) > 0;
   if (lead->phase != Phase::ready || !known) return;
   // The members' text, which may be long, only now and then: but with it, since an address of this
   // host that is wrong in the former site's is one reason to recover.
-  const bool with_text = lead->calls++ % calls_for_a_text == 0;
+  const bool with_text = lead->calls++ % calls_per_text == 0;
   const MembersNews call{lead->term,
                          {lead->committed.stamp, lead->members_version,
                           with_text ? lead->committed.entries.at(members_key) : std::string()},
                          former_sites(lead->committed)};
   for (const Member& member : members.all()) {
     if (member.id == config.self) continue;
-    if (!host_status(now, member.id, std::nullopt).heard) send(member.id, call);
+    if (!host_status(now, member.id, std::nullopt).seen) send(member.id, call);
   }
 }
 

@@ -91,7 +91,7 @@ class DigestInput {
 std::string report_digest(const Report& report) {
   DigestInput input;
   input.add(report.host.value, report.boot, report.state_id, report.process, Stamp{report.term, 0},
-            report.permit_spell, report.executed);
+            report.lease_epoch, report.executed);
   input.add_all(report.unfinished);
   input.add(report.surveyed, report.hypervisor_answers, report.hypervisor_error,
             report.guard_error);

@@ -37,7 +37,7 @@ struct Report {
   // was, and may not even list what a command has started since.
   std::uint64_t number = 0;
   Term term;  // The highest that the host has seen. (rules 16, 17: inventories carry their term)
-  std::uint64_t permit_spell =
+  std::uint64_t lease_epoch =
       0;           // In which unbroken stretch of permits it was said; 0: in none. (rule 17)
   Stamp executed;  // High-water mark: commands up to here were accepted or will never be. (rule 17)
   std::vector<Unfinished> unfinished;

@@ -40,7 +40,7 @@ class MetricsRegistry {
   std::uint64_t leader_changes = 0;
   std::uint64_t elections_won = 0;
   Histogram loop_delay{{0.001, 0.0025, 0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1}};
-  Lowest permit_slack;  // s
+  Lowest host_lease_remaining;  // s
 
   // Of the site, as its leader: counters go on where this host led before.
   std::map<std::string, std::uint64_t> actions, failures, refusals;  // By verb.

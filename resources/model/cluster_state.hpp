@@ -143,7 +143,7 @@ enum class HostState { alive, suspect, lost, held };
 
 // What a lost host certainly runs no more. (rule 14)
 enum class FencingStatus {
-  permit_ended,    // VMs on their own disk: its guard has paused them.
+  lease_expired,    // VMs on their own disk: its guard has paused them.
   disks_released,  // Also those on shared disks: they are killed by now.
   proven,  // Everything, `on_isolation: ignore` included: a fence program, a new boot id or an
            // administrator's confirm-lost says so.
@@ -161,12 +161,12 @@ struct HostFacts {
   // Of a held host: what ran on it, or had its disk there, when it was stopped. Of one that was
   // lost in maintenance: when that began.
   std::set<InstanceName> held_instances;
-  FencingStatus lost_proof = FencingStatus::permit_ended;  // Where the state is lost.
+  FencingStatus lost_proof = FencingStatus::lease_expired;  // Where the state is lost.
   // When time alone makes that disks_released; 0: never.
   Time disks_released_at{};
   // Where the state is suspect: its guard did not run when it was heard last, so time never makes
   // it lost. From then on proof is wanted. 0: it is not so. (rules 13, 14)
-  Time proof_due{};
+  Time fencing_due{};
   bool confirmed_lost = false;  // By an administrator, and not heard since: the brake lets it go.
   // It was confirmed while the brake was on: as one of many, it counts until no other is away.
   bool in_brake = false;

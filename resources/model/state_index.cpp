@@ -39,7 +39,7 @@ bool is_unfenced(const HostView& lost, OnIsolation on_isolation, bool shares_sto
       return false;
     case FencingStatus::disks_released:
       return on_isolation == OnIsolation::ignore;
-    case FencingStatus::permit_ended:
+    case FencingStatus::lease_expired:
       return on_isolation == OnIsolation::ignore || shares_storage;
   }
   return true;
@@ -48,7 +48,7 @@ bool is_unfenced(const HostView& lost, OnIsolation on_isolation, bool shares_sto
 }  // namespace
 
 std::string why_silent(const HostView& host) {
-  if (host.proof_due != Time{}) {
+  if (host.fencing_due != Time{}) {
     return "host " + host.name + " is silent and its guard did not run: only proof tells that it " +
            "is down (agentctl confirm-lost " + host.name + ")";
   }
@@ -207,7 +207,7 @@ void StateIndex::add_copy(const Observed& seen, const Instance& instance, Copies
     const bool ran = seen.presence != Presence::absent;
     if (ran && may_run_on(*on, seen)) {
       copies.unknown = wait_for_fencing(*on, seen.on_isolation);
-      copies.unproven = on;
+      copies.unfenced = on;
     }
     copies.lost = on;
     copies.lost_seen = true;
@@ -225,9 +225,9 @@ void StateIndex::add_copy(const Observed& seen, const Instance& instance, Copies
     // That it was there once is no copy; a start that it has not answered is in flight.
     if (seen.presence == Presence::absent && !seen.overlay && seen.arrival == Arrival::no) return;
     copies.unknown = why_silent(*on);
-    if (on->proof_due != Time{}) copies.unproven = on;
+    if (on->fencing_due != Time{}) copies.unfenced = on;
     copies.suspect = copies.suspect ||
-                     (on->state == HostState::suspect && on->proof_due == Time{} && !on->unjoined);
+                     (on->state == HostState::suspect && on->fencing_due == Time{} && !on->unjoined);
   } else if (seen.presence == Presence::unknown) {
     copies.unknown = "host " + on->name + " does not know whether it runs";
   } else {
@@ -244,7 +244,7 @@ void StateIndex::add_copy(const Observed& seen, const Instance& instance, Copies
 void StateIndex::look_at_silent_hosts(const Instance& instance, Copies& copies) const {
   if (!silent_.empty()) copies.unknown = why_silent(*silent_.front()) + ": it may run there";
   for (const HostView* silent : silent_) {
-    if (silent->proof_due != Time{}) copies.unproven = silent;
+    if (silent->fencing_due != Time{}) copies.unfenced = silent;
   }
   if (const auto held = held_.find(instance.name.value); held != held_.end()) {
     const HostView& host = *held->second;
@@ -255,7 +255,7 @@ void StateIndex::look_at_silent_hosts(const Instance& instance, Copies& copies) 
     copies.lost_unconfirmed = copies.lost_unconfirmed || !lost->confirmed_lost;
     if (may_run_on(*lost, instance)) {
       copies.unknown = wait_for_fencing(*lost, instance.on_isolation);
-      copies.unproven = lost;
+      copies.unfenced = lost;
     }
   }
 }

@@ -29,7 +29,7 @@ struct Copies {
   bool suspect = false;  // It may run on a host that has just fallen silent: that ends soon.
   // The host whose loss would have to be proved first, where that is what it waits for: a lost one,
   // or a silent one without a guard.
-  const HostView* unproven = nullptr;
+  const HostView* unfenced = nullptr;
   std::string unknown;          // Why it may run where we cannot see it; empty: it does not.
   bool newest_is_live = false;  // live.front() is newer than every copy that is unknown.
   Incarnation lost_newest;      // Of what was seen on lost hosts.

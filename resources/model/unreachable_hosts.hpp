@@ -12,7 +12,7 @@ namespace cierzo {
 // so such work must not count against a limit that others share.
 [[nodiscard]] inline bool tells_of_its_work(const HostView* host) {
   return host != nullptr && host->state != HostState::lost && host->state != HostState::held &&
-         host->proof_due == Time{} && host->hypervisor_answers;
+         host->fencing_due == Time{} && host->hypervisor_answers;
 }
 
 // A host that may still have some of what was deleted, which is not forgotten before it has

@@ -63,7 +63,7 @@ struct Plan {
   std::vector<DiskRecord> disk_records;
   // The hosts to fence: lost ones whose VMs may still run, and unreachable ones that had no guard.
   // It is empty while too many hosts are unreachable. (rules 14, 19)
-  std::set<HostId> proof_wanted;
+  std::set<HostId> hosts_to_fence;
   std::vector<Kept> kept;  // Each of them is also in `blocked`.
   std::vector<Leaving> leaving;
   // ClusterState::move has ended or cannot begin, so it is to be deleted from the catalog.

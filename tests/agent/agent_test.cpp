@@ -54,8 +54,8 @@ TEST(AgentTest, EndsItsListeningWhenItEnds) {
   config.name = "node1";
   config.hosts = {{config.self, config.name, config.name, "", true}};
   config.timing.heartbeat = 1s;
-  config.timing.lease = 4s;
-  config.timing.permit = 20s;
+  config.timing.leader_lease = 4s;
+  config.timing.host_lease = 20s;
   config.timing.answer = 200ms;
   config.converge = 1s;
   LoneProcess process;

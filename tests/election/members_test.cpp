@@ -22,8 +22,8 @@ std::vector<Member> voters(const std::set<std::uint32_t>& ids) {
   return members;
 }
 
-bool majority(const Members& members, const std::set<HostId>& has) {
-  return members.majority([&](HostId id) { return has.count(id) > 0; });
+bool has_quorum(const Members& members, const std::set<HostId>& has) {
+  return members.has_quorum([&](HostId id) { return has.count(id) > 0; });
 }
 
 TEST(MembersTextTest, DecodesWhatItEncodes) {
@@ -58,13 +58,13 @@ TEST(MembersChangeTest, BothMajoritiesAreNeededUntilItIsFinished) {
   to.back().voter = false;
   const Members both = joint(before, to, version);
   EXPECT_TRUE(both.changing());
-  EXPECT_FALSE(majority(both, {n1, n4})) << "one of the three before";
-  EXPECT_FALSE(majority(both, {n1, n3})) << "one of the three present ones";
-  EXPECT_TRUE(majority(both, {n1, n2}));
-  EXPECT_TRUE(majority(both, {n1, n3, n4}));
+  EXPECT_FALSE(has_quorum(both, {n1, n4})) << "one of the three before";
+  EXPECT_FALSE(has_quorum(both, {n1, n3})) << "one of the three present ones";
+  EXPECT_TRUE(has_quorum(both, {n1, n2}));
+  EXPECT_TRUE(has_quorum(both, {n1, n3, n4}));
   EXPECT_EQ(both.reached([](HostId id) { return id == n4 ? 9s : id == n1 ? 8s : 1s; }), 1s);
   const Members after = finished(both, version);
-  EXPECT_TRUE(majority(after, {n1, n4}));
+  EXPECT_TRUE(has_quorum(after, {n1, n4}));
   EXPECT_TRUE(after.is_member(n3)) << "it only stopped voting";
 }
 
@@ -79,8 +79,8 @@ TEST(MembersChangeTest, AnotherMachineDoesNotSpeakForTheOneBefore) {
   std::vector<Member> to = voters({1, 2, 3});
   to[2].key = "other";
   const Members both = joint(Members(voters({1, 2, 3})), to, version);
-  EXPECT_FALSE(majority(both, {n1, n3}));
-  EXPECT_TRUE(majority(both, {n1, n2}));
+  EXPECT_FALSE(has_quorum(both, {n1, n3}));
+  EXPECT_TRUE(has_quorum(both, {n1, n2}));
 }
 
 TEST(MembersChangeTest, OneVoterChangesAtATime) {

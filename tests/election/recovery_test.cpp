@@ -53,10 +53,10 @@ std::optional<RecoveryRefusal> refused(const Members& members, const std::set<Ho
 
 TEST(RecoveryTest, IsRefusedWhereTheOthersCouldElectALeader) {
   const Members members(voters({1, 2, 3}));
-  EXPECT_EQ(refused(members, {}), RecoveryRefusal::others_suffice);
+  EXPECT_EQ(refused(members, {}), RecoveryRefusal::others_have_quorum);
   EXPECT_EQ(refused(members, {n3}), std::nullopt);
   EXPECT_EQ(node(n1, members)->recovery_refused(started + 1s, {n2, n3}),
-            RecoveryRefusal::led_lately);
+            RecoveryRefusal::had_leader_recently);
 }
 
 // Host 4 is about to vote in the place of host 3. Nobody knows which of the others know that.
@@ -66,16 +66,16 @@ TEST(RecoveryTest, IsRefusedWhereTheySufficeBeforeOrAfterAChangeOfVoters) {
   to.back().voter = false;
   const Members both = joint(Members(voters({1, 2, 3})), to, Stamp{{7, n1}, 2});
   ASSERT_TRUE(both.changing());
-  EXPECT_EQ(refused(both, {}), RecoveryRefusal::others_suffice);
-  EXPECT_EQ(refused(both, {n3}), RecoveryRefusal::others_suffice) << "2 and 4 of the present ones";
-  EXPECT_EQ(refused(both, {n4}), RecoveryRefusal::others_suffice) << "2 and 3 of those before";
+  EXPECT_EQ(refused(both, {}), RecoveryRefusal::others_have_quorum);
+  EXPECT_EQ(refused(both, {n3}), RecoveryRefusal::others_have_quorum) << "2 and 4 of the present ones";
+  EXPECT_EQ(refused(both, {n4}), RecoveryRefusal::others_have_quorum) << "2 and 3 of those before";
   EXPECT_EQ(refused(both, {n2}), std::nullopt);
 }
 
 TEST(RecoveryTest, KeepsWitnessesAsSuchAndForgetsWhatWasSettledBefore) {
   std::vector<Member> members = voters({1, 2, 3});
   members[2].witness = true;
-  const auto one = node(n1, Members(members), {{settled_key("shop"), ""}, {held_key(n2), "run"}});
+  const auto one = node(n1, Members(members), {{settled_key("shop"), ""}, {stopped_key(n2), "run"}});
   ASSERT_EQ(one->recovery_refused(later, {n2}), std::nullopt);
   (void)one->recover(later, Recovery{"new", members, {n2}});
   EXPECT_TRUE(one->has_leader_lease(later)) << "it votes alone";
@@ -85,7 +85,7 @@ TEST(RecoveryTest, KeepsWitnessesAsSuchAndForgetsWhatWasSettledBefore) {
   EXPECT_TRUE(now.find(n3)->witness) << "it must not get VMs";
   const auto& entries = one->local_view().entries;
   EXPECT_EQ(entries.count(settled_key("shop")), 0U);
-  EXPECT_EQ(entries.count(held_key(n2)), 0U);
+  EXPECT_EQ(entries.count(stopped_key(n2)), 0U);
   EXPECT_EQ(entries.count(lost_key(n2)), 1U);
   EXPECT_EQ(entries.count(unjoined_key(n3)), 1U);
   ASSERT_TRUE(first_term(one->local_view()));
@@ -96,7 +96,7 @@ TEST(RecoveryTest, KeepsWitnessesAsSuchAndForgetsWhatWasSettledBefore) {
 // What is not in the recovered catalog may have been a host of the former site, and run anything;
 // elsewhere nothing can be on a host that is new. (rules 14, 22)
 TEST(RecoveryTest, AHostThatIsAddedAfterwardsIsUnknownAndElsewhereEmpty) {
-  const auto marks_of_added = [](Node& leads, Time now, std::vector<Member> members) {
+  const auto records_of_added = [](Node& leads, Time now, std::vector<Member> members) {
     members.push_back(voters({4}).front());
     members.back().voter = false;
     (void)leads.change_members(now, WriteId{1}, members);
@@ -113,13 +113,13 @@ TEST(RecoveryTest, AHostThatIsAddedAfterwardsIsUnknownAndElsewhereEmpty) {
   for (int i = 0; i < 100 && !recovered->ready(now); ++i) (void)recovered->tick(now += 10ms);
   ASSERT_TRUE(recovered->ready(now));
   const std::vector<Member> alone = recovered->members().all();
-  EXPECT_EQ(marks_of_added(*recovered, now, alone), (std::pair{true, false}));
+  EXPECT_EQ(records_of_added(*recovered, now, alone), (std::pair{true, false}));
 
   const auto never = node(n1, Members(voters({1})));
   now = later;
   for (int i = 0; i < 100 && !never->ready(now); ++i) (void)never->tick(now += 100ms);
   ASSERT_TRUE(never->ready(now));
-  EXPECT_EQ(marks_of_added(*never, now, voters({1})), (std::pair{false, true}));
+  EXPECT_EQ(records_of_added(*never, now, voters({1})), (std::pair{false, true}));
 }
 
 // A voter that has just started waits for a lease: it must have heard a call by then. And it may
@@ -140,7 +140,7 @@ TEST(RecoveryTest, TheOthersAreCalledOftenAndToldTheMembers) {
   };
   count(one->recover(later, Recovery{"new", members, {n2}}));
   Time now = later;
-  for (; now < later + default_timing().lease; now += 10ms) count(one->tick(now));
+  for (; now < later + default_timing().leader_lease; now += 10ms) count(one->tick(now));
   EXPECT_GE(calls, 2);
   for (; now < later + 4s; now += 10ms) count(one->tick(now));
   EXPECT_GE(texts, 2);
@@ -185,25 +185,25 @@ TEST(BeatTest, TheNewestOfTheLeaderIsKnownAndItsAgeToTheLeaderAlone) {
   const Members members(voters({1, 2, 3}));
   auto led = node(n2, members);
   const Term term{9, n1};
-  EXPECT_FALSE(led->newest_beat());
+  EXPECT_FALSE(led->last_heartbeat());
   (void)led->step(later, n1, {"former", Coordinator{term, default_timing(), {}}});
   const auto hear = [&](std::uint64_t seq, Time at) {
     (void)led->step(later, n1, {"former", Heartbeat{term, seq, {}, {}, default_timing(), at}});
-    return led->newest_beat()->at;
+    return led->last_heartbeat()->at;
   };
   EXPECT_EQ(hear(2, 7s), Time(7s)) << "of another clock";
   EXPECT_EQ(hear(1, 6s), Time(7s)) << "an older one that comes later";
-  EXPECT_EQ(led->newest_beat()->term, term);
-  EXPECT_FALSE(led->age_of(*led->newest_beat(), later)) << "it does not lead";
+  EXPECT_EQ(led->last_heartbeat()->term, term);
+  EXPECT_FALSE(led->age_of(*led->last_heartbeat(), later)) << "it does not lead";
   (void)led->tick(later + 1min);
-  EXPECT_FALSE(led->newest_beat()) << "nobody leads that it knows of";
+  EXPECT_FALSE(led->last_heartbeat()) << "nobody leads that it knows of";
 
   auto leads = node(n1, Members(voters({1})));
   Time now = later;
   for (int i = 0; i < 100 && !leads->has_leader_lease(now); ++i) (void)leads->tick(now += 100ms);
   ASSERT_TRUE(leads->has_leader_lease(now));
   const Term own = *leads->leader();
-  EXPECT_FALSE(leads->newest_beat());
+  EXPECT_FALSE(leads->last_heartbeat());
   EXPECT_EQ(leads->age_of({own, now - 3s}, now), Duration(3s));
   EXPECT_FALSE(leads->age_of({own, now + 1ns}, now)) << "never sent";
   EXPECT_FALSE(leads->age_of({own, Time{}}, now)) << "no heartbeat is named";

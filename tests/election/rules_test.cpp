@@ -23,68 +23,68 @@ Members voters(std::uint32_t count) {
 
 TEST(AuthorityTest, RunsFromTheSendingOfTheNewestThatAMajorityGranted) {
   const Members five = voters(5);
-  LeaderLease authority(five, n1);
-  authority.sent(0, 1s, default_timing());
-  authority.granted(n2, 0);
-  EXPECT_EQ(authority.until(), 0s) << "two of five";
-  authority.granted(n3, 0);
-  EXPECT_EQ(authority.until(), 1s + 495ms);
-  authority.sent(1, 1s + 100ms, default_timing());
-  authority.granted(n4, 1);
-  EXPECT_EQ(authority.until(), 1s + 495ms) << "n1 and n4 at 1, but n2 and n3 at 0";
-  authority.granted(n2, 1);
-  EXPECT_EQ(authority.until(), 1s + 595ms);
+  LeaderLease leader_lease(five, n1);
+  leader_lease.sent(0, 1s, default_timing());
+  leader_lease.granted(n2, 0);
+  EXPECT_EQ(leader_lease.until(), 0s) << "two of five";
+  leader_lease.granted(n3, 0);
+  EXPECT_EQ(leader_lease.until(), 1s + 495ms);
+  leader_lease.sent(1, 1s + 100ms, default_timing());
+  leader_lease.granted(n4, 1);
+  EXPECT_EQ(leader_lease.until(), 1s + 495ms) << "n1 and n4 at 1, but n2 and n3 at 0";
+  leader_lease.granted(n2, 1);
+  EXPECT_EQ(leader_lease.until(), 1s + 595ms);
 }
 
 TEST(AuthorityTest, CountsAVoterOnceAndNobodyElse) {
   const Members three = voters(3);
-  LeaderLease authority(three, n1);
-  authority.sent(0, 1s, default_timing());
-  authority.granted(n1, 0);
-  authority.granted(n5, 0);
-  EXPECT_EQ(authority.until(), 0s);
-  authority.granted(n2, 7);  // Never sent.
-  EXPECT_EQ(authority.until(), 0s);
+  LeaderLease leader_lease(three, n1);
+  leader_lease.sent(0, 1s, default_timing());
+  leader_lease.granted(n1, 0);
+  leader_lease.granted(n5, 0);
+  EXPECT_EQ(leader_lease.until(), 0s);
+  leader_lease.granted(n2, 7);  // Never sent.
+  EXPECT_EQ(leader_lease.until(), 0s);
 }
 
 TEST(AuthorityTest, KnowsWhatItWouldBeWithoutAVoter) {
   const Members three = voters(3);
-  LeaderLease authority(three, n1);
-  authority.sent(0, 1s, default_timing());
-  authority.granted(n2, 0);
-  EXPECT_EQ(authority.until_without(n3), 1s + 495ms);
-  EXPECT_EQ(authority.until_without(n2), 0s);
+  LeaderLease leader_lease(three, n1);
+  leader_lease.sent(0, 1s, default_timing());
+  leader_lease.granted(n2, 0);
+  EXPECT_EQ(leader_lease.until_without(n3), 1s + 495ms);
+  EXPECT_EQ(leader_lease.until_without(n2), 0s);
 }
 
-class PermitHolderTest : public testing::Test {
+class HostLeaseTest : public testing::Test {
  protected:
   HostLease holder{"boot", 0s, Term{}, 0};
   void hear(Term term, std::optional<BootTime> echo, Time now) {
-    holder.hear(term, echo, 2s, now, {});
+    holder.on_heartbeat(term, echo, 2s, now, {});
   }
 };
 
-TEST_F(PermitHolderTest, RunsFromItsOwnStamp) {
+TEST_F(HostLeaseTest, RunsFromItsOwnStamp) {
   hear(t1, BootTime{"boot", 10s}, 11s);
   EXPECT_EQ(holder.deadline(), 12s);
   EXPECT_TRUE(holder.valid(12s - 1ns));
   EXPECT_FALSE(holder.valid(12s));
 }
 
-TEST_F(PermitHolderTest, IgnoresOtherBootsAndTheFuture) {
+TEST_F(HostLeaseTest, IgnoresOtherBootsAndTheFuture) {
   hear(t1, BootTime{"other", 10s}, 11s);
   hear(t1, BootTime{"boot", 11s + 1ns}, 11s);
   hear(t1, std::nullopt, 11s);
   EXPECT_EQ(holder.deadline(), 0s);
 }
 
-TEST_F(PermitHolderTest, AnExtensionNeverShortens) {
+TEST_F(HostLeaseTest, AnExtensionNeverShortens) {
   hear(t1, BootTime{"boot", 10s}, 11s);
   hear(t1, BootTime{"boot", 9s}, 11s);
   EXPECT_EQ(holder.deadline(), 12s);
 }
 
-TEST_F(PermitHolderTest, ANewTermCommandsOnlyWithItsOwnPermit) {
+TEST_F(HostLeaseTest, ANewTermCommandsOnlyWithItsOwnPermit) {
   hear(t1, BootTime{"boot", 10s}, 11s);
   hear(t2, std::nullopt, 11s);
   EXPECT_EQ(holder.deadline(), 12s) << "the VMs run on";
@@ -93,19 +93,19 @@ TEST_F(PermitHolderTest, ANewTermCommandsOnlyWithItsOwnPermit) {
   EXPECT_TRUE(holder.valid(11s));
 }
 
-TEST_F(PermitHolderTest, EachUnbrokenStretchHasANumber) {
-  EXPECT_EQ(holder.spell(9s), 0U);
+TEST_F(HostLeaseTest, EachUnbrokenStretchHasANumber) {
+  EXPECT_EQ(holder.epoch(9s), 0U);
   hear(t1, BootTime{"boot", 10s}, 10s);
-  EXPECT_EQ(holder.spell(11s), 1U);
-  EXPECT_EQ(holder.spell(13s), 0U) << "it has ended";
+  EXPECT_EQ(holder.epoch(11s), 1U);
+  EXPECT_EQ(holder.epoch(13s), 0U) << "it has ended";
   hear(t1, BootTime{"boot", 13s}, 13s);
-  EXPECT_EQ(holder.spell(13s), 2U);
+  EXPECT_EQ(holder.epoch(13s), 2U);
   HostLease restarted{"boot", 0s, t1, holder.interruptions()};
-  restarted.hear(t1, BootTime{"boot", 14s}, 2s, 14s, {});
-  EXPECT_EQ(restarted.spell(14s), 3U) << "a restart is an interruption";
+  restarted.on_heartbeat(t1, BootTime{"boot", 14s}, 2s, 14s, {});
+  EXPECT_EQ(restarted.epoch(14s), 3U) << "a restart is an interruption";
 }
 
-TEST_F(PermitHolderTest, LoweringNeverRaises) {
+TEST_F(HostLeaseTest, LoweringNeverRaises) {
   hear(t1, BootTime{"boot", 10s}, 11s);
   holder.lower(20s);
   EXPECT_EQ(holder.deadline(), 12s);
@@ -113,19 +113,19 @@ TEST_F(PermitHolderTest, LoweringNeverRaises) {
   EXPECT_EQ(holder.deadline(), 11s + 500ms);
 }
 
-class PermitLedgerTest : public testing::Test {
+class HostLeaseLedgerTest : public testing::Test {
  protected:
-  PermitLedgerTest() { ledger.begin(n4, 102s); }
-  HostStatus status(Time now, const FencingRecords& marks) {
-    return ledger.status(n4, now, timing, marks, {});
+  HostLeaseLedgerTest() { ledger.begin(n4, 102s); }
+  HostStatus status(Time now, const HostRecords& host_records) {
+    return ledger.status(n4, now, timing, host_records, {});
   }
   Liveness at(Time now, bool held = false) {
     return status(now, {term, held, std::nullopt}).liveness;
   }
-  FencingRecords confirmed(std::uint64_t seq, bool held = false) {
+  HostRecords confirmed(std::uint64_t seq, bool held = false) {
     return {term, held, encode(FencingRecord{false, term, seq, "b", "s"})};
   }
-  FencingRecords fenced(std::uint64_t seq) {
+  HostRecords fenced(std::uint64_t seq) {
     return {term, false, encode(FencingRecord{true, term, seq, "b", "s"})};
   }
 
@@ -134,76 +134,76 @@ class PermitLedgerTest : public testing::Test {
     HostStatus status;
     status.id = n4;
     status.stamp = {boot, 5s};
-    return ledger.hear(now, seq, status);
+    return ledger.record_ack(now, seq, status);
   }
   Timing timing = default_timing();
   Term term{4, n1};
   HostLeaseLedger ledger;
 };
 
-TEST_F(PermitLedgerTest, ASilentHostHasTheBoundOfRule15) {
-  EXPECT_EQ(at(102s), Liveness::suspect);
+TEST_F(HostLeaseLedgerTest, ASilentHostHasTheBoundOfRule15) {
+  EXPECT_EQ(at(102s), Liveness::unreachable);
   EXPECT_EQ(at(102s + 51ms), Liveness::lost);
 }
 
-TEST_F(PermitLedgerTest, NobodyIsLostWhileTheMarksAreUnknown) {
-  EXPECT_EQ(ledger.status(n4, 200s, timing, std::nullopt, {}).liveness, Liveness::suspect);
-  EXPECT_EQ(at(200s, true), Liveness::held);
+TEST_F(HostLeaseLedgerTest, NobodyIsLostWhileTheMarksAreUnknown) {
+  EXPECT_EQ(ledger.status(n4, 200s, timing, std::nullopt, {}).liveness, Liveness::unreachable);
+  EXPECT_EQ(at(200s, true), Liveness::stopped);
 }
 
 // Rule 14: an administrator's word proves what time cannot, but does not shorten the wait: who
 // takes a host that is cut off for a dead one must not thereby run twice what its guard pauses.
-TEST_F(PermitLedgerTest, AConfirmedLossIsProofButNoShortcut) {
+TEST_F(HostLeaseLedgerTest, AConfirmedLossIsProofButNoShortcut) {
   EXPECT_TRUE(hear(110s, 7, "b"));
   (void)ledger.echo(n4, timing);
-  EXPECT_EQ(status(111s, confirmed(7)).liveness, Liveness::suspect);
-  EXPECT_EQ(status(112s + 69ms, confirmed(7)).liveness, Liveness::suspect);
+  EXPECT_EQ(status(111s, confirmed(7)).liveness, Liveness::unreachable);
+  EXPECT_EQ(status(112s + 69ms, confirmed(7)).liveness, Liveness::unreachable);
   const HostStatus lost = status(112s + 71ms, confirmed(7));
   EXPECT_EQ(lost.liveness, Liveness::lost);
   ASSERT_TRUE(lost.fencing_record);
   EXPECT_EQ(lost.fencing_record->boot, "b");
 }
 
-TEST_F(PermitLedgerTest, AConfirmedLossEndsHeld) {
-  EXPECT_EQ(at(200s, true), Liveness::held);
+TEST_F(HostLeaseLedgerTest, AConfirmedLossEndsHeld) {
+  EXPECT_EQ(at(200s, true), Liveness::stopped);
   EXPECT_EQ(status(200s, confirmed(0, true)).liveness, Liveness::lost);
 }
 
 // A power cut is a fact: no permit is waited for. Not so by a leader that has heard nobody yet.
-TEST_F(PermitLedgerTest, AFencedHostIsLostAtOnce) {
-  EXPECT_EQ(status(101s, fenced(0)).liveness, Liveness::suspect);
+TEST_F(HostLeaseLedgerTest, AFencedHostIsLostAtOnce) {
+  EXPECT_EQ(status(101s, fenced(0)).liveness, Liveness::unreachable);
   EXPECT_EQ(status(102s + 51ms, fenced(0)).liveness, Liveness::lost);
   EXPECT_TRUE(hear(110s, 7, "b"));
   (void)ledger.echo(n4, timing);
-  EXPECT_EQ(status(110s + 499ms, fenced(7)).liveness, Liveness::alive);
+  EXPECT_EQ(status(110s + 499ms, fenced(7)).liveness, Liveness::online);
   EXPECT_EQ(status(110s + 500ms, fenced(7)).liveness, Liveness::lost);
 }
 
 // Heard after it was said to be off: whoever said so was wrong, or it is on again. It gets no
 // command before that is written down.
-TEST_F(PermitLedgerTest, AMarkIsVoidOnceItsHostIsHeardAgain) {
+TEST_F(HostLeaseLedgerTest, AMarkIsVoidOnceItsHostIsHeardAgain) {
   EXPECT_TRUE(hear(110s, 7, "b"));
   EXPECT_TRUE(status(120s, confirmed(7)).fencing_record.has_value());
   EXPECT_TRUE(hear(121s, 8, "c"));
   for (const Time later : {121s, 125s, 500s}) {
     EXPECT_FALSE(status(later, confirmed(7)).fencing_record) << later.count();
     EXPECT_FALSE(status(later, fenced(7)).fencing_record) << later.count();
-    EXPECT_TRUE(status(later, confirmed(7)).marked) << later.count();
+    EXPECT_TRUE(status(later, confirmed(7)).has_fencing_record) << later.count();
   }
   // One of an earlier leader's term, about what this one has heard itself.
-  const FencingRecords earlier{term, false, encode(FencingRecord{false, {3, n2}, 900, "b", "s"})};
+  const HostRecords earlier{term, false, encode(FencingRecord{false, {3, n2}, 900, "b", "s"})};
   EXPECT_FALSE(status(500s, earlier).fencing_record);
 }
 
-TEST_F(PermitLedgerTest, AMarkThatCannotBeReadProvesNothing) {
+TEST_F(HostLeaseLedgerTest, AMarkThatCannotBeReadProvesNothing) {
   for (const char* text : {"", "confirmed", "confirmed term=1 seq=1", "confirmed term=1.1 seq=x",
                            "perhaps term=1.1 seq=1 boot=b state=s"}) {
     const HostStatus found = status(500s, {term, true, text});
     EXPECT_FALSE(found.fencing_record) << text;
-    EXPECT_EQ(found.liveness, Liveness::held) << text;
+    EXPECT_EQ(found.liveness, Liveness::stopped) << text;
   }
-  const FencingRecord mark{true, {7, n2}, 12, "boot-id", "state-id"};
-  EXPECT_EQ(decode_fencing_record(encode(mark)), mark);
+  const FencingRecord fencing_record{true, {7, n2}, 12, "boot-id", "state-id"};
+  EXPECT_EQ(decode_fencing_record(encode(fencing_record)), fencing_record);
   const FencingRecord unknown{false, {7, n2}, 0, "", ""};
   EXPECT_EQ(decode_fencing_record(encode(unknown)), unknown);
   const FencingRecord braked{false, {7, n2}, 12, "boot-id", "state-id", true};
@@ -213,58 +213,58 @@ TEST_F(PermitLedgerTest, AMarkThatCannotBeReadProvesNothing) {
 }
 
 // Rule 22: after a recovery others may lead it, in the site that it has not left.
-TEST_F(PermitLedgerTest, AHostThatHasNotJoinedTheRecoveredSiteIsUnknownHoweverLong) {
-  FencingRecords marks{term, true, std::nullopt, true};
-  EXPECT_EQ(status(500s, marks).liveness, Liveness::suspect);
-  EXPECT_TRUE(status(500s, marks).unjoined);
-  marks.lost = encode(FencingRecord{});
-  EXPECT_EQ(status(500s, marks).liveness, Liveness::lost) << "an administrator's word ends it";
-  marks.lost.reset();
-  marks.held = false;
+TEST_F(HostLeaseLedgerTest, AHostThatHasNotJoinedTheRecoveredSiteIsUnknownHoweverLong) {
+  HostRecords host_records{term, true, std::nullopt, true};
+  EXPECT_EQ(status(500s, host_records).liveness, Liveness::unreachable);
+  EXPECT_TRUE(status(500s, host_records).unjoined);
+  host_records.lost = encode(FencingRecord{});
+  EXPECT_EQ(status(500s, host_records).liveness, Liveness::lost) << "an administrator's word ends it";
+  host_records.lost.reset();
+  host_records.stopped = false;
   EXPECT_TRUE(hear(510s, 7, "b"));
-  EXPECT_EQ(status(510s, marks).liveness, Liveness::alive);
-  EXPECT_FALSE(status(510s, marks).unjoined);
-  EXPECT_EQ(status(520s, marks).liveness, Liveness::lost) << "as any host of the site";
+  EXPECT_EQ(status(510s, host_records).liveness, Liveness::online);
+  EXPECT_FALSE(status(510s, host_records).unjoined);
+  EXPECT_EQ(status(520s, host_records).liveness, Liveness::lost) << "as any host of the site";
 }
 
 // Rule 14: 102 s + 50 ms of the guard + 5 s until it kills + 1 s to die, each by the slowest clock.
-TEST_F(PermitLedgerTest, SharedDisksAreFreeWhenTheGuardMustHaveKilled) {
+TEST_F(HostLeaseLedgerTest, SharedDisksAreFreeWhenTheGuardMustHaveKilled) {
   EXPECT_EQ(status(103s, {term, false, std::nullopt}).disks_released_at, 102s + 6110500us);
 }
 
 // Rules 13 and 14: its last word was that nobody guards its VMs, so nobody pauses them when its
 // permit ends. Time proves nothing of it; an administrator's word does.
-TEST_F(PermitLedgerTest, AnUnguardedHostIsNotLostByTime) {
+TEST_F(HostLeaseLedgerTest, AnUnguardedHostIsNotLostByTime) {
   EXPECT_TRUE(hear(110s, 1, "b"));
   (void)ledger.echo(n4, timing);
   HostStatus unguarded;
   unguarded.id = n4;
   unguarded.stamp = {"b", Time{}};
-  EXPECT_TRUE(ledger.hear(111s, 2, unguarded));
+  EXPECT_TRUE(ledger.record_ack(111s, 2, unguarded));
   EXPECT_FALSE(ledger.echo(n4, timing));
-  EXPECT_EQ(at(112s), Liveness::suspect);
-  EXPECT_EQ(at(500s), Liveness::suspect);
+  EXPECT_EQ(at(112s), Liveness::unreachable);
+  EXPECT_EQ(at(500s), Liveness::unreachable);
   // But a fence program may prove it, as late as it would be lost had it had a guard: heard last at
   // 111 s, 2.02 s of a permit by the slowest clock, and the guard's delay.
-  EXPECT_EQ(status(111s + 400ms, {term, false, std::nullopt}).proof_due, Time{}) << "it is alive";
-  EXPECT_EQ(status(112s, {term, false, std::nullopt}).proof_due, 111s + 2070500us);
-  EXPECT_EQ(status(500s, {term, false, std::nullopt}).proof_due, 111s + 2070500us);
-  EXPECT_EQ(status(500s, confirmed(2)).proof_due, Time{}) << "nothing is left to be proved";
+  EXPECT_EQ(status(111s + 400ms, {term, false, std::nullopt}).fencing_due, Time{}) << "it is alive";
+  EXPECT_EQ(status(112s, {term, false, std::nullopt}).fencing_due, 111s + 2070500us);
+  EXPECT_EQ(status(500s, {term, false, std::nullopt}).fencing_due, 111s + 2070500us);
+  EXPECT_EQ(status(500s, confirmed(2)).fencing_due, Time{}) << "nothing is left to be proved";
   EXPECT_EQ(status(500s, confirmed(2)).liveness, Liveness::lost);
   EXPECT_TRUE(hear(600s, 3, "b"));
   EXPECT_EQ(at(700s), Liveness::lost) << "it had a guard again when it was heard last";
 }
 
-TEST_F(PermitLedgerTest, AnEchoMovesTheBoundFromTheReceiptOfItsStamp) {
+TEST_F(HostLeaseLedgerTest, AnEchoMovesTheBoundFromTheReceiptOfItsStamp) {
   EXPECT_TRUE(hear(110s, 1, "b"));
   EXPECT_EQ(at_bound(), 102s) << "heard, but not yet permitted";
   EXPECT_EQ(ledger.echo(n4, timing), (BootTime{"b", 5s}));
   EXPECT_EQ(at_bound(), 110s + 2020ms);
-  EXPECT_EQ(at(110s + 499ms), Liveness::alive);
-  EXPECT_EQ(at(110s + 500ms), Liveness::suspect);
+  EXPECT_EQ(at(110s + 499ms), Liveness::online);
+  EXPECT_EQ(at(110s + 500ms), Liveness::unreachable);
 }
 
-TEST_F(PermitLedgerTest, OfTwoBootsTheOneThatAnsweredTheLaterHeartbeatIsTheNewer) {
+TEST_F(HostLeaseLedgerTest, OfTwoBootsTheOneThatAnsweredTheLaterHeartbeatIsTheNewer) {
   EXPECT_TRUE(hear(110s, 9, "new"));
   EXPECT_FALSE(hear(111s, 8, "old"));
   EXPECT_EQ(ledger.echo(n4, timing)->boot, "new");
@@ -307,7 +307,7 @@ TEST_F(RoundTest, PatienceGrowsWithTheRoundTripAndNotWithAPause) {
   patience.measured(20ms, timing);
   EXPECT_EQ(patience.answer(timing), 80ms);
   patience.measured(10s, timing);
-  EXPECT_LE(patience.answer(timing), timing.lease / 4);
+  EXPECT_LE(patience.answer(timing), timing.leader_lease / 4);
 }
 
 class CommandTest : public testing::Test {
@@ -317,32 +317,32 @@ class CommandTest : public testing::Test {
 };
 
 TEST_F(CommandTest, IsAcceptedOnce) {
-  EXPECT_EQ(judge_at_receipt(header, context), CommandVerdict::accepted);
+  EXPECT_EQ(check_at_receipt(header, context), CommandVerdict::accepted);
   context.high_water = header.stamp();
-  EXPECT_EQ(judge_at_receipt(header, context), CommandVerdict::repeated);
-  EXPECT_EQ(judge_at_begin(header, context), CommandVerdict::accepted);
+  EXPECT_EQ(check_at_receipt(header, context), CommandVerdict::repeated);
+  EXPECT_EQ(check_at_begin(header, context), CommandVerdict::accepted);
 }
 
 TEST_F(CommandTest, IsRefusedForEveryReasonOfRule17) {
   auto other = context;
   other.boot = "later";
-  EXPECT_EQ(judge_at_receipt(header, other), CommandVerdict::other_boot);
+  EXPECT_EQ(check_at_receipt(header, other), CommandVerdict::other_boot);
   other = context;
   other.state_id = "new disk";
-  EXPECT_EQ(judge_at_receipt(header, other), CommandVerdict::other_state);
+  EXPECT_EQ(check_at_receipt(header, other), CommandVerdict::other_state);
   other = context;
-  other.heard = Term{3, n1};
-  EXPECT_EQ(judge_at_begin(header, other), CommandVerdict::old_term);
+  other.leader_term = Term{3, n1};
+  EXPECT_EQ(check_at_begin(header, other), CommandVerdict::old_term);
   other = context;
-  other.heard = t1;
-  EXPECT_EQ(judge_at_receipt(header, other), CommandVerdict::no_permit)
+  other.leader_term = t1;
+  EXPECT_EQ(check_at_receipt(header, other), CommandVerdict::no_host_lease)
       << "its term has given none yet";
   other = context;
   other.host_lease_valid = false;
-  EXPECT_EQ(judge_at_begin(header, other), CommandVerdict::no_permit);
+  EXPECT_EQ(check_at_begin(header, other), CommandVerdict::no_host_lease);
   other = context;
-  other.permit_spell = 2;
-  EXPECT_EQ(judge_at_begin(header, other), CommandVerdict::no_permit) << "interrupted since";
+  other.lease_epoch = 2;
+  EXPECT_EQ(check_at_begin(header, other), CommandVerdict::no_host_lease) << "interrupted since";
 }
 
 TEST(CommandLedgerTest, WithoutAnAnswerItCountsAsExecuted) {
@@ -364,9 +364,9 @@ TEST(IncarnationTest, TheHigherOneIsRightAcrossTerms) {
   const Incarnation old_one = first.next_incarnation();
   const Incarnation next = first.next_incarnation();
   const Incarnation newest = second.next_incarnation();
-  EXPECT_GT(compare_copies(next, old_one), 0);
-  EXPECT_LT(compare_copies(next, newest), 0);
-  EXPECT_EQ(compare_copies(next, next), 0);
+  EXPECT_GT(compare_incarnations(next, old_one), 0);
+  EXPECT_LT(compare_incarnations(next, newest), 0);
+  EXPECT_EQ(compare_incarnations(next, next), 0);
 }
 
 }  // namespace

@@ -69,7 +69,7 @@ class Story {
   }
 
   void log(HostId host, const Fact& fact) {
-    if (std::holds_alternative<HostHeard>(fact) || std::holds_alternative<LeaderLeaseBegan>(fact))
+    if (std::holds_alternative<HostOnline>(fact) || std::holds_alternative<LeaderLeaseBegan>(fact))
       return;
     if (const auto* changed = std::get_if<LeaderChanged>(&fact))
       if (changed->leader && changed->leader->owner == host) return;
@@ -102,7 +102,7 @@ class Story {
               : world_->has_leader_lease(member.id) ? "leads"
               : leader ? "follows node" + std::to_string(leader->owner.value)
                        : "no leader: " +
-                             to_string(node.shortage(world_->clock(member.id)), node.members());
+                             to_string(node.quorum_status(world_->clock(member.id)), node.members());
       text += node.host_lease_valid(world_->clock(member.id)) ? ", has a permit\n"
                                                               : ", has no permit\n";
     }

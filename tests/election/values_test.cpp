@@ -35,7 +35,7 @@ TEST(TimingTest, TheProfilesHaveNoMistakes) {
 
 TEST(TimingTest, APermitIsAtLeastThreeLeases) {
   Timing timing = default_timing();
-  timing.permit = 3 * timing.lease - 1ns;
+  timing.host_lease = 3 * timing.leader_lease - 1ns;
   EXPECT_EQ(mistakes(timing).size(), 1U);
 }
 
@@ -58,14 +58,14 @@ TEST(TimingTest, DecodesNothingElse) {
 }
 
 TEST(LongestTest, KeepsPermitMinusLeaseAsOneValue) {
-  Longest longest;
+  LongestLeases longest;
   EXPECT_TRUE(longest.include(fast_timing()));
   EXPECT_TRUE(longest.include(default_timing()));
   EXPECT_FALSE(longest.include(fast_timing()));
   Timing other = default_timing();
-  other.lease = 100ms;
+  other.leader_lease = 100ms;
   EXPECT_TRUE(longest.include(other));
-  EXPECT_EQ(longest, (Longest{500ms, 2s, 1900ms}));  // 1900 is not 2000 - 500. (rule 15)
+  EXPECT_EQ(longest, (LongestLeases{500ms, 2s, 1900ms}));  // 1900 is not 2000 - 500. (rule 15)
 }
 
 TEST(CatalogTest, AWholeDeltaReplacesAndAnotherChanges) {

@@ -41,7 +41,7 @@ TEST(ReportDigest, ChangesWithEverythingElse) {
       [](Report& r) {
         r.term = {1, HostId{1}};
       },
-      [](Report& r) { r.permit_spell = 1; },
+      [](Report& r) { r.lease_epoch = 1; },
       [](Report& r) { r.images_asked.push_back("/x"); },
       [](Report& r) { r.executed.sequence = 8; },
       [](Report& r) {

@@ -84,7 +84,7 @@ void record_stopped_host(const Call& call, HostId host, const std::string& run) 
   const HeldRecord held{leader->may_hold(host)};
   // The host is reachable, so its fencing record is void. If it stayed, it would cancel this one.
   write_changes(call,
-                {{election::held_key(host), run},
+                {{election::stopped_key(host), run},
                  {held_instances_key(host), encode_held(held)},
                  {election::lost_key(host), std::nullopt}},
                 accepted_answer());

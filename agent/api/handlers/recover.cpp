@@ -21,12 +21,12 @@ std::string explain_refusal(election::RecoveryRefusal why, const std::vector<std
              "where none has, start a new site: stop the agents of all hosts, on each of them rm "
              "/var/lib/cierzo/state.db* (in the folder that its configuration calls state), and "
              "start them";
-    case election::RecoveryRefusal::led:
+    case election::RecoveryRefusal::has_leader:
       return "there is a leader, so nothing is to be recovered; see: agentctl hosts";
-    case election::RecoveryRefusal::led_lately:
+    case election::RecoveryRefusal::had_leader_recently:
       return "this host was led, or its agent started, less than a permit ago: try again in some "
              "seconds, if there is no leader then";
-    case election::RecoveryRefusal::others_suffice:
+    case election::RecoveryRefusal::others_have_quorum:
       return manifests::join(others, ", ") +
              " could elect a leader without this host: bring them back, or say which hosts are "
              "gone for good, or have lost their state: --lost HOST";

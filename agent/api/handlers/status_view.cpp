@@ -15,12 +15,12 @@ std::string name_of(HostId id, const std::vector<HostFacts>& hosts) {
   return "host " + std::to_string(id.value);
 }
 
-api::Fencing::Value proof_of(const HostFacts& host) {
+api::Fencing::Value fencing_status_of(const HostFacts& host) {
   if (host.added) return api::Fencing::never_seen;
   if (host.confirmed_lost) return api::Fencing::confirmed;
   if (host.state != HostState::lost) return api::Fencing::none;
   switch (host.lost_proof) {
-    case FencingStatus::permit_ended:
+    case FencingStatus::lease_expired:
       return api::Fencing::lease_expired;
     case FencingStatus::disks_released:
       return api::Fencing::disks_released;
@@ -60,7 +60,7 @@ void explain_absence(api::HostRow& row, const HostFacts& host, const Report* rep
   switch (host.lost_proof) {
     case FencingStatus::proven:
       return add("its fence program has cut its power");
-    case FencingStatus::permit_ended:
+    case FencingStatus::lease_expired:
       return add("its permit has ended: what runs on its own disk is paused there");
     case FencingStatus::disks_released:
       return add("its permit has ended, and its shared disks are let go of");
@@ -150,7 +150,7 @@ api::HostRow host_row(const HostFacts& host, bool voter, const Report* report,
   row.set_voter(voter);
   row.set_address(host.address);
   if (away) {
-    row.set_lost_proof(proof_of(host));
+    row.set_lost_proof(fencing_status_of(host));
     explain_absence(row, host, report, silent);
   } else if (host.state == HostState::held) {
     add_reason(row, api::HostReason::agent_stopped, "its agent was stopped; its VMs run on");

@@ -34,7 +34,7 @@ void set_timing(const Call& call, const TimingView& request) {
     ChangeRow& row = *accepted.add_changes() = change_row(old[i].key(), ChangeKind::updated);
     row.add_details(old[i].value() + " => " + wanted[i].value());
   }
-  if (judged.timing.permit < before.permit) {
+  if (judged.timing.host_lease < before.host_lease) {
     accepted.add_warnings(
         "after a change of leader a silent host is waited for as before: as long as the longest "
         "permit that was ever in force here");
@@ -43,14 +43,14 @@ void set_timing(const Call& call, const TimingView& request) {
     *accepted.add_changes() = change_row("timing", ChangeKind::unchanged);
   if (judged.timing == before) return call.reply(accepted);
   std::vector<election::CatalogChange> change = {{election::timing_key, encode(judged.timing)}};
-  if (judged.timing.lease >= before.lease) {
+  if (judged.timing.leader_lease >= before.leader_lease) {
     return write_changes(call, std::move(change), accepted);
   }
   // With a leader lease that is too short for the disks no leader could be elected to undo the
   // change. So the current timing is stored once more, to measure how long a write takes.
   call.catalog.write(
       {{election::timing_key, encode(before)}},
-      [call, asked = call.executor.now(), lease = judged.timing.lease, change = std::move(change),
+      [call, asked = call.executor.now(), lease = judged.timing.leader_lease, change = std::move(change),
        accepted = std::move(accepted)](WriteOutcome outcome, const std::string& why) {
         constexpr const char* as_before = "the site's timing was not changed";
         if (outcome != WriteOutcome::committed) {

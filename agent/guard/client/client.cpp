@@ -19,28 +19,28 @@ using guard::SlotState;
 
 // A guard looks 50 times a second. Stamps are withheld after this: long before a permit could end
 // that nobody watches.
-constexpr Duration guard_lives = 250ms;
+constexpr Duration guard_timeout = 250ms;
 // One that is silent for so long hangs: it is killed, so that another can take its place.
 constexpr Duration guard_hangs_after = 2s;
 constexpr Duration start_guard_again = 1s;
 constexpr Duration answer_limit = 1s;
-constexpr const char* start_it = "start it: systemctl start cierzo-guard";
+constexpr const char* start_hint = "start it: systemctl start cierzo-guard";
 
 // Until `done`, at most answer_limit.
 template <class Done>
-bool await_answer(SharedMemory& page, Done done) {
+bool await_answer(SharedMemory& shm, Done done) {
   const auto give_up = std::chrono::steady_clock::now() + answer_limit;
   for (;;) {
-    const std::uint32_t seen = page.answers;
+    const std::uint32_t seen = shm.answers;
     if (done()) return true;
     const auto left = give_up - std::chrono::steady_clock::now();
     if (left <= Duration::zero()) return false;
-    guard::await(page.answers, seen, left);
+    guard::futex_wait(shm.answers, seen, left);
   }
 }
 
 Outcome no_answer() {
-  return {FailureKind::unreachable, std::string("the guard does not answer; ") + start_it};
+  return {FailureKind::unreachable, std::string("the guard does not answer; ") + start_hint};
 }
 
 Outcome not_held(const InstanceName& name) {
@@ -64,7 +64,7 @@ GuardClient::~GuardClient() = default;
 void GuardClient::open() {
   auto mapped = std::make_shared<guard::MappedMemory>(config_.version);
   guard::OlderGuard older;
-  std::string why = mapped->open(config_.page, config_.boot, older);
+  std::string why = mapped->open(config_.shared_memory, config_.boot, older);
   if (older.pid != 0) replace_older(older);
   const std::lock_guard lock(mutex_);
   slots_.clear();
@@ -72,24 +72,24 @@ void GuardClient::open() {
   // Where there is none, or it is torn: what the last one said must end as it said.
   if (mapped->seen() != nullptr) seen_ = mapped;
   mapped_ = why_not_open_.empty() ? std::move(mapped) : nullptr;
-  ++era_;
-  if (page() == nullptr) return;
-  page()->agent_beat = 0;
-  page()->agent.started = guard::see_process(getpid()).started;
-  page()->agent.pid = getpid();
+  ++mapping_id_;
+  if (shm() == nullptr) return;
+  shm()->agent_beat = 0;
+  shm()->agent.started = guard::read_process_stat(getpid()).started;
+  shm()->agent.pid = getpid();
   read_slots();
 }
 
 // What an earlier agent has handed over.
 void GuardClient::read_slots() {
   for (std::size_t i = 0; i < guard::slots_max; ++i) {
-    const guard::Slot& slot = page()->slots[i];
+    const guard::Slot& slot = shm()->slots[i];
     const SlotState state = slot.state;
     if (state != SlotState::held && state != SlotState::offered) continue;
     const InstanceName name{
         std::string(slot.name.data(), strnlen(slot.name.data(), guard::name_max))};
     const auto [found, is_new] = slots_.emplace(name, i);
-    if (!is_new && page()->slots[found->second].serial < slot.serial) found->second = i;
+    if (!is_new && shm()->slots[found->second].serial < slot.serial) found->second = i;
   }
 }
 
@@ -98,18 +98,18 @@ void GuardClient::read_slots() {
 void GuardClient::beat(Time now) {
   const Duration passed = std::min(now - std::exchange(beat_at_, now), 2 * beat_every);
   if (child_ && waitpid(*child_, nullptr, WNOHANG) != 0) child_.reset();
-  if (page() != nullptr) {
-    page()->agent_beat = now.count();
-    const std::int64_t seen = page()->guard_beat, who = page()->guard.pid;
+  if (shm() != nullptr) {
+    shm()->agent_beat = now.count();
+    const std::int64_t seen = shm()->guard_beat, who = shm()->guard.pid;
     const bool silent = seen == std::exchange(guard_beat_, seen);
     guard_silent_ = silent ? guard_silent_ + passed : Duration::zero();
     // One that has just begun does not hang, however long there was none before it.
     const bool same = who == std::exchange(guard_pid_, who);
     guard_hangs_ = silent && same ? guard_hangs_ + passed : Duration::zero();
-    if (guard_silent_ < guard_lives) return;
+    if (guard_silent_ < guard_timeout) return;
   }
   // None, or it has died, or it hangs. Another one may have made another page.
-  if (page() == nullptr || !mapped_->is_at(config_.page)) open();
+  if (shm() == nullptr || !mapped_->is_at(config_.shared_memory)) open();
   replace_guard(now);
   pause_unguarded(now);
 }
@@ -119,14 +119,14 @@ void GuardClient::beat(Time now) {
 // Also where there is no page to work with, but another version's or the last one: nobody writes a
 // later deadline to it.
 void GuardClient::pause_unguarded(Time now) {
-  const guard::SharedMemory* const page = seen();
-  if (page == nullptr) return;
-  const Time deadline{page->deadline.load()};
-  if (deadline == guard::stood_down || deadline > now) return;
+  const guard::SharedMemory* const shm = seen();
+  if (shm == nullptr) return;
+  const Time deadline{shm->deadline.load()};
+  if (deadline == guard::disarmed || deadline > now) return;
   // Zero is no deadline: there was no permit yet, and so no time since which it is over. (rule 14)
-  const bool lets_go = deadline > Time{} && now >= deadline + Duration{page->destroy_after.load()};
-  for (std::size_t i = 0; i < page->slot_count; ++i) {
-    const guard::Slot& slot = guard::slot_of(*page, i);
+  const bool lets_go = deadline > Time{} && now >= deadline + Duration{shm->destroy_after.load()};
+  for (std::size_t i = 0; i < shm->slot_count; ++i) {
+    const guard::Slot& slot = guard::slot_of(*shm, i);
     const SlotState state = slot.state;
     if (state != SlotState::held && state != SlotState::offered) continue;
     const std::uint32_t flags = slot.flags;
@@ -141,8 +141,8 @@ void GuardClient::pause_unguarded(Time now) {
 }
 
 void GuardClient::replace_guard(Time now) {
-  if (page() != nullptr) {
-    const int pidfd = guard::open_process(page()->guard.pid, page()->guard.started);
+  if (shm() != nullptr) {
+    const int pidfd = guard::open_process(shm()->guard.pid, shm()->guard.started);
     if (pidfd >= 0) {
       if (guard_hangs_ >= guard_hangs_after) guard::send_signal(pidfd, SIGKILL);
       close(pidfd);
@@ -167,7 +167,7 @@ void GuardClient::replace_older(const guard::OlderGuard& older) {
 
 // In a session of its own, with nothing of this agent's but its standard streams: it outlives it.
 void GuardClient::start_guard() {
-  std::string program = config_.program, option = "--page", file = config_.page;
+  std::string program = config_.program, option = "--page", file = config_.shared_memory;
   char* words[] = {program.data(), option.data(), file.data(), nullptr};
   posix_spawnattr_t attributes;
   posix_spawnattr_init(&attributes);
@@ -184,14 +184,14 @@ void GuardClient::start_guard() {
 }
 
 bool GuardClient::alive(Time now) const {
-  if (page() == nullptr) return false;
-  const Time beat{page()->guard_beat.load()};
-  return beat != Time{} && now - beat < guard_lives && beat - now < guard_lives;
+  if (shm() == nullptr) return false;
+  const Time beat{shm()->guard_beat.load()};
+  return beat != Time{} && now - beat < guard_timeout && beat - now < guard_timeout;
 }
 
 std::string GuardClient::error(Time now) const {
-  if (page() == nullptr) return why_not_open_;
-  if (!alive(now)) return std::string("its guard does not run, or hangs; ") + start_it;
+  if (shm() == nullptr) return why_not_open_;
+  if (!alive(now)) return std::string("its guard does not run, or hangs; ") + start_hint;
   if (!complete()) return "its guard does not hold every VM yet: libvirtd has not named them";
   return {};
 }
@@ -199,45 +199,45 @@ std::string GuardClient::error(Time now) const {
 Time GuardClient::deadline() const {
   if (seen() == nullptr) return Time{};
   const Time deadline{seen()->deadline.load()};
-  return deadline == guard::stood_down ? Time{} : deadline;
+  return deadline == guard::disarmed ? Time{} : deadline;
 }
 
 void GuardClient::set_deadline(Time deadline, Time now) {
-  if (page() == nullptr) return;
+  if (shm() == nullptr) return;
   // Read before it is written over: the guard may not have looked in between. Where both clocks
   // differ by a little the guard has seen it for itself, or the extension was in time.
-  if (Time{page()->deadline.load()} <= now) ++page()->late;
-  page()->deadline = deadline.count();
-  guard::ring(page()->doorbell);
+  if (Time{shm()->deadline.load()} <= now) ++shm()->late;
+  shm()->deadline = deadline.count();
+  guard::futex_wake(shm()->doorbell);
 }
 
-void GuardClient::set_lengths(Duration permit, Duration destroy_after) {
-  if (page() == nullptr) return;
-  page()->permit = permit.count();
-  page()->destroy_after = destroy_after.count();
+void GuardClient::set_durations(Duration host_lease, Duration destroy_after) {
+  if (shm() == nullptr) return;
+  shm()->host_lease = host_lease.count();
+  shm()->destroy_after = destroy_after.count();
 }
 
-void GuardClient::stand_down() {
-  if (page() == nullptr) return;
-  page()->deadline = guard::stood_down.count();
-  page()->agent.pid = 0;
-  guard::ring(page()->doorbell);
+void GuardClient::disarm() {
+  if (shm() == nullptr) return;
+  shm()->deadline = guard::disarmed.count();
+  shm()->agent.pid = 0;
+  guard::futex_wake(shm()->doorbell);
 }
 
-bool GuardClient::complete() const { return page() != nullptr && page()->complete != 0; }
+bool GuardClient::complete() const { return shm() != nullptr && shm()->complete != 0; }
 
-void GuardClient::note_complete(std::uint64_t era) {
+void GuardClient::set_complete(std::uint64_t mapping_id) {
   const std::lock_guard lock(mutex_);
-  if (page() != nullptr && era == era_) page()->complete = 1;
+  if (shm() != nullptr && mapping_id == mapping_id_) shm()->complete = 1;
 }
 
-std::uint64_t GuardClient::era() const {
+std::uint64_t GuardClient::mapping_id() const {
   const std::lock_guard lock(mutex_);
-  return era_;
+  return mapping_id_;
 }
 
 std::uint64_t GuardClient::changes() const {
-  return page() == nullptr ? 0 : page()->changes.load();
+  return shm() == nullptr ? 0 : shm()->changes.load();
 }
 
 // ---- Any thread
@@ -245,19 +245,19 @@ std::uint64_t GuardClient::changes() const {
 guard::Slot* GuardClient::find(const InstanceName& name) const {
   const auto found = slots_.find(name);
   if (found == slots_.end()) return nullptr;
-  guard::Slot& slot = page()->slots[found->second];
+  guard::Slot& slot = shm()->slots[found->second];
   return slot.state == SlotState::held || slot.state == SlotState::offered ? &slot : nullptr;
 }
 
 guard::Generation GuardClient::stopped_under(const InstanceName& name) const {
   const std::lock_guard lock(mutex_);
-  if (page() == nullptr) return 0;
+  if (shm() == nullptr) return 0;
   const guard::Slot* const slot = find(name);
   return slot == nullptr ? 0 : slot->stopped_under.load();
 }
 
 guard::Slot* GuardClient::free_slot() const {
-  for (guard::Slot& slot : page()->slots) {
+  for (guard::Slot& slot : shm()->slots) {
     const SlotState state = slot.state;
     if (state == SlotState::empty || state == SlotState::ended) return &slot;
   }
@@ -265,7 +265,7 @@ guard::Slot* GuardClient::free_slot() const {
 }
 
 void GuardClient::put(const ManagedVm& domain, guard::Slot& slot) {
-  const auto index = static_cast<std::size_t>(&slot - page()->slots.data());
+  const auto index = static_cast<std::size_t>(&slot - shm()->slots.data());
   // Of whoever had it before: otherwise that name would stand for this process, too.
   std::erase_if(slots_, [index](const auto& entry) { return entry.second == index; });
   slot.state = SlotState::empty;
@@ -274,7 +274,7 @@ void GuardClient::put(const ManagedVm& domain, guard::Slot& slot) {
                (domain.process.dma ? guard::flag_dma : 0U);
   slot.process.pid = domain.process.pid;
   slot.process.started = domain.process.started;
-  slot.serial = ++page()->serials;
+  slot.serial = ++shm()->serials;
   slot.name.fill('\0');
   domain.name.value.copy(slot.name.data(), guard::name_max);
   slots_[domain.name] = index;
@@ -283,7 +283,7 @@ void GuardClient::put(const ManagedVm& domain, guard::Slot& slot) {
 
 Outcome GuardClient::manage(const ManagedVm& domain) {
   std::unique_lock lock(mutex_);
-  if (page() == nullptr) return {FailureKind::unreachable, why_not_open_};
+  if (shm() == nullptr) return {FailureKind::unreachable, why_not_open_};
   guard::Slot* slot = find(domain.name);
   const bool same = slot != nullptr && slot->process.pid == domain.process.pid &&
                     slot->process.started == domain.process.started;
@@ -300,16 +300,16 @@ Outcome GuardClient::manage(const ManagedVm& domain) {
   const std::uint64_t serial = slot->serial;
   lock.unlock();
   SharedMemory& shared = *mapped->get();
-  guard::ring(shared.doorbell);
+  guard::futex_wake(shared.doorbell);
   const auto decided = [&] { return slot->state != SlotState::offered || slot->serial != serial; };
   if (!await_answer(shared, decided)) return no_answer();
   if (slot->state == SlotState::held && slot->serial == serial) return {};
   return {FailureKind::not_found, "the process of " + domain.name.value + " has ended"};
 }
 
-Outcome GuardClient::go_on(const InstanceName& name, guard::Generation generation) {
+Outcome GuardClient::resume(const InstanceName& name, guard::Generation generation) {
   std::unique_lock lock(mutex_);
-  if (page() == nullptr) return {FailureKind::unreachable, why_not_open_};
+  if (shm() == nullptr) return {FailureKind::unreachable, why_not_open_};
   guard::Slot* const slot = find(name);
   if (slot == nullptr || slot->state != SlotState::held) return not_held(name);
   if (slot->stopped_under == 0) return {};
@@ -320,7 +320,7 @@ Outcome GuardClient::go_on(const InstanceName& name, guard::Generation generatio
   const std::uint64_t serial = slot->serial;
   slot->continue_under = generation;
   lock.unlock();
-  guard::ring(mapped->get()->doorbell);
+  guard::futex_wake(mapped->get()->doorbell);
   const auto answered = [&] { return slot->continue_under == 0 || slot->serial != serial; };
   if (!await_answer(*mapped->get(), answered)) {
     // Taken back, so that it is not granted after it was reported as failed; unless it just was.

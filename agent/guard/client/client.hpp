@@ -14,12 +14,12 @@
 namespace cierzo {
 
 struct GuardClientConfig {
-  std::string page = guard::default_page;
+  std::string shared_memory = guard::default_shared_memory;
   std::string boot;
   // Starts the guard where nothing else does (systemd does): this program with --page. Empty: not
   // this agent's business.
   std::string program;
-  std::uint32_t version = guard::page_version;  // See MappedMemory.
+  std::uint32_t version = guard::layout_version;  // See MappedMemory.
 };
 
 class GuardClient : public Guard {
@@ -32,20 +32,20 @@ class GuardClient : public Guard {
   [[nodiscard]] std::string error(Time now) const override;
   [[nodiscard]] Time deadline() const override;
   void set_deadline(Time deadline, Time now) override;
-  void set_lengths(Duration permit, Duration destroy_after) override;
-  void stand_down() override;
+  void set_durations(Duration host_lease, Duration destroy_after) override;
+  void disarm() override;
   [[nodiscard]] bool complete() const override;
-  void note_complete(std::uint64_t era) override;
-  [[nodiscard]] std::uint64_t era() const override;
+  void set_complete(std::uint64_t mapping_id) override;
+  [[nodiscard]] std::uint64_t mapping_id() const override;
   [[nodiscard]] std::uint64_t changes() const override;
   [[nodiscard]] guard::Generation stopped_under(const InstanceName& name) const override;
   [[nodiscard]] Outcome manage(const ManagedVm& domain) override;
-  [[nodiscard]] Outcome go_on(const InstanceName& name, guard::Generation generation) override;
+  [[nodiscard]] Outcome resume(const InstanceName& name, guard::Generation generation) override;
 
  private:
   void open();
   void read_slots();
-  [[nodiscard]] guard::SharedMemory* page() const { return mapped_ ? mapped_->get() : nullptr; }
+  [[nodiscard]] guard::SharedMemory* shm() const { return mapped_ ? mapped_->get() : nullptr; }
   // What is known of the page where it cannot be worked with: another version's, or the last one.
   [[nodiscard]] const guard::SharedMemory* seen() const { return seen_ ? seen_->seen() : nullptr; }
   void put(const ManagedVm& domain, guard::Slot& slot);
@@ -64,7 +64,7 @@ class GuardClient : public Guard {
   std::shared_ptr<guard::MappedMemory>
       seen_;  // The main loop's alone. mapped_, where there is one.
   std::string why_not_open_;
-  std::uint64_t era_ = 0;                      // Of pages taken.
+  std::uint64_t mapping_id_ = 0;                      // Of pages taken.
   std::map<InstanceName, std::size_t> slots_;  // By the newest process of each instance.
   std::int64_t guard_beat_ = 0;  // The one seen last, and for how long it has been that one.
   Duration guard_silent_{};

@@ -38,18 +38,18 @@ class Guard {
   [[nodiscard]] virtual Time deadline() const = 0;
   // `now`, read just before: tells an extension that comes too late.
   virtual void set_deadline(Time deadline, Time now) = 0;
-  virtual void set_lengths(Duration permit, Duration destroy_after) = 0;
-  virtual void stand_down() = 0;
+  virtual void set_durations(Duration host_lease, Duration destroy_after) = 0;
+  virtual void disarm() = 0;
 
   // Has every domain of ours that may run been handed to the guard since the host was booted? What
   // runs is known to be complete once a survey has been through, and stays so: nothing is let run
   // before the guard has it. Until then the host sends no stamps.
   [[nodiscard]] virtual bool complete() const = 0;
-  // Any thread. `era`: era() from before that survey began. It means nothing for a page that has
+  // Any thread. `mapping_id`: mapping_id() from before that survey began. It means nothing for a page that has
   // taken the place of the one that was filled.
-  virtual void note_complete(std::uint64_t era) = 0;
+  virtual void set_complete(std::uint64_t mapping_id) = 0;
   // Any thread. Rises with every page that is taken.
-  [[nodiscard]] virtual std::uint64_t era() const = 0;
+  [[nodiscard]] virtual std::uint64_t mapping_id() const = 0;
 
   // Rises whenever a process was stopped or continued.
   [[nodiscard]] virtual std::uint64_t changes() const = 0;
@@ -65,7 +65,7 @@ class Guard {
   // Asks the guard to continue what it stopped under `generation`; returns once it has, or has
   // refused. Success where it runs already. What the guard does not hold must not run (rule 17): it
   // is refused as `not_found`, and manage() comes first.
-  [[nodiscard]] virtual Outcome go_on(const InstanceName& name, guard::Generation generation) = 0;
+  [[nodiscard]] virtual Outcome resume(const InstanceName& name, guard::Generation generation) = 0;
 
   static constexpr Duration beat_every = std::chrono::milliseconds(100);
 };
@@ -79,15 +79,15 @@ class NoGuard : public Guard {
   [[nodiscard]] std::string error(Time) const override { return {}; }
   [[nodiscard]] Time deadline() const override { return deadline_; }
   void set_deadline(Time deadline, Time) override { deadline_ = deadline; }
-  void set_lengths(Duration, Duration) override {}
-  void stand_down() override { deadline_ = Time{}; }
+  void set_durations(Duration, Duration) override {}
+  void disarm() override { deadline_ = Time{}; }
   [[nodiscard]] bool complete() const override { return true; }
-  void note_complete(std::uint64_t) override {}
-  [[nodiscard]] std::uint64_t era() const override { return 0; }
+  void set_complete(std::uint64_t) override {}
+  [[nodiscard]] std::uint64_t mapping_id() const override { return 0; }
   [[nodiscard]] std::uint64_t changes() const override { return 0; }
   [[nodiscard]] guard::Generation stopped_under(const InstanceName&) const override { return 0; }
   [[nodiscard]] Outcome manage(const ManagedVm&) override { return {}; }
-  [[nodiscard]] Outcome go_on(const InstanceName&, guard::Generation) override { return {}; }
+  [[nodiscard]] Outcome resume(const InstanceName&, guard::Generation) override { return {}; }
 
  private:
   Time deadline_{};

@@ -12,7 +12,7 @@ FencingController::FencingController(const ControllerContext& context, const Lea
     : context_(context), leader_(leader), fencer_(context.executor, *this, std::move(run)) {}
 
 void FencingController::after_plan(const ClusterState& /*cluster*/, const Plan& plan) {
-  fencer_.want(plan.proof_wanted);
+  fencer_.want(plan.hosts_to_fence);
 }
 
 // The key must match too. A replacement host with the same ID has another device, and powering off
@@ -33,7 +33,7 @@ bool FencingController::may_fence(HostId host) const {
   if (!leader_.is_active() || host == context_.config.self) return false;
   const election::HostStatus status = context_.node.host(host, context_.now());
   return status.liveness == election::Liveness::lost ||
-         (status.proof_due != Time{} && status.proof_due <= context_.now());
+         (status.fencing_due != Time{} && status.fencing_due <= context_.now());
 }
 
 void FencingController::fencing_began(HostId host) {
@@ -75,7 +75,7 @@ void FencingController::clear_records() {
       record.in_brake = false;
       changes.push_back({lost, election::encode(record)});
     }
-    if (entries.contains(unjoined) && (self || status.heard)) {
+    if (entries.contains(unjoined) && (self || status.seen)) {
       changes.push_back({unjoined, std::nullopt});
       context_.events.add("host", host.name,
                           "host " + host.name + ": has joined the recovered site");

@@ -89,21 +89,21 @@ class OutageController final : public Controller {
       const bool lost = status.liveness == election::Liveness::lost;
       // A host that fails again before its first report is as unknown as before.
       const bool reported = self || leader_.report_of(id) != nullptr;
-      if (self || (status.heard && !lost)) {
+      if (self || (status.seen && !lost)) {
         after.boots[id] = self ? context_.boot : status.stamp.boot;
         if (known != before.boots.end() && known->second == after.boots[id]) stayed_on.insert(id);
         if (!reported && before.missing.contains(id)) after.missing.insert(id);
       } else if (known != before.boots.end() && !status.fencing_record &&
-                 !(status.heard && reported)) {
+                 !(status.seen && reported)) {
         after.boots.insert(*known);
         if (lost) silent.insert(id);
         const bool undecided =
-            !lost && status.liveness != election::Liveness::held && !status.unjoined;
+            !lost && status.liveness != election::Liveness::stopped && !status.unjoined;
         result.settled = result.settled && !undecided;
       }
     }
     const bool had_quorum =
-        node.members().majority([&](HostId id) { return stayed_on.contains(id); });
+        node.members().has_quorum([&](HostId id) { return stayed_on.contains(id); });
     result.grace_end = had_quorum ? grace_end_ : full_grace_end_;
     bool more_missing = false;
     for (const HostId id : silent) {

@@ -17,7 +17,7 @@ class StoppedHostsController final : public Controller {
     for (const election::Member& host : members) {
       if (!has_returned(host.id)) continue;
       context_.events.add("host", host.name, "host " + host.name + ": back, no longer held");
-      context_.catalog.write({{election::held_key(host.id), std::nullopt},
+      context_.catalog.write({{election::stopped_key(host.id), std::nullopt},
                               {held_instances_key(host.id), std::nullopt}},
                              {});
     }
@@ -27,11 +27,11 @@ class StoppedHostsController final : public Controller {
   [[nodiscard]] bool has_returned(HostId host) const {
     const election::Node& node = context_.node;
     // A newer record that is being written must not be deleted in place of the old one.
-    if (context_.catalog.is_writing_key(election::held_key(host))) return false;
+    if (context_.catalog.is_writing_key(election::stopped_key(host))) return false;
     const auto& entries = node.committed().entries;
-    const auto record = entries.find(election::held_key(host));
+    const auto record = entries.find(election::stopped_key(host));
     if (record == entries.end()) return false;
-    if (host != context_.config.self) return node.may_unhold(host, record->second, context_.now());
+    if (host != context_.config.self) return node.may_clear_stopped(host, record->second, context_.now());
     // A host can lead without a guard. It then has no host lease whose end would fence its VMs.
     return record->second != context_.process && node.host_lease_valid(context_.now());
   }

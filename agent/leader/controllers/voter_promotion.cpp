@@ -33,8 +33,8 @@ class VoterPromotionController final : public Controller {
         obsolete.push_back({entry.key, std::nullopt});
       } else {
         const election::HostStatus status = node.host(host->id, context_.now());
-        const bool online = status.heard && status.liveness == election::Liveness::alive;
-        if (online && !status.marked) candidates.insert(host->id);
+        const bool online = status.seen && status.liveness == election::Liveness::online;
+        if (online && !status.has_fencing_record) candidates.insert(host->id);
       }
     }
     if (const auto next = next_vote(node.members(), candidates)) {

@@ -6,27 +6,27 @@ namespace cierzo::reconciler {
 
 void requeue_for_fencing(Context& ctx) {
   for (const HostView& host : ctx.cluster.hosts) {
-    if (host.proof_due > ctx.cluster.now) ctx.requeue(host.proof_due);
+    if (host.fencing_due > ctx.cluster.now) ctx.requeue(host.fencing_due);
     const bool later = host.disks_released_at > ctx.cluster.now;
-    if (host.state == HostState::lost && host.lost_proof == FencingStatus::permit_ended && later) {
+    if (host.state == HostState::lost && host.lost_proof == FencingStatus::lease_expired && later) {
       ctx.requeue(host.disks_released_at);
     }
   }
 }
 
 Decision request_fencing(Context& ctx, const Subject& s) {
-  const HostView* unproven = s.copies.unproven;
-  if (const InFlight* command = ctx.index.in_flight(s.name); command && !unproven) {
+  const HostView* unfenced = s.copies.unfenced;
+  if (const InFlight* command = ctx.index.in_flight(s.name); command && !unfenced) {
     const HostView* on = ctx.index.host(command->action.on);
-    if (on->state == HostState::lost || on->proof_due != Time{}) unproven = on;
+    if (on->state == HostState::lost || on->fencing_due != Time{}) unfenced = on;
   }
-  if (!unproven) return Decision::pass();
+  if (!unfenced) return Decision::pass();
   const auto& outage = ctx.cluster.blackout;
-  if (outage && ctx.cluster.now < outage->until && outage->missing.contains(unproven->id)) {
+  if (outage && ctx.cluster.now < outage->until && outage->missing.contains(unfenced->id)) {
     ctx.requeue(outage->until);  // The host may be booting, so its power must not be cut.
-  } else if (unproven->proof_due <= ctx.cluster.now && !unproven->maintenance &&
+  } else if (unfenced->fencing_due <= ctx.cluster.now && !unfenced->maintenance &&
              !ctx.mass_failure.too_many && !ctx.cluster.maintenance) {
-    ctx.plan.proof_wanted.insert(unproven->id);
+    ctx.plan.hosts_to_fence.insert(unfenced->id);
   }
   return Decision::pass();
 }

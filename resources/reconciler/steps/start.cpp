@@ -251,8 +251,8 @@ Decision try_start(Context& ctx, ImageDistribution& images, const Subject& s) {
 
 Decision await_host(Context& ctx, const Subject& s) {
   // An instance that is about to fail over claims its capacity before lower priorities take it.
-  const HostView* unproven = s.copies.unproven;
-  const bool lost = unproven && unproven->state == HostState::lost;
+  const HostView* unfenced = s.copies.unfenced;
+  const bool lost = unfenced && unfenced->state == HostState::lost;
   const bool starts_soon = fails_over(s.instance) && (lost || s.copies.suspect);
   if (starts_soon && s.desired.resource->priority > ctx.lowest_priority) {
     PlacementRequest request = placement_request(ctx, s);

@@ -294,7 +294,7 @@ TEST_F(ChangeTest, GivesAnAddressAwayOnlyWhenNothingOfADeletedResourceRuns) {
   Report report;
   report.host = HostId{1};
   report.term = test::term;
-  report.permit_spell = 1;
+  report.lease_epoch = 1;
   Observed seen;
   seen.name = InstanceName{"site-app-1"};
   seen.presence = Presence::present;

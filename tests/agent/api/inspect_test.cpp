@@ -38,7 +38,7 @@ class LookTest : public RouterTest {
     report.host = HostId{host};
     report.boot = report.state_id = "b" + std::to_string(host);
     report.term = term;
-    report.permit_spell = 1;
+    report.lease_epoch = 1;
     report.hypervisor_answers = true;
     report.capacity.memory_total_kib = report.capacity.memory_free_kib = 1 << 20;
     report.capacity.cpus_total = report.capacity.cpus_free = 8;
@@ -143,7 +143,7 @@ TEST_F(RouterTest, TimingIsChangedByItsKeysAndKeptByTheSite) {
   EXPECT_NE(longer.body.find(R"(2s =\u003e 4s)"), std::string::npos) << longer.body;
   ASSERT_EQ(written_.size(), 1U);
   ASSERT_EQ(written_[0].at(0).key, election::timing_key);
-  EXPECT_EQ(election::decode_timing(*written_[0][0].value)->permit, 4s);
+  EXPECT_EQ(election::decode_timing(*written_[0][0].value)->host_lease, 4s);
 
   EXPECT_EQ(set("permit", "1s").status, 409) << "less than three leases";
   EXPECT_EQ(set("permit", "4").status, 409) << "without a unit";
@@ -153,7 +153,7 @@ TEST_F(RouterTest, TimingIsChangedByItsKeysAndKeptByTheSite) {
   EXPECT_EQ(set("destroy_after", "4s").status, 409);
   EXPECT_EQ(set("profile", "fast").status, 200);
   const election::Timing fast = *election::decode_timing(*written_.back()[0].value);
-  EXPECT_EQ(fast.permit, election::fast_timing().permit);
+  EXPECT_EQ(fast.host_lease, election::fast_timing().host_lease);
   EXPECT_EQ(fast.destroy_after, election::default_timing().destroy_after);
   EXPECT_EQ(set("drift", "3%").status, 409) << "likewise";
   EXPECT_EQ(set("answer", "1ms").status, 409) << "nobody could be elected, nor change it back";

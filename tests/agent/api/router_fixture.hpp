@@ -40,9 +40,9 @@ class RouterTest : public ::testing::Test,
     if (elsewhere_) return Term{elsewhere_term_, *elsewhere_};
     return leads_ ? std::optional(term) : std::nullopt;
   }
-  std::optional<election::Beat> newest_beat() const override {
+  std::optional<election::HeartbeatStamp> last_heartbeat() const override {
     if (!elsewhere_) return std::nullopt;
-    return election::Beat{{elsewhere_term_, *elsewhere_}, 77s};
+    return election::HeartbeatStamp{{elsewhere_term_, *elsewhere_}, 77s};
   }
   bool is_in_time(const Forward&) const override { return in_time_; }
   std::string explain_no_leader() const override {
@@ -67,7 +67,7 @@ class RouterTest : public ::testing::Test,
   void hand_over(HostId) override {}
   Stamp stored_stamp() const override { return {}; }
   std::optional<election::RecoveryRefusal> check_recovery(const std::set<HostId>&) const override {
-    return election::RecoveryRefusal::led;
+    return election::RecoveryRefusal::has_leader;
   }
   void recover(const election::Recovery&) override {}
   void exec(const InstanceName& instance, const api::ExecRequest&, Duration,
@@ -140,7 +140,7 @@ class RouterTest : public ::testing::Test,
     Report report;
     report.host = host;
     report.term = term;
-    report.permit_spell = 1;
+    report.lease_epoch = 1;
     leader_->report(report);
   }
 

@@ -280,7 +280,7 @@ TEST_F(RouterTest, HoldAHostWithAllThatItMayRun) {
   Report report;
   report.host = HostId{2};
   report.term = term;
-  report.permit_spell = 1;
+  report.lease_epoch = 1;
   Observed seen;
   seen.name = InstanceName{"site-app-1"};
   seen.presence = Presence::present;
@@ -297,7 +297,7 @@ TEST_F(RouterTest, HoldAHostWithAllThatItMayRun) {
   leader_->report(report);
   router_.forwarded(HostId{2}, {"id", "HOLD", "/v1/hosts/self", "run"});
   ASSERT_EQ(written_.size(), 1U);
-  EXPECT_EQ(written_[0][0].key, election::held_key(HostId{2}));
+  EXPECT_EQ(written_[0][0].key, election::stopped_key(HostId{2}));
   EXPECT_EQ(written_[0][0].value, "run");
   std::string error;
   const auto held = decode_held(*written_[0][1].value, error);
@@ -374,7 +374,7 @@ TEST_F(RouterTest, WarnOfAnImageThatNobodyHas) {
   Report report;
   report.host = HostId{1};
   report.term = term;
-  report.permit_spell = 1;
+  report.lease_epoch = 1;
   report.hypervisor_answers = true;
   report.images = {{"web.qcow2", "1"}};
   report.images_asked = {"/srv/web.img"};
@@ -493,7 +493,7 @@ TEST_F(RouterTest, WarnOfALossThatWouldFindNoRoom) {
     Report report;
     report.host = host.id;
     report.term = term;
-    report.permit_spell = 1;
+    report.lease_epoch = 1;
     report.hypervisor_answers = true;
     report.capacity.memory_total_kib = 1 << 20;
     report.capacity.cpus_total = report.capacity.cpus_free = 2;

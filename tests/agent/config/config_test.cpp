@@ -178,7 +178,7 @@ TEST(Config, every_key_is_read) {
   EXPECT_EQ(config.guard.program, "/srv/cierzo-guard");
   EXPECT_FALSE(config.guard.require);
   EXPECT_EQ(config.timing.heartbeat, 10ms);
-  EXPECT_EQ(config.timing.lease, election::fast_timing().lease);
+  EXPECT_EQ(config.timing.leader_lease, election::fast_timing().leader_lease);
   EXPECT_DOUBLE_EQ(config.timing.drift, 0.02);
   EXPECT_EQ(config.converge, 60s);
   EXPECT_EQ(config.types.back(), "/srv/types");

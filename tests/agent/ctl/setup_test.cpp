@@ -108,7 +108,7 @@ TEST_F(CtlSetup, what_a_site_says_becomes_a_good_configuration) {
                                                  bridge: "br0"
                                                  gateway: "10.77.0.1"
                                                  dns: "10.77.0.1")pb")};
-  file.settings = {message<api::SettingRow>(R"pb(key: "timing.lease" value: "600ms")pb"),
+  file.settings = {message<api::SettingRow>(R"pb(key: "timing.leader_lease" value: "600ms")pb"),
                    message<api::SettingRow>(R"pb(key: "timing.permit" value: "3000ms")pb"),
                    message<api::SettingRow>(R"pb(key: "recovery.brake" value: "40%")pb")};
   write_config(config_, config_text(file));
@@ -116,7 +116,7 @@ TEST_F(CtlSetup, what_a_site_says_becomes_a_good_configuration) {
   ASSERT_TRUE(read.config);
   EXPECT_FALSE(read.config->hosts.at(1).voter);
   EXPECT_EQ(read.config->listen, "*:7500");
-  EXPECT_EQ(read.config->timing.permit, std::chrono::seconds(3));
+  EXPECT_EQ(read.config->timing.host_lease, std::chrono::seconds(3));
   EXPECT_DOUBLE_EQ(read.config->brake_share, 0.4);
   EXPECT_THROW(write_config(config_, config_text(file)), Refusal) << "never overwritten";
 }

@@ -20,7 +20,7 @@ constexpr std::size_t looked_at = offsetof(SharedMemory, slots) + processes * si
 
 // The file's bytes, and what the processes did then.
 struct Instant {
-  std::string page;
+  std::string shm;
   bool stopped[processes];
 };
 
@@ -33,10 +33,10 @@ class GuardCrash : public GuardProcess {
     if (traced == 0) {
       // It keeps the page from here on, as cierzo-guard does; nothing that throws may get out.
       try {
-        guard::Enforcer keeper(keeper_config());
+        guard::Enforcer enforcer(enforcer_config());
         if (ptrace(PTRACE_TRACEME, 0, nullptr, nullptr) != 0) _exit(1);
         raise(SIGSTOP);
-        keeper.go_round();
+        enforcer.run_once();
         raise(SIGSTOP);
         _exit(0);
       } catch (...) {
@@ -47,7 +47,7 @@ class GuardCrash : public GuardProcess {
     waitpid(traced, &status, 0);
     EXPECT_TRUE(WIFSTOPPED(status)) << "can processes be traced here?";
     guard::MappedMemory mapped;
-    EXPECT_EQ(open_page(mapped), "");
+    EXPECT_EQ(open_shm(mapped), "");
     const char* const bytes = reinterpret_cast<const char*>(mapped.get());
     std::vector<Instant> instants;
     std::string last;
@@ -79,13 +79,13 @@ TEST_F(GuardCrash, between_two_words_of_the_page_forgets_no_pause) {
   const Child a, b, c;
   const std::vector<const Child*> children = {&a, &b, &c};
   start();
-  permit(5min);
+  host_lease(5min);
   const char* const names[] = {"a", "b", "c"};
   for (std::size_t i = 0; i < processes; ++i) EXPECT_TRUE(manage(names[i], *children[i]).ok());
   guard_.reset();
   {
     guard::MappedMemory mapped;
-    ASSERT_EQ(open_page(mapped), "");
+    ASSERT_EQ(open_shm(mapped), "");
     mapped.get()->deadline = clock_.now().count();
   }
   const std::vector<Instant> instants = step_through_a_round(children);
@@ -102,18 +102,18 @@ TEST_F(GuardCrash, between_two_words_of_the_page_forgets_no_pause) {
     std::size_t noted_by = 0;
     for (std::size_t i = 0; i < processes; ++i) {
       const auto* slot =
-          reinterpret_cast<const Slot*>(instant.page.data() + offsetof(SharedMemory, slots)) + i;
+          reinterpret_cast<const Slot*>(instant.shm.data() + offsetof(SharedMemory, slots)) + i;
       noted = std::max<guard::Generation>(noted, slot->stopped_under);
       noted_by += slot->stopped_under != 0 ? 1 : 0;
     }
     partial = partial || (noted_by > 0 && noted_by < processes);
     all_ran = all_ran || (!instant.stopped[0] && !instant.stopped[1] && !instant.stopped[2]);
     all_stopped = all_stopped || (instant.stopped[0] && instant.stopped[1] && instant.stopped[2]);
-    std::ofstream(page_, std::ios::binary | std::ios::trunc) << instant.page;
+    std::ofstream(shm_, std::ios::binary | std::ios::trunc) << instant.shm;
     connect();
-    permit(5min);
-    guard::Enforcer next(keeper_config());
-    next.go_round();
+    host_lease(5min);
+    guard::Enforcer next(enforcer_config());
+    next.run_once();
     for (std::size_t i = 0; i < processes; ++i) {
       EXPECT_TRUE(becomes(*children[i], 'T')) << names[i] << " at instant " << which;
       const auto under = link_->stopped_under({names[i]});

@@ -54,9 +54,9 @@ class Child {
   }
   [[nodiscard]] pid_t pid() const { return pid_; }
   [[nodiscard]] HypervisorProcess process() const {
-    return {pid_, guard::see_process(pid_).started, false};
+    return {pid_, guard::read_process_stat(pid_).started, false};
   }
-  [[nodiscard]] char state() const { return guard::see_process(pid_).state; }
+  [[nodiscard]] char state() const { return guard::read_process_stat(pid_).state; }
 
  private:
   pid_t pid_ = 0;
@@ -67,8 +67,8 @@ class Child {
 class Running {
  public:
   explicit Running(guard::EnforcerConfig config)
-      : keeper_(std::make_unique<guard::Enforcer>(std::move(config))), thread_([this] {
-          while (!stop_) keeper_->go_round();
+      : enforcer_(std::make_unique<guard::Enforcer>(std::move(config))), thread_([this] {
+          while (!stop_) enforcer_->run_once();
         }) {}
   Running(const Running&) = delete;
   Running& operator=(const Running&) = delete;
@@ -80,10 +80,10 @@ class Running {
     stop_ = true;
     thread_.join();
   }
-  guard::Enforcer& keeper() { return *keeper_; }
+  guard::Enforcer& enforcer() { return *enforcer_; }
 
  private:
-  std::unique_ptr<guard::Enforcer> keeper_;
+  std::unique_ptr<guard::Enforcer> enforcer_;
   std::atomic<bool> stop_ = false;
   std::thread thread_;
 };
@@ -96,31 +96,31 @@ class GuardProcess : public ::testing::Test {
   GuardProcess() {
     char made[] = "/tmp/cierzo-guard-XXXXXX";  // mkdtemp() wants these.
     folder_ = mkdtemp(made);
-    page_ = folder_ + "/page";
+    shm_ = folder_ + "/page";
   }
   ~GuardProcess() override { std::filesystem::remove_all(folder_); }
 
-  [[nodiscard]] guard::EnforcerConfig keeper_config(std::vector<std::string> agent = {}) const {
+  [[nodiscard]] guard::EnforcerConfig enforcer_config(std::vector<std::string> agent = {}) const {
     guard::EnforcerConfig config;
-    config.page = page_;
+    config.shared_memory = shm_;
     config.agent = std::move(agent);
     return config;
   }
   [[nodiscard]] GuardClientConfig link_config() const {
     GuardClientConfig config;
-    config.page = page_;
+    config.shared_memory = shm_;
     config.boot = boot_id();
     return config;
   }
   void start(std::vector<std::string> agent = {}) {
-    guard_ = std::make_unique<Running>(keeper_config(std::move(agent)));
+    guard_ = std::make_unique<Running>(enforcer_config(std::move(agent)));
     if (!link_) connect();
   }
   void connect() {
     link_ = std::make_unique<GuardClient>(link_config());
-    link_->set_lengths(10min, 10min);
+    link_->set_durations(10min, 10min);
   }
-  void permit(Duration length) {
+  void host_lease(Duration length) {
     const Time now = clock_.now();
     link_->set_deadline(now + length, now);
   }
@@ -138,29 +138,29 @@ class GuardProcess : public ::testing::Test {
   static bool becomes(const Child& child, char state) {
     return within(10s, [&] { return child.state() == state; });
   }
-  std::string open_page(guard::MappedMemory& mapped) {
+  std::string open_shm(guard::MappedMemory& mapped) {
     guard::OlderGuard older;
-    return mapped.open(page_, boot_id(), older);
+    return mapped.open(shm_, boot_id(), older);
   }
   // What a page of this program begins with, then changed at one place.
-  void write_page(std::size_t at, char value, std::size_t size) {
-    { const Running once(keeper_config()); }
-    std::fstream file(page_, std::ios::in | std::ios::out | std::ios::binary);
+  void write_shm(std::size_t at, char value, std::size_t size) {
+    { const Running once(enforcer_config()); }
+    std::fstream file(shm_, std::ios::in | std::ios::out | std::ios::binary);
     file.seekp(static_cast<std::streamoff>(at));
     file.put(value);
     file.close();
-    std::filesystem::resize_file(page_, size);
+    std::filesystem::resize_file(shm_, size);
   }
   std::string refusal() {
     try {
-      const guard::Enforcer keeper(keeper_config());
+      const guard::Enforcer enforcer(enforcer_config());
       return {};
     } catch (const std::runtime_error& error) {
       return error.what();
     }
   }
 
-  std::string folder_, page_;
+  std::string folder_, shm_;
   Clock clock_;
   std::unique_ptr<Running> guard_;
   std::unique_ptr<GuardClient> link_;

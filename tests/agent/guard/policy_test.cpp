@@ -15,21 +15,21 @@ using Order = Process::Order;
 class GuardRules : public ::testing::Test {
  protected:
   GuardRules() {
-    wishes_.permit = 2s;
-    wishes_.destroy_after = 5s;
-    wishes_.deadline = 12s;
+    lease_state_.host_lease = 2s;
+    lease_state_.destroy_after = 5s;
+    lease_state_.deadline = 12s;
   }
 
-  Look at(Time now) { return look(wishes_, now, memory_, processes_); }
+  Evaluation at(Time now) { return evaluate(lease_state_, now, memory_, processes_); }
   // As the agent does it. (agent/guard/client/client.cpp)
   void extend(Time deadline, Time now) {
-    if (wishes_.deadline <= now) ++wishes_.late;
-    wishes_.deadline = deadline;
+    if (lease_state_.deadline <= now) ++lease_state_.late;
+    lease_state_.deadline = deadline;
   }
   bool runs(std::size_t which = 0) const { return processes_[which].stopped_under == 0; }
 
-  Wishes wishes_;
-  Memory memory_;
+  LeaseState lease_state_;
+  PauseState memory_;
   std::array<Process, 3> processes_{};
 };
 
@@ -65,7 +65,7 @@ TEST_F(GuardRules, a_permit_resumes_nothing) {
   extend(14s, 12s + 500ms);
   (void)at(13s);
   EXPECT_FALSE(runs());
-  EXPECT_NE(processes_[0].order, Order::go_on);
+  EXPECT_NE(processes_[0].order, Order::resume);
 }
 
 TEST_F(GuardRules, continues_on_a_command_and_looks_again) {
@@ -74,7 +74,7 @@ TEST_F(GuardRules, continues_on_a_command_and_looks_again) {
   EXPECT_FALSE(at(12s + 500ms).paused) << "what stands still already is not paused again";
   processes_[0].continue_under = 1;
   EXPECT_TRUE(at(13s).again) << "the deadline may have passed while it was continued";
-  EXPECT_EQ(processes_[0].order, Order::go_on);
+  EXPECT_EQ(processes_[0].order, Order::resume);
   EXPECT_TRUE(runs());
   EXPECT_FALSE(at(13s).again);
   EXPECT_EQ(processes_[0].order, Order::none);
@@ -142,9 +142,9 @@ TEST_F(GuardRules, an_extension_in_time_is_none) {
 }
 
 TEST_F(GuardRules, no_deadline_lies_further_ahead_than_a_permit_is_long) {
-  wishes_.deadline = 14s;
+  lease_state_.deadline = 14s;
   EXPECT_FALSE(at(12s).paused);
-  wishes_.deadline = 14s + 6ms;
+  lease_state_.deadline = 14s + 6ms;
   EXPECT_TRUE(at(12s).paused) << "nobody gives such a permit";
 }
 
@@ -212,14 +212,14 @@ TEST_F(GuardRules, kills_at_once_what_writes_to_memory_by_itself) {
 }
 
 TEST_F(GuardRules, a_guard_that_stands_down_lets_everything_run) {
-  wishes_.deadline = stood_down;
+  lease_state_.deadline = disarmed;
   EXPECT_EQ(at(1h).next, Time::max());
   EXPECT_TRUE(runs());
 }
 
 // What is in the page while it stands down is no deadline that has passed. (rule 14)
 TEST_F(GuardRules, arming_after_standing_down_is_not_a_passed_deadline) {
-  wishes_.deadline = stood_down;
+  lease_state_.deadline = disarmed;
   (void)at(1h);
   extend(1h + 2s, 1h);
   EXPECT_FALSE(at(1h).paused);
@@ -227,7 +227,7 @@ TEST_F(GuardRules, arming_after_standing_down_is_not_a_passed_deadline) {
 }
 
 TEST_F(GuardRules, where_there_never_was_a_permit_nothing_runs) {
-  wishes_.deadline = Time{};
+  lease_state_.deadline = Time{};
   processes_[1].shared = true;
   EXPECT_TRUE(at(100s).paused);
   EXPECT_EQ(processes_[1].order, Order::stop) << "its time to let go of the disk begins now";
@@ -236,10 +236,10 @@ TEST_F(GuardRules, where_there_never_was_a_permit_nothing_runs) {
 // The guard may be killed at any instant; what it must know is in the page.
 TEST_F(GuardRules, a_new_guard_goes_on_where_the_old_one_was) {
   (void)at(12s);
-  auto page = processes_;
-  Memory memory = memory_;
-  EXPECT_FALSE(look(wishes_, 13s, memory, page).paused);
-  EXPECT_EQ(page[0].stopped_under, 1U);
+  auto shm = processes_;
+  PauseState memory = memory_;
+  EXPECT_FALSE(evaluate(lease_state_, 13s, memory, shm).paused);
+  EXPECT_EQ(shm[0].stopped_under, 1U);
 }
 
 TEST_F(GuardRules, at_its_end_kills_what_is_paused_and_nothing_else) {
@@ -248,11 +248,11 @@ TEST_F(GuardRules, at_its_end_kills_what_is_paused_and_nothing_else) {
   (void)at(13s);
   processes_[0].continue_under = 1;
   (void)at(13s);
-  end(wishes_, processes_);
+  end(lease_state_, processes_);
   EXPECT_EQ(processes_[0].order, Order::none) << "it runs";
   EXPECT_EQ(processes_[1].order, Order::kill) << "others would let it run";
-  wishes_.deadline = stood_down;
-  end(wishes_, processes_);
+  lease_state_.deadline = disarmed;
+  end(lease_state_, processes_);
   EXPECT_EQ(processes_[1].order, Order::none);
 }
 
@@ -262,28 +262,28 @@ TEST_F(GuardRules, a_mutation_turns_its_rule_off) {
     Mutations mutations;
     return mutations.set(static_cast<std::size_t>(which));
   };
-  (void)look(wishes_, 13s, memory_, processes_, with(Mutation::pause));
+  (void)evaluate(lease_state_, 13s, memory_, processes_, with(Mutation::pause));
   EXPECT_TRUE(runs());
   extend(15s, 14s);
-  (void)look(wishes_, 14s, memory_, processes_, with(Mutation::thaw));
+  (void)evaluate(lease_state_, 14s, memory_, processes_, with(Mutation::thaw));
   EXPECT_TRUE(runs());
-  wishes_.deadline = 1h;
-  (void)look(wishes_, 14s, memory_, processes_, with(Mutation::beyond));
+  lease_state_.deadline = 1h;
+  (void)evaluate(lease_state_, 14s, memory_, processes_, with(Mutation::beyond));
   EXPECT_TRUE(runs());
-  wishes_.deadline = 15s;
-  (void)look(wishes_, 15s, memory_, processes_);
+  lease_state_.deadline = 15s;
+  (void)evaluate(lease_state_, 15s, memory_, processes_);
   EXPECT_FALSE(runs());
   processes_[1] = Process{};
-  (void)look(wishes_, 15s, memory_, processes_, with(Mutation::starting));
+  (void)evaluate(lease_state_, 15s, memory_, processes_, with(Mutation::starting));
   EXPECT_TRUE(runs(1));
   processes_[0].shared = true;
-  (void)look(wishes_, 30s, memory_, processes_, with(Mutation::destroy));
+  (void)evaluate(lease_state_, 30s, memory_, processes_, with(Mutation::destroy));
   EXPECT_EQ(processes_[0].order, Order::none);
   extend(42s, 40s);
   processes_[0].continue_under = 77;
-  (void)look(wishes_, 40s, memory_, processes_);
+  (void)evaluate(lease_state_, 40s, memory_, processes_);
   processes_[0].continue_under = 77;
-  (void)look(wishes_, 40s, memory_, processes_, with(Mutation::generation));
+  (void)evaluate(lease_state_, 40s, memory_, processes_, with(Mutation::generation));
   EXPECT_TRUE(runs());
 }
 

@@ -38,13 +38,13 @@ long locked_kib(pid_t pid) {
 // The program, with standard error where the test wants it.
 class Program {
  public:
-  Program(const std::string& page, int standard_error, Rights rights = Rights::inherited) {
+  Program(const std::string& shm, int standard_error, Rights rights = Rights::inherited) {
     pid_ = fork();
     if (pid_ == 0) {
       dup2(standard_error, STDERR_FILENO);
       close_range(3, ~0U, 0);
       if (rights == Rights::none) give_up_rights();
-      execl(CIERZO_GUARD, CIERZO_GUARD, "--page", page.c_str(), nullptr);
+      execl(CIERZO_GUARD, CIERZO_GUARD, "--page", shm.c_str(), nullptr);
       _exit(127);
     }
   }
@@ -109,10 +109,10 @@ class GuardProgram : public GuardProcess {
 };
 
 TEST_F(GuardProgram, waits_for_nobody_who_does_not_read_its_log) {
-  Program program(page_, pipe_[1]);
+  Program program(shm_, pipe_[1]);
   connect_when_it_looks();
   const Child child;
-  permit(300ms);
+  host_lease(300ms);
   EXPECT_TRUE(manage("a", child).ok());
   EXPECT_TRUE(becomes(child, 'T'));
   // It has said so, and goes on looking.
@@ -124,7 +124,7 @@ TEST_F(GuardProgram, waits_for_nobody_who_does_not_read_its_log) {
 
 TEST_F(GuardProgram, is_locked_in_memory_and_runs_in_real_time_unless_it_says_otherwise) {
   (void)read_log();
-  const Program program(page_, pipe_[1]);
+  const Program program(shm_, pipe_[1]);
   const std::string said = first_words();
   const int policy = sched_getscheduler(program.pid());
   EXPECT_EQ(policy == (SCHED_FIFO | SCHED_RESET_ON_FORK), said.find("no real-time") == said.npos)
@@ -134,13 +134,13 @@ TEST_F(GuardProgram, is_locked_in_memory_and_runs_in_real_time_unless_it_says_ot
 
 TEST_F(GuardProgram, without_rights_says_what_to_allow_and_pauses_all_the_same) {
   (void)read_log();
-  const Program program(page_, pipe_[1], Rights::none);
+  const Program program(shm_, pipe_[1], Rights::none);
   const std::string said = first_words();
   EXPECT_NE(said.find("allow it: CAP_IPC_LOCK"), said.npos) << said;
   EXPECT_NE(said.find("allow it: CAP_SYS_NICE"), said.npos) << said;
   connect_when_it_looks();
   const Child child;
-  permit(300ms);
+  host_lease(300ms);
   EXPECT_TRUE(manage("a", child).ok());
   EXPECT_TRUE(becomes(child, 'T'));
 }
@@ -155,9 +155,9 @@ TEST_F(GuardProgram, is_started_by_the_agent_and_again_when_it_dies) {
     pid_t looks = 0;
     ASSERT_TRUE(within(10s, [&] {
       link_->beat(clock_.now());
-      guard::MappedMemory page;
-      if (!link_->alive(clock_.now()) || !open_page(page).empty()) return false;
-      looks = static_cast<pid_t>(page.get()->guard.pid);
+      guard::MappedMemory shm;
+      if (!link_->alive(clock_.now()) || !open_shm(shm).empty()) return false;
+      looks = static_cast<pid_t>(shm.get()->guard.pid);
       return looks > 0 && looks != killed;
     })) << link_->error(clock_.now());
     ASSERT_EQ(::kill(looks, SIGKILL), 0);
@@ -169,10 +169,10 @@ TEST_F(GuardProgram, is_started_by_the_agent_and_again_when_it_dies) {
 // `systemctl stop cierzo-guard` while the host holds a permit: nothing is paused, so nothing is
 // killed. No stamps leave any more, and when the permit ends the agent stops what the guard held.
 TEST_F(GuardProgram, when_it_is_stopped_while_armed_the_agent_pauses_at_the_permits_end) {
-  Program program(page_, STDERR_FILENO);
+  Program program(shm_, STDERR_FILENO);
   connect_when_it_looks();
   const Child child, ignored;
-  permit(5min);
+  host_lease(5min);
   EXPECT_TRUE(manage("a", child).ok());
   EXPECT_TRUE(manage("b", ignored, true).ok());
   EXPECT_EQ(program.end(SIGTERM), 0);
@@ -187,32 +187,32 @@ TEST_F(GuardProgram, when_it_is_stopped_while_armed_the_agent_pauses_at_the_perm
     EXPECT_NE(child.state(), 'T') << "before its permit has ended";
     return clock_.now() > gone + several_looks;
   }));
-  permit(0ms);
+  host_lease(0ms);
   EXPECT_TRUE(within(10s, [&] {
     link_->beat(clock_.now());
     return child.state() == 'T';
   }));
   EXPECT_NE(ignored.state(), 'T');
   // The next guard takes it for paused: a command resumes it.
-  Program next(page_, STDERR_FILENO);
+  Program next(shm_, STDERR_FILENO);
   EXPECT_TRUE(within(10s, [&] { return link_->alive(clock_.now()); }));
   EXPECT_TRUE(within(10s, [&] { return link_->stopped_under({"a"}) != 0; }));
-  permit(5min);
-  EXPECT_TRUE(link_->go_on({"a"}, link_->stopped_under({"a"})).ok());
+  host_lease(5min);
+  EXPECT_TRUE(link_->resume({"a"}, link_->stopped_under({"a"})).ok());
   EXPECT_TRUE(becomes(child, 'S'));
 }
 
 // By then others may have them: so it must be where nobody starts the guard again.
 TEST_F(GuardProgram, when_it_is_gone_for_good_the_agent_lets_go_of_shared_disks) {
-  Program program(page_, STDERR_FILENO);
+  Program program(shm_, STDERR_FILENO);
   connect_when_it_looks();
-  link_->set_lengths(10min, 500ms);
+  link_->set_durations(10min, 500ms);
   const Child own, shared;
-  permit(5min);
+  host_lease(5min);
   EXPECT_TRUE(manage("a", own).ok());
   EXPECT_TRUE(manage("b", shared, false, true).ok());
   EXPECT_EQ(program.end(SIGTERM), 0);
-  permit(0ms);
+  host_lease(0ms);
   EXPECT_TRUE(within(10s, [&] {
     link_->beat(clock_.now());
     return shared.state() == 'Z';
@@ -222,7 +222,7 @@ TEST_F(GuardProgram, when_it_is_gone_for_good_the_agent_lets_go_of_shared_disks)
 
 // Zero in the page is no time at which a permit ended.
 TEST_F(GuardProgram, when_it_is_gone_before_the_first_permit_the_agent_kills_nothing) {
-  Program program(page_, STDERR_FILENO);
+  Program program(shm_, STDERR_FILENO);
   connect_when_it_looks();
   const Child shared;
   EXPECT_TRUE(manage("a", shared, false, true).ok());

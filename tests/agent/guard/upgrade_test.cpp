@@ -27,9 +27,9 @@ class GuardUpgrade : public GuardProcess {
   // is common at its place, and more behind the page's fields and each slot's.
   void becomes_version(std::uint32_t version, std::size_t more = 24) {
     std::string old(sizeof(SharedMemory), '\0');
-    std::ifstream(page_, std::ios::binary).read(old.data(), sizeof(SharedMemory));
-    const Slot* const slots = reinterpret_cast<const Slot*>(old.data() + guard::common_page);
-    std::string made = old.substr(0, guard::common_page) + std::string(more, 'n');
+    std::ifstream(shm_, std::ios::binary).read(old.data(), sizeof(SharedMemory));
+    const Slot* const slots = reinterpret_cast<const Slot*>(old.data() + guard::common_header_size);
+    std::string made = old.substr(0, guard::common_header_size) + std::string(more, 'n');
     const auto put = [&made](std::size_t at, std::uint32_t value) {
       std::memcpy(made.data() + at, &value, sizeof value);
     };
@@ -42,13 +42,13 @@ class GuardUpgrade : public GuardProcess {
       made.append(more, 's');
     }
     put(offsetof(SharedMemory, size), static_cast<std::uint32_t>(made.size()));
-    std::ofstream(page_, std::ios::binary | std::ios::trunc) << made;
+    std::ofstream(shm_, std::ios::binary | std::ios::trunc) << made;
     forget_this_agent();
   }
   // This process, which plays the agent, is not to be killed as another version's.
   void forget_this_agent() {
     std::int64_t pid = 0;
-    std::fstream file(page_, std::ios::in | std::ios::out | std::ios::binary);
+    std::fstream file(shm_, std::ios::in | std::ios::out | std::ios::binary);
     file.seekg(offsetof(SharedMemory, agent));
     file.read(reinterpret_cast<char*>(&pid), sizeof pid);
     if (pid != getpid()) return;
@@ -61,7 +61,7 @@ class GuardUpgrade : public GuardProcess {
   void name_guard(const Child& child) {
     const std::int64_t pid = child.pid();
     const std::uint64_t started = child.process().started;
-    std::fstream file(page_, std::ios::in | std::ios::out | std::ios::binary);
+    std::fstream file(shm_, std::ios::in | std::ios::out | std::ios::binary);
     file.seekp(offsetof(SharedMemory, guard));
     file.write(reinterpret_cast<const char*>(&pid), sizeof pid);
     file.write(reinterpret_cast<const char*>(&started), sizeof started);
@@ -82,11 +82,11 @@ class GuardUpgrade : public GuardProcess {
 TEST_F(GuardUpgrade, the_new_guard_goes_on_with_what_the_old_one_held) {
   start();
   const Child running, ignored;
-  permit(5min);
+  host_lease(5min);
   const Time deadline = link_->deadline();
   EXPECT_TRUE(manage("a", running).ok());
   EXPECT_TRUE(manage("b", ignored, true).ok());
-  link_->note_complete(link_->era());
+  link_->set_complete(link_->mapping_id());
   guard_.reset();
   becomes_version(3);
   start();
@@ -96,7 +96,7 @@ TEST_F(GuardUpgrade, the_new_guard_goes_on_with_what_the_old_one_held) {
   EXPECT_EQ(link_->deadline(), deadline);
   EXPECT_NE(running.state(), 'T') << "it has its permit yet";
   EXPECT_TRUE(manage("a", running).ok()) << "held";
-  permit(0ms);
+  host_lease(0ms);
   EXPECT_TRUE(becomes(running, 'T')) << "and is paused when that has passed";
   EXPECT_NE(ignored.state(), 'T');
 }
@@ -104,7 +104,7 @@ TEST_F(GuardUpgrade, the_new_guard_goes_on_with_what_the_old_one_held) {
 TEST_F(GuardUpgrade, what_was_paused_stays_so_under_its_generation) {
   start();
   const Child child;
-  permit(0ms);
+  host_lease(0ms);
   EXPECT_TRUE(manage("a", child).ok());
   const auto generation = link_->stopped_under({"a"});
   guard_.reset();
@@ -112,10 +112,10 @@ TEST_F(GuardUpgrade, what_was_paused_stays_so_under_its_generation) {
   start();
   connect();
   EXPECT_EQ(link_->stopped_under({"a"}), generation);
-  permit(5min);
+  host_lease(5min);
   await_looks();
   EXPECT_EQ(child.state(), 'T') << "a permit resumes nothing";
-  EXPECT_TRUE(link_->go_on({"a"}, generation).ok());
+  EXPECT_TRUE(link_->resume({"a"}, generation).ok());
   EXPECT_TRUE(becomes(child, 'S'));
 }
 
@@ -123,16 +123,16 @@ TEST_F(GuardUpgrade, what_was_paused_stays_so_under_its_generation) {
 TEST_F(GuardUpgrade, a_guard_that_stood_down_stands_down_in_the_next_version) {
   start();
   const Child child;
-  permit(100ms);
+  host_lease(100ms);
   EXPECT_TRUE(manage("a", child).ok());
-  link_->stand_down();
+  link_->disarm();
   guard_.reset();
   becomes_version(3);
   start();
   connect();
   await_looks();
   EXPECT_NE(child.state(), 'T');
-  permit(5min);
+  host_lease(5min);
   await_looks();
   EXPECT_NE(child.state(), 'T') << "arming is no passed deadline";
 }
@@ -141,12 +141,12 @@ TEST_F(GuardUpgrade, a_guard_that_stood_down_stands_down_in_the_next_version) {
 // at once, and its unit starts the installed one.
 TEST_F(GuardUpgrade, the_new_guard_replaces_the_agent_of_the_other_version) {
   start();
-  permit(5min);
+  host_lease(5min);
   Child agent;
   {
     guard::MappedMemory mapped;
-    ASSERT_EQ(open_page(mapped), "");
-    mapped.get()->permit =
+    ASSERT_EQ(open_shm(mapped), "");
+    mapped.get()->host_lease =
         Duration(10min).count();  // Were it waited for, that would be half of it.
     mapped.get()->agent.started = agent.process().started;
     mapped.get()->agent.pid = agent.pid();
@@ -165,13 +165,13 @@ TEST_F(GuardUpgrade, the_new_guard_replaces_the_agent_of_the_other_version) {
 TEST_F(GuardUpgrade, the_new_agent_ends_an_older_guard_and_only_once) {
   start();
   const Child paused;
-  permit(0ms);
+  host_lease(0ms);
   EXPECT_TRUE(manage("a", paused).ok());
   const auto generation = link_->stopped_under({"a"});
   guard_.reset();
   auto old_guard = std::make_unique<Child>();
   name_guard(*old_guard);
-  GuardClient newer({page_, boot_id(), {}, guard::page_version + 1});
+  GuardClient newer({shm_, boot_id(), {}, guard::layout_version + 1});
   old_guard->reap();
   const std::string why = newer.error(clock_.now());
   EXPECT_NE(why.find("systemctl restart cierzo-guard"), std::string::npos) << why;
@@ -181,7 +181,7 @@ TEST_F(GuardUpgrade, the_new_agent_ends_an_older_guard_and_only_once) {
   newer.beat(clock_.now());
   EXPECT_TRUE(becomes(again, 'S')) << "if the same one comes back, a person has to look";
   EXPECT_EQ(paused.state(), 'T');
-  const Running installed({page_, {}, guard::page_version + 1});
+  const Running installed({shm_, {}, guard::layout_version + 1});
   EXPECT_TRUE(within(10s, [&] {
     newer.beat(clock_.now());
     return newer.alive(clock_.now());
@@ -194,7 +194,7 @@ TEST_F(GuardUpgrade, the_new_agent_ends_an_older_guard_and_only_once) {
 TEST_F(GuardUpgrade, an_agent_pauses_by_a_page_of_another_version_when_its_deadline_passes) {
   start();
   const Child running, ignored;
-  permit(300ms);
+  host_lease(300ms);
   const Time deadline = link_->deadline();
   EXPECT_TRUE(manage("a", running).ok());
   EXPECT_TRUE(manage("b", ignored, true).ok());
@@ -212,13 +212,13 @@ TEST_F(GuardUpgrade, an_agent_whose_page_is_gone_or_torn_pauses_by_what_it_said)
     start();
     connect();
     const Child running;
-    permit(300ms);
+    host_lease(300ms);
     EXPECT_TRUE(manage("a", running).ok());
     guard_.reset();
-    std::filesystem::remove(page_);
-    if (torn) std::ofstream(page_) << "torn";
+    std::filesystem::remove(shm_);
+    if (torn) std::ofstream(shm_) << "torn";
     EXPECT_TRUE(is_paused_by(*link_, running)) << torn;
-    std::filesystem::remove(page_);
+    std::filesystem::remove(shm_);
   }
 }
 
@@ -226,7 +226,7 @@ TEST_F(GuardUpgrade, an_agent_whose_page_is_gone_or_torn_pauses_by_what_it_said)
 TEST_F(GuardUpgrade, the_new_agent_keeps_the_permit_that_the_older_page_holds) {
   start();
   const Child child;
-  permit(5min);
+  host_lease(5min);
   const Time deadline = link_->deadline();
   EXPECT_TRUE(manage("a", child).ok());
   link_.reset();
@@ -234,10 +234,10 @@ TEST_F(GuardUpgrade, the_new_agent_keeps_the_permit_that_the_older_page_holds) {
   forget_this_agent();
   const Child old_guard;
   name_guard(old_guard);
-  GuardClient newer({page_, boot_id(), {}, guard::page_version + 1});
+  GuardClient newer({shm_, boot_id(), {}, guard::layout_version + 1});
   EXPECT_EQ(newer.deadline(), deadline) << "its node begins with that one";
   EXPECT_FALSE(newer.alive(clock_.now()));
-  const Running installed({page_, {}, guard::page_version + 1});
+  const Running installed({shm_, {}, guard::layout_version + 1});
   EXPECT_TRUE(within(10s, [&] {
     newer.beat(clock_.now());
     return newer.alive(clock_.now());
@@ -247,7 +247,7 @@ TEST_F(GuardUpgrade, the_new_agent_keeps_the_permit_that_the_older_page_holds) {
 }
 
 TEST_F(GuardUpgrade, an_older_agent_leaves_the_newer_guard_alone) {
-  guard_ = std::make_unique<Running>(guard::EnforcerConfig{page_, {}, guard::page_version + 1});
+  guard_ = std::make_unique<Running>(guard::EnforcerConfig{shm_, {}, guard::layout_version + 1});
   guard_->halt();
   const Child newer;
   name_guard(newer);
@@ -263,11 +263,11 @@ TEST_F(GuardUpgrade, guards_that_start_at_once_leave_one_page) {
   enum class Before { nothing, another_boot, another_version };
   for (const Before before : {Before::nothing, Before::another_boot, Before::another_version}) {
     for (int round = 0; round < 200; ++round) {
-      std::filesystem::remove(page_);
-      if (before != Before::nothing) write_page(16, 'x', sizeof(SharedMemory));
+      std::filesystem::remove(shm_);
+      if (before != Before::nothing) write_shm(16, 'x', sizeof(SharedMemory));
       if (before == Before::another_version) {
-        std::filesystem::remove(page_);
-        { const Running once(keeper_config()); }
+        std::filesystem::remove(shm_);
+        { const Running once(enforcer_config()); }
         becomes_version(3);
       }
       std::array<guard::MappedMemory, 2> pages;
@@ -276,7 +276,7 @@ TEST_F(GuardUpgrade, guards_that_start_at_once_leave_one_page) {
       const auto create = [&](std::size_t which) {
         together.arrive_and_wait();
         try {
-          pages[which].create(page_, boot_id());
+          pages[which].create(shm_, boot_id());
           made[which] = true;
         } catch (const std::runtime_error&) {
           return;  // There is another: what is asked for.
@@ -286,7 +286,7 @@ TEST_F(GuardUpgrade, guards_that_start_at_once_leave_one_page) {
       create(0);
       other.join();
       ASSERT_NE(made[0], made[1]) << "round " << round;
-      ASSERT_TRUE(pages[made[0] ? 0 : 1].is_at(page_)) << "round " << round;
+      ASSERT_TRUE(pages[made[0] ? 0 : 1].is_at(shm_)) << "round " << round;
     }
   }
 }
@@ -295,7 +295,7 @@ TEST_F(GuardUpgrade, refuses_a_page_whose_slots_are_not_in_it) {
   start();
   guard_.reset();
   becomes_version(3);
-  std::filesystem::resize_file(page_, std::filesystem::file_size(page_) - 8);
+  std::filesystem::resize_file(shm_, std::filesystem::file_size(shm_) - 8);
   EXPECT_NE(refusal().find("torn"), std::string::npos) << refusal();
 }
 

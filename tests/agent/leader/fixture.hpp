@@ -47,7 +47,7 @@ class LeaderTest : public ::testing::Test, public test::FakeCluster {
     report.boot = "boot" + std::to_string(host);
     report.state_id = "state" + std::to_string(host);
     report.term = term;
-    report.permit_spell = 1;
+    report.lease_epoch = 1;
     report.hypervisor_answers = true;
     report.capacity.memory_total_kib = report.capacity.memory_free_kib = 1 << 20;
     report.capacity.cpus_total = report.capacity.cpus_free = 8;

@@ -38,7 +38,7 @@ class Recorder : public NoGuard {
     return {};
   }
   [[nodiscard]] bool complete() const override { return complete_; }
-  void note_complete(std::uint64_t) override { complete_ = true; }
+  void set_complete(std::uint64_t) override { complete_ = true; }
   std::set<InstanceName> held;
 
  private:

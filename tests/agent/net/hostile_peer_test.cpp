@@ -215,7 +215,7 @@ TEST_F(Hostile, a_gigabyte_that_is_announced_or_sent_is_not_taken_in) {
   (void)huge.send(zmq::message_t(std::size_t{64} << 20), zmq::send_flags::dontwait);
   expect_others_are_heard([] {}, "beside a gigabyte");
   EXPECT_LT(resident_mib(), before + 300);
-  EXPECT_EQ(link_of_two().rubbish, 0U);
+  EXPECT_EQ(link_of_two().malformed, 0U);
 }
 
 // Keeps what goes to the host over each connection.
@@ -286,14 +286,14 @@ TEST_F(Hostile, what_was_recorded_and_is_played_back_is_nothing) {
 
 TEST_F(Hostile, a_host_that_sends_nothing_but_rubbish_is_hung_up_on) {
   zmq::socket_t bad = stranger(host_, &keys_two_);
-  const auto rubbish = [&] {
+  const auto malformed = [&] {
     for (int i = 0; i < 50; ++i) say(bad, "rubbish");
   };
-  expect_others_are_heard(rubbish, "beside rubbish");
+  expect_others_are_heard(malformed, "beside rubbish");
   // Made anew each time: what a connection sent before counts no more.
   EXPECT_TRUE(eventually(io_, [&] {
-    rubbish();
-    return link_of_two().rubbish > 1000;
+    malformed();
+    return link_of_two().malformed > 1000;
   }));
   const auto lines = std::count_if(host_.said.begin(), host_.said.end(), [](const auto& line) {
     return line.find("dropped a message of node2") != std::string::npos;

@@ -31,7 +31,7 @@ class GuestsTest : public TransportTest {
     Transport::Events events;
     events.message = [this](HostId, const PeerMessage&) { ++messages_; };
     events.log = [](const std::string&) {};
-    events.guest = [this](const api::JoinRequest& request, const GuestAnswer& answer) {
+    events.join_request = [this](const api::JoinRequest& request, const JoinReply& answer) {
       asked_.push_back(request);
       answer(status_, "{}");
     };

@@ -103,8 +103,8 @@ TEST_F(TransportTest, a_domain_that_moves_has_room_while_it_does) {
   TunnelPart part;
   part.bytes = std::string(passage_bytes_max, 'x');
   EXPECT_FALSE(first.transport->send(two, part)) << "nothing moves";
-  first.transport->set_passing(two, true);
-  second.transport->set_passing(one, true);
+  first.transport->set_tunnel_open(two, true);
+  second.transport->set_tunnel_open(one, true);
   constexpr std::uint64_t parts = 3000;  // 188 MiB
   ASSERT_TRUE(eventually(
       io_,
@@ -118,7 +118,7 @@ TEST_F(TransportTest, a_domain_that_moves_has_room_while_it_does) {
   EXPECT_TRUE(first.transport->send(two, result("beside")));
   EXPECT_TRUE(eventually(io_, [&] { return second.has("beside"); }));
   EXPECT_EQ(second.link().unread, 0U);
-  first.transport->set_passing(two, false);
+  first.transport->set_tunnel_open(two, false);
   EXPECT_TRUE(eventually(io_, [&] { return !first.transport->send(two, part); }));
 }
 
@@ -161,7 +161,7 @@ TEST_F(TransportTest, a_peer_of_another_protocol_version_is_refused_with_a_reaso
   const auto send_until_dropped = [&] {
     say(other, encode_as(newer, Hello{newer, "9.9.9", "process", true}));
     say(other, encode_as(newer, result("newer")));
-    return host.link().rubbish >= 3 && !host.refusals.empty();
+    return host.link().malformed >= 3 && !host.refusals.empty();
   };
   ASSERT_TRUE(eventually(io_, send_until_dropped));
   const std::string reason = "the agent on node2 is refused: it uses protocol version " +
@@ -190,7 +190,7 @@ TEST_F(TransportTest, rubbish_is_dropped_and_counted_and_harms_nobody) {
   say(socket, encode(result("good")));
 
   ASSERT_TRUE(eventually(io_, [&] { return host.has("good"); }));
-  EXPECT_EQ(host.link().rubbish, 4U);
+  EXPECT_EQ(host.link().malformed, 4U);
   EXPECT_FALSE(host.has("in parts"));
   const auto lines = std::count_if(host.said.begin(), host.said.end(), [](const std::string& line) {
     return line.find("dropped a message of node2") != std::string::npos;
@@ -207,7 +207,7 @@ TEST_F(TransportTest, a_message_beyond_the_limit_is_not_even_taken_in) {
 
   ASSERT_TRUE(eventually(io_, [&] { return host.has("good"); }));
   run_for(io_, 500ms);
-  EXPECT_EQ(host.link().rubbish, 0U);  // It would have been counted had it come through.
+  EXPECT_EQ(host.link().malformed, 0U);  // It would have been counted had it come through.
 }
 
 TEST_F(TransportTest, an_oversized_message_is_not_sent_and_said_once) {

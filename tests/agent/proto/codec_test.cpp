@@ -128,14 +128,14 @@ TEST(Codec, what_is_missing_unknown_or_too_long_is_refused_with_a_reason) {
 
   // A timing that no configuration could make: a lease for ever would be a leader for ever.
   bad = envelope(heartbeat);
-  bad.mutable_election()->mutable_heartbeat()->mutable_timing()->set_lease(INT64_MAX);
+  bad.mutable_election()->mutable_heartbeat()->mutable_timing()->set_leader_lease(INT64_MAX);
   EXPECT_EQ(refusal(bad), "timing: impossible values");
   bad = envelope(heartbeat);
   bad.mutable_election()->mutable_heartbeat()->mutable_timing()->set_drift(std::nan(""));
   EXPECT_EQ(refusal(bad), "timing: impossible values");
   bad = envelope(heartbeat);
   wire::Timing& timing = *bad.mutable_election()->mutable_heartbeat()->mutable_timing();
-  timing.set_permit(timing.lease());
+  timing.set_host_lease(timing.leader_lease());
   EXPECT_EQ(refusal(bad), "timing: impossible values");
 
   bad = envelope(election::Message{"", election::Answer{}});

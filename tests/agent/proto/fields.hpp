@@ -22,7 +22,7 @@ inline constexpr int count<BootTime> = 2;
 template <>
 inline constexpr int count<election::Timing> = 7;
 template <>
-inline constexpr int count<election::Longest> = 3;
+inline constexpr int count<election::LongestLeases> = 3;
 template <>
 inline constexpr int count<election::CatalogChange> = 2;
 template <>
@@ -286,7 +286,7 @@ class Filler {
   // A timing must be a possible one, on the wire as in a file.
   void fill(election::Timing& x) {
     x = election::fast_timing();
-    x.permit += Duration(++last_);
+    x.host_lease += Duration(++last_);
     x.destroy_after += Duration(++last_);
     x.guard_delay += Duration(++last_);
     x.drift = 0.02;

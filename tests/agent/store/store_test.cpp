@@ -100,7 +100,7 @@ TEST_F(StoreTest, a_first_start_has_no_state_and_says_so) {
   EXPECT_TRUE(store->loaded().created);
   EXPECT_EQ(store->loaded().last_boot, "");
   EXPECT_EQ(store->loaded().durable, election::Durable{});
-  EXPECT_EQ(store->loaded().command_mark, Stamp{});
+  EXPECT_EQ(store->loaded().command_high_water, Stamp{});
 }
 
 TEST_F(StoreTest, what_was_committed_is_there_again) {
@@ -145,7 +145,7 @@ TEST_F(StoreTest, a_command_raises_the_mark_and_is_unfinished_until_it_is_done) 
     commit(*store, std::move(finished));
   }
   const auto store = open();
-  EXPECT_EQ(store->loaded().command_mark, (Stamp{term, 2}));
+  EXPECT_EQ(store->loaded().command_high_water, (Stamp{term, 2}));
   ASSERT_EQ(store->loaded().unfinished.size(), 1U);
   EXPECT_EQ(store->loaded().unfinished[0].id, (Stamp{term, 2}));
   EXPECT_EQ(store->loaded().unfinished[0].action.instance, InstanceName{"myweb-server-1"});
@@ -157,7 +157,7 @@ TEST_F(StoreTest, the_mark_never_falls) {
     commit(*store, received(9));
     commit(*store, received(4));
   }
-  EXPECT_EQ(open()->loaded().command_mark, (Stamp{term, 9}));
+  EXPECT_EQ(open()->loaded().command_high_water, (Stamp{term, 9}));
 }
 
 TEST_F(StoreTest, done_is_told_in_order) {

@@ -16,7 +16,7 @@ class FakeAgent : WorkerOwner, Store, PeerSender, EventSink, LogSink {
   }
 
   VirtualExecutor executor_;
-  election::CommandContext permit_;
+  election::CommandContext host_lease_;
   Duration disk_takes_ = std::chrono::milliseconds(5);
   std::vector<Stamp> begun_, ended_;
   std::vector<CommandResult> answers_;
@@ -24,7 +24,7 @@ class FakeAgent : WorkerOwner, Store, PeerSender, EventSink, LogSink {
   int changes_ = 0;
 
  private:
-  election::CommandContext host_lease() const override { return permit_; }
+  election::CommandContext host_lease() const override { return host_lease_; }
   void report_changed() override { ++changes_; }
   const StoredState& loaded() const override { return stored_; }
   void commit(Batch batch, std::function<void()> done) override {

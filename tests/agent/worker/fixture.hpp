@@ -16,9 +16,9 @@ inline const Term worker_term{3, HostId{1}};
 class WorkerTest : public ::testing::Test, protected FakeAgent {
  protected:
   WorkerTest() : provider_({}, [this] { return executor_.now(); }) {
-    permit_.heard = worker_term;
-    permit_.host_lease_valid = true;
-    permit_.permit_spell = 1;
+    host_lease_.leader_term = worker_term;
+    host_lease_.host_lease_valid = true;
+    host_lease_.lease_epoch = 1;
     make_worker({});
   }
 
@@ -46,7 +46,7 @@ class WorkerTest : public ::testing::Test, protected FakeAgent {
     made.id = {worker_term, number};
     made.boot = "boot";
     made.state_id = "state";
-    made.permit_spell = 1;
+    made.lease_epoch = 1;
     made.action.instance = app1;
     made.action.on = HostId{2};
     made.action.work = std::move(work);

@@ -73,7 +73,7 @@ class SocketPassageTest : public testing::Test {
     bool send_part(HostId to, const TunnelPart& part) override {
       return network->carry(id, to, part);
     }
-    void set_passing(HostId, bool is_open) override { passing += is_open ? 1 : -1; }
+    void set_tunnel_open(HostId, bool is_open) override { passing += is_open ? 1 : -1; }
     void info(const std::string& line) override { said.push_back(line); }
 
     SocketPassageTest* network = nullptr;
@@ -125,12 +125,12 @@ class SocketPassageTest : public testing::Test {
     doors_.push_back(std::make_unique<Local::acceptor>(io_, Local::endpoint(path)));
     accept(*doors_.back());
   }
-  void accept(Local::acceptor& door) {
-    door.async_accept([this, &door](boost::system::error_code error, Local::socket socket) {
+  void accept(Local::acceptor& endpoint) {
+    endpoint.async_accept([this, &endpoint](boost::system::error_code error, Local::socket socket) {
       if (error) return;
       inside_.push_back(std::make_unique<User>(io_));
       inside_.back()->socket = std::move(socket);
-      accept(door);
+      accept(endpoint);
     });
   }
 

@@ -100,7 +100,7 @@ TEST_F(WorkerTest, RefusesAnotherBootStateTermOrSpell) {
   wrong[0].boot = "before";
   wrong[1].state_id = "another";
   wrong[2].id.term = {2, HostId{1}};
-  wrong[3].permit_spell = 2;
+  wrong[3].lease_epoch = 2;
   for (const Command& one : wrong) worker_->command(one);
   executor_.run_for(5s);
   EXPECT_TRUE(begun_.empty());
@@ -114,8 +114,8 @@ TEST_F(WorkerTest, DoesNotBeginWithoutAPermit) {
   disk_takes_ = 1s;
   worker_->command(command(1, start_vm(1)));
   executor_.run_for(500ms);
-  permit_.host_lease_valid = false;
-  permit_.permit_spell = 0;
+  host_lease_.host_lease_valid = false;
+  host_lease_.lease_epoch = 0;
   executor_.run_for(5s);
   EXPECT_FALSE(seen().has_value());
   ASSERT_EQ(answers_.size(), 1U);
@@ -126,8 +126,8 @@ TEST_F(WorkerTest, LetsNoCpuRunWhenThePermitEndsWhileTheDomainIsCreated) {
   executor_.call_takes = 300ms;
   worker_->command(command(1, start_vm(1)));
   executor_.run_for(100ms);  // Written down; creating is under way.
-  permit_.host_lease_valid = false;
-  permit_.permit_spell = 0;
+  host_lease_.host_lease_valid = false;
+  host_lease_.lease_epoch = 0;
   executor_.run_for(5s);
   for (const std::string& call : provider_.calls()) EXPECT_NE(call, "run " + app1.value);
   const auto now = seen();

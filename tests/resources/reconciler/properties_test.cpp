@@ -227,7 +227,7 @@ class Chaos {
     if (host.state == HostState::held && state == HostState::lost) return;  // never by time
     if (state == HostState::lost || state == HostState::held) drop_commands(host);
     host.state = state;
-    host.lost_proof = proven ? FencingStatus::proven : FencingStatus::permit_ended;
+    host.lost_proof = proven ? FencingStatus::proven : FencingStatus::lease_expired;
     host.held_instances.clear();
     if (state != HostState::held) return;
     for (const char* name : instance_names) {

@@ -248,7 +248,7 @@ class Story {
               site_.host_name(one.host) + (one.loses_disk && !stays ? ", to lose its disk" : "") +
               ": " + one.reason + "\n";
     }
-    for (const HostId host : plan.proof_wanted) {
+    for (const HostId host : plan.hosts_to_fence) {
       text += "prove the loss of " + site_.host_name(host) + "\n";
     }
     if (plan.look_again) {
@@ -336,20 +336,20 @@ class Story {
                                                      {"suspect", HostState::suspect},
                                                      {"lost", HostState::lost},
                                                      {"held", HostState::held}};
-    const std::map<std::string, FencingStatus> proofs = {{"permit", FencingStatus::permit_ended},
+    const std::map<std::string, FencingStatus> fencing_statuses = {{"permit", FencingStatus::lease_expired},
                                                          {"disks", FencingStatus::disks_released},
                                                          {"proven", FencingStatus::proven}};
     for (const auto& [name, value] : c.options) {
       if (name == "state")
         host.state = states.at(value);
       else if (name == "proof")
-        host.lost_proof = proofs.at(value);
+        host.lost_proof = fencing_statuses.at(value);
       else if (name == "confirmed")  // by an administrator, which proves everything
-        host.confirmed_lost = set_proof(host, value == "yes");
+        host.confirmed_lost = set_fenced(host, value == "yes");
       else if (name == "released")  // so many seconds from now
         host.disks_released_at = site_.now + std::chrono::seconds(std::stoi(value));
       else if (name == "unguarded")  // and silent: proof is due so many seconds from now
-        host.proof_due = site_.now + std::chrono::seconds(std::stoi(value));
+        host.fencing_due = site_.now + std::chrono::seconds(std::stoi(value));
       else if (name == "drain")
         host.drain = value == "no"           ? HostDrain::no
                      : value == "keep-disks" ? HostDrain::keep_disks
@@ -402,8 +402,8 @@ class Story {
     host.copies.push_back(copy);
   }
 
-  static bool set_proof(HostView& host, bool proven) {
-    host.lost_proof = proven ? FencingStatus::proven : FencingStatus::permit_ended;
+  static bool set_fenced(HostView& host, bool proven) {
+    host.lost_proof = proven ? FencingStatus::proven : FencingStatus::lease_expired;
     return proven;
   }
 

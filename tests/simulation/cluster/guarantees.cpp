@@ -81,10 +81,10 @@ void Promises::takes(HostIndex host, const Stamp& command) {
   }
 }
 
-void Promises::permit(Time now, HostIndex host, Time until) {
+void Promises::host_lease(Time now, HostIndex host, Time until) {
   Host& at = hosts_[host];
-  if (at.permit_until < now) ++at.spell;
-  at.permit_until = until;
+  if (at.host_lease_until < now) ++at.epoch;
+  at.host_lease_until = until;
 }
 
 void Promises::look(Time now, HostIndex host, const FakeProvider& hypervisor) {
@@ -105,7 +105,7 @@ void Promises::look(Time now, HostIndex host, const FakeProvider& hypervisor) {
     if (undeclared_.contains(name)) continue;
     const auto last = last_.find(name);
     if (last == last_.end() || !(last->second == Disk{host, number, {}, 0})) continue;
-    if (last->second.spell != hosts_[host].spell) continue;  // It was replaced meanwhile.
+    if (last->second.epoch != hosts_[host].epoch) continue;  // It was replaced meanwhile.
     if (left.contains(name)) continue;  // Or another in its place: has() judges that.
     fail_("disks: the disk of " + name.value + " was removed from " + name_of(host) +
           ", and it is the one that it had last");
@@ -130,7 +130,7 @@ void Promises::has(Time now, const InstanceName& name, const FakeProvider::Copy&
     condemned_[name].emplace(host, copy.disk);
   }
   if (condemned_[name].contains({host, copy.disk})) return;
-  const Disk disk{host, copy.disk, copy.incarnation, hosts_[host].spell};
+  const Disk disk{host, copy.disk, copy.incarnation, hosts_[host].epoch};
   const auto known = last_.find(name);
   // What was made and is destroyed before its CPUs ran has written nothing.
   if (!copy.runs && (known == last_.end() || !(known->second == disk))) return;
@@ -138,8 +138,8 @@ void Promises::has(Time now, const InstanceName& name, const FakeProvider::Copy&
   if (first || undeclared_.contains(name)) return;
   if (last->second.incarnation > copy.incarnation) return;
   const Host& had_it = hosts_[last->second.host];
-  const bool interrupted = last->second.number == no_disk || had_it.spell != last->second.spell ||
-                           had_it.permit_until < now;
+  const bool interrupted = last->second.number == no_disk || had_it.epoch != last->second.epoch ||
+                           had_it.host_lease_until < now;
   const bool told =
       fresh_[name].contains({host, copy.disk}) || on_older_.contains(copy.incarnation);
   if (!(last->second == disk) && !interrupted && !told) {

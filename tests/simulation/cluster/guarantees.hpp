@@ -56,7 +56,7 @@ class Promises {
   // A leader sends it.
   void ordered(const Command& command);
   // Until when, in true time, the host's VMs may run, by what its agent says now.
-  void permit(Time now, HostIndex host, Time until);
+  void host_lease(Time now, HostIndex host, Time until);
   void disks_lost(HostIndex host);
   // These are not declared any more: their disks may go.
   void undeclared(const std::set<InstanceName>& names);
@@ -67,7 +67,7 @@ class Promises {
     HostIndex host = 0;
     std::uint64_t number = 0;
     Incarnation incarnation;  // That had it last,
-    unsigned spell = 0;       // and in which unbroken stretch of permits of that host.
+    unsigned epoch = 0;       // and in which unbroken stretch of permits of that host.
     bool operator==(const Disk& other) const {
       return host == other.host && number == other.number;
     }
@@ -75,8 +75,8 @@ class Promises {
   struct Host {
     std::map<InstanceName, std::uint64_t> disks;   // When it was looked at.
     std::map<InstanceName, std::uint64_t> coming;  // Likewise, of what moves there.
-    Time permit_until{};
-    unsigned spell = 0;
+    Time host_lease_until{};
+    unsigned epoch = 0;
   };
   struct Writes {
     Write stored;

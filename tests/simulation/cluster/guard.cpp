@@ -5,12 +5,12 @@
 namespace cierzo::simulation {
 
 void SimulatedGuard::boot() {
-  wishes_ = {};
+  lease_state_ = {};
   memory_ = {};
   slots_.clear();
   processes_.clear();
   complete_ = false;
-  ++era_;
+  ++mapping_id_;
   start();
 }
 
@@ -26,11 +26,11 @@ void SimulatedGuard::start() {
 }
 
 void SimulatedGuard::beat(Time now) {
-  if (running_ || wishes_.deadline == guard::stood_down || wishes_.deadline > now) return;
+  if (running_ || lease_state_.deadline == guard::disarmed || lease_state_.deadline > now) return;
   for (std::size_t i = 0; i < slots_.size(); ++i) {
     if (processes_[i].ignore) continue;
-    if (processes_[i].shared && wishes_.deadline > Time{} &&
-        now >= wishes_.deadline + wishes_.destroy_after) {
+    if (processes_[i].shared && lease_state_.deadline > Time{} &&
+        now >= lease_state_.deadline + lease_state_.destroy_after) {
       hypervisor_.kill(slots_[i].name, slots_[i].process);
       continue;
     }
@@ -44,22 +44,22 @@ void SimulatedGuard::beat(Time now) {
 std::string SimulatedGuard::error(Time) const { return running_ ? "" : "its guard does not run"; }
 
 Time SimulatedGuard::deadline() const {
-  return wishes_.deadline == guard::stood_down ? Time{} : wishes_.deadline;
+  return lease_state_.deadline == guard::disarmed ? Time{} : lease_state_.deadline;
 }
 
 void SimulatedGuard::set_deadline(Time deadline, Time now) {
-  if (wishes_.deadline <= now) ++wishes_.late;
-  wishes_.deadline = deadline;
+  if (lease_state_.deadline <= now) ++lease_state_.late;
+  lease_state_.deadline = deadline;
   look_at(now);
 }
 
-void SimulatedGuard::set_lengths(Duration permit, Duration destroy_after) {
-  wishes_.permit = permit;
-  wishes_.destroy_after = destroy_after;
+void SimulatedGuard::set_durations(Duration host_lease, Duration destroy_after) {
+  lease_state_.host_lease = host_lease;
+  lease_state_.destroy_after = destroy_after;
 }
 
-void SimulatedGuard::stand_down() {
-  wishes_.deadline = guard::stood_down;
+void SimulatedGuard::disarm() {
+  lease_state_.deadline = guard::disarmed;
   look_at(Time{});
 }
 
@@ -94,7 +94,7 @@ Outcome SimulatedGuard::manage(const ManagedVm& domain) {
   if (find(domain.name) == slots_.size()) {
     // A permit that came too late says nothing of what is offered now: as the real one, it looks
     // before it takes that.
-    if (wishes_.late != memory_.late_seen) look();
+    if (lease_state_.late != memory_.late_seen) look();
     slots_.push_back({domain.name, domain.process});
     guard::Process process;
     process.ignore = domain.ignore;
@@ -105,7 +105,7 @@ Outcome SimulatedGuard::manage(const ManagedVm& domain) {
   return {};
 }
 
-Outcome SimulatedGuard::go_on(const InstanceName& name, guard::Generation generation) {
+Outcome SimulatedGuard::resume(const InstanceName& name, guard::Generation generation) {
   if (!running_) return {FailureKind::unreachable, "the guard does not answer"};
   forget_ended();
   const std::size_t which = find(name);
@@ -136,10 +136,10 @@ void SimulatedGuard::look_at(Time clock) {
 
 void SimulatedGuard::look() {
   if (!running_) return;
-  guard::Look seen;
+  guard::Evaluation seen;
   do {
     seen =
-        guard::look(wishes_, machine_.clock.read(timeline_.now()), memory_, processes_, mutations_);
+        guard::evaluate(lease_state_, machine_.clock.read(timeline_.now()), memory_, processes_, mutations_);
     for (std::size_t i = 0; i < slots_.size(); ++i) {
       using Order = guard::Process::Order;
       const Order order = processes_[i].order;
@@ -147,7 +147,7 @@ void SimulatedGuard::look() {
       const auto& [name, process] = slots_[i];
       if (order == Order::kill) hypervisor_.kill(name, process);
       if (order == Order::stop) hypervisor_.set_stopped(name, process, true);
-      if (order == Order::go_on) hypervisor_.set_stopped(name, process, false);
+      if (order == Order::resume) hypervisor_.set_stopped(name, process, false);
     }
   } while (seen.again);
   ++looks_;

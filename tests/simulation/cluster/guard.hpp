@@ -31,7 +31,7 @@ class SimulatedGuard : public Guard {
   void kill();   // The process; the page stays.
   void start();  // Again.
 
-  [[nodiscard]] const guard::Wishes& wishes() const { return wishes_; }  // What it was told last.
+  [[nodiscard]] const guard::LeaseState& lease_state() const { return lease_state_; }  // What it was told last.
 
   // ---- The seam
   void beat(Time now) override;  // Of the agent: without a guard it pauses what has no permit.
@@ -39,15 +39,15 @@ class SimulatedGuard : public Guard {
   [[nodiscard]] std::string error(Time) const override;
   [[nodiscard]] Time deadline() const override;
   void set_deadline(Time deadline, Time now) override;
-  void set_lengths(Duration permit, Duration destroy_after) override;
-  void stand_down() override;
+  void set_durations(Duration host_lease, Duration destroy_after) override;
+  void disarm() override;
   [[nodiscard]] bool complete() const override { return complete_; }
-  void note_complete(std::uint64_t era) override { complete_ = complete_ || era == era_; }
-  [[nodiscard]] std::uint64_t era() const override { return era_; }
+  void set_complete(std::uint64_t mapping_id) override { complete_ = complete_ || mapping_id == mapping_id_; }
+  [[nodiscard]] std::uint64_t mapping_id() const override { return mapping_id_; }
   [[nodiscard]] std::uint64_t changes() const override { return changes_; }
   [[nodiscard]] guard::Generation stopped_under(const InstanceName& name) const override;
   [[nodiscard]] Outcome manage(const ManagedVm& domain) override;
-  [[nodiscard]] Outcome go_on(const InstanceName& name, guard::Generation generation) override;
+  [[nodiscard]] Outcome resume(const InstanceName& name, guard::Generation generation) override;
 
  private:
   struct Slot {
@@ -71,12 +71,12 @@ class SimulatedGuard : public Guard {
   std::uint64_t looks_ = 0;     // Ordered so far: only the last one counts.
   Time pending_ = Time::max();  // True time: when that one is. None puts it off.
   // The page:
-  guard::Wishes wishes_;
-  guard::Memory memory_;
+  guard::LeaseState lease_state_;
+  guard::PauseState memory_;
   std::vector<Slot> slots_;
   std::vector<guard::Process> processes_;  // Beside them.
   bool complete_ = false;
-  std::uint64_t era_ = 0;
+  std::uint64_t mapping_id_ = 0;
   std::uint64_t changes_ = 0;
 };
 

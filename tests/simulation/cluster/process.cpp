@@ -76,7 +76,7 @@ void SimulatedStore::cut_short() {
 void SimulatedStore::apply(const Batch& batch, StoredState& state) {
   election::apply(state.durable, batch.persist);
   for (const Command& command : batch.received) {
-    state.command_mark = std::max(state.command_mark, command.id);
+    state.command_high_water = std::max(state.command_high_water, command.id);
     state.unfinished.push_back(command);
   }
   for (const Stamp& id : batch.finished) {

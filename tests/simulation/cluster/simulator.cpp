@@ -24,7 +24,7 @@ constexpr Duration check_reasons_every = 10s;
 // suspect: unless what they said is late.
 Duration surely_away_after(const ClusterOptions& options) {
   const bool late = options.straggling > 0 || options.duplication > 0;
-  return options.timing.permit / 2 + (late ? options.straggle_max : Duration::zero());
+  return options.timing.host_lease / 2 + (late ? options.straggle_max : Duration::zero());
 }
 
 // Commands are few: so many times more of them arrive again than of other messages.
@@ -34,7 +34,7 @@ constexpr double commands_again = 10;
 void let_run_on(SimulatedGuard& guard, const FakeProvider& hypervisor) {
   for (const auto& [name, copy] : hypervisor.domains()) {
     const guard::Generation stopped = guard.stopped_under(name);
-    if (stopped != 0) (void)guard.go_on(name, stopped);
+    if (stopped != 0) (void)guard.resume(name, stopped);
   }
 }
 
@@ -164,7 +164,7 @@ void Simulator::look(Host& host) {
     sight.leader_lease_until = node.leader_lease_until();
     sight.site = &node.record().site;
     const Time clock = host.machine.clock.read(now());
-    promises_.permit(now(), host.index, now() + (node.deadline() - clock));
+    promises_.host_lease(now(), host.index, now() + (node.deadline() - clock));
     if (node.ready(clock)) promises_.acts(host.index, node.committed());
     if (node.ready(clock) && host.agent->leader() != nullptr) check_reasons(*host.agent->leader());
   }

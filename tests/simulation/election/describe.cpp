@@ -92,15 +92,15 @@ struct DescribeFact {
                             : f.reason == RefusalReason::recovering ? "recovering: "
                             : f.reason == RefusalReason::changing ? "another change is under way: "
                             : f.reason == RefusalReason::invalid  ? "not allowed: "
-                            : f.reason == RefusalReason::voter_silent ? "the new voter is silent: "
-                            : f.reason == RefusalReason::no_majority ? "no majority would be left: "
+                            : f.reason == RefusalReason::voter_unreachable ? "the new voter is silent: "
+                            : f.reason == RefusalReason::no_quorum ? "no majority would be left: "
                                                                      : "too many writes: ";
     return "write " + std::to_string(f.write.value) + " refused: " + why +
-           to_string(f.shortage, members);
+           to_string(f.quorum_status, members);
   }
-  std::string operator()(const HostHeard& f) const { return "hears " + name(f.host); }
-  std::string operator()(const HostSuspect& f) const { return "suspects " + name(f.host); }
-  std::string operator()(const HostHeld& f) const { return "sees " + name(f.host) + " held"; }
+  std::string operator()(const HostOnline& f) const { return "hears " + name(f.host); }
+  std::string operator()(const HostUnreachable& f) const { return "suspects " + name(f.host); }
+  std::string operator()(const HostStopped& f) const { return "sees " + name(f.host) + " held"; }
   std::string operator()(const HostLost& f) const { return "regards " + name(f.host) + " as lost"; }
   std::string operator()(const InventoryDigest&) const { return ""; }
   std::string operator()(const MembersChanged& f) const {

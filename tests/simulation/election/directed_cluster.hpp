@@ -64,7 +64,7 @@ Failures heartbeat_is_late(const Mutations& mutations);
 Failures echo_of_another_boot(const Mutations& mutations);
 Failures host_falls_silent(const Mutations& mutations);
 Failures host_is_held(const Mutations& mutations);
-Failures permit_of_the_former_leader(const Mutations& mutations);
+Failures host_lease_of_the_former_leader(const Mutations& mutations);
 Failures promised_but_not_heard(const Mutations& mutations);
 Failures two_copies(const Mutations& mutations);
 Failures heard_after_it_was_confirmed_lost(const Mutations& mutations);

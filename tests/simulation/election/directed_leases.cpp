@@ -61,7 +61,7 @@ Failures host_is_held(const Mutations& mutations) {
 }
 
 // The leader dies and host 4 falls silent at the same time, with a permit of the old leader.
-Failures permit_of_the_former_leader(const Mutations& mutations) {
+Failures host_lease_of_the_former_leader(const Mutations& mutations) {
   DirectedCluster site(mutations, 3, 1);
   site.heartbeat_time(n1);
   site.world.run_for(5ms);
@@ -101,7 +101,7 @@ Failures two_copies(const Mutations& mutations) {
   const Copy old_one{{Term{1, n1}, 7}, true};
   const Copy new_one{{Term{2, n2}, 1}, false};
   const Copy& kept =
-      compare_copies(old_one.incarnation, new_one.incarnation, mutations) > 0 ? old_one : new_one;
+      compare_incarnations(old_one.incarnation, new_one.incarnation, mutations) > 0 ? old_one : new_one;
   if (kept.replaced) return {"S2: the copy that was replaced is kept"};
   return {};
 }
@@ -115,11 +115,11 @@ Failures heard_after_it_was_confirmed_lost(const Mutations& mutations) {
   ledger.begin(n4, 1s);
   HostStatus status;
   status.id = n4;
-  if (!ledger.hear(1s, 10, status)) return {"setup: not heard"};
-  const FencingRecord mark{false, term, 10, "boot", "state"};
-  if (!ledger.hear(2s, 11, status)) return {"setup: not heard again"};
-  const FencingRecords marks{term, false, encode(mark)};
-  if (ledger.status(n4, 60s, timing, marks, mutations).fencing_record)
+  if (!ledger.record_ack(1s, 10, status)) return {"setup: not heard"};
+  const FencingRecord fencing_record{false, term, 10, "boot", "state"};
+  if (!ledger.record_ack(2s, 11, status)) return {"setup: not heard again"};
+  const HostRecords host_records{term, false, encode(fencing_record)};
+  if (ledger.status(n4, 60s, timing, host_records, mutations).fencing_record)
     return {"S2: a host that lived on after it was confirmed lost counts as proven off"};
   return {};
 }

@@ -32,8 +32,8 @@ struct SimulatedNetwork::Host {
 
   // The guard outlives the agent: its page, and what it did to the VM. (rule 13, as far as
   // modelled)
-  Time page{};
-  bool stood_down = false;
+  Time guard_deadline{};
+  bool disarmed = false;
   bool vm = false;  // There is one.
   bool vm_paused = false;
   Time lost_at{-1};        // When a leader last regarded this host as lost.

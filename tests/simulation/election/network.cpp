@@ -160,7 +160,7 @@ void SimulatedNetwork::start_agent(HostId id) {
   config.fresh_site_id = "s" + std::to_string(++ids_);
   config.fresh_state_id = "d" + std::to_string(++ids_);
   config.run = h.run;
-  config.guard_deadline = h.stood_down ? Time{} : h.page;
+  config.guard_deadline = h.disarmed ? Time{} : h.guard_deadline;
   config.mutations = options_.mutations;
   h.node = std::make_unique<Node>(std::move(config), h.disk, h.clock(now_));
   h.releasing = false;
@@ -220,7 +220,7 @@ void SimulatedNetwork::power_off(HostId id) {
   Host& h = host(id);
   h.up = false;
   h.vm = false;
-  h.stood_down = false;
+  h.disarmed = false;
 }
 
 void SimulatedNetwork::boot(HostId id) {
@@ -229,8 +229,8 @@ void SimulatedNetwork::boot(HostId id) {
   h.up = true;
   h.booted = now_;
   h.boot = "b" + std::to_string(++ids_);
-  h.page = Time{};
-  h.stood_down = false;
+  h.guard_deadline = Time{};
+  h.disarmed = false;
   h.vm = false;
   h.vm_paused = false;
   start_agent(id);
@@ -267,7 +267,7 @@ void SimulatedNetwork::stop_cleanly(HostId id) {
   Host& asking = host(*asked);
   holding_[++writes_] = id;
   handle(asking, asking.node->propose(asking.clock(now_), WriteId{writes_},
-                                      {{held_key(id), h.run}, {lost_key(id), {}}}));
+                                      {{stopped_key(id), h.run}, {lost_key(id), {}}}));
 }
 
 void SimulatedNetwork::set_rate(HostId id, std::int64_t ppm) { host(id).ppm = ppm; }
@@ -341,7 +341,7 @@ std::optional<HostId> SimulatedNetwork::leader() const {
 bool SimulatedNetwork::vm_runs(HostId id) const {
   const Host& h = host(id);
   if (!h.up || !h.vm || h.vm_paused) return false;
-  return h.stood_down || h.clock(now_) < h.page + options_.timing.guard_delay;
+  return h.disarmed || h.clock(now_) < h.guard_deadline + options_.timing.guard_delay;
 }
 
 void SimulatedNetwork::trace(const Host& h, const std::string& what) const {

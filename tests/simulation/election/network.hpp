@@ -155,9 +155,9 @@ class SimulatedNetwork {
   void handle(Host& host, election::Output output);
   void flush(Host& host);
   void perform(Host& host, const election::Fact& fact);
-  void write_page(Host& host, bool lowering_only);
+  void write_guard_deadline(Host& host, bool lowering_only);
   void after_step(Host& host);
-  void check_authority(Host& host);
+  void check_leader_lease(Host& host);
   void obey(Host& host, const VmCommand& command);
   void command_vm(Host& leader, HostId to);
   bool believes(const Host& to, const Parcel& parcel) const;
@@ -180,7 +180,7 @@ class SimulatedNetwork {
   std::set<std::uint64_t> acknowledged_writes_;
   std::uint64_t ids_ = 0;
   Time leaderless_{};
-  Time last_authority_{};
+  Time last_leader_lease_{};
   bool ever_led_ = false;
 };
 

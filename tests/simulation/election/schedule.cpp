@@ -328,9 +328,9 @@ class Schedule {
     const auto leader = world_.leader();
     if (!leader) return;
     Timing timing = timings_.chance(0.5) ? fast_timing() : default_timing();
-    timing.lease = timings_.between(timing.lease, 3 * timing.lease / 2);
-    timing.permit = timings_.between(3 * timing.lease, 5 * timing.lease);
-    if (timings_.chance(0.3)) timing.permit = default_timing().permit;  // As long as ever.
+    timing.leader_lease = timings_.between(timing.leader_lease, 3 * timing.leader_lease / 2);
+    timing.host_lease = timings_.between(3 * timing.leader_lease, 5 * timing.leader_lease);
+    if (timings_.chance(0.3)) timing.host_lease = default_timing().host_lease;  // As long as ever.
     world_.change_timing(*leader, timing);
   }
 
@@ -347,7 +347,7 @@ class Schedule {
     const Members& members = world_.node(leader).members();
     for (const HostStatus& status : world_.node(leader).hosts(world_.clock(leader))) {
       const bool fine =
-          status.liveness == Liveness::alive && (!members.is_voter(status.id) || status.has_state);
+          status.liveness == Liveness::online && (!members.is_voter(status.id) || status.has_state);
       if (!fine && !stranded(status.id, members)) return false;
     }
     return !members.changing();
@@ -359,9 +359,9 @@ class Schedule {
     const Node& node = world_.node(*leader);
     std::string text = node.members().changing() ? "; the members are changing" : "";
     for (const HostStatus& status : node.hosts(world_.clock(*leader)))
-      if (status.liveness != Liveness::alive || !status.has_state)
+      if (status.liveness != Liveness::online || !status.has_state)
         text += "; " + node.members().name(status.id) +
-                (status.liveness == Liveness::alive ? " is alive without a vote" : " is not alive");
+                (status.liveness == Liveness::online ? " is alive without a vote" : " is not alive");
     return text;
   }
 

@@ -41,14 +41,14 @@ class Board {
     void* const memory =
         mmap(nullptr, size_, PROT_READ | PROT_WRITE, MAP_SHARED | MAP_ANONYMOUS, -1, 0);
     if (memory == MAP_FAILED) refuse("no memory that jobs could share", "");
-    page_ = new (memory) SharedMemory;
-    tallies_ = reinterpret_cast<Tally*>(page_ + 1);
+    shared_ = new (memory) SharedMemory;
+    tallies_ = reinterpret_cast<Tally*>(shared_ + 1);
     for (std::uint64_t job = 0; job < jobs; ++job) new (tallies_ + job) Tally;
   }
-  ~Board() { munmap(page_, size_); }
+  ~Board() { munmap(shared_, size_); }
   Board(const Board&) = delete;
   Board& operator=(const Board&) = delete;
-  std::uint64_t next() { return page_->next.fetch_add(1); }
+  std::uint64_t next() { return shared_->next.fetch_add(1); }
   Tally& tally(std::uint64_t job) { return tallies_[job]; }
 
  private:
@@ -56,7 +56,7 @@ class Board {
     std::atomic<std::uint64_t> next{0};
   };
   const std::size_t size_;
-  SharedMemory* page_ = nullptr;
+  SharedMemory* shared_ = nullptr;
   Tally* tallies_ = nullptr;
 };
 

@@ -8,7 +8,7 @@ namespace cierzo::simulation {
 // The shell's contract, as node.hpp states it: the page falls, then the disk, the page rises,
 // messages leave, facts are acted upon; one queue.
 void SimulatedNetwork::handle(Host& h, Output output) {
-  write_page(h, true);
+  write_guard_deadline(h, true);
   Time synced = now_;
   if (!output.persist.empty()) synced += random.between(options_.sync_min, options_.sync_max);
   if (!h.unflushed.empty()) synced = std::max(synced, h.unflushed.back().synced);
@@ -19,7 +19,7 @@ void SimulatedNetwork::handle(Host& h, Output output) {
       checker.fail(now_, "S2: host " + std::to_string(h.id.value) + " regards host " +
                              std::to_string(lost->host.value) + " as lost, whose VM runs");
   }
-  check_authority(h);
+  check_leader_lease(h);
   const bool empty = output.persist.empty() && output.messages.empty() && output.facts.empty();
   if (!empty) h.unflushed.push_back({std::move(output), synced});
   flush(h);
@@ -31,7 +31,7 @@ void SimulatedNetwork::flush(Host& h) {
     const Output output = std::move(h.unflushed.front().output);
     h.unflushed.pop_front();
     apply(h.disk, output.persist);
-    write_page(h, false);
+    write_guard_deadline(h, false);
     for (const Send& message : output.messages) transmit(h.id, message.to, message.message);
     for (const Fact& fact : output.facts) {
       perform(h, fact);
@@ -45,38 +45,38 @@ void SimulatedNetwork::flush(Host& h) {
   }
 }
 
-void SimulatedNetwork::write_page(Host& h, bool lowering_only) {
+void SimulatedNetwork::write_guard_deadline(Host& h, bool lowering_only) {
   const Time deadline = h.node->deadline();
-  if (lowering_only && deadline >= h.page) return;
+  if (lowering_only && deadline >= h.guard_deadline) return;
   const Time clock = h.clock(now_);
-  if (h.stood_down) {  // Arming after standing down is not a passed deadline. (rule 14)
+  if (h.disarmed) {  // Arming after standing down is not a passed deadline. (rule 14)
     if (deadline <= clock) return;
-    h.stood_down = false;
-  } else if (clock >= h.page) {
+    h.disarmed = false;
+  } else if (clock >= h.guard_deadline) {
     h.vm_paused = true;  // An extension written after the deadline forces a pause first. (rule 13)
   }
-  h.page = deadline;
+  h.guard_deadline = deadline;
 }
 
 void SimulatedNetwork::after_step(Host& h) {
-  const bool fine = h.vm && !h.vm_paused && h.clock(now_) < h.page;
+  const bool fine = h.vm && !h.vm_paused && h.clock(now_) < h.guard_deadline;
   // With the spell, so that the leader looks again when commands can be obeyed again.
-  const std::string spell = std::to_string(h.node->permit_spell(h.clock(now_)));
+  const std::string epoch = std::to_string(h.node->lease_epoch(h.clock(now_)));
   if (!fine && h.node->ready(h.clock(now_)) && h.node->host_lease_valid(h.clock(now_)))
     return command_vm(h, h.id);
-  h.node->set_inventory_digest((h.stood_down ? "held" : fine ? "running" : "paused") + spell);
+  h.node->set_inventory_digest((h.disarmed ? "held" : fine ? "running" : "paused") + epoch);
 }
 
-void SimulatedNetwork::check_authority(Host& h) {
+void SimulatedNetwork::check_leader_lease(Host& h) {
   if (!has_leader_lease(h.id)) return;
   for (const auto& other : hosts_)
     if (other->id != h.id && has_leader_lease(other->id))
       checker.fail(now_, "S1: hosts " + std::to_string(h.id.value) + " and " +
                              std::to_string(other->id.value) + " both have authority");
-  if (ever_led_ && last_authority_ < now_) leaderless_ += now_ - last_authority_;
+  if (ever_led_ && last_leader_lease_ < now_) leaderless_ += now_ - last_leader_lease_;
   ever_led_ = true;
   const Time until = true_time(h, h.node->leader_lease_until());
-  last_authority_ = std::max(last_authority_, until);
+  last_leader_lease_ = std::max(last_leader_lease_, until);
 }
 
 void SimulatedNetwork::perform(Host& h, const Fact& fact) {
@@ -93,7 +93,7 @@ void SimulatedNetwork::perform(Host& h, const Fact& fact) {
       checker.goes_by(now_, h.id, h.node->members().version());
     }
     for (const HostStatus& status : h.node->hosts(clock))
-      if (status.heard) command_vm(h, status.id);
+      if (status.seen) command_vm(h, status.id);
   } else if (const auto* digest = std::get_if<InventoryDigest>(&fact)) {
     command_vm(h, digest->host);
   } else if (const auto* committed = std::get_if<WriteCommitted>(&fact)) {
@@ -105,7 +105,7 @@ void SimulatedNetwork::perform(Host& h, const Fact& fact) {
       Host& stopping = host(held->second);
       holding_.erase(held);
       if (!stopping.node || stopping.paused) return;
-      stopping.stood_down = stopping.up;
+      stopping.disarmed = stopping.up;
       stopping.releasing = true;
       if (stopping.id == h.id) return;  // Its queue is being flushed right now.
       handle(stopping, stopping.node->release(stopping.clock(now_)));
@@ -121,22 +121,22 @@ void SimulatedNetwork::command_vm(Host& leader, HostId to) {
   if (!leader.node->ready(clock) || !leader.commands) return;
   if (to == leader.id) {
     obey(leader, {leader.commands->issue(to, leader.boot, leader.disk.record.state_id,
-                                         leader.node->permit_spell(clock)),
+                                         leader.node->lease_epoch(clock)),
                   now_});
     return;
   }
   const HostStatus status = leader.node->host(to, clock);
-  const auto mark = leader.node->committed().entries.find(held_key(to));
-  if (mark != leader.node->committed().entries.end()) {
-    if (leader.node->may_unhold(to, mark->second, clock))
-      handle(leader, leader.node->propose(clock, WriteId{++writes_}, {{held_key(to), {}}}));
+  const auto stopped_record = leader.node->committed().entries.find(stopped_key(to));
+  if (stopped_record != leader.node->committed().entries.end()) {
+    if (leader.node->may_clear_stopped(to, stopped_record->second, clock))
+      handle(leader, leader.node->propose(clock, WriteId{++writes_}, {{stopped_key(to), {}}}));
     return;
   }
-  const bool may_obey = status.heard && status.permit_term == leader.node->term();
+  const bool may_obey = status.seen && status.host_lease_term == leader.node->term();
   if (!may_obey || status.inventory_digest[0] != 'p') return;
   transmit(
       leader.id, to,
-      VmCommand{leader.commands->issue(to, status.stamp.boot, status.state_id, status.permit_spell),
+      VmCommand{leader.commands->issue(to, status.stamp.boot, status.state_id, status.lease_epoch),
                 now_});
 }
 
@@ -144,11 +144,11 @@ void SimulatedNetwork::obey(Host& h, const VmCommand& command) {
   const Time clock = h.clock(now_);
   const CommandContext context{h.boot,
                                h.disk.record.state_id,
-                               h.node->permit_term(),
+                               h.node->host_lease_term(),
                                h.node->host_lease_valid(clock),
-                               h.node->permit_spell(clock),
+                               h.node->lease_epoch(clock),
                                h.high_water};
-  if (judge_at_receipt(command.header, context, options_.mutations) != CommandVerdict::accepted)
+  if (check_at_receipt(command.header, context, options_.mutations) != CommandVerdict::accepted)
     return;
   h.high_water = std::max(h.high_water, command.header.stamp());
   checker.heard(h.id, h.heard);
@@ -158,7 +158,7 @@ void SimulatedNetwork::obey(Host& h, const VmCommand& command) {
     checker.fail(now_, "S2: host " + std::to_string(h.id.value) +
                            " starts what was moved away from it meanwhile");
   // The guard continues it only within the deadline. (rule 13)
-  if (h.stood_down || clock >= h.page) return;
+  if (h.disarmed || clock >= h.guard_deadline) return;
   // An unfinished pause is finished first; now it runs. (rule 13)
   h.vm = true;
   h.vm_paused = false;

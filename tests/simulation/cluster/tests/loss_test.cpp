@@ -102,7 +102,7 @@ class Loss : public testing::Test {
   bool held(HostId host) {
     const auto leader = site.leader();
     return leader &&
-           site.agent(*leader)->node().committed().entries.contains(election::held_key(host));
+           site.agent(*leader)->node().committed().entries.contains(election::stopped_key(host));
   }
   void hand_over(HostId to) {
     const auto request = test::make<api::HandOverRequest>("node" + std::to_string(to.value));
@@ -389,11 +389,11 @@ TEST_F(Loss, guards_go_by_a_shorter_permit_once_the_longer_ones_have_ended) {
   begin(shop);
   ASSERT_EQ(set_timing("permit", "10s"), 200);
   site.run_for(2s);
-  EXPECT_EQ(site.guard(n5).wishes().permit, 10s);
+  EXPECT_EQ(site.guard(n5).lease_state().host_lease, 10s);
   ASSERT_EQ(set_timing("permit", "2s"), 200);
   site.run_for(12s);
   for (const HostId host : {n1, n5}) {
-    EXPECT_EQ(site.guard(host).wishes().permit, 2s);
+    EXPECT_EQ(site.guard(host).lease_state().host_lease, 2s);
     EXPECT_EQ(site.guard(host).changes(), 0U) << "nothing was paused";
   }
 }
