@@ -238,16 +238,16 @@ void Agent::handle(const election::HostOnline& fact) {
   if (Leader* leader = leadership_.leader()) {
     leader->host_acknowledged(fact.host, fact.boot, fact.state_id, fact.run);
   }
-  host_changed(fact.host, HostState::alive, "alive");
+  host_changed(fact.host, HostState::online, "online");
   deps_.executor.post([this] { leadership_.clear_fencing_records(); });
 }
 
 void Agent::handle(const election::HostUnreachable& fact) {
-  host_changed(fact.host, HostState::suspect, "suspect: it does not answer");
+  host_changed(fact.host, HostState::unreachable, "suspect: it does not answer");
 }
 
 void Agent::handle(const election::HostStopped& fact) {
-  host_changed(fact.host, HostState::held, "held: its agent was stopped, its VMs run on");
+  host_changed(fact.host, HostState::stopped, "held: its agent was stopped, its VMs run on");
 }
 
 void Agent::handle(const election::HostLost& fact) {

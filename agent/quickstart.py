@@ -164,7 +164,7 @@ class Story:
         self.tell.good(f"{self.site.leader().name} leads")
         # The VMs are spread over several hosts only if those hosts are online at apply time.
         self.site.wait_until(
-            lambda: {host["state"] for host in self.site.status()["hosts"]} == {"alive"}, 30,
+            lambda: {host["state"] for host in self.site.status()["hosts"]} == {"online"}, 30,
             "all hosts are online")
 
     def apply(self):

@@ -44,7 +44,7 @@ bool LeaderForwarder::send_to_leader(HostId leader, const Call& call,
 void LeaderForwarder::send_to_host(const InstanceHost& where, const Call& call) {
   const HostFacts& host = where.host;
   const std::string subject = where.instance + " is on " + host.name + ", which ";
-  if (host.state != cierzo::HostState::alive) {
+  if (host.state != cierzo::HostState::online) {
     return call.answer(refused(subject + "is " + to_string(host.state), {},
                                "see: agentctl describe " + host.name));
   }

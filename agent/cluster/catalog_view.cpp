@@ -60,7 +60,7 @@ election::CatalogChange store_disk_record(const DiskRecord& record) {
   return {key, encode_disk_record(record)};
 }
 
-std::string held_instances_key(HostId host) {
+std::string instances_at_stop_key(HostId host) {
   return "held-instances/" + std::to_string(host.value);
 }
 
@@ -232,11 +232,11 @@ std::vector<DesiredResource> Desired::list() const {
   return list;
 }
 
-std::set<InstanceName> held_instances(const election::Catalog& catalog, HostId host) {
-  const auto entry = catalog.entries.find(held_instances_key(host));
+std::set<InstanceName> instances_at_stop(const election::Catalog& catalog, HostId host) {
+  const auto entry = catalog.entries.find(instances_at_stop_key(host));
   if (entry == catalog.entries.end()) return {};
   std::string error;
-  const auto held = decode_held(entry->second, error);
+  const auto held = decode_stopped_host(entry->second, error);
   if (!held) return {};
   return {held->instances.begin(), held->instances.end()};
 }

@@ -39,7 +39,7 @@ struct CatalogEntry {
 [[nodiscard]] std::string outputs_key(const RoleKey& key);
 // The change that stores the record, or deletes it if it is blank.
 [[nodiscard]] election::CatalogChange store_disk_record(const DiskRecord& record);
-[[nodiscard]] std::string held_instances_key(HostId host);
+[[nodiscard]] std::string instances_at_stop_key(HostId host);
 [[nodiscard]] std::string drain_key(HostId host);
 inline constexpr const char* move_key = "move";
 [[nodiscard]] std::string maintenance_key(HostId host);  // Of nobody: of the whole site.
@@ -116,6 +116,6 @@ class Desired {
 };
 
 // Of a host that is held: what it ran. Empty where nothing was written down.
-[[nodiscard]] std::set<InstanceName> held_instances(const election::Catalog& catalog, HostId host);
+[[nodiscard]] std::set<InstanceName> instances_at_stop(const election::Catalog& catalog, HostId host);
 
 }  // namespace cierzo

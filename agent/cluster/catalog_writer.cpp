@@ -100,7 +100,7 @@ void ReplicatedCatalogWriter::confirm_lost(const std::vector<HostId>& hosts,
   std::map<HostId, election::FencingRecord> records;
   for (const HostId host : hosts) {
     records[host] = fencing_record(host, false);
-    records[host].in_brake = during_mass_failure;
+    records[host].in_mass_failure = during_mass_failure;
   }
   write_fencing_records(records, std::move(done));
 }
@@ -124,7 +124,7 @@ void ReplicatedCatalogWriter::write_fencing_records(
     changes.push_back({election::lost_key(host), election::encode(record)});
     // The state "stopped" never expires, but fencing ends it.
     changes.push_back({election::stopped_key(host), std::nullopt});
-    changes.push_back({held_instances_key(host), std::nullopt});
+    changes.push_back({instances_at_stop_key(host), std::nullopt});
   }
   write(std::move(changes), [this, records, done](WriteOutcome outcome, const std::string& why) {
     for (const auto& [host, record] : records) {

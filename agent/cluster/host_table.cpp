@@ -11,15 +11,15 @@ namespace {
 HostState host_state_of(election::Liveness liveness) {
   switch (liveness) {
     case election::Liveness::online:
-      return HostState::alive;
+      return HostState::online;
     case election::Liveness::unreachable:
-      return HostState::suspect;
+      return HostState::unreachable;
     case election::Liveness::lost:
       return HostState::lost;
     case election::Liveness::stopped:
-      return HostState::held;
+      return HostState::stopped;
   }
-  return HostState::suspect;
+  return HostState::unreachable;
 }
 
 // Copies the host's state and fencing status from the election. (rule 14)
@@ -27,8 +27,8 @@ void copy_host_status(HostFacts& facts, const election::HostStatus& host, Time n
   facts.state = host_state_of(host.liveness);
   // The host answers, but its fencing record is not deleted yet. Until then it gets no command and
   // does not count toward mass-failure protection.
-  if (host.has_fencing_record && facts.state == HostState::alive) {
-    facts.state = HostState::suspect;
+  if (host.has_fencing_record && facts.state == HostState::online) {
+    facts.state = HostState::unreachable;
     facts.confirmed_lost = true;
     facts.returning = true;
   }
@@ -38,7 +38,7 @@ void copy_host_status(HostFacts& facts, const election::HostStatus& host, Time n
   if (host.fencing_record) {
     facts.lost_proof = FencingStatus::proven;
     facts.confirmed_lost = !host.fencing_record->fenced;
-    facts.in_brake = host.fencing_record->in_brake;
+    facts.in_mass_failure = host.fencing_record->in_mass_failure;
     facts.added = host.fencing_record->added;
   } else if (now >= host.disks_released_at) {
     facts.lost_proof = FencingStatus::disks_released;
@@ -64,14 +64,14 @@ std::vector<HostFacts> HostTable::all_hosts() const {
       if (next->id == member.id) copy_host_status(host, *next, executor_.now());
       ++next;
     }
-    if (catalog_.is_recording_loss(member.id) && host.state == HostState::alive) {
-      host.state = HostState::suspect;
+    if (catalog_.is_recording_loss(member.id) && host.state == HostState::online) {
+      host.state = HostState::unreachable;
     }
     if (member.id == self_) {
       const bool recorded_lost = catalog.entries.contains(election::lost_key(member.id));
-      host.state = leads && recorded_lost ? HostState::suspect : HostState::alive;
+      host.state = leads && recorded_lost ? HostState::unreachable : HostState::online;
     }
-    if (host.state == HostState::held) host.held_instances = held_instances(catalog, member.id);
+    if (host.state == HostState::stopped) host.instances_at_stop = instances_at_stop(catalog, member.id);
     hosts.push_back(std::move(host));
   }
   return hosts;

@@ -199,7 +199,7 @@ const std::vector<Key>& keys() {
       {"recovery.brake", "50%",
        "with more than this share of the hosts lost or suspect nothing is replaced; the same on "
        "every host",
-       [](Draft& d, const Field& f) { keep(f.share(), d.config.brake_share); }},
+       [](Draft& d, const Field& f) { keep(f.share(), d.config.mass_failure_share); }},
       {"recovery.starts", "0",
        "how many VMs of the site may be starting or booting at once; 0: any number",
        [](Draft& d, const Field& f) { keep(count(f, 0, starts_most), d.config.starts_max); }},

@@ -114,7 +114,7 @@ bool CommandDispatcher::is_renewal(const CircuitBreaker& breaker) const {
 void CommandDispatcher::remember(HostId host, std::uint64_t number, const Action& action) {
   auto& issued = issued_[host];
   issued[number] = {action.instance.value, to_string(action, leader_.host_name(host)),
-                    verb_of(action.work), action_key(action.instance, action.on, action.work)};
+                    action_name(action.work), action_key(action.instance, action.on, action.work)};
   if (issued.size() > issued_per_host_max) issued.erase(issued.begin());
 }
 

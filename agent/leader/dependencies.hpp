@@ -20,7 +20,7 @@ class LeaderObserver {
 
   // Called when an action is sent for the first time.
   virtual void action_issued(const Action& /*action*/) {}
-  // Called when an action failed, or its host refused to begin it. `verb` is from verb_of().
+  // Called when an action failed, or its host refused to begin it. `verb` is from action_name().
   virtual void action_failed(const std::string& /*verb*/, bool /*refused*/) {}
   virtual void circuit_breaker_opened(const CircuitBreaker& /*breaker*/) {}
   // Called after each plan.

@@ -93,13 +93,13 @@ void EventRecorder::record_maintenance() {
 }
 
 void EventRecorder::record_mass_failure(const Plan& plan) {
-  if (plan.brake == mass_failure_) return;
-  if (plan.brake.empty()) {
-    deps_.events.add("brake", "", "brake: released; what lost hosts ran is replaced again");
+  if (plan.mass_failure == mass_failure_) return;
+  if (plan.mass_failure.empty()) {
+    deps_.events.add("mass-failure", "", "brake: released; what lost hosts ran is replaced again");
   } else {
-    deps_.events.add("brake", "", plan.brake + "; until then nothing of them is replaced");
+    deps_.events.add("mass-failure", "", plan.mass_failure + "; until then nothing of them is replaced");
   }
-  mass_failure_ = plan.brake;
+  mass_failure_ = plan.mass_failure;
 }
 
 // Reports what hosts still have from before a cluster recovery, if it is undeclared. (rule 22)
@@ -136,7 +136,7 @@ void EventRecorder::record_circuit_breakers() {
   const auto& before = breakers_;
   const auto& now = leader_.desired().breakers();
   const auto emit = [&](const CircuitBreakerKey& key, const std::string& what) {
-    deps_.events.add("breaker", key.first.value,
+    deps_.events.add("circuit-breaker", key.first.value,
                      "breaker of " + key.second.value + " in " + key.first.value + " " + what);
   };
   for (const auto& [key, breaker] : now) {
@@ -153,7 +153,7 @@ void EventRecorder::record_circuit_breakers() {
     if (!breaker.reason.empty()) {
       emit(key, "is closed");
     } else {  // It was never open. It only made the hosts reset their restart counts.
-      deps_.events.add("breaker", key.first.value,
+      deps_.events.add("circuit-breaker", key.first.value,
                        key.second.value + " in " + key.first.value +
                            " is reset: it begins at the foot of the ladder");
     }

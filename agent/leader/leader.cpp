@@ -100,7 +100,7 @@ bool Leader::probe_storage(const std::vector<std::string>& sources) {
   const bool in_time = storage_->probe(sources);
   bool awaited = false;
   for (const HostFacts& host : deps_.election.usable_hosts()) {
-    if (host.state != HostState::alive) continue;
+    if (host.state != HostState::online) continue;
     if (storage_->wanted() != before) request_report(host.id);
     const Report* report = inventory_.of(host.id);
     awaited = awaited || report == nullptr || !storage_->is_covered_by(*report);
@@ -186,9 +186,9 @@ void Leader::observe(ClusterState& cluster) const {
   cluster.breakers = desired_.breakers();
   cluster.recovered = desired_.recovered();
   cluster.images_awaited = images_awaited_;
-  cluster.brake_share = config_.mass_failure_share;
+  cluster.mass_failure_share = config_.mass_failure_share;
   cluster.starts_max = config_.starts_max;
-  cluster.reserve = config_.failover_hosts;
+  cluster.failover_hosts = config_.failover_hosts;
   const std::vector<HostFacts> hosts = deps_.election.usable_hosts();
   cluster.hosts = inventory_.views(hosts);
   cluster.observed = inventory_.observed(hosts, std::move(cluster.observed));
@@ -203,22 +203,22 @@ std::vector<ResourceStatus> Leader::status() const {
 
 Plan Leader::plan_without(const std::vector<HostId>& hosts) const {
   ClusterState assumed = cluster();
-  const bool mass_failure = cierzo::brake(assumed.hosts, assumed.brake_share).on;
+  const bool mass_failure = cierzo::assess_mass_failure(assumed.hosts, assumed.mass_failure_share).on;
   for (HostView& host : assumed.hosts) {
     if (std::find(hosts.begin(), hosts.end(), host.id) == hosts.end()) continue;
     host.state = HostState::lost;
     host.lost_proof = FencingStatus::proven;
     host.confirmed_lost = true;
-    host.in_brake = mass_failure;
+    host.in_mass_failure = mass_failure;
   }
   return plan(assumed);
 }
 
-MassFailure Leader::brake() const {
+MassFailure Leader::mass_failure() const {
   ClusterState seen;
   seen.hosts = inventory_.views(deps_.election.usable_hosts());
   maintenance_->observe(seen);
-  return cierzo::brake(seen.hosts, config_.mass_failure_share);
+  return cierzo::assess_mass_failure(seen.hosts, config_.mass_failure_share);
 }
 
 // Plans at once if there was no plan lately, so that a single report does not wait.
@@ -257,7 +257,7 @@ void Leader::converge() {
 void Leader::requeue(const Plan& plan) {
   const Time from = now();
   Time next = std::min(from + config_.converge_every, maintenance_->next_end());
-  if (plan.look_again) next = std::min(next, *plan.look_again);
+  if (plan.requeue_at) next = std::min(next, *plan.requeue_at);
   if (dispatcher_.has_pending()) next = std::min(next, from + CommandDispatcher::resend_after);
   const unsigned number = ++requeues_;
   deps_.executor.after(std::max<Duration>(next - from, coalesce), lifetime_.bind([this, number] {

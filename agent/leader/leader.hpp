@@ -90,7 +90,7 @@ class Leader {
   [[nodiscard]] Plan plan_without(const std::vector<HostId>& hosts) const;
   [[nodiscard]] std::string host_name(HostId host) const;
   // Returns the state of mass-failure protection. (rule 19)
-  [[nodiscard]] MassFailure brake() const;
+  [[nodiscard]] MassFailure mass_failure() const;
   // Returns the remaining maintenance time of the host, or of the cluster for HostId{}. Zero means
   // that there is no maintenance with a time limit.
   [[nodiscard]] Duration maintenance_left(HostId host) const;

@@ -44,12 +44,12 @@ using TypeFiles = std::map<std::string, std::string>;
                                                          std::string& error);
 
 // Beside the held mark (election::stopped_key): what ran on the host when it was stopped cleanly.
-struct HeldRecord {
+struct StoppedHostRecord {
   std::vector<InstanceName> instances;
-  bool operator==(const HeldRecord&) const = default;
+  bool operator==(const StoppedHostRecord&) const = default;
 };
-[[nodiscard]] std::string encode_held(const HeldRecord& held);
-[[nodiscard]] std::optional<HeldRecord> decode_held(std::string_view bytes, std::string& error);
+[[nodiscard]] std::string encode_stopped_host(const StoppedHostRecord& held);
+[[nodiscard]] std::optional<StoppedHostRecord> decode_stopped_host(std::string_view bytes, std::string& error);
 
 // What an administrator has said of a host: that it is to be empty.
 [[nodiscard]] std::string encode_drain(HostDrain drain);

@@ -174,14 +174,14 @@ wire::StartVm put(const StartVm& from) {
   wire::StartVm to;
   *to.mutable_instance() = put(from.instance);
   *to.mutable_incarnation() = codec::put(from.incarnation);
-  to.set_fresh_disk(from.fresh_disk);
+  to.set_new_disk(from.new_disk);
   to.set_existing_disk(from.existing_disk);
   return to;
 }
 void put(const StartVm& from, wire::Action& to) { *to.mutable_start_vm() = put(from); }
 StartVm get(const wire::StartVm& from, Checker& check) {
   check.require(from.has_instance(), "start: no instance");
-  return {get(from.instance(), check), incarnation_of(from, check), from.fresh_disk(), false,
+  return {get(from.instance(), check), incarnation_of(from, check), from.new_disk(), false,
           from.existing_disk()};
 }
 

@@ -212,7 +212,7 @@ wire::Observed put(const Observed& from) {
   to.set_run(put(from.run));
   to.set_paused_under(from.paused_under);
   to.set_overlay(from.overlay);
-  to.set_fresh_disk(from.fresh_disk);
+  to.set_new_disk(from.new_disk);
   to.set_guest_answers(from.guest_answers);
   to.set_guest_error(from.guest_error);
   *to.mutable_incarnation() = codec::put(from.incarnation);
@@ -250,7 +250,7 @@ Observed get(const wire::Observed& from, Checker& check) {
   to.run = get(from.run(), check);
   to.paused_under = from.paused_under();
   to.overlay = from.overlay();
-  to.fresh_disk = from.fresh_disk();
+  to.new_disk = from.new_disk();
   to.guest_answers = from.guest_answers();
   to.guest_error = from.guest_error();
   to.incarnation = codec::get(from.incarnation(), check);

@@ -256,15 +256,15 @@ std::optional<BootRecord> decode_boots(std::string_view bytes, std::string& erro
   });
 }
 
-std::string encode_held(const HeldRecord& held) {
-  wire::HeldRecord to;
+std::string encode_stopped_host(const StoppedHostRecord& held) {
+  wire::StoppedHostRecord to;
   for (const InstanceName& name : held.instances) to.add_instances(name.value);
   return to.SerializeAsString();
 }
 
-std::optional<HeldRecord> decode_held(std::string_view bytes, std::string& error) {
-  return codec::decode_as<wire::HeldRecord>(bytes, error, [](const auto& from, Checker& check) {
-    HeldRecord to;
+std::optional<StoppedHostRecord> decode_stopped_host(std::string_view bytes, std::string& error) {
+  return codec::decode_as<wire::StoppedHostRecord>(bytes, error, [](const auto& from, Checker& check) {
+    StoppedHostRecord to;
     for (std::string& name : codec::get_names(from.instances(), check, "held: name too long")) {
       check.require(!name.empty(), "held: an instance without a name");
       to.instances.push_back(InstanceName{std::move(name)});

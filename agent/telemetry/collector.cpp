@@ -12,10 +12,10 @@ namespace {
 
 double seconds(Duration duration) { return std::chrono::duration<double>(duration).count(); }
 
-constexpr std::pair<HostState, const char*> host_state_labels[] = {{HostState::alive, "alive"},
-                                                                   {HostState::suspect, "suspect"},
+constexpr std::pair<HostState, const char*> host_state_labels[] = {{HostState::online, "online"},
+                                                                   {HostState::unreachable, "unreachable"},
                                                                    {HostState::lost, "lost"},
-                                                                   {HostState::held, "held"}};
+                                                                   {HostState::stopped, "stopped"}};
 
 }  // namespace
 
@@ -77,7 +77,7 @@ std::string TelemetryCollector::render_metrics(const Leader* leader, std::size_t
   out.family("hosts", "gauge", "Hosts of the site by state.");
   for (const auto& [state, label] : host_state_labels) out.sample(hosts[state], {{"state", label}});
   out.gauge("brake", "1 where too many hosts are away for anything to be replaced.",
-            leader->brake().on ? 1 : 0);
+            leader->mass_failure().on ? 1 : 0);
   const auto& breakers = leader->desired().breakers();
   out.gauge("breakers_open", "Roles of instances that are left alone until somebody resets them.",
             static_cast<double>(std::count_if(breakers.begin(), breakers.end(),
@@ -111,7 +111,7 @@ void TelemetryCollector::host_lost(const std::string& name) {
 }
 
 void TelemetryCollector::action_issued(const Action& action) {
-  registry_.issued(action, verb_of(action.work));
+  registry_.issued(action, action_name(action.work));
   const auto* start = std::get_if<StartVm>(&action.work);
   if (start == nullptr || !start->replaces) return;
   const std::string host = node_.members().name(action.on);

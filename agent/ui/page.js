@@ -76,8 +76,8 @@ function judge_vm(vm, resource, local) {
 
 function judge_host(host, local, self) {
   if (local && host.name !== self) return ["unseen", "not seen from here"];
-  if (host.state === "alive") return host.reason && !host.well ? ["warn", "needs a look"] : ["ok", "alive"];
-  const words = {lost: ["bad", "lost"], suspect: ["warn", "silent"], held: ["off", "held"]};
+  if (host.state === "online") return host.reason && !host.well ? ["warn", "needs a look"] : ["ok", "online"];
+  const words = {lost: ["bad", "lost"], unreachable: ["warn", "unreachable"], stopped: ["off", "stopped"]};
   return words[host.state] || ["warn", host.state];
 }
 
@@ -91,7 +91,7 @@ function picture(status, self) {
     const reason = tone === "unseen" ? "" : host.reason;
     hosts.set(host.name, {key: "host " + host.name, host, tone, word, leads, reason, vms: []});
     if (tone === "warn" || tone === "bad") {
-      wrong.push({key: host.name, tone, title: `${host.name} ${host.state === "alive" ? word : "is " + word}`, text: reason});
+      wrong.push({key: host.name, tone, title: `${host.name} ${host.state === "online" ? word : "is " + word}`, text: reason});
     }
   }
   const nowhere = {key: "nowhere", tone: local ? "unseen" : "busy", vms: [],

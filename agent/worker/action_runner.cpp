@@ -42,7 +42,7 @@ void note_script(GuestMonitor& watch, const RunScript& run, bool ok) {
   switch (run.kind) {
     case ScriptKind::start:
       watch.role_started(run.role, run.input.digest, ok);
-      if (ok && run.text.find("CIERZO_OUTPUTS") != run.text.npos) watch.ask_outputs();
+      if (ok && run.text.find("CIERZO_OUTPUTS") != run.text.npos) watch.refresh_outputs();
       return;
     case ScriptKind::stop:
       if (ok) watch.role_stopped(run.role, run.input.digest);
@@ -51,7 +51,7 @@ void note_script(GuestMonitor& watch, const RunScript& run, bool ok) {
       return watch.role_drained(run.role, ok);
     case ScriptKind::join:
     case ScriptKind::leave:
-      return watch.told(run, ok);
+      return watch.member_script_ended(run, ok);
   }
 }
 
@@ -361,7 +361,7 @@ void ActionRunner::script_ended(const RunScript& run, const GuestProgress& progr
 void ActionRunner::begin(const SetHealthChecks& attend) {
   const auto watch = context_.watch();
   if (!watch) return finish({FailureKind::not_found, "the domain is not running here"});
-  watch->attend(attend);
+  watch->set_checks(attend);
   finish({});
 }
 

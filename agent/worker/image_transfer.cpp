@@ -131,7 +131,7 @@ void ImageCopier::arrived() {
   const Copy done = *std::exchange(copy_, std::nullopt);
   const auto took = std::chrono::duration_cast<std::chrono::seconds>(executor_.now() - done.began);
   log_.info("got " + done.order.image + " from " + done.order.from_name + ": " +
-            size_in_words(done.bytes) + " in " + std::to_string(took.count()) + " s, sha256 " +
+            format_bytes(done.bytes) + " in " + std::to_string(took.count()) + " s, sha256 " +
             done.order.content.files.front().sha256);
   // On its way for a moment longer, until a poll has seen it: or the leader would have it copied
   // again.

@@ -48,7 +48,7 @@ void LocalInstance::note_outcome(const Action& action, const Outcome& outcome, T
     drains.clear();
     member_scripts.clear();
     configure = resume = Failure{};
-    if (start_vm->fresh_disk) {
+    if (start_vm->new_disk) {
       restarts.clear();
       resets = 0;
     }
@@ -78,7 +78,7 @@ void LocalInstance::note_outcome(const Action& action, const Outcome& outcome, T
     // What the VM was reset for may be another role, whose restart policy continues.
     const auto counts = [](const auto& entry) { return entry.second > 0; };
     if (std::none_of(restarts.begin(), restarts.end(), counts)) resets = 0;
-    if (watch) watch->forgive(forget->role);
+    if (watch) watch->forget_restarts(forget->role);
   }
 }
 
@@ -153,7 +153,7 @@ Observed LocalInstance::observe(const Leave* leave, Time now) const {
     seen.resource = metadata.resource;
     seen.incarnation = metadata.incarnation;
     seen.spec_digest = metadata.spec_digest;
-    seen.fresh_disk = metadata.fresh_disk;
+    seen.new_disk = metadata.new_disk;
     seen.role_names.insert(metadata.roles.begin(), metadata.roles.end());
     if (watch) watch->describe(seen);
     for (const auto& [role, failure] : scripts) seen.roles[role].start = aged(failure);

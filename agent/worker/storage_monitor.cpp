@@ -118,7 +118,7 @@ void StorageMonitor::evict(const DiskInventory& disks) {
   std::vector<RetainedDisk> candidates = retained_;
   std::erase_if(candidates, [&](const RetainedDisk& disk) { return retry_at_.contains(disk.id); });
   const auto next = next_eviction(candidates, policy_, disks.space, disks.wall_time);
-  const std::string free = "only " + size_in_words(disks.space.free) + " are free";
+  const std::string free = "only " + format_bytes(disks.space.free) + " are free";
   if (!next) {
     const bool is_short = !retained_.empty() && is_short_of_space(policy_, disks.space);
     if (!std::exchange(shortage_reported_, is_short) && is_short) {

@@ -252,7 +252,7 @@ void Worker::event(const VmEvent& event) {
   if (event.what == VmEvent::What::died) process_died(event.instance, event.incarnation);
   if (event.what == VmEvent::What::guest_connected || event.what == VmEvent::What::guest_gone) {
     const auto found = locals_.find(event.instance);
-    if (found != locals_.end() && found->second.watch) found->second.watch->look_now();
+    if (found != locals_.end() && found->second.watch) found->second.watch->probe_now();
   }
   poll_soon();
 }

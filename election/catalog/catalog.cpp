@@ -65,7 +65,7 @@ std::string encode(const FencingRecord& fencing_record) {
   const char* kind = fencing_record.added ? "added" : fencing_record.fenced ? "fenced" : "confirmed";
   out << kind << " term=" << fencing_record.term.counter << "." << fencing_record.term.owner.value
       << " seq=" << fencing_record.seq << " boot=" << fencing_record.boot << " state=" << fencing_record.state_id
-      << (fencing_record.in_brake ? " in-brake" : "");
+      << (fencing_record.in_mass_failure ? " in-brake" : "");
   return out.str();
 }
 
@@ -92,7 +92,7 @@ std::optional<FencingRecord> decode_fencing_record(const std::string& text) {
   while (in >> word) {
     if (word.starts_with("boot=")) fencing_record.boot = word.substr(5);
     if (word.starts_with("state=")) fencing_record.state_id = word.substr(6);
-    if (word == "in-brake") fencing_record.in_brake = true;
+    if (word == "in-brake") fencing_record.in_mass_failure = true;
   }
   return fencing_record;
 }

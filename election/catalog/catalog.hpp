@@ -54,7 +54,7 @@ struct FencingRecord {
   std::string state_id;
   // Confirmed while the brake held many hosts: it stays in the brake's count until nobody else is
   // away. (rule 19)
-  bool in_brake = false;
+  bool in_mass_failure = false;
   bool added = false;  // Neither: it is new among the members, so nothing was ever started there.
   bool operator==(const FencingRecord&) const = default;
 };

@@ -24,7 +24,7 @@ bool Checks::Results::alike(int newest) const {
   return count >= newest && ((bits & mask) == 0 || (bits & mask) == mask);
 }
 
-void Checks::attend(const SetHealthChecks& attend, Time now) {
+void Checks::set_checks(const SetHealthChecks& attend, Time now) {
   std::map<RoleName, Monitored> next;
   for (const RoleCheck& check : attend.checks) {
     Monitored attended;
@@ -61,7 +61,7 @@ void Checks::started(const RoleName& role, bool because_failing, Time now) {
   attended.due = now;
 }
 
-void Checks::forgive(const RoleName& role) {
+void Checks::forget_restarts(const RoleName& role) {
   const auto found = roles_.find(role);
   if (found != roles_.end()) found->second.restarts = 0;
 }

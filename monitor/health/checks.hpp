@@ -32,7 +32,7 @@ class Checks {
   };
 
   // Replaces what is attended; a role that stays keeps its history. The first run is due at once.
-  void attend(const SetHealthChecks& attend, Time now);
+  void set_checks(const SetHealthChecks& attend, Time now);
   // The guest was restarted or is gone: nothing is known of its services.
   void forget(Time now);
   // `start` was run: the check is due at once, and its history begins anew.
@@ -40,7 +40,7 @@ class Checks {
 
   // An operator wants it tried again: what was counted against the role is forgotten, not whether
   // it is failing.
-  void forgive(const RoleName& role);
+  void forget_restarts(const RoleName& role);
 
   // The roles to be checked now: of those `configured` in this boot of the guest, since a service
   // that was never started cannot fail. Each is under way until finished() is called for it.
@@ -54,7 +54,7 @@ class Checks {
   [[nodiscard]] std::set<RoleName> roles_without_start() const;
 
   [[nodiscard]] const std::string& digest() const { return digest_; }
-  [[nodiscard]] bool attends_anything() const { return !roles_.empty(); }
+  [[nodiscard]] bool has_checks() const { return !roles_.empty(); }
 
   // Fills in health, failures, restarts and error of the roles attended.
   void describe(std::map<RoleName, RoleObserved>& roles) const;

@@ -69,7 +69,7 @@ auto GuestMonitor::while_running(Call call) {
   };
 }
 
-void GuestMonitor::look_now() {
+void GuestMonitor::probe_now() {
   probe_due_ = executor_.now();
   turn_after(0ms);
 }
@@ -147,7 +147,7 @@ void GuestMonitor::take_probe(const GuestProgress& progress, unsigned changes) {
   const bool same = answers_ && !rebooted && same_facts(knowledge_, knowledge);
   knowledge_ = std::move(knowledge);
   known_at_ = now;
-  probe_due_ = now + (checks_.attends_anything() ? probe_every_checked : probe_every);
+  probe_due_ = now + (checks_.has_checks() ? probe_every_checked : probe_every);
   answered(true);
   if (!same) changed_();
   turn();
@@ -307,9 +307,9 @@ void GuestMonitor::learn(const std::string& log, Duration took, bool at_first_qu
   usual_[log] = std::clamp(guess, poll_first, poll_slowest);
 }
 
-void GuestMonitor::attend(const SetHealthChecks& attend) {
-  checks_.attend(attend, executor_.now());
-  metrics_.attend({attend.incarnation, attend.metrics, attend.digest, {}}, executor_.now());
+void GuestMonitor::set_checks(const SetHealthChecks& attend) {
+  checks_.set_checks(attend, executor_.now());
+  metrics_.set_checks({attend.incarnation, attend.metrics, attend.digest, {}}, executor_.now());
   turn_after(0ms);
 }
 
@@ -325,7 +325,7 @@ void GuestMonitor::role_started(const RoleName& role, const std::string& digest,
   knowledge_.configured[role] = digest;
 }
 
-void GuestMonitor::ask_outputs() { probe_due_ = executor_.now(); }
+void GuestMonitor::refresh_outputs() { probe_due_ = executor_.now(); }
 
 void GuestMonitor::role_drained(const RoleName& role, bool done) {
   knowledge_.configured.erase(role);
@@ -336,7 +336,7 @@ void GuestMonitor::role_drained(const RoleName& role, bool done) {
   drained->second.done = done;
 }
 
-void GuestMonitor::told(const RunScript& run, bool ok) {
+void GuestMonitor::member_script_ended(const RunScript& run, bool ok) {
   auto& joined = knowledge_.joined;
   const bool joins = run.kind == ScriptKind::join;
   const auto known = std::ranges::find_if(joined, [&run](const Joined& one) {

@@ -27,7 +27,7 @@ class GuestMonitor : public std::enable_shared_from_this<GuestMonitor> {
   }  // The domain is gone: whatever is still under way says nothing any more.
 
   // The guest was seen to connect or to go: look now instead of at the next turn.
-  void look_now();
+  void probe_now();
 
   // Runs a command in the guest to its end. Checks wait meanwhile, so that a service that is being
   // started is not found dead. Not ok: the guest did not answer.
@@ -38,17 +38,17 @@ class GuestMonitor : public std::enable_shared_from_this<GuestMonitor> {
     start_command(std::move(command), std::move(done));
   }
 
-  void attend(const SetHealthChecks& attend);
+  void set_checks(const SetHealthChecks& attend);
 
   // What commands did to the guest, known without asking it.
   void configured(const std::string& network_digest);
   void role_started(const RoleName& role, const std::string& digest, bool ok);
   void role_stopped(const RoleName& role, const std::string& digest);
-  void ask_outputs();  // A start may have said something: at once, not with the next probe.
+  void refresh_outputs();  // A start may have said something: at once, not with the next probe.
   void role_drained(const RoleName& role, bool done);
-  void told(const RunScript& run, bool ok);  // join or leave
+  void member_script_ended(const RunScript& run, bool ok);  // join or leave
   void was_reset();
-  void forgive(const RoleName& role) { checks_.forgive(role); }
+  void forget_restarts(const RoleName& role) { checks_.forget_restarts(role); }
 
   [[nodiscard]] bool answers() const { return answers_; }
   // Since when it answers, or does not.

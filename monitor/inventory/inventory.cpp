@@ -70,16 +70,16 @@ std::vector<Observed> Inventory::observed(const std::vector<HostFacts>& hosts,
     const Report* report = of(host.id);
     std::set<InstanceName> listed;  // Of a held host.
     if (report != nullptr) {
-      const bool certain = host.state == HostState::alive && report->hypervisor_answers;
+      const bool certain = host.state == HostState::online && report->hypervisor_answers;
       for (const Observed& reported : report->instances) {
         Observed& seen = add(reported);
         // Unknown is not down: what was there before may still be. (rule 18)
         if (!certain && seen.presence == Presence::present) seen.presence = Presence::unknown;
-        if (host.state == HostState::held) listed.insert(seen.name);
+        if (host.state == HostState::stopped) listed.insert(seen.name);
       }
     }
-    if (host.state != HostState::held) continue;
-    for (const InstanceName& name : host.held_instances) {
+    if (host.state != HostState::stopped) continue;
+    for (const InstanceName& name : host.instances_at_stop) {
       if (listed.contains(name)) continue;
       Observed held;
       held.name = name;

@@ -74,7 +74,7 @@ class DigestInput {
   }
   void put(const Observed& seen) {
     add(seen.name.value, seen.resource.value, seen.presence, seen.run, seen.paused_under,
-        seen.overlay, seen.fresh_disk, seen.guest_answers, seen.incarnation, seen.spec_digest,
+        seen.overlay, seen.new_disk, seen.guest_answers, seen.incarnation, seen.spec_digest,
         seen.network_digest, seen.checks_digest, seen.start, seen.configure, seen.resets,
         seen.on_isolation, seen.disk, seen.disk_unused, seen.external_disks, seen.guest_error,
         seen.arrival, seen.leave, seen.resume);

@@ -78,7 +78,7 @@ bool Rehearsal::has_choice(const Instance& instance) const {
 bool Rehearsal::is_sent(const Instance& instance) const {
   return may_copy_image(instance) && std::ranges::any_of(cluster_.hosts, [&](const HostView& host) {
            const auto content = host.contents.find(instance.image);
-           return host.state == HostState::alive && content != host.contents.end() &&
+           return host.state == HostState::online && content != host.contents.end() &&
                   content->second.problem.empty();
          });
 }
@@ -120,7 +120,7 @@ bool Rehearsal::settle() {
   std::vector<Tenant> missing;
   for (const std::size_t i : by_priority(cluster_.desired)) {
     for (const Instance& instance : cluster_.desired[i].instances) see(i, instance, missing);
-    for (const auto& [name, idle] : cluster_.desired[i].idle) {
+    for (const auto& [name, idle] : cluster_.desired[i].surplus) {
       const Observed* going = index_.may_run(name);
       if (going && going->presence == Presence::present) rooms_.give_back(going->host, idle);
     }
@@ -139,7 +139,7 @@ bool Rehearsal::settle() {
 Reason Rehearsal::first_without_capacity(std::size_t number) {
   std::vector<std::pair<std::uint64_t, HostView*>> fullest;
   for (HostView& host : cluster_.hosts) {
-    if (host.state != HostState::alive || host.maintenance || !tenants_.contains(host.id)) continue;
+    if (host.state != HostState::online || host.maintenance || !tenants_.contains(host.id)) continue;
     std::uint64_t memory = 0;
     for (const Tenant& tenant : tenants_.at(host.id)) memory += tenant.instance->memory_kib;
     fullest.emplace_back(memory, &host);
@@ -189,7 +189,7 @@ Reason Rehearsal::lose(const std::vector<HostView*>& hosts) {
     rooms_.give_back(on, *tenant.instance);
     put(tenant, on, -1);
   }
-  for (HostView* host : hosts) host->state = HostState::alive;
+  for (HostView* host : hosts) host->state = HostState::online;
   return lack;
 }
 
@@ -234,12 +234,12 @@ Reason Rehearsal::told(const std::vector<HostView*>& hosts, const std::vector<Te
 
 Reason missing_failover_capacity(ClusterState cluster) {
   const int usual = cluster.hosts.size() >= hosts_with_reserve ? 1 : 0;
-  const int number = cluster.reserve.value_or(usual);
-  if (number <= 0 || brake(cluster.hosts, cluster.brake_share).on) return {};
+  const int number = cluster.failover_hosts.value_or(usual);
+  if (number <= 0 || assess_mass_failure(cluster.hosts, cluster.mass_failure_share).on) return {};
   for (HostView& host : cluster.hosts) {
     // A silence that may end in a moment takes no room away; what runs there is not known.
-    if (host.state == HostState::suspect && host.inventory_known) host.state = HostState::alive;
-    if (host.state == HostState::alive && !host.inventory_known) return {};
+    if (host.state == HostState::unreachable && host.inventory_known) host.state = HostState::online;
+    if (host.state == HostState::online && !host.inventory_known) return {};
   }
   Rehearsal rehearsal(cluster);
   if (!rehearsal.settle()) return {};

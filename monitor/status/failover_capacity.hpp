@@ -11,7 +11,7 @@
 namespace cierzo {
 
 // "no room for the loss of node2: 3 instances (web-server-1, ...) would not fit elsewhere; they
-// need 3 GiB of memory and 3 CPUs". Empty: there is room for the loss of any ClusterState::reserve
+// need 3 GiB of memory and 3 CPUs". Empty: there is room for the loss of any ClusterState::failover_hosts
 // hosts, or it cannot be told now: hosts have yet to report, or the brake holds.
 //
 // The code is insufficient_capacity, or the placement failure if they lack more than capacity.

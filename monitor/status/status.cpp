@@ -74,7 +74,7 @@ class Reporter {
   // not depend on it.
   void add_scale_in(const DesiredResource& desired, ResourceStatus& status) {
     if (desired.resource->ensure != Ensure::running) return;
-    for (const auto& [name, idle] : desired.idle) {
+    for (const auto& [name, idle] : desired.surplus) {
       const Observed* copy = index_.may_run(name);
       if (!copy) continue;
       InstanceStatus row{name, idle.roles, idle.address, copy->host, InstanceState::draining};
@@ -113,7 +113,7 @@ class Reporter {
       status.host = copy->host;
       status.incarnation = copy->incarnation;
       const auto leaves = leaving_.find(instance.name.value);
-      const bool goes = leaves != leaving_.end() && leaves->second->way == Leaving::Way::goes &&
+      const bool goes = leaves != leaving_.end() && leaves->second->state == Leaving::State::in_progress &&
                         !leaves->second->live;  // That one serves on.
       status.state = goes ? InstanceState::draining : state_of(desired, which, *copy);
       status.health = status.state == InstanceState::unknown ? Health::unknown
@@ -134,7 +134,7 @@ class Reporter {
     status.reason = reason_of(desired, which, copy);
     if (status.state == InstanceState::absent && status.reason.empty() &&
         desired.resource->ensure == Ensure::absent) {
-      const HostView* host = copies.lost ? copies.lost : unheard(cluster_);
+      const HostView* host = copies.lost ? copies.lost : find_unreported_host(cluster_);
       if (host) {
         status.reason = {ReasonCode::host_unreachable,
                          "waits for " + host->name + ", which may still have its disk"};
@@ -247,7 +247,7 @@ class Reporter {
         (script && script->repairs) || std::get_if<ResetVm>(work) ||
         (stop && stop->grace == Duration::zero() && copy->run == RunState::running);
     const auto leaves = leaving_.find(instance.name.value);
-    if (leaves != leaving_.end() && leaves->second->way == Leaving::Way::stays) {
+    if (leaves != leaving_.end() && leaves->second->state == Leaving::State::blocked) {
       add(leaves->second->code, "stays on " + index_.host_name(copy->host) +
                                     ", which is drained: " + leaves->second->reason);
     }
@@ -292,7 +292,7 @@ class Reporter {
       add(ReasonCode::affinity_violated,
           index_.host_name(copy->host) + " " + why + ": agentctl rebalance");
     }
-    if (copy->fresh_disk) add(ReasonCode::new_disk, "fresh disk");
+    if (copy->new_disk) add(ReasonCode::new_disk, "fresh disk");
     return reason;
   }
 

@@ -33,7 +33,7 @@ std::string hosts_file_of(const DesiredResource& desired) {
   std::vector<Instance> all = desired.instances;
   std::set<std::string> addresses;
   for (const Instance& instance : all) addresses.insert(instance.address);
-  for (const auto& [name, instance] : desired.idle) {
+  for (const auto& [name, instance] : desired.surplus) {
     if (addresses.insert(instance.address).second) all.push_back(instance);
   }
   return hosts_file(all);
@@ -101,7 +101,7 @@ DesiredResource make_desired(std::shared_ptr<const Resource> resource,
   DesiredResource desired;
   desired.outputs = std::move(outputs);
   desired.instances = expand(*resource, *type);
-  desired.idle = idle_instances(*resource, *type, desired.instances);
+  desired.surplus = idle_instances(*resource, *type, desired.instances);
   desired.hosts_file = hosts_file_of(desired);
   std::map<RoleName, std::string> role_digests;
   for (const RoleType& role : type->roles) {

@@ -13,7 +13,7 @@ namespace cierzo {
 struct DomainInput {
   Instance instance;
   Incarnation incarnation;
-  bool fresh_disk = false;
+  bool new_disk = false;
   std::string disk_path,
       disk_format;  // The overlay (qcow2), or the image itself on shared storage (qcow2 or raw).
   std::string nvram_path;  // For the variables of UEFI, where the template has it.

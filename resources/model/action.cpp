@@ -10,7 +10,7 @@ namespace {
 //
 //   loads_host  see loads_host()
 //   progress    see progress_of()
-//   verb()      see verb_of()
+//   verb()      see action_name()
 //   label()     the sentence of to_string(); it never has a script's inputs, which hold secrets
 //   key()       see ActionKey::detail
 template <class Kind>
@@ -27,7 +27,7 @@ struct ActionTraits<StartVm> {
   static constexpr std::string_view progress = "its start";
   static std::string verb(const StartVm&) { return "start"; }
   static std::string label(const StartVm& start, const std::string& vm, const std::string& host) {
-    return "start " + vm + (start.fresh_disk ? " with a fresh disk on " : " on ") + host;
+    return "start " + vm + (start.new_disk ? " with a fresh disk on " : " on ") + host;
   }
   static std::string key(const StartVm& start) { return start.instance.spec_digest; }
 };
@@ -103,7 +103,7 @@ template <>
 struct ActionTraits<SetHealthChecks> : WithoutKey {
   static constexpr bool loads_host = false;
   static constexpr std::string_view progress = "setting up its checks";
-  static std::string verb(const SetHealthChecks&) { return "attend"; }
+  static std::string verb(const SetHealthChecks&) { return "set-health-checks"; }
   static std::string label(const SetHealthChecks&, const std::string& vm, const std::string& host) {
     return "check " + vm + " on " + host;
   }
@@ -189,7 +189,7 @@ std::string_view progress_of(const ActionSpec& work) {
   return std::visit([]<class Kind>(const Kind&) { return ActionTraits<Kind>::progress; }, work);
 }
 
-std::string verb_of(const ActionSpec& work) {
+std::string action_name(const ActionSpec& work) {
   return std::visit([]<class Kind>(const Kind& one) { return ActionTraits<Kind>::verb(one); },
                     work);
 }

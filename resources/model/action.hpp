@@ -14,11 +14,11 @@
 
 namespace cierzo {
 
-// Create the domain and let it run. On an existing overlay of the instance unless `fresh_disk`.
+// Create the domain and let it run. On an existing overlay of the instance unless `new_disk`.
 struct StartVm {
   Instance instance;
   Incarnation incarnation;
-  bool fresh_disk = false;
+  bool new_disk = false;
   // In place of what a lost host ran, or of a disk that is given up. For people: it is not sent.
   bool replaces = false;
   bool existing_disk = false;  // The start fails rather than create the instance's first disk here.
@@ -160,6 +160,6 @@ struct ActionKey {
 [[nodiscard]] std::string_view progress_of(const ActionSpec& work);
 
 // Returns the action's stable name for JSON and metrics: start, stop, start-role, ...
-[[nodiscard]] std::string verb_of(const ActionSpec& work);
+[[nodiscard]] std::string action_name(const ActionSpec& work);
 
 }  // namespace cierzo

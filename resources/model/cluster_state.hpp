@@ -103,7 +103,7 @@ struct Observed {
   RunState run = RunState::running;
   std::uint64_t paused_under = 0;  // The pause in which its host's guard holds it; 0: in none.
   bool overlay = false;            // A disk of it is on that host (also where it is absent).
-  bool fresh_disk = false;         // It was started on a new disk.
+  bool new_disk = false;         // It was started on a new disk.
   bool guest_answers = false;      // The guest agent, or sshd, answered lately.
   bool disk_unused = false;        // DiskUse::unused, of one without a domain.
   std::string guest_error;         // Why nobody is let in who answers; empty: not for that.
@@ -139,7 +139,7 @@ struct ImageCopy {
   bool operator==(const ImageCopy&) const = default;
 };
 
-enum class HostState { alive, suspect, lost, held };
+enum class HostState { online, unreachable, lost, stopped };
 
 // What a lost host certainly runs no more. (rule 14)
 enum class FencingStatus {
@@ -157,10 +157,10 @@ enum class HostDrain { no, keep_disks, all };
 struct HostFacts {
   HostId id;
   std::string name, address;
-  HostState state = HostState::suspect;
+  HostState state = HostState::unreachable;
   // Of a held host: what ran on it, or had its disk there, when it was stopped. Of one that was
   // lost in maintenance: when that began.
-  std::set<InstanceName> held_instances;
+  std::set<InstanceName> instances_at_stop;
   FencingStatus lost_proof = FencingStatus::lease_expired;  // Where the state is lost.
   // When time alone makes that disks_released; 0: never.
   Time disks_released_at{};
@@ -169,7 +169,7 @@ struct HostFacts {
   Time fencing_due{};
   bool confirmed_lost = false;  // By an administrator, and not heard since: the brake lets it go.
   // It was confirmed while the brake was on: as one of many, it counts until no other is away.
-  bool in_brake = false;
+  bool in_mass_failure = false;
   bool returning = false;  // It answers, but the proof of its loss is not yet taken back.
   bool added = false;      // It was never heard since it became a member: nothing can be there.
   bool unjoined = false;   // Not heard since the site was recovered: suspect, however long.
@@ -240,7 +240,7 @@ struct DesiredResource {
   std::vector<DesiredDigests> wanted;  // Beside `instances`.
   // Declared, but beyond what its roles are scaled to, or declared before: what runs of these has
   // to go.
-  std::map<InstanceName, Instance> idle;
+  std::map<InstanceName, Instance> surplus;
   std::string hosts_file;              // hosts_file(), of the idle ones too.
   std::map<RoleKey, Outputs> outputs;  // As the catalog has them: what scripts are given.
 };
@@ -286,13 +286,13 @@ struct ClusterState {
   std::map<std::string, Time> images_awaited;
   // The sources of external disks, and until when placement waits for every host to report on them.
   std::map<std::string, Time> storage_awaited;
-  double brake_share = 0.5;  // Of the hosts: with more of them away nothing is replaced. (rule 19)
+  double mass_failure_share = 0.5;  // Of the hosts: with more of them away nothing is replaced. (rule 19)
   int starts_max = 0;        // VMs of the site that may be starting or booting at once; 0: any.
   // Hosts whose loss the others are to have room for (failover_capacity.hpp); none: as large a site
   // wants.
-  std::optional<int> reserve;
+  std::optional<int> failover_hosts;
   std::optional<Move> move;
-  std::optional<FullOutage> blackout;
+  std::optional<FullOutage> outage;
   bool maintenance = false;  // Of the whole site: as HostView::maintenance of every host.
   Time now{};                // The leader's clock.
 };

@@ -22,7 +22,7 @@ std::string digest_of(const ImageContent& content) {
   return sha256(text);
 }
 
-std::string size_in_words(std::uint64_t bytes) {
+std::string format_bytes(std::uint64_t bytes) {
   constexpr std::array<const char*, 5> units = {"B", "KiB", "MiB", "GiB", "TiB"};
   std::size_t unit = 0;
   std::uint64_t tenths = bytes * 10;
@@ -33,7 +33,7 @@ std::string size_in_words(std::uint64_t bytes) {
 
 std::string progress(std::uint64_t done, std::uint64_t bytes) {
   const std::uint64_t percent = bytes == 0 ? 100 : done * 100 / bytes;
-  return std::to_string(percent) + " % of " + size_in_words(bytes);
+  return std::to_string(percent) + " % of " + format_bytes(bytes);
 }
 
 }  // namespace cierzo

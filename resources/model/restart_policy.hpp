@@ -26,7 +26,7 @@ inline constexpr int stops_max =
 inline constexpr int starts_before_other_host = 2;  // failed starts of a VM that has no disk there
 // Failed starts on a disk, before another is made: a minute of them. Most are the host's fault,
 // such as a bridge that comes up late, and soon over; the disk would be lost for good.
-inline constexpr int starts_before_fresh_disk = 5;
+inline constexpr int starts_before_new_disk = 5;
 inline constexpr int failures_before_failed = 3;  // of a start or a script, before status says so
 // Commands to one host's hypervisor that are under way at once. Scripts in guests do not count: as
 // many as hang would keep everything else on that host from being done.
@@ -34,11 +34,11 @@ inline constexpr int actions_per_host_max = 8;
 // Instances that may be on their way from drained hosts at once.
 inline constexpr int moves_max = 4;
 // For a guest to answer at all, before status calls it wrong.
-inline constexpr Duration boot_patience = std::chrono::minutes(2);
+inline constexpr Duration boot_timeout = std::chrono::minutes(2);
 inline constexpr Duration stop_grace = std::chrono::seconds(30);  // ACPI shutdown, then destroyed
 // How long all others must have been well before the next VM is started anew on purpose
 // (rolling_update.cpp).
-inline constexpr Duration well_before_next = std::chrono::seconds(10);
+inline constexpr Duration healthy_before_next = std::chrono::seconds(10);
 
 // How long to wait after the n-th failure in a row: 5 s, 10 s, 20 s ... 5 min. Nothing for none.
 [[nodiscard]] constexpr Duration backoff(int failures) {

@@ -47,7 +47,7 @@ bool is_unfenced(const HostView& lost, OnIsolation on_isolation, bool shares_sto
 
 }  // namespace
 
-std::string why_silent(const HostView& host) {
+std::string why_unreachable(const HostView& host) {
   if (host.fencing_due != Time{}) {
     return "host " + host.name + " is silent and its guard did not run: only proof tells that it " +
            "is down (agentctl confirm-lost " + host.name + ")";
@@ -55,7 +55,7 @@ std::string why_silent(const HostView& host) {
   if (host.unjoined) {
     return "host " + host.name + " has not joined the recovered site (see agentctl hosts)";
   }
-  if (host.state == HostState::suspect) return "host " + host.name + " is suspect, not yet lost";
+  if (host.state == HostState::unreachable) return "host " + host.name + " is suspect, not yet lost";
   const std::string why = host.hypervisor_error.empty() ? "" : ": " + host.hypervisor_error;
   if (!host.hypervisor_answers || !why.empty()) {
     return "the hypervisor of host " + host.name + " does not answer" + why;
@@ -111,12 +111,12 @@ StateIndex::StateIndex(const ClusterState& cluster)
   hosts_.reserve(cluster.hosts.size());
   for (const HostView& host : cluster.hosts) {
     hosts_.emplace(host.id.value, &host);
-    const bool keeps_them = host.state == HostState::held ||  //
+    const bool keeps_them = host.state == HostState::stopped ||  //
                             (host.state == HostState::lost && host.maintenance);
-    for (const InstanceName& name : host.held_instances) {
+    for (const InstanceName& name : host.instances_at_stop) {
       if (keeps_them) held_.emplace(name.value, &host);
     }
-    if (host.inventory_known || host.state == HostState::held) continue;
+    if (host.inventory_known || host.state == HostState::stopped) continue;
     (host.state == HostState::lost ? silent_lost_ : silent_).push_back(&host);
   }
   declared_.resize(cluster.observed.size());
@@ -190,7 +190,7 @@ const InFlight* StateIndex::in_flight(const InstanceName& name) const {
 }
 
 bool StateIndex::answers(const HostView& host) {
-  return host.state == HostState::alive && host.inventory_known && host.hypervisor_answers;
+  return host.state == HostState::online && host.inventory_known && host.hypervisor_answers;
 }
 
 void StateIndex::add_copy(const Observed& seen, const Instance& instance, Copies& copies) const {
@@ -213,7 +213,7 @@ void StateIndex::add_copy(const Observed& seen, const Instance& instance, Copies
     copies.lost_seen = true;
     copies.lost_unconfirmed = copies.lost_unconfirmed || !on->confirmed_lost;
     if (on->maintenance) copies.unknown = under_repair(*on);
-  } else if (on->state == HostState::held) {
+  } else if (on->state == HostState::stopped) {
     // Its disk counts like a VM: started elsewhere meanwhile it would get a blank one, and this one
     // would be removed as stale when the host is back.
     if (seen.presence != Presence::absent) {
@@ -224,10 +224,10 @@ void StateIndex::add_copy(const Observed& seen, const Instance& instance, Copies
   } else if (!answers(*on)) {
     // That it was there once is no copy; a start that it has not answered is in flight.
     if (seen.presence == Presence::absent && !seen.overlay && seen.arrival == Arrival::no) return;
-    copies.unknown = why_silent(*on);
+    copies.unknown = why_unreachable(*on);
     if (on->fencing_due != Time{}) copies.unfenced = on;
     copies.suspect = copies.suspect ||
-                     (on->state == HostState::suspect && on->fencing_due == Time{} && !on->unjoined);
+                     (on->state == HostState::unreachable && on->fencing_due == Time{} && !on->unjoined);
   } else if (seen.presence == Presence::unknown) {
     copies.unknown = "host " + on->name + " does not know whether it runs";
   } else {
@@ -242,7 +242,7 @@ void StateIndex::add_copy(const Observed& seen, const Instance& instance, Copies
 }
 
 void StateIndex::look_at_silent_hosts(const Instance& instance, Copies& copies) const {
-  if (!silent_.empty()) copies.unknown = why_silent(*silent_.front()) + ": it may run there";
+  if (!silent_.empty()) copies.unknown = why_unreachable(*silent_.front()) + ": it may run there";
   for (const HostView* silent : silent_) {
     if (silent->fencing_due != Time{}) copies.unfenced = silent;
   }

@@ -73,7 +73,7 @@ class ObservedByName {
 [[nodiscard]] bool may_run_on(const HostView& lost, const Instance& instance);
 
 // For people: why a host that is neither lost nor held does not answer (StateIndex::answers).
-[[nodiscard]] std::string why_silent(const HostView& host);
+[[nodiscard]] std::string why_unreachable(const HostView& host);
 
 // Pointers into the world, which must outlive it.
 class StateIndex {

@@ -16,7 +16,7 @@ struct VmMetadata {
   std::string spec_digest;
   OnIsolation on_isolation = OnIsolation::pause;
   Disk disk = Disk::local;
-  bool fresh_disk = false;
+  bool new_disk = false;
   bool external_disks = false;  // fails_over_with_external_disks()
 };
 

@@ -91,7 +91,7 @@ class ComputeDriver {
   [[nodiscard]] virtual HostPoll poll() = 0;
 
   // Creates a transient VM, paused: its CPUs do not run before run() (rule 17). Creates its disk if
-  // there is none or `fresh_disk` is set, and retains a disk that the new one supersedes. Fails
+  // there is none or `new_disk` is set, and retains a disk that the new one supersedes. Fails
   // with `already_exists` when the name is taken.
   [[nodiscard]] virtual Outcome create(const StartVm& start) = 0;
   // Finds the process of the VM with this incarnation, which the guard must get before the CPUs run

@@ -27,25 +27,25 @@ std::string describe_failure(const std::string& what, const Failure& failure, Du
 Context::Context(const ClusterState& state)
     : cluster(state),
       index(state),
-      mass_failure(brake(state.hosts, state.brake_share)),
+      mass_failure(assess_mass_failure(state.hosts, state.mass_failure_share)),
       lowest_priority(lowest_priority_of(state)),
       reservations(state, index) {
-  plan.brake = mass_failure.reason;
+  plan.mass_failure = mass_failure.reason;
   if (cluster.starts_max > 0) count_starting();
 }
 
 // A booting guest keeps its host and the storage as busy as a start in flight does.
 void Context::count_starting() {
   for (const InFlight& command : cluster.in_flight) {
-    if (!tells_of_its_work(index.host(command.action.on))) continue;
+    if (!reports_progress(index.host(command.action.on))) continue;
     if (std::holds_alternative<StartVm>(command.action.work)) ++starting_;
   }
   for (const Observed& seen : cluster.observed) {
     const bool boots = seen.presence == Presence::present && seen.run == RunState::running &&
                        !seen.guest_answers && seen.network_digest.empty();
-    if (!boots || cluster.now - seen.since >= boot_patience) continue;
+    if (!boots || cluster.now - seen.since >= boot_timeout) continue;
     ++starting_;
-    requeue(seen.since + boot_patience);
+    requeue(seen.since + boot_timeout);
   }
 }
 
@@ -123,7 +123,7 @@ Decision Context::back_off(const InstanceName& instance, const std::string& what
 }
 
 void Context::requeue(Time at) {
-  if (!plan.look_again || at < *plan.look_again) plan.look_again = at;
+  if (!plan.requeue_at || at < *plan.requeue_at) plan.requeue_at = at;
 }
 
 bool Context::requeue_retry(const Failure& failure) {
@@ -139,9 +139,9 @@ std::string Context::describe_retry(const std::string& what, const Failure& fail
 std::string Context::describe_progress(const Action& action) const {
   const HostView* on = index.host(action.on);
   // A host cannot see that a command has ended until its hypervisor answers. (rule 17)
-  const bool is_stuck = on && on->state == HostState::alive && !on->hypervisor_answers;
+  const bool is_stuck = on && on->state == HostState::online && !on->hypervisor_answers;
   return std::string(progress_of(action.work)) + " on " + index.host_name(action.on) +
-         " is under way" + (is_stuck ? "; " + why_silent(*on) : "");
+         " is under way" + (is_stuck ? "; " + why_unreachable(*on) : "");
 }
 
 }  // namespace cierzo::reconciler

@@ -56,7 +56,7 @@ class Context {
   const MassFailure mass_failure;
   const int lowest_priority;  // Among the desired resources.
   Reservations reservations;
-  Plan plan;  // Steps write every member directly, except `actions`, `blocked` and `look_again`.
+  Plan plan;  // Steps write every member directly, except `actions`, `blocked` and `requeue_at`.
 
   [[nodiscard]] CapacityLedger& ledger() { return reservations.ledger(); }
   [[nodiscard]] const CapacityLedger& ledger() const { return reservations.ledger(); }

@@ -246,7 +246,7 @@ Difference difference(const DesiredResource* before, const DesiredResource& afte
   return made;
 }
 
-std::vector<std::string> disks_put_aside(const DesiredResource& before,
+std::vector<std::string> instances_losing_disks(const DesiredResource& before,
                                          const DesiredResource& after,
                                          const ClusterState& cluster) {
   std::vector<std::string> names;
@@ -263,8 +263,8 @@ std::vector<std::string> disks_put_aside(const DesiredResource& before,
     if (begins_to_renew(before, after) && !image.empty()) images[seen.name.value] = image;
   }
   ByName old = by_name(before), all = by_name(after);
-  for (const auto& [name, surplus] : before.idle) old.emplace(name, &surplus);
-  for (const auto& [name, surplus] : after.idle) all.emplace(name, &surplus);
+  for (const auto& [name, surplus] : before.surplus) old.emplace(name, &surplus);
+  for (const auto& [name, surplus] : after.surplus) all.emplace(name, &surplus);
   for (const auto& [name, now] : all) {
     if (may_be_replaced(*now)) continue;
     const auto record = cluster.disk_records.find(name);
@@ -280,7 +280,7 @@ std::vector<std::string> disks_put_aside(const DesiredResource& before,
     const bool same = runs == images.end() || runs->second == now->image;
     const bool keeps_disk = was->second->disk == now->disk || !now->stateful;
     if (same && keeps_disk && was->second->image == now->image) continue;
-    const bool may_have_disk = !all_known && !before.idle.contains(name);
+    const bool may_have_disk = !all_known && !before.surplus.contains(name);
     if (recorded || may_have_disk || with_disk.contains(name.value)) names.push_back(name.value);
   }
   return names;

@@ -21,7 +21,7 @@ struct Difference {
 
 // The instances that the change would start on a new disk although their disk holds data: they are
 // stateful or on a shared disk, and get another image or another kind of disk.
-[[nodiscard]] std::vector<std::string> disks_put_aside(const DesiredResource& before,
+[[nodiscard]] std::vector<std::string> instances_losing_disks(const DesiredResource& before,
                                                        const DesiredResource& after,
                                                        const ClusterState& cluster);
 

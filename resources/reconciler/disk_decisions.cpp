@@ -23,7 +23,7 @@ Found find_wanted(const ClusterState& cluster, const InstanceName& name) {
   std::vector<std::string> names;
   for (const DesiredResource& desired : cluster.desired) {
     if (desired.resource->ensure == Ensure::absent) continue;
-    if (desired.idle.contains(name)) {
+    if (desired.surplus.contains(name)) {
       return {
           nullptr,
           nullptr,

@@ -16,16 +16,16 @@ std::string reason_of(const MassFailure& brake, const std::vector<std::string>& 
 
 }  // namespace
 
-MassFailure brake(const std::vector<HostView>& hosts, double share) {
+MassFailure assess_mass_failure(const std::vector<HostView>& hosts, double share) {
   MassFailure made;
   std::vector<std::string> names;
   bool any_lost = false;
   for (const HostView& host : hosts) {
-    if (host.state == HostState::held || host.maintenance ||
-        (host.confirmed_lost && !host.in_brake))
+    if (host.state == HostState::stopped || host.maintenance ||
+        (host.confirmed_lost && !host.in_mass_failure))
       continue;
     ++made.known;
-    if (host.state == HostState::alive) continue;
+    if (host.state == HostState::online) continue;
     ++made.gone;
     if (host.confirmed_lost) continue;
     made.away.push_back(host.id);

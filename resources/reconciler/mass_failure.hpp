@@ -29,6 +29,6 @@ struct MassFailure {
 
 // `share`: of the known hosts, 0 to 1; exactly that many may be away. Held hosts and those whose
 // loss was confirmed otherwise count neither way: of them it is known how they are.
-[[nodiscard]] MassFailure brake(const std::vector<HostView>& hosts, double share);
+[[nodiscard]] MassFailure assess_mass_failure(const std::vector<HostView>& hosts, double share);
 
 }  // namespace cierzo

@@ -33,10 +33,10 @@ struct Kept {
 // An instance that is to leave its host, because of a drain or of ClusterState::move.
 struct Leaving {
   // goes: its move is in progress. waits: its turn will come. stays: it cannot move.
-  enum class Way { goes, waits, stays };
+  enum class State { in_progress, waiting, blocked };
   InstanceName instance;
   HostId host;
-  Way way = Way::waits;
+  State state = State::waiting;
   bool loses_disk = false;  // It restarts on an empty disk.
   std::string reason;       // Why it waits or stays. If it goes, this is at most a remark.
   bool live = false;        // It is live-migrated.
@@ -49,15 +49,15 @@ struct Plan {
   std::vector<Action> actions;
   std::vector<Blocked> blocked;
   // The time of the next plan at the latest, when a backoff or a timeout ends.
-  std::optional<Time> look_again;
+  std::optional<Time> requeue_at;
   // Why mass-failure protection prevents failover; empty when it does not. (rule 19)
-  std::string brake;
+  std::string mass_failure;
   // The circuit breakers to store in the catalog, and those to delete.
   std::vector<CircuitBreaker> opened;
   std::vector<CircuitBreakerKey> closed;
   // The roles' outputs to store in the catalog, and those to delete.
-  std::vector<RoleOutputs> said;
-  std::vector<RoleKey> unsaid;
+  std::vector<RoleOutputs> new_outputs;
+  std::vector<RoleKey> obsolete_outputs;
   // Disk records to store; a blank one is deleted. An action that needs the hypervisor must not be
   // sent before the record of its instance is stored.
   std::vector<DiskRecord> disk_records;

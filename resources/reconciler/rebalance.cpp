@@ -56,7 +56,7 @@ class Balance {
     });
   }
 
-  std::vector<Better> make() {
+  std::vector<RebalanceMove> make() {
     while (looks_ < looks_max && (improve(Aim::rule) || improve(Aim::spread) ||
                                   improve(Aim::pool) || improve(Aim::fullness))) {
     }
@@ -245,19 +245,19 @@ class Balance {
   CapacityLedger rooms_;
   std::vector<Tenant> tenants_;
   std::map<std::pair<ResourceName, RoleName>, std::map<HostId, int>> siblings_;
-  std::vector<Better> moves_;
+  std::vector<RebalanceMove> moves_;
   std::size_t looks_ = 0;
 };
 
 }  // namespace
 
-std::vector<Better> rebalance(const ClusterState& cluster) { return Balance(cluster).make(); }
+std::vector<RebalanceMove> rebalance(const ClusterState& cluster) { return Balance(cluster).make(); }
 
 std::vector<std::string> bound_by_storage(const ClusterState& cluster) {
   return Balance(cluster).bound_by_storage();
 }
 
-std::vector<std::string> broken_rules(const ClusterState& cluster) {
+std::vector<std::string> affinity_violations(const ClusterState& cluster) {
   return Balance(cluster).broken();
 }
 

@@ -15,7 +15,7 @@
 
 namespace cierzo {
 
-struct Better {
+struct RebalanceMove {
   Move move;
   std::string reason;       // "node1 runs 3 of server, node3 runs 1"
   bool loses_disk = false;  // It begins on a fresh one.
@@ -25,12 +25,12 @@ struct Better {
 // In the order in which there is room for them. What must not lose its disk stays, unless it can
 // move while it runs, and so does what does not run as it should, or shares its host with who is to
 // be `with` it.
-[[nodiscard]] std::vector<Better> rebalance(const ClusterState& cluster);
+[[nodiscard]] std::vector<RebalanceMove> rebalance(const ClusterState& cluster);
 
 // One line for each VM that cannot leave its host because no other host has its storage.
 [[nodiscard]] std::vector<std::string> bound_by_storage(const ClusterState& cluster);
 
 // "web-server-2 on node1 breaks a rule: node1 runs web-server-1, from which it is kept apart".
-[[nodiscard]] std::vector<std::string> broken_rules(const ClusterState& cluster);
+[[nodiscard]] std::vector<std::string> affinity_violations(const ClusterState& cluster);
 
 }  // namespace cierzo

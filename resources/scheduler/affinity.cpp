@@ -75,7 +75,7 @@ Affinity::Affinity(const ClusterState& cluster, const StateIndex& index) {
       if (desired.resource->ensure != Ensure::running && !index.may_run(instance.name)) continue;
       if (const auto on = seat_of(index, desired, i, which)) put(*on, instance);
     }
-    for (const auto& [name, idle] : desired.idle) {
+    for (const auto& [name, idle] : desired.surplus) {
       if (const Observed* going = index.may_run(name)) put(going->host, idle);
     }
   }

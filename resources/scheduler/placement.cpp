@@ -23,11 +23,11 @@ std::string state_problem(const HostView& host) {
   switch (host.state) {
     case HostState::lost:
       return "is lost";
-    case HostState::suspect:
+    case HostState::unreachable:
       return "is suspect";
-    case HostState::held:
+    case HostState::stopped:
       return "is held";
-    case HostState::alive:
+    case HostState::online:
       break;
   }
   if (!host.inventory_known) return "has not reported yet";
@@ -221,7 +221,7 @@ CapacityLedger::CapacityLedger(const ClusterState& cluster, const StateIndex& in
       take(command.action.on, start->instance);
     } else if (const auto* migrate = std::get_if<MigrateVm>(&command.action.work)) {
       // It will not come, and may need that room to start anew.
-      if (!tells_of_its_work(room->host)) continue;
+      if (!reports_progress(room->host)) continue;
       // Once it has begun to arrive, that host counts it itself.
       const bool there = std::ranges::any_of(cluster.observed, [&](const Observed& seen) {
         return seen.arrival != Arrival::no && seen.presence == Presence::present &&

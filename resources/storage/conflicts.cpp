@@ -27,7 +27,7 @@ struct Use {
 template <class Call>
 void for_each_instance(const DesiredResource& desired, Call call) {
   for (const Instance& instance : desired.instances) call(instance);
-  for (const auto& [name, surplus] : desired.idle) call(surplus);
+  for (const auto& [name, surplus] : desired.surplus) call(surplus);
 }
 
 // True when no host can run both. The same path then names two disks, unless hosts say otherwise.

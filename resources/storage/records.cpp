@@ -224,7 +224,7 @@ std::vector<DiskRecord> DiskRecords::changes() const {
       continue;
     }
     for (const Instance& instance : desired.instances) compare(of(instance));
-    for (const auto& [name, surplus] : desired.idle) {
+    for (const auto& [name, surplus] : desired.surplus) {
       if (of(surplus).instance == name) compare(derive_surplus(of(surplus), true));
     }
   }
@@ -256,7 +256,7 @@ std::string DiskRecords::find_other_writer(const Instance& instance, const HostV
     for (const DesiredResource& desired : cluster_.desired) {
       const bool wanted = desired.resource->ensure != Ensure::absent;
       for (const Instance& other : desired.instances) add_writer(other, wanted);
-      for (const auto& [name, surplus] : desired.idle) add_writer(surplus, false);
+      for (const auto& [name, surplus] : desired.surplus) add_writer(surplus, false);
     }
   }
   for (const ExternalDisk& disk : instance.external_disks) {

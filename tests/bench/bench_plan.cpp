@@ -69,7 +69,7 @@ HostView host(std::uint32_t number) {
   host.id = HostId{number};
   host.name = "node" + std::to_string(number);
   host.address = "192.168.0.1";
-  host.state = HostState::alive;
+  host.state = HostState::online;
   host.inventory_known = true;
   host.capacity.memory_total_kib = host.capacity.memory_free_kib = 256ULL << 20;
   host.capacity.cpus_total = host.capacity.cpus_free = 128;

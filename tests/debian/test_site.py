@@ -63,7 +63,7 @@ def test_systemd_is_told_that_it_runs(hosts):
                     *unit_command(first, "agentd"))
         assert told.recv(100) == b"READY=1"
         assert [told.recv(100) for _ in range(3)] == [b"WATCHDOG=1"] * 3
-    wait_until(lambda: rows(first)["node1"]["state"] == "alive", 30, "it leads itself")
+    wait_until(lambda: rows(first)["node1"]["state"] == "online", 30, "it leads itself")
 
 
 def test_two_more_join_by_a_token_each(hosts):
@@ -79,6 +79,6 @@ def test_two_more_join_by_a_token_each(hosts):
     assert third.name in agentctl(third, "host", "join", "-", text=token)
     emulated(third)
     start_units(third)
-    wait_until(lambda: all(row["voter"] and row["state"] == "alive" for row in rows(first).values()),
+    wait_until(lambda: all(row["voter"] and row["state"] == "online" for row in rows(first).values()),
                60, "all three vote", logs=first.log_tail)
     assert set(rows(hosts[2])) == {"node1", "node2", "node3"}

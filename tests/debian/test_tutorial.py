@@ -78,7 +78,7 @@ class Machines:
         else:
             host.power_cut()
         # Who walks back to the keyboard needs longer than the site does to notice.
-        wait_until(lambda: (self.rows()[name]["state"] == "alive") == host.powered, 30, what)
+        wait_until(lambda: (self.rows()[name]["state"] == "online") == host.powered, 30, what)
 
     def rows(self):
         """`agentctl hosts`, by name."""

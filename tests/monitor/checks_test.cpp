@@ -38,7 +38,7 @@ void run_once(Checks& checks, Kind kind, Time now, const std::string& text = "")
 
 TEST(Checks, AreNotRunBeforeTheirServiceWasStarted) {
   Checks checks;
-  checks.attend(attend_server(1), 0s);
+  checks.set_checks(attend_server(1), 0s);
   EXPECT_TRUE(checks.take_due({}, 10s).empty());
   EXPECT_FALSE(checks.next_due({}).has_value());
   EXPECT_EQ(checks.take_due(configured, 10s).size(), 1U);
@@ -48,7 +48,7 @@ TEST(Checks, GiveAServiceThatItsGuestStartsTimeToComeUp) {
   Checks checks;
   SetHealthChecks attend = attend_server(1);
   attend.checks.front().without_start = true;
-  checks.attend(attend, 0s);
+  checks.set_checks(attend, 0s);
   EXPECT_EQ(checks.roles_without_start(), configured);
   run_once(checks, Kind::failed, startup_grace - 5s, "not yet");
   EXPECT_EQ(observed(checks).health, Health::unknown);
@@ -64,7 +64,7 @@ TEST(Checks, GiveAServiceThatItsGuestStartsTimeToComeUp) {
 
 TEST(Checks, FailOnlyAtTheThreshold) {
   Checks checks;
-  checks.attend(attend_server(3), 0s);
+  checks.set_checks(attend_server(3), 0s);
   run_once(checks, Kind::failed, 0s);
   run_once(checks, Kind::failed, 2s);
   EXPECT_EQ(observed(checks).health, Health::unknown);
@@ -76,7 +76,7 @@ TEST(Checks, FailOnlyAtTheThreshold) {
 
 TEST(Checks, OneSuccessEndsARowOfFailures) {
   Checks checks;
-  checks.attend(attend_server(3), 0s);
+  checks.set_checks(attend_server(3), 0s);
   for (const Time now : {0s, 2s}) run_once(checks, Kind::failed, now);
   run_once(checks, Kind::passed, 4s);
   EXPECT_EQ(observed(checks).failures, 0);
@@ -87,7 +87,7 @@ TEST(Checks, OneSuccessEndsARowOfFailures) {
 // Rule 18: a guest agent that is silent says nothing about the service.
 TEST(Checks, SilenceIsUnknownAndNoFailure) {
   Checks checks;
-  checks.attend(attend_server(1), 0s);
+  checks.set_checks(attend_server(1), 0s);
   run_once(checks, Kind::passed, 0s);
   run_once(checks, Kind::unanswered, 2s, "the guest agent does not answer");
   EXPECT_EQ(observed(checks).health, Health::unknown);
@@ -96,7 +96,7 @@ TEST(Checks, SilenceIsUnknownAndNoFailure) {
 
 TEST(Checks, AreDueAgainAfterTheirInterval) {
   Checks checks;
-  checks.attend(attend_server(1), 0s);
+  checks.set_checks(attend_server(1), 0s);
   run_once(checks, Kind::passed, 0s);
   EXPECT_TRUE(checks.take_due(configured, 1999ms).empty());
   EXPECT_EQ(checks.next_due(configured), Time(2s));
@@ -107,7 +107,7 @@ TEST(Checks, AreDueAgainAfterTheirInterval) {
 // One passing check right after a restart says little: what the ladder climbed is not forgotten.
 TEST(Checks, CountTheRestartsUntilTheServiceWasWellForAWhile) {
   Checks checks;
-  checks.attend(attend_server(1), 0s);
+  checks.set_checks(attend_server(1), 0s);
   run_once(checks, Kind::failed, 0s);
   checks.started(server, true, 1s);
   EXPECT_EQ(observed(checks).health, Health::unknown);
@@ -127,13 +127,13 @@ TEST(Checks, CountTheRestartsUntilTheServiceWasWellForAWhile) {
 // Forgiven is what was counted against it, not what is seen: a restart is due at once.
 TEST(Checks, ThatAreForgivenFailAllTheSame) {
   Checks checks;
-  checks.attend(attend_server(1), 0s);
+  checks.set_checks(attend_server(1), 0s);
   run_once(checks, Kind::failed, 0s);
   checks.started(server, true, 1s);
   run_once(checks, Kind::failed, 1s);
-  checks.forgive(RoleName{"other"});
+  checks.forget_restarts(RoleName{"other"});
   EXPECT_EQ(observed(checks).restarts, 1);
-  checks.forgive(server);
+  checks.forget_restarts(server);
   EXPECT_EQ(observed(checks).restarts, 0);
   EXPECT_EQ(observed(checks).health, Health::failing);
 }
@@ -141,7 +141,7 @@ TEST(Checks, ThatAreForgivenFailAllTheSame) {
 // Also one below the threshold, after which nothing was restarted.
 TEST(Checks, AFailureBeginsTheWaitAnew) {
   Checks checks;
-  checks.attend(attend_server(3), 0s);
+  checks.set_checks(attend_server(3), 0s);
   for (const Time now : {0s, 2s, 4s}) run_once(checks, Kind::failed, now);
   checks.started(server, true, 4s);
   for (Time now = 4s; now <= 60s; now += 2s) run_once(checks, Kind::passed, now);
@@ -165,7 +165,7 @@ TEST(Checks, ManyRestartsAreForgottenLater) {
 TEST(Checks, ThatPassAndFailInTurnFlap) {
   for (const int failures : {1, 3}) {
     Checks checks;
-    checks.attend(attend_server(failures), 0s);
+    checks.set_checks(attend_server(failures), 0s);
     Time now = 0s;
     for (int i = 0; i < changes_max; ++i, now += 2s) {
       run_once(checks, i % 2 == 0 ? Kind::passed : Kind::failed, now, "refused");
@@ -182,7 +182,7 @@ TEST(Checks, ThatPassAndFailInTurnFlap) {
 
 Checks flapping_checks(Time& now) {
   Checks checks;
-  checks.attend(attend_server(3), 0s);
+  checks.set_checks(attend_server(3), 0s);
   for (int i = 0; i <= changes_max; ++i, now += 2s) {
     run_once(checks, i % 2 == 0 ? Kind::passed : Kind::failed, now);
   }
@@ -209,7 +209,7 @@ TEST(Checks, FlapUntilTheyAreAlikeForAWhile) {
 // A single failure, or one restart, is no flapping: a change now and then.
 TEST(Checks, ThatFailNowAndThenDoNotFlap) {
   Checks checks;
-  checks.attend(attend_server(3), 0s);
+  checks.set_checks(attend_server(3), 0s);
   Time now = 0s;
   for (int i = 0; i < 100; ++i, now += 2s) {
     run_once(checks, i % 8 == 7 ? Kind::failed : Kind::passed, now);
@@ -219,18 +219,18 @@ TEST(Checks, ThatFailNowAndThenDoNotFlap) {
 
 TEST(Checks, KeepTheirHistoryWhenTheyAreChanged) {
   Checks checks;
-  checks.attend(attend_server(3), 0s);
+  checks.set_checks(attend_server(3), 0s);
   run_once(checks, Kind::passed, 0s);
   SetHealthChecks changed = attend_server(2);
   changed.digest = "d2";
-  checks.attend(changed, 1s);
+  checks.set_checks(changed, 1s);
   EXPECT_EQ(checks.digest(), "d2");
   EXPECT_EQ(observed(checks).health, Health::passing);
 }
 
 TEST(Checks, KnowNothingOfAGuestThatWasRestarted) {
   Checks checks;
-  checks.attend(attend_server(1), 0s);
+  checks.set_checks(attend_server(1), 0s);
   run_once(checks, Kind::failed, 0s);
   checks.started(server, true, 1s);
   checks.forget(2s);

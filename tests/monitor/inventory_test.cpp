@@ -30,7 +30,7 @@ HostFacts host(std::uint32_t id, HostState state) {
 TEST(Inventory, TurnsAgesIntoTheReceiversTime) {
   Inventory inventory;
   inventory.take(report_of(1), 100s);
-  const auto seen = inventory.observed({host(1, HostState::alive)});
+  const auto seen = inventory.observed({host(1, HostState::online)});
   ASSERT_EQ(seen.size(), 1U);
   EXPECT_EQ(seen[0].since, Time(97s));
   EXPECT_EQ(seen[0].start.last, Time(98s));
@@ -40,12 +40,12 @@ TEST(Inventory, TurnsAgesIntoTheReceiversTime) {
 TEST(Inventory, IsUnknownWhereTheHostIsSuspectOrItsHypervisorSilent) {
   Inventory inventory;
   inventory.take(report_of(1), 0s);
-  EXPECT_EQ(inventory.observed({host(1, HostState::alive)})[0].presence, Presence::present);
-  EXPECT_EQ(inventory.observed({host(1, HostState::suspect)})[0].presence, Presence::unknown);
+  EXPECT_EQ(inventory.observed({host(1, HostState::online)})[0].presence, Presence::present);
+  EXPECT_EQ(inventory.observed({host(1, HostState::unreachable)})[0].presence, Presence::unknown);
   Report silent = report_of(1);
   silent.hypervisor_answers = false;
   inventory.take(silent, 1s);
-  EXPECT_EQ(inventory.observed({host(1, HostState::alive)})[0].presence, Presence::unknown);
+  EXPECT_EQ(inventory.observed({host(1, HostState::online)})[0].presence, Presence::unknown);
 }
 
 // Rule 18: a report that is no inventory says nothing, but why there is none.
@@ -57,12 +57,12 @@ TEST(Inventory, TakesNothingFromAHostWhoseHypervisorWasNeverSeen) {
   blind.hypervisor_error = "libvirtd cannot be reached";
   inventory.take(blind, 0s);
   EXPECT_EQ(inventory.of(HostId{1}), nullptr);
-  EXPECT_TRUE(inventory.observed({host(1, HostState::alive)}).empty());
-  const HostView view = inventory.views({host(1, HostState::alive)})[0];
+  EXPECT_TRUE(inventory.observed({host(1, HostState::online)}).empty());
+  const HostView view = inventory.views({host(1, HostState::online)})[0];
   EXPECT_FALSE(view.inventory_known);
   EXPECT_EQ(view.hypervisor_error, "libvirtd cannot be reached");
   inventory.take(report_of(1), 1s);
-  EXPECT_TRUE(inventory.views({host(1, HostState::alive)})[0].inventory_known);
+  EXPECT_TRUE(inventory.views({host(1, HostState::online)})[0].inventory_known);
   EXPECT_EQ(inventory.poll_error(HostId{1}).text, "");
 }
 
@@ -74,16 +74,16 @@ TEST(Inventory, KeepsWhatALostHostReportedUntilItIsBack) {
   ASSERT_EQ(lost.size(), 1U);
   EXPECT_EQ(lost[0].presence, Presence::unknown);
   inventory.forget(HostId{1});
-  EXPECT_TRUE(inventory.observed({host(1, HostState::alive)}).empty());
-  EXPECT_FALSE(inventory.views({host(1, HostState::alive)})[0].inventory_known);
+  EXPECT_TRUE(inventory.observed({host(1, HostState::online)}).empty());
+  EXPECT_FALSE(inventory.views({host(1, HostState::online)})[0].inventory_known);
 }
 
 // Rule 14: a held host is never lost by time; a leader that never heard it knows it from the
 // catalog.
 TEST(Inventory, ListsWhatAHeldHostRanAsUnknown) {
   Inventory inventory;
-  HostFacts held = host(2, HostState::held);
-  held.held_instances = {web1, InstanceName{"myweb-server-2"}};
+  HostFacts held = host(2, HostState::stopped);
+  held.instances_at_stop = {web1, InstanceName{"myweb-server-2"}};
   EXPECT_EQ(inventory.observed({held}).size(), 2U);
   inventory.take(report_of(2), 0s);
   const auto seen = inventory.observed({held});
@@ -98,7 +98,7 @@ TEST(Inventory, TellsWhichImagesAHostWasAskedFor) {
   report.images = {{"/srv/a.qcow2", "d"}};
   report.images_asked = {"/srv/a.qcow2", "/srv/b.qcow2"};
   inventory.take(report, 0s);
-  const HostView view = inventory.views({host(1, HostState::alive)})[0];
+  const HostView view = inventory.views({host(1, HostState::online)})[0];
   EXPECT_EQ(view.images, report.images);
   EXPECT_EQ(view.images_asked, report.images_asked);
 }
@@ -108,7 +108,7 @@ TEST(Inventory, BelievesAHostOnlyAboutItself) {
   Report report = report_of(1);
   report.instances[0].host = HostId{7};
   inventory.take(report, 0s);
-  EXPECT_EQ(inventory.observed({host(1, HostState::alive)})[0].host, HostId{1});
+  EXPECT_EQ(inventory.observed({host(1, HostState::online)})[0].host, HostId{1});
 }
 
 TEST(Inventory, KnowsNothingOfAHostThatItForgot) {

@@ -104,7 +104,7 @@ def wait_until_online(cluster):
     for host in cluster.hosts:
         def online(host=host):
             status = cluster.status(host)
-            return status.get("leader") and {row["state"] for row in status["hosts"]} == {"alive"}
+            return status.get("leader") and {row["state"] for row in status["hosts"]} == {"online"}
         cluster.wait_until(online, 30, f"{host.name} sees all hosts online")
 
 

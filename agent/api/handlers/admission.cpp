@@ -150,7 +150,7 @@ void check_disks(const DesiredResource* before, const DesiredResource& after,
                        ". Keep the names and the order of roles and addresses; or if that " +
                        "is intended, add --new-disks");
   }
-  for (const std::string& name : disks_put_aside(*before, after, cluster)) {
+  for (const std::string& name : instances_losing_disks(*before, after, cluster)) {
     mistakes.push_back(name +
                        ": the new image or `disk` setting would start it on another disk, without "
                        "its data. The old disk would be kept, but not used. If that is intended, "
@@ -282,7 +282,7 @@ Declared declared(const Declarations& request, const Desired& desired, const Clu
     const DesiredResource& was = before->second;
     return std::any_of(was.instances.begin(), was.instances.end(),
                        [&](const Instance& one) { return index.may_run(one.name) != nullptr; }) ||
-           std::any_of(was.idle.begin(), was.idle.end(),
+           std::any_of(was.surplus.begin(), was.surplus.end(),
                        [&](const auto& one) { return index.may_run(one.first) != nullptr; });
   };
   std::map<ResourceName, const DesiredResource*> expanded;

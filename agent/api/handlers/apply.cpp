@@ -73,7 +73,7 @@ std::string what_of(const Declarations& request, const ChangeRow& row) {
 // Warns of placement rules and failover capacity in the cluster as it will be after the change.
 void warn_of_cluster(const Leader& leader, Declared& made) {
   ClusterState cluster = leader.cluster(made.resources);
-  for (const std::string& broken : broken_rules(cluster)) {
+  for (const std::string& broken : affinity_violations(cluster)) {
     made.warnings.push_back(broken + "; to mend it: agentctl rebalance");
   }
   std::string lacking = missing_failover_capacity(std::move(cluster)).text;

@@ -58,8 +58,8 @@ class Describer {
       for (const Instance& one : desired.instances) {
         if (one.name.value == name_) return instance(desired, one);
       }
-      const auto idle = desired.idle.find(InstanceName{name_});
-      if (idle != desired.idle.end()) return instance(desired, idle->second);
+      const auto idle = desired.surplus.find(InstanceName{name_});
+      if (idle != desired.surplus.end()) return instance(desired, idle->second);
     }
     for (const HostView& one : cluster_.hosts) {
       if (one.name == name_) return host(one);
@@ -171,7 +171,7 @@ class Describer {
   }
 
   static bool is_of(const DesiredResource& desired, const InstanceName& name) {
-    return desired.idle.contains(name) ||
+    return desired.surplus.contains(name) ||
            std::any_of(desired.instances.begin(), desired.instances.end(),
                        [&](const Instance& one) { return one.name == name; });
   }
@@ -212,7 +212,7 @@ class Describer {
     fact(on, "disk",
          !storage_traits(seen.disk).managed ? std::string(storage_traits(seen.disk).name)
          : !seen.overlay                    ? ""
-         : seen.fresh_disk                  ? "here, made for this copy"
+         : seen.new_disk                  ? "here, made for this copy"
                                             : "here");
     if (there) {
       fact(on, "incarnation", to_string(seen.incarnation));

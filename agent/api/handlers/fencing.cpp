@@ -33,7 +33,7 @@ Confirmed to_confirm(const std::set<std::string>& names, const std::vector<HostF
                               (near ? "; did you mean '" + *near + "'?" : "; see: agentctl hosts"));
       continue;
     }
-    if (host->state == cierzo::HostState::alive || host->returning) {
+    if (host->state == cierzo::HostState::online || host->returning) {
       made.mistakes.push_back(name + ": is alive: it answers. To take it out of service stop its " +
                               "agent (systemctl stop agentd), which holds it");
       continue;
@@ -42,7 +42,7 @@ Confirmed to_confirm(const std::set<std::string>& names, const std::vector<HostF
     if (!host->confirmed_lost) made.fresh.push_back(host->id);
     *made.view.add_hosts() =
         change_row(name, host->confirmed_lost ? ChangeKind::unchanged : ChangeKind::confirmed);
-    if (host->state == cierzo::HostState::held) {
+    if (host->state == cierzo::HostState::stopped) {
       made.view.add_warnings(name + " is held: its agent was stopped while its VMs ran, and no " +
                              "guard stops them");
     }
@@ -65,7 +65,7 @@ void confirm_hosts_lost(const Call& call, Leader& leader, const ConfirmRequest& 
   *confirmed.view.mutable_actions() = plan_view(then, hosts).actions();
   std::string text = to_json(confirmed.view);
   if (request.dry_run() || confirmed.fresh.empty()) return call.answer({200, std::move(text)});
-  call.catalog.confirm_lost(confirmed.fresh, leader.brake().on,
+  call.catalog.confirm_lost(confirmed.fresh, leader.mass_failure().on,
                             answer_when_stored(std::move(text), call.answer));
 }
 
@@ -81,11 +81,11 @@ void record_stopped_host(const Call& call, HostId host, const std::string& run) 
   if (leader == nullptr || leader->report_of(host) == nullptr) {
     return call.answer(refused("what runs on this host is not known to this leader yet", {}));
   }
-  const HeldRecord held{leader->may_hold(host)};
+  const StoppedHostRecord held{leader->may_hold(host)};
   // The host is reachable, so its fencing record is void. If it stayed, it would cancel this one.
   write_changes(call,
                 {{election::stopped_key(host), run},
-                 {held_instances_key(host), encode_held(held)},
+                 {instances_at_stop_key(host), encode_stopped_host(held)},
                  {election::lost_key(host), std::nullopt}},
                 accepted_answer());
 }

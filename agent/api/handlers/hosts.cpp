@@ -34,7 +34,7 @@ const HostFacts* successor_of(const std::vector<HostFacts>& hosts, const electio
   };
   for (const HostFacts& host : hosts) {
     const bool can =
-        host.id != self && members.is_voter(host.id) && host.state == cierzo::HostState::alive;
+        host.id != self && members.is_voter(host.id) && host.state == cierzo::HostState::online;
     if (can && (!best || (busy(*best) && !busy(host)))) best = &host;
   }
   return best;
@@ -69,7 +69,7 @@ void rebalance_cluster(const Call& call, Leader& leader, const RebalanceRequest&
   const Plan now = cierzo::plan(cluster);
   // During a move the best next move is unknown, and the waiting client polls often.
   const bool moves = cluster.move && !now.move_over;
-  const std::vector<Better> better = moves ? std::vector<Better>() : cierzo::rebalance(cluster);
+  const std::vector<RebalanceMove> better = moves ? std::vector<RebalanceMove>() : cierzo::rebalance(cluster);
   RebalanceView view = rebalance_view(cluster, now, better);
   if (wanted.empty() || !view.moving().empty()) return call.reply(view);
   if (cluster.maintenance) {
@@ -84,13 +84,13 @@ void rebalance_cluster(const Call& call, Leader& leader, const RebalanceRequest&
   const Plan then = cierzo::plan(cluster);
   const auto leaving = std::find_if(then.leaving.begin(), then.leaving.end(),
                                     [&](const auto& one) { return one.instance.value == wanted; });
-  if (leaving == then.leaving.end() || leaving->way == Leaving::Way::stays) {
+  if (leaving == then.leaving.end() || leaving->state == Leaving::State::blocked) {
     return call.answer(refused(
         wanted + " cannot move: " +
             (leaving == then.leaving.end() ? "it does not run as it should" : leaving->reason),
         {}, "more: agentctl describe " + wanted));
   }
-  if (leaving->way == Leaving::Way::waits) {
+  if (leaving->state == Leaving::State::waiting) {
     view.set_reason(leaving->reason);
     return call.reply(view);
   }
@@ -122,7 +122,7 @@ void set_maintenance(const Call& call, Leader& leader, const MaintenanceRequest&
   record.left = std::chrono::seconds(to_integer(request.seconds()));
   // A host that is lost by now keeps the instances that it had when its maintenance began.
   if (known != under.end()) record.instances = known->second.instances;
-  if (host && host->state == cierzo::HostState::alive && leader.report_of(id) == nullptr) {
+  if (host && host->state == cierzo::HostState::online && leader.report_of(id) == nullptr) {
     return call.answer(refused(host->name + " has not reported to this leader yet", {},
                                "ask again in a few seconds"));
   }
@@ -149,7 +149,7 @@ void hand_over_leadership(const Call& call, Leader& leader, const HandOverReques
     return call.answer(refused(to->name + " has no vote, so it cannot lead", {},
                                "give it one: agentctl host set " + to->name + " --voter yes"));
   }
-  if (to->state != cierzo::HostState::alive) {
+  if (to->state != cierzo::HostState::online) {
     return call.answer(refused(to->name + " does not answer, so it cannot lead", {},
                                "see why with: agentctl hosts"));
   }

@@ -14,13 +14,13 @@ api::DrainMode::Value drain_mode(HostDrain drain) {
   return drain == HostDrain::all ? api::DrainMode::all : api::DrainMode::keep_disks;
 }
 
-api::Evacuation::Value evacuation_of(Leaving::Way way) {
+api::Evacuation::Value evacuation_of(Leaving::State way) {
   switch (way) {
-    case Leaving::Way::goes:
+    case Leaving::State::in_progress:
       return api::Evacuation::goes;
-    case Leaving::Way::waits:
+    case Leaving::State::waiting:
       return api::Evacuation::waits;
-    case Leaving::Way::stays:
+    case Leaving::State::blocked:
       return api::Evacuation::stays;
   }
   return api::Evacuation::unknown;
@@ -98,7 +98,7 @@ api::DrainView drain_view(const ClusterState& cluster, const Plan& plan, HostId 
     listed.insert(one.instance.value);
     api::LeavingRow& row = *view.add_instances();
     row.set_instance(one.instance.value);
-    row.set_way(evacuation_of(one.way));
+    row.set_way(evacuation_of(one.state));
     row.set_loses_disk(one.loses_disk);
     row.set_reason(one.reason);
     row.set_live(one.live);
@@ -120,13 +120,13 @@ api::DrainView drain_view(const ClusterState& cluster, const Plan& plan, HostId 
 }
 
 api::RebalanceView rebalance_view(const ClusterState& cluster, const Plan& plan,
-                                  const std::vector<Better>& better) {
+                                  const std::vector<RebalanceMove>& better) {
   const auto name_of = [&](HostId id) {
     const auto found = std::ranges::find(cluster.hosts, id, &HostView::id);
     return found == cluster.hosts.end() ? std::string() : found->name;
   };
   api::RebalanceView view;
-  for (const Better& one : better) {
+  for (const RebalanceMove& one : better) {
     api::MoveRow& row = *view.add_moves();
     row.set_instance(one.move.instance.value);
     row.set_from(name_of(one.move.from));

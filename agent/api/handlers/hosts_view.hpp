@@ -21,7 +21,7 @@ void add_maintenance(api::HostRow& row, const HostMaintenance& upkeep, Duration 
 
 // Lists the planned moves, or the one in progress. `plan` must be the plan for `cluster`.
 [[nodiscard]] api::RebalanceView rebalance_view(const ClusterState& cluster, const Plan& plan,
-                                                const std::vector<Better>& better);
+                                                const std::vector<RebalanceMove>& better);
 
 // Returns an instance of a stopped resource for each drained host that has one's disk. If it were
 // started now, it would get an empty disk on another host.

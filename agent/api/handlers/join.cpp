@@ -77,8 +77,8 @@ JoinView cluster_settings(const Config& own, const election::Timing& timing) {
     if (in_force[i].value() == usual[i].value()) continue;
     *view.add_settings() = setting_row("timing." + in_force[i].key(), in_force[i].value());
   }
-  if (own.brake_share != Config().brake_share) {
-    *view.add_settings() = setting_row("recovery.brake", config::percent(own.brake_share));
+  if (own.mass_failure_share != Config().mass_failure_share) {
+    *view.add_settings() = setting_row("recovery.brake", config::percent(own.mass_failure_share));
   }
   if (own.starts_max != 0) {
     *view.add_settings() = setting_row("recovery.starts", std::to_string(own.starts_max));

@@ -46,7 +46,7 @@ HostTies ties_of(const Leader& leader, const std::vector<HostFacts>& hosts, Host
   // A witness is not in the ClusterState, so the defaults come from its report.
   const Report* report = leader.report_of(host);
   ties.heard = std::any_of(hosts.begin(), hosts.end(), [&](const HostFacts& one) {
-    return one.id == host && one.state == cierzo::HostState::alive;
+    return one.id == host && one.state == cierzo::HostState::online;
   });
   ties.alive = ties.heard && report != nullptr && report->surveyed && report->hypervisor_answers;
   std::set<std::string> names;

@@ -49,7 +49,7 @@ void explain_absence(api::HostRow& row, const HostFacts& host, const Report* rep
   };
   const auto seconds = std::chrono::duration_cast<std::chrono::seconds>(silent).count();
   add(seconds > 0 ? "not heard for " + std::to_string(seconds) + " s" : "not heard in this term");
-  if (host.state == HostState::suspect && report != nullptr && !report->guard_error.empty()) {
+  if (host.state == HostState::unreachable && report != nullptr && !report->guard_error.empty()) {
     add("its guard did not run, so silence proves nothing: if it is really down, "
         "agentctl confirm-lost " +
         host.name);
@@ -88,14 +88,14 @@ std::string to_string(const Incarnation& incarnation) {
 
 std::string to_string(HostState state) {
   switch (state) {
-    case HostState::alive:
-      return "alive";
-    case HostState::suspect:
-      return "suspect";
+    case HostState::online:
+      return "online";
+    case HostState::unreachable:
+      return "unreachable";
     case HostState::lost:
       return "lost";
-    case HostState::held:
-      return "held";
+    case HostState::stopped:
+      return "stopped";
   }
   return "unknown";
 }
@@ -144,7 +144,7 @@ api::HostRow host_row(const HostFacts& host, bool voter, const Report* report,
   row.set_id(host.id.value);
   row.set_name(host.name);
   row.set_state(from_word(api::HostState::Value_Parse, to_string(host.state)));
-  const bool away = host.state == HostState::suspect || host.state == HostState::lost;
+  const bool away = host.state == HostState::unreachable || host.state == HostState::lost;
   if (away && host.unjoined)
     row.set_state(api::HostState::unjoined);  // However long it is silent. (rule 22)
   row.set_voter(voter);
@@ -152,7 +152,7 @@ api::HostRow host_row(const HostFacts& host, bool voter, const Report* report,
   if (away) {
     row.set_lost_proof(fencing_status_of(host));
     explain_absence(row, host, report, silent);
-  } else if (host.state == HostState::held) {
+  } else if (host.state == HostState::stopped) {
     add_reason(row, api::HostReason::agent_stopped, "its agent was stopped; its VMs run on");
   } else if (report != nullptr ? !report->hypervisor_answers : !hypervisor_error.text.empty()) {
     add_hypervisor_error(row, hypervisor_error);
@@ -229,7 +229,7 @@ api::PlanView plan_view(const Plan& plan, const std::vector<HostFacts>& hosts) {
   api::PlanView view;
   for (const Action& action : plan.actions) {
     api::ActionRow& row = *view.add_actions();
-    row.set_action(verb_of(action.work));
+    row.set_action(action_name(action.work));
     row.set_instance(action.instance.value);
     row.set_host(name_of(action.on, hosts));
     row.set_reason(action.reason);

@@ -101,7 +101,7 @@ std::string show_described(const api::DescribeView& view, const Style& style) {
   }
   if (instance) {
     for (const api::HostRow& one : view.hosts()) {
-      if (one.state() != api::HostState::alive || !one.reason().empty())
+      if (one.state() != api::HostState::online || !one.reason().empty())
         out += show_host(one, false, style);
     }
   }

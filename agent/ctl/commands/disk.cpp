@@ -54,7 +54,7 @@ api::ApplyAnswer purge_answer(const api::DisksView& view, const std::string& out
     add_change(answer, disk.instance(), api::ChangeKind::purged,
                std::string(disk.stateful() ? "stateful " : "") + "disk " + disk.id() + " of " +
                    disk.instance() + " on " + disk.host() + " " + outcome + " (" +
-                   size_in_words(api::to_integer(disk.bytes())) + ")");
+                   format_bytes(api::to_integer(disk.bytes())) + ")");
   }
   return answer;
 }

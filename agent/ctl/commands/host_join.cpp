@@ -104,7 +104,7 @@ void wait_until_online(Context& context, api::SetupView& view) {
     const auto* status = std::get_if<api::StatusView>(&answer);
     if (status == nullptr || !status->has_leader()) continue;
     for (const api::HostRow& host : status->hosts()) {
-      if (host.id() == view.id() && host.state() == api::HostState::alive) return;
+      if (host.id() == view.id() && host.state() == api::HostState::online) return;
     }
   } while (waiting.again());
   view.add_warnings(

@@ -55,7 +55,7 @@ std::string prefixed(const std::string& prefix, const std::string& text) {
 }
 
 Cell state_cell(api::HostState::Value state) {
-  return {api::word(state), state == api::HostState::alive  ? Paint::good
+  return {api::word(state), state == api::HostState::online  ? Paint::good
                             : state == api::HostState::lost ? Paint::bad
                                                             : Paint::busy};
 }
@@ -174,7 +174,7 @@ std::string show_images(const api::ImagesView& view) {
   for (const api::ImageRow& image : view.images()) {
     rows.push_back({{image.image()},
                     {image.host()},
-                    {image.bytes() == 0 ? "-" : size_in_words(api::to_integer(image.bytes()))},
+                    {image.bytes() == 0 ? "-" : format_bytes(api::to_integer(image.bytes()))},
                     {image.sha256().empty() ? "-" : image.sha256().substr(0, 16)}});
     if (!image.reason().empty()) rows.push_back({{image.reason()}});
   }
@@ -196,7 +196,7 @@ std::string show_disks(const api::DisksView& view) {
     rows.push_back({{disk.instance()},
                     {disk.id()},
                     {disk.host()},
-                    {size_in_words(api::to_integer(disk.bytes()))},
+                    {format_bytes(api::to_integer(disk.bytes()))},
                     {disk.stateful() ? "yes" : "no"},
                     {disk.retained_at()},
                     {disk.expires_at()}});

@@ -25,7 +25,7 @@ std::string host_advice(const api::HostRow& host) {
   // A host that leads a rival cluster is silent but still runs its VMs. Confirming it lost would
   // run them twice. (status_view.cpp, rival_cluster)
   if (host.reason_code() == api::HostReason::rival_cluster) return {};
-  if (host.state() == api::HostState::held) {
+  if (host.state() == api::HostState::stopped) {
     return "start its agent there: systemctl start agentd; or if it is off for good: agentctl "
            "confirm-lost " +
            host.name();
@@ -40,7 +40,7 @@ std::string host_advice(const api::HostRow& host) {
 void add_hosts(const api::StatusView& view, std::vector<Problem>& found) {
   std::map<std::string, std::vector<const api::HostRow*>> away;
   for (const api::HostRow& host : view.hosts()) {
-    if (host.state() != api::HostState::alive) {
+    if (host.state() != api::HostState::online) {
       away[api::word(host.state())].push_back(&host);
     } else if (!host.reason().empty() && !host.well()) {
       found.push_back({host.name() + ": " + host.reason(), {}});

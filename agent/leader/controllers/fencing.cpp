@@ -69,10 +69,10 @@ void FencingController::clear_records() {
       changes.push_back({lost, std::nullopt});
       context_.events.add("host", host.name,
                           "host " + host.name + ": heard again; its loss is taken back");
-    } else if (status.fencing_record && status.fencing_record->in_brake &&
-               leader_.brake().away.empty()) {
+    } else if (status.fencing_record && status.fencing_record->in_mass_failure &&
+               leader_.mass_failure().away.empty()) {
       election::FencingRecord record = *status.fencing_record;
-      record.in_brake = false;
+      record.in_mass_failure = false;
       changes.push_back({lost, election::encode(record)});
     }
     if (entries.contains(unjoined) && (self || status.seen)) {

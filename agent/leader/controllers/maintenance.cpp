@@ -23,7 +23,7 @@ void MaintenanceController::observe(ClusterState& cluster) const {
     if (record == declared.maintenance.end()) continue;
     host.maintenance = true;
     const auto& had = record->second.instances;
-    if (host.state == HostState::lost) host.held_instances.insert(had.begin(), had.end());
+    if (host.state == HostState::lost) host.instances_at_stop.insert(had.begin(), had.end());
   }
 }
 

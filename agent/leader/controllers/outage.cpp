@@ -31,13 +31,13 @@ class OutageController final : public Controller {
   }
 
   void observe(ClusterState& cluster) const override {
-    cluster.blackout.reset();
+    cluster.outage.reset();
     const auto is_lost = [](const HostView& host) { return host.state == HostState::lost; };
     if (std::none_of(cluster.hosts.begin(), cluster.hosts.end(), is_lost)) return;
     if (context_.now() >= std::max(grace_end_, full_grace_end_)) return;
     Assessment current = assess(stored_record());
     if (current.record.missing.empty()) return;
-    cluster.blackout = FullOutage{std::move(current.record.missing),
+    cluster.outage = FullOutage{std::move(current.record.missing),
                                   std::move(current.record.declared), current.grace_end};
   }
 

@@ -20,8 +20,8 @@ std::vector<election::CatalogChange> deletions_done(const ClusterState& cluster)
     return desired.resource->ensure == Ensure::absent || !desired.resource->leaving.empty();
   };
   if (std::none_of(cluster.desired.begin(), cluster.desired.end(), is_going)) return {};
-  if (unheard(cluster) != nullptr) return {};
-  std::set<InstanceName> instances_left = data_out_of_sight(cluster);
+  if (find_unreported_host(cluster) != nullptr) return {};
+  std::set<InstanceName> instances_left = surplus_with_unknown_data(cluster);
   for (const Observed& seen : cluster.observed) {
     if (seen.presence != Presence::absent || seen.overlay) instances_left.insert(seen.name);
   }
@@ -40,7 +40,7 @@ std::vector<election::CatalogChange> deletions_done(const ClusterState& cluster)
       }
     } else if (!desired.resource->leaving.empty()) {
       Resource less = *desired.resource;
-      if (forget_left(less, desired.idle, instances_left)) {
+      if (forget_left(less, desired.surplus, instances_left)) {
         changes.push_back({resource_key(name), encode_resource(less)});
       }
     }
@@ -101,10 +101,10 @@ class PlanResultsController final : public Controller {
 
   [[nodiscard]] static Changes output_changes(const Plan& plan) {
     Changes changes;
-    for (const RoleOutputs& outputs : plan.said) {
+    for (const RoleOutputs& outputs : plan.new_outputs) {
       changes.push_back({outputs_key(outputs.key), encode_outputs(outputs)});
     }
-    for (const RoleKey& key : plan.unsaid) changes.push_back({outputs_key(key), std::nullopt});
+    for (const RoleKey& key : plan.obsolete_outputs) changes.push_back({outputs_key(key), std::nullopt});
     return changes;
   }
 

@@ -18,7 +18,7 @@ class StoppedHostsController final : public Controller {
       if (!has_returned(host.id)) continue;
       context_.events.add("host", host.name, "host " + host.name + ": back, no longer held");
       context_.catalog.write({{election::stopped_key(host.id), std::nullopt},
-                              {held_instances_key(host.id), std::nullopt}},
+                              {instances_at_stop_key(host.id), std::nullopt}},
                              {});
     }
   }

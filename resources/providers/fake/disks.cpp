@@ -38,12 +38,12 @@ Outcome FakeDisks::prepare(const StartVm& start) {
   const auto found = overlays.find(instance.name);
   const bool present = found != overlays.end();
   if (!present && start.existing_disk) return {FailureKind::not_found, "its disk is missing"};
-  const bool image_changed = present && !start.fresh_disk;
+  const bool image_changed = present && !start.new_disk;
   if (image_changed && found->second.image == instance.image) {
     found->second.stateful = instance.stateful;
     return {};
   }
-  Overlay next{instance.image, 0, start.fresh_disk || present, {{}, true}, instance.stateful};
+  Overlay next{instance.image, 0, start.new_disk || present, {{}, true}, instance.stateful};
   const auto earlier = std::find_if(retained.rbegin(), retained.rend(), [&](const Retained& one) {
     return image_changed && one.image_changed && one.listed.instance == instance.name &&
            one.overlay.image == instance.image;

@@ -195,7 +195,7 @@ Outcome FakeProvider::create(const StartVm& start) {
   if (!has(instance.image)) {
     return {FailureKind::not_found, "there is no image " + instance.image};
   }
-  bool fresh = start.fresh_disk;
+  bool fresh = start.new_disk;
   if (disks_.expected.erase(instance.name) > 0) disks_.overlays.erase(instance.name);
   if (storage_traits(instance.disk).managed) {
     if (Outcome prepared = disks_.prepare(start); !prepared.ok()) return prepared;
@@ -595,7 +595,7 @@ std::map<InstanceName, FakeProvider::Copy> FakeProvider::domains() const {
     copies[name] = {vm.metadata.incarnation,
                     vm.process,
                     !vm.paused && !vm.stopped,
-                    vm.metadata.fresh_disk,
+                    vm.metadata.new_disk,
                     overlay == disks_.overlays.end() ? 0 : overlay->second.number,
                     vm.arrival,
                     vm.outrun};

@@ -131,7 +131,7 @@ class FakeProvider : public ComputeDriver,
     Incarnation incarnation;
     HypervisorProcess process;
     bool runs = false;        // Its CPUs do: neither they nor its process are stopped.
-    bool fresh_disk = false;  // It was started on a disk that the start made, and says so.
+    bool new_disk = false;  // It was started on a disk that the start made, and says so.
     std::uint64_t disk = 0;   // Which one it has; 0: a shared one.
     Arrival arrival = Arrival::no;
     bool outrun = false;  // It came from another host, where it ran on after that.

@@ -118,7 +118,7 @@ std::string LibvirtCompute::prepare_domain(const StartVm& start, const Image& im
   input.incarnation = start.incarnation;
   StorageDriver& storage = storage_.of(start.instance.disk);
   const RootDisk disk = storage.root_disk(start, image);
-  input.fresh_disk = disk.fresh;
+  input.new_disk = disk.fresh;
   input.disk_path = disk.path;
   input.disk_format = disk.format;
   const auto* network = network_of(config_.networks, start.instance.address);

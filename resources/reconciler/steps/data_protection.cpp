@@ -45,7 +45,7 @@ Decision restore_disk(Context& ctx, const Subject& s) {
   if (!StateIndex::answers(host) || !s.copies.unknown.empty()) {
     if (s.vm) return Decision::pass();  // It serves until the restore can be finished.
     return ctx.wait(s.name, ReasonCode::host_unreachable,
-                    why + "; " + (s.copies.unknown.empty() ? why_silent(host) : s.copies.unknown));
+                    why + "; " + (s.copies.unknown.empty() ? why_unreachable(host) : s.copies.unknown));
   }
   if (!s.vm) return ctx.emit(s.name, host.id, RestoreDisk{record.restore, {}}, why);
   if (s.vm->run == RunState::running) return take_down(ctx, s, why);
@@ -96,13 +96,13 @@ Decision remove_stale_disk(Context& ctx, const Subject& s) {
   const Observed& stale = *s.copies.disks.back();
   // A live migration has taken every block along, so nothing is given up.
   const bool migrated =
-      stale.leave.state == Leave::State::left && stale.leave.to == vm.host && !vm.fresh_disk;
+      stale.leave.state == Leave::State::left && stale.leave.to == vm.host && !vm.new_disk;
   const std::string what = migrated        ? "the VM was migrated to "
-                           : vm.fresh_disk ? "the VM continued on an empty disk on "
+                           : vm.new_disk ? "the VM continued on an empty disk on "
                                            : std::string(switched_disks) + " on ";
   return ctx.emit(s.name, stale.host,
                   RemoveDisk{migrated ? Disposal::erase : retention_of(s.instance),
-                             !migrated && !vm.fresh_disk},
+                             !migrated && !vm.new_disk},
                   what + ctx.index.host_name(vm.host));
 }
 

@@ -36,7 +36,7 @@ bool is_stalled(const Context& ctx, const Subject& s, const RoleName& role) {
   const Observed& vm = *s.vm;
   const RoleObserved& seen = role_of(vm, role);
   const auto fails = [](const Failure& failure) { return failure.count >= failures_before_failed; };
-  const bool boots = vm.network_digest.empty() && ctx.cluster.now - vm.since < boot_patience;
+  const bool boots = vm.network_digest.empty() && ctx.cluster.now - vm.since < boot_timeout;
   const auto breaker = ctx.cluster.breakers.find({s.name, role});
   return ctx.index.host(vm.host)->maintenance || (!vm.guest_answers && !boots) ||
          seen.health == Health::failing || fails(seen.start) || fails(vm.configure) ||

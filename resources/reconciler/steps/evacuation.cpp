@@ -49,7 +49,7 @@ bool has_finished_move(const Context& ctx, const Subject& s) {
   // The VM has arrived or returned. Nothing else moves until it serves.
   if (evacuation_reason(ctx, s, *s.vm).empty()) return is_ready(s);
   return std::ranges::none_of(ctx.plan.leaving, [&](const Leaving& one) {
-    return one.instance == s.name && one.way == Leaving::Way::goes;
+    return one.instance == s.name && one.state == Leaving::State::in_progress;
   });
 }
 
@@ -108,13 +108,13 @@ void note_evacuation(Context& ctx, const Subject& s, const Action& command) {
   if (!s.vm || evacuation_reason(ctx, s, *s.vm).empty()) return;
   const auto* migrate = std::get_if<MigrateVm>(&command.work);
   const bool loses_disk = !migrate && !storage_traits(s.vm->disk).survives_host_loss;
-  Leaving leaving{s.name, s.vm->host, Leaving::Way::goes, loses_disk, {}, migrate != nullptr};
+  Leaving leaving{s.name, s.vm->host, Leaving::State::in_progress, loses_disk, {}, migrate != nullptr};
   if (migrate) {
     leaving.reason = describe_migration(ctx, s, *migrate);
   } else if (!ends_service(command.work)) {
     leaving.reason = ctx.ledger().why_storage_binds(s.instance, s.vm->host);
     if (leaving.reason.empty()) leaving.reason = why_disk_binds(ctx, s, *s.vm);
-    leaving.way = leaving.reason.empty() ? Leaving::Way::waits : Leaving::Way::stays;
+    leaving.state = leaving.reason.empty() ? Leaving::State::waiting : Leaving::State::blocked;
     if (leaving.reason.empty()) leaving.reason = ctx.describe_progress(command);
   }
   ctx.plan.leaving.push_back(std::move(leaving));
@@ -123,7 +123,7 @@ void note_evacuation(Context& ctx, const Subject& s, const Action& command) {
 const Leaving* find_waiting_evacuation(const Context& ctx, const Subject& s) {
   if (ctx.plan.leaving.empty()) return nullptr;
   const Leaving& last = ctx.plan.leaving.back();
-  return last.instance == s.name && last.way == Leaving::Way::waits ? &last : nullptr;
+  return last.instance == s.name && last.state == Leaving::State::waiting ? &last : nullptr;
 }
 
 Decision report_evacuation(Context& ctx, const Subject& s) {
@@ -152,7 +152,7 @@ Decision Evacuation::evacuate(const Subject& s) {
   if (why.empty()) return Decision::pass();
   const LiveMigration::Attempt live = migrations_.migrate(s, why);
   if (live.decision) return *live.decision;
-  Leaving leaving{s.name, vm.host, Leaving::Way::stays, !storage_traits(vm.disk).survives_host_loss,
+  Leaving leaving{s.name, vm.host, Leaving::State::blocked, !storage_traits(vm.disk).survives_host_loss,
                   why_disk_binds(ctx_, s, vm)};
   Decision decision = Decision::pass();
   if (!leaving.reason.empty()) {
@@ -162,7 +162,7 @@ Decision Evacuation::evacuate(const Subject& s) {
     decision = prepare_restart(s, leaving);
   }
   if (leaving.reason.empty()) {
-    leaving.way = Leaving::Way::goes;
+    leaving.state = Leaving::State::in_progress;
     if (!live.obstacle.empty()) leaving.reason = "it cannot move while it runs: " + live.obstacle;
     decision = take_down(ctx_, s, why);  // The disk stays until the next VM serves.
   }
@@ -187,10 +187,10 @@ Decision Evacuation::prepare_restart(const Subject& s, Leaving& leaving) {
                      "after the last time";
   } else if (there.not_before.value_or(Time{}) > ctx_.cluster.now) {
     ctx_.requeue(*there.not_before);
-    leaving.way = Leaving::Way::waits;
+    leaving.state = Leaving::State::waiting;
     leaving.reason = "starting it on " + there.host->name + " failed: " + brief(there.reason.text);
   } else if (leaving.reason = await_turn(s); !leaving.reason.empty()) {
-    leaving.way = Leaving::Way::waits;
+    leaving.state = Leaving::State::waiting;
   } else {
     ctx_.ledger().take(there.host->id, s.instance);
     moving_ = &s.name;

@@ -21,7 +21,7 @@ Decision request_fencing(Context& ctx, const Subject& s) {
     if (on->state == HostState::lost || on->fencing_due != Time{}) unfenced = on;
   }
   if (!unfenced) return Decision::pass();
-  const auto& outage = ctx.cluster.blackout;
+  const auto& outage = ctx.cluster.outage;
   if (outage && ctx.cluster.now < outage->until && outage->missing.contains(unfenced->id)) {
     ctx.requeue(outage->until);  // The host may be booting, so its power must not be cut.
   } else if (unfenced->fencing_due <= ctx.cluster.now && !unfenced->maintenance &&

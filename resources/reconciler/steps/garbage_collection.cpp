@@ -28,8 +28,8 @@ bool is_garbage(const Context& ctx, const Observed& seen) {
 std::pair<const Instance*, std::size_t> find_surplus(const ClusterState& cluster,
                                                      const InstanceName& name) {
   for (std::size_t i = 0; i < cluster.desired.size(); ++i) {
-    const auto found = cluster.desired[i].idle.find(name);
-    if (found != cluster.desired[i].idle.end()) return {&found->second, i};
+    const auto found = cluster.desired[i].surplus.find(name);
+    if (found != cluster.desired[i].surplus.end()) return {&found->second, i};
   }
   return {nullptr, 0};
 }

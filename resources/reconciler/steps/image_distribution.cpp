@@ -17,7 +17,7 @@ ImageDistribution::Transfers& ImageDistribution::transfers() {
   if (transfers_) return *transfers_;
   Transfers& all = transfers_.emplace(Transfers{});
   for (const HostView& host : ctx_.cluster.hosts) {
-    if (!tells_of_its_work(&host)) continue;
+    if (!reports_progress(&host)) continue;
     for (const ImageCopy& copy : host.copies) {
       if (!copy.under_way) continue;
       ++all.sending[copy.from];
@@ -27,7 +27,7 @@ ImageDistribution::Transfers& ImageDistribution::transfers() {
   for (const InFlight& command : ctx_.cluster.in_flight) {
     const auto* copy = std::get_if<CopyImage>(&command.action.work);
     if (!copy || all.receiving.contains(command.action.on)) continue;
-    if (!tells_of_its_work(ctx_.index.host(command.action.on))) continue;
+    if (!reports_progress(ctx_.index.host(command.action.on))) continue;
     ++all.sending[copy->from];
     all.receiving[command.action.on] = copy->image;
   }
@@ -47,7 +47,7 @@ const ImageDistribution::Sources& ImageDistribution::sources(const std::string& 
   if (!added) return from;
   std::map<std::string, std::vector<const HostView*>> by_digest;
   for (const HostView& host : ctx_.cluster.hosts) {
-    const bool online = host.state == HostState::alive && host.inventory_known;
+    const bool online = host.state == HostState::online && host.inventory_known;
     if (!online || !host.images.contains(image)) continue;
     const auto content = host.contents.find(image);
     if (content == host.contents.end()) {
@@ -147,7 +147,7 @@ Decision ImageDistribution::send_ahead(const Subject& s, const PlacementRequest&
   if (!to) return Decision::pass();
   const auto delay = check_transfer(s.instance.image, *to);
   if (delay && !delay->waiting) return Decision::pass();
-  leaving.way = Leaving::Way::waits;
+  leaving.state = Leaving::State::waiting;
   leaving.code = ReasonCode::image_transfer;
   leaving.reason = delay ? delay->why : s.instance.image + " is copied to " + to->name;
   if (delay) return Decision::pass();

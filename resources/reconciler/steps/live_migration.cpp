@@ -141,7 +141,7 @@ std::map<HostId, InstanceName>& LiveMigration::migrating() {
   migrating_.emplace();
   for (const InFlight& command : ctx_.cluster.in_flight) {
     const auto* work = std::get_if<MigrateVm>(&command.action.work);
-    if (!work || !tells_of_its_work(ctx_.index.host(command.action.on))) continue;
+    if (!work || !reports_progress(ctx_.index.host(command.action.on))) continue;
     migrating_->emplace(command.action.on, command.action.instance);
     migrating_->emplace(work->to, command.action.instance);
   }
@@ -171,7 +171,7 @@ LiveMigration::Attempt LiveMigration::migrate(const Subject& s, const std::strin
   request.live_from = ctx_.index.host(vm.host);
   if (vm.leave.failure.count > 0) request.avoid = vm.leave.to;
   const Placement there = place(request, ctx_.ledger());
-  Leaving leaving{s.name, vm.host, Leaving::Way::waits, false, {}, true};
+  Leaving leaving{s.name, vm.host, Leaving::State::waiting, false, {}, true};
   Decision decision = Decision::pass();
   if (!there.host) {
     decision = images_.send_ahead(s, request, leaving);
@@ -179,7 +179,7 @@ LiveMigration::Attempt LiveMigration::migrate(const Subject& s, const std::strin
     if (leaving.reason.empty()) return {std::nullopt, there.reason.text};
   } else if (leaving.reason = await_turn(s, *there.host); leaving.reason.empty()) {
     const HostView& to = *there.host;
-    leaving.way = Leaving::Way::goes;
+    leaving.state = Leaving::State::in_progress;
     leaving.reason = "while it runs, to " + to.name;
     ctx_.ledger().take(to.id, s.instance);
     migrating().emplace(vm.host, s.name);

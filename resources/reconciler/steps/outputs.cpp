@@ -49,12 +49,12 @@ void record_outputs(Context& ctx, std::size_t resource) {
       if (!vm || !is_started(role, *vm, desired.wanted[which].start_digests[i])) continue;
       Outputs outputs = published_outputs(role, *vm);
       if (!outputs.empty() && outputs != recorded_outputs(desired, key)) {
-        ctx.plan.said.push_back({desired.resource->name, key, std::move(outputs)});
+        ctx.plan.new_outputs.push_back({desired.resource->name, key, std::move(outputs)});
       }
     }
   }
   for (const auto& [key, outputs] : desired.outputs) {
-    if (!wanted.contains(key)) ctx.plan.unsaid.push_back(key);
+    if (!wanted.contains(key)) ctx.plan.obsolete_outputs.push_back(key);
   }
 }
 

@@ -59,7 +59,7 @@ Decision await_guest(Context& ctx, const Subject& s) {
     return ctx.block(s.name, ReasonCode::guest_unresponsive, vm.guest_error);
   const Duration silence = ctx.cluster.now - vm.since;
   const Duration timeout =
-      s.instance.network == NetworkBy::cloud_init ? install_timeout : boot_patience;
+      s.instance.network == NetworkBy::cloud_init ? install_timeout : boot_timeout;
   const std::string console =
       "virsh console " + s.name.value + " on " + ctx.index.host_name(vm.host);
   const bool by_ssh = !s.instance.ssh.user.empty();

@@ -21,7 +21,7 @@ Decision apply_restart_policy(Context& ctx, Dependencies& dependencies, const Su
   const std::string failing = check_of(role.name) + " failed " + times(seen.failures) +
                               (detail.empty() ? "" : ": " + detail);
   const std::string restarted = failing + "; restarted " + times(seen.restarts);
-  const char* const on_new_disk = vm.fresh_disk ? ", also on a fresh disk" : "";
+  const char* const on_new_disk = vm.new_disk ? ", also on a fresh disk" : "";
   const bool restarts_left = role.start && seen.restarts < restarts_max;
   if (!restarts_left && vm.resets < resets_max) {
     return ctx.emit(s.name, vm.host, ResetVm{vm.incarnation},
@@ -29,7 +29,7 @@ Decision apply_restart_policy(Context& ctx, Dependencies& dependencies, const Su
   }
   // A VM is replaced only once, or it would lose one disk after another. The old disk stays for
   // now, which shows the next plan the host to avoid.
-  if (!restarts_left && may_be_replaced(s.instance) && !vm.fresh_disk) {
+  if (!restarts_left && may_be_replaced(s.instance) && !vm.new_disk) {
     return ctx.emit(s.name, vm.host, StopVm{vm.incarnation, Duration::zero(), false},
                     failing + "; restarted and reset in vain, will be replaced");
   }

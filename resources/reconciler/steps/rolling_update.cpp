@@ -97,8 +97,8 @@ std::string await_health(Context& ctx, const Subject& s) {
   if (const Instance* joiner = find_pending_joiner(ctx.index, s.desired, s.resource, s.which, vm)) {
     return joiner->name.value + " has not taken it in";
   }
-  if (healthy_since + well_before_next <= ctx.cluster.now) return {};
-  ctx.requeue(healthy_since + well_before_next);
+  if (healthy_since + healthy_before_next <= ctx.cluster.now) return {};
+  ctx.requeue(healthy_since + healthy_before_next);
   return "has only just become well";
 }
 

@@ -220,8 +220,8 @@ Decision keep_data(Context& ctx, const Instance& surplus, const Instance& reader
 }
 
 bool may_still_drain(const Context& ctx, const DesiredResource& desired, const InstanceName& name) {
-  const auto found = desired.idle.find(name);
-  if (found == desired.idle.end()) return false;
+  const auto found = desired.surplus.find(name);
+  if (found == desired.surplus.end()) return false;
   const Instance& surplus = found->second;
   const Time now = ctx.cluster.now;
   const Copies copies = ctx.index.copies(surplus);
@@ -239,15 +239,15 @@ bool may_still_drain(const Context& ctx, const DesiredResource& desired, const I
 
 namespace cierzo {
 
-std::set<InstanceName> data_out_of_sight(const ClusterState& cluster) {
+std::set<InstanceName> surplus_with_unknown_data(const ClusterState& cluster) {
   const auto never_reported = [](const HostView& host) {
     return host.state == HostState::lost && !host.inventory_known;
   };
   if (std::ranges::none_of(cluster.hosts, never_reported)) return {};
-  const bool protecting = brake(cluster.hosts, cluster.brake_share).on;
+  const bool protecting = assess_mass_failure(cluster.hosts, cluster.mass_failure_share).on;
   std::set<InstanceName> names;
   for (const DesiredResource& desired : cluster.desired) {
-    for (const auto& [name, surplus] : desired.idle) {
+    for (const auto& [name, surplus] : desired.surplus) {
       if (protecting || reconciler::may_have_needed_data(desired, surplus)) names.insert(name);
     }
   }

@@ -18,7 +18,7 @@ namespace cierzo::reconciler {
 // Carries out the next of the phases above. It passes when the VM may be shut down.
 Decision scale_in(Context& ctx, std::size_t resource, const Instance& surplus, const Observed& vm);
 
-// Returns why an instance of DesiredResource::idle is not wanted.
+// Returns why an instance of DesiredResource::surplus is not wanted.
 [[nodiscard]] std::string surplus_reason(const DesiredResource& desired, const Instance& surplus);
 
 // Returns an instance that reads a stateful surplus instance and is not known to run without it, or

@@ -15,7 +15,7 @@ namespace {
 // help.
 bool is_unusable(const Context& ctx, const Subject& s, const Observed& disk) {
   return (is_exhausted(disk) && !has_breaker(ctx, s.name)) ||
-         disk.start.count >= starts_before_fresh_disk;
+         disk.start.count >= starts_before_new_disk;
 }
 
 // A disk with data is kept even if nothing starts on it, because that may be its host's fault.
@@ -54,7 +54,7 @@ const Observed& choose_disk(Context& ctx, const Subject& s) {
 // Returns a host that has not come back from a full-cluster outage and may have the instance's
 // disk, or nullptr. A start elsewhere would use a new disk and lose that one.
 const HostView* find_booting_host(const Context& ctx, const Subject& s) {
-  const auto& outage = ctx.cluster.blackout;
+  const auto& outage = ctx.cluster.outage;
   if (!outage || outage->until <= ctx.cluster.now ||
       storage_traits(s.instance.disk).survives_host_loss ||
       !outage->declared.contains(s.desired.resource->name)) {
@@ -222,7 +222,7 @@ Decision try_start(Context& ctx, ImageDistribution& images, const Subject& s) {
   if (s.copies.disks.empty()) {
     const HostView* late = find_booting_host(ctx, s);
     if (!late) return place_and_start(ctx, images, s, nullptr);
-    const Time until = ctx.cluster.blackout->until;
+    const Time until = ctx.cluster.outage->until;
     ctx.requeue(until);
     return ctx.wait(
         s.name, ReasonCode::boot_grace_period,

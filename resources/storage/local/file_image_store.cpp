@@ -328,9 +328,9 @@ void FileImageStore::check_capacity(std::uint64_t bytes) const {
   const std::uint64_t free = std::uint64_t{status.f_bavail} * status.f_frsize;
   const std::uint64_t stays = std::uint64_t{status.f_blocks} * status.f_frsize / kept_free_share;
   if (free >= stays && free - stays >= bytes) return;
-  refuse(FailureKind::no_capacity, "there is no room for its " + size_in_words(bytes) + " in " +
-                                       folder_ + ": " + size_in_words(free) + " are free, and " +
-                                       size_in_words(stays) + " of them stay so");
+  refuse(FailureKind::no_capacity, "there is no room for its " + format_bytes(bytes) + " in " +
+                                       folder_ + ": " + format_bytes(free) + " are free, and " +
+                                       format_bytes(stays) + " of them stay so");
 }
 
 Outcome FileImageStore::begin(const std::string& image, const ImageContent& content,

@@ -41,7 +41,7 @@ class LocalStorage : public StorageDriver {
   RootDisk root_disk(const StartVm& start, const Image& image) const override {
     const InstanceName& name = start.instance.name;
     if (!storage_traits(start.instance.disk).managed) {
-      return {image.path, image.format, disks_.nvram_path(name), start.fresh_disk};
+      return {image.path, image.format, disks_.nvram_path(name), start.new_disk};
     }
     return {disks_.overlay_path(name), "qcow2", disks_.nvram_path(name), disks_.is_fresh(name)};
   }

@@ -376,14 +376,14 @@ bool Disks::prepare(const StartVm& start, const Image& image) const {
   }
   if (!present && start.existing_disk) refuse(FailureKind::not_found, path + " is missing");
   const std::string sample = sample_of(image.path);
-  const bool image_changed = present && !start.fresh_disk;
+  const bool image_changed = present && !start.new_disk;
   if (image_changed && reuse_overlay(start, image, sample)) return false;
 
   DiskOwner owner;
   owner.id = new_id();
   owner.image = instance.image;
   owner.samples[image.path] = sample;
-  owner.fresh = start.fresh_disk || present;
+  owner.fresh = start.new_disk || present;
   owner.stateful = instance.stateful;
   // The disk of another image takes the old one's place in the catalog's record, even if its first
   // start fails.

@@ -50,7 +50,7 @@ class Disks {
   [[nodiscard]] std::string nvram_path(const InstanceName& name) const;
 
   // Makes sure that the instance has an overlay of the image, with mode 0600. Returns true when the
-  // overlay is new: there was none, `fresh_disk` asks for one, or the manifest names another image.
+  // overlay is new: there was none, `new_disk` asks for one, or the manifest names another image.
   // The disk that a new one supersedes is retained. When the manifest goes back to an earlier
   // image, the retained disk of that image is used again.
   //

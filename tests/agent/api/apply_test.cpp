@@ -257,10 +257,10 @@ TEST(DisksPutAside, AlsoByAChangeThatWasLeftForLater) {
   Instance older = after.instances[0];
   older.image = "one.qcow2";
   seen.spec_digest = spec_digest(older);
-  EXPECT_EQ(disks_put_aside(before, after, cluster), std::vector<std::string>{"site-data-1"});
-  EXPECT_TRUE(disks_put_aside(before, before, cluster).empty()) << "it is left as it runs still";
+  EXPECT_EQ(instances_losing_disks(before, after, cluster), std::vector<std::string>{"site-data-1"});
+  EXPECT_TRUE(instances_losing_disks(before, before, cluster).empty()) << "it is left as it runs still";
   seen.spec_digest = after.instances[0].spec_digest;
-  EXPECT_TRUE(disks_put_aside(before, after, cluster).empty());
+  EXPECT_TRUE(instances_losing_disks(before, after, cluster).empty());
 }
 
 // What a backup has can be applied as it is, here or elsewhere.

@@ -15,8 +15,8 @@ using test::term;
 class LookTest : public RouterTest {
  protected:
   LookTest() {
-    hosts_ = {{HostId{1}, "node1", "", HostState::alive, {}},
-              {HostId{2}, "node2", "", HostState::alive, {}}};
+    hosts_ = {{HostId{1}, "node1", "", HostState::online, {}},
+              {HostId{2}, "node2", "", HostState::online, {}}};
     leader_hosts_ = hosts_;
     store(plain("site", "10.0.0.11"));
     leader_->report(report(1));

@@ -168,7 +168,7 @@ class RouterTest : public ::testing::Test,
   ClusterAddresses addresses_;
   std::vector<std::pair<HostId, PeerMessage>> sent_;
   std::vector<std::vector<election::CatalogChange>> written_;
-  std::vector<HostFacts> hosts_ = {{HostId{1}, "node1", "10.0.0.251", HostState::alive, {}}};
+  std::vector<HostFacts> hosts_ = {{HostId{1}, "node1", "10.0.0.251", HostState::online, {}}};
   FakeCluster leader_cluster_;
   std::vector<HostFacts>& leader_hosts_ = leader_cluster_.hosts_;
   std::vector<std::vector<HostId>> confirmed_;

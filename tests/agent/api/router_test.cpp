@@ -300,7 +300,7 @@ TEST_F(RouterTest, HoldAHostWithAllThatItMayRun) {
   EXPECT_EQ(written_[0][0].key, election::stopped_key(HostId{2}));
   EXPECT_EQ(written_[0][0].value, "run");
   std::string error;
-  const auto held = decode_held(*written_[0][1].value, error);
+  const auto held = decode_stopped_host(*written_[0][1].value, error);
   ASSERT_TRUE(held) << error;
   EXPECT_EQ(held->instances.size(), 3U);
   EXPECT_EQ(written_[0][2].key, election::lost_key(HostId{2}));
@@ -370,7 +370,7 @@ TEST_F(RouterTest, WarnOfAnImageThatNobodyHas) {
   };
   const std::vector<std::string> none;
   leader_hosts_ = hosts_;
-  leader_hosts_.push_back({HostId{2}, "node2", "10.0.0.252", HostState::alive, {}});
+  leader_hosts_.push_back({HostId{2}, "node2", "10.0.0.252", HostState::online, {}});
   Report report;
   report.host = HostId{1};
   report.term = term;
@@ -408,7 +408,7 @@ TEST_F(RouterTest, NameWhatTheSiteHasAlready) {
 // Rule 14: an administrator's word; all of the hosts that were named are noted, or none.
 TEST_F(RouterTest, ConfirmTheLossOfHostsThatAreNotAlive) {
   hosts_.push_back({HostId{2}, "node2", "", HostState::lost, {}});
-  hosts_.push_back({HostId{3}, "node3", "", HostState::held, {}});
+  hosts_.push_back({HostId{3}, "node3", "", HostState::stopped, {}});
   const auto confirm = [this](const std::vector<std::string>& names, bool dry_run) {
     const auto answer =
         ask("POST", "/v1/confirm-lost", test::json<api::ConfirmRequest>(names, dry_run));
@@ -452,7 +452,7 @@ TEST_F(RouterTest, HoldNobodyWhoHasNotReported) {
 
 // It is back; the mark of its loss is only not yet taken off: no word makes it lost.
 TEST_F(RouterTest, DoNotConfirmAHostThatAnswersAgain) {
-  hosts_.push_back({HostId{2}, "node2", "", HostState::suspect, {}});
+  hosts_.push_back({HostId{2}, "node2", "", HostState::unreachable, {}});
   hosts_[1].confirmed_lost = hosts_[1].returning = true;
   const std::string body = test::json<api::ConfirmRequest>(test::Texts{"node2"}, false);
   const auto answer = ask("POST", "/v1/confirm-lost", body);
@@ -484,8 +484,8 @@ TEST_F(RouterTest, DoNotSayConfirmedBeforeItIsStored) {
 }
 
 TEST_F(RouterTest, WarnOfALossThatWouldFindNoRoom) {
-  hosts_.push_back({HostId{2}, "node2", "", HostState::alive, {}});
-  hosts_.push_back({HostId{3}, "node3", "", HostState::alive, {}});
+  hosts_.push_back({HostId{2}, "node2", "", HostState::online, {}});
+  hosts_.push_back({HostId{3}, "node3", "", HostState::online, {}});
   leader_hosts_ = hosts_;
   const Declarations declared = plain("site", "10.0.0.5");
   store(declared);

@@ -20,23 +20,23 @@ void expect_words(Enum last, const google::protobuf::EnumDescriptor* words) {
 }
 
 TEST(StatusRows, HaveAWordForEveryState) {
-  expect_words(HostState::held, api::HostState::Value_descriptor());
+  expect_words(HostState::stopped, api::HostState::Value_descriptor());
   expect_words(InstanceState::unknown, api::InstanceState::Value_descriptor());
   expect_words(ResourceState::failed, api::ResourceState::Value_descriptor());
   expect_words(Health::flapping, api::InstanceHealth::Value_descriptor());
 }
 
 TEST(HostRow, HasTheCodeOfItsState) {
-  EXPECT_EQ(row_in(HostState::alive).reason_code(), api::HostReason::no_report);
-  EXPECT_EQ(row_in(HostState::held).reason_code(), api::HostReason::agent_stopped);
+  EXPECT_EQ(row_in(HostState::online).reason_code(), api::HostReason::no_report);
+  EXPECT_EQ(row_in(HostState::stopped).reason_code(), api::HostReason::agent_stopped);
   EXPECT_EQ(row_in(HostState::lost).reason_code(), api::HostReason::unreachable);
   EXPECT_FALSE(row_in(HostState::lost).reason_has_advice());
   Report report;
   report.hypervisor_answers = true;
-  EXPECT_EQ(row_in(HostState::alive, &report).reason_code(), api::HostReason::none);
+  EXPECT_EQ(row_in(HostState::online, &report).reason_code(), api::HostReason::none);
   report.guard_error = "no guard";
-  EXPECT_EQ(row_in(HostState::alive, &report).reason_code(), api::HostReason::guard_unavailable);
-  EXPECT_TRUE(row_in(HostState::suspect, &report).reason_has_advice());
+  EXPECT_EQ(row_in(HostState::online, &report).reason_code(), api::HostReason::guard_unavailable);
+  EXPECT_TRUE(row_in(HostState::unreachable, &report).reason_has_advice());
 }
 
 TEST(HostRow, NamesAStorageErrorByItsFieldAndNotByItsText) {

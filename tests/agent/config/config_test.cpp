@@ -118,12 +118,12 @@ TEST(Config, fence_programs_get_their_options_and_no_secrets) {
 TEST(Config, recovery_has_defaults_and_bounds) {
   const ConfigRead got = read(site());
   ASSERT_TRUE(got.config) << mistakes(got);
-  EXPECT_EQ(got.config->brake_share, 0.5);
+  EXPECT_EQ(got.config->mass_failure_share, 0.5);
   EXPECT_EQ(got.config->starts_max, 0);
   EXPECT_FALSE(got.config->reserve) << "by the number of hosts";
   const ConfigRead set = read(site() + "recovery: {brake: 40%, starts: 8, reserve: 0}\n");
   ASSERT_TRUE(set.config) << mistakes(set);
-  EXPECT_EQ(set.config->brake_share, 0.4);
+  EXPECT_EQ(set.config->mass_failure_share, 0.4);
   EXPECT_EQ(set.config->starts_max, 8);
   EXPECT_EQ(set.config->reserve, 0);
   EXPECT_TRUE(read(site() + "recovery: {brake: 100%}\n").config) << "never";

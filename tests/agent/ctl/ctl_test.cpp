@@ -18,7 +18,7 @@ api::StatusView site(const std::string& state, const std::string& one, const std
   merge(view, R"pb(hosts {
                      id: 1
                      name: "node1"
-                     state: alive
+                     state: online
                      voter: true
                      address: "10.77.0.11"
                      memory_total_kib: 4194304
@@ -60,7 +60,7 @@ TEST_F(Ctl, StatusShowsWhatIsWrongAndWhy) {
   EXPECT_EQ(run({"status"}), exit_done);
   EXPECT_EQ(out_,
             "leader: node1 (id 1, term 3)\n"
-            "hosts:  1 alive, 1 lost\n"
+            "hosts:  1 online, 1 lost\n"
             "\n"
             "2 things are wrong:\n"
             "- node2 is lost: no report for 12 s\n"
@@ -122,7 +122,7 @@ TEST_F(Ctl, HostsShowsPartsAndWhatIsFree) {
   EXPECT_EQ(run({"hosts"}), exit_done);
   EXPECT_EQ(out_,
             "ID  HOST   STATE  PART    ADDRESS     MEMORY FREE         CPUS FREE\n"
-            "1   node1  alive  leader  10.77.0.11  3.0 GiB of 4.0 GiB  2 of 4\n"
+            "1   node1  online  leader  10.77.0.11  3.0 GiB of 4.0 GiB  2 of 4\n"
             "2   node2  lost   voter   10.77.0.12  -                   -\n"
             "  no report for 12 s\n");
 }
@@ -138,7 +138,7 @@ TEST_F(Ctl, HostsShowsVersionsWhileTheyDiffer) {
   EXPECT_EQ(run({"hosts"}), exit_done);
   EXPECT_TRUE(out_.starts_with(
       "ID  HOST   STATE  PART    ADDRESS     MEMORY FREE         CPUS FREE  VERSION\n"
-      "1   node1  alive  leader  10.77.0.11  3.0 GiB of 4.0 GiB  2 of 4     0.2.0\n"
+      "1   node1  online  leader  10.77.0.11  3.0 GiB of 4.0 GiB  2 of 4     0.2.0\n"
       "2   node2  lost   voter   10.77.0.12  -                   -          0.1.0\n"))
       << out_;
 }

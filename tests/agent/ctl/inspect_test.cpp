@@ -38,7 +38,7 @@ api::InstanceRow instance(const std::string& name, const std::string& state,
 api::StatusView large() {
   api::StatusView view;
   merge(view, R"pb(leader { id: 1 name: "node1" term: 12 })pb");
-  for (const char* name : {"node1", "node2", "node3"}) *view.add_hosts() = host(name, "alive");
+  for (const char* name : {"node1", "node2", "node3"}) *view.add_hosts() = host(name, "online");
   *view.add_hosts() = host("node4", "lost",
                            "not heard for 42 s; its permit has ended: what runs on its own "
                            "disk is paused there");
@@ -63,7 +63,7 @@ TEST(Status, AnswersAtAGlanceHoweverLargeTheSite) {
   const std::string text = show_status(large(), {false, 80, false});
   EXPECT_EQ(text.substr(0, text.find("\nweb myweb")),
             "leader: node1 (id 1, term 12)\n"
-            "hosts:  3 alive, 1 lost\n"
+            "hosts:  3 online, 1 lost\n"
             "\n"
             "3 things are wrong:\n"
             "- node4 is lost: not heard for 42 s; its permit has ended: what runs on its own\n"
@@ -146,7 +146,7 @@ TEST(WatchTest, TellsChangesAndHowFarItIs) {
   *web.add_instances() = instance("a-3", "absent", "waits for a");
   api::StatusView view;
   merge(view, R"pb(leader { id: 1 name: "node1" term: 1 })pb");
-  *view.add_hosts() = host("node1", "alive");
+  *view.add_hosts() = host("node1", "online");
   *view.add_resources() = web;
   Watch watch;
   EXPECT_TRUE(watch.update(view, 0s).empty()) << "the first look changes nothing";

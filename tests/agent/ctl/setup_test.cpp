@@ -117,7 +117,7 @@ TEST_F(CtlSetup, what_a_site_says_becomes_a_good_configuration) {
   EXPECT_FALSE(read.config->hosts.at(1).voter);
   EXPECT_EQ(read.config->listen, "*:7500");
   EXPECT_EQ(read.config->timing.host_lease, std::chrono::seconds(3));
-  EXPECT_DOUBLE_EQ(read.config->brake_share, 0.4);
+  EXPECT_DOUBLE_EQ(read.config->mass_failure_share, 0.4);
   EXPECT_THROW(write_config(config_, config_text(file)), Refusal) << "never overwritten";
 }
 

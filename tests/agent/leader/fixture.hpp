@@ -35,7 +35,7 @@ class LeaderTest : public ::testing::Test, public test::FakeCluster {
     catalog_.entries[resource_key(resource.name)] = encode_resource(resource);
     catalog_.entries[type_key(read.type->digest)] = encode_type_files(type_files);
     for (std::uint32_t id : {1U, 2U, 3U}) {
-      hosts_.push_back({HostId{id}, "node" + std::to_string(id), "", HostState::alive, {}});
+      hosts_.push_back({HostId{id}, "node" + std::to_string(id), "", HostState::online, {}});
     }
     leader_ = std::make_unique<Leader>(term, LeaderConfig{30s}, dependencies(executor_));
     leader_->start(catalog_);

@@ -163,8 +163,8 @@ TEST_F(LeaderTest, ReplacesWhatALostHostRan) {
   leader_->report(report_with(3, {{4, HostId{3}}, 1}));
   executor_.run_for(1s);
   EXPECT_TRUE(starts().empty());
-  hosts_[2].state = HostState::suspect;
-  leader_->host_changed(HostId{3}, HostState::suspect);
+  hosts_[2].state = HostState::unreachable;
+  leader_->host_changed(HostId{3}, HostState::unreachable);
   executor_.run_for(10s);
   EXPECT_TRUE(starts().empty()) << "suspect is not lost";
   hosts_[2].state = HostState::lost;
@@ -218,11 +218,11 @@ TEST_F(LeaderTest, ForgetsADeletedResourceOnlyWhenNothingOfItIsLeft) {
 // What people are told of the brake is what plans go by.
 TEST_F(LeaderTest, CountsNobodyInMaintenanceForTheBrake) {
   hosts_[1].state = hosts_[2].state = HostState::lost;
-  EXPECT_TRUE(leader_->brake().on);
+  EXPECT_TRUE(leader_->mass_failure().on);
   catalog_.entries[maintenance_key(HostId{2})] = encode_maintenance({});
   catalog_.entries[maintenance_key(HostId{3})] = encode_maintenance({});
   leader_->catalog_changed(catalog_);
-  EXPECT_FALSE(leader_->brake().on);
+  EXPECT_FALSE(leader_->mass_failure().on);
 }
 
 // Decided only on what is committed: an apply under way may want it again.
@@ -294,8 +294,8 @@ TEST_F(LeaderTest, PullsTheBrakeAndSaysSoOnce) {
   leader_->report(empty_report(2));
   leader_->report(report_with(3, {{4, HostId{3}}, 1}));
   executor_.run_for(1s);
-  hosts_[1].state = HostState::suspect;
-  leader_->host_changed(HostId{2}, HostState::suspect);
+  hosts_[1].state = HostState::unreachable;
+  leader_->host_changed(HostId{2}, HostState::unreachable);
   hosts_[2].state = HostState::lost;
   leader_->host_changed(HostId{3}, HostState::lost);
   executor_.run_for(60s);
@@ -306,14 +306,14 @@ TEST_F(LeaderTest, PullsTheBrakeAndSaysSoOnce) {
     });
   };
   EXPECT_EQ(told("2 of 3 hosts lost or suspect; agentctl confirm-lost node2 node3"), 1);
-  EXPECT_FALSE(leader_->brake().reason.empty());
+  EXPECT_FALSE(leader_->mass_failure().reason.empty());
   EXPECT_EQ(told("released"), 0);
-  hosts_[1].state = HostState::alive;
-  leader_->host_changed(HostId{2}, HostState::alive);
+  hosts_[1].state = HostState::online;
+  leader_->host_changed(HostId{2}, HostState::online);
   executor_.run_for(100ms);
   EXPECT_EQ(told("released"), 1);
   ASSERT_EQ(starts().size(), 1U);
-  EXPECT_TRUE(leader_->brake().reason.empty());
+  EXPECT_TRUE(leader_->mass_failure().reason.empty());
 }
 
 // A new leader that never heard the lost hosts comes to the same answer; a word of an
@@ -383,7 +383,7 @@ TEST_F(LeaderTest, StartsWhatHasASharedDiskWhenTheTimeHasCome) {
   EXPECT_TRUE(starts().empty());
   executor_.run_for(200ms);
   ASSERT_EQ(starts().size(), 1U) << "long before everything is looked at again";
-  EXPECT_FALSE(std::get<StartVm>(starts()[0].action.work).fresh_disk);
+  EXPECT_FALSE(std::get<StartVm>(starts()[0].action.work).new_disk);
 }
 
 // Rule 14: another boot is proof at once, also of what runs on when isolated.
@@ -394,13 +394,13 @@ TEST_F(LeaderTest, TakesAnotherBootForProofAtOnce) {
   leader_->report(empty_report(2));
   leader_->report(before);
   executor_.run_for(1s);
-  hosts_[2].state = HostState::suspect;
-  leader_->host_changed(HostId{3}, HostState::suspect);
+  hosts_[2].state = HostState::unreachable;
+  leader_->host_changed(HostId{3}, HostState::unreachable);
   executor_.run_for(1s);
   EXPECT_TRUE(starts().empty());
-  hosts_[2].state = HostState::alive;
+  hosts_[2].state = HostState::online;
   leader_->host_acknowledged(HostId{3}, "boot of later", "state3", "run");
-  leader_->host_changed(HostId{3}, HostState::alive);
+  leader_->host_changed(HostId{3}, HostState::online);
   executor_.run_for(1s);
   EXPECT_TRUE(starts().empty()) << "it has not said yet what it has";
   Report after = empty_report(3);

@@ -68,9 +68,9 @@ TEST(Codec, what_is_stored_is_read_again) {
 
   const TypeFiles files = {{"type.yaml", "roles: []\n"}, {"start.sh", std::string("\0\xff", 2)}};
   EXPECT_EQ(decode_type_files(encode_type_files(files), error), files);
-  const HeldRecord held{{InstanceName{"a"}, InstanceName{"b"}}};
-  EXPECT_EQ(decode_held(encode_held(held), error), held);
-  EXPECT_EQ(decode_held(encode_held({}), error), HeldRecord{});
+  const StoppedHostRecord held{{InstanceName{"a"}, InstanceName{"b"}}};
+  EXPECT_EQ(decode_stopped_host(encode_stopped_host(held), error), held);
+  EXPECT_EQ(decode_stopped_host(encode_stopped_host({}), error), StoppedHostRecord{});
   CircuitBreaker breaker;
   fields::Filler().fill(breaker);
   EXPECT_EQ(decode_breaker(encode_breaker(breaker), error), breaker);

@@ -174,7 +174,7 @@ inline constexpr int count<RoleRules> = 3;
 template <>
 inline constexpr int count<Move> = 4;
 template <>
-inline constexpr int count<HeldRecord> = 1;
+inline constexpr int count<StoppedHostRecord> = 1;
 
 // A structured binding cannot take apart a class that has both a base class and fields. all() lists
 // the fields of Resource and Instance by name, and these assertions notice a new one.
@@ -202,7 +202,7 @@ auto all(T& x) {
   constexpr int n = count<std::remove_const_t<T>>;
   // clang-format off
   if constexpr (std::is_same_v<std::remove_const_t<T>, StartVm>) {
-    return std::tie(x.instance, x.incarnation, x.fresh_disk,
+    return std::tie(x.instance, x.incarnation, x.new_disk,
                     x.existing_disk);  // `replaces` is not sent.
   } else if constexpr (std::is_same_v<std::remove_const_t<T>, Instance>) {
     return std::tie(settings_of(x), x.name, x.resource, x.roles, x.positions, x.address, x.mac,

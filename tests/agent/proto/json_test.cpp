@@ -12,7 +12,7 @@ namespace {
 using test::make;
 
 StatusView site() {
-  const auto host = make<HostRow>(1, "node1", HostState::alive, true, "10.77.0.11", "", 4194304,
+  const auto host = make<HostRow>(1, "node1", HostState::online, true, "10.77.0.11", "", 4194304,
                                   3145728, 4, -1, Fencing::none, true);
   const auto instance = make<InstanceRow>(
       "myweb-server-1", test::Texts{"server", "cache"}, "10.77.1.11", "", InstanceState::absent,
@@ -28,7 +28,7 @@ TEST(CodecApi, KeepsTheNamesAndKindsOfStatus) {
   EXPECT_EQ(
       to_json(site()),
       R"({"leader":{"id":1,"name":"node1","term":3},)"
-      R"("hosts":[{"id":1,"name":"node1","state":"alive","voter":true,)"
+      R"("hosts":[{"id":1,"name":"node1","state":"online","voter":true,)"
       R"("address":"10.77.0.11","reason":"","memory_total_kib":4194304,)"
       R"("memory_free_kib":3145728,"cpus_total":4,"cpus_free":-1,"lost_proof":"none","witness":true,)"
       R"("drain":"no","maintenance":false,"version":"","memory_kept_kib":0,"well":false,)"

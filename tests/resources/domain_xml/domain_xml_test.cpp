@@ -218,7 +218,7 @@ TEST(DomainXml, MetadataSurvivesTheWayThroughLibvirt) {
   EXPECT_EQ(read->roles, metadata.roles);
   EXPECT_EQ(read->on_isolation, OnIsolation::ignore);
   EXPECT_EQ(read->disk, Disk::shared);
-  EXPECT_TRUE(read->fresh_disk);
+  EXPECT_TRUE(read->new_disk);
   EXPECT_EQ(read->spec_digest, metadata.spec_digest);
   for (const char* wrong : {"", "<", "<other/>", "<instance/>", "<domain name='x'/>"}) {
     EXPECT_FALSE(read_metadata(wrong)) << wrong;

@@ -270,7 +270,7 @@ TEST_P(Contract, a_domain_whose_process_died_is_created_again) {
   RecordProperty("created_again_ms", std::to_string(took.count()));
   EXPECT_LT(took, std::chrono::seconds(5));
   EXPECT_EQ(seen(start.instance.name)->metadata.incarnation, start_of(1, 2).incarnation);
-  EXPECT_FALSE(seen(start.instance.name)->metadata.fresh_disk);
+  EXPECT_FALSE(seen(start.instance.name)->metadata.new_disk);
 }
 
 TEST_P(Contract, a_guest_runs_scripts_and_says_how_they_ended) {

@@ -122,7 +122,7 @@ HostView& FakeCluster::add_host(const std::string& name, std::uint64_t memory_mi
   host.id = HostId{static_cast<std::uint32_t>(hosts_.size() + 1)};
   host.name = name;
   host.address = "192.168.0." + std::to_string(host.id.value);
-  host.state = HostState::alive;
+  host.state = HostState::online;
   host.inventory_known = true;
   host.capacity.memory_total_kib = host.capacity.memory_free_kib = memory_mib * 1024;
   host.capacity.cpus_total = host.capacity.cpus_free = cpus;
@@ -204,7 +204,7 @@ ClusterState FakeCluster::cluster() const {
   };
   for (DesiredResource& desired : cluster.desired) {
     for (Instance& instance : desired.instances) give_own_disk(instance);
-    for (auto& [name, surplus] : desired.idle) give_own_disk(surplus);
+    for (auto& [name, surplus] : desired.surplus) give_own_disk(surplus);
   }
   cluster.disk_records = disk_records;
   for (HostView& host : cluster.hosts) {
@@ -217,7 +217,7 @@ ClusterState FakeCluster::cluster() const {
     const HostView& host = hosts_.at(copy.host.value - 1);
     if (!host.inventory_known) continue;
     cluster.observed.push_back(copy);
-    const bool sure = host.state == HostState::alive && host.hypervisor_answers;
+    const bool sure = host.state == HostState::online && host.hypervisor_answers;
     if (!sure && copy.presence == Presence::present) {
       cluster.observed.back().presence = Presence::unknown;
     }
@@ -227,11 +227,11 @@ ClusterState FakeCluster::cluster() const {
   cluster.recovered = recovered;
   cluster.in_flight = in_flight;
   cluster.images_awaited = images_awaited;
-  cluster.brake_share = brake_share;
+  cluster.mass_failure_share = mass_failure_share;
   cluster.starts_max = starts_max;
-  cluster.reserve = reserve;
+  cluster.failover_hosts = reserve;
   cluster.move = move;
-  cluster.blackout = blackout;
+  cluster.outage = outage;
   cluster.maintenance = maintenance;
   cluster.now = now;
   return cluster;
@@ -303,19 +303,19 @@ void FakeCluster::start(const StartVm& work, HostId on) {
     copy.start.error = "no space left on device";
     return;
   }
-  const bool had_disk = copy.overlay && !work.fresh_disk;
+  const bool had_disk = copy.overlay && !work.new_disk;
   Observed fresh;
   fresh.name = copy.name;
   fresh.host = on;
   if (had_disk) {  // its counts stay with its disk
     fresh.resets = copy.resets;
-    fresh.fresh_disk = copy.fresh_disk;
+    fresh.new_disk = copy.new_disk;
     fresh.roles = copy.roles;
     fresh.joined = copy.joined;
   }
   // Another image makes it a new disk; the former is kept beside, and not seen any more.
   const bool other_image = had_disk && has_other_image(copy.spec_digest, work.instance.image);
-  fresh.fresh_disk = fresh.fresh_disk || work.fresh_disk || other_image;
+  fresh.new_disk = fresh.new_disk || work.new_disk || other_image;
   fresh.resource = work.instance.resource;
   fresh.presence = Presence::present;
   fresh.overlay = true;
@@ -419,13 +419,13 @@ void FakeCluster::store(const Plan& plan) {
     breakers[{breaker.instance, breaker.role}] = breaker;
   for (const CircuitBreakerKey& key : plan.closed) breakers.erase(key);
   std::map<std::string, std::map<RoleKey, Outputs>> kept;
-  for (const RoleOutputs& said : plan.said) kept[said.resource.value][said.key] = said.outputs;
+  for (const RoleOutputs& said : plan.new_outputs) kept[said.resource.value][said.key] = said.outputs;
   for (auto& [resource, now_said] : kept) {
     DesiredResource& desired = desired_.at(resource);
     now_said.insert(desired.outputs.begin(), desired.outputs.end());
     desired = make_desired(desired.resource, desired.type, now_said);
   }
-  for (const RoleKey& key : plan.unsaid) {
+  for (const RoleKey& key : plan.obsolete_outputs) {
     for (auto& [name, desired] : desired_) {
       std::map<RoleKey, Outputs> left = desired.outputs;
       if (left.erase(key) != 0) desired = make_desired(desired.resource, desired.type, left);

@@ -61,12 +61,12 @@ class FakeCluster {
   std::map<InstanceName, DiskRecord> disk_records;
   std::optional<Recovered> recovered;
   std::map<std::string, Time> images_awaited;
-  double brake_share = 0.5;
+  double mass_failure_share = 0.5;
   bool maintenance = false;
   int starts_max = 0;
   std::optional<int> reserve;
   std::optional<Move> move;
-  std::optional<FullOutage> blackout;
+  std::optional<FullOutage> outage;
   std::map<RoleKey, Outputs> says;                               // what a start says, from now on
   std::set<std::pair<std::string, std::string>> broken_starts;   // (instance, host)
   std::set<std::pair<std::string, std::string>> broken_scripts;  // (instance, role), or (instance,

@@ -68,16 +68,16 @@ class Chaos {
     const std::uint32_t which = what / 64;
     switch (what % 16) {
       case 0:
-        set_state(host, HostState::suspect, false);
+        set_state(host, HostState::unreachable, false);
         break;
       case 1:
         set_state(host, HostState::lost, which % 2 == 0);
         break;
       case 2:
-        set_state(host, HostState::alive, false);
+        set_state(host, HostState::online, false);
         break;
       case 3:
-        set_state(host, HostState::held, false);
+        set_state(host, HostState::stopped, false);
         break;
       case 4:
         host.hypervisor_answers = which % 2 == 0;
@@ -129,7 +129,7 @@ class Chaos {
       RC_ASSERT(once.insert(action.instance).second);
       RC_ASSERT(++commands[action.on.value] <= actions_per_host_max);
       const HostView& host = cluster.hosts[action.on.value - 1];
-      RC_ASSERT(host.state == HostState::alive && host.inventory_known && host.hypervisor_answers);
+      RC_ASSERT(host.state == HostState::online && host.inventory_known && host.hypervisor_answers);
       for (const InFlight& command : cluster.in_flight) {
         const HostView& on = cluster.hosts[command.action.on.value - 1];
         RC_ASSERT(on.state == HostState::lost || command.action.instance != action.instance);
@@ -155,7 +155,7 @@ class Chaos {
   void check_end() {
     for (const char* name : host_names) {
       HostView& host = site.host(name);
-      set_state(host, HostState::alive, false);
+      set_state(host, HostState::online, false);
       host.hypervisor_answers = host.inventory_known = true;
     }
     site.sick.clear();
@@ -166,7 +166,7 @@ class Chaos {
     for (int round = 0; round < 100; ++round) {
       check_plan();
       made = plan(site.cluster());
-      if (made.actions.empty() && !made.look_again) break;
+      if (made.actions.empty() && !made.requeue_at) break;
       for (const Action& action : made.actions) site.perform(action);
       site.store(made);
       site.now += std::chrono::minutes(6);  // longer than any back-off
@@ -183,7 +183,7 @@ class Chaos {
     for (const Observed& seen : cluster.observed) RC_ASSERT(declared(cluster, seen.name));
     // There is room on other hosts for all that may leave a drained one.
     for (const Leaving& one : made.leaving) {
-      RC_ASSERT(one.way == Leaving::Way::stays);
+      RC_ASSERT(one.state == Leaving::State::blocked);
       RC_ASSERT(cluster.hosts[one.host.value - 1].drain == HostDrain::keep_disks);
     }
   }
@@ -211,7 +211,7 @@ class Chaos {
     for (const HostView& host : cluster.hosts) {
       const Observed* copy = site.find(action.instance.value, host.id);
       if (!copy) continue;
-      RC_ASSERT(host.state != HostState::held || !copy->overlay);  // its disk will be back
+      RC_ASSERT(host.state != HostState::stopped || !copy->overlay);  // its disk will be back
       if (copy->presence != Presence::present) continue;
       if (host.id == action.on && std::holds_alternative<Resume>(action.work)) continue;
       const bool runs_on =
@@ -224,16 +224,16 @@ class Chaos {
     if (host.state == HostState::lost && state != HostState::lost) {
       for (Observed* copy : on(host)) copy->run = RunState::paused;  // its guard did that
     }
-    if (host.state == HostState::held && state == HostState::lost) return;  // never by time
-    if (state == HostState::lost || state == HostState::held) drop_commands(host);
+    if (host.state == HostState::stopped && state == HostState::lost) return;  // never by time
+    if (state == HostState::lost || state == HostState::stopped) drop_commands(host);
     host.state = state;
     host.lost_proof = proven ? FencingStatus::proven : FencingStatus::lease_expired;
-    host.held_instances.clear();
-    if (state != HostState::held) return;
+    host.instances_at_stop.clear();
+    if (state != HostState::stopped) return;
     for (const char* name : instance_names) {
       const Observed* copy = site.find(name, host.id);
       if (copy && (copy->presence == Presence::present || copy->overlay)) {
-        host.held_instances.insert(copy->name);
+        host.instances_at_stop.insert(copy->name);
       }
     }
   }

@@ -32,7 +32,7 @@ TEST(Reason, PlacementNamesTheMostSpecificObstacle) {
     HostView& host = cluster.hosts.emplace_back();
     host.id = HostId{id};
     host.name = "node" + std::to_string(id);
-    host.state = HostState::alive;
+    host.state = HostState::online;
     host.inventory_known = true;
     host.images_asked = {"/srv/web.qcow2"};
   }

@@ -227,23 +227,23 @@ class Story {
     for (const CircuitBreakerKey& key : plan.closed) {
       text += "close the breaker of " + key.second.value + " in " + key.first.value + "\n";
     }
-    for (const RoleOutputs& said : plan.said) {
+    for (const RoleOutputs& said : plan.new_outputs) {
       text += "keep what " + said.key.second.value + " in " + said.key.first.value + " says:";
       for (const auto& [key, value] : said.outputs) text += " " + key + "=" + value;
       text += "\n";
     }
-    for (const RoleKey& key : plan.unsaid) {
+    for (const RoleKey& key : plan.obsolete_outputs) {
       text += "forget what " + key.second.value + " in " + key.first.value + " said\n";
     }
     if (!with_blocked) return text;
-    if (!plan.brake.empty()) text += "told: " + plan.brake + "\n";
+    if (!plan.mass_failure.empty()) text += "told: " + plan.mass_failure + "\n";
     for (const Blocked& blocked : plan.blocked) {
       text += (blocked.waiting ? "wait " : "blocked ") + blocked.instance.value + ": " +
               blocked.reason.text + "\n";
     }
     for (const Leaving& one : plan.leaving) {
-      if (one.way == Leaving::Way::goes) continue;
-      const bool stays = one.way == Leaving::Way::stays;
+      if (one.state == Leaving::State::in_progress) continue;
+      const bool stays = one.state == Leaving::State::blocked;
       text += one.instance.value + (stays ? " stays on " : " waits on ") +
               site_.host_name(one.host) + (one.loses_disk && !stays ? ", to lose its disk" : "") +
               ": " + one.reason + "\n";
@@ -251,9 +251,9 @@ class Story {
     for (const HostId host : plan.hosts_to_fence) {
       text += "prove the loss of " + site_.host_name(host) + "\n";
     }
-    if (plan.look_again) {
+    if (plan.requeue_at) {
       const auto wait =
-          std::chrono::duration_cast<std::chrono::seconds>(*plan.look_again - site_.now);
+          std::chrono::duration_cast<std::chrono::seconds>(*plan.requeue_at - site_.now);
       text += "look again in " + std::to_string(wait.count()) + "s\n";
     }
     return text.empty() ? "nothing to do\n" : text;
@@ -266,8 +266,8 @@ class Story {
 
   std::string rebalance() {
     std::string text;
-    for (const std::string& broken : broken_rules(site_.cluster())) text += broken + "\n";
-    for (const Better& one : cierzo::rebalance(site_.cluster())) {
+    for (const std::string& broken : affinity_violations(site_.cluster())) text += broken + "\n";
+    for (const RebalanceMove& one : cierzo::rebalance(site_.cluster())) {
       text += one.move.instance.value + " from " + site_.host_name(one.move.from) + " to " +
               site_.host_name(one.move.to) + (one.loses_disk ? ", on a fresh disk: " : ": ") +
               one.reason + "\n";
@@ -277,7 +277,7 @@ class Story {
 
   // The next one of these begins to move.
   std::string move() {
-    const std::vector<Better> better = cierzo::rebalance(site_.cluster());
+    const std::vector<RebalanceMove> better = cierzo::rebalance(site_.cluster());
     if (better.empty()) return "nothing to move\n";
     site_.move = better.front().move;
     return better.front().move.instance.value + "\n";
@@ -332,10 +332,10 @@ class Story {
 
   void set_host(const Command& c) {
     HostView& host = site_.host(c.words.at(0));
-    const std::map<std::string, HostState> states = {{"alive", HostState::alive},
-                                                     {"suspect", HostState::suspect},
+    const std::map<std::string, HostState> states = {{"online", HostState::online},
+                                                     {"unreachable", HostState::unreachable},
                                                      {"lost", HostState::lost},
-                                                     {"held", HostState::held}};
+                                                     {"stopped", HostState::stopped}};
     const std::map<std::string, FencingStatus> fencing_statuses = {{"permit", FencingStatus::lease_expired},
                                                          {"disks", FencingStatus::disks_released},
                                                          {"proven", FencingStatus::proven}};
@@ -373,8 +373,8 @@ class Story {
       else if (name == "hypervisor")
         host.hypervisor_answers = value == "yes";
       else if (name == "holds") {
-        host.held_instances.clear();
-        for (const std::string& one : split(value)) host.held_instances.insert(InstanceName{one});
+        host.instances_at_stop.clear();
+        for (const std::string& one : split(value)) host.instances_at_stop.insert(InstanceName{one});
       } else {
         ADD_FAILURE() << c.text;
       }
@@ -409,15 +409,15 @@ class Story {
 
   // blackout missing=HOST declared=RESOURCE,...: just now
   void black_out(const Command& c) {
-    site_.blackout = FullOutage{{site_.host(c.option("missing")).id}, {}, site_.now + boot_wait};
+    site_.outage = FullOutage{{site_.host(c.option("missing")).id}, {}, site_.now + boot_wait};
     for (const std::string& name : split(c.option("declared"))) {
-      site_.blackout->declared.insert(ResourceName{name});
+      site_.outage->declared.insert(ResourceName{name});
     }
   }
 
   // limit brake=SHARE starts=N reserve=HOSTS copies=slow: of images; they take time
   void set_limits(const Command& c) {
-    site_.brake_share = std::stod(c.option("brake", "0.5"));
+    site_.mass_failure_share = std::stod(c.option("brake", "0.5"));
     site_.starts_max = std::stoi(c.option("starts", "0"));
     const std::string hosts = c.option("reserve");
     site_.reserve = hosts.empty() ? std::nullopt : std::optional(std::stoi(hosts));

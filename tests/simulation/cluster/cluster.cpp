@@ -34,7 +34,7 @@ class Day {
  private:
   ClusterOptions counting(ClusterOptions options) {
     options.on_event = [this](Time, const Event& event) {
-      if (event.kind == "brake" && event.message.find("released") == std::string::npos)
+      if (event.kind == "mass-failure" && event.message.find("released") == std::string::npos)
         ++end_.braked;
       if (event.kind == "members") ++end_.members_changed;
       if (event.message.ends_with("is drained")) ++end_.drained;

@@ -36,7 +36,7 @@ struct Calm {
     made.skewed_clocks = false;
     made.guard_mutations = off.guard;
     made.mutations = off.agent;
-    made.brake_share = off.brake_share;
+    made.mass_failure_share = off.mass_failure_share;
     made.arrivals_wait = off.arrivals_wait;
     return made;
   }
@@ -348,7 +348,7 @@ RulesOff without_rule(const std::string& rule) {
   } else if (rule == "24") {
     off.arrivals_wait = false;
   } else {
-    off.brake_share = 1;
+    off.mass_failure_share = 1;
   }
   return off;
 }

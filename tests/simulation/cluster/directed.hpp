@@ -15,7 +15,7 @@ namespace cierzo::simulation {
 struct RulesOff {
   guard::Mutations guard{};
   election::Mutations agent{};
-  double brake_share = 0.5;
+  double mass_failure_share = 0.5;
   bool arrivals_wait = true;
 };
 // "13-thaw", "17", "19": the brake, "24". Only for rules that there are.

@@ -93,7 +93,7 @@ void Promises::look(Time now, HostIndex host, const FakeProvider& hypervisor) {
     if (copy.arrival != Arrival::no && copy.disk != 0) hosts_[host].coming[name] = copy.disk;
     // What came with a VM that moved is the disk that it had, unless that was written to since.
     const bool moved = copy.arrival == Arrival::whole && !copy.outrun;
-    if (copy.fresh_disk || moved) fresh_[name].emplace(host, copy.disk);
+    if (copy.new_disk || moved) fresh_[name].emplace(host, copy.disk);
     if (copy.disk != 0) has(now, name, copy, host);
     if (copy.disk == 0 && copy.runs && copy.outrun) {
       fail_("disks: " + name.value + " goes on, on " + name_of(host) +

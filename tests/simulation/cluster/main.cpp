@@ -31,14 +31,14 @@ constexpr const char* usage =
     "notices\n"
     "  --crowd INSTANCES  instead: so many instances, ten to a host, on a bad day\n";
 
-constexpr const char* brake_rule = "19";
+constexpr const char* mass_failure_rule = "19";
 constexpr const char* arrival_rule = "24";
 
 void configure(ClusterOptions& site, const Arguments& arguments) {
   site.mutations = arguments.mutations;
   for (const std::string& rule : arguments.other_rules) {
-    if (rule == brake_rule) {
-      site.brake_share = 1;
+    if (rule == mass_failure_rule) {
+      site.mass_failure_share = 1;
     } else if (rule == arrival_rule) {
       site.arrivals_wait = false;
     } else {
@@ -105,7 +105,7 @@ int main(int argc, char** argv) {
   const Arguments arguments = parse_arguments(
       argc, argv, usage, 500, {"--crowd", "--hit-leaders", "--recoveries", "--mutations"},
       [](const std::string& rule) {
-        return rule == brake_rule || rule == arrival_rule ||
+        return rule == mass_failure_rule || rule == arrival_rule ||
                guard::mutation_named(rule).has_value();
       });
   log::start(log::Level::error);  // What agents tell is in the trace, with the time of the site.

@@ -4,7 +4,7 @@
 
 namespace cierzo::simulation {
 
-void BrakeWatch::loses_power(Time now, HostIndex host, const FakeProvider& hypervisor) {
+void MassFailureWatch::loses_power(Time now, HostIndex host, const FakeProvider& hypervisor) {
   if (!hosts_[host].away_since) hosts_[host].away_since = now;
   // What ended with an earlier boot may be known to be gone. (seed 24817)
   std::erase_if(ran_on_, [&](const auto& ran) { return ran.second == host; });
@@ -13,11 +13,11 @@ void BrakeWatch::loses_power(Time now, HostIndex host, const FakeProvider& hyper
   }
 }
 
-void BrakeWatch::undeclared(const std::set<InstanceName>& names) {
+void MassFailureWatch::undeclared(const std::set<InstanceName>& names) {
   for (const InstanceName& name : names) ran_on_.erase(name);
 }
 
-void BrakeWatch::ordered(Time now, const Command& command) {
+void MassFailureWatch::ordered(Time now, const Command& command) {
   if (!std::holds_alternative<StartVm>(command.action.work)) return;
   // What is sent again was decided when it was sent first.
   if (!judged_.insert(command.id).second) return;

@@ -15,11 +15,11 @@
 
 namespace cierzo::simulation {
 
-class BrakeWatch {
+class MassFailureWatch {
  public:
   using Fail = std::function<void(const std::string&)>;
   // `known_after`: so long after its power went every leader counts a host as away.
-  BrakeWatch(std::size_t hosts, Duration known_after, Fail fail)
+  MassFailureWatch(std::size_t hosts, Duration known_after, Fail fail)
       : known_after_(known_after), fail_(std::move(fail)), hosts_(hosts) {}
 
   void loses_power(Time now, HostIndex host, const FakeProvider& hypervisor);

@@ -144,7 +144,7 @@ std::string Operator::could_leave() const {
   if (leader == nullptr) return "nobody leads";
   std::string names;
   for (const Leaving& one : plan(leader->cluster()).leaving) {
-    if (one.way != Leaving::Way::stays) names += one.instance.value + " (" + one.reason + ") ";
+    if (one.state != Leaving::State::blocked) names += one.instance.value + " (" + one.reason + ") ";
   }
   return names;
 }

@@ -65,7 +65,7 @@ Simulator::Simulator(ClusterOptions options)
           [this](HostIndex host) { return hosts_[host]->machine.clock.read(timeline_.now()); }),
       promises_(options_.hosts + options_.spare,
                 [this](const std::string& what) { checker_.fail(now(), what); }),
-      brake_watch_(options_.hosts + options_.spare, surely_away_after(options_),
+      mass_failure_watch_(options_.hosts + options_.spare, surely_away_after(options_),
                    [this](const std::string& what) { checker_.fail(now(), what); }),
       data_([this](const std::string& what) { checker_.fail(now(), what); }) {
   if (options_.migrates) {
@@ -120,7 +120,7 @@ Config Simulator::config(const Host& host) const {
   made.networks = {{"site", "10.0.0.0/8", "br0", "", {}}};
   made.timing = options_.timing;
   made.converge = converge_every;
-  made.brake_share = options_.brake_share;
+  made.mass_failure_share = options_.mass_failure_share;
   return made;
 }
 
@@ -238,7 +238,7 @@ bool Simulator::send(Host& from, HostId to, const PeerMessage& message) {
     return true;
   }
   if (const auto* command = std::get_if<Command>(&message)) {
-    brake_watch_.ordered(now(), *command);
+    mass_failure_watch_.ordered(now(), *command);
     promises_.ordered(*command);
   }
   if (cut_.contains({from.id, to})) return true;
@@ -332,7 +332,7 @@ Simulator::Reply Simulator::request(HostId at, const std::string& method, const 
 void Simulator::note_confirmed(const std::vector<std::string>& names) {
   for (const std::string& name : names) {
     for (const auto& host : hosts_) {
-      if (host->name == name && !host->up) brake_watch_.confirmed(host->index);
+      if (host->name == name && !host->up) mass_failure_watch_.confirmed(host->index);
     }
   }
 }
@@ -345,7 +345,7 @@ void Simulator::declare(const std::string& resource, const std::set<InstanceName
   promises_.declared(instances);
   promises_.undeclared(gone);
   for (const InstanceName& name : gone) data_.scale_in(name);
-  brake_watch_.undeclared(gone);
+  mass_failure_watch_.undeclared(gone);
 }
 
 Simulator::Reply Simulator::scale(HostId at, const std::string& resource,

@@ -66,7 +66,7 @@ struct ClusterOptions {
   // How much longer than others such a message takes to another host.
   std::function<Duration(const PeerMessage& message)> takes_longer{};
   bool measure_cpu = false;  // Of every agent.
-  double brake_share = 0.5;
+  double mass_failure_share = 0.5;
   bool migrates = false;      // VMs can move between its hosts while they run.
   bool arrivals_wait = true;  // No: rule 24 is switched off, and what arrives runs at once.
 };
@@ -217,7 +217,7 @@ class Simulator {
   Ways ways_;
   ClusterChecker checker_;
   Promises promises_;
-  BrakeWatch brake_watch_;
+  MassFailureWatch mass_failure_watch_;
   DataChecker data_;
   Time reasons_checked_{};
   std::map<ResourceName, int> without_reason_;  // In so many checks in a row.

@@ -18,13 +18,13 @@ void Simulator::boot(Host& host) {
   host.machine.clock.booted = now();
   host.machine.hangs_until = Time{};
   host.guard->boot();
-  brake_watch_.boots(host.index);
+  mass_failure_watch_.boots(host.index);
   start_agent(host);
 }
 
 void Simulator::power_cut(Host& host) {
   checker_.fault_ends_all(host.index);
-  if (host.up) brake_watch_.loses_power(now(), host.index, *host.hypervisor);
+  if (host.up) mass_failure_watch_.loses_power(now(), host.index, *host.hypervisor);
   kill_agent(host);
   if (!std::exchange(host.up, false)) return;
   thaw_host(host);
@@ -209,7 +209,7 @@ void Simulator::befall(const Fault& ordered) {
     void operator()(const fault::StopAgent& it) const {
       Host& host = site.host_of(it.host);
       if (!host.agent || host.process->frozen) return;
-      site.brake_watch_.is_stopped(host.index);
+      site.mass_failure_watch_.is_stopped(host.index);
       host.agent->stop();
     }
     void operator()(const fault::LoseDisks& it) const { site.lose_disks(site.host_of(it.host)); }

@@ -104,7 +104,7 @@ class Run:
         """As declared, and the processes say the same: one of each, where status has it, running."""
         self._injector.restart_ended()
         status = self.site.status()
-        if status["local_view"] or any(row["state"] != "alive" for row in status["hosts"]):
+        if status["local_view"] or any(row["state"] != "online" for row in status["hosts"]):
             return False
         rows = [row for resource in status["resources"] if resource["name"] in LOAD
                 for row in resource["instances"]]

@@ -130,7 +130,7 @@ def test_a_host_that_returns_is_no_longer_confirmed_lost(site):
     elsewhere = hypervisors()
     with Watch() as watch:
         site.boot(site.host(4))
-        site.wait_until(lambda: host_row(site, "node4")["state"] == "alive", 30, "node4 is back")
+        site.wait_until(lambda: host_row(site, "node4")["state"] == "online", 30, "node4 is back")
         assert host_row(site, "node4")["lost_proof"] == "none"
         assert any("node4" in text and "taken back" in text for text in events(site, "host"))
         for name in ("own", "iso", "common"):
@@ -170,7 +170,7 @@ def test_with_two_of_four_hosts_away_nothing_is_replaced_until_they_are_confirme
         site.wait_until(lambda: gone <= set(hypervisors()), 30, "they are started elsewhere")
         assert site.status()["brake"] == ""
         assert watch.doubles == []
-    assert any(text.startswith("brake: released") for text in events(site, "brake"))
+    assert any(text.startswith("brake: released") for text in events(site, "mass-failure"))
     assert site.controller.asked("node3") == [], "nobody is fenced while the brake is on"
 
 
@@ -178,7 +178,7 @@ def test_a_fence_program_proves_what_time_cannot(site):
     controller, victim = site.controller, site.host(3)
     for host in (victim, site.host(4)):
         site.boot(host)
-    site.wait_until(lambda: {row["state"] for row in site.status()["hosts"]} == {"alive"}, 60,
+    site.wait_until(lambda: {row["state"] for row in site.status()["hosts"]} == {"online"}, 60,
                     "all hosts are alive")
     apply(site, site.leader(), manifest("plain", "fenced", {"node": "10.77.30.51"},
                                         on_isolation="ignore", pool=["node3", "node1", "node2"]))

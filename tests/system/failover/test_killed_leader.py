@@ -142,7 +142,7 @@ def test_power_cut_when_the_first_machine_is_down(site, watch):
     assert not watch.live("pair-")
     site.boot(victim)
     settled(site, "pair", "stopped")
-    site.wait_until(lambda: {row["state"] for row in site.status()["hosts"]} == {"alive"},
+    site.wait_until(lambda: {row["state"] for row in site.status()["hosts"]} == {"online"},
                     PATIENCE, "all hosts are back")
     again = {name: watch.starts(name) - before[name] for name in names}
     assert again == {name: 1 for name in names}

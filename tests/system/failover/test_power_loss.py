@@ -23,7 +23,7 @@ def running(site):
 
 
 def alive(site):
-    site.wait_until(lambda: {row["state"] for row in site.status()["hosts"]} == {"alive"}, 60,
+    site.wait_until(lambda: {row["state"] for row in site.status()["hosts"]} == {"online"}, 60,
                     "all hosts are alive")
 
 

@@ -108,7 +108,7 @@ def test_the_leader_s_agent_is_killed_and_no_machine_notices(plain, before):
     term = plain.status()["leader"]["term"]
     plain.restart_agent(leader, signal.SIGKILL)
     plain.wait_until(lambda: plain.status()["leader"]["term"] > term, 10, "a later term began")
-    plain.wait_until(lambda: host_state(plain, leader.name) == "alive", 10, "it is back")
+    plain.wait_until(lambda: host_state(plain, leader.name) == "online", 10, "it is back")
     all_run(plain)
     assert hypervisors() == before["pids"]
     assert incarnations(plain) == before["incarnations"]
@@ -119,7 +119,7 @@ def test_another_agent_is_killed_and_nobody_else_notices(plain, before):
     term = plain.status()["leader"]["term"]
     other = next(host for host in plain.hosts if host is not leader)
     plain.restart_agent(other, signal.SIGKILL)
-    plain.wait_until(lambda: host_state(plain, other.name) == "alive", 10, "it is back")
+    plain.wait_until(lambda: host_state(plain, other.name) == "online", 10, "it is back")
     all_run(plain)
     assert plain.status()["leader"]["term"] == term
     assert hypervisors() == before["pids"]
@@ -131,10 +131,10 @@ def test_a_leader_that_is_stopped_hands_over_and_is_held(plain, before):
     leader.stop("agentd", signal.SIGTERM)
     # The others need not wait until its lease ends: it released it.
     plain.wait_until(lambda: plain.leader() is not leader, 10, "another host leads")
-    plain.wait_until(lambda: host_state(plain, leader.name) == "held", 10, "its host is held")
+    plain.wait_until(lambda: host_state(plain, leader.name) == "stopped", 10, "its host is held")
     assert hypervisors() == before["pids"]
     plain.start_agent(leader)
-    plain.wait_until(lambda: host_state(plain, leader.name) == "alive", 30, "it is back")
+    plain.wait_until(lambda: host_state(plain, leader.name) == "online", 30, "it is back")
     all_run(plain)
     assert hypervisors() == before["pids"]
     assert incarnations(plain) == before["incarnations"]

@@ -30,7 +30,7 @@ def mend(site, host):
 
 
 def alive(site):
-    site.wait_until(lambda: {row["state"] for row in site.status()["hosts"]} == {"alive"}, PATIENCE,
+    site.wait_until(lambda: {row["state"] for row in site.status()["hosts"]} == {"online"}, PATIENCE,
                     "all hosts are alive")
 
 

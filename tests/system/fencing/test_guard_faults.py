@@ -53,7 +53,7 @@ def running(site, victim):
 @pytest.fixture(autouse=True)
 def pids(running, victim):
     """Every test begins with a site at rest: the three run, once each."""
-    running.wait_until(lambda: {row["state"] for row in running.status()["hosts"]} == {"alive"},
+    running.wait_until(lambda: {row["state"] for row in running.status()["hosts"]} == {"online"},
                        PATIENCE, "all hosts are alive")
     names = {"stay-node-1", "island-node-1", "common-box-1"}
     running.wait_until(

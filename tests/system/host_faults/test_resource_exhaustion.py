@@ -43,7 +43,7 @@ def ended(site, host, seconds=30):
 
 
 def all_alive(site):
-    site.wait_until(lambda: {row["state"] for row in site.status()["hosts"]} == {"alive"}, 60,
+    site.wait_until(lambda: {row["state"] for row in site.status()["hosts"]} == {"online"}, 60,
                     "all hosts are alive")
 
 
@@ -239,7 +239,7 @@ def test_a_wall_clock_that_jumps_changes_nothing(running):
         end = time.monotonic() + 4  # Two permits.
         while time.monotonic() < end:
             states = {row["state"] for row in running.status(leader)["hosts"]}
-            assert states == {"alive"}, (jump, states)
+            assert states == {"online"}, (jump, states)
     assert (running.status(leader)["leader"], hypervisors()) == before
     told = [row for row in running.events(leader) if row["sequence"] > last]
     assert [row for row in told if row["kind"] in ("leader", "host", "host-lost")] == []

@@ -111,7 +111,7 @@ def test_a_host_that_is_back_empty_disturbs_nothing(site):
     superseded = len(list((back.folder / "cierzo" / "state" / "disks").glob("many-*.qcow2")))
     site.boot(back)
     site.wait_until(
-        lambda: {row["name"]: row["state"] for row in site.status()["hosts"]}[back.name] == "alive",
+        lambda: {row["name"]: row["state"] for row in site.status()["hosts"]}[back.name] == "online",
         60, "the host is back")
     # Its old disks are superseded, so they move to the retention area.
     site.wait_until(lambda: len(disks(site)) == COUNT, 60, "each has one disk")

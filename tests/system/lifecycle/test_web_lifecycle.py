@@ -82,10 +82,10 @@ def test_a_host_that_is_stopped_cleanly_is_held_and_keeps_its_machines(web):
     other = next(host for host in web.hosts if host is not web.leader())
     web.hosts[other.number - 1].stop("agentd", signal.SIGTERM)
     state = lambda: {row["name"]: row["state"] for row in web.status()["hosts"]}[other.name]
-    web.wait_until(lambda: state() == "held", 10, f"{other.name} is held")
+    web.wait_until(lambda: state() == "stopped", 10, f"{other.name} is held")
     assert hypervisors() == before
     web.start_agent(other)
-    web.wait_until(lambda: state() == "alive", 30, f"{other.name} is back")
+    web.wait_until(lambda: state() == "online", 30, f"{other.name} is back")
     running(web)
     assert hypervisors() == before
 
@@ -126,7 +126,7 @@ def test_a_host_that_lost_power_comes_back_empty_and_is_used_again(web):
     running(web)
     web.boot(victim)
     web.wait_until(lambda: {row["name"]: row["state"] for row in web.status()["hosts"]}[
-        victim.name] == "alive", 60, f"{victim.name} is back")
+        victim.name] == "online", 60, f"{victim.name} is back")
     web.wait_until(lambda: retained_files(victim, server), 60, f"the old disk of {server} is retained")
     running(web)
     served(web)

@@ -119,7 +119,7 @@ def test_the_leader_under_attack(running, kind, seconds, line):
     assert most_descriptors < (DESCRIPTORS_PASSING_MAX if kind == "idle" else DESCRIPTORS_MAX)
     assert most_rss < RSS_MAX, f"{most_rss >> 20} MiB"
     running.wait_until(lambda: descriptors(leader) < 80, 30, "what was opened is closed again")
-    running.wait_until(lambda: {row["state"] for row in running.status(leader)["hosts"]} == {"alive"},
+    running.wait_until(lambda: {row["state"] for row in running.status(leader)["hosts"]} == {"online"},
                        30, "every host is heard")
 
 

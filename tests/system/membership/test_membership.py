@@ -47,7 +47,7 @@ def refused(site, *words):
 
 def alive(site, name):
     """Waits until the leader hears that host."""
-    site.wait_until(lambda: rows(site).get(name, {}).get("state") == "alive", 30,
+    site.wait_until(lambda: rows(site).get(name, {}).get("state") == "online", 30,
                     f"{name} is alive")
 
 
@@ -80,7 +80,7 @@ def test_a_fourth_host_is_added_and_votes(site):
 
 def test_a_witness_votes_and_runs_nothing(site):
     row = rows(site)["node3"]
-    assert row["witness"] and row["voter"] and row["state"] == "alive" and not row["reason"]
+    assert row["witness"] and row["voter"] and row["state"] == "online" and not row["reason"]
     apply(site, site.leader(), manifest("bare", "all", {"node": "10.77.7.1-10.77.7.3"}))
     used = {row["host"] for row in instances(site, "all").values()}
     assert "node3" not in used and used <= {"node1", "node2", "node4"}

@@ -64,7 +64,7 @@ def test_then_it_can_be_switched_off_and_nobody_notices(running):
         running.host(1).stop("agentd")
         running.host(1).power_cut()
         running.boot(running.host(1))
-        running.wait_until(lambda: {row["state"] for row in running.status()["hosts"]} == {"alive"},
+        running.wait_until(lambda: {row["state"] for row in running.status()["hosts"]} == {"online"},
                            60, "all hosts are alive")
         assert hypervisors() == before and len(watch.runs) == len(before)
 

@@ -64,7 +64,7 @@ def wait_for_all_hosts(site):
     """Waits until the leader reports every host as online."""
     def online():
         status = site.status()
-        return not status["local_view"] and {row["state"] for row in status["hosts"]} == {"alive"}
+        return not status["local_view"] and {row["state"] for row in status["hosts"]} == {"online"}
     site.wait_until(online, 60, "all hosts are online")
 
 

@@ -41,7 +41,7 @@ class Retention : public ::testing::Test {
   // Starts a VM, which fills the first block with this byte unless it is 0.
   void boot(const std::string& image, int byte, bool fresh = false) {
     StartVm start = next_start(image);
-    start.fresh_disk = fresh;
+    start.new_disk = fresh;
     disks_->prepare(start, disks_->find(image));
     disks_->note_use(name_, start.incarnation);
     if (byte != 0) write(overlay(), byte);
