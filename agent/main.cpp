@@ -72,7 +72,7 @@ int main(int count, char** words) {
     return 0;
   }
   const cierzo::ConfigRead read = cierzo::load_config(file);
-  for (const auto& mistake : read.diagnostics) std::cerr << to_string(mistake) << '\n';
+  for (const auto& problem : read.diagnostics) std::cerr << to_string(problem) << '\n';
   if (!read.config) {
     std::cerr << "agentd: " << file << " cannot be used\n";
     return exit_failed;

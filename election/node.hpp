@@ -50,7 +50,7 @@ using WriteId =
 
 struct Config {
   HostId self;
-  // For the first start: later the catalog's are in force. mistakes(members) is empty, and self is
+  // For the first start: later the catalog's are in force. validate(members) is empty, and self is
   // one of them.
   std::vector<Member> members;
   std::string key;   // This host's own public key: Member::key.

@@ -36,7 +36,7 @@ std::string to_string(const Diagnostic& diagnostic) {
   return text;
 }
 
-Diagnostic mistake(Position at, std::string what, std::string expected) {
+Diagnostic error_at(Position at, std::string what, std::string expected) {
   return {std::move(at), std::move(what), std::move(expected)};
 }
 
@@ -45,13 +45,13 @@ Diagnostic warning(Position at, std::string what, std::string expected) {
 }
 
 Diagnostic name_too_long(Position at, std::string_view kind, std::string_view name) {
-  return mistake(std::move(at), fmt::format("a {} of {} bytes", kind, name.size()),
+  return error_at(std::move(at), fmt::format("a {} of {} bytes", kind, name.size()),
                  fmt::format("at most {}", name_max));
 }
 
 Diagnostic unknown_name(Position at, std::string what, std::string_view name,
                         std::vector<std::string> known, std::string expected) {
-  Diagnostic result = mistake(std::move(at), std::move(what), std::move(expected));
+  Diagnostic result = error_at(std::move(at), std::move(what), std::move(expected));
   result.nearest = nearest(name, known).value_or("");
   const std::size_t colon = name.find(':');
   if (colon != name.npos && name.substr(colon, 2) != "::") {
@@ -66,7 +66,7 @@ bool has_errors(const std::vector<Diagnostic>& diagnostics) {
                              [](const Diagnostic& d) { return d.severity == Severity::error; });
 }
 
-void put_in_order(std::vector<Diagnostic>& diagnostics) {
+void sort_and_truncate(std::vector<Diagnostic>& diagnostics) {
   std::stable_sort(diagnostics.begin(), diagnostics.end(),
                    [](const Diagnostic& a, const Diagnostic& b) {
                      return std::tie(a.at.file, a.at.line, a.at.column) <
@@ -78,7 +78,7 @@ void put_in_order(std::vector<Diagnostic>& diagnostics) {
   const bool errors = has_errors(diagnostics);
   const Position at = diagnostics[diagnostics_max].at;
   diagnostics.resize(diagnostics_max);
-  diagnostics.push_back(mistake(at, fmt::format("and {} more from here on", cut)));
+  diagnostics.push_back(error_at(at, fmt::format("and {} more from here on", cut)));
   if (!errors) diagnostics.back().severity = Severity::warning;
 }
 

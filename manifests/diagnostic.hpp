@@ -30,7 +30,7 @@ struct Diagnostic {
 // Parts that are empty are left out with their punctuation. One line, without a newline at its end.
 [[nodiscard]] std::string to_string(const Diagnostic& diagnostic);
 
-[[nodiscard]] Diagnostic mistake(Position at, std::string what, std::string expected = {});
+[[nodiscard]] Diagnostic error_at(Position at, std::string what, std::string expected = {});
 [[nodiscard]] Diagnostic warning(Position at, std::string what, std::string expected = {});
 
 // The error for a name of more than name_max bytes. `kind` is a noun such as "title".
@@ -48,6 +48,6 @@ struct Diagnostic {
 // file of rubbish must not answer with a megabyte of complaints. The last one then says how many
 // were cut.
 inline constexpr std::size_t diagnostics_max = 100;
-void put_in_order(std::vector<Diagnostic>& diagnostics);
+void sort_and_truncate(std::vector<Diagnostic>& diagnostics);
 
 }  // namespace cierzo::manifests

@@ -10,7 +10,7 @@ namespace cierzo::manifests {
 
 struct Scalar {
   Value value{};
-  std::string mistake{};  // why it is refused; empty: it is not
+  std::string error{};  // why it is refused; empty: it is not
 };
 
 // YAML, any plain scalar: the rules are at yaml_value (yaml_tree.hpp).

@@ -53,13 +53,13 @@ Position Source::at(std::size_t offset) const {
 
 std::optional<Diagnostic> Source::defect() const {
   if (text_.size() > text_max) {
-    return mistake(whole_file(), "too long",
+    return error_at(whole_file(), "too long",
                    fmt::format("at most {} bytes, got {}", text_max, text_.size()));
   }
   const std::size_t invalid = find_invalid_utf8(text_), nul = text_.find('\0');
-  if (nul < invalid) return mistake(at(nul), "a NUL byte", "only text can be read");
+  if (nul < invalid) return error_at(at(nul), "a NUL byte", "only text can be read");
   if (invalid == text_.npos) return std::nullopt;
-  return mistake(at(invalid), "not UTF-8", "save the file in that encoding");
+  return error_at(at(invalid), "not UTF-8", "save the file in that encoding");
 }
 
 std::string token_shown(std::string_view rest) {

@@ -31,7 +31,7 @@ class ManifestReader {
       if (!type.key.starts_with("x-")) read_type(type);  // There for its anchors.
     }
     mark_incomplete();
-    put_in_order(parsed_.diagnostics);
+    sort_and_truncate(parsed_.diagnostics);
     // What is wrong behind an anchor is so for each that takes it in.
     const auto same = [](const Diagnostic& a, const Diagnostic& b) {
       return to_string(a) == to_string(b);
@@ -43,7 +43,7 @@ class ManifestReader {
 
  private:
   void refuse(const Position& at, std::string what, std::string expected) {
-    parsed_.diagnostics.push_back(mistake(at, std::move(what), std::move(expected)));
+    parsed_.diagnostics.push_back(error_at(at, std::move(what), std::move(expected)));
   }
 
   void read_type(const YamlEntry& type) {
@@ -191,8 +191,8 @@ Value yaml_value(const YamlNode& node, std::vector<Diagnostic>& diagnostics) {
         break;
       }
       Scalar scalar = read_plain_scalar(node.text);
-      if (!scalar.mistake.empty()) {
-        diagnostics.push_back(mistake(node.at, "'" + node.text + "'", scalar.mistake));
+      if (!scalar.error.empty()) {
+        diagnostics.push_back(error_at(node.at, "'" + node.text + "'", scalar.error));
       }
       value.data = std::move(scalar.value.data);
       break;

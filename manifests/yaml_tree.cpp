@@ -23,14 +23,14 @@ namespace {
 // yaml-cpp gives one byte for the escapes \_ (U+00A0) and \N (U+0085), which is no UTF-8. All else
 // in a scalar is, so such a byte can be nothing else.
 std::string with_latin_escapes_fixed(std::string_view text) {
-  std::string mended;
+  std::string fixed;
   while (!text.empty()) {
     const std::size_t length = utf8_length(text);
-    if (length == 0) (void)append_utf8(mended, static_cast<unsigned char>(text[0]));
-    mended += text.substr(0, length);
+    if (length == 0) (void)append_utf8(fixed, static_cast<unsigned char>(text[0]));
+    fixed += text.substr(0, length);
     text.remove_prefix(std::max<std::size_t>(1, length));
   }
-  return mended;
+  return fixed;
 }
 
 // A few lines of aliases of aliases could stand for more than a machine can hold.
@@ -154,7 +154,7 @@ class TreeBuilder : public YAML::EventHandler {
   }
 
   void report(const Position& at, std::string what, std::string expected) {
-    diagnostics_.push_back(mistake(at, std::move(what), std::move(expected)));
+    diagnostics_.push_back(error_at(at, std::move(what), std::move(expected)));
   }
 
   void check_tag(const YAML::Mark& mark, const std::string& tag) {
@@ -276,7 +276,7 @@ std::optional<Diagnostic> unprintable(const Source& source) {
   const std::string_view text = source.text();
   for (std::size_t i = 0; i < text.size(); ++i) {
     if (is_control(text[i]) && text[i] != '\t' && text[i] != '\n' && text[i] != '\r') {
-      return mistake(source.at(i), "a control character", "write it as an escape in double quotes");
+      return error_at(source.at(i), "a control character", "write it as an escape in double quotes");
     }
   }
   return std::nullopt;
@@ -291,10 +291,10 @@ Diagnostic syntax_error(const Source& source, Position at, const YAML::Exception
     const std::size_t line = before == std::string_view::npos ? 0 : before + 1;
     const std::size_t indent = text.find_first_not_of(" \t", line);
     if (text.substr(line, indent - line).find('\t') != std::string_view::npos) {
-      return mistake(std::move(at), "a tab", "lines are indented with spaces only");
+      return error_at(std::move(at), "a tab", "lines are indented with spaces only");
     }
   }
-  return mistake(std::move(at), "YAML syntax",
+  return error_at(std::move(at), "YAML syntax",
                  error.msg + "; look at the indentation, brackets and quotes up to here");
 }
 
@@ -329,7 +329,7 @@ YamlTree parse_yaml_tree(std::string_view text, std::string file_name) {
     tree.diagnostics.push_back(syntax_error(source, builder.place(error.mark), error));
   }
   tree.root = builder.take();
-  put_in_order(tree.diagnostics);
+  sort_and_truncate(tree.diagnostics);
   return tree;
 }
 

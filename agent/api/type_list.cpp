@@ -37,10 +37,10 @@ api::TypesView types_view(const std::vector<std::string>& folders) {
       row.add_attributes(attribute + (kind.required ? "*" : ""));
     }
   }
-  for (const manifests::Diagnostic& mistake : read.diagnostics) {
+  for (const manifests::Diagnostic& problem : read.diagnostics) {
     api::TypeRow& row = *view.add_types();
-    row.set_name(mistake.at.file);
-    row.set_summary("cannot be used: " + to_string(mistake));
+    row.set_name(problem.at.file);
+    row.set_summary("cannot be used: " + to_string(problem));
   }
   return view;
 }

@@ -84,7 +84,7 @@ HostMaintenance maintenance_of(const election::Catalog& catalog) {
 
 void Desired::update(const election::Catalog& catalog) {
   upkeep_ = maintenance_of(catalog);
-  mistakes_.clear();
+  errors_.clear();
   unreadable_.clear();
   update_types(catalog);
   update_breakers(catalog);
@@ -119,7 +119,7 @@ void Desired::update_types(const election::Catalog& catalog) {
     const auto files = decode_type_files(entry.value, error);
     auto read = files ? read_type(*files, entry.key) : TypeRead{};
     if (!read.type) {
-      mistakes_.push_back("catalog entry " + entry.key + ": " +
+      errors_.push_back("catalog entry " + entry.key + ": " +
                           (files ? "it is no type that this version can use" : error));
       continue;
     }
@@ -135,7 +135,7 @@ void Desired::update_breakers(const election::Catalog& catalog) {
     std::string error;
     auto breaker = decode_breaker(entry.value, error);
     if (!breaker) {
-      mistakes_.push_back("catalog entry " + entry.key + ": " + error);
+      errors_.push_back("catalog entry " + entry.key + ": " + error);
       continue;
     }
     breakers_[{breaker->instance, breaker->role}] = std::move(*breaker);
@@ -151,7 +151,7 @@ void Desired::update_disk_records(const election::Catalog& catalog) {
     std::string error;
     auto record = decode_disk_record(entry.value, error);
     if (!record) {
-      mistakes_.push_back("catalog entry " + entry.key + ": " + error);
+      errors_.push_back("catalog entry " + entry.key + ": " + error);
       record.emplace().host.value = ~0U;
       record->local = true;
     }
@@ -167,7 +167,7 @@ void Desired::update_outputs(const election::Catalog& catalog) {
     std::string error;
     auto said = decode_outputs(entry.value, error);
     if (!said) {
-      mistakes_.push_back("catalog entry " + entry.key + ": " + error);
+      errors_.push_back("catalog entry " + entry.key + ": " + error);
       continue;
     }
     outputs_[said->resource][said->key] = std::move(said->outputs);
@@ -177,7 +177,7 @@ void Desired::update_outputs(const election::Catalog& catalog) {
 void Desired::update_resource(const CatalogEntry& entry) {
   const ResourceName name{entry.name};
   const auto leave_out = [&](const std::string& why) {
-    mistakes_.push_back(name.value + ": " + why + "; what runs of it is left alone");
+    errors_.push_back(name.value + ": " + why + "; what runs of it is left alone");
     unreadable_.insert(name);
   };
   std::string error;

@@ -58,7 +58,7 @@ class Desired {
  public:
   // Brings this up to what the catalog holds; entries that are as they were are not decoded again.
   // What cannot be decoded is a mistake of ours or another version's: it is left out, and named in
-  // mistakes() and unreadable().
+  // errors() and unreadable().
   void update(const election::Catalog& catalog);
 
   [[nodiscard]] const std::map<ResourceName, DesiredResource>& resources() const {
@@ -67,7 +67,7 @@ class Desired {
   [[nodiscard]] std::shared_ptr<const Type> type(const std::string& digest) const;
   // Digests of those that something in the history needs, to be gone back to.
   [[nodiscard]] const std::set<std::string>& types_of_history() const { return history_types_; }
-  [[nodiscard]] const std::vector<std::string>& mistakes() const { return mistakes_; }
+  [[nodiscard]] const std::vector<std::string>& errors() const { return errors_; }
   // Resources that the catalog declares and that are left out: what runs of them is not undeclared.
   [[nodiscard]] const std::set<ResourceName>& unreadable() const { return unreadable_; }
 
@@ -109,7 +109,7 @@ class Desired {
   std::map<InstanceName, DiskRecord> disk_records_;
   std::map<ResourceName, std::map<RoleKey, Outputs>> outputs_;
   std::set<std::string> history_types_;
-  std::vector<std::string> mistakes_;
+  std::vector<std::string> errors_;
   std::set<ResourceName> unreadable_;
   std::optional<Recovered> recovered_;
   HostMaintenance upkeep_;

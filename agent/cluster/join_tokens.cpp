@@ -17,7 +17,7 @@ constexpr const char* invite_again = "on a host of the site: agentctl host invit
 
 JoinJudged refuse(const std::string& why, const std::string& next) {
   JoinJudged judged;
-  judged.mistakes.push_back(why);
+  judged.errors.push_back(why);
   judged.next = next;
   return judged;
 }
@@ -33,8 +33,8 @@ std::optional<JoinJudged> unfit(const api::JoinRequest& request, const Invitatio
     return refuse("the token is for a host named " + invitation.name + ", not " + request.name(),
                   "agentctl host join --name " + invitation.name);
   }
-  if (const auto mistake = key_error(request.key())) {
-    return refuse("key: " + *mistake, "agentctl keygen makes a good one");
+  if (const auto problem = key_error(request.key())) {
+    return refuse("key: " + *problem, "agentctl keygen makes a good one");
   }
   const auto endpoint = endpoint_of(request.address());
   if (!endpoint) {

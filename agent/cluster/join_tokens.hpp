@@ -49,7 +49,7 @@ struct JoinJudged {
   Step step = Step::refuse;
   Invitation invitation;              // As it is to be stored: take, finish.
   HostId id;                          // Of the host: add, finish, answer.
-  std::vector<std::string> mistakes;  // refuse
+  std::vector<std::string> errors;  // refuse
   std::string next;                   // What to do about them.
 };
 [[nodiscard]] JoinJudged judge_join(const api::JoinRequest& request,

@@ -18,7 +18,7 @@ std::vector<election::Member>::iterator find(std::vector<election::Member>& memb
                       [&](const election::Member& member) { return member.name == name; });
 }
 
-void check_address(const std::string& address, std::vector<std::string>& mistakes) {
+void check_address(const std::string& address, std::vector<std::string>& errors) {
   const auto endpoint = endpoint_of(address);
   const std::string host = endpoint ? host_of(*endpoint) : std::string();
   // Digits and dots are meant for an address, never for a name; one that nobody can reach would
@@ -26,25 +26,25 @@ void check_address(const std::string& address, std::vector<std::string>& mistake
   in_addr parsed{};
   const bool is_number = host.find_first_not_of("0123456789.") == std::string::npos;
   if (!endpoint || (is_number && inet_pton(AF_INET, host.c_str(), &parsed) != 1))
-    mistakes.push_back("address: '" + address + "' is none; accepted: address[:port]");
+    errors.push_back("address: '" + address + "' is none; accepted: address[:port]");
 }
 
 void check_key(const std::string& key, MembersJudged& judged) {
-  if (const auto mistake = key_error(key)) {
-    judged.mistakes.push_back("key: " + *mistake);
+  if (const auto problem = key_error(key)) {
+    judged.errors.push_back("key: " + *problem);
     judged.next = "agentctl keygen prints the public key of a host, there";
   }
 }
 
 void add(const api::HostChange& change, MembersJudged& judged) {
-  if (change.id() == 0) judged.mistakes.emplace_back("id: must be at least 1, got 0");
+  if (change.id() == 0) judged.errors.emplace_back("id: must be at least 1, got 0");
   if (change.name().empty() || change.name().find_first_of(" \t\r\n") != std::string::npos)
-    judged.mistakes.emplace_back("name: must be a word");
-  check_address(change.address(), judged.mistakes);
+    judged.errors.emplace_back("name: must be a word");
+  check_address(change.address(), judged.errors);
   check_key(change.key(), judged);
   // It is nobody's peer yet, so it cannot answer, and who votes must answer.
   if (change.voter() == "yes" || change.witness()) {
-    judged.mistakes.emplace_back("a host gets its vote once it has been let in");
+    judged.errors.emplace_back("a host gets its vote once it has been let in");
     judged.next = "add it without a vote, start its agent, then: agentctl host set " +
                   change.name() + (change.witness() ? " --witness" : " --voter yes");
   }
@@ -58,7 +58,7 @@ void check_ties(const election::Member& member, const HostTies& ties, bool force
   judged.leaves = member.id;
   if (member.witness) return;
   if (!ties.alive && !ties.lost) {
-    judged.mistakes.push_back("it does not answer, and may still run VMs");
+    judged.errors.push_back("it does not answer, and may still run VMs");
     judged.next =
         "wait until it is lost, or say that it is down: agentctl confirm-lost " + member.name;
     return;
@@ -71,7 +71,7 @@ void check_ties(const election::Member& member, const HostTies& ties, bool force
     return;
   }
   if (!ties.disks.empty()) {
-    judged.mistakes.push_back(member.name + " may have the only disks of stateful VMs: " +
+    judged.errors.push_back(member.name + " may have the only disks of stateful VMs: " +
                               manifests::join(ties.disks, ", "));
     judged.next =
         "bring it back, or give up their data first: agentctl disk abandon " + *ties.disks.begin();
@@ -79,11 +79,11 @@ void check_ties(const election::Member& member, const HostTies& ties, bool force
   if (ties.instances.empty()) return;
   const std::string names = manifests::join(ties.instances, ", ");
   if (ties.lost) {
-    judged.mistakes.push_back("its loss does not prove that it runs no more: " + names);
+    judged.errors.push_back("its loss does not prove that it runs no more: " + names);
     judged.next = "switch it off, then: agentctl confirm-lost " + member.name;
     return;
   }
-  judged.mistakes.push_back("it still has " + names);
+  judged.errors.push_back("it still has " + names);
   judged.next = "stop or delete their resources, or switch the host off and wait until it is lost";
 }
 
@@ -93,23 +93,23 @@ void check_witness(const election::Member& member, const HostTies& ties, bool fo
   judged.leaves = member.id;
   const std::string again = "agentctl host set " + member.name + " --witness";
   if (!ties.instances.empty()) {
-    judged.mistakes.push_back("it still has " + manifests::join(ties.instances, ", "));
+    judged.errors.push_back("it still has " + manifests::join(ties.instances, ", "));
     judged.next = "move them away: agentctl drain " + member.name +
                   " (what is stopped leaves its disk there: start it before, or delete it); then "
                   "again: " +
                   again;
   } else if (!ties.heard) {
-    judged.mistakes.emplace_back("it does not answer, and may still run VMs");
+    judged.errors.emplace_back("it does not answer, and may still run VMs");
     judged.next = "wait until it is alive; see: agentctl hosts";
   } else if (!ties.known && !force) {
-    judged.mistakes.emplace_back("its hypervisor does not answer, and may still run VMs");
+    judged.errors.emplace_back("its hypervisor does not answer, and may still run VMs");
     judged.next = "start its libvirtd; if it has none and runs no VMs: " + again + " --force";
   }
 }
 
 void set_address(const api::HostChange& change, election::Member& member, MembersJudged& judged) {
   if (change.address().empty()) return;
-  check_address(change.address(), judged.mistakes);
+  check_address(change.address(), judged.errors);
   member.address = change.address();
 }
 
@@ -135,7 +135,7 @@ void set(const api::HostChange& change, election::Member& member, const HostTies
 void replace(const api::HostChange& change, election::Member& member, const HostTies& ties,
              MembersJudged& judged) {
   check_key(change.key(), judged);
-  if (change.key() == member.key) judged.mistakes.emplace_back("key: that is its key already");
+  if (change.key() == member.key) judged.errors.emplace_back("key: that is its key already");
   check_ties(member, ties, change.force(), judged);
   member.key = change.key();
   set_address(change, member, judged);
@@ -160,14 +160,14 @@ RecoveryJudged judge_recovery(const api::RecoverRequest& request, const election
   RecoveryJudged judged;
   judged.members = members.all();
   const auto unknown = [&](const std::string& name) {
-    judged.mistakes.push_back(name + ": there is no such host in the site");
+    judged.errors.push_back(name + ": there is no such host in the site");
   };
   for (const std::string& name : request.lost()) {
     const auto found = find(judged.members, name);
     if (found == judged.members.end()) {
       unknown(name);
     } else if (name == self) {
-      judged.mistakes.push_back(name + ": is the host that is asked: it cannot be lost");
+      judged.errors.push_back(name + ": is the host that is asked: it cannot be lost");
     } else {
       judged.lost.insert(found->id);
     }
@@ -177,7 +177,7 @@ RecoveryJudged judge_recovery(const api::RecoverRequest& request, const election
     const std::size_t equals = text.find('=');
     const auto found = find(judged.members, text.substr(0, equals));
     if (equals == text.npos) {
-      judged.mistakes.push_back("address: '" + text + "' is none; accepted: HOST=ADDRESS[:PORT]");
+      judged.errors.push_back("address: '" + text + "' is none; accepted: HOST=ADDRESS[:PORT]");
     } else if (found == judged.members.end()) {
       unknown(text.substr(0, equals));
     } else {
@@ -185,9 +185,9 @@ RecoveryJudged judge_recovery(const api::RecoverRequest& request, const election
       check_address(found->address, addresses);
     }
   }
-  judged.mistakes.insert(judged.mistakes.end(), addresses.begin(), addresses.end());
-  const auto more = election::mistakes(judged.members);
-  judged.mistakes.insert(judged.mistakes.end(), more.begin(), more.end());
+  judged.errors.insert(judged.errors.end(), addresses.begin(), addresses.end());
+  const auto more = election::validate(judged.members);
+  judged.errors.insert(judged.errors.end(), more.begin(), more.end());
   for (const election::Member& member : judged.members) {
     if (member.name == self) continue;
     const bool lost = judged.lost.contains(member.id);
@@ -200,7 +200,7 @@ MembersJudged judge_change(const api::HostChange& change, const election::Member
                            const std::function<HostTies(HostId)>& ties) {
   MembersJudged judged;
   if (members.changing()) {
-    judged.mistakes.emplace_back("another change of the voters is not finished yet");
+    judged.errors.emplace_back("another change of the voters is not finished yet");
     judged.next = "one at a time: try again in a moment; see agentctl hosts";
     return judged;
   }
@@ -210,7 +210,7 @@ MembersJudged judge_change(const api::HostChange& change, const election::Member
   } else {
     const auto found = find(judged.members, change.name());
     if (found == judged.members.end()) {
-      judged.mistakes.push_back("there is no host " + change.name());
+      judged.errors.push_back("there is no host " + change.name());
       judged.next =
           "the site has: " + manifests::join(members.all(), ", ", &election::Member::name);
       return judged;
@@ -226,12 +226,12 @@ MembersJudged judge_change(const api::HostChange& change, const election::Member
       }
       set(change, *found, ties(found->id), judged);
     } else {
-      judged.mistakes.push_back("action: unknown: '" + change.action() + "'");
+      judged.errors.push_back("action: unknown: '" + change.action() + "'");
       judged.next = "accepted: add, remove, set, replace";
     }
   }
   const auto more = election::errors_of_change(members, judged.members);
-  judged.mistakes.insert(judged.mistakes.end(), more.begin(), more.end());
+  judged.errors.insert(judged.errors.end(), more.begin(), more.end());
   warn(judged);
   return judged;
 }

@@ -35,7 +35,7 @@ struct MembersJudged {
   std::vector<election::Member> members;  // Where there are no mistakes.
   HostId leaves;                          // Must be given nothing to run from now on; 0: nobody.
   bool unchanged = false;                 // There is nothing to store.
-  std::vector<std::string> mistakes;
+  std::vector<std::string> errors;
   std::string next;  // What to do about them.
   std::vector<std::string> warnings;
 };
@@ -44,7 +44,7 @@ struct RecoveryJudged {
   std::vector<election::Member> members;  // With their addresses corrected.
   std::set<HostId> lost;
   std::vector<std::string> names_lost, names_others;
-  std::vector<std::string> mistakes;
+  std::vector<std::string> errors;
 };
 
 // What a recovery on the host named `self` makes of the members, or what is wrong with what was

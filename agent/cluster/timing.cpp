@@ -113,11 +113,11 @@ TimingJudged judge_timing(const api::TimingView& request, const election::Timing
   if (!draft.destroy_after) {
     judged.timing.destroy_after = std::max(judged.timing.destroy_after, in_force.destroy_after);
   }
-  for (const manifests::Diagnostic& one : wrong) judged.mistakes.push_back(to_string(one));
-  if (!judged.mistakes.empty()) return judged;
-  judged.mistakes = election::mistakes(judged.timing);
+  for (const manifests::Diagnostic& one : wrong) judged.errors.push_back(to_string(one));
+  if (!judged.errors.empty()) return judged;
+  judged.errors = election::validate(judged.timing);
   for (std::string& one : unsafe(in_force, judged.timing)) {
-    judged.mistakes.push_back(std::move(one));
+    judged.errors.push_back(std::move(one));
   }
   return judged;
 }

@@ -21,7 +21,7 @@ class TimingView;
 
 struct TimingJudged {
   election::Timing timing;
-  std::vector<std::string> mistakes;  // With any, `timing` is of no use.
+  std::vector<std::string> errors;  // With any, `timing` is of no use.
 };
 
 // What `in_force` becomes by these settings. {"profile", "fast"} stands for the lengths that are

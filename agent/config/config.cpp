@@ -53,14 +53,14 @@ const Key* find_key(const std::string& path) {
 
 class Walk {
  public:
-  Walk(Draft& draft, std::vector<Diagnostic>& mistakes) : draft_(draft), mistakes_(mistakes) {}
+  Walk(Draft& draft, std::vector<Diagnostic>& errors) : draft_(draft), errors_(errors) {}
 
   // `table` is the section as the table writes it, `shown` as a message does: "hosts[]." and
   // "hosts[1].".
   void section(const YamlNode& node, const std::string& table, const std::string& shown) {
     if (node.kind != YamlNode::Kind::mapping) {
       const std::string what = shown.empty() ? "configuration" : shown.substr(0, shown.size() - 1);
-      mistakes_.push_back(manifests::mistake(node.at, what, "must be a mapping of keys to values"));
+      errors_.push_back(manifests::error_at(node.at, what, "must be a mapping of keys to values"));
       return;
     }
     for (const manifests::YamlEntry& entry : node.entries) {
@@ -70,13 +70,13 @@ class Walk {
       // may be no entry to write it to.
       const bool plain = entry.key.find_first_of(".[") == std::string::npos;
       if (const Key* key = plain ? find_key(table + entry.key) : nullptr) {
-        key->read(draft_, Field(path, entry.value, mistakes_));
+        key->read(draft_, Field(path, entry.value, errors_));
       } else if (plain && !names_in(table + entry.key + ".").empty()) {
         section(entry.value, table + entry.key + ".", path + ".");
       } else if (plain && !names_in(table + entry.key + "[].").empty()) {
         list(entry.value, table + entry.key + "[].", path);
       } else {
-        mistakes_.push_back(
+        errors_.push_back(
             manifests::unknown_name(entry.at, path, entry.key, names_in(table), "unknown key"));
       }
     }
@@ -84,8 +84,8 @@ class Walk {
       if (!key.fallback.empty() || !key.path.starts_with(table)) continue;
       const std::string name(key.path.substr(table.size()));
       if (name.find_first_of(".[") == std::string::npos && node.find(name) == nullptr) {
-        mistakes_.push_back(
-            manifests::mistake(node.at, shown + name, "required: " + std::string(key.meaning)));
+        errors_.push_back(
+            manifests::error_at(node.at, shown + name, "required: " + std::string(key.meaning)));
       }
     }
   }
@@ -93,7 +93,7 @@ class Walk {
  private:
   void list(const YamlNode& node, const std::string& table, const std::string& shown) {
     if (node.kind != YamlNode::Kind::sequence) {
-      mistakes_.push_back(manifests::mistake(node.at, shown, "must be a list"));
+      errors_.push_back(manifests::error_at(node.at, shown, "must be a list"));
       return;
     }
     for (std::size_t i = 0; i < node.children.size(); ++i) {
@@ -106,15 +106,15 @@ class Walk {
   }
 
   Draft& draft_;
-  std::vector<Diagnostic>& mistakes_;
+  std::vector<Diagnostic>& errors_;
 };
 
 // ---- What only shows when values are put side by side
 
 class Checks {
  public:
-  Checks(Draft& draft, std::string file, std::vector<Diagnostic>& mistakes)
-      : draft_(draft), file_(std::move(file)), mistakes_(mistakes) {}
+  Checks(Draft& draft, std::string file, std::vector<Diagnostic>& errors)
+      : draft_(draft), file_(std::move(file)), errors_(errors) {}
 
   void all(const SecretReader& secret_reader) {
     if (!draft_.at.contains("host")) refuse("host", "required: host: {id: 1, name: node1}");
@@ -145,7 +145,7 @@ class Checks {
     }
   }
   void refuse(const std::string& path, const std::string& why) {
-    mistakes_.push_back(manifests::mistake(position(path), path, why));
+    errors_.push_back(manifests::error_at(position(path), path, why));
   }
   [[nodiscard]] bool given(const std::string& path) const { return draft_.at.contains(path); }
 
@@ -162,8 +162,8 @@ class Checks {
     const std::string path = "hosts[" + std::to_string(i) + "].";
     const HostConfig& host = draft_.hosts[i].host;
     if (!host.address.empty()) address(path + "address", host.address, false);
-    if (const auto mistake = key_error(host.key); mistake && !host.key.empty())
-      refuse(path + "key", *mistake);
+    if (const auto problem = key_error(host.key); problem && !host.key.empty())
+      refuse(path + "key", *problem);
     if (host.fence) fence(path + "fence.options", *host.fence);
     for (std::size_t j = 0; j < i; ++j) {
       const HostConfig& other = draft_.hosts[j].host;
@@ -210,12 +210,12 @@ class Checks {
                           ? "no host is a voter: an odd number must be"
                           : "with more than 7 hosts say which 3, 5 or 7 of them vote: voter: true");
     } else if (count % 2 == 0 && count > 0) {
-      mistakes_.push_back(
+      errors_.push_back(
           manifests::warning(position("hosts"), "hosts",
                              std::to_string(count) + " voters survive no more failures than " +
                                  std::to_string(count - 1) + " would: make the number odd"));
     } else if (count > voters_by_default_most) {
-      mistakes_.push_back(manifests::warning(
+      errors_.push_back(manifests::warning(
           position("hosts"), "hosts",
           std::to_string(count) + " voters make every write slow: 7 are enough"));
     }
@@ -327,7 +327,7 @@ class Checks {
     const election::Timing timing = config::timing_of(draft_, election::default_timing());
     draft_.config.timing = timing;
     // "lease: must be at least 3 heartbeats, ...": the key in front is the one to blame.
-    for (const std::string& sentence : election::mistakes(timing)) {
+    for (const std::string& sentence : election::validate(timing)) {
       const std::size_t colon = sentence.find(": ");
       refuse("timing." + sentence.substr(0, colon), sentence.substr(colon + 2));
     }
@@ -337,7 +337,7 @@ class Checks {
 
   Draft& draft_;
   std::string file_;
-  std::vector<Diagnostic>& mistakes_;
+  std::vector<Diagnostic>& errors_;
 };
 
 }  // namespace
@@ -351,7 +351,7 @@ ConfigRead read_config(std::string_view text, const std::string& file_name,
     Walk(draft, read.diagnostics).section(tree.root, "", "");
     Checks(draft, file_name, read.diagnostics).all(secret_reader);
   }
-  manifests::put_in_order(read.diagnostics);
+  manifests::sort_and_truncate(read.diagnostics);
   if (manifests::has_errors(read.diagnostics)) return read;
 
   read.config = std::move(draft.config);
@@ -370,7 +370,7 @@ ConfigRead load_config(const std::string& path) {
   std::ostringstream text;
   if (!file || !(text << file.rdbuf())) {
     const std::string why = errno != 0 ? std::strerror(errno) : "it is empty";
-    return {std::nullopt, {manifests::mistake({path, 0, 0}, "cannot be read", why)}};
+    return {std::nullopt, {manifests::error_at({path, 0, 0}, "cannot be read", why)}};
   }
   return read_config(text.str(), path, read_secret_key);
 }

@@ -47,8 +47,8 @@ std::pair<std::string, std::string> number_and_unit(const std::string& text) {
 }  // namespace
 
 void Field::refuse(const std::string& wanted) const {
-  mistakes_.push_back(
-      manifests::mistake(node_.at, path_, "must be " + wanted + ", got " + shown(node_)));
+  errors_.push_back(
+      manifests::error_at(node_.at, path_, "must be " + wanted + ", got " + shown(node_)));
 }
 
 template <class Value, class Parser>
@@ -79,7 +79,7 @@ std::optional<std::string> Field::name() const {
 std::optional<std::string> Field::one_of(const std::vector<std::string>& accepted) const {
   const auto given = text();
   if (!given || std::find(accepted.begin(), accepted.end(), *given) != accepted.end()) return given;
-  mistakes_.push_back(
+  errors_.push_back(
       manifests::unknown_name(node_.at, path_, *given, accepted, "unknown value '" + *given + "'"));
   return std::nullopt;
 }
@@ -148,7 +148,7 @@ std::vector<std::string> Field::texts() const {
   std::vector<std::string> all;
   if (node_.kind != YamlNode::Kind::sequence) refuse("a text or a list of texts");
   for (std::size_t i = 0; i < node_.children.size(); ++i) {
-    const Field one(path_ + "[" + std::to_string(i) + "]", node_.children[i], mistakes_);
+    const Field one(path_ + "[" + std::to_string(i) + "]", node_.children[i], errors_);
     if (auto text = one.text()) all.push_back(std::move(*text));
   }
   return all;
@@ -158,7 +158,7 @@ std::map<std::string, std::string> Field::mapping() const {
   std::map<std::string, std::string> all;
   if (node_.kind != YamlNode::Kind::mapping) refuse("a mapping of names to values");
   for (const manifests::YamlEntry& entry : node_.entries) {
-    const Field one(path_ + "." + entry.key, entry.value, mistakes_);
+    const Field one(path_ + "." + entry.key, entry.value, errors_);
     if (auto text = one.text()) all[entry.key] = std::move(*text);
   }
   return all;

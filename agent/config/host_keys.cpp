@@ -49,7 +49,7 @@ KeyPair generate_keys() {
 }
 
 std::string public_key_of(const std::string& secret_key) {
-  if (const auto mistake = key_error(secret_key)) throw KeyError("the secret key " + *mistake);
+  if (const auto problem = key_error(secret_key)) throw KeyError("the secret key " + *problem);
   char public_key[key_characters + 1];
   if (zmq_curve_public(public_key, secret_key.c_str()) != 0)
     throw KeyError("the secret key is no CURVE key");
@@ -98,7 +98,7 @@ std::string read_secret_key(const std::string& path) {
     key = line;
   }
   if (key.empty()) refuse(path, "holds no key; make one with agentctl keygen");
-  if (const auto mistake = key_error(key)) refuse(path, "the key " + *mistake);
+  if (const auto problem = key_error(key)) refuse(path, "the key " + *problem);
   return key;
 }
 

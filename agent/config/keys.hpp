@@ -34,8 +34,8 @@ struct Draft {
 class Field {
  public:
   Field(std::string path, const manifests::YamlNode& node,
-        std::vector<manifests::Diagnostic>& mistakes)
-      : path_(std::move(path)), node_(node), mistakes_(mistakes) {}
+        std::vector<manifests::Diagnostic>& errors)
+      : path_(std::move(path)), node_(node), errors_(errors) {}
 
   [[nodiscard]] std::optional<std::string> text() const;  // Not empty.
   [[nodiscard]] std::optional<std::string> absolute_path() const;
@@ -58,7 +58,7 @@ class Field {
 
   std::string path_;
   const manifests::YamlNode& node_;
-  std::vector<manifests::Diagnostic>& mistakes_;
+  std::vector<manifests::Diagnostic>& errors_;
 };
 
 // As Field reads them again: "2s", "250us", "1%".

@@ -60,7 +60,7 @@ std::variant<std::string, Refusal> ask_text(const Context& context, const std::s
 }
 
 Refusal to_refusal(int exit, const api::ErrorView& error) {
-  return {exit, error.error(), error.next(), {error.mistakes().begin(), error.mistakes().end()}};
+  return {exit, error.error(), error.next(), {error.errors().begin(), error.errors().end()}};
 }
 
 void print(Context& context, const google::protobuf::Message& view, const std::string& text) {
@@ -80,8 +80,8 @@ int fail(Context& context, const Refusal& refusal) {
   api::ErrorView error;
   error.set_error(refusal.message);
   error.set_next(refusal.next);
-  api::append(*error.mutable_mistakes(), refusal.details);
-  for (const std::string& problem : error.mistakes()) context.err << problem << "\n";
+  api::append(*error.mutable_errors(), refusal.details);
+  for (const std::string& problem : error.errors()) context.err << problem << "\n";
   context.err << context.subcommand << " failed: " << error.error() << "\n";
   if (!error.next().empty()) context.err << error.next() << "\n";
   print(context, error, {});

@@ -71,7 +71,7 @@ void read_one(const Declaration& declaration, const TypesRead& types, const File
   const auto type = types.types.find(declaration.type);
   if (type == types.types.end()) {
     if (types.unusable.contains(declaration.type)) {
-      sort_into({manifests::mistake(declaration.at, declaration.type,
+      sort_into({manifests::error_at(declaration.at, declaration.type,
                                     "this type cannot be used: see its own mistakes")},
                 out);
       return;
@@ -84,7 +84,7 @@ void read_one(const Declaration& declaration, const TypesRead& types, const File
     return;
   }
   ResourceRead read = read_resource(declaration, type->second, reader);
-  manifests::put_in_order(read.diagnostics);
+  manifests::sort_and_truncate(read.diagnostics);
   sort_into(read.diagnostics, out);
   if (read.draft.ensure != Ensure::absent) {
     compared.push_back({std::move(read.draft), read.places});
@@ -166,7 +166,7 @@ LoadedManifests load_manifests(const Context& context, const std::vector<std::st
       }
     }
   }
-  std::vector<Claimant> claimants;
+  std::vector<ConflictCandidate> claimants;
   std::vector<DiskClaimant> writers;
   for (const Compared& each : compared) {
     claimants.push_back({&each.resource, &each.places});

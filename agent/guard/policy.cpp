@@ -30,7 +30,7 @@ bool is_expired(const LeaseState& lease_state, Time now, const Mutations& mutati
   if (lease_state.deadline <= now) return true;
   // Nobody gives a permit of that length: whoever wrote it is wrong, and what it stands for is
   // unknown. The safe side is a pause.
-  return lease_state.deadline > now + lease_state.host_lease + clocks_apart && !off(mutations, Mutation::beyond);
+  return lease_state.deadline > now + lease_state.host_lease + max_clock_skew && !off(mutations, Mutation::beyond);
 }
 
 Evaluation evaluate(const LeaseState& lease_state, Time now, PauseState& memory, std::span<Process> processes,

@@ -28,7 +28,7 @@ inline constexpr Time disarmed = Time{std::numeric_limits<std::int64_t>::max()};
 
 // Two processes of a host read the clock of LEADERSHIP.md up to this far apart: after a suspend
 // each finds out by itself how long it was. (agent/runtime/clock.hpp)
-inline constexpr Duration clocks_apart = std::chrono::milliseconds(5);
+inline constexpr Duration max_clock_skew = std::chrono::milliseconds(5);
 
 // What the agent wants, in its part of the page.
 struct LeaseState {

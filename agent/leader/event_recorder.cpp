@@ -38,7 +38,7 @@ void EventRecorder::catalog_changed(const election::Catalog& /*catalog*/) {
   record_maintenance();
   record_circuit_breakers();
   record_outputs();
-  for (const std::string& error : leader_.desired().mistakes()) {
+  for (const std::string& error : leader_.desired().errors()) {
     if (catalog_errors_.insert(error).second) deps_.events.add("resource", "", error);
   }
   remember_catalog();
@@ -85,7 +85,7 @@ void EventRecorder::record_maintenance() {
     if (before.maintenance.contains(host)) continue;
     emit(host,
          "in maintenance" +
-             (record.left == Duration::zero() ? std::string() : " for " + in_words(record.left)));
+             (record.left == Duration::zero() ? std::string() : " for " + format_duration(record.left)));
   }
   for (const auto& [host, record] : before.maintenance) {
     if (!now.maintenance.contains(host)) emit(host, "maintenance has ended");

@@ -57,9 +57,9 @@ void put_counts(const Resource& from, const RoleName& role, wire::RoleSlots& to)
   if (const auto leaving = from.leaving.find(role); leaving != from.leaving.end())
     put_slots(leaving->second, *to.mutable_leaving());
   if (const auto found = from.rules.find(role); found != from.rules.end()) {
-    to.set_apart(found->second.apart);
-    for (const std::string& name : found->second.apart_from) to.add_apart_from(name);
-    for (const RoleName& name : found->second.with) to.add_with(name.value);
+    to.set_one_per_host(found->second.one_per_host);
+    for (const std::string& name : found->second.anti_affinity) to.add_anti_affinity(name);
+    for (const RoleName& name : found->second.affinity) to.add_affinity(name.value);
   }
 }
 
@@ -98,12 +98,12 @@ void get_roles(const wire::ResourceRecord& from, Resource& to, Checker& check) {
     }
     if (one.leaving_size() > 0) to.leaving[role] = get_slots(one.leaving(), check);
     RoleRules rules;
-    rules.apart = one.apart();
-    for (const std::string& name : one.apart_from()) {
-      rules.apart_from.insert(check.name(name, "resource: name in a rule too long"));
+    rules.one_per_host = one.one_per_host();
+    for (const std::string& name : one.anti_affinity()) {
+      rules.anti_affinity.insert(check.name(name, "resource: name in a rule too long"));
     }
-    for (const std::string& name : one.with()) {
-      rules.with.insert(RoleName{check.name(name, "resource: name in a rule too long")});
+    for (const std::string& name : one.affinity()) {
+      rules.affinity.insert(RoleName{check.name(name, "resource: name in a rule too long")});
     }
     if (rules != RoleRules{}) to.rules[role] = std::move(rules);
     if (one.declared()) to.slots[role] = get_slots(one.slots(), check);

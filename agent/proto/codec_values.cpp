@@ -76,7 +76,7 @@ election::Timing get(const wire::Timing& from, Checker& check) {
   to.drift = from.drift();
   to.guard_delay = length(from.guard_delay());
   to.destroy_after = length(from.destroy_after());
-  check.require(check.ok() && std::isfinite(to.drift) && election::mistakes(to).empty(),
+  check.require(check.ok() && std::isfinite(to.drift) && election::validate(to).empty(),
                 impossible);
   return to;
 }

@@ -8,10 +8,10 @@
 namespace cierzo::api {
 
 ApiResponse failure(int status, const std::string& error, const std::string& next,
-                    const std::vector<std::string>& mistakes) {
+                    const std::vector<std::string>& errors) {
   ErrorView view;
   view.set_error(error);
-  append(*view.mutable_mistakes(), mistakes);
+  append(*view.mutable_errors(), errors);
   view.set_next(next);
   return {status, to_json(view)};
 }
@@ -24,9 +24,9 @@ ApiResponse not_found(const std::string& error, const std::string& next) {
   return failure(404, error, next);
 }
 
-ApiResponse refused(const std::string& error, std::vector<std::string> mistakes,
+ApiResponse refused(const std::string& error, std::vector<std::string> errors,
                     const std::string& next) {
-  return failure(409, error, next, std::move(mistakes));
+  return failure(409, error, next, std::move(errors));
 }
 
 ApiResponse no_leader(const std::string& who_is_missing) {

@@ -40,12 +40,12 @@ inline constexpr Duration exec_wait_max = std::chrono::minutes(10);
 
 // Returns a response with an ErrorView.
 [[nodiscard]] ApiResponse failure(int status, const std::string& error, const std::string& next,
-                                  const std::vector<std::string>& mistakes = {});
+                                  const std::vector<std::string>& errors = {});
 
 // The answers that every handler needs. `next` is what to do about it.
 [[nodiscard]] ApiResponse usage(const std::string& error, const std::string& next = {});
 [[nodiscard]] ApiResponse not_found(const std::string& error, const std::string& next = {});
-[[nodiscard]] ApiResponse refused(const std::string& error, std::vector<std::string> mistakes,
+[[nodiscard]] ApiResponse refused(const std::string& error, std::vector<std::string> errors,
                                   const std::string& next = {});
 // `who_is_missing`: "1 of 3 voters reachable, 2 needed; missing: node2, node3"
 [[nodiscard]] ApiResponse no_leader(const std::string& who_is_missing);

@@ -33,7 +33,7 @@ Outcome how_it_failed(const GuestProgress& progress, Duration limit) {
   const std::string printed = brief(progress.last_lines);
   const std::string output = printed.empty() ? "it printed nothing" : printed;
   if (was_killed(progress)) {
-    return {FailureKind::timeout, "killed (its time limit is " + in_words(limit) + "): " + output};
+    return {FailureKind::timeout, "killed (its time limit is " + format_duration(limit) + "): " + output};
   }
   return {FailureKind::other, "exit status " + std::to_string(progress.exit_code) + ": " + output};
 }

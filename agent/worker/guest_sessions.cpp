@@ -35,7 +35,7 @@ api::ApiResponse silent(const InstanceName& name) {
 
 api::ApiResponse not_yours(const InstanceName& name) {
   return api::refused("the console of " + name.value + " is somebody else's now, or was idle for " +
-                          in_words(console_idle),
+                          format_duration(console_idle),
                       {}, "open it again: agentctl console " + name.value);
 }
 
@@ -94,7 +94,7 @@ void GuestSessions::exec(const InstanceName& name, const api::ExecRequest& reque
   GuestCommand command;
   command.script = exec_script({request.command().begin(), request.command().end()}, limit);
   command.timeout = limit;
-  command.apart = true;
+  command.separate_streams = true;
   command.input = request.input();
   ++commands_;
   const Time began = executor_.now();
@@ -166,7 +166,7 @@ void GuestSessions::script_logs(const api::LogsRequest& request, api::LogsView v
   GuestCommand command;
   command.script = logs_script(wanted, token);
   command.timeout = logs_limit;
-  command.apart = true;
+  command.separate_streams = true;
   guest->ask(std::move(command),
              [view = std::move(view), token, answer](const GuestProgress& progress) mutable {
                if (!progress.outcome.ok()) {

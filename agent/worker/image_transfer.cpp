@@ -85,7 +85,7 @@ void ImageCopier::ask() {
   executor_.after(ask_again, lifetime_.bind([this, turn] {
     if (turn != turns_ || !copy_ || copy_->writing) return;
     if (executor_.now() - copy_->heard >= patience) {
-      return fail(copy_->order.from_name + " has sent nothing for " + in_words(patience));
+      return fail(copy_->order.from_name + " has sent nothing for " + format_duration(patience));
     }
     ask();
   }));

@@ -30,7 +30,7 @@ Timing fast_timing() {
   return {20ms, 100ms, 400ms, 5ms, 0.01, 50ms, 2s};
 }
 
-std::vector<std::string> mistakes(const Timing& timing) {
+std::vector<std::string> validate(const Timing& timing) {
   std::vector<std::string> found;
   const auto require = [&](bool holds, const char* message_text) {
     if (!holds) found.emplace_back(message_text);
@@ -89,7 +89,7 @@ std::optional<Timing> decode_timing(const std::string& text) {
       return std::nullopt;
   }
   timing.drift = static_cast<double>(drift_ppm) / 1e6;
-  if (!mistakes(timing).empty()) return std::nullopt;
+  if (!validate(timing).empty()) return std::nullopt;
   return timing;
 }
 

@@ -90,7 +90,7 @@ Members joint(const Members& from, std::vector<Member> to, Stamp version);
 Members finished(const Members& from, Stamp version);
 
 // What is wrong with a list of members, one sentence each; empty: nothing.
-std::vector<std::string> mistakes(const std::vector<Member>& members);
+std::vector<std::string> validate(const std::vector<Member>& members);
 
 // The site's timing. Message and catalog carry it: a grant or permit has the length named in the
 // message that gives it.
@@ -122,7 +122,7 @@ Timing default_timing();
 Timing fast_timing();
 
 // What is wrong with a timing, one sentence each; empty: nothing.
-std::vector<std::string> mistakes(const Timing& timing);
+std::vector<std::string> validate(const Timing& timing);
 
 // The catalog's entry under timing_key, as text ("lease=500000000 ...", nanoseconds). A text that
 // does not decode, or has mistakes, is none.

@@ -158,11 +158,11 @@ std::optional<Members> decode_members(const std::string& text) {
     }
     if (!at_end(line)) return std::nullopt;
   }
-  if (!mistakes(all).empty()) return std::nullopt;
+  if (!validate(all).empty()) return std::nullopt;
   return Members(std::move(all), std::move(before), version);
 }
 
-std::vector<std::string> mistakes(const std::vector<Member>& members) {
+std::vector<std::string> validate(const std::vector<Member>& members) {
   std::vector<std::string> found;
   for (std::size_t i = 0; i < members.size(); ++i) {
     const Member& member = members[i];
@@ -183,7 +183,7 @@ std::vector<std::string> mistakes(const std::vector<Member>& members) {
 }
 
 std::vector<std::string> errors_of_change(const Members& from, const std::vector<Member>& to) {
-  std::vector<std::string> found = mistakes(to);
+  std::vector<std::string> found = validate(to);
   for (std::size_t i = 0; i < to.size(); ++i)
     for (std::size_t j = 0; j < i; ++j)
       if (to[i].name == to[j].name && to[i].id != to[j].id)

@@ -16,5 +16,5 @@ generic:
           echo "this is $CIERZO_NAME" >/var/www/html/index.html
           systemctl enable --now nginx
         timeout: 10m
-      check: systemctl is-active nginx
+      health_check: systemctl is-active nginx
       stop: systemctl stop nginx

@@ -10,14 +10,14 @@ generic:
       image: web.qcow2
       start: |
         redis-cli ping >/dev/null 2>&1 || redis-server --daemonize yes --bind "$CIERZO_ADDRESS" 127.0.0.1 --protected-mode no
-      check: redis-cli ping | grep -q PONG
+      health_check: redis-cli ping | grep -q PONG
       stop: redis-cli shutdown
     page:
       ips: 10.77.1.41-10.77.1.42
       image: web.qcow2
       after: store
-      reads: store
+      subscribe: store
       start: |
         mkdir -p /srv/notes && echo "notes of $CIERZO_NAME, kept by $CIERZO_ADDRESSES_STORE" >/srv/notes/index.html
         killall -q httpd; busybox httpd -p 80 -h /srv/notes
-      check: {run: "wget -q -O - http://127.0.0.1/ | grep -q notes", every: 2s, timeout: 2s}
+      health_check: {run: "wget -q -O - http://127.0.0.1/ | grep -q notes", interval: 2s, timeout: 2s}

@@ -82,7 +82,7 @@ void PuppetModel::close_hash() {
     const Value& key = values_[i];
     // Keys of ours are strings; Puppet's numbers and booleans as keys become their text.
     if (key.is_collection() || key.is_null()) {
-      report(mistake(key.at, shown(key),
+      report(error_at(key.at, shown(key),
                      "a key must be a string, got " + std::string(kind_name(key))));
       continue;
     }
@@ -90,7 +90,7 @@ void PuppetModel::close_hash() {
     if (text.size() > name_max) report(name_too_long(key.at, "key", text));
     const auto [first, added] = line_of.emplace(text, key.at.line);
     if (!added) {
-      report(mistake(key.at, "'" + text + "'", "given twice, " + in_line(first->second)));
+      report(error_at(key.at, "'" + text + "'", "given twice, " + in_line(first->second)));
       continue;
     }
     hash.push_back(Entry{std::move(text), std::move(values_[i + 1]), key.at});
@@ -131,7 +131,7 @@ void PuppetModel::push_variable(std::string_view name, std::size_t offset) {
   }
   const int depth = static_cast<int>(collections_.size()) + variable->depth;
   if (depth > value_nesting_max) {
-    report(mistake(at, "$" + std::string(name),
+    report(error_at(at, "$" + std::string(name),
                    fmt::format("nested too deep: at most {} levels", value_nesting_max)));
     push(Value{{}, at});
     return;
@@ -155,7 +155,7 @@ bool PuppetModel::charge(std::size_t weight, const Position& at) {
   copied_ += weight;
   if (copied_ <= copied_max) return true;
   copied_too_much_ = true;
-  report(mistake(at, "variables, defaults and lists of titles",
+  report(error_at(at, "variables, defaults and lists of titles",
                  fmt::format("together they expand to more than {} bytes", copied_max)));
   return false;
 }
@@ -167,7 +167,7 @@ void PuppetModel::begin_assignment(std::string_view name, std::size_t offset) {
   variable_at_ = source_.at(offset);
   const bool begins_well = name[0] == '_' || is_lower(name[0]);
   if (!begins_well || name.find(':') != std::string_view::npos) {
-    report(mistake(variable_at_, "$" + variable_,
+    report(error_at(variable_at_, "$" + variable_,
                    "a variable's name is a lower-case letter or _, then letters, digits and _"));
   }
 }
@@ -179,7 +179,7 @@ void PuppetModel::end_assignment() {
   const auto [existing, added] = variables_.try_emplace(
       std::exchange(variable_, {}), Variable{std::move(value), weight, depth, variable_at_.line});
   if (!added) {
-    report(mistake(variable_at_, "$" + existing->first,
+    report(error_at(variable_at_, "$" + existing->first,
                    "assigned twice, " + in_line(existing->second.line)));
   }
 }
@@ -210,10 +210,10 @@ void PuppetModel::add_title(const Value& title) {
   }
   const auto* text = title.get<std::string>();
   if (text == nullptr) {
-    report(mistake(title.at, shown(title),
+    report(error_at(title.at, shown(title),
                    "a title must be a string, got " + std::string(kind_name(title))));
   } else if (text->empty()) {
-    report(mistake(title.at, type_, "a title must not be empty"));
+    report(error_at(title.at, type_, "a title must not be empty"));
   } else if (text->size() > name_max) {
     report(name_too_long(title.at, "title", *text));
   } else {
@@ -235,7 +235,7 @@ void PuppetModel::end_attribute() {
   }
   auto* hash = std::get_if<Hash>(&value.data);  // `* => $hash`: each key is an attribute
   if (hash == nullptr) {
-    report(mistake(value.at, "* =>", "expected a hash, got " + std::string(kind_name(value))));
+    report(error_at(value.at, "* =>", "expected a hash, got " + std::string(kind_name(value))));
     return;
   }
   for (Entry& entry : *hash) {
@@ -243,7 +243,7 @@ void PuppetModel::end_attribute() {
       entry.at = attribute_at_;
       add_attribute(std::move(entry));
     } else {
-      report(mistake(entry.at, "'" + entry.key + "'", "is no attribute's name"));
+      report(error_at(entry.at, "'" + entry.key + "'", "is no attribute's name"));
     }
   }
 }
@@ -258,7 +258,7 @@ void PuppetModel::add_attribute(Entry attribute) {
   if (added) {
     list.entries.push_back(std::move(attribute));
   } else {
-    report(mistake(attribute.at, attribute.key, "given twice, " + in_line(first->second)));
+    report(error_at(attribute.at, attribute.key, "given twice, " + in_line(first->second)));
   }
 }
 
@@ -279,7 +279,7 @@ void PuppetModel::end_defaults() {
       defaults.entries.push_back(std::move(entry));
     } else {
       report(
-          mistake(entry.at, entry.key, "this default is given twice, " + in_line(first->second)));
+          error_at(entry.at, entry.key, "this default is given twice, " + in_line(first->second)));
     }
   }
   body_ = Body{};
@@ -305,7 +305,7 @@ void PuppetModel::declare(const std::string& title, const Position& at, const Ha
   if (added) {
     parsed_.declarations.push_back(Declaration{type_, title, attributes, at, complete, type_at_});
   } else {
-    report(mistake(at, type_ + " '" + title + "'", "declared twice, " + in_line(first->second)));
+    report(error_at(at, type_ + " '" + title + "'", "declared twice, " + in_line(first->second)));
   }
 }
 
@@ -379,7 +379,7 @@ Parsed PuppetModel::finish() {
     if (shared_errors_) declaration.complete = false;
   }
   if (!has_errors(parsed_.diagnostics)) warn_of_idle_defaults();
-  put_in_order(parsed_.diagnostics);
+  sort_and_truncate(parsed_.diagnostics);
   return std::move(parsed_);
 }
 

@@ -46,7 +46,7 @@ struct Reader {
   std::size_t resource_at{0};       // where the resource being read begins
   std::size_t string_at = nowhere;  // the last string that goes over several lines
   std::size_t string_end{0};        // ... and the first byte behind it
-  std::set<std::size_t> mistakes{};
+  std::set<std::size_t> error_offsets{};
   bool rest_is_lost{false};  // a comment without an end, or too many mistakes
 
   [[nodiscard]] std::size_t offset(const char* place) const {
@@ -58,8 +58,8 @@ struct Reader {
 
   void report(const Stop& stop) {
     // A second complaint about the same place says nothing new.
-    if (rest_is_lost || !mistakes.insert(stop.offset).second) return;
-    model.report(mistake(source.at(stop.offset), stop.what, stop.expected));
+    if (rest_is_lost || !error_offsets.insert(stop.offset).second) return;
+    model.report(error_at(source.at(stop.offset), stop.what, stop.expected));
     rest_is_lost = stop.last || model.too_many_errors() || rest(stop.offset).substr(0, 2) == "/*";
   }
 
@@ -261,9 +261,9 @@ std::string quoted_text(std::string_view text, const Reader& reader) {
 }
 
 void check(const Scalar& scalar, std::string_view text, std::size_t offset, Reader& reader) {
-  if (!scalar.mistake.empty()) {
+  if (!scalar.error.empty()) {
     reader.model.report(
-        mistake(reader.source.at(offset), quoted_text(text, reader), scalar.mistake));
+        error_at(reader.source.at(offset), quoted_text(text, reader), scalar.error));
   }
   reader.model.push(Value{scalar.value.data, reader.source.at(offset)});
 }
@@ -328,7 +328,7 @@ void on_code_point(std::string_view text, std::size_t offset, Reader& reader) {
   std::string character;
   const std::optional<std::int64_t> code_point = parse_integer(digits, 16, false);
   if (!append_utf8(character, static_cast<unsigned long>(code_point.value_or(0)))) {
-    reader.model.report(mistake(reader.source.at(offset), "'" + std::string(text) + "'",
+    reader.model.report(error_at(reader.source.at(offset), "'" + std::string(text) + "'",
                                 "is no character that a text can hold"));
   }
   reader.model.append_text(character);
@@ -341,7 +341,7 @@ void on_text_variable(std::string_view text, std::size_t offset, Reader& reader)
 }
 
 void on_braced_expression(std::string_view text, std::size_t offset, Reader& reader) {
-  reader.model.report(mistake(reader.source.at(offset), quoted_text(text.substr(0, 40), reader),
+  reader.model.report(error_at(reader.source.at(offset), quoted_text(text.substr(0, 40), reader),
                               "expected a variable's name in ${}, nothing is computed there"));
 }
 

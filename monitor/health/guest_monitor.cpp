@@ -103,7 +103,7 @@ void GuestMonitor::ping() {
   asking_ = true;
   const Time asked = executor_.now();
   offload<Outcome>(
-      executor_, slow_ ? silent_strand(name_) : guest_strand(name_), call_deadline,
+      executor_, slow_ ? unresponsive_guest_strand(name_) : guest_strand(name_), call_deadline,
       [&channel = channel_, name = name_] { return channel.ping(name); },
       while_running([this, asked](std::optional<Outcome> outcome) {
         asking_ = false;

@@ -19,7 +19,7 @@ inline constexpr const char* poll_strand = "survey";
 [[nodiscard]] inline std::string guest_strand(const InstanceName& name) {
   return "guest " + name.value;
 }
-[[nodiscard]] inline std::string silent_strand(const InstanceName& name) {
+[[nodiscard]] inline std::string unresponsive_guest_strand(const InstanceName& name) {
   return "silent " + name.value;
 }
 

@@ -32,7 +32,7 @@ std::string brief(std::string_view text) {
   return out;
 }
 
-std::string in_words(Duration duration) {
+std::string format_duration(Duration duration) {
   using namespace std::chrono;
   const auto whole = ceil<seconds>(duration);
   if (whole < minutes(2)) return std::to_string(whole.count()) + " s";

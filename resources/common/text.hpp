@@ -15,7 +15,7 @@ inline constexpr std::size_t brief_lines = 3, brief_line_bytes = 160;
 
 // "0 s", "12 s", "3 min", "2 h"; what is begun counts in full, so that no wait is called shorter
 // than it is.
-[[nodiscard]] std::string in_words(Duration duration);
+[[nodiscard]] std::string format_duration(Duration duration);
 
 // "1 time", "3 times".
 [[nodiscard]] std::string times(int count);

@@ -46,7 +46,7 @@ std::map<std::pair<RoleName, RoleName>, std::string> join_digests(const Type& ty
   for (std::size_t i = 0; i < instance.roles.size(); ++i) {
     const RoleName& name = instance.roles[i];
     const RoleType* role = type.role(name);
-    for (const Edge& edge : role ? role->edges : std::vector<Edge>{}) {
+    for (const Edge& edge : role ? role->member_of : std::vector<Edge>{}) {
       if (!edge.join) continue;
       digests[{name, edge.on}] =
           sha256_of({type.scripts.at(edge.join->script), instance.name.value, instance.address,
@@ -158,7 +158,7 @@ SetHealthChecks make_set_health_checks(const DesiredResource& desired, std::size
   return attend;
 }
 
-RunScript make_run(const DesiredResource& desired, const Instance& instance, const RoleName& role,
+RunScript make_run_script(const DesiredResource& desired, const Instance& instance, const RoleName& role,
                    ScriptKind kind, const Incarnation& copy) {
   const RoleType& type = *desired.type->role(role);
   RunScript run;
@@ -178,7 +178,7 @@ RunScript make_run(const DesiredResource& desired, const Instance& instance, con
   return run;
 }
 
-RunScript make_tell(const DesiredResource& desired, const Instance& told, const RoleName& on,
+RunScript make_member_hook(const DesiredResource& desired, const Instance& told, const RoleName& on,
                     ScriptKind kind, const Member& member, const Incarnation& copy,
                     std::string digest) {
   RunScript run;
@@ -191,7 +191,7 @@ RunScript make_tell(const DesiredResource& desired, const Instance& told, const 
       script_input(*desired.resource, *desired.type, desired.instances, told, on, desired.outputs);
   add_member(run.input, member, std::move(digest));
   const RoleType* role = desired.type->role(member.role);
-  for (const Edge& edge : role ? role->edges : std::vector<Edge>{}) {
+  for (const Edge& edge : role ? role->member_of : std::vector<Edge>{}) {
     const auto& program = kind == ScriptKind::join ? edge.join : edge.leave;
     if (edge.on != on || !program) continue;
     run.text = desired.type->scripts.at(program->script);

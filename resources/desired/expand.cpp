@@ -70,7 +70,7 @@ std::set<RoleName> roles_of(const Machine& machine, const Type& type,
       for (const RoleName& part : role->composed_of) take(part);
     }
     for (const RoleType& role : type.roles) {
-      if (role.taken_by_if_missing == name && present.count(role.name) == 0) take(role.name);
+      if (role.fallback_role == name && present.count(role.name) == 0) take(role.name);
     }
   }
   return roles;

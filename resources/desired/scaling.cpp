@@ -47,9 +47,9 @@ std::string error_of(const Resource& resource, const Type& type, const RoleName&
         "{}: {} wanted, but {} {} declared; add addresses to its manifest and apply it", what,
         wanted, slots, slots == 1 ? "address is" : "addresses are");
   }
-  if (wanted >= known->never_below) return {};
+  if (wanted >= known->min_instances) return {};
   return fmt::format("{}: never below {}, got {}; to stop the whole: agentctl stop {}", what,
-                     known->never_below, wanted, resource.name.value);
+                     known->min_instances, wanted, resource.name.value);
 }
 
 // Has the role `number` of its machines in use from now on: of those that are, the emptiest go.
@@ -107,13 +107,13 @@ Loads loads_of(const ClusterState& cluster, const ResourceName& resource) {
 
 std::vector<std::string> scale(Resource& resource, const Type& type,
                                const std::map<std::string, int>& wanted, const Loads& loads) {
-  std::vector<std::string> mistakes;
+  std::vector<std::string> errors;
   Resource scaled = resource;
   for (const auto& [name, number] : wanted) {
     const RoleName role{name};
-    std::string mistake = error_of(resource, type, role, number);
-    if (!mistake.empty()) {
-      mistakes.push_back(std::move(mistake));
+    std::string error = error_of(resource, type, role, number);
+    if (!error.empty()) {
+      errors.push_back(std::move(error));
       continue;
     }
     choose(scaled, role, number, loads);
@@ -125,12 +125,12 @@ std::vector<std::string> scale(Resource& resource, const Type& type,
       scaled.scaled[role] = number;
     }
   }
-  if (wanted.empty()) mistakes.push_back(resource.name.value + ": no ROLE=N is given");
-  if (mistakes.empty()) resource = std::move(scaled);
-  return mistakes;
+  if (wanted.empty()) errors.push_back(resource.name.value + ": no ROLE=N is given");
+  if (errors.empty()) resource = std::move(scaled);
+  return errors;
 }
 
-std::vector<std::string> keep_scaled(const Resource& before, Resource& declared, const Type& type) {
+std::vector<std::string> carry_over_scaling(const Resource& before, Resource& declared, const Type& type) {
   std::vector<std::string> said;
   declared.scaled.clear();
   declared.spared.clear();
@@ -166,7 +166,7 @@ std::vector<std::string> keep_scaled(const Resource& before, Resource& declared,
   return said;
 }
 
-void keep_leaving(const Resource& before, Resource& declared, const Type& type,
+void carry_over_leaving_slots(const Resource& before, Resource& declared, const Type& type,
                   const std::set<std::string>& taken) {
   declared.leaving.clear();
   for (const auto* from : {&before.slots, &before.leaving}) {
@@ -180,7 +180,7 @@ void keep_leaving(const Resource& before, Resource& declared, const Type& type,
   }
 }
 
-bool forget_left(Resource& resource, const std::map<InstanceName, Instance>& idle,
+bool prune_leaving_slots(Resource& resource, const std::map<InstanceName, Instance>& idle,
                  const std::set<InstanceName>& left) {
   std::set<std::string> addresses;  // of which something is left
   for (const auto& [name, instance] : idle) {

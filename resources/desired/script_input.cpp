@@ -127,7 +127,7 @@ std::string role_inputs_digest(const Resource& resource, const Type& type,
     append_part(attributes, text);
   }
   std::string bytes;
-  for (const RoleName& read : declared->reads) {
+  for (const RoleName& read : declared->subscribe) {
     append_part(bytes, read.value);
     for (const Instance* member : members(all, read)) {
       append_part(bytes, member->name.value);

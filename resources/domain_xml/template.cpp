@@ -92,7 +92,7 @@ std::vector<manifests::Diagnostic> template_errors(const std::string& text, cons
   for (const Placeholder& each : placeholders) {
     const manifests::Position at = source.at(each.begin);
     if (each.end == std::string_view::npos) {
-      found.push_back(manifests::mistake(at, where, "'<%' without '%>'"));
+      found.push_back(manifests::error_at(at, where, "'<%' without '%>'"));
       return found;
     }
     if (std::ranges::count(names, each.key) > 0) continue;
@@ -106,11 +106,11 @@ std::vector<manifests::Diagnostic> template_errors(const std::string& text, cons
   pugi::xml_document document;
   const pugi::xml_parse_result parsed = document.load_buffer(xml.data(), xml.size());
   if (parsed.status == pugi::status_no_document_element) {
-    found.push_back(manifests::mistake(source.at(0), where, "holds no XML element"));
+    found.push_back(manifests::error_at(source.at(0), where, "holds no XML element"));
     return found;
   }
   if (!parsed) {
-    found.push_back(manifests::mistake(source.at(static_cast<std::size_t>(parsed.offset)), where,
+    found.push_back(manifests::error_at(source.at(static_cast<std::size_t>(parsed.offset)), where,
                                        std::string("is no XML: ") + parsed.description()));
     return found;
   }
@@ -121,12 +121,12 @@ std::vector<manifests::Diagnostic> template_errors(const std::string& text, cons
   };
   if (std::string_view(domain.name()) != "domain") {
     found.push_back(
-        manifests::mistake(place(domain), where,
+        manifests::error_at(place(domain), where,
                            "must be a libvirt <domain>, got <" + std::string(domain.name()) + ">"));
   }
   for (pugi::xml_node other = domain.next_sibling(); other; other = other.next_sibling()) {
     if (other.type() != pugi::node_element) continue;
-    found.push_back(manifests::mistake(
+    found.push_back(manifests::error_at(
         place(other), where, "has <" + std::string(other.name()) + "> behind its first element"));
     break;
   }

@@ -19,7 +19,7 @@ struct GuestCommand {
   Duration timeout{};
   // Without a log only: its standard output and error are wanted apart, as they are; and what it
   // reads from its standard input.
-  bool apart = false;
+  bool separate_streams = false;
   std::string input{};
 };
 
@@ -27,7 +27,7 @@ struct GuestHandle {  // A command that runs in a guest.
   std::int64_t pid = 0;
   std::string token{};  // What the command prints first: a rebooted guest gives pids again.
   bool whole = false;   // All that it prints is wanted: nothing keeps it in the guest.
-  bool apart = false;   // GuestCommand::apart
+  bool separate_streams = false;   // GuestCommand::separate_streams
 };
 
 struct GuestProgress {

@@ -181,7 +181,7 @@ std::map<std::string, std::string> environment_of(const GuestCommand& command,
   variables["CIERZO_LOG"] = command.log;
   variables["CIERZO_LIMIT"] = std::to_string(std::max<long>(limit, 1));
   variables["CIERZO_TOKEN"] = token;
-  if (command.apart) variables["CIERZO_APART"] = "yes";
+  if (command.separate_streams) variables["CIERZO_APART"] = "yes";
   int part = 0;
   for (std::string_view rest = command.script; !rest.empty(); ++part) {
     auto length = std::min(part_size, rest.size());
@@ -279,7 +279,7 @@ GuestProgress progress_of(const ExecStatus& status, const GuestHandle& handle) {
   }
   progress.finished = true;
   progress.exit_code = status.exit_code;
-  if (handle.apart) {
+  if (handle.separate_streams) {
     progress.output = *output;
     progress.errors = status.errors;
   } else {

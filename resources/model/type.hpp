@@ -20,7 +20,7 @@ struct AttributeType {
   AttributeKind kind = AttributeKind::string;
   std::optional<std::int64_t> least, most;  // Of an integer; none: any.
   std::vector<std::string> choices;         // Of a string; empty: any.
-  std::optional<RoleName> most_of;  // Of an integer: no more than this role has machines in use.
+  std::optional<RoleName> max_from_role;  // Of an integer: no more than this role has machines in use.
   std::optional<std::string> fallback;  // As text, in the form of its kind.
   bool required = false;
   // Kept in the state database and on the wire only; redacted everywhere else.
@@ -72,28 +72,28 @@ struct RoleType {
   std::optional<int> most = 1;  // None: any number.
   // Instances that must always be wanted, however it is scaled. `least` is how many addresses must
   // be declared, at most that many of which may be idle.
-  int never_below = 0;
+  int min_instances = 0;
   std::set<RoleName> after;  // Started once every instance of these roles is ready.
-  std::set<RoleName> reads;  // `start` runs again when the addresses of these roles change.
+  std::set<RoleName> subscribe;  // `start` runs again when the addresses of these roles change.
   std::vector<RoleName> composed_of;            // "controller" is {shadow, load_balancer, ...}
-  std::optional<RoleName> taken_by_if_missing;  // "login" is taken by "master"
+  std::optional<RoleName> fallback_role;  // "login" is taken by "master"
   std::map<std::string, AttributeType> attributes;
   std::optional<Program> start, stop;
   std::optional<Check> check;
   std::optional<Metrics> metrics;  // Which of them are scaled away first (scaling.hpp).
   std::optional<Drain> drain;      // Before an instance is scaled away.
-  std::vector<Edge> edges;
+  std::vector<Edge> member_of;
   // What its `start` says about itself, by key: true for a secret, which nobody is shown. It is not
   // ready before all of them are known.
   std::map<std::string, bool> outputs;
-  int tries = 10;  // Failed starts, or restarts in vain at the ladder's end, before its breaker
+  int max_attempts = 10;  // Failed starts, or restarts in vain at the ladder's end, before its breaker
                    // opens: with ten, after 20 minutes of trying ever more rarely.
   // Its disk holds data that exists nowhere else, so its VM is never restarted on an empty disk
   // unless an administrator asks for it. A manifest can override this (Instance::stateful).
   bool stateful = false;
   // Once one of its instances is ready, roles that come `after` it wait only for those that are on
   // their way: not for one that has no room, fails, or is on a host that is away.
-  bool dispensable = false;
+  bool allow_partial = false;
 };
 
 struct Type {
@@ -103,10 +103,10 @@ struct Type {
   // Sets of roles: all that are declared must be of one of them. Empty: all mix.
   std::vector<std::set<RoleName>> layouts;
   // Sets of roles of which no machine has two.
-  std::vector<std::set<RoleName>> apart;
+  std::vector<std::set<RoleName>> exclusive_roles;
   // One machine in several roles is ordinary here; elsewhere it draws a warning, since it may as
   // well be an address copied by mistake.
-  bool shared_machines = false;
+  bool shared_vms = false;
   // Its roles are written in the manifest, commands and all (inline_roles.hpp). Such a type has no
   // roles; what a resource makes of it has them in a file of its own, roles_file, and is stored and
   // sent like any other type.

@@ -18,7 +18,7 @@ int lowest_priority_of(const ClusterState& cluster) {
 }
 
 std::string describe_failure(const std::string& what, const Failure& failure, Duration delay) {
-  return what + " failed " + times(failure.count) + ", next try in " + in_words(delay) + ": " +
+  return what + " failed " + times(failure.count) + ", next try in " + format_duration(delay) + ": " +
          brief(failure.error);
 }
 

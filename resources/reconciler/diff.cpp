@@ -151,15 +151,15 @@ std::vector<std::string> details_of(const DesiredResource& from, const DesiredRe
       return found == one.rules.end() ? RoleRules{} : found->second;
     };
     const RoleRules old = rules(before), now = rules(after);
-    const auto apart = [](const RoleRules& one) { return one.apart ? "required" : "preferred"; };
-    details.compare(role.value + ".apart", apart(old), apart(now));
+    const auto apart = [](const RoleRules& one) { return one.one_per_host ? "required" : "preferred"; };
+    details.compare(role.value + ".anti_affinity", apart(old), apart(now));
     const auto with = [](const RoleRules& one) {
       std::set<std::string> names;
-      for (const RoleName& other : one.with) names.insert(other.value);
+      for (const RoleName& other : one.affinity) names.insert(other.value);
       return listed(names);
     };
-    details.compare(role.value + ".apart_from", listed(old.apart_from), listed(now.apart_from));
-    details.compare(role.value + ".with", with(old), with(now));
+    details.compare(role.value + ".anti_affinity", listed(old.anti_affinity), listed(now.anti_affinity));
+    details.compare(role.value + ".affinity", with(old), with(now));
   }
   for (const BuiltInAttribute& attribute : built_in_attributes()) {
     details.compare_built_in(attribute.name, before, after);

@@ -121,7 +121,7 @@ class Balance {
       if (other.desired != tenant.desired || other.on != tenant.on) return false;
       return std::ranges::any_of(other.instance->roles, [&](const RoleName& role) {
         const auto found = rules.find(role);
-        return found != rules.end() && found->second.with.contains(tenant.role());
+        return found != rules.end() && found->second.affinity.contains(tenant.role());
       });
     });
   }

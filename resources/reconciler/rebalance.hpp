@@ -24,7 +24,7 @@ struct RebalanceMove {
 
 // In the order in which there is room for them. What must not lose its disk stays, unless it can
 // move while it runs, and so does what does not run as it should, or shares its host with who is to
-// be `with` it.
+// be `affinity` it.
 [[nodiscard]] std::vector<RebalanceMove> rebalance(const ClusterState& cluster);
 
 // One line for each VM that cannot leave its host because no other host has its storage.

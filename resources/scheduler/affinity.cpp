@@ -27,8 +27,8 @@ bool shuns(const Resource& resource, const One& one, const Other& other) {
     const auto found = resource.rules.find(role);
     if (found == resource.rules.end()) return false;
     const RoleRules& rules = found->second;
-    if (rules.apart && other.resource == one.resource && has_role(other, role)) return true;
-    return std::ranges::any_of(rules.apart_from, [&](const std::string& name) {
+    if (rules.one_per_host && other.resource == one.resource && has_role(other, role)) return true;
+    return std::ranges::any_of(rules.anti_affinity, [&](const std::string& name) {
       return means(name, resource.name, other);
     });
   });
@@ -59,7 +59,7 @@ Affinity::Affinity(const ClusterState& cluster, const StateIndex& index) {
     }
     concerned_.emplace(desired.resource->name.value, desired.resource.get());
     for (const auto& [role, rules] : desired.resource->rules) {
-      for (const std::string_view name : rules.apart_from) {
+      for (const std::string_view name : rules.anti_affinity) {
         const auto other = all.find(name.substr(0, name.find('.')));
         if (other != all.end()) concerned_.insert(*other);
       }
@@ -110,7 +110,7 @@ std::string Affinity::against(const Instance& instance, HostId on) const {
   for (const RoleName& role : instance.roles) {
     const auto rules = own->second->rules.find(role);
     if (rules == own->second->rules.end()) continue;
-    for (const RoleName& needed : rules->second.with) {
+    for (const RoleName& needed : rules->second.affinity) {
       const auto has_it = [&](const Tenant& other) {
         return other.resource == instance.resource && has_role(other, needed);
       };

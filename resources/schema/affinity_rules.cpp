@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <optional>
 
+#include "manifests/nearest.hpp"
 #include "resources/desired/expand.hpp"
 #include "resources/model/instance.hpp"
 
@@ -12,7 +13,7 @@ namespace {
 using manifests::Diagnostic;
 using manifests::Value;
 
-// Does `role` lead back to itself by `with`?
+// Does `role` lead back to itself by `affinity`?
 bool goes_round(const Resource& resource, const RoleName& role) {
   std::set<RoleName> seen;
   std::vector<RoleName> open{role};
@@ -21,7 +22,7 @@ bool goes_round(const Resource& resource, const RoleName& role) {
     open.pop_back();
     const auto rules = resource.rules.find(at);
     if (rules == resource.rules.end()) continue;
-    for (const RoleName& next : rules->second.with) {
+    for (const RoleName& next : rules->second.affinity) {
       if (next == role) return true;
       if (seen.insert(next).second) open.push_back(next);
     }
@@ -33,7 +34,7 @@ bool goes_round(const Resource& resource, const RoleName& role) {
 bool is_apart(const Resource& resource, const RoleName& role, const RoleName& other) {
   const auto found = resource.rules.find(role);
   if (found == resource.rules.end()) return false;
-  const std::set<std::string>& names = found->second.apart_from;
+  const std::set<std::string>& names = found->second.anti_affinity;
   const std::string& own = resource.name.value;
   return names.contains(other.value) || names.contains(own) ||
          names.contains(own + "." + other.value);
@@ -52,29 +53,31 @@ bool is_rule_field(std::string_view name) {
   return std::find(rule_fields.begin(), rule_fields.end(), name) != rule_fields.end();
 }
 
-void read_rule(const manifests::Entry& entry, const std::string& where, RoleRules& rules,
-               std::vector<Diagnostic>& diagnostics) {
-  const std::string what = where + "." + entry.key;
-  const auto refuse = [&](const Value& value, const std::string& expected) {
-    diagnostics.push_back(
-        manifests::mistake(value.at, what, expected + ", got " + manifests::shown(value)));
-  };
-  if (entry.key == "apart") {
-    const auto* text = entry.value.get<std::string>();
-    if (!text || (*text != "required" && *text != "preferred")) {
-      return refuse(entry.value, "must be required or preferred");
-    }
-    rules.apart = *text == "required";
-    return;
-  }
+void read_rule(const manifests::Entry& entry, const RoleName& role, const std::string& where,
+               RoleRules& rules, std::vector<Diagnostic>& diagnostics) {
+  const std::vector<std::string> keywords{"required", "preferred"};
+  const bool is_list = entry.value.get<manifests::Array>() != nullptr;
   for (const Value& name : as_list(entry.value)) {
+    const auto refuse = [&](const std::string& expected) {
+      diagnostics.push_back(manifests::error_at(name.at, where + "." + entry.key,
+                                                expected + ", got " + shown(name)));
+    };
     const auto* text = name.get<std::string>();
     if (!text || text->empty()) {
-      refuse(name, "must be a name, or a list of names");
-    } else if (entry.key == "with") {
-      rules.with.insert(RoleName{*text});
+      refuse(entry.key == "affinity" ? "must be a role or a list of roles"
+                                     : "must be required, preferred, a name or a list of names");
+    } else if (entry.key == "affinity") {
+      rules.affinity.insert(RoleName{*text});
+    } else if (*text == role.value) {
+      rules.one_per_host = true;
+    } else if (std::ranges::count(keywords, *text) > 0) {
+      if (is_list) refuse("a list has only names (the role's own name means required)");
+      rules.one_per_host = *text == "required";
+    } else if (!is_list && manifests::nearest(*text, keywords)) {
+      // A misspelled keyword must not pass as a name, or the rule would have no effect.
+      refuse("must be required or preferred (write a similar name as a list)");
     } else {
-      rules.apart_from.insert(*text);
+      rules.anti_affinity.insert(*text);
     }
   }
 }
@@ -87,24 +90,24 @@ void check_rules(const ResourceContext& context) {
     machines = expand(resource, type);
   }
   for (const auto& [role, rules] : resource.rules) {
-    for (const RoleName& other : rules.with) {
+    for (const RoleName& other : rules.affinity) {
       if (!type.role(other)) {
         std::vector<std::string> known;
         for (const RoleType& one : type.roles) known.push_back(one.name.value);
         diagnostics.push_back(
-            manifests::unknown_name(role_at.at(role), prefix + role.value + ".with", other.value,
+            manifests::unknown_name(role_at.at(role), prefix + role.value + ".affinity", other.value,
                                     std::move(known), "no role '" + other.value + "'"));
       } else if (is_apart(resource, role, other) || is_apart(resource, other, role)) {
         context.error(role, "",
                       "is to be with " + other.value + " and apart from it: say one of the two");
       } else if (machines && !role_at.contains(other) && !has_vms(*machines, other)) {
         context.error(
-            role, ".with",
+            role, ".affinity",
             "there is no " + other.value + " in this resource: declare one, or leave this out");
       }
     }
     if (goes_round(resource, role)) {
-      context.error(role, ".with",
+      context.error(role, ".affinity",
                     "comes back to " + role.value + ": one of them must be placed first");
     }
   }

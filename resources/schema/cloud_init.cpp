@@ -28,12 +28,12 @@ std::optional<std::string> read_text(const std::string& path, const Position& at
   std::string reason;
   auto text = read_file(path, reason);
   if (!text) {
-    diagnostics.push_back(manifests::mistake(at, where, path + ": " + reason));
+    diagnostics.push_back(manifests::error_at(at, where, path + ": " + reason));
     return std::nullopt;
   }
   if (const auto defect = manifests::Source(*text, path).defect()) {
     diagnostics.push_back(
-        manifests::mistake(defect->at, where, defect->what + ": " + defect->expected));
+        manifests::error_at(defect->at, where, defect->what + ": " + defect->expected));
     return std::nullopt;
   }
   return text;
@@ -72,7 +72,7 @@ class KeyReader {
 
  private:
   void error(const Position& at, const std::string& expected) {
-    diagnostics_.push_back(manifests::mistake(at, where_, expected));
+    diagnostics_.push_back(manifests::error_at(at, where_, expected));
   }
 
   // A private key has many lines: only the first that is wrong is named.
@@ -110,7 +110,7 @@ class KeyReader {
 std::string read_user_data(const Value& value, const std::string& where,
                            const FileReader& read_file, std::vector<Diagnostic>& diagnostics) {
   const auto refuse = [&](const Position& at, const std::string& text) {
-    diagnostics.push_back(manifests::mistake(at, where, text));
+    diagnostics.push_back(manifests::error_at(at, where, text));
     return std::string();
   };
   const auto* path = value.get<std::string>();
@@ -138,14 +138,14 @@ std::string read_private_key(const Value& value, const std::string& where,
       "-----BEGIN OPENSSH PRIVATE KEY-----\nb3BlbnNzaC1rZXktdjEAAAAABG5vbmU";
   const auto* path = value.get<std::string>();
   if (!path || !path->starts_with('/')) {  // It may be the key itself: it is not quoted.
-    diagnostics.push_back(manifests::mistake(
+    diagnostics.push_back(manifests::error_at(
         value.at, where, "must be the absolute path of a file with a private key"));
     return {};
   }
   auto text = read_text(*path, value.at, where, read_file, diagnostics);
   if (!text) return {};
   if (!text->starts_with(open_key) || text->size() > key_max) {
-    diagnostics.push_back(manifests::mistake(
+    diagnostics.push_back(manifests::error_at(
         value.at, where,
         *path +
             ": must be a private key without a passphrase, as `ssh-keygen -t ed25519` makes it"));

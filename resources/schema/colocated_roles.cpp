@@ -68,7 +68,7 @@ std::string names_of(const std::set<RoleName>& roles) {
 }
 
 void check_exclusive_roles(const ResourceContext& context) {
-  for (const std::set<RoleName>& exclusive : context.type.apart) {
+  for (const std::set<RoleName>& exclusive : context.type.exclusive_roles) {
     std::map<std::string, RoleName> first_role;  // By address.
     for_each_slot(context, [&](const RoleName& role, const Slot& slot) {
       if (!exclusive.contains(role)) return;
@@ -82,7 +82,7 @@ void check_exclusive_roles(const ResourceContext& context) {
 }
 
 void warn_of_colocated_roles(const ResourceContext& context) {
-  if (!context.type.shared_machines) warn_of_shared_addresses(context);
+  if (!context.type.shared_vms) warn_of_shared_addresses(context);
   warn_of_images(context);
   for (const BuiltInAttribute& each : built_in_attributes()) warn_of_overrides(context, each);
 }

@@ -20,7 +20,7 @@ struct ResourceContext {
 
   // These report at the role's position. `field` is empty or continues the path: ".vm_mem".
   void error(const RoleName& role, const std::string& field, const std::string& text) const {
-    diagnostics.push_back(manifests::mistake(role_at.at(role), prefix + role.value + field, text));
+    diagnostics.push_back(manifests::error_at(role_at.at(role), prefix + role.value + field, text));
   }
   void warn(const RoleName& role, const std::string& field, const std::string& text) const {
     diagnostics.push_back(manifests::warning(role_at.at(role), prefix + role.value + field, text));

@@ -56,7 +56,7 @@ struct Machine {
   std::string place;
 };
 
-std::map<std::string, Machine> vms_of(const Claimant& claimant) {
+std::map<std::string, Machine> vms_of(const ConflictCandidate& claimant) {
   const Resource& resource = *claimant.resource;
   std::map<std::string, Machine> machines;  // by address
   auto all = resource.slots;
@@ -78,9 +78,9 @@ std::map<std::string, Machine> vms_of(const Claimant& claimant) {
 
 }  // namespace
 
-std::vector<std::string> conflicts(const std::vector<Claimant>& claimants) {
+std::vector<std::string> conflicts(const std::vector<ConflictCandidate>& claimants) {
   Uses uses;
-  for (const Claimant& claimant : claimants) {
+  for (const ConflictCandidate& claimant : claimants) {
     const Resource& resource = *claimant.resource;
     const Places* places = claimant.places;
     const bool goes = resource.ensure == Ensure::absent && places == nullptr;

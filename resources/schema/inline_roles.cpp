@@ -38,10 +38,10 @@ const RoleFields& role_fields() {
       for (const std::string& name : names) all.emplace_back(name, kind);
     };
     add(FieldKind::kept, {"ip", "ips", "image", "images", "count", stateful_field});
-    add(FieldKind::command, {"start", "check", "stop", "drain", "metrics"});
-    add(FieldKind::list, {"after", "reads"});
-    add(FieldKind::word, {"tries", "dispensable"});
-    add(FieldKind::edges, {"edges"});
+    add(FieldKind::command, {"start", "health_check", "stop", "drain", "metrics"});
+    add(FieldKind::list, {"after", "subscribe"});
+    add(FieldKind::word, {"max_attempts", "allow_partial"});
+    add(FieldKind::edges, {"member_of"});
     add(FieldKind::outputs, {"outputs"});
     add(FieldKind::kept, {rule_fields.begin(), rule_fields.end()});
     add(FieldKind::kept, vm_attribute_names());
@@ -103,7 +103,7 @@ class Opener {
 
  private:
   void error(const Position& at, const std::string& what, const std::string& expected) {
-    diagnostics_.push_back(manifests::mistake(at, what, expected));
+    diagnostics_.push_back(manifests::error_at(at, what, expected));
   }
 
   // "store: 10.0.0.5": a role, as somebody might think it is written.
@@ -258,7 +258,7 @@ class Opener {
     return make_entry(field.key, text.value_or(""));
   }
 
-  // What read_type() says of "roles.store.check.every" stands in the manifest, as far as it can be
+  // What read_type() says of "roles.store.health_check.interval" stands in the manifest, as far as it can be
   // followed there. Of what it says of the files of the type nothing is the manifest's fault.
   void take(const Diagnostic& said) {
     constexpr std::string_view roles = "roles.";

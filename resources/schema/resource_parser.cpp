@@ -73,14 +73,14 @@ class ResourceReader {
     const ResourceContext context{resource_, type_, role_at_, prefix_, diagnostics_};
     check_exclusive_roles(context);
     check_cardinality();
-    check_most_of();
+    check_max_from_role();
     check_rules(context);
     read_overrides();
     warn_of_colocated_roles(context);
     places_.title = to_string(declaration_.at);
     if (places_.first_mac.empty()) places_.first_mac = places_.title;
     ResourceRead result{{}, std::move(diagnostics_), std::move(resource_), std::move(places_), {}};
-    manifests::put_in_order(result.diagnostics);
+    manifests::sort_and_truncate(result.diagnostics);
     if (!manifests::has_errors(result.diagnostics) && declaration_.complete) {
       result.resource = result.draft;
     }
@@ -89,7 +89,7 @@ class ResourceReader {
 
  private:
   void error(const Position& at, const std::string& what, const std::string& expected) {
-    diagnostics_.push_back(manifests::mistake(at, what, expected));
+    diagnostics_.push_back(manifests::error_at(at, what, expected));
   }
   // Not held against a declaration that could not be read whole.
   void missing(const Position& at, const std::string& name, const std::string& expected) {
@@ -222,8 +222,8 @@ class ResourceReader {
     std::string reason;
     const auto text = read_file_(path, reason);
     if (!text) return error(entry.value.at, prefix_ + "vm_domain", path + ": " + reason);
-    const auto mistakes = template_errors(*text, path, prefix_ + "vm_domain");
-    diagnostics_.insert(diagnostics_.end(), mistakes.begin(), mistakes.end());
+    const auto errors = template_errors(*text, path, prefix_ + "vm_domain");
+    diagnostics_.insert(diagnostics_.end(), errors.begin(), errors.end());
     resource_.domain_template = *text;
   }
 
@@ -382,12 +382,12 @@ class ResourceReader {
   }
 
   // Attributes that count machines of a role. Not held against one that is wrong otherwise.
-  void check_most_of() {
+  void check_max_from_role() {
     if (manifests::has_errors(diagnostics_)) return;
     for (const auto& [name, attribute] : type_.attributes) {
       const auto given = resource_.attributes.find(name);
-      if (!attribute.most_of || given == resource_.attributes.end()) continue;
-      const RoleName& counted = *attribute.most_of;
+      if (!attribute.max_from_role || given == resource_.attributes.end()) continue;
+      const RoleName& counted = *attribute.max_from_role;
       const auto machines = expand(resource_, type_);
       const auto count = std::count_if(machines.begin(), machines.end(), [&](const Instance& one) {
         return std::find(one.roles.begin(), one.roles.end(), counted) != one.roles.end();
@@ -408,7 +408,7 @@ class ResourceReader {
 
   // Does another declared role bring this one along?
   [[nodiscard]] bool brought_along(const RoleType& role) const {
-    if (role.taken_by_if_missing && role_at_.count(*role.taken_by_if_missing) != 0) return true;
+    if (role.fallback_role && role_at_.count(*role.fallback_role) != 0) return true;
     return std::ranges::any_of(role_at_, [&](const auto& declared) {
       const auto& parts = type_.role(declared.first)->composed_of;
       return std::find(parts.begin(), parts.end(), role.name) != parts.end();
@@ -439,7 +439,7 @@ class ResourceReader {
       }
       // Of those that are declared some, or all, may be idle.
       const int wanted = wanted_count(resource_, role.name);
-      const int least = slots < role.least ? role.least : role.never_below;
+      const int least = slots < role.least ? role.least : role.min_instances;
       if (slots > 0 && wanted < least) {
         error(declared->second, what, fmt::format("at least {}, got {}", least, wanted));
       }
@@ -470,7 +470,7 @@ ResourceRead read_resource(const manifests::Declaration& declaration, const Type
   ResourceRead read = ResourceReader(opened.declaration, opened.type, read_file).read();
   read.diagnostics.insert(read.diagnostics.end(), opened.diagnostics.begin(),
                           opened.diagnostics.end());
-  manifests::put_in_order(read.diagnostics);
+  manifests::sort_and_truncate(read.diagnostics);
   if (manifests::has_errors(read.diagnostics)) read.resource.reset();
   read.own_type = std::move(opened.type);
   return read;

@@ -78,7 +78,7 @@ class Reader {
 
  private:
   void error(const Position& at, const std::string& what, const std::string& expected) {
-    diagnostics_.push_back(manifests::mistake(at, what, expected));
+    diagnostics_.push_back(manifests::error_at(at, what, expected));
   }
 
   void read_pair(const Word& ip, const Word& image) {
@@ -105,7 +105,7 @@ class Reader {
       } else if (entry.key == "count") {
         read_count(entry);
       } else if (is_rule_field(entry.key) && !role_.attributes.contains(entry.key)) {
-        read_rule(entry, where_, values.rules, diagnostics_);
+        read_rule(entry, role_.name, where_, values.rules, diagnostics_);
       } else if (entry.key == stateful_field && !role_.attributes.contains(entry.key)) {
         read_stateful(entry);
       } else if (is_vm_attribute(entry.key) && !role_.attributes.contains(entry.key)) {

@@ -32,7 +32,7 @@ static std::optional<Duration> parse_duration(const std::string& text) {
 }
 
 void TypeFields::error(const Position& at, const std::string& what, const std::string& expected) {
-  diagnostics.push_back(manifests::mistake(at, what, expected));
+  diagnostics.push_back(manifests::error_at(at, what, expected));
 }
 
 void TypeFields::unknown(const Position& at, const std::string& what, const std::string& name,
@@ -45,7 +45,7 @@ manifests::Diagnostic unknown_field(const manifests::Position& at, const std::st
   const bool means_stateful = (key == "holds_data" || key == "on_host_lost") &&
                               std::find(known.begin(), known.end(), "stateful") != known.end();
   if (!means_stateful) return manifests::unknown_name(at, what, key, known, "unknown field");
-  return manifests::mistake(at, what,
+  return manifests::error_at(at, what,
                             "unknown field; to protect the role's data, write stateful: true");
 }
 

@@ -61,7 +61,7 @@ TypesRead load_types(const std::vector<std::string>& roots) {
       const auto files = read_type_directory(folder, error);
       TypeRead one = error.empty()
                          ? read_type(files, folder)
-                         : TypeRead{{}, {}, {manifests::mistake({folder, 0, 0}, "type", error)}};
+                         : TypeRead{{}, {}, {manifests::error_at({folder, 0, 0}, "type", error)}};
       read.diagnostics.insert(read.diagnostics.end(), one.diagnostics.begin(),
                               one.diagnostics.end());
       if (one.type) {

@@ -53,10 +53,10 @@ void read_range(const YamlNode& node, const std::string& where, AttributeType& a
   if (attribute.least && attribute.most && *attribute.least > *attribute.most) {
     fields.error(node.at, where, "has a min above its max");
   }
-  if (const YamlNode* role = node.find("most_of")) {
-    attribute.most_of = RoleName{role->text};
+  if (const YamlNode* role = node.find("max_from_role")) {
+    attribute.max_from_role = RoleName{role->text};
     if (attribute.kind != AttributeKind::integer || !where.starts_with("attributes.")) {
-      fields.error(role->at, where + ".most_of",
+      fields.error(role->at, where + ".max_from_role",
                    "must be of an attribute of the type, of a kind that is a whole number");
     }
   }
@@ -80,7 +80,7 @@ std::map<std::string, AttributeType> read_attributes(const YamlNode& node, const
       fields.error(entry.at, at, "is not a free attribute name");
     }
     fields.known_keys(entry.value, at,
-                      {"kind", "min", "max", "most_of", "choices", "default", "required", "secret",
+                      {"kind", "min", "max", "max_from_role", "choices", "default", "required", "secret",
                        "generate", "summary"});
     if (const YamlNode* kind = entry.value.find("kind")) {
       read_kind(*kind, at, attribute, fields);
@@ -136,11 +136,11 @@ void read_script(const YamlNode& parent, const std::string& path, const std::str
     const auto duration = [&](const char* name, Duration& value) {
       fields.duration(*node, where, keys.emplace_back(name), value);
     };
-    if constexpr (!std::is_same_v<Script, Program>) duration("every", script.every);
+    if constexpr (!std::is_same_v<Script, Program>) duration("interval", script.every);
     duration("timeout", script.timeout);
     if constexpr (std::is_same_v<Script, Drain>) duration("deadline", script.deadline);
     if constexpr (std::is_same_v<Script, Check>) {
-      read_positive(*node, where, keys.emplace_back("failures"), script.failures, fields);
+      read_positive(*node, where, keys.emplace_back("failure_threshold"), script.failures, fields);
     }
     fields.known_keys(*node, where, keys);
   }
@@ -179,17 +179,17 @@ void read_count(const YamlNode& node, const std::string& where, RoleType& role,
   }
 }
 
-void read_never_below(const YamlNode& node, const std::string& where, RoleType& role,
+void read_min_instances(const YamlNode& node, const std::string& where, RoleType& role,
                       TypeFields& fields) {
   const auto number = small_number(node.text);
   if (!number || *number > role.least) {
     fields.error(
-        node.at, where + ".never_below",
+        node.at, where + ".min_instances",
         fmt::format("must be a number of at most {}, as many as count wants at least, got '{}'",
                     role.least, node.text));
     return;
   }
-  role.never_below = *number;
+  role.min_instances = *number;
 }
 
 // {url: {}, token: {secret: true}}
@@ -215,23 +215,23 @@ RoleType read_role(const YamlEntry& entry, TypeFields& fields) {
   }
   fields.known_keys(
       node, where,
-      {"count", "never_below", "after", "reads", "attributes", "start", "stop", "drain", "metrics",
-       "check", "tries", "edges", "outputs", "stateful", "dispensable"});
+      {"count", "min_instances", "after", "subscribe", "attributes", "start", "stop", "drain", "metrics",
+       "health_check", "max_attempts", "member_of", "outputs", "stateful", "allow_partial"});
   if (const YamlNode* count = node.find("count")) read_count(*count, where, role, fields);
   // What there is one of, always, is not scaled away.
-  if (role.least == 1 && role.most == 1) role.never_below = 1;
-  if (const YamlNode* below = node.find("never_below"))
-    read_never_below(*below, where, role, fields);
+  if (role.least == 1 && role.most == 1) role.min_instances = 1;
+  if (const YamlNode* below = node.find("min_instances"))
+    read_min_instances(*below, where, role, fields);
   for (const RoleName& name : fields.roles(node, where, "after")) role.after.insert(name);
-  for (const RoleName& name : fields.roles(node, where, "reads")) role.reads.insert(name);
+  for (const RoleName& name : fields.roles(node, where, "subscribe")) role.subscribe.insert(name);
   read_script(node, where, "start", role.start, fields);
   read_script(node, where, "stop", role.stop, fields);
-  read_script(node, where, "check", role.check, fields);
+  read_script(node, where, "health_check", role.check, fields);
   read_script(node, where, "drain", role.drain, fields);
   read_script(node, where, "metrics", role.metrics, fields);
-  read_positive(node, where, "tries", role.tries, fields);
-  if (const YamlNode* edges = node.find("edges")) {
-    role.edges = read_edges(*edges, where + ".edges", fields);
+  read_positive(node, where, "max_attempts", role.max_attempts, fields);
+  if (const YamlNode* edges = node.find("member_of")) {
+    role.member_of = read_edges(*edges, where + ".member_of", fields);
   }
   if (const YamlNode* outputs = node.find("outputs")) {
     role.outputs = read_outputs(*outputs, where + ".outputs", fields);
@@ -241,7 +241,7 @@ RoleType read_role(const YamlEntry& entry, TypeFields& fields) {
     role.attributes = read_attributes(*attributes, where + ".attributes", fields);
   }
   role.stateful = fields.boolean(node, where, "stateful");
-  role.dispensable = fields.boolean(node, where, "dispensable");
+  role.allow_partial = fields.boolean(node, where, "allow_partial");
   return role;
 }
 
@@ -269,14 +269,14 @@ std::vector<std::set<RoleName>> read_role_sets(const YamlNode& root, const char*
   return sets;
 }
 
-// What is said about several roles at once: layouts, apart, composites, taken_by, and most_of.
+// What is said about several roles at once: layouts, exclusive_roles, composites, fallback_roles, and max_from_role.
 void read_relations(const YamlNode& root, Type& type, TypeFields& fields) {
   type.layouts = read_role_sets(root, "layouts", fields);
-  type.apart = read_role_sets(root, "apart", fields);
+  type.exclusive_roles = read_role_sets(root, "exclusive_roles", fields);
   for (const auto& [name, attribute] : type.attributes) {
-    if (!attribute.most_of) continue;
-    const YamlNode* node = root.find("attributes")->find(name)->find("most_of");
-    fields.role(attribute.most_of->value, node->at, "attributes." + name + ".most_of");
+    if (!attribute.max_from_role) continue;
+    const YamlNode* node = root.find("attributes")->find(name)->find("max_from_role");
+    fields.role(attribute.max_from_role->value, node->at, "attributes." + name + ".max_from_role");
   }
   if (const YamlNode* composites = root.find("composites")) {
     for (const YamlEntry& entry : fields.entries(*composites, "composites")) {
@@ -289,11 +289,11 @@ void read_relations(const YamlNode& root, Type& type, TypeFields& fields) {
       }
     }
   }
-  if (const YamlNode* taken = root.find("taken_by")) {
-    for (const YamlEntry& entry : fields.entries(*taken, "taken_by")) {
-      RoleType* role = find_role(type, fields.role(entry.key, entry.at, "taken_by"));
-      const RoleName by = fields.role(entry.value.text, entry.value.at, "taken_by." + entry.key);
-      if (role) role->taken_by_if_missing = by;
+  if (const YamlNode* taken = root.find("fallback_roles")) {
+    for (const YamlEntry& entry : fields.entries(*taken, "fallback_roles")) {
+      RoleType* role = find_role(type, fields.role(entry.key, entry.at, "fallback_roles"));
+      const RoleName by = fields.role(entry.value.text, entry.value.at, "fallback_roles." + entry.key);
+      if (role) role->fallback_role = by;
     }
   }
 }
@@ -346,7 +346,7 @@ TypeRead read_type(const std::map<std::string, std::string>& files, const std::s
   const std::string file_name = origin + "/type.yaml";
   const auto text = files.find("type.yaml");
   if (text == files.end()) {
-    read.diagnostics.push_back(manifests::mistake({file_name, 0, 0}, "type.yaml", "required"));
+    read.diagnostics.push_back(manifests::error_at({file_name, 0, 0}, "type.yaml", "required"));
     return read;
   }
   manifests::YamlTree tree = manifests::parse_yaml_tree(text->second, file_name);
@@ -358,8 +358,8 @@ TypeRead read_type(const std::map<std::string, std::string>& files, const std::s
   type.scripts.erase("type.yaml");
   type.digest = digest_of(files);
   fields.known_keys(root, "",
-                    {"type", "summary", "attributes", "roles", "layouts", "apart", "composites",
-                     "taken_by", "shared_machines", "roles_in_manifest"});
+                    {"type", "summary", "attributes", "roles", "layouts", "exclusive_roles", "composites",
+                     "fallback_roles", "shared_vms", "roles_in_manifest"});
   if (const YamlNode* name = root.find("type")) type.name = name->text;
   if (!manifests::is_type_name(type.name)) {
     fields.error(root.at, "type", "required: the name of the type, in lower case");
@@ -368,7 +368,7 @@ TypeRead read_type(const std::map<std::string, std::string>& files, const std::s
   if (const YamlNode* attributes = root.find("attributes")) {
     type.attributes = read_attributes(*attributes, "attributes", fields);
   }
-  type.shared_machines = fields.boolean(root, "", "shared_machines");
+  type.shared_vms = fields.boolean(root, "", "shared_vms");
   read.name = type.name;
   type.roles_in_manifest = fields.boolean(root, "", "roles_in_manifest");
   const YamlNode* roles = root.find("roles");
@@ -397,7 +397,7 @@ TypeRead read_type(const std::map<std::string, std::string>& files, const std::s
     refuse_cycles(type, *roles, fields);
   }
   read.diagnostics = std::move(fields.diagnostics);
-  manifests::put_in_order(read.diagnostics);
+  manifests::sort_and_truncate(read.diagnostics);
   if (!manifests::has_errors(read.diagnostics)) read.type = std::move(type);
   return read;
 }

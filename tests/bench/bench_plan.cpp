@@ -32,9 +32,9 @@ std::shared_ptr<const Type> shop_type() {
   TypeRead read = read_type({{"type.yaml", R"(
 type: shop
 roles:
-  database: {count: 1, start: go, stop: halt, check: {run: look}}
-  server: {count: 1.., after: [database], start: go, stop: halt, check: {run: look}}
-  balancer: {count: 1, after: [server], reads: [server], start: go, stop: halt, check: {run: look}}
+  database: {count: 1, start: go, stop: halt, health_check: {run: look}}
+  server: {count: 1.., after: [database], start: go, stop: halt, health_check: {run: look}}
+  balancer: {count: 1, after: [server], subscribe: [server], start: go, stop: halt, health_check: {run: look}}
 )"},
                              {"go", "start"},
                              {"halt", "stop"},

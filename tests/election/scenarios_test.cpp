@@ -36,7 +36,7 @@ class Story {
     if (!world_) throw std::runtime_error("the first command is site");
     if (command.verb == "run") return run(length(command.words.at(0)));
     if (command.verb == "status") return status();
-    if (command.verb == "mend") return world_->mend_all(), taken();
+    if (command.verb == "mend") return world_->heal_all(), taken();
     if (command.verb == "cut") return world_->cut(node(command, 0), node(command, 1)), taken();
     if (command.verb == "write") return write(command);
     if (command.verb == "restart") return restart(command);

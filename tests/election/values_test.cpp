@@ -23,20 +23,20 @@ TEST(MembersTest, AMajorityIsMoreThanHalfOfTheVoters) {
 
 TEST(MembersTest, AllMistakesAreNamedAtOnce) {
   const auto found =
-      mistakes({{HostId{0}, "a", false}, {HostId{2}, "b", false}, {HostId{2}, "c", false}});
+      validate({{HostId{0}, "a", false}, {HostId{2}, "b", false}, {HostId{2}, "c", false}});
   EXPECT_EQ(found, (std::vector<std::string>{"a: id must be at least 1, got 0", "c: id 2 is b's",
                                              "no host is a voter: at least 1 must be"}));
 }
 
 TEST(TimingTest, TheProfilesHaveNoMistakes) {
-  EXPECT_TRUE(mistakes(default_timing()).empty());
-  EXPECT_TRUE(mistakes(fast_timing()).empty());
+  EXPECT_TRUE(validate(default_timing()).empty());
+  EXPECT_TRUE(validate(fast_timing()).empty());
 }
 
 TEST(TimingTest, APermitIsAtLeastThreeLeases) {
   Timing timing = default_timing();
   timing.host_lease = 3 * timing.leader_lease - 1ns;
-  EXPECT_EQ(mistakes(timing).size(), 1U);
+  EXPECT_EQ(validate(timing).size(), 1U);
 }
 
 TEST(TimingTest, RoundsTheBoundsToTheSafeSide) {

@@ -24,7 +24,7 @@ std::string secret(const std::string&) { return "FuzzFuzzFuzzFuzzFuzzFuzzFuzzFuz
 
 void check_config(const Config& config) {
   check(endpoint_of(config.listen).has_value(), "an address to listen on");
-  check(election::mistakes(config.timing).empty(), "a possible timing");
+  check(election::validate(config.timing).empty(), "a possible timing");
   check(config.converge >= config.timing.leader_lease, "converge");
   std::size_t voters = 0;
   const HostConfig* self = nullptr;
@@ -47,7 +47,7 @@ extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size
       read_config({reinterpret_cast<const char*>(data), size}, "agentd.yaml", secret);
   check(read.config.has_value() != manifests::has_errors(read.diagnostics),
         "refused with a reason");
-  for (const auto& mistake : read.diagnostics) check(!to_string(mistake).empty(), "a mistake");
+  for (const auto& error : read.diagnostics) check(!to_string(error).empty(), "a mistake");
   if (read.config) check_config(*read.config);
   return 0;
 }

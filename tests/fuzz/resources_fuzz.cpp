@@ -98,7 +98,7 @@ extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size
     if (read.resource)
       check_machines(*read.resource, read.own_type ? *read.own_type : type->second);
   }
-  std::vector<Claimant> claimants;
+  std::vector<ConflictCandidate> claimants;
   for (const ResourceRead& each : all) claimants.push_back({&each.draft, &each.places});
   for (const std::string& text : conflicts(claimants)) check(!text.empty(), "a conflict", text);
   return 0;

@@ -30,12 +30,12 @@ void check_roles(const Type& type) {
     check(type.role(role.name) != nullptr, "a role is found by its name");
     check(!role.most || *role.most >= role.least, "at least as many at most");
     for (const RoleName& other : role.after) check(type.role(other) != nullptr, "after a role");
-    for (const RoleName& other : role.reads) check(type.role(other) != nullptr, "reads a role");
+    for (const RoleName& other : role.subscribe) check(type.role(other) != nullptr, "reads a role");
     for (const RoleName& part : role.composed_of) check(type.role(part) != nullptr, "a part");
     for (const auto& program : {role.start, role.stop}) check_program(type, program);
     check(!role.metrics || type.scripts.contains(role.metrics->script), "the metrics of a role");
     check(!role.drain || type.scripts.contains(role.drain->script), "a drain of a role");
-    for (const Edge& edge : role.edges) {
+    for (const Edge& edge : role.member_of) {
       check(type.role(edge.on) != nullptr, "an edge to a role");
       for (const auto& program : {edge.join, edge.leave}) check_program(type, program);
     }
@@ -48,15 +48,15 @@ void check_roles(const Type& type) {
 // What is said about several roles is about roles that there are.
 void check_relations(const Type& type) {
   if (type.roles.empty()) return;  // They come with a manifest.
-  for (const auto& sets : {type.layouts, type.apart}) {
+  for (const auto& sets : {type.layouts, type.exclusive_roles}) {
     for (const auto& roles : sets) {
       check(!roles.empty(), "a set of roles has some");
       for (const RoleName& role : roles) check(type.role(role) != nullptr, "a set of roles");
     }
   }
   for (const auto& [name, attribute] : type.attributes) {
-    check(!attribute.most_of || type.role(*attribute.most_of) != nullptr, "machines of a role");
-    check(!attribute.most_of || attribute.kind == AttributeKind::integer, "a number of machines");
+    check(!attribute.max_from_role || type.role(*attribute.max_from_role) != nullptr, "machines of a role");
+    check(!attribute.max_from_role || attribute.kind == AttributeKind::integer, "a number of machines");
   }
 }
 

@@ -8,7 +8,7 @@ namespace cierzo::manifests {
 namespace {
 
 TEST(Diagnostic, SaysPlaceThingExpectationNearestAndAccepted) {
-  Diagnostic d = mistake({"manifests/web.yaml", 22, 5}, "web.db.flavour", "unknown field");
+  Diagnostic d = error_at({"manifests/web.yaml", 22, 5}, "web.db.flavour", "unknown field");
   EXPECT_EQ(to_string(d), "manifests/web.yaml:22:5: web.db.flavour: unknown field");
   d.nearest = "flavor";
   d.accepted = {"image", "flavor", "disk"};
@@ -18,9 +18,9 @@ TEST(Diagnostic, SaysPlaceThingExpectationNearestAndAccepted) {
 }
 
 TEST(Diagnostic, LeavesOutWhatIsEmpty) {
-  EXPECT_EQ(to_string(mistake({}, "no place")), "no place");
-  EXPECT_EQ(to_string(mistake({"a.pp", 0, 0}, "the whole file")), "a.pp: the whole file");
-  EXPECT_EQ(to_string(mistake({"", 3, 4}, "no file")), "3:4: no file");
+  EXPECT_EQ(to_string(error_at({}, "no place")), "no place");
+  EXPECT_EQ(to_string(error_at({"a.pp", 0, 0}, "the whole file")), "a.pp: the whole file");
+  EXPECT_EQ(to_string(error_at({"", 3, 4}, "no file")), "3:4: no file");
   EXPECT_EQ(to_string(warning({"a.pp", 3, 4}, "x", "y")), "a.pp:3:4: warning: x: y");
 }
 
@@ -36,14 +36,14 @@ TEST(Diagnostic, UnknownNameKnowsTheNearestAndAShortListOfAll) {
 TEST(Diagnostic, AWarningIsNoError) {
   EXPECT_FALSE(has_errors({}));
   EXPECT_FALSE(has_errors({warning({}, "x")}));
-  EXPECT_TRUE(has_errors({warning({}, "x"), mistake({}, "y")}));
+  EXPECT_TRUE(has_errors({warning({}, "x"), error_at({}, "y")}));
 }
 
 TEST(Diagnostic, AreOrderedAndNotWithoutEnd) {
   std::vector<Diagnostic> all;
   for (int i = 250; i > 0; --i) all.push_back(warning({"f", i, 1}, "w"));
-  all.push_back(mistake({"f", 240, 1}, "the only error"));
-  put_in_order(all);
+  all.push_back(error_at({"f", 240, 1}, "the only error"));
+  sort_and_truncate(all);
   ASSERT_EQ(all.size(), diagnostics_max + 1);
   EXPECT_EQ(all.front().at.line, 1);
   EXPECT_EQ(to_string(all.back()), "f:101:1: and 151 more from here on");

@@ -261,7 +261,7 @@ std::string Scenario::befall(const test::Command& command) {
          return fault::Cut{on(), host(word(1))};
        }},
       {"switch-off", [&] { return fault::Switch{}; }},
-      {"mend-network", [&] { return fault::Mend{}; }},
+      {"mend-network", [&] { return fault::Heal{}; }},
       {"lose-messages", [&] { return fault::Lose{std::stod(word(0)) / 100}; }},
       {"hang-libvirtd",
        [&] {
@@ -367,7 +367,7 @@ std::string Scenario::answer_of(const Simulator::Reply& reply, const std::string
   const auto* view = std::get_if<api::ErrorView>(&error);
   if (view == nullptr) return log + "  " + subcommand + " failed: " + answer.body + "\n";
   std::string text = subcommand + " failed: " + view->error() + "\n";
-  for (const std::string& mistake : view->mistakes()) text += mistake + "\n";
+  for (const std::string& problem : view->errors()) text += problem + "\n";
   return log + indented(text + view->next() + "\n");
 }
 

@@ -28,7 +28,7 @@ generic:
       start: |
         cat /srv/page
         hostname >/srv/started
-      check: test -e /srv/started
+      health_check: test -e /srv/started
 """
 # `runcmd` here and the agent's installation must not be in each other's way.
 USER_DATA = """#cloud-config

@@ -24,7 +24,7 @@ namespace {
 
 // Addresses that no guest of this site can have, each with its place.
 void check_addresses(const Resource& resource, const Places& places, const ClusterAddresses& site,
-                     std::vector<std::string>& mistakes) {
+                     std::vector<std::string>& errors) {
   if (resource.ensure == Ensure::absent) return;
   for (const auto& [role, slots] : resource.slots) {
     std::string said;  // of a range, or of one entry of a file, one address is enough
@@ -34,7 +34,7 @@ void check_addresses(const Resource& resource, const Places& places, const Clust
       const std::string place = found == places.addresses.end() ? "" : found->second + ": ";
       if (why.empty() || (!place.empty() && place == said)) continue;
       said = place;
-      mistakes.push_back(place + resource.type + "." + resource.name.value + "." + role.value +
+      errors.push_back(place + resource.type + "." + resource.name.value + "." + role.value +
                          ": " + slot.address + " " + why);
     }
   }
@@ -58,8 +58,8 @@ void pool_warnings(const Resource& resource, const std::vector<HostView>& hosts,
   }
 }
 
-// Names in `apart_from` that are nothing of this site: no mistake either, and nobody is kept away.
-void rule_warnings(const DesiredResource& desired, const std::map<ResourceName, Claimant>& all,
+// Names in `anti_affinity` that are nothing of this site: no mistake either, and nobody is kept away.
+void rule_warnings(const DesiredResource& desired, const std::map<ResourceName, ConflictCandidate>& all,
                    std::vector<std::string>& warnings) {
   std::vector<std::string> names;
   for (const RoleType& role : desired.type->roles) names.push_back(role.name.value);
@@ -70,11 +70,11 @@ void rule_warnings(const DesiredResource& desired, const std::map<ResourceName, 
     }
   }
   for (const auto& [role, rules] : desired.resource->rules) {
-    for (const std::string& name : rules.apart_from) {
+    for (const std::string& name : rules.anti_affinity) {
       if (std::find(names.begin(), names.end(), name) != names.end()) continue;
       const auto nearest = manifests::nearest(name, names);
       warnings.push_back(desired.type->name + "." + desired.resource->name.value + "." +
-                         role.value + ".apart_from: '" + name +
+                         role.value + ".anti_affinity: '" + name +
                          "' is no role of it and no resource of this site" +
                          (nearest ? "; did you mean '" + *nearest + "'?" : ""));
     }
@@ -143,15 +143,15 @@ api::ChangeRow change_of(const DesiredResource* before, const DesiredResource& a
 }
 
 void check_disks(const DesiredResource* before, const DesiredResource& after,
-                 const ClusterState& cluster, std::vector<std::string>& mistakes) {
+                 const ClusterState& cluster, std::vector<std::string>& errors) {
   if (!before) return;
   for (const std::string& error : find_renamed_stateful(*before, after, cluster)) {
-    mistakes.push_back(error +
+    errors.push_back(error +
                        ". Keep the names and the order of roles and addresses; or if that " +
                        "is intended, add --new-disks");
   }
   for (const std::string& name : instances_losing_disks(*before, after, cluster)) {
-    mistakes.push_back(name +
+    errors.push_back(name +
                        ": the new image or `disk` setting would start it on another disk, without "
                        "its data. The old disk would be kept, but not used. If that is intended, "
                        "add --new-disks");
@@ -159,10 +159,10 @@ void check_disks(const DesiredResource* before, const DesiredResource& after,
 }
 
 void check_planned(const Declarations& request, const api::ChangeRow& row,
-                   std::vector<std::string>& mistakes) {
+                   std::vector<std::string>& errors) {
   const auto planned = request.planned.find(row.name());
   if (planned == request.planned.end() || planned->second == row.before()) return;
-  mistakes.push_back(row.name() + ": has changed since this was planned: see agentctl history " +
+  errors.push_back(row.name() + ": has changed since this was planned: see agentctl history " +
                      row.name() + ", and plan again");
 }
 
@@ -209,7 +209,7 @@ Declared declared(const Declarations& request, const Desired& desired, const Clu
   for (const auto& [name, files] : request.types) {
     auto read = read_type(files, "type " + name);
     if (!read.type) {
-      made.mistakes.push_back("type " + name + " cannot be used by this version of the agent");
+      made.errors.push_back("type " + name + " cannot be used by this version of the agent");
       continue;
     }
     const std::string digest = read.type->digest;
@@ -229,7 +229,7 @@ Declared declared(const Declarations& request, const Desired& desired, const Clu
       type = sent->second;
     }
     if (!type) {
-      made.mistakes.push_back(resource.name.value + ": its type " + resource.type +
+      made.errors.push_back(resource.name.value + ": its type " + resource.type +
                               " did not come with it");
       continue;
     }
@@ -239,30 +239,30 @@ Declared declared(const Declarations& request, const Desired& desired, const Clu
     merged.revision = stored ? stored->revision : 0;
     fill_secrets(merged, *type, stored, fresh_secret);
     if (stored != nullptr) {
-      std::ranges::move(keep_scaled(*stored, merged, *type), std::back_inserter(made.warnings));
-      keep_leaving(*stored, merged, *type, taken);
+      std::ranges::move(carry_over_scaling(*stored, merged, *type), std::back_inserter(made.warnings));
+      carry_over_leaving_slots(*stored, merged, *type, taken);
     }
     made.resources.push_back(make_desired(
         std::make_shared<const Resource>(merged), type,
         before == known.end() ? std::map<RoleKey, Outputs>{} : before->second.outputs));
     const DesiredResource* const was = stored ? &before->second : nullptr;
     made.changes.push_back(change_of(was, made.resources.back()));
-    check_planned(request, made.changes.back(), made.mistakes);
-    if (!request.new_disks) check_disks(was, made.resources.back(), cluster, made.mistakes);
+    check_planned(request, made.changes.back(), made.errors);
+    if (!request.new_disks) check_disks(was, made.resources.back(), cluster, made.errors);
   }
   static const Places nowhere;
   const auto places_of = [&](const ResourceName& name) {
     const auto found = request.places.find(name.value);
     return found == request.places.end() ? &nowhere : &found->second;
   };
-  std::map<ResourceName, Claimant> all;
+  std::map<ResourceName, ConflictCandidate> all;
   for (const auto& [name, resource] : known) all[name] = {resource.resource.get(), nullptr};
   for (const DesiredResource& resource : made.resources) {
     const Resource& changed = *resource.resource;
     const Places* places = places_of(changed.name);
     const auto before = known.find(changed.name);
     if (before != known.end() && before->second.resource->type != changed.type) {
-      made.mistakes.push_back((places->title.empty() ? "" : places->title + ": ") +
+      made.errors.push_back((places->title.empty() ? "" : places->title + ": ") +
                               changed.name.value + ": there is a " + before->second.resource->type +
                               " of this name" +
                               (before->second.resource->ensure == Ensure::absent
@@ -270,7 +270,7 @@ Declared declared(const Declarations& request, const Desired& desired, const Clu
                                    : "; delete it first: agentctl delete ") +
                               changed.name.value);
     }
-    check_addresses(changed, *places, site, made.mistakes);
+    check_addresses(changed, *places, site, made.errors);
     all[changed.name] = {&changed, places};
   }
   // What is deleted has its addresses as long as it may run: on a host that is held, perhaps for
@@ -288,7 +288,7 @@ Declared declared(const Declarations& request, const Desired& desired, const Clu
   std::map<ResourceName, const DesiredResource*> expanded;
   for (const auto& [name, resource] : known) expanded[name] = &resource;
   for (const DesiredResource& one : made.resources) expanded[one.resource->name] = &one;
-  std::vector<Claimant> claimants;
+  std::vector<ConflictCandidate> claimants;
   std::vector<DiskClaimant> disk_claimants;
   for (const auto& [name, claimant] : all) {
     const bool deleted = claimant.resource->ensure == Ensure::absent;
@@ -297,8 +297,8 @@ Declared declared(const Declarations& request, const Desired& desired, const Clu
     disk_claimants.push_back({expanded.at(name), deleted ? nullptr : claimant.places});
   }
   std::ranges::move(find_disk_conflicts(disk_claimants, cluster.hosts),
-                    std::back_inserter(made.mistakes));
-  for (std::string& conflict : conflicts(claimants)) made.mistakes.push_back(std::move(conflict));
+                    std::back_inserter(made.errors));
+  for (std::string& conflict : conflicts(claimants)) made.errors.push_back(std::move(conflict));
   for (const DesiredResource& resource : made.resources) {
     pool_warnings(*resource.resource, cluster.hosts, made.warnings);
     rule_warnings(resource, all, made.warnings);

@@ -20,7 +20,7 @@ struct Declared {
   std::vector<DesiredResource> resources;
   std::vector<api::ChangeRow> changes;  // Beside `resources`: what becomes of each.
   std::map<std::string, std::map<std::string, std::string>> type_files;  // By digest.
-  std::vector<std::string> mistakes, warnings;
+  std::vector<std::string> errors, warnings;
 };
 
 // With what stays of the resources that the catalog has: scaled numbers, secrets, what has been

@@ -31,7 +31,7 @@ bool lacks_ssh_key(const Resource& resource, const Type& type) {
 // error for each revision that cannot be restored.
 std::vector<std::string> add_rollbacks(Declarations& request, const election::Catalog& catalog,
                                        const Desired& desired) {
-  std::vector<std::string> mistakes;
+  std::vector<std::string> errors;
   for (auto& [name, number] : request.rollback) {
     const auto now = desired.resources().find(ResourceName{name});
     const bool known = now != desired.resources().end();
@@ -45,7 +45,7 @@ std::vector<std::string> add_rollbacks(Declarations& request, const election::Ca
       return one.number < current && one.resource.ensure != Ensure::absent;
     });
     if (found == all.end()) {
-      mistakes.push_back(name + ": " +
+      errors.push_back(name + ": " +
                          (number == 0 ? "there is nothing before what it is now"
                                       : "revision " + std::to_string(number) + " is not kept") +
                          "; see: agentctl history " + name);
@@ -56,12 +56,12 @@ std::vector<std::string> add_rollbacks(Declarations& request, const election::Ca
     if (known) copy_secrets(*now->second.resource, resource);
     const auto type = desired.type(resource.type_digest);
     if (type && lacks_ssh_key(resource, *type)) {
-      mistakes.push_back(name + ": its ssh_key is not kept: apply its manifest");
+      errors.push_back(name + ": its ssh_key is not kept: apply its manifest");
       continue;
     }
     request.resources.push_back(std::move(resource));
   }
-  return mistakes;
+  return errors;
 }
 
 std::string what_of(const Declarations& request, const ChangeRow& row) {
@@ -85,7 +85,7 @@ Declared admit(const Call& call, const Leader& leader, Declarations& asked) {
   const auto errors = add_rollbacks(asked, call.cluster.committed(), leader.desired());
   Declared made = declared(asked, leader.desired(), call.cluster.addresses(), leader.cluster(),
                            [&call] { return call.host.random_secret(); });
-  made.mistakes.insert(made.mistakes.begin(), errors.begin(), errors.end());
+  made.errors.insert(made.errors.begin(), errors.begin(), errors.end());
   return made;
 }
 
@@ -105,8 +105,8 @@ void plan_changes(const Call& call, Leader& leader, const Declarations& declarat
     Declarations asked = declarations;
     request = admit(call, leader, asked);
   }
-  if (!request.mistakes.empty()) {
-    return call.answer(refused("this cannot be planned", std::move(request.mistakes)));
+  if (!request.errors.empty()) {
+    return call.answer(refused("this cannot be planned", std::move(request.errors)));
   }
   PlanView view = plan_view(cierzo::plan(leader.cluster(request.resources)), call.cluster.hosts());
   warn_of_cluster(leader, request);
@@ -118,8 +118,8 @@ void plan_changes(const Call& call, Leader& leader, const Declarations& declarat
 void apply_changes(const Call& call, Leader& leader, const Declarations& declarations) {
   Declarations asked = declarations;
   Declared made = admit(call, leader, asked);
-  if (!made.mistakes.empty()) {
-    return call.answer(refused("nothing was changed", std::move(made.mistakes)));
+  if (!made.errors.empty()) {
+    return call.answer(refused("nothing was changed", std::move(made.errors)));
   }
   std::map<std::string, std::optional<std::string>> values;
   std::vector<Revision> changed;
@@ -161,9 +161,9 @@ void apply_changes(const Call& call, Leader& leader, const Declarations& declara
 
 // The export is complete or refused, because an unreadable entry could not be imported again.
 void export_catalog(const Call& call, Leader& leader) {
-  if (!leader.desired().mistakes().empty()) {
+  if (!leader.desired().errors().empty()) {
     return call.answer(refused("not all of the catalog can be read by this version",
-                               leader.desired().mistakes(),
+                               leader.desired().errors(),
                                "ask an agent of the version that wrote it, or apply these anew"));
   }
   BackupView view;

@@ -21,7 +21,7 @@ constexpr int events_described = 10;  // The latest ones.
 
 std::string mib(std::uint64_t kib) { return std::to_string(kib / 1024) + " MiB"; }
 
-std::string ago(Time then, Time now) { return in_words(std::max(now - then, Duration{})) + " ago"; }
+std::string ago(Time then, Time now) { return format_duration(std::max(now - then, Duration{})) + " ago"; }
 
 const char* word(RunState run) {
   switch (run) {

@@ -17,24 +17,24 @@ namespace {
 struct Confirmed {
   std::vector<HostId> all, fresh;  // `fresh` are those that were not confirmed before.
   ConfirmView view;
-  std::vector<std::string> mistakes;
+  std::vector<std::string> errors;
 };
 
 Confirmed to_confirm(const std::set<std::string>& names, const std::vector<HostFacts>& hosts) {
   Confirmed made;
   std::vector<std::string> known;
   for (const HostFacts& host : hosts) known.push_back(host.name);
-  if (names.empty()) made.mistakes.push_back("no host is named");
+  if (names.empty()) made.errors.push_back("no host is named");
   for (const std::string& name : names) {
     const auto host = std::ranges::find(hosts, name, &HostFacts::name);
     if (host == hosts.end()) {
       const auto near = manifests::nearest(name, known);
-      made.mistakes.push_back(name + ": is no host of this site" +
+      made.errors.push_back(name + ": is no host of this site" +
                               (near ? "; did you mean '" + *near + "'?" : "; see: agentctl hosts"));
       continue;
     }
     if (host->state == cierzo::HostState::online || host->returning) {
-      made.mistakes.push_back(name + ": is alive: it answers. To take it out of service stop its " +
+      made.errors.push_back(name + ": is alive: it answers. To take it out of service stop its " +
                               "agent (systemctl stop agentd), which holds it");
       continue;
     }
@@ -56,8 +56,8 @@ Confirmed to_confirm(const std::set<std::string>& names, const std::vector<HostF
 void confirm_hosts_lost(const Call& call, Leader& leader, const ConfirmRequest& request) {
   const std::vector<HostFacts> hosts = call.cluster.hosts();
   Confirmed confirmed = to_confirm({request.hosts().begin(), request.hosts().end()}, hosts);
-  if (!confirmed.mistakes.empty()) {
-    return call.answer(refused("nothing was changed", std::move(confirmed.mistakes)));
+  if (!confirmed.errors.empty()) {
+    return call.answer(refused("nothing was changed", std::move(confirmed.errors)));
   }
   Plan then = leader.plan_without(confirmed.all);
   std::erase_if(then.actions,

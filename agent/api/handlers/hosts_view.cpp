@@ -27,7 +27,7 @@ api::Evacuation::Value evacuation_of(Leaving::State way) {
 }
 
 std::string until(Duration left) {
-  return left == Duration::zero() ? "" : " for another " + in_words(left);
+  return left == Duration::zero() ? "" : " for another " + format_duration(left);
 }
 
 const DesiredResource* resource_of(const ClusterState& cluster, const InstanceName& name) {
@@ -163,11 +163,11 @@ std::map<std::string, std::string> left_on_drained(const ClusterState& cluster,
 }
 
 api::ApiResponse would_lose_disks(const std::map<std::string, std::string>& left) {
-  std::vector<std::string> mistakes;
+  std::vector<std::string> errors;
   for (const auto& [host, instance] : left) {
-    mistakes.push_back("the disk of " + instance + " is on " + host + ", which is drained");
+    errors.push_back("the disk of " + instance + " is on " + host + ", which is drained");
   }
-  return api::refused("it would not begin on the disks that it has", std::move(mistakes),
+  return api::refused("it would not begin on the disks that it has", std::move(errors),
                       "first: agentctl undrain " + left.begin()->first);
 }
 

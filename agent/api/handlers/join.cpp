@@ -96,27 +96,27 @@ JoinView cluster_settings(const Config& own, const election::Timing& timing) {
 
 void invite_host(const Call& call, const InviteRequest& request) {
   if (request.revoke()) return revoke_invitations(call, request.name());
-  std::vector<std::string> mistakes;
-  if (const auto mistake = key_error(request.key())) mistakes.push_back("key: " + *mistake);
+  std::vector<std::string> errors;
+  if (const auto problem = key_error(request.key())) errors.push_back("key: " + *problem);
   if (!request.name().empty() && !is_name(request.name())) {
-    mistakes.emplace_back("name: must be letters, digits, '.', '-' and '_', 63 at most");
+    errors.emplace_back("name: must be letters, digits, '.', '-' and '_', 63 at most");
   }
   if (request.seconds() == 0 || request.seconds() > invitation_seconds_most) {
-    mistakes.emplace_back("how long it is good for: must be from 1 second to 7 days");
+    errors.emplace_back("how long it is good for: must be from 1 second to 7 days");
   }
   const election::Members members = call.cluster.members();
   for (const election::Member& member : members.all()) {
     if (!request.name().empty() && member.name == request.name()) {
-      mistakes.push_back("there is a host " + request.name() + " already");
+      errors.push_back("there is a host " + request.name() + " already");
     }
   }
   const std::int64_t now = call.host.wall_seconds();
   const Invitations known = invitations(call.cluster.committed(), now);
   if (known.open.size() >= invitations_most) {
-    mistakes.push_back(std::to_string(invitations_most) +
+    errors.push_back(std::to_string(invitations_most) +
                        " invitations are open: wait until one has expired");
   }
-  if (!mistakes.empty()) return call.answer(refused("nobody was invited", std::move(mistakes)));
+  if (!errors.empty()) return call.answer(refused("nobody was invited", std::move(errors)));
   InviteView view;
   const Invitation invitation{now + request.seconds(), request.name(), {}, false};
   view.set_expires(expiry(invitation.expires));
@@ -144,7 +144,7 @@ void admit_host(const Call& call, const JoinRequest& request) {
   switch (judged.step) {
     case JoinJudged::Step::refuse:
       return call.answer(
-          refused("this host was not let in", std::move(judged.mistakes), judged.next));
+          refused("this host was not let in", std::move(judged.errors), judged.next));
     case JoinJudged::Step::take:
       return call.catalog.write(std::move(changes), next);
     case JoinJudged::Step::add: {

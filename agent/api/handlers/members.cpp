@@ -99,9 +99,9 @@ void change_host(const Call& call, Leader& leader, const HostChange& change) {
   MembersJudged judged = judge_change(change, call.cluster.members(), [&](HostId host) {
     return ties_of(leader, call.cluster.hosts(), host);
   });
-  if (!judged.mistakes.empty()) {
+  if (!judged.errors.empty()) {
     return call.answer(refused(change.action() + " " + change.name() + ": nothing was changed",
-                               std::move(judged.mistakes), judged.next));
+                               std::move(judged.errors), judged.next));
   }
   ApplyAnswer accepted = accepted_answer(
       change.name(), judged.unchanged ? ChangeKind::unchanged : change_kind(change));

@@ -57,8 +57,8 @@ void recover_from_this_host(const Call& call, const RecoverRequest& request) {
   const election::Members members = call.cluster.members();
   RecoveryJudged judged = judge_recovery(request, members, call.host.config().name);
   const std::string failed = "recover on " + call.host.config().name + ": nothing was changed";
-  if (!judged.mistakes.empty()) {
-    return call.answer(refused(failed, std::move(judged.mistakes), "see: agentctl hosts"));
+  if (!judged.errors.empty()) {
+    return call.answer(refused(failed, std::move(judged.errors), "see: agentctl hosts"));
   }
   if (const auto why = call.host.check_recovery(judged.lost)) {
     std::vector<std::string> voters;

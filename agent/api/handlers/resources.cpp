@@ -95,10 +95,10 @@ void scale_resource(const Call& call, Leader& leader, const ScaleRequest& reques
   const Resource& before = *found->resource;
   Resource resource = before;
   const auto& roles = request.roles();
-  std::vector<std::string> mistakes = cierzo::scale(
+  std::vector<std::string> errors = cierzo::scale(
       resource, *found->type, {roles.begin(), roles.end()}, loads_of(leader.cluster(), name));
-  if (before.ensure == Ensure::absent) mistakes = {before.name.value + " is being deleted"};
-  if (!mistakes.empty()) return call.answer(refused("nothing was changed", std::move(mistakes)));
+  if (before.ensure == Ensure::absent) errors = {before.name.value + " is being deleted"};
+  if (!errors.empty()) return call.answer(refused("nothing was changed", std::move(errors)));
   const DesiredResource scaled =
       make_desired(std::make_shared<const Resource>(resource), found->type);
   if (auto renamed = find_renamed_stateful(*found, scaled, leader.cluster()); !renamed.empty()) {

@@ -23,8 +23,8 @@ void get_timing(const Call& call) {
 void set_timing(const Call& call, const TimingView& request) {
   const election::Timing before = call.cluster.timing();
   TimingJudged judged = judge_timing(request, before);
-  if (!judged.mistakes.empty()) {
-    return call.answer(refused("the site's timing was not changed", std::move(judged.mistakes),
+  if (!judged.errors.empty()) {
+    return call.answer(refused("the site's timing was not changed", std::move(judged.errors),
                                "see what is in force: agentctl site timing"));
   }
   ApplyAnswer accepted = accepted_answer();

@@ -11,15 +11,15 @@ int run_validate(Context& context, const std::vector<std::string>& files) {
   const LoadedManifests declared = load_manifests(context, files);
   api::ValidateView view;
   view.set_valid(declared.errors.empty());
-  api::append(*view.mutable_mistakes(), declared.errors);
+  api::append(*view.mutable_errors(), declared.errors);
   api::append(*view.mutable_warnings(), declared.warnings);
   for (const Resource& resource : declared.request.resources) {
     view.add_resources(resource.type + " " + resource.name.value);
   }
   for (const std::string& line : view.warnings()) context.err << line << "\n";
-  for (const std::string& line : view.mistakes()) context.err << line << "\n";
+  for (const std::string& line : view.errors()) context.err << line << "\n";
   if (!view.valid()) {
-    context.err << "validate failed: " << counted(view.mistakes().size(), "mistake") << " in "
+    context.err << "validate failed: " << counted(view.errors().size(), "mistake") << " in "
                 << named(declared.files) << "\n";
   }
   print(context, view,

@@ -79,7 +79,7 @@ std::string placement_advice(const std::string& reason_code) {
     case ReasonCode::unknown_pool_host:
       return "correct its pool in the manifest, or leave it out: then any host may take it";
     case ReasonCode::affinity_unsatisfied:
-      return "add a host or memory, or loosen the rule in its manifest: apart, apart_from, with";
+      return "add a host or memory, or loosen the rule in its manifest: anti_affinity, affinity";
     case ReasonCode::image_path_missing:
       return "put it there on each host that is to run it: others fetch only what is in "
              "/var/lib/cierzo/images";

@@ -145,7 +145,7 @@ std::string Fencer::progress(HostId host) const {
       tried.failed >= fence_tries_max
           ? "given up"
           : "next try in " +
-                in_words(std::max<Duration>(tried.next - executor_.now(), Duration::zero()));
+                format_duration(std::max<Duration>(tried.next - executor_.now(), Duration::zero()));
   return name + " failed " + times(tried.failed) + ", " + next + ": " + tried.error;
 }
 

@@ -40,7 +40,7 @@ std::vector<election::CatalogChange> deletions_done(const ClusterState& cluster)
       }
     } else if (!desired.resource->leaving.empty()) {
       Resource less = *desired.resource;
-      if (forget_left(less, desired.surplus, instances_left)) {
+      if (prune_leaving_slots(less, desired.surplus, instances_left)) {
         changes.push_back({resource_key(name), encode_resource(less)});
       }
     }
@@ -77,7 +77,7 @@ class PlanResultsController final : public Controller {
   [[nodiscard]] Changes garbage(const ClusterState& cluster) const {
     Changes changes = deletions_done(cluster);
     // An entry that cannot be decoded may need a type that nothing else names.
-    if (!desired_.mistakes().empty()) return changes;
+    if (!desired_.errors().empty()) return changes;
     std::set<std::string> used = desired_.types_of_history();
     for (const DesiredResource& desired : cluster.desired) {
       used.insert(desired.resource->type_digest);

@@ -201,7 +201,7 @@ void SshGuests::answer(const InstanceName& name, const std::string& machine) {
 GuestHandle SshGuests::start(const InstanceName& name, const std::string& machine,
                              const GuestCommand& command) {
   if (const auto error = command_error(command)) refuse(*error);
-  GuestHandle handle{0, new_token(), command.log.empty(), command.apart};
+  GuestHandle handle{0, new_token(), command.log.empty(), command.separate_streams};
   const Until until = steady_clock::now() + start_limit;
   with(name, machine, until, [&](Guest& guest) {
     handle.pid = guest.link->start(shell_of(guest.user), shell_input(command, handle.token), until);

@@ -382,7 +382,7 @@ Outcome FakeProvider::start_command(const InstanceName& name, const GuestCommand
   if (call.failed()) return call.failure();
   Vm* const vm = find(name);
   if (vm == nullptr) return {FailureKind::not_found, "there is no domain " + name.value};
-  if (const auto mistake = command_error(command)) return {FailureKind::other, *mistake};
+  if (const auto error = command_error(command)) return {FailureKind::other, *error};
   if (!answers(name, *vm)) {
     return {FailureKind::unreachable, "the guest agent of " + name.value + " does not answer"};
   }
@@ -393,7 +393,7 @@ Outcome FakeProvider::start_command(const InstanceName& name, const GuestCommand
     started.result.exit_code = 137;
   }
   started.ends = now_() + started.result.takes;
-  handle = {next_pid_++, {}, command.log.empty(), command.apart};
+  handle = {next_pid_++, {}, command.log.empty(), command.separate_streams};
   vm->guest.commands.emplace(handle.pid, std::move(started));
   return {};
 }
@@ -417,7 +417,7 @@ GuestProgress FakeProvider::command_progress(const InstanceName& name, const Gue
   progress.finished = true;
   progress.exit_code = command.result.exit_code;
   progress.last_lines = last_lines(command.result.output, handle.whole);
-  if (handle.apart) progress.output = command.result.output + command.command.input;
+  if (handle.separate_streams) progress.output = command.result.output + command.command.input;
   vm->guest.commands.erase(handle.pid);  // The guest agent, too, says it once.
   return progress;
 }

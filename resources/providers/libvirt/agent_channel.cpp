@@ -72,7 +72,7 @@ Outcome AgentChannel::start_command(const InstanceName& name, const GuestCommand
     if (!answer) hypervisor_.refuse_last(connection, "starting a command in the guest");
     const auto pid = read_exec(answer.get());
     if (!pid) refuse("the guest agent answered something else than asked");
-    handle = {*pid, token, command.log.empty(), command.apart};
+    handle = {*pid, token, command.log.empty(), command.separate_streams};
   });
 }
 

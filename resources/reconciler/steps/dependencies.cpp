@@ -54,7 +54,7 @@ Decision Dependencies::await(const Subject& s, const RoleType& role) {
   return Decision::pass();
 }
 
-// A stalled instance of a dispensable role is not awaited as long as another one is ready.
+// A stalled instance of an `allow_partial` role is not awaited as long as another one is ready.
 std::optional<std::size_t> Dependencies::first_not_ready(std::size_t resource,
                                                          const RoleName& role) {
   const auto [found, added] = not_ready_.try_emplace(role);
@@ -69,7 +69,7 @@ std::optional<std::size_t> Dependencies::first_not_ready(std::size_t resource,
     const Subject s = ctx_.subject(resource, which);
     if (is_ready(s, static_cast<std::size_t>(at - roles.begin()))) {
       one_is_ready = true;
-    } else if (!desired.type->role(role)->dispensable || !is_stalled(ctx_, s, role)) {
+    } else if (!desired.type->role(role)->allow_partial || !is_stalled(ctx_, s, role)) {
       return first = which;
     } else if (!first) {
       first = which;
@@ -116,7 +116,7 @@ std::vector<std::size_t> Dependencies::placement_order(const DesiredResource& de
   if (rules.empty()) return order;
   const auto has_affinity = [&](const RoleName& role) {
     const auto found = rules.find(role);
-    return found != rules.end() && !found->second.with.empty();
+    return found != rules.end() && !found->second.affinity.empty();
   };
   std::stable_partition(order.begin(), order.end(), [&](std::size_t which) {
     const auto& own = desired.instances[which].roles;

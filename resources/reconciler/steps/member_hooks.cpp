@@ -71,7 +71,7 @@ Decision join_members(Context& ctx, const Subject& s, const RoleName& on, const 
     }
     const Member member{one.name, role.name, one.address, position_in(one, role.name)};
     return ctx.emit(s.name, s.vm->host,
-                    make_tell(s.desired, s.instance, on, ScriptKind::join, member,
+                    make_member_hook(s.desired, s.instance, on, ScriptKind::join, member,
                               s.vm->incarnation, std::move(*digest)),
                     std::move(reason));
   }
@@ -119,7 +119,7 @@ Decision run_leave(Context& ctx, const Subject& s) {
     if (!can_run_leave(s.desired, *s.vm, joined.on)) continue;
     if (ctx.requeue_retry(joined.failure)) continue;
     return ctx.emit(s.name, s.vm->host,
-                    make_tell(s.desired, s.instance, joined.on, ScriptKind::leave, member,
+                    make_member_hook(s.desired, s.instance, joined.on, ScriptKind::leave, member,
                               s.vm->incarnation, "-"),
                     joined.failure.count > 0
                         ? "its last leave failed: " + brief(joined.failure.error)
@@ -130,7 +130,7 @@ Decision run_leave(Context& ctx, const Subject& s) {
 
 Decision run_join(Context& ctx, const Subject& s) {
   for (const RoleType& role : s.desired.type->roles) {
-    for (const Edge& edge : role.edges) {
+    for (const Edge& edge : role.member_of) {
       if (!edge.join || position_in(s.instance, edge.on) == 0) continue;
       if (!can_run_join(s.desired, s.which, *s.vm, edge.on)) continue;
       if (const Decision decision = join_members(ctx, s, edge.on, role)) return decision;
@@ -152,7 +152,7 @@ Decision report_member_backoff(Context& ctx, const Subject& s) {
 
 Decision report_pending_join(Context& ctx, const Subject& s) {
   for (const RoleType& role : s.desired.type->roles) {
-    for (const Edge& edge : role.edges) {
+    for (const Edge& edge : role.member_of) {
       if (!edge.join || position_in(s.instance, edge.on) == 0) continue;
       const bool checked = s.desired.type->role(edge.on)->check.has_value();
       if (!checked || role_of(*s.vm, edge.on).health != Health::unknown) continue;

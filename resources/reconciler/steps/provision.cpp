@@ -38,7 +38,7 @@ Decision start_role(Context& ctx, Dependencies& dependencies, const Subject& s, 
   const std::string& inputs = s.wanted.start_digests[i];
   if (is_started(role, *s.vm, inputs)) return Decision::pass();
   const RoleObserved& seen = role_of(*s.vm, role.name);
-  if (seen.start.count >= role.tries) {
+  if (seen.start.count >= role.max_attempts) {
     return trip_breaker(ctx, s, i,
                         "start failed " + times(seen.start.count) + ": " + brief(seen.start.error));
   }
@@ -46,7 +46,7 @@ Decision start_role(Context& ctx, Dependencies& dependencies, const Subject& s, 
     return decision;
   if (const Decision decision = dependencies.await(s, role)) return decision;
   return ctx.emit(s.name, s.vm->host,
-                  make_run(s.desired, s.instance, role.name, ScriptKind::start, s.vm->incarnation),
+                  make_run_script(s.desired, s.instance, role.name, ScriptKind::start, s.vm->incarnation),
                   role_start_reason(seen, inputs));
 }
 
@@ -66,17 +66,17 @@ Decision await_guest(Context& ctx, const Subject& s) {
   if (!vm.network_digest.empty()) {
     return ctx.wait(s.name, ReasonCode::guest_unresponsive,
                     (by_ssh ? "its sshd" : "its guest agent") +
-                        std::string(" has not answered for ") + in_words(silence) +
+                        std::string(" has not answered for ") + format_duration(silence) +
                         ": its services may be well, so nothing is done; if it hangs, look with " +
                         console + " and end it with virsh reset");
   }
   if (silence < timeout) {
     ctx.requeue(vm.since + timeout);
     return ctx.wait(s.name, ReasonCode::guest_booting,
-                    "its guest is booting, for " + in_words(silence));
+                    "its guest is booting, for " + format_duration(silence));
   }
   return ctx.block(s.name, ReasonCode::guest_unresponsive,
-                   "its guest has not answered for " + in_words(silence) + ": does it boot, and " +
+                   "its guest has not answered for " + format_duration(silence) + ": does it boot, and " +
                        (by_ssh ? "does its sshd listen at " + s.instance.address
                                : std::string("is the QEMU guest agent in its image")) +
                        "? Look with " + console);

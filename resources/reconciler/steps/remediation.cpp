@@ -37,7 +37,7 @@ Decision apply_restart_policy(Context& ctx, Dependencies& dependencies, const Su
     return ctx.block(s.name, ReasonCode::health_check_failed,
                      failing + "; it has no start to be run again");
   }
-  if (!restarts_left && seen.restarts >= role.tries) {
+  if (!restarts_left && seen.restarts >= role.max_attempts) {
     return trip_breaker(ctx, s, i, restarted + " in vain" + on_new_disk);
   }
   const Time next = seen.last_restart + backoff(seen.restarts);
@@ -45,9 +45,9 @@ Decision apply_restart_policy(Context& ctx, Dependencies& dependencies, const Su
     ctx.requeue(next);
     return ctx.wait(s.name, ReasonCode::health_check_failed,
                     restarted + " already" + (vm.resets > 0 ? " and reset" : "") + on_new_disk +
-                        ", next try in " + in_words(next - ctx.cluster.now));
+                        ", next try in " + format_duration(next - ctx.cluster.now));
   }
-  RunScript again = make_run(s.desired, s.instance, role.name, ScriptKind::start, vm.incarnation);
+  RunScript again = make_run_script(s.desired, s.instance, role.name, ScriptKind::start, vm.incarnation);
   again.repairs = true;
   return ctx.emit(s.name, vm.host, std::move(again), failing);
 }

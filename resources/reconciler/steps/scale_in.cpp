@@ -19,7 +19,7 @@ constexpr Duration reader_timeout = std::chrono::seconds(10);
 // True when the role is restarted whenever the other instance comes or goes.
 bool reads(const RoleType& role, const Instance& other) {
   return role.start && std::ranges::any_of(other.roles, [&](const RoleName& name) {
-           return role.reads.contains(name);
+           return role.subscribe.contains(name);
          });
 }
 
@@ -38,7 +38,7 @@ std::optional<Time> paused_drain_deadline(const DesiredResource& desired, const 
   for (const RoleName& name : surplus.roles) {
     const RoleType& role = *desired.type->role(name);
     const bool is_known =
-        std::ranges::any_of(role.edges, joins) || role_of(vm, name).drain.count > 0;
+        std::ranges::any_of(role.member_of, joins) || role_of(vm, name).drain.count > 0;
     if (role.drain && is_known) until = std::max(until, {vm.since + role.drain->deadline});
   }
   return until;
@@ -64,7 +64,7 @@ JoinStatus membership_of(const Context& ctx, std::size_t resource, const Instanc
   const DesiredResource& desired = ctx.cluster.desired[resource];
   JoinStatus status;
   for (const RoleName& role : surplus.roles) {
-    for (const Edge& edge : desired.type->role(role)->edges) {
+    for (const Edge& edge : desired.type->role(role)->member_of) {
       for (std::size_t which = 0; edge.join && which < desired.instances.size(); ++which) {
         if (position_in(desired.instances[which], edge.on) == 0) continue;
         const Subject joiner = ctx.subject(resource, which);

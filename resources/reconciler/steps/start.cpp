@@ -228,7 +228,7 @@ Decision try_start(Context& ctx, ImageDistribution& images, const Subject& s) {
         s.name, ReasonCode::boot_grace_period,
         "host " + late->name +
             " has not been heard since the site was down, and may have its disk: " + "waits " +
-            in_words(until - ctx.cluster.now) +
+            format_duration(until - ctx.cluster.now) +
             " for it to boot (if it will not: agentctl confirm-lost " + late->name + ")");
   }
   const Observed& disk = choose_disk(ctx, s);

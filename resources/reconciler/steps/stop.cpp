@@ -34,7 +34,7 @@ Decision stop_role(Context& ctx, const DesiredResource& desired, const Instance&
                     "waits for " + dependent->name.value + " to stop");
   }
   return ctx.emit(instance.name, vm.host,
-                  make_run(desired, instance, role, ScriptKind::stop, vm.incarnation),
+                  make_run_script(desired, instance, role, ScriptKind::stop, vm.incarnation),
                   failure.count > 0 ? "its last stop failed: " + brief(failure.error) : why);
 }
 
@@ -59,11 +59,11 @@ Decision drain_roles(Context& ctx, const DesiredResource& desired, const Instanc
     const auto until = drain_deadline(role, vm, now);
     if (!until || *until <= now) continue;
     ctx.requeue(*until);
-    const std::string left = "; it is stopped at the latest in " + in_words(*until - now);
+    const std::string left = "; it is stopped at the latest in " + format_duration(*until - now);
     if (!vm.guest_answers) {
       return ctx.wait(instance.name, ReasonCode::draining,
                       "is to be drained, but its guest agent has not answered for " +
-                          in_words(now - vm.since) + left);
+                          format_duration(now - vm.since) + left);
     }
     const Failure& busy = role_of(vm, *name).drain;
     const Time next = busy.last + role.drain->every;
@@ -72,7 +72,7 @@ Decision drain_roles(Context& ctx, const DesiredResource& desired, const Instanc
       return ctx.wait(instance.name, ReasonCode::draining, "drains: " + brief(busy.error) + left);
     }
     return ctx.emit(instance.name, vm.host,
-                    make_run(desired, instance, *name, ScriptKind::drain, vm.incarnation),
+                    make_run_script(desired, instance, *name, ScriptKind::drain, vm.incarnation),
                     busy.count > 0 ? "it has not drained yet: " + brief(busy.error) : why);
   }
   return Decision::pass();

@@ -70,7 +70,7 @@ std::optional<DirectKernel> read_sidecar(const std::string& path) {
   }
   if (fields["kernel"].empty() && tree.ok()) {
     tree.diagnostics.push_back(
-        manifests::mistake({path, 1, 1}, "kernel", "the path of a kernel is required"));
+        manifests::error_at({path, 1, 1}, "kernel", "the path of a kernel is required"));
   }
   if (!tree.ok()) refuse(to_string(tree.diagnostics.front()));
   const auto folder = fs::path(path).parent_path();

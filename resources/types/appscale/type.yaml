@@ -10,14 +10,14 @@ attributes:
   app_email: {kind: string, default: "", summary: e-mail address of the first administrator}
   app_password: {kind: string, default: "", secret: true, summary: its password}
   # AppScale's own default: as many as there are databases, 3 of more than 3.
-  replication: {kind: integer, min: 1, most_of: database, summary: databases that keep each datum}
+  replication: {kind: integer, min: 1, max_from_role: database, summary: databases that keep each datum}
 roles:
   controller:
     count: 1
     after: [servers]
-    reads: [controller, servers]
+    subscribe: [controller, servers]
     start: {run: controller-start, timeout: 900s}
-    check: {run: controller-check, every: 5s, timeout: 5s, failures: 3}
+    health_check: {run: controller-check, interval: 5s, timeout: 5s, failure_threshold: 3}
     stop: {run: controller-stop, timeout: 300s}
   servers: {count: 0..}       # a controller without is a whole platform
   master:
@@ -25,14 +25,14 @@ roles:
     stateful: true            # it has the deployment's keys and the uploaded applications
     after: [appengine, compute, database, login, open, zookeeper, memcache,
             rabbitmq, taskqueue, search, search2, load_balancer]
-    reads: [master, appengine, compute, database, login, open, zookeeper, memcache,
+    subscribe: [master, appengine, compute, database, login, open, zookeeper, memcache,
             rabbitmq, taskqueue, search, search2, load_balancer]
     start: {run: controller-start, timeout: 900s}
-    check: {run: controller-check, every: 5s, timeout: 5s, failures: 3}
+    health_check: {run: controller-check, interval: 5s, timeout: 5s, failure_threshold: 3}
     stop: {run: controller-stop, timeout: 300s}
-  appengine: {count: 1.., never_below: 1}
-  compute: {count: 1.., never_below: 1}  # what the last tools call appengine
-  database: {count: 1.., never_below: 1, stateful: true}  # for the tools of 2012 the first is the db_master
+  appengine: {count: 1.., min_instances: 1}
+  compute: {count: 1.., min_instances: 1}  # what the last tools call appengine
+  database: {count: 1.., min_instances: 1, stateful: true}  # for the tools of 2012 the first is the db_master
   login: {count: 0..1}
   open: {count: 0..}
   zookeeper: {count: 0.., stateful: true}
@@ -47,7 +47,7 @@ layouts:
   - [controller, servers]
   - [master, appengine, database, login, open, zookeeper, memcache, rabbitmq]
   - [master, compute, database, open, zookeeper, memcache, taskqueue, search, search2, load_balancer]
-apart:
+exclusive_roles:
   - [controller, servers]
 composites:
   controller: [shadow, load_balancer, database, memcache, login, zookeeper, rabbitmq]
@@ -55,6 +55,6 @@ composites:
   master: [shadow, load_balancer]
   login: [load_balancer]
   appengine: [load_balancer]
-taken_by: {login: master, zookeeper: master, rabbitmq: master, memcache: appengine,
+fallback_roles: {login: master, zookeeper: master, rabbitmq: master, memcache: appengine,
            appengine: controller}
-shared_machines: true      # a whole platform on one machine is how it is tried out
+shared_vms: true      # a whole platform on one machine is how it is tried out

@@ -10,18 +10,18 @@ attributes:
 roles:
   head:
     count: 1
-    reads: [head, compute]
+    subscribe: [head, compute]
     start: {run: start, timeout: 120s}
-    check: {run: check, every: 5s, timeout: 15s, failures: 3}
+    health_check: {run: check, interval: 5s, timeout: 15s, failure_threshold: 3}
     stop: {run: stop, timeout: 60s}
     stateful: true
   compute:
     count: 1..
     after: [head]
-    reads: [head, compute]
+    subscribe: [head, compute]
     start: {run: start, timeout: 120s}
-    check: {run: check, every: 5s, timeout: 15s, failures: 3}
+    health_check: {run: check, interval: 5s, timeout: 15s, failure_threshold: 3}
     stop: {run: stop, timeout: 60s}
-    drain: {run: compute-drain, every: 10s, timeout: 60s, deadline: 1440m}
+    drain: {run: compute-drain, interval: 10s, timeout: 60s, deadline: 1440m}
     metrics: compute-metrics
-    edges: {head: {join: {run: compute-join, timeout: 60s}, leave: {run: start, timeout: 120s}}}
+    member_of: {head: {join: {run: compute-join, timeout: 60s}, leave: {run: start, timeout: 120s}}}

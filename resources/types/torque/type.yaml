@@ -8,18 +8,18 @@ roles:
   head:
     count: 1
     stateful: true
-    reads: [compute]          # its nodes: `start` creates those it does not have
+    subscribe: [compute]          # its nodes: `start` creates those it does not have
     start: {run: head-start, timeout: 600s}  # A few commands for each node, of which there may be many.
-    check: {run: head-check, every: 5s, timeout: 10s, failures: 3}
+    health_check: {run: head-check, interval: 5s, timeout: 10s, failure_threshold: 3}
     stop: {run: head-stop, timeout: 120s}
     metrics: head-metrics
   compute:
     count: 1..
     after: [head]
-    reads: [head]
+    subscribe: [head]
     start: compute-start
-    check: {run: compute-check, every: 5s, timeout: 10s, failures: 3}
+    health_check: {run: compute-check, interval: 5s, timeout: 10s, failure_threshold: 3}
     stop: {run: compute-stop, timeout: 60s}
-    drain: {run: compute-drain, every: 10s, timeout: 60s, deadline: 1440m}
+    drain: {run: compute-drain, interval: 10s, timeout: 60s, deadline: 1440m}
     metrics: compute-metrics
-    edges: {head: {join: {run: compute-join, timeout: 60s}, leave: {run: compute-leave, timeout: 240s}}}
+    member_of: {head: {join: {run: compute-join, timeout: 60s}, leave: {run: compute-leave, timeout: 240s}}}

@@ -16,23 +16,23 @@ roles:
     count: 1
     stateful: true
     start: {run: database-start, timeout: 900s}  # After a power cut a large one takes its time.
-    check: {run: database-check, every: 5s, timeout: 3s, failures: 3}
+    health_check: {run: database-check, interval: 5s, timeout: 3s, failure_threshold: 3}
     stop: database-stop
   server:
     count: 1..
     after: [database]
-    reads: [database]
-    dispensable: true  # One that cannot be had must not keep the balancer from the others.
+    subscribe: [database]
+    allow_partial: true  # One that cannot be had must not keep the balancer from the others.
     start: server-start
-    check: {run: server-check, every: 2s, timeout: 5s, failures: 3}
+    health_check: {run: server-check, interval: 2s, timeout: 5s, failure_threshold: 3}
     stop: server-stop
     metrics: metrics
   balancer:
     count: 1
     after: [server]
-    reads: [server]
+    subscribe: [server]
     start: balancer-start
-    check: {run: balancer-check, every: 2s, timeout: 10s, failures: 3}
+    health_check: {run: balancer-check, interval: 2s, timeout: 10s, failure_threshold: 3}
     stop: balancer-stop
     metrics: metrics
 layouts: []

@@ -338,7 +338,7 @@ TEST_F(RouterTest, RefuseAddressesThatGuestsOfThisSiteCannotHave) {
       "plain.site.app: 10.0.0.254 is the gateway of the network lab",
       "plain.site.app: 10.0.0.255 is the broadcast address of the network lab",
       "plain.site.app: 10.0.1.1 is in no network of this site (lab 10.0.0.0/24)"};
-  EXPECT_EQ(test::texts(std::get<api::ErrorView>(view).mistakes()), expected);
+  EXPECT_EQ(test::texts(std::get<api::ErrorView>(view).errors()), expected);
   EXPECT_TRUE(written_.empty());
   EXPECT_EQ(ask("POST", "/v1/plan", test::json(request))->status, 409);
   EXPECT_EQ(ask("POST", "/v1/apply", test::json(plain("site", "10.0.0.1")))->status, 200);
@@ -400,7 +400,7 @@ TEST_F(RouterTest, NameWhatTheSiteHasAlready) {
   const auto refused = ask("POST", "/v1/apply", test::json(request));
   ASSERT_TRUE(refused);
   const auto view = api::from_json<api::ErrorView>(refused->body);
-  EXPECT_EQ(test::texts(std::get<api::ErrorView>(view).mistakes()),
+  EXPECT_EQ(test::texts(std::get<api::ErrorView>(view).errors()),
             (std::vector<std::string>{"m.yaml:4:9: 10.0.0.1: used by old-app-1, which the site has "
                                       "already, and by new-app-1"}));
 }

@@ -86,7 +86,7 @@ TEST(WebAccess, KnowsWhoeverHasAToken) {
 TEST(WebAccess, ReadsTokensThatNobodyElseCanRead) {
   const test::ScratchFolder folder;
   const std::string path = folder.path + "/tokens";
-  const auto mistake = [&](const std::string& text, mode_t mode) -> std::string {
+  const auto load_result = [&](const std::string& text, mode_t mode) -> std::string {
     std::ofstream(path) << text;
     ::chmod(path.c_str(), mode);
     try {
@@ -96,13 +96,13 @@ TEST(WebAccess, ReadsTokensThatNobodyElseCanRead) {
     }
   };
   const std::string good = "# Prometheus\nreader " + reader + "\n\noperator " + admin + " # Ana\n";
-  EXPECT_EQ(mistake(good, 0600), "2 tokens");
-  EXPECT_EQ(mistake(good, 0640), path + " may be read by others; run: chmod 600 " + path);
-  EXPECT_EQ(mistake("root " + admin, 0600),
+  EXPECT_EQ(load_result(good, 0600), "2 tokens");
+  EXPECT_EQ(load_result(good, 0640), path + " may be read by others; run: chmod 600 " + path);
+  EXPECT_EQ(load_result("root " + admin, 0600),
             path + ":1: must be 'reader SECRET' or 'operator SECRET'");
-  EXPECT_EQ(mistake("\nreader short", 0600),
+  EXPECT_EQ(load_result("\nreader short", 0600),
             path + ":2: the secret is too short; make one with: openssl rand -hex 32");
-  EXPECT_EQ(mistake("", 0600), path + " has no token");
+  EXPECT_EQ(load_result("", 0600), path + " has no token");
 }
 
 }  // namespace

@@ -54,7 +54,7 @@ class MembershipTest : public ::testing::Test {
 
 TEST_F(MembershipTest, AHostIsAddedWithoutAVote) {
   const MembersJudged judged = judge(add("node4", 4));
-  EXPECT_TRUE(judged.mistakes.empty());
+  EXPECT_TRUE(judged.errors.empty());
   ASSERT_EQ(judged.members.size(), 4U);
   EXPECT_FALSE(judged.members.back().voter);
   EXPECT_TRUE(judged.warnings.empty());
@@ -65,7 +65,7 @@ TEST_F(MembershipTest, AHostIsNotAddedWithAVote) {
   api::HostChange change = add("node4", 4);
   change.set_voter("yes");
   const MembersJudged judged = judge(change);
-  EXPECT_EQ(judged.mistakes.size(), 1U);
+  EXPECT_EQ(judged.errors.size(), 1U);
   EXPECT_NE(judged.next.find("host set node4 --voter yes"), std::string::npos);
 }
 
@@ -73,7 +73,7 @@ TEST_F(MembershipTest, AHostBecomesAWitness) {
   api::HostChange change = on("set", "node3");
   change.set_witness(true);
   const MembersJudged judged = judge(change);
-  EXPECT_TRUE(judged.mistakes.empty());
+  EXPECT_TRUE(judged.errors.empty());
   EXPECT_TRUE(judged.members.back().witness);
   EXPECT_TRUE(judged.members.back().voter);
 }
@@ -85,13 +85,13 @@ TEST_F(MembershipTest, AHostWithVmsBecomesNoWitness) {
   change.set_force(true);
   ties_[HostId{3}] = {true, false, {"web-server-1"}, true, true};
   MembersJudged judged = judge(change);
-  ASSERT_EQ(judged.mistakes, std::vector<std::string>{"it still has web-server-1"});
+  ASSERT_EQ(judged.errors, std::vector<std::string>{"it still has web-server-1"});
   EXPECT_NE(judged.next.find("agentctl drain node3"), std::string::npos);
   ties_[HostId{3}] = {false, true, {}, false, false};
-  EXPECT_EQ(judge(change).mistakes.size(), 1U) << "it may come back with what it had";
+  EXPECT_EQ(judge(change).errors.size(), 1U) << "it may come back with what it had";
   ties_[HostId{3}] = {true, false, {}, true, true};
   judged = judge(change);
-  EXPECT_TRUE(judged.mistakes.empty());
+  EXPECT_TRUE(judged.errors.empty());
   EXPECT_EQ(judged.leaves, HostId{3}) << "it gets nothing while that is stored";
 }
 
@@ -99,11 +99,11 @@ TEST_F(MembershipTest, AWitnessWithoutAHypervisorNeedsAWord) {
   api::HostChange change = on("set", "node3");
   change.set_witness(true);
   ties_[HostId{3}] = {false, false, {}, true, true};  // It was booted without one: it has nothing.
-  EXPECT_TRUE(judge(change).mistakes.empty());
+  EXPECT_TRUE(judge(change).errors.empty());
   ties_[HostId{3}] = {false, false, {}, true, false};
-  EXPECT_EQ(judge(change).mistakes.size(), 1U);
+  EXPECT_EQ(judge(change).errors.size(), 1U);
   change.set_force(true);
-  EXPECT_TRUE(judge(change).mistakes.empty());
+  EXPECT_TRUE(judge(change).errors.empty());
 }
 
 // Of an ordinary host that cannot say what it has, nobody knows that a VM does not run there.
@@ -116,7 +116,7 @@ TEST_F(MembershipTest, AWitnessWithoutAHypervisorStaysOneWithoutItsVote) {
   EXPECT_FALSE(judge(change).members.back().witness) << "its hypervisor answers";
   ties_[HostId{3}] = {};
   const MembersJudged judged = judge(change);
-  EXPECT_TRUE(judged.mistakes.empty());
+  EXPECT_TRUE(judged.errors.empty());
   EXPECT_FALSE(judged.members.back().voter);
   EXPECT_TRUE(judged.members.back().witness);
 }
@@ -125,43 +125,43 @@ TEST_F(MembershipTest, WhatIsTakenIsRefusedAllAtOnce) {
   api::HostChange change = add("node1", 2);
   change.set_address("10.0.0.3");
   change.set_key(members_.key(HostId{3}));
-  EXPECT_EQ(judge(change).mistakes.size(), 4U) << "id, address, key, name";
+  EXPECT_EQ(judge(change).errors.size(), 4U) << "id, address, key, name";
   change.set_key("short");
-  EXPECT_FALSE(judge(change).mistakes.empty());
+  EXPECT_FALSE(judge(change).errors.empty());
 }
 
 TEST_F(MembershipTest, TheLastVoterStays) {
   members_ = Members({{HostId{1}, "node1", true}, {HostId{2}, "node2", false}});
   api::HostChange change = on("set", "node1");
   change.set_voter("no");
-  EXPECT_EQ(judge(change).mistakes,
+  EXPECT_EQ(judge(change).errors,
             (std::vector<std::string>{"no host is a voter: at least 1 must be"}));
 }
 
 TEST_F(MembershipTest, AHostThatRunsSomethingIsNotRemoved) {
   ties_[HostId{2}] = {true, false, {"web-server-1"}};
   const MembersJudged judged = judge(on("remove", "node2"));
-  ASSERT_EQ(judged.mistakes.size(), 1U);
-  EXPECT_EQ(judged.mistakes[0], "it still has web-server-1");
+  ASSERT_EQ(judged.errors.size(), 1U);
+  EXPECT_EQ(judged.errors[0], "it still has web-server-1");
   EXPECT_FALSE(judged.next.empty());
   api::HostChange forced = on("remove", "node2");
   forced.set_force(true);
-  EXPECT_FALSE(judge(forced).mistakes.empty()) << "it is not off: it answers";
+  EXPECT_FALSE(judge(forced).errors.empty()) << "it is not off: it answers";
 }
 
 TEST_F(MembershipTest, ASilentHostIsRemovedWhenItIsLostOrSaidToBeOff) {
   ties_[HostId{2}] = {false, false, {}};
-  EXPECT_FALSE(judge(on("remove", "node2")).mistakes.empty()) << "unknown is not down";
+  EXPECT_FALSE(judge(on("remove", "node2")).errors.empty()) << "unknown is not down";
   api::HostChange forced = on("remove", "node2");
   forced.set_force(true);
-  EXPECT_FALSE(judge(forced).mistakes.empty()) << "no word shortens the wait for its permit's end";
+  EXPECT_FALSE(judge(forced).errors.empty()) << "no word shortens the wait for its permit's end";
   // What is left runs on when isolated, or has a shared disk: being lost proves nothing of it.
   ties_[HostId{2}] = {false, true, {"web-server-1"}};
-  EXPECT_FALSE(judge(on("remove", "node2")).mistakes.empty());
-  EXPECT_TRUE(judge(forced).mistakes.empty());
+  EXPECT_FALSE(judge(on("remove", "node2")).errors.empty());
+  EXPECT_TRUE(judge(forced).errors.empty());
   ties_[HostId{2}] = {false, true, {}};
   const MembersJudged judged = judge(on("remove", "node2"));
-  EXPECT_TRUE(judged.mistakes.empty());
+  EXPECT_TRUE(judged.errors.empty());
   EXPECT_EQ(judged.leaves, HostId{2});
   EXPECT_EQ(judged.members.size(), 2U);
 }
@@ -170,10 +170,10 @@ TEST_F(MembershipTest, AnotherMachineTakesTheNumberOfALostOne) {
   ties_[HostId{3}] = {false, true, {}};
   api::HostChange change = on("replace", "node3");
   change.set_key(members_.key(HostId{3}));
-  EXPECT_FALSE(judge(change).mistakes.empty()) << "the same key";
+  EXPECT_FALSE(judge(change).errors.empty()) << "the same key";
   change.set_key(generate_keys().public_key);
   const MembersJudged judged = judge(change);
-  EXPECT_TRUE(judged.mistakes.empty());
+  EXPECT_TRUE(judged.errors.empty());
   EXPECT_EQ(judged.members.back().key, change.key());
   EXPECT_TRUE(judged.members.back().voter);
 }
@@ -182,14 +182,14 @@ TEST_F(MembershipTest, ARecoveryNamesHostsOfTheSiteAndNotItself) {
   auto request = test::make<api::RecoverRequest>(test::Texts{"node2", "node9", "node1"},
                                                  test::Texts{"node3=10.0.0.33", "x", "node8=a"});
   RecoveryJudged judged = judge_recovery(request, members_, "node1");
-  EXPECT_EQ(judged.mistakes.size(), 4U);
+  EXPECT_EQ(judged.errors.size(), 4U);
   request = test::make<api::RecoverRequest>(test::Texts{"node2"}, test::Texts{"node3=10.0.0.2"});
   judged = judge_recovery(request, members_, "node1");
-  ASSERT_EQ(judged.mistakes.size(), 1U) << "node2's";
+  ASSERT_EQ(judged.errors.size(), 1U) << "node2's";
   request =
       test::make<api::RecoverRequest>(test::Texts{"node2"}, test::Texts{"node3=10.0.0.33:7401"});
   judged = judge_recovery(request, members_, "node1");
-  EXPECT_EQ(judged.mistakes, std::vector<std::string>{});
+  EXPECT_EQ(judged.errors, std::vector<std::string>{});
   EXPECT_EQ(judged.members[2].address, "10.0.0.33:7401");
   EXPECT_EQ(judged.lost, std::set<HostId>{HostId{2}});
   EXPECT_EQ(judged.names_lost, std::vector<std::string>{"node2"});
@@ -199,7 +199,7 @@ TEST_F(MembershipTest, ARecoveryNamesHostsOfTheSiteAndNotItself) {
 TEST_F(MembershipTest, OneChangeAtATime) {
   members_ = election::joint(members_, {members_.all()[0], members_.all()[1]}, Stamp{{1, {}}, 1});
   ASSERT_TRUE(members_.changing());
-  EXPECT_FALSE(judge(add("node4", 4)).mistakes.empty());
+  EXPECT_FALSE(judge(add("node4", 4)).errors.empty());
 }
 
 TEST_F(MembershipTest, ANameThatIsNoneIsAnsweredByThoseThatAre) {

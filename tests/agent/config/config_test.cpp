@@ -37,40 +37,40 @@ ConfigRead read(const std::string& text) {
   return read_config(text, "agentd.yaml", [](const std::string&) { return keys(1).secret_key; });
 }
 
-std::string mistakes(const ConfigRead& read) {
+std::string errors_of(const ConfigRead& read) {
   std::string all;
   for (const auto& diagnostic : read.diagnostics) all += to_string(diagnostic) + "\n";
   return all;
 }
 
-std::string mistakes(const std::string& text) { return mistakes(read(text)); }
+std::string errors_of(const std::string& text) { return errors_of(read(text)); }
 
 // Found by fuzzing: the first wrote to the last of no networks.
 TEST(Config, a_key_as_the_table_writes_it_is_unknown) {
   for (const std::string key : {"networks[].bridge", "hosts[].id", "host.id"}) {
-    const std::string why = mistakes(site() + key + ": 1\n");
+    const std::string why = errors_of(site() + key + ": 1\n");
     EXPECT_NE(why.find(key + ": unknown key"), std::string::npos) << why;
   }
 }
 
 TEST(Config, who_may_use_the_control_socket) {
   const ConfigRead least = read(site());
-  ASSERT_TRUE(least.config) << mistakes(least);
+  ASSERT_TRUE(least.config) << errors_of(least);
   EXPECT_EQ(least.config->operators, std::vector<std::string>{"cierzo"});
   EXPECT_FALSE(least.config->operators_given) << "so that the group need not exist";
   EXPECT_TRUE(least.config->readers.empty());
   const ConfigRead given = read(site() + "control: {operators: [ops, admins], readers: staff}\n");
-  ASSERT_TRUE(given.config) << mistakes(given);
+  ASSERT_TRUE(given.config) << errors_of(given);
   EXPECT_EQ(given.config->operators, (std::vector<std::string>{"ops", "admins"}));
   EXPECT_TRUE(given.config->operators_given);
   EXPECT_EQ(given.config->readers, std::vector<std::string>{"staff"});
-  EXPECT_EQ(mistakes(site() + "control: {writers: staff}\n").find("agentd.yaml:7:11: "), 0U);
+  EXPECT_EQ(errors_of(site() + "control: {writers: staff}\n").find("agentd.yaml:7:11: "), 0U);
 }
 
 TEST(Config, the_least_file_has_defaults_for_everything_else) {
   const ConfigRead got = read(site());
-  ASSERT_TRUE(got.config) << mistakes(got);
-  EXPECT_EQ(mistakes(got), "");
+  ASSERT_TRUE(got.config) << errors_of(got);
+  EXPECT_EQ(errors_of(got), "");
   EXPECT_EQ(got.config->self, HostId{1});
   EXPECT_EQ(got.config->name, "node1");
   EXPECT_EQ(got.config->listen, "*:7400");
@@ -96,38 +96,38 @@ TEST(Config, fence_programs_get_their_options_and_no_secrets) {
   };
   const ConfigRead got =
       read(with("{agent: fence_ipmilan, options: {ip: 192.0.2.3, lanplus: 1, passwd_file: /s}}"));
-  ASSERT_TRUE(got.config) << mistakes(got);
+  ASSERT_TRUE(got.config) << errors_of(got);
   ASSERT_TRUE(got.config->hosts[2].fence);
   EXPECT_FALSE(got.config->hosts[0].fence);
   EXPECT_EQ(got.config->hosts[2].fence->agent, "fence_ipmilan");
   EXPECT_EQ(got.config->hosts[2].fence->options.at("lanplus"), "1");
-  const std::string secret = mistakes(with("{agent: a, options: {passwd: s3cret}}"));
+  const std::string secret = errors_of(with("{agent: a, options: {passwd: s3cret}}"));
   EXPECT_NE(secret.find("passwd: no secrets here"), std::string::npos) << secret;
-  EXPECT_NE(mistakes(with("{agent: a, options: {snmp_auth_password: s3cret}}")).find("no secrets"),
+  EXPECT_NE(errors_of(with("{agent: a, options: {snmp_auth_password: s3cret}}")).find("no secrets"),
             std::string::npos);
   EXPECT_EQ(secret.find("s3cret"), std::string::npos) << "nor in what is said about it";
-  EXPECT_NE(mistakes(with("{options: {ip: a}}")).find("fence.agent: required"), std::string::npos);
-  EXPECT_NE(mistakes(with("{agent: a, options: {action: on}}")).find("action: cannot be given"),
+  EXPECT_NE(errors_of(with("{options: {ip: a}}")).find("fence.agent: required"), std::string::npos);
+  EXPECT_NE(errors_of(with("{agent: a, options: {action: on}}")).find("action: cannot be given"),
             std::string::npos);
-  EXPECT_NE(mistakes(with("{agent: a, options: {ip: \"x\\naction=on\"}}")).find("cannot be given"),
+  EXPECT_NE(errors_of(with("{agent: a, options: {ip: \"x\\naction=on\"}}")).find("cannot be given"),
             std::string::npos);
-  EXPECT_NE(mistakes(with("{agent: a, options: [ip]}")).find("must be a mapping"),
+  EXPECT_NE(errors_of(with("{agent: a, options: [ip]}")).find("must be a mapping"),
             std::string::npos);
 }
 
 TEST(Config, recovery_has_defaults_and_bounds) {
   const ConfigRead got = read(site());
-  ASSERT_TRUE(got.config) << mistakes(got);
+  ASSERT_TRUE(got.config) << errors_of(got);
   EXPECT_EQ(got.config->mass_failure_share, 0.5);
   EXPECT_EQ(got.config->starts_max, 0);
   EXPECT_FALSE(got.config->reserve) << "by the number of hosts";
   const ConfigRead set = read(site() + "recovery: {brake: 40%, starts: 8, reserve: 0}\n");
-  ASSERT_TRUE(set.config) << mistakes(set);
+  ASSERT_TRUE(set.config) << errors_of(set);
   EXPECT_EQ(set.config->mass_failure_share, 0.4);
   EXPECT_EQ(set.config->starts_max, 8);
   EXPECT_EQ(set.config->reserve, 0);
   EXPECT_TRUE(read(site() + "recovery: {brake: 100%}\n").config) << "never";
-  EXPECT_NE(mistakes(read(site() + "recovery: {brake: 150%}\n")).find("recovery.brake: must be"),
+  EXPECT_NE(errors_of(read(site() + "recovery: {brake: 150%}\n")).find("recovery.brake: must be"),
             std::string::npos);
 }
 
@@ -161,7 +161,7 @@ TEST(Config, every_key_is_read) {
            "types: /srv/types\n"
            "virtualization: qemu\n"
            "log: {level: debug}\n");
-  ASSERT_TRUE(got.config) << mistakes(got);
+  ASSERT_TRUE(got.config) << errors_of(got);
   const Config& config = *got.config;
   EXPECT_EQ(config.listen, "[::1]:7401");
   EXPECT_EQ(config.hypervisor, "test:///default");
@@ -200,7 +200,7 @@ TEST(Config, the_page_is_for_this_host_unless_others_must_prove_who_they_are) {
   const std::string proof = "certificate: /c.pem, key: /k.pem, tokens: /t";
   for (const std::string address : {"0.0.0.0", "'*:80'", "10.77.0.11:7480", "'[fd00::1]:7480'"}) {
     EXPECT_TRUE(http("listen: " + address + ", " + proof).config) << address;
-    const std::string why = mistakes(http("listen: " + address));
+    const std::string why = errors_of(http("listen: " + address));
     EXPECT_NE(why.find("agentd.yaml:7:8: http.listen: "), std::string::npos) << why;
     EXPECT_NE(why.find("is reached from other hosts: set http.certificate, http.key and "
                        "http.tokens"),
@@ -219,13 +219,13 @@ TEST(Config, what_the_host_keeps_is_a_part_or_all_is_given) {
   EXPECT_EQ(kept.host_memory_kib, 0U);
   EXPECT_EQ(kept.host_cpus, 1);
   EXPECT_EQ(
-      mistakes(site() + "capacity: {memory: 2 GiB, host_memory: 1 GiB, host_cpus: 1}\n"),
+      errors_of(site() + "capacity: {memory: 2 GiB, host_memory: 1 GiB, host_cpus: 1}\n"),
       "agentd.yaml:7:27: capacity.host_memory: counts only without capacity.memory, which says "
       "what VMs may have in all\n");
 }
 
 TEST(Config, all_mistakes_are_told_at_once_where_they_are) {
-  EXPECT_EQ(mistakes("host: {id: 0, name: -x}\n"
+  EXPECT_EQ(errors_of("host: {id: 0, name: -x}\n"
                      "secret_key_file: secret.key\n"
                      "lisen: 10.77.0.11\n"
                      "capacity: {memory: much, cpus: '2'}\n"
@@ -247,7 +247,7 @@ TEST(Config, all_mistakes_are_told_at_once_where_they_are) {
 }
 
 TEST(Config, what_is_missing_is_named) {
-  const std::string told = mistakes("hosts: [{id: 1}]\n");
+  const std::string told = errors_of("hosts: [{id: 1}]\n");
   for (const char* path :
        {"hosts[0].name: required", "hosts[0].address: required", "hosts[0].key: required",
         "secret_key_file: required", "host: required"}) {
@@ -256,7 +256,7 @@ TEST(Config, what_is_missing_is_named) {
 }
 
 TEST(Config, hosts_share_nothing) {
-  const std::string told = mistakes(site() + host_line(3));
+  const std::string told = errors_of(site() + host_line(3));
   EXPECT_NE(told.find("agentd.yaml:7:6: hosts[3].id: 3 is that of hosts[2], too"),
             std::string::npos)
       << told;
@@ -269,10 +269,10 @@ TEST(Config, this_host_is_in_the_list_under_its_name) {
   const std::string text = site();
   std::string other = text;
   EXPECT_NE(
-      mistakes(other.replace(text.find("id: 1"), 5, "id: 9")).find("host.id: 9 is not in hosts[]"),
+      errors_of(other.replace(text.find("id: 1"), 5, "id: 9")).find("host.id: 9 is not in hosts[]"),
       std::string::npos);
   other = text;
-  EXPECT_NE(mistakes(other.replace(text.find("name: node1"), 11, "name: node7"))
+  EXPECT_NE(errors_of(other.replace(text.find("name: node1"), 11, "name: node7"))
                 .find("host.name: is node7, but hosts[] calls host 1 node1"),
             std::string::npos);
 }
@@ -281,18 +281,18 @@ TEST(Config, the_own_key_belongs_to_the_secret_one) {
   const ConfigRead got =
       read_config(site(), "agentd.yaml", [](const std::string&) { return keys(2).secret_key; });
   EXPECT_FALSE(got.config);
-  EXPECT_NE(mistakes(got).find(
+  EXPECT_NE(errors_of(got).find(
                 "hosts[0].key: is not the public key of /etc/cierzo/secret.key, which is " +
                 keys(2).public_key),
             std::string::npos)
-      << mistakes(got);
+      << errors_of(got);
 }
 
 TEST(Config, a_secret_key_that_cannot_be_read_is_a_mistake_with_a_place) {
   const ConfigRead got = read_config(
       site(), "agentd.yaml",
       [](const std::string& path) -> std::string { throw KeyError(path + ": cannot be opened"); });
-  EXPECT_EQ(mistakes(got),
+  EXPECT_EQ(errors_of(got),
             "agentd.yaml:2:1: secret_key_file: /etc/cierzo/secret.key: cannot be opened\n");
 }
 
@@ -300,7 +300,7 @@ TEST(Config, a_key_of_the_manual_page_is_refused) {
   std::string text = site();
   text.replace(text.find(keys(2).public_key), key_characters,
                "Yne@$w-vo<fVvi]a<NY6T1ed:M$fCG*[IaLV{hID");
-  EXPECT_NE(mistakes(text).find("hosts[1].key: is the example of a manual page"),
+  EXPECT_NE(errors_of(text).find("hosts[1].key: is the example of a manual page"),
             std::string::npos);
 }
 
@@ -310,13 +310,13 @@ TEST(Config, an_even_number_of_voters_is_worth_a_warning_not_more) {
   const ConfigRead got = read(text);
   ASSERT_TRUE(got.config);
   EXPECT_FALSE(got.config->hosts[2].voter);
-  EXPECT_NE(mistakes(got).find("warning: hosts: 2 voters survive no more failures than 1 would"),
+  EXPECT_NE(errors_of(got).find("warning: hosts: 2 voters survive no more failures than 1 would"),
             std::string::npos)
-      << mistakes(got);
+      << errors_of(got);
 }
 
 TEST(Config, timing_that_promises_too_much_is_refused) {
-  const std::string told = mistakes(site() + "timing: {permit: 1s, converge: 100ms}\n");
+  const std::string told = errors_of(site() + "timing: {permit: 1s, converge: 100ms}\n");
   EXPECT_NE(told.find("agentd.yaml:7:10: timing.permit: must be at least 3 leases"),
             std::string::npos)
       << told;
@@ -325,7 +325,7 @@ TEST(Config, timing_that_promises_too_much_is_refused) {
 
 TEST(Config, networks_are_networks) {
   const std::string told =
-      mistakes(site() +
+      errors_of(site() +
                "networks:\n"
                "  - {name: a, cidr: 10.78.0.0, bridge: br0}\n"
                "  - {name: a, cidr: 10.79.0.0/16, bridge: br0, gateway: 10.80.0.1}\n"
@@ -352,8 +352,8 @@ TEST(Config, the_help_names_every_key_with_its_default) {
 TEST(Config, a_file_that_is_not_there_is_a_mistake) {
   const ConfigRead got = load_config("/nonexistent/agentd.yaml");
   EXPECT_FALSE(got.config);
-  EXPECT_EQ(mistakes(got), "/nonexistent/agentd.yaml: cannot be read: No such file or directory\n");
-  EXPECT_EQ(mistakes(load_config("/dev/null")), "/dev/null: cannot be read: it is empty\n");
+  EXPECT_EQ(errors_of(got), "/nonexistent/agentd.yaml: cannot be read: No such file or directory\n");
+  EXPECT_EQ(errors_of(load_config("/dev/null")), "/dev/null: cannot be read: it is empty\n");
 }
 
 }  // namespace

@@ -462,7 +462,7 @@ TEST_F(DesiredTest, NamesAResourceThatCannotBeDecoded) {
   for (int again = 0; again < 2; ++again) {
     desired_.update(catalog_);
     EXPECT_EQ(desired_.unreadable(), site_);
-    EXPECT_EQ(desired_.mistakes().size(), 1U);
+    EXPECT_EQ(desired_.errors().size(), 1U);
     EXPECT_TRUE(desired_.resources().empty());
   }
   catalog_.entries["resource/site"] = good;

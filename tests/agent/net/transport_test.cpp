@@ -325,7 +325,7 @@ class Cable {
     return "127.0.0.1:" + std::to_string(acceptor_.local_endpoint().port());
   }
   void cut() { intact_ = false, ++generation_; }
-  void mend() { intact_ = true, ++generation_; }
+  void heal() { intact_ = true, ++generation_; }
 
  private:
   struct Pair {
@@ -385,14 +385,14 @@ TEST_F(TransportTest, a_link_that_was_dark_carries_messages_again_within_a_secon
       io_, [&] { return !second.up(); }, 1800ms))
       << "a half-open connection was not noticed";
   run_for(io_, 3s);
-  cable.mend();
-  const auto mended = std::chrono::steady_clock::now();
+  cable.heal();
+  const auto healed = std::chrono::steady_clock::now();
   const auto arrives = [&] {
     (void)second.transport->send(one, result("again"));
     return first.has("again");
   };
   ASSERT_TRUE(eventually(io_, arrives, 5s));
-  EXPECT_LT(std::chrono::steady_clock::now() - mended, 1500ms);
+  EXPECT_LT(std::chrono::steady_clock::now() - healed, 1500ms);
 }
 
 // Takes connections and drops each after a moment, on a thread of its own: while a link is unmade,

@@ -157,11 +157,11 @@ TEST_F(WorkerTest, ReportsDrainsAndMembers) {
 TEST_F(WorkerTest, AsksAGuestThatHangsApartFromTheOthers) {
   worker_->command(command(1, start_vm(1)));
   ASSERT_TRUE(executor_.run_until([this] { return seen() && seen()->guest_answers; }, 10s));
-  executor_.hanging = {guest_strand(app1), silent_strand(app1)};
+  executor_.hanging = {guest_strand(app1), unresponsive_guest_strand(app1)};
   ASSERT_TRUE(executor_.run_until([this] { return !seen()->guest_answers; }, 30s));
   executor_.run_for(60s);
   EXPECT_NEAR(std::chrono::duration<double>(seen()->since).count(), 60, 1);
-  executor_.hanging = {silent_strand(app1)};
+  executor_.hanging = {unresponsive_guest_strand(app1)};
   executor_.run_for(60s);
   EXPECT_FALSE(seen()->guest_answers) << "it is not asked beside those that answer";
   executor_.hanging.clear();
@@ -173,7 +173,7 @@ TEST_F(WorkerTest, AsksAGuestThatHangsApartFromTheOthers) {
 TEST_F(WorkerTest, AsksAGuestThatHangsMoreAndMoreRarely) {
   worker_->command(command(1, start_vm(1)));
   ASSERT_TRUE(executor_.run_until([this] { return seen() && seen()->guest_answers; }, 10s));
-  executor_.hanging = {guest_strand(app1), silent_strand(app1)};
+  executor_.hanging = {guest_strand(app1), unresponsive_guest_strand(app1)};
   executor_.run_for(30s);
   const int before = executor_.hung;
   executor_.run_for(240s);

@@ -207,10 +207,10 @@ TEST_F(SshTest, runs_scripts_as_the_guest_agent_does) {
 
   GuestCommand person{"cat; echo error >&2; exit 4", {}, "", 20s, true,
                       std::string("a\0\xff\n", 4)};
-  const auto apart = run(person);
-  EXPECT_EQ(apart.output, person.input);
-  EXPECT_EQ(apart.errors, "error\n");
-  EXPECT_EQ(apart.exit_code, 4);
+  const auto separate_streams = run(person);
+  EXPECT_EQ(separate_streams.output, person.input);
+  EXPECT_EQ(separate_streams.errors, "error\n");
+  EXPECT_EQ(separate_streams.exit_code, 4);
   const std::string log = read("log");
   EXPECT_EQ(log.find("Accepted publickey"), log.rfind("Accepted publickey")) << "one connection";
 }
@@ -231,10 +231,10 @@ TEST_F(SshTest, much_that_is_printed_is_bounded) {
   ASSERT_EQ(settled_answer().text, "");
   const std::string loud = "head -c 5000000 /dev/zero | tr '\\0' x";
   EXPECT_EQ(run(loud + "; echo; echo end").last_lines.substr(4090), "xx\nend");
-  const auto apart = run({loud + "; exit 5", {}, "", 20s, true});
-  EXPECT_EQ(apart.exit_code, 5);
-  EXPECT_LE(apart.output.size(), ssh_output_max);
-  EXPECT_GT(apart.output.size(), ssh_output_max / 2);
+  const auto separate_streams = run({loud + "; exit 5", {}, "", 20s, true});
+  EXPECT_EQ(separate_streams.exit_code, 5);
+  EXPECT_LE(separate_streams.output.size(), ssh_output_max);
+  EXPECT_GT(separate_streams.output.size(), ssh_output_max / 2);
 }
 
 TEST_F(SshTest, more_commands_at_once_than_sshd_takes_wait_for_their_turn) {

@@ -29,10 +29,10 @@ std::shared_ptr<const Type> shop_type() {
   static const auto type = read({{"type.yaml", R"(
 type: shop
 roles:
-  database: {count: 1, start: go, stop: halt, check: {run: look, failures: 3}}
-  server:   {count: 0.., after: [database], start: go, stop: halt, check: {run: look}}
+  database: {count: 1, start: go, stop: halt, health_check: {run: look, failure_threshold: 3}}
+  server:   {count: 0.., after: [database], start: go, stop: halt, health_check: {run: look}}
   balancer:
-    {count: 0..1, after: [server], reads: [server], start: go, stop: halt, check: {run: look}}
+    {count: 0..1, after: [server], subscribe: [server], start: go, stop: halt, health_check: {run: look}}
 )"},
                                  {"go", "start"},
                                  {"halt", "stop"},
@@ -44,7 +44,7 @@ std::shared_ptr<const Type> vault_type() {
   static const auto type = read({{"type.yaml", R"(
 type: vault
 roles:
-  store: {count: 1.., start: go, check: {run: look}, stateful: true}
+  store: {count: 1.., start: go, health_check: {run: look}, stateful: true}
 )"},
                                  {"go", "start"},
                                  {"look", "check"}});
@@ -55,7 +55,7 @@ std::shared_ptr<const Type> frail_type() {
   static const auto type = read({{"type.yaml", R"(
 type: frail
 roles:
-  app: {count: 1.., start: go, check: {run: look}, tries: 2}
+  app: {count: 1.., start: go, health_check: {run: look}, max_attempts: 2}
 )"},
                                  {"go", "start"},
                                  {"look", "check"}});
@@ -67,15 +67,15 @@ std::shared_ptr<const Type> farm_type() {
 type: farm
 attributes: {port: {kind: port, default: 80}}
 roles:
-  head: {count: 1, start: go, stop: halt, check: {run: look}}
+  head: {count: 1, start: go, stop: halt, health_check: {run: look}}
   node:
     count: 0..
     after: [head]
     start: go
     stop: halt
-    drain: {run: ask, every: 5s, deadline: 60s}
-    metrics: {run: count, every: 10s}
-    edges: {head: {join: add, leave: remove}}
+    drain: {run: ask, interval: 5s, deadline: 60s}
+    metrics: {run: count, interval: 10s}
+    member_of: {head: {join: add, leave: remove}}
 )"},
                                  {"go", "start"},
                                  {"halt", "stop"},
@@ -92,7 +92,7 @@ std::shared_ptr<const Type> bell_type() {
 type: bell
 roles:
   board: {count: 1}
-  guest: {count: 0.., start: go, edges: {board: {join: add, leave: remove}}}
+  guest: {count: 0.., start: go, member_of: {board: {join: add, leave: remove}}}
 )"},
                                  {"go", "start"},
                                  {"add", "join"},
@@ -105,7 +105,7 @@ std::shared_ptr<const Type> talk_type() {
 type: talk
 roles:
   source: {count: 1, start: go, outputs: {port: {}, token: {secret: true}}}
-  listener: {count: 1.., after: [source], reads: [source], start: go}
+  listener: {count: 1.., after: [source], subscribe: [source], start: go}
   neighbour: {count: 0.., after: [source], start: go, outputs: {port: {}}}
 )"},
                                  {"go", "start"}});
@@ -140,7 +140,7 @@ void FakeCluster::declare(std::shared_ptr<const Resource> resource,
     for (const auto& [role, slots] : merged->slots) {
       for (const Slot& slot : slots) taken.insert(slot.address);
     }
-    keep_leaving(*before->second.resource, *merged, *type, taken);
+    carry_over_leaving_slots(*before->second.resource, *merged, *type, taken);
     resource = std::move(merged);
   }
   desired_[name] = make_desired(std::move(resource), std::move(type), desired_[name].outputs);
@@ -164,8 +164,8 @@ std::string FakeCluster::scale(const std::string& name,
   auto resource = std::make_shared<Resource>(*desired.resource);
   std::string text;
   const Loads loads = loads_of(cluster(), ResourceName{name});
-  for (const auto& mistake : cierzo::scale(*resource, *desired.type, wanted, loads))
-    text += mistake + "\n";
+  for (const auto& error : cierzo::scale(*resource, *desired.type, wanted, loads))
+    text += error + "\n";
   desired = make_desired(std::move(resource), desired.type, desired.outputs);
   return text;
 }

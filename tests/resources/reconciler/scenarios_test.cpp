@@ -152,7 +152,7 @@ class Story {
           all.push_back(Value{Array{word(range), word(image)}, {}});
         }
         value.data = all;
-      } else if (name.find('.') != name.npos) {  // ROLE.apart and the like: below.
+      } else if (name.find('.') != name.npos) {  // ROLE.affinity and the like: below.
         continue;
       } else if (name == "pool") {
         Array all;
@@ -179,15 +179,15 @@ class Story {
     return text;
   }
 
-  // ROLE.apart=required, ROLE.apart_from=NAME,..., ROLE.with=ROLE,...: with what ROLE= has.
+  // ROLE.anti_affinity=required, ROLE.anti_affinity=NAME,..., ROLE.affinity=ROLE,...: with what ROLE= has.
   static void add_rules(const Command& c, manifests::Declaration& declaration) {
     for (manifests::Entry& entry : declaration.attributes) {
       manifests::Hash rules;
-      for (const std::string name : {"apart", "apart_from", "with"}) {
+      for (const std::string name : {"anti_affinity", "affinity"}) {
         const std::string text = c.option(entry.key + "." + name);
         if (text.empty()) continue;
         Value value = word(text);
-        if (name != "apart") {
+        if (text.find(',') != text.npos) {
           Array all;
           for (const std::string& one : split(text)) all.push_back(word(one));
           value.data = all;

@@ -92,7 +92,7 @@ Outcome outcome_of(const std::string& text, const std::string& name) {
                        std::to_string(i.memory_kib) + " KiB\n";
     }
   }
-  std::vector<Claimant> claimants;
+  std::vector<ConflictCandidate> claimants;
   for (const ResourceRead& each : all) {
     if (each.draft.ensure != Ensure::absent) claimants.push_back({&each.draft, &each.places});
   }

@@ -62,8 +62,8 @@ constexpr const char* generic_in_puppet = R"(
 generic { 'mail':
   ensure => running,
   store  => { ip => '10.0.0.5', image => 'web.qcow2', start => "redis-server \"\$1\"\n# \u{20ac}" },
-  front  => { ips => '10.0.0.6-7', image => 'web.qcow2', after => 'store', reads => ['store'],
-              check => { run => 'postfix status', every => '2s', failures => 5 },
+  front  => { ips => '10.0.0.6-7', image => 'web.qcow2', after => 'store', subscribe => ['store'],
+              health_check => { run => 'postfix status', interval => '2s', failure_threshold => 5 },
               stop => 'postfix stop', stateful => true },
 }
 )";
@@ -77,8 +77,8 @@ generic:
       start: |-
         redis-server "$1"
         # €
-    front: {ips: 10.0.0.6-7, image: web.qcow2, after: store, reads: [store],
-            check: {run: postfix status, every: 2s, failures: 5}, stop: postfix stop,
+    front: {ips: 10.0.0.6-7, image: web.qcow2, after: store, subscribe: [store],
+            health_check: {run: postfix status, interval: 2s, failure_threshold: 5}, stop: postfix stop,
             stateful: true}
 )";
 
@@ -98,7 +98,7 @@ TEST(Resource, RolesWithCommandsInTheManifestMakeATypeOfTheirOwn) {
   EXPECT_FALSE(store.check || store.stop);
   const RoleType& front = *own.role(RoleName{"front"});
   EXPECT_EQ(front.after, std::set<RoleName>{{"store"}});
-  EXPECT_EQ(front.reads, std::set<RoleName>{{"store"}});
+  EXPECT_EQ(front.subscribe, std::set<RoleName>{{"store"}});
   EXPECT_EQ(own.scripts.at(front.check->script), "postfix status\n");
   EXPECT_EQ(front.check->every, std::chrono::seconds(2));
   EXPECT_EQ(front.check->failures, 5);
@@ -173,7 +173,7 @@ TEST(Resource, ExamplesForAnySiteAreGoodAndTheirAddressesDoNotClash) {
     resources.push_back(*read.resource);
   }
   const Places places;
-  std::vector<Claimant> claimants;
+  std::vector<ConflictCandidate> claimants;
   for (const Resource& resource : resources) claimants.push_back({&resource, &places});
   EXPECT_EQ(conflicts(claimants), Lines{});
 }
@@ -244,9 +244,9 @@ TEST(Resource, RolesOfAManifestComeAndGoAsThoseOfATypeDo) {
       "    head: {ip: 10.0.0.5, image: a, start: serve, outputs: [url, port]}\n"
       "    node:\n      ips: 10.0.0.6-8\n      image: a\n      start: serve\n"
       "      outputs: {token: {secret: true}}\n"
-      "      drain: {run: ask, every: 1s, deadline: 1m}\n"
-      "      metrics: {run: echo load=0, every: 10s}\n"
-      "      edges: {head: {join: greet, leave: {run: forget, timeout: 5s}}}\n",
+      "      drain: {run: ask, interval: 1s, deadline: 1m}\n"
+      "      metrics: {run: echo load=0, interval: 10s}\n"
+      "      member_of: {head: {join: greet, leave: {run: forget, timeout: 5s}}}\n",
       "g.yaml");
   EXPECT_EQ(read.said, Lines{});
   ASSERT_TRUE(read.own_type);
@@ -260,12 +260,12 @@ TEST(Resource, RolesOfAManifestComeAndGoAsThoseOfATypeDo) {
   EXPECT_EQ(node.drain->deadline, std::chrono::minutes(1));
   EXPECT_EQ(type.scripts.at(node.metrics->script), "echo load=0\n");
   EXPECT_EQ(node.metrics->every, std::chrono::seconds(10));
-  ASSERT_EQ(node.edges.size(), 1U);
-  EXPECT_EQ(node.edges[0].on.value, "head");
-  ASSERT_TRUE(node.edges[0].join && node.edges[0].leave);
-  EXPECT_EQ(type.scripts.at(node.edges[0].join->script), "greet\n");
-  EXPECT_EQ(type.scripts.at(node.edges[0].leave->script), "forget\n");
-  EXPECT_EQ(node.edges[0].leave->timeout, std::chrono::seconds(5));
+  ASSERT_EQ(node.member_of.size(), 1U);
+  EXPECT_EQ(node.member_of[0].on.value, "head");
+  ASSERT_TRUE(node.member_of[0].join && node.member_of[0].leave);
+  EXPECT_EQ(type.scripts.at(node.member_of[0].join->script), "greet\n");
+  EXPECT_EQ(type.scripts.at(node.member_of[0].leave->script), "forget\n");
+  EXPECT_EQ(node.member_of[0].leave->timeout, std::chrono::seconds(5));
 }
 
 TEST(Resource, NothingIsSaidOfAScaleThatTheManifestHasCaughtUpWith) {
@@ -276,11 +276,11 @@ TEST(Resource, NothingIsSaidOfAScaleThatTheManifestHasCaughtUpWith) {
   Resource before = declared("");
   ASSERT_EQ(scale(before, built_in("web"), {{"server", 3}}, {}), Lines{});
   Resource same = declared(""), three = declared(", count: 3"), four = declared(", count: 4");
-  EXPECT_EQ(keep_scaled(before, same, built_in("web")).size(), 1U) << "stays scaled to 3";
+  EXPECT_EQ(carry_over_scaling(before, same, built_in("web")).size(), 1U) << "stays scaled to 3";
   EXPECT_EQ(wanted_count(same, RoleName{"server"}), 3);
-  EXPECT_EQ(keep_scaled(before, three, built_in("web")), Lines{});
+  EXPECT_EQ(carry_over_scaling(before, three, built_in("web")), Lines{});
   EXPECT_EQ(wanted_count(three, RoleName{"server"}), 3);
-  EXPECT_EQ(keep_scaled(before, four, built_in("web")).size(), 1U) << "becomes 4";
+  EXPECT_EQ(carry_over_scaling(before, four, built_in("web")).size(), 1U) << "becomes 4";
   EXPECT_EQ(wanted_count(four, RoleName{"server"}), 4);
 }
 
@@ -306,10 +306,10 @@ TEST(Resource, TheEmptiestAreScaledAwayFirst) {
       (Lines{"w-database-1 10.0.0.1 d.img", "w-server-1 10.0.0.11 a", "w-server-3 10.0.0.13 a",
              "w-server-5 10.0.0.15 a", "w-balancer-1 10.0.0.3 b.img"}));
   Resource applied = declared, fewer = declared;
-  (void)keep_scaled(resource, applied, type);
+  (void)carry_over_scaling(resource, applied, type);
   EXPECT_EQ(applied, resource);
   fewer.slots[server].erase(fewer.slots[server].begin() + 3, fewer.slots[server].end());
-  (void)keep_scaled(resource, fewer, type);
+  (void)carry_over_scaling(resource, fewer, type);
   EXPECT_EQ(wanted_positions(fewer, server), (std::set<int>{1, 2, 3})) << "spared, but needed";
   EXPECT_EQ(used(4, loads), (std::set<int>{1, 2, 3, 5}));
   EXPECT_EQ(used(5, loads), (std::set<int>{1, 2, 3, 4, 5}));
@@ -337,23 +337,23 @@ TEST(Resource, WhatAManifestRemovesLeaves) {
   };
   const Resource before = declared("10.0.0.11-14");
   Resource fewer = declared("10.0.0.11-12");
-  keep_leaving(before, fewer, type, {"10.0.0.14"});
+  carry_over_leaving_slots(before, fewer, type, {"10.0.0.14"});
   EXPECT_EQ(leaving(fewer), Lines{"server 3 10.0.0.13"}) << "14 is somebody else's from now on";
   Resource same = declared("10.0.0.11-12");
-  keep_leaving(fewer, same, type, {});
+  carry_over_leaving_slots(fewer, same, type, {});
   EXPECT_EQ(same, fewer);
   Resource moved = declared("10.0.0.12-14");
-  keep_leaving(before, moved, type, {"10.0.0.12", "10.0.0.13", "10.0.0.14"});
+  carry_over_leaving_slots(before, moved, type, {"10.0.0.12", "10.0.0.13", "10.0.0.14"});
   EXPECT_EQ(leaving(moved), Lines{}) << "names go by positions: the last one's address is in use";
   Resource back = declared("10.0.0.11-13");
-  keep_leaving(fewer, back, type, {"10.0.0.13"});
+  carry_over_leaving_slots(fewer, back, type, {"10.0.0.13"});
   EXPECT_EQ(leaving(back), Lines{});
 
   const Instance idle = expand(declared("10.0.0.11-13"), type).at(3);
   ASSERT_EQ(idle.name.value, "w-server-3");
-  EXPECT_FALSE(forget_left(fewer, {{idle.name, idle}}, {idle.name}));
+  EXPECT_FALSE(prune_leaving_slots(fewer, {{idle.name, idle}}, {idle.name}));
   EXPECT_EQ(leaving(fewer).size(), 1U);
-  EXPECT_TRUE(forget_left(fewer, {{idle.name, idle}}, {}));
+  EXPECT_TRUE(prune_leaving_slots(fewer, {{idle.name, idle}}, {}));
   EXPECT_EQ(fewer, declared("10.0.0.11-12"));
 }
 
@@ -429,7 +429,7 @@ TEST(Resource, RolesSayWhatIsWrongWithThem) {
             "w.yaml:6:50: web.w.server.count: is 3 but there are 2 addresses");
   EXPECT_EQ(said("{ips: 10.0.0.11, image: a, cuont: 3}"),
             "w.yaml:6:40: web.w.server.cuont: unknown field; did you mean 'count'? (accepted: ip, "
-            "ips, image, images, count, stateful, apart, apart_from, with, vm_mem, ...)");
+            "ips, image, images, count, stateful, anti_affinity, affinity, vm_mem, ...)");
   EXPECT_EQ(said("[10.0.0.11, a/b]"),
             "w.yaml:6:25: web.w.server: an image must be an absolute path or the name of a file, "
             "got 'a/b'");

@@ -30,7 +30,7 @@ TEST(Type, BuiltInOnesLoad) {
     EXPECT_EQ(built_in(name).digest.size(), 64U);
   }
   const RoleType& balancer = *built_in("web").role(RoleName{"balancer"});
-  EXPECT_EQ(balancer.reads.count(RoleName{"server"}), 1U);
+  EXPECT_EQ(balancer.subscribe.count(RoleName{"server"}), 1U);
   EXPECT_EQ(balancer.check->every, std::chrono::seconds(2));
 }
 
@@ -46,18 +46,18 @@ TEST(Type, ChangesItsDigestWithAnyFile) {
 TEST(Type, EveryMistakeIsReportedAtOnce) {
   EXPECT_EQ(
       said("type: t\nrols: {}\nroles:\n  a: {count: many, after: [b], start: go}\n"
-           "  c: {chek: x, check: {run: go, every: 5}}\nlayouts: [[a, d]]\n"),
+           "  c: {helth_check: x, health_check: {run: go, interval: 5}}\nlayouts: [[a, d]]\n"),
       "t/type.yaml:2:1: rols: unknown field; did you mean 'roles'? (accepted: type, summary, "
-      "attributes, roles, layouts, apart, composites, taken_by, shared_machines, "
+      "attributes, roles, layouts, exclusive_roles, composites, fallback_roles, shared_vms, "
       "roles_in_manifest)\n"
       "t/type.yaml:4:14: roles.a.count: must be a number, '0..1' or '1..', got 'many'\n"
       "t/type.yaml:4:28: roles.a.after: unknown role 'b'; did you mean 'a'? (accepted: a, c)\n"
       "t/type.yaml:4:39: roles.a.start: there is no script 'go'\n"
-      "t/type.yaml:5:7: roles.c.chek: unknown field; did you mean 'check'? (accepted: count, "
-      "never_below, after, reads, attributes, start, stop, drain, metrics, check, tries, edges, "
-      "outputs, stateful, dispensable)\n"
+      "t/type.yaml:5:7: roles.c.helth_check: unknown field; did you mean 'check'? (accepted: count, "
+      "min_instances, after, reads, attributes, start, stop, drain, metrics, check, tries, edges, "
+      "outputs, stateful, allow_partial)\n"
       "t/type.yaml:5:23: roles.c.check: there is no script 'go'\n"
-      "t/type.yaml:5:40: roles.c.check.every: must be a duration such as 500ms, 5s or 2m, got "
+      "t/type.yaml:5:40: roles.c.health_check.interval: must be a duration such as 500ms, 5s or 2m, got "
       "'5'\n"
       "t/type.yaml:6:15: layouts: unknown role 'd'; did you mean 'a'? (accepted: a, c)\n");
 }

@@ -49,8 +49,8 @@ Applied read(const std::string& manifest) {
     request.types[own.digest] = own.files;
     request.resources.push_back(std::move(*read.resource));
   }
-  for (const auto& mistake : found) {
-    if (mistake.severity == manifests::Severity::error) made.mistakes.push_back(to_string(mistake));
+  for (const auto& error : found) {
+    if (error.severity == manifests::Severity::error) made.errors.push_back(to_string(error));
   }
   made.body = test::json(request);
   return made;

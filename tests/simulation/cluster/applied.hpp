@@ -13,7 +13,7 @@ struct Applied {
   std::string body;                                        // Of the request.
   std::map<std::string, std::set<InstanceName>> declared;  // By resource.
   std::set<InstanceName> stateful;                         // Those with local disks.
-  std::vector<std::string> mistakes;
+  std::vector<std::string> errors;
 };
 
 // Made once for each text: many sites are told the same.

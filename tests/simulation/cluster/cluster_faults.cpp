@@ -138,7 +138,7 @@ class Draw {
         now(fault::Lose{static_cast<double>(random_.below(40)) / 100});
         return then(fault::Lose{0.01});
     }
-    then(fault::Mend{});
+    then(fault::Heal{});
   }
 
   // Into two halves, as where a cable between two rooms breaks.

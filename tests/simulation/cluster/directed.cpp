@@ -96,7 +96,7 @@ Failures late_request_to_continue(const RulesOff& off) {
   calm.site.befall(fault::Switch{});
   calm.site.run_for(4s);
   const auto paused = calm.copies();
-  calm.site.befall(fault::Mend{});
+  calm.site.befall(fault::Heal{});
   const auto renewed = [&] {
     for (const auto& [name, copy] : calm.copies()) {
       if (copy.incarnation != paused.at(name).incarnation) return true;
@@ -108,7 +108,7 @@ Failures late_request_to_continue(const RulesOff& off) {
   calm.site.befall(fault::HangHypervisor{node3, 15s});
   calm.site.befall(fault::Isolate{node3});
   calm.site.run_for(8s);
-  calm.site.befall(fault::Mend{});
+  calm.site.befall(fault::Heal{});
   calm.site.run_for(15s);
   return calm.site.checker().failures();
 }
@@ -151,7 +151,7 @@ Failures replaced_host_comes_back(const RulesOff& off) {
   calm.site.befall(fault::Isolate{node3});
   calm.site.run_for(8s);
   calm.site.befall(fault::HangHypervisor{node3, 5s});
-  calm.site.befall(fault::Mend{});
+  calm.site.befall(fault::Heal{});
   calm.site.run_for(10s);
   return calm.site.checker().failures();
 }
@@ -280,7 +280,7 @@ Failures called_while_it_is_led(const RulesOff& off) {
   must_recover(calm, {"node2"});
   part(calm.site, node2, node5);
   calm.site.run_for(800ms);
-  calm.site.befall(fault::Mend{});
+  calm.site.befall(fault::Heal{});
   for (const HostId host : {node2, node3, node4}) part(calm.site, node1, host);
   part(calm.site, node2, node5);
   calm.site.run_for(20s);
@@ -293,7 +293,7 @@ Failures leader_restarts_while_called(const RulesOff& off) {
   Calm calm(Calm::options(off), manifest(shop), node2);
   part_from_node1(calm);
   must_recover(calm, {"node2"});
-  calm.site.befall(fault::Mend{});
+  calm.site.befall(fault::Heal{});
   calm.site.run_for(5s);
   const Declared more{2, 4};
   const auto reply = calm.site.apply(node2, manifest(more));

@@ -48,7 +48,7 @@ struct Sentence {
     return "cut from " + who(it.from) + " to " + who(it.to);
   }
   std::string operator()(const fault::Switch&) const { return "no host hears another"; }
-  std::string operator()(const fault::Mend&) const { return "every cut mended"; }
+  std::string operator()(const fault::Heal&) const { return "every cut mended"; }
   std::string operator()(const fault::Lose& it) const {
     return std::to_string(static_cast<int>(it.share * 100)) + " % of messages lost";
   }

@@ -59,7 +59,7 @@ struct Cut {  // In this direction only.
 };
 struct Switch {  // Reboots: no host hears another.
 };
-struct Mend {};  // Every cut.
+struct Heal {};  // Every cut.
 struct Lose {    // This share of all messages from now on.
   double share = 0;
 };
@@ -115,7 +115,7 @@ using Fault =
     std::variant<fault::KillAgent, fault::StartAgent, fault::RestartAgent, fault::StopAgent,
                  fault::PowerCut, fault::Boot, fault::LoseDisks, fault::NewMachine, fault::Freeze,
                  fault::Thaw, fault::FreezeHost, fault::ThawHost, fault::Isolate, fault::Cut,
-                 fault::Switch, fault::Mend, fault::Lose, fault::KillGuard, fault::StartGuard,
+                 fault::Switch, fault::Heal, fault::Lose, fault::KillGuard, fault::StartGuard,
                  fault::HangHypervisor, fault::StopHypervisor, fault::StartHypervisor,
                  fault::FailStarts, fault::FailMigrations, fault::FillDisk, fault::FreeDisk,
                  fault::SlowDisk, fault::CrashGuest, fault::RebootGuest, fault::SilenceGuest>;

@@ -155,7 +155,7 @@ void add_fault(Random& random, HostId host, std::vector<PlannedFault>& faults) {
     case 1:
       return add(fault::PowerCut{host}, fault::Boot{host});
     case 2:
-      return add(fault::Isolate{host}, fault::Mend{});
+      return add(fault::Isolate{host}, fault::Heal{});
     case 3:
       return add(fault::Freeze{host}, fault::Thaw{host});
     case 4:

@@ -124,7 +124,7 @@ class ScenarioRun {
         running_.merge(shop_instances(4));
         break;
       case Doing::replacing:  // A fault of the story cuts the power of a host.
-      case Doing::mending:    // A fault of the story crashes a guest.
+      case Doing::healing:    // A fault of the story crashes a guest.
       case Doing::count:
         break;
     }
@@ -169,7 +169,7 @@ void add_hit(Random& random, Duration at, std::vector<PlannedFault>& faults, Hos
       break;
     case 4:
       faults.push_back({at, fault::Isolate{victim}});
-      faults.push_back({later, fault::Mend{}});
+      faults.push_back({later, fault::Heal{}});
       break;
   }
 }
@@ -188,7 +188,7 @@ std::string to_string(Doing doing) {
       return "growing";
     case Doing::replacing:
       return "replacing";
-    case Doing::mending:
+    case Doing::healing:
       return "mending";
     case Doing::count:
       break;
@@ -215,7 +215,7 @@ Story story_of(std::uint64_t seed) {
     return HostId{static_cast<std::uint32_t>(1 + random.below(story.site.hosts))};
   };
   if (story.doing == Doing::replacing) story.faults.push_back({0ms, fault::PowerCut{any_host()}});
-  if (story.doing == Doing::mending) {
+  if (story.doing == Doing::healing) {
     story.faults.push_back({0ms, fault::CrashGuest{{"shop-database-1"}}});
   }
   const std::uint64_t hits = 1 + random.below(2);

@@ -10,7 +10,7 @@
 namespace cierzo::simulation {
 
 // What the site is in the middle of.
-enum class Doing { starting, stopping, removing, growing, replacing, mending, count };
+enum class Doing { starting, stopping, removing, growing, replacing, healing, count };
 [[nodiscard]] std::string to_string(Doing doing);
 
 struct Story {

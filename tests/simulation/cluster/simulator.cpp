@@ -369,7 +369,7 @@ Simulator::Reply Simulator::apply(HostId at, const std::string& manifest, const 
     for (const auto& [resource, names] : asked.declared) declare(resource, names);
     data_.protect(asked.stateful);
   }
-  for (const std::string& mistake : asked.mistakes) checker_.fail(now(), "manifest: " + mistake);
+  for (const std::string& error : asked.errors) checker_.fail(now(), "manifest: " + error);
   return request(at, "POST", to, asked.body);
 }
 

@@ -237,7 +237,7 @@ void Simulator::befall(const Fault& ordered) {
       }
     }
     void operator()(const fault::Cut& it) const { site.cut_.insert({it.from, it.to}); }
-    void operator()(const fault::Mend&) const { site.cut_.clear(); }
+    void operator()(const fault::Heal&) const { site.cut_.clear(); }
     void operator()(const fault::Lose& it) const { site.options_.loss = it.share; }
     void operator()(const fault::KillGuard& it) const {
       Host& host = site.host_of(it.host);
@@ -280,9 +280,9 @@ void Simulator::befall(const Fault& ordered) {
       host.hypervisor->set_disk_full(full);
     }
     void operator()(const fault::SlowDisk& it) const {
-      const bool mended = it.takes == Duration::zero();
+      const bool healed = it.takes == Duration::zero();
       site.host_of(it.host).machine.sync =
-          mended ? site.options_.sync : Latency{it.takes, it.takes};
+          healed ? site.options_.sync : Latency{it.takes, it.takes};
     }
     void operator()(const fault::CrashGuest& it) const {
       for (const auto& host : site.hosts_) {
@@ -313,10 +313,10 @@ void Simulator::heal() {
     befall(fault::SilenceGuest{name, false});
   }
   for (const auto& host : hosts_) {
-    for (const Fault& mended : std::vector<Fault>{
+    for (const Fault& healed : std::vector<Fault>{
              fault::ThawHost{host->id}, fault::FreeDisk{host->id}, fault::SlowDisk{host->id, {}},
              fault::StartHypervisor{host->id}, fault::HangHypervisor{host->id, {}}}) {
-      befall(mended);
+      befall(healed);
     }
     host->hypervisor->forget_failures();
     boot(*host);

@@ -26,7 +26,7 @@ Failures heartbeat_lands_in_the_round(const Mutations& mutations) {
   site.world.run_for(350ms);
   site.world.cut(n1, n4);
   site.await([&] { return site.world.node(n2).role() == Role::candidate; }, 1s, "host 2 asks");
-  site.world.mend(n1, n2);
+  site.world.heal(n1, n2);
   site.world.run_for(1s);
   return site.done();
 }
@@ -38,7 +38,7 @@ Failures next_leader_missed_a_write(const Mutations& mutations) {
   site.world.write(n1, "k");
   site.world.run_for(100ms);
   site.world.power_off(n1);
-  site.world.mend_all();
+  site.world.heal_all();
   site.await([&] { return site.leads(n2); }, 3s, "host 2 leads");
   return site.done();
 }
@@ -184,7 +184,7 @@ Failures store_does_not_follow(const Mutations& mutations) {
   site.world.isolate(n2);
   site.world.write(n1, "k");
   site.world.run_for(20ms);
-  site.world.mend_all();
+  site.world.heal_all();
   site.world.write(n1, "l");
   site.world.run_for(1ms);
   site.world.power_off(n1);
@@ -201,7 +201,7 @@ Failures voter_loses_its_disk(const Mutations& mutations) {
   site.world.power_off(n1);
   site.world.kill_agent(n3);
   site.world.lose_disk(n3);
-  site.world.mend_all();
+  site.world.heal_all();
   site.world.start_agent(n3);
   site.world.run_for(3s);
   return site.done();

@@ -168,7 +168,7 @@ Failures command_from_before_the_loss(const Mutations& mutations) {
   site.await([&] { return !first; }, 1s, "a command is sent");
   site.world.isolate(n4);
   site.world.run_for(4s);
-  site.world.mend_all();
+  site.world.heal_all();
   site.world.run_for(5s);
   return site.done();
 }

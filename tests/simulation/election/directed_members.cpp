@@ -77,7 +77,7 @@ Failures change_finished_by_a_new_leader(const Mutations& mutations) {
   site.world.meddle = [](HostId from, HostId to, const Message& message) {
     return Fate{from == n1 && to == n2 && is<Store>(message), {}};
   };
-  site.world.mend_all();
+  site.world.heal_all();
   site.await([&] { return site.world.has_leader_lease(n1); }, 3s, "host 1 is elected again");
   site.world.run_for(5ms);
   cut_between(site, {n1, n4}, {n2, n3});
@@ -98,7 +98,7 @@ Failures candidate_missed_a_change(const Mutations& mutations) {
     return Fate{news, {}};
   };
   change(site, {n1, n2, n4});
-  site.world.mend_all();
+  site.world.heal_all();
   cut_between(site, {n1, n4}, {n2, n3});
   site.world.run_for(3s);
   return site.done();

@@ -82,13 +82,13 @@ class SimulatedNetwork {
 
   // Network
   void cut(HostId from, HostId to) { cut_[{from, to}] = true; }
-  void mend(HostId from, HostId to) { cut_.erase({from, to}); }
+  void heal(HostId from, HostId to) { cut_.erase({from, to}); }
   void cut_both(HostId a, HostId b) {
     cut(a, b);
     cut(b, a);
   }
   void isolate(HostId host);
-  void mend_all() { cut_.clear(); }
+  void heal_all() { cut_.clear(); }
   void set_loss(double loss) { options_.loss = loss; }
   void set_straggling(double share) { options_.straggling = share; }
   // Looks at every message when it is sent.

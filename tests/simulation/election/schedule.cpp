@@ -138,7 +138,7 @@ class Schedule {
         return world_.isolate(host);
       case 11:
       case 12:
-        return world_.mend_all();
+        return world_.heal_all();
       case 13:
         return world_.set_loss(random_.chance(0.5) ? 0 : 0.3);
       case 14:
@@ -230,7 +230,7 @@ class Schedule {
   // The site falls into halves, again and again, while whoever leads exchanges voters for hosts of
   // its own half: what rule 23 is there for.
   void part_and_exchange() {
-    world_.mend_all();
+    world_.heal_all();
     world_.run_for(random_.between(100ms, 600ms));  // Until the others have the state.
     std::set<HostId> here;
     for (std::uint64_t times = 1 + random_.below(4); times > 0; --times) {
@@ -245,7 +245,7 @@ class Schedule {
       }
       // Between the two writes of a change, or until the other half has its own leader.
       world_.run_for(random_.chance(0.5) ? random_.between(1ms, 30ms) : random_.between(600ms, 2s));
-      world_.mend_all();
+      world_.heal_all();
       if (random_.chance(0.5)) lose_stores_beyond(here);
     }
     world_.meddle = {};
@@ -366,7 +366,7 @@ class Schedule {
   }
 
   void heal_and_check() {
-    world_.mend_all();
+    world_.heal_all();
     world_.cancel_stops();
     world_.set_loss(0);
     world_.set_straggling(0);

@@ -43,7 +43,7 @@ generic:
       start: |
         echo start >>/data/starts
         sleep 12345 & echo $! >/run/till
-      check: {{run: 'kill -0 "$(cat /run/till)"', every: 1s, timeout: 20s, failures: 2}}
+      health_check: {{run: 'kill -0 "$(cat /run/till)"', interval: 1s, timeout: 20s, failure_threshold: 2}}
 """
 
 

@@ -27,15 +27,15 @@ echo $((n + 1)) >/data/n
 """
 LOUD = "head -c 1000000 /dev/urandom\n"
 ROLES = {
-    "well": ("count: 1.., check: {run: well-check, every: 1s, timeout: 5s}", NOTE_TRY, NOTE_CHECK),
+    "well": ("count: 1.., health_check: {run: well-check, interval: 1s, timeout: 5s}", NOTE_TRY, NOTE_CHECK),
     "mute": ("count: 1", "true\n", None),
     "failing": ("count: 1", NOTE_TRY + "echo 'cannot open the till' >&2\nexit 7\n", None),
     "hanging": ("count: 1, start: {run: hanging-start, timeout: 3s}",
                 NOTE_TRY + "trap '' TERM\necho 'waits for the till'\nsetsid sleep 4321 &\nsleep 4321\n", None),
     "loud": ("count: 1", NOTE_TRY + LOUD + "exit 9\n", None),
-    "chatty": ("count: 1, check: {run: chatty-check, every: 2s, timeout: 5s}", LOUD, LOUD + NOTE_CHECK),
-    "flapping": ("count: 1, check: {run: flapping-check, every: 1s, timeout: 5s, failures: 1}", NOTE_TRY, FLAP),
-    "stuck": ("count: 1, stateful: true, check: {run: stuck-check, every: 1s, timeout: 1s, failures: 2}",
+    "chatty": ("count: 1, health_check: {run: chatty-check, interval: 2s, timeout: 5s}", LOUD, LOUD + NOTE_CHECK),
+    "flapping": ("count: 1, health_check: {run: flapping-check, interval: 1s, timeout: 5s, failure_threshold: 1}", NOTE_TRY, FLAP),
+    "stuck": ("count: 1, stateful: true, health_check: {run: stuck-check, interval: 1s, timeout: 1s, failure_threshold: 2}",
               NOTE_TRY, "echo 'asks the till'\nsleep 4321\n"),
     "slow": ("count: 1", NOTE_TRY + "sleep 12\necho ended >>/data/tries\n", None),
 }

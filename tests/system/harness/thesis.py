@@ -154,7 +154,7 @@ def impatient_type(kind, folder):
     copy = folder / "types" / kind
     shutil.copytree(REPOSITORY / "resources" / "types" / kind, copy)
     file = copy / "type.yaml"
-    text, found = re.subn(r"every: \d+s", "every: 2s", file.read_text(encoding="utf-8"))
+    text, found = re.subn(r"interval: \d+s", "interval: 2s", file.read_text(encoding="utf-8"))
     assert found > 0, f"{kind} has no check"
     file.write_text(text, encoding="utf-8")
     return copy.parent

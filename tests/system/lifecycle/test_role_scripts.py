@@ -22,7 +22,7 @@ generic:
       ip: 10.77.4.10
       image: mini.qcow2
       start: echo start >>/data/till; touch /run/till
-      check: {{run: test -e /run/till, every: 1s, timeout: 20s, failures: 5}}
+      health_check: {{run: test -e /run/till, interval: 1s, timeout: 20s, failure_threshold: 5}}
       stop: |
         echo "chain: till is closed" >/dev/console
     clerk:
@@ -34,7 +34,7 @@ generic:
     sick:
       ip: 10.77.4.20
       image: mini.qcow2
-      tries: {TRIES}
+      max_attempts: {TRIES}
       start: |
         read -r now rest </proc/uptime; echo "$now" >>/data/tries
         [ -e /data/key ] || {{ echo "the safe is locked"; exit 3; }}

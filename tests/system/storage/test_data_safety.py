@@ -199,7 +199,7 @@ def read_volume(site, instance):
 
 
 def test_a_health_check_works_without_a_start_command(site):
-    role = {"ip": "10.77.2.1", "check": {"run": "true", "every": "1s", "timeout": "5s"}}
+    role = {"ip": "10.77.2.1", "health_check": {"run": "true", "interval": "1s", "timeout": "5s"}}
     samples.apply(site, site.leader(), manifest("probe", role), "--timeout", "60s")
     site.wait_until(lambda: status_row(site, "probe-vm-1")["health"] == "passing", 30,
                     "the health check passes")

@@ -3,18 +3,18 @@ appscale:
   nobody:  # A login is brought along by the master; nobody is open.
     ensure: running
     master: [10.0.0.1, a]
-    appengine: {ip: 10.0.0.2, image: a, with: [login, open]}
+    appengine: {ip: 10.0.0.2, image: a, affinity: [login, open]}
     database: [10.0.0.3, a]
     app_email: me@example.org
     app_password: secret
 web:
   both:
     ensure: running
-    database: {ip: 10.0.1.1, image: a, apart_from: server}
-    server: {ip: 10.0.1.2, image: a, with: database}
+    database: {ip: 10.0.1.1, image: a, anti_affinity: server}
+    server: {ip: 10.0.1.2, image: a, affinity: database}
     balancer: [10.0.1.3, a]
   all:
     ensure: running
-    database: {ip: 10.0.2.1, image: a, apart_from: all}
-    server: {ip: 10.0.2.2, image: a, with: database}
-    balancer: {ip: 10.0.2.3, image: a, with: databse}
+    database: {ip: 10.0.2.1, image: a, anti_affinity: all}
+    server: {ip: 10.0.2.2, image: a, affinity: database}
+    balancer: {ip: 10.0.2.3, image: a, affinity: databse}

@@ -2,8 +2,8 @@
 generic:
   db:
     ensure: running
-    store: {ip: 10.0.0.1, image: w, stateful:true, dispensable:true}
-    apart:required:
+    store: {ip: 10.0.0.1, image: w, stateful:true, allow_partial:true}
+    anti_affinity:required:
     empty:
   lists:
     ensure: running

@@ -18,8 +18,8 @@ generic:
       count: 2
       after: head
       start: serve
-      drain: {run: "! has-work", every: 1s, timeout: 2s, deadline: 1m}
-      metrics: {run: echo load=0, every: 10s}
-      edges:
+      drain: {run: "! has-work", interval: 1s, timeout: 2s, deadline: 1m}
+      metrics: {run: echo load=0, interval: 10s}
+      member_of:
         head: {join: greet "$CIERZO_MEMBER_NAME", leave: {run: forget "$CIERZO_MEMBER_NAME", timeout: 5s}}
         store: {leave: wipe}

@@ -1,7 +1,7 @@
 type: below
 roles:
-  one: {count: 1.., never_below: 2}
-  two: {count: 1, never_below: 1}
-  three: {count: 3.., never_below: many}
-  four: {count: 1, tries: 0}
-  five: {count: 1, tries: 3}
+  one: {count: 1.., min_instances: 2}
+  two: {count: 1, min_instances: 1}
+  three: {count: 3.., min_instances: many}
+  four: {count: 1, max_attempts: 0}
+  five: {count: 1, max_attempts: 3}

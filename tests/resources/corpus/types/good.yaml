@@ -9,11 +9,11 @@ attributes:
   key: {secret: true}
   made: {generate: secret, summary: made up}
 roles:
-  first: {count: 1, start: go, stop: {run: go, timeout: 2m}, drain: {run: go, every: 1s, timeout: 2s, deadline: 1m}, metrics: {run: go, every: 10s, timeout: 1s}, outputs: {url: {summary: where}, token: {secret: true}}}
-  second: {count: 0..3, after: [first], reads: [first], check: {run: go, every: 500ms, timeout: 1s, failures: 2}, stateful: true}
-  third: {count: 0.., edges: {first: {join: go, leave: go}}, attributes: {weight: {kind: integer}}}
+  first: {count: 1, start: go, stop: {run: go, timeout: 2m}, drain: {run: go, interval: 1s, timeout: 2s, deadline: 1m}, metrics: {run: go, interval: 10s, timeout: 1s}, outputs: {url: {summary: where}, token: {secret: true}}}
+  second: {count: 0..3, after: [first], subscribe: [first], health_check: {run: go, interval: 500ms, timeout: 1s, failure_threshold: 2}, stateful: true}
+  third: {count: 0.., member_of: {first: {join: go, leave: go}}, attributes: {weight: {kind: integer}}}
   part: {count: 0}
 layouts: [[first, second], [third]]
 composites: {third: [part]}
-taken_by: {second: first}
-shared_machines: true
+fallback_roles: {second: first}
+shared_vms: true

@@ -1,12 +1,12 @@
 type: relations
 attributes:
-  copies: {kind: integer, most_of: b}
-  shares: {kind: integer, most_of: nobody}
-  words: {most_of: a}
+  copies: {kind: integer, max_from_role: b}
+  shares: {kind: integer, max_from_role: nobody}
+  words: {max_from_role: a}
 roles:
   a:
     attributes:
-      own: {kind: integer, most_of: b}
+      own: {kind: integer, max_from_role: b}
   b: {}
 layouts: [[a, b], [b]]
-apart: [[a, c], []]
+exclusive_roles: [[a, c], []]

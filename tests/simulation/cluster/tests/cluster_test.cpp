@@ -94,7 +94,7 @@ web:
       EXPECT_FALSE(copy.runs) << name.value << " runs without a permit";
     }
   }
-  site.befall(fault::Mend{});
+  site.befall(fault::Heal{});
   EXPECT_TRUE(site.run_until(runs, 30s)) << site.difference(all, {}) << site.open_plan();
   EXPECT_EQ(count("create"), created);
   EXPECT_EQ(count("renew"), running_copies) << "each is resumed once, under a new incarnation";

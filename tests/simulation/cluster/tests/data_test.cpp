@@ -37,7 +37,7 @@ class ApplicationData : public ::testing::Test {
   void cut_off(HostId host, Duration length) {
     site_.befall(fault::Isolate{host});
     site_.run_for(length);
-    site_.befall(fault::Mend{});
+    site_.befall(fault::Heal{});
     site_.run_for(30s);
   }
 

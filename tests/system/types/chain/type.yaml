@@ -6,13 +6,13 @@ roles:
   first:
     count: 1..
     start: first-start
-    check: {run: check, every: 1s, timeout: 2s, failures: 3}
+    health_check: {run: check, interval: 1s, timeout: 2s, failure_threshold: 3}
     stop: first-stop
   second:
     count: 1..
     after: [first]
-    reads: [first]
+    subscribe: [first]
     start: second-start
-    check: {run: check, every: 1s, timeout: 2s, failures: 3}
+    health_check: {run: check, interval: 1s, timeout: 2s, failure_threshold: 3}
     stop: second-stop
 layouts: []

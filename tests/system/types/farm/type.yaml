@@ -7,15 +7,15 @@ roles:
   head:
     count: 1
     start: head-start
-    check: {run: head-check, every: 1s, timeout: 2s, failures: 3}
+    health_check: {run: head-check, interval: 1s, timeout: 2s, failure_threshold: 3}
     outputs: {url: {}, ticket: {secret: true}}
   node:
     count: 1..
     after: [head]
-    reads: [head]
+    subscribe: [head]
     start: node-start
     stop: node-stop
-    drain: {run: node-drain, every: 1s, timeout: 5s, deadline: 5m}
-    metrics: {run: node-metrics, every: 1s}
-    edges: {head: {join: node-join, leave: node-leave}}
+    drain: {run: node-drain, interval: 1s, timeout: 5s, deadline: 5m}
+    metrics: {run: node-metrics, interval: 1s}
+    member_of: {head: {join: node-join, leave: node-leave}}
 layouts: []

@@ -12,11 +12,11 @@ attributes:
   g: 5
 roles:
   ensure: {}
-  a: {count: many, after: [b], start: go, check: {run: go, every: 5, failures: 0}}
-  c: {chek: x, reads: a, start: {run: gone, timeout: 0s}, stop: {}, on_host_lost: pray}
-  d: {count: 2..1, edges: {x: {join: go, leave: gone}, a: [1]}, attributes: {x: {kind: integr}}}
+  a: {count: many, after: [b], start: go, health_check: {run: go, interval: 5, failure_threshold: 0}}
+  c: {helth_check: x, subscribe: a, start: {run: gone, timeout: 0s}, stop: {}, on_host_lost: pray}
+  d: {count: 2..1, member_of: {x: {join: go, leave: gone}, a: [1]}, attributes: {x: {kind: integr}}}
   f: {}
 layouts: [[a, y], []]
 composites: {a: [a], z: [c]}
-taken_by: {a: nobody, w: a}
-shared_machines: maybe
+fallback_roles: {a: nobody, w: a}
+shared_vms: maybe
