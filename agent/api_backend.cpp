@@ -31,8 +31,8 @@ std::vector<api::HostRow> ApiBackend::host_rows() const {
     if (host.seen) last_seen[host.id] = host.last_seen;
   }
   std::vector<api::HostRow> rows;
-  const HostMaintenance upkeep =
-      leader ? leader->desired().upkeep() : maintenance_of(node_.local_view());
+  const HostMaintenance maintenance =
+      leader ? leader->desired().maintenance() : maintenance_of(node_.local_view());
   for (const HostFacts& facts : parts_.hosts.all_hosts()) {
     const election::Member* member = node_.members().find(facts.id);
     const Report* report = leader ? leader->report_of(facts.id) : nullptr;
@@ -44,7 +44,7 @@ std::vector<api::HostRow> ApiBackend::host_rows() const {
     row.set_witness(member != nullptr && member->witness);
     row.set_well(facts.state == HostState::online && row.reason().empty());
     if (report != nullptr) row.set_version(report->software);
-    add_maintenance(row, upkeep, leader ? leader->maintenance_left(facts.id) : Duration::zero());
+    add_maintenance(row, maintenance, leader ? leader->maintenance_left(facts.id) : Duration::zero());
     const auto add = [&row](api::HostReason::Value code, const std::string& text) {
       add_reason(row, code, text);
       if (!text.empty() && code != api::HostReason::image_copy) row.set_well(false);

@@ -47,8 +47,8 @@ TransportConfig transport_config(const Config& config) {
 LibvirtConfig provider_config(const Config& config) {
   LibvirtConfig made;
   made.uri = config.hypervisor;
-  made.images_folder = config.images;
-  made.state_folder = config.state;
+  made.images_directory = config.images;
+  made.state_directory = config.state;
   made.networks = config.networks;
   made.capacity = config.capacity;
   made.virtualization = config.virtualization;
@@ -57,7 +57,7 @@ LibvirtConfig provider_config(const Config& config) {
 }
 
 SocketTunnelConfig tunnel_config(const Config& config) {
-  return {provider_config(config).migration_folder,
+  return {provider_config(config).migration_directory,
           [uri = config.hypervisor] { return hypervisor_socket(uri); }};
 }
 

@@ -15,7 +15,7 @@ namespace {
 
 constexpr int exit_usage = 1;
 constexpr int exit_failed = 2;
-constexpr unsigned exit_patience_seconds = 10;
+constexpr unsigned exit_timeout_seconds = 10;
 volatile std::sig_atomic_t exit_code = 0;
 
 int run(const cierzo::Config& config) {
@@ -42,7 +42,7 @@ int run(const cierzo::Config& config) {
     // what matters is on the disk.
     exit_code = daemon.exit_code();
     std::signal(SIGALRM, [](int) { ::_exit(exit_code); });
-    ::alarm(exit_patience_seconds);
+    ::alarm(exit_timeout_seconds);
   }
   cierzo::log::info("agentd has stopped");
   return exit_code;

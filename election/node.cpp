@@ -150,7 +150,7 @@ void Node::State::schedule(Time now) {
   if (grant.held(now)) return consider(grant.until);
   if (!round) return consider(retry_at);
   const RoundDecision decision = decide(
-      *round, {members, config.self, grant.term.owner, stood, timing, patience, failures}, now);
+      *round, {members, config.self, grant.term.owner, stood, timing, timeouts, failures}, now);
   consider(decision.again);
 }
 

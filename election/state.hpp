@@ -248,7 +248,7 @@ struct Node::State {
   std::map<HostId, std::uint64_t>
       released_terms;  // By owner: terms up to this counter were released. (rule 8)
   std::map<HostId, Time> last_seen;
-  ElectionTimeouts patience;
+  ElectionTimeouts timeouts;
   LeaseGrant grant;
   HostLease host_lease;
   bool guarded = true;

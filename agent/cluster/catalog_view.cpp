@@ -69,21 +69,21 @@ std::string drain_key(HostId host) { return drain_prefix + std::to_string(host.v
 std::string maintenance_key(HostId host) { return maintenance_prefix + std::to_string(host.value); }
 
 HostMaintenance maintenance_of(const election::Catalog& catalog) {
-  HostMaintenance upkeep;
+  HostMaintenance maintenance;
   std::string error;
   for_hosts(catalog, drain_prefix, [&](HostId host, const std::string& bytes) {
-    upkeep.drained[host] = decode_drain(bytes, error).value_or(HostDrain::keep_disks);
+    maintenance.drained[host] = decode_drain(bytes, error).value_or(HostDrain::keep_disks);
   });
   for_hosts(catalog, maintenance_prefix, [&](HostId host, const std::string& bytes) {
-    upkeep.maintenance[host] = decode_maintenance(bytes, error).value_or(MaintenanceRecord{});
+    maintenance.maintenance[host] = decode_maintenance(bytes, error).value_or(MaintenanceRecord{});
   });
   const auto move = catalog.entries.find(move_key);
-  if (move != catalog.entries.end()) upkeep.move = decode_move(move->second, error);
-  return upkeep;
+  if (move != catalog.entries.end()) maintenance.move = decode_move(move->second, error);
+  return maintenance;
 }
 
 void Desired::update(const election::Catalog& catalog) {
-  upkeep_ = maintenance_of(catalog);
+  maintenance_ = maintenance_of(catalog);
   errors_.clear();
   unreadable_.clear();
   update_types(catalog);

@@ -83,7 +83,7 @@ class Desired {
   // counts as not wanted. Nothing where that is so already. (rule 22)
   [[nodiscard]] std::vector<election::CatalogChange> settling(const ResourceName& name) const;
 
-  [[nodiscard]] const HostMaintenance& upkeep() const { return upkeep_; }
+  [[nodiscard]] const HostMaintenance& maintenance() const { return maintenance_; }
 
   // As plan() wants it: ordered by name.
   [[nodiscard]] std::vector<DesiredResource> list() const;
@@ -112,7 +112,7 @@ class Desired {
   std::vector<std::string> errors_;
   std::set<ResourceName> unreadable_;
   std::optional<Recovered> recovered_;
-  HostMaintenance upkeep_;
+  HostMaintenance maintenance_;
 };
 
 // Of a host that is held: what it ran. Empty where nothing was written down.

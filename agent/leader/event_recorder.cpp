@@ -47,7 +47,7 @@ void EventRecorder::catalog_changed(const election::Catalog& /*catalog*/) {
 
 void EventRecorder::remember_catalog() {
   const Desired& desired = leader_.desired();
-  maintenance_ = desired.upkeep();
+  maintenance_ = desired.maintenance();
   breakers_ = desired.breakers();
   outputs_ = outputs_of(desired);
 }
@@ -61,7 +61,7 @@ void EventRecorder::after_plan(const ClusterState& cluster, const Plan& plan) {
 // A change of only the remaining time gets no event.
 void EventRecorder::record_maintenance() {
   const HostMaintenance& before = maintenance_;
-  const HostMaintenance& now = leader_.desired().upkeep();
+  const HostMaintenance& now = leader_.desired().maintenance();
   const auto emit = [&](HostId host, const std::string& what) {
     const std::string name = host == HostId{} ? "" : leader_.host_name(host);
     deps_.events.add("host", name, (name.empty() ? "the site" : "host " + name) + ": " + what);

@@ -64,8 +64,8 @@ void JoinListener::tick(Instant now) {
       entry = joiners_.erase(entry);
       continue;
     }
-    const auto patience = joiner.answered ? linger : answer_timeout;
-    entry = joiner.asked && now - joiner.since > patience ? joiners_.erase(entry) : std::next(entry);
+    const auto timeout = joiner.answered ? linger : answer_timeout;
+    entry = joiner.asked && now - joiner.since > timeout ? joiners_.erase(entry) : std::next(entry);
   }
 }
 

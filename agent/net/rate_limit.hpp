@@ -22,7 +22,7 @@ class RateLimit {
   static constexpr Rates of_host{1000, 4000, 32 * mib, 128 * mib};
   static constexpr Rates of_connection{200, 200, mib, 8 * mib};
   // While a domain comes from it or goes there: what 10 Gbit/s carry.
-  static constexpr Rates of_passage{40'000, 40'000, 1250 * mib, 1250 * mib};
+  static constexpr Rates tunnel_rates{40'000, 40'000, 1250 * mib, 1250 * mib};
 
   // A host begins with its whole burst. A connection begins with nothing, or connecting again and
   // again would be worth it.
@@ -30,7 +30,7 @@ class RateLimit {
     return {now, of_host, of_host.messages_burst, of_host.bytes_burst};
   }
   [[nodiscard]] static RateLimit for_tunnel(Instant now) {
-    return {now, of_passage, of_passage.messages_burst, of_passage.bytes_burst};
+    return {now, tunnel_rates, tunnel_rates.messages_burst, tunnel_rates.bytes_burst};
   }
   [[nodiscard]] static RateLimit for_connection(Instant now) { return {now, of_connection, 0, 0}; }
 

@@ -106,7 +106,7 @@ class Transport {
   // will send: logged once for each link. A message to self comes back through the loop.
   bool send(HostId to, const PeerMessage& message);
 
-  // A domain moves between here and there, or no more: only meanwhile PassageParts are sent to that
+  // A domain moves between here and there, or no more: only meanwhile TunnelParts are sent to that
   // host, and as much is read of it as that takes.
   void set_tunnel_open(HostId other, bool is);
 

@@ -153,8 +153,8 @@ PeerMessage message_of(const wire::Envelope& from, Checker& check) {
       return codec::get(from.expect_vm(), check);
     case Case::kVmExpected:
       return codec::get(from.vm_expected(), check);
-    case Case::kPassagePart:
-      return codec::get(from.passage_part(), check);
+    case Case::kTunnelPart:
+      return codec::get(from.tunnel_part(), check);
     case Case::KIND_NOT_SET:
       break;
   }

@@ -130,7 +130,7 @@ RetainedDisk get(const wire::RetainedDisk& from, Checker& check);
 
 // codec_tunnel.cpp
 void put(const TunnelPart& from, wire::Envelope& envelope);
-TunnelPart get(const wire::PassagePart& from, Checker& check);
+TunnelPart get(const wire::TunnelPart& from, Checker& check);
 
 using Pairs = google::protobuf::RepeatedPtrField<wire::Pair>;
 using Strings = google::protobuf::RepeatedPtrField<std::string>;

@@ -4,7 +4,7 @@
 namespace cierzo::codec {
 
 void put(const TunnelPart& from, wire::Envelope& envelope) {
-  wire::PassagePart& to = *envelope.mutable_passage_part();
+  wire::TunnelPart& to = *envelope.mutable_tunnel_part();
   to.set_stream(from.stream);
   to.set_instance(from.instance.value);
   to.set_endpoint(static_cast<std::uint32_t>(from.endpoint));
@@ -15,12 +15,12 @@ void put(const TunnelPart& from, wire::Envelope& envelope) {
   to.set_broken(from.broken);
 }
 
-TunnelPart get(const wire::PassagePart& from, Checker& check) {
+TunnelPart get(const wire::TunnelPart& from, Checker& check) {
   check.require(from.endpoint() <= static_cast<std::uint32_t>(TunnelEndpoint::disks),
-                "passage: unknown door");
-  check.require(from.bytes().size() <= passage_bytes_max, "passage: too many bytes at once");
+                "tunnel: unknown door");
+  check.require(from.bytes().size() <= tunnel_bytes_max, "tunnel: too many bytes at once");
   return {from.stream(),
-          {check.name(from.instance(), "passage: name too long")},
+          {check.name(from.instance(), "tunnel: name too long")},
           static_cast<TunnelEndpoint>(from.endpoint()),
           from.offset(),
           from.bytes(),

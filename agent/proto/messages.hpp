@@ -130,7 +130,7 @@ struct TunnelPart {
   bool broken = false;  // It is over, both ways.
 };
 // Of one TunnelPart: at 100 Mbit/s it keeps the network busy for 5 ms.
-inline constexpr std::size_t passage_bytes_max = 64 * 1024;
+inline constexpr std::size_t tunnel_bytes_max = 64 * 1024;
 
 using PeerMessage = std::variant<Hello, election::Message, Report, ReportRequest, Command,
                                  CommandResult, Forward, ForwardAnswer, ReplicatedEvents,

@@ -112,9 +112,9 @@ HookEnd run_hook(const std::string& program, const HookEvent& what, int over) {
   input.set_instance(what.instance);
   input.set_role(what.role);
   input.set_message(what.message);
-  const ProgramEnd end =
+  const ProgramResult end =
       run_program({program}, hook_limit, api::to_json(input) + "\n",
-                  {.environment = hook_environment(what), .yields = true, .over = over});
+                  {.environment = hook_environment(what), .low_priority = true, .cancel_fd = over});
   if (end.ok || !end.output.empty()) return {end.ok, end.output};
   return {false, "exit status " + std::to_string(end.status)};
 }
@@ -132,7 +132,7 @@ void EventHooks::happened(const HookEvent& what) {
   if (!admit()) return;
   // The folder may be on a disk that hangs: it is not read here.
   offload<std::vector<std::string>>(
-      executor_, "hook ", hook_patience, [hooks = programs_] { return hooks->list(); },
+      executor_, "hook ", hook_queue_timeout, [hooks = programs_] { return hooks->list(); },
       [this, what, weak = std::weak_ptr<bool>(alive_)](const auto& programs) {
         if (!weak.lock()) return;
         ended();
@@ -144,7 +144,7 @@ void EventHooks::happened(const HookEvent& what) {
 void EventHooks::begin(const std::string& program, const HookEvent& what) {
   if (!admit()) return;
   offload<HookEnd>(
-      executor_, "hook " + program, hook_patience,
+      executor_, "hook " + program, hook_queue_timeout,
       [hooks = programs_, program, what] { return hooks->run(program, what); },
       [this, program, what, weak = std::weak_ptr<bool>(alive_)](const std::optional<HookEnd>& end) {
         if (!weak.lock()) return;

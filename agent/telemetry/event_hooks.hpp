@@ -15,7 +15,7 @@
 namespace cierzo {
 
 inline constexpr Duration hook_limit = std::chrono::seconds(30);     // For one program, one event.
-inline constexpr Duration hook_patience = std::chrono::minutes(10);  // Then it does not begin.
+inline constexpr Duration hook_queue_timeout = std::chrono::minutes(10);  // Then it does not begin.
 inline constexpr Duration hook_farewell = std::chrono::seconds(3);   // When the agent stops.
 inline constexpr std::size_t hooks_waiting_max = 1000;  // Beyond: not run, and that is logged.
 

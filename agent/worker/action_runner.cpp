@@ -16,7 +16,7 @@ constexpr Duration call_deadline = 20s;     // Of any other call to the hypervis
 constexpr Duration destroy_deadline = 60s;
 constexpr Duration gone_every = 250ms;   // How often a guest that shuts down is looked at.
 constexpr Duration press_every = 3s;     // A guest that still boots does not hear the power button.
-constexpr Duration clock_patience = 5s;  // For a guest agent that has just woken up.
+constexpr Duration set_clock_timeout = 5s;  // For a guest agent that has just woken up.
 constexpr Duration clock_again = 500ms;
 constexpr Duration configure_timeout = 30s;
 constexpr Duration cloud_init_timeout = 90s;  // The script waits for a minute of it.
@@ -294,7 +294,7 @@ void ActionRunner::go_on(const Resume& resume) {
       },
       [self = shared_from_this(), resume](Outcome outcome) {
         if (!outcome.ok()) return self->finish(std::move(outcome));
-        self->set_clock(resume, self->context_.executor->now() + clock_patience);
+        self->set_clock(resume, self->context_.executor->now() + set_clock_timeout);
       });
 }
 

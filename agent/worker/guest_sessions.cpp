@@ -140,7 +140,7 @@ void GuestSessions::logs(const InstanceName& name, const api::LogsRequest& reque
         if (!console->outcome.ok()) {
           view.set_lacks("no console: " + console->outcome.text);
         } else if (!console->text.empty()) {
-          const std::string text = without_controls(console->text);
+          const std::string text = strip_control_characters(console->text);
           const int lines = std::clamp<int>(request.lines(), 0, lines_max);
           add_log(view, "console", from ? text : std::string(tail_of(text, lines)), console->next);
         }
@@ -157,11 +157,11 @@ void GuestSessions::script_logs(const api::LogsRequest& request, api::LogsView v
     add_missing_scripts(view, guest ? "its guest does not answer" : "it " + why);
     return answer(ok(api::to_json(view)));
   }
-  LogsWanted wanted;
+  LogQuery wanted;
   wanted.role.value = request.role();
   wanted.lines = std::clamp<int>(request.lines(), 0, lines_max);
-  for (const auto& [source, mark] : request.marks()) wanted.marks[source] = api::to_integer(mark);
-  wanted.go_on = !request.marks().empty();
+  for (const auto& [source, mark] : request.marks()) wanted.offsets[source] = api::to_integer(mark);
+  wanted.continues = !request.marks().empty();
   const std::string token = random_id_();
   GuestCommand command;
   command.script = logs_script(wanted, token);
@@ -173,7 +173,7 @@ void GuestSessions::script_logs(const api::LogsRequest& request, api::LogsView v
                  add_missing_scripts(view, progress.outcome.text);
                }
                for (GuestLog& log : read_logs(progress.output, token)) {
-                 add_log(view, log.file, without_controls(log.text), log.next);
+                 add_log(view, log.file, strip_control_characters(log.text), log.next);
                }
                answer(ok(api::to_json(view)));
              });

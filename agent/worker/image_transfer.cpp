@@ -39,7 +39,7 @@ void ImageCopier::learn() {
 
 void ImageCopier::learn_on() {
   call<bool>(
-      learning, [&folder = folder_] { return folder.learn(); },
+      learning, [&folder = folder_] { return folder.hash_next(); },
       [this](std::optional<bool> more) {
         if (more.value_or(false)) {
           learned_ = true;
@@ -84,8 +84,8 @@ void ImageCopier::ask() {
                     ImageRequest{copy_->order.image, copy_->digest, copy_->done});
   executor_.after(ask_again, lifetime_.bind([this, turn] {
     if (turn != turns_ || !copy_ || copy_->writing) return;
-    if (executor_.now() - copy_->heard >= patience) {
-      return fail(copy_->order.from_name + " has sent nothing for " + format_duration(patience));
+    if (executor_.now() - copy_->heard >= silence_timeout) {
+      return fail(copy_->order.from_name + " has sent nothing for " + format_duration(silence_timeout));
     }
     ask();
   }));

@@ -31,7 +31,7 @@ class ImageCopier {
   static constexpr std::uint64_t bytes_per_second = 24 * 1024 * 1024;
   static constexpr Duration ask_again = std::chrono::seconds(2);
   // Without a byte. Then the leader may name another host; what has come is kept for a while.
-  static constexpr Duration patience = std::chrono::seconds(10);
+  static constexpr Duration silence_timeout = std::chrono::seconds(10);
   static constexpr Duration kept_for = std::chrono::hours(1);
 
   ImageCopier(Executor& executor, ImageStore& folder, PeerSender& peers, ReportTrigger& trigger,

@@ -298,7 +298,7 @@ void SocketTunnel::Impl::read(const StreamPtr& stream) {
     return;
   }
   stream->reading = true;
-  stream->buffer.resize(std::min<std::size_t>(passage_bytes_max, window - under_way));
+  stream->buffer.resize(std::min<std::size_t>(tunnel_bytes_max, window - under_way));
   stream->socket.async_read_some(
       asio::mutable_buffer(stream->buffer.data(), stream->buffer.size()),
       [self = shared_from_this(), stream](Error error, std::size_t size) {
@@ -430,7 +430,7 @@ void SocketTunnel::Impl::tick() {
   const auto now = Clock::now();
   const auto streams = streams_;
   for (const auto& [id, stream] : streams) {
-    if (now - stream->heard >= patience) {
+    if (now - stream->heard >= silence_timeout) {
       break_off(stream, "nothing comes from the other host");
       continue;
     }

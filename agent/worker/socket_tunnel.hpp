@@ -1,7 +1,7 @@
 // The passage of the real agent: streams between UNIX sockets of two hosts, carried by the agents'
 // own encrypted connection. No port, certificate or ssh key has to be set up.
 //
-//   libvirtd, QEMU ──▶ a socket here ──▶ PassageParts ──▶ the other agent ──▶ its libvirtd, its
+//   libvirtd, QEMU ──▶ a socket here ──▶ TunnelParts ──▶ the other agent ──▶ its libvirtd, its
 //   QEMU
 //
 // Who connects to one of the three sockets here gets a connection to the same one there. Each is
@@ -52,7 +52,7 @@ class SocketTunnel : public MigrationTunnel {
   static constexpr std::size_t connections_max = 8;
   // Without a word from the other end, which speaks every second: a domain that was paused to be
   // handed over waits no longer for an answer that does not come.
-  static constexpr std::chrono::seconds patience{5};
+  static constexpr std::chrono::seconds silence_timeout{5};
   // Without any connection, who was admitted is admitted no longer.
   static constexpr std::chrono::seconds admitted_for{60};
 

@@ -322,7 +322,7 @@ void Worker::take_poll(std::optional<HostPoll> poll, unsigned number) {
     last_poll_ = *poll;
     take_vms(*poll);
     migrator_.tidy(*poll);
-    if (poll->images.unread) copier_.learn();
+    if (poll->images.needs_hashing) copier_.learn();
     end_commands_shown_by(number);
   } else if (config_.fresh_boot && !polled_ && poll && poll->disks_known) {
     disks_polled_ = true;

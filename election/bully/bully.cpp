@@ -39,16 +39,16 @@ RoundDecision decide(const Round& round, const RoundContext& context, Time now) 
     const auto answer = round.answers.find(voter);
     const bool answered = answer != round.answers.end();
     if (!answered && voter < context.self && voter != context.just_expired)
-      wait_until(round.at + context.patience.answer(context.timing));
+      wait_until(round.at + context.timeouts.answer(context.timing));
   }
   // Each that stands gets its time, one after the other: so two that wait for the same one do not
   // collide.
   int turn = 0;
-  const Duration patience = context.patience.standing(context.timing, context.failures);
+  const Duration timeout = context.timeouts.standing(context.timing, context.failures);
   for (const auto& [voter, since] : context.stood)
-    if (voter < context.self) wait_until(since + ++turn * patience);
+    if (voter < context.self) wait_until(since + ++turn * timeout);
 
-  const Time over = round.at + context.patience.round(context.timing);
+  const Time over = round.at + context.timeouts.round(context.timing);
   const bool agreed = context.members.has_quorum([&](HostId voter) {
     const auto answer = round.answers.find(voter);
     const bool agrees = answer != round.answers.end() && answer->second != AnswerKind::leader;

@@ -36,7 +36,7 @@ struct RoundContext {
   const std::map<HostId, Time>&
       stood;  // Since when each lower id stands, in this election. (rule 6)
   const Timing& timing;
-  const ElectionTimeouts& patience;
+  const ElectionTimeouts& timeouts;
   int failures = 0;  // Candidacies of this host since the last leader.
 };
 

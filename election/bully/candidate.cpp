@@ -14,9 +14,9 @@ void Node::State::campaign(Time now) {
     start_round(now);
   }
   const RoundContext context{members, config.self, grant.term.owner, stood,
-                             timing,  patience,    failures};
+                             timing,  timeouts,    failures};
   if (decide(*round, context, now).go) return stand(now);
-  if (now >= round->at + patience.round(timing)) start_round(now);
+  if (now >= round->at + timeouts.round(timing)) start_round(now);
 }
 
 // Challenge and probe in one message to all voters. (rule 2)
@@ -29,7 +29,7 @@ void Node::State::start_round(Time now) {
 void Node::State::on(Time now, HostId from, const Answer& message) {
   observe_term(message.term);
   // An answer to an earlier round still tells how slow the network is. (rule 3)
-  if (message.at >= started && message.at <= now) patience.measured(now - message.at, timing);
+  if (message.at >= started && message.at <= now) timeouts.measured(now - message.at, timing);
   if (!round || message.at != round->at || !members.is_voter(from)) return;
   round->answers[from] = message.kind;
   // One that says so stands, and is waited for, once in this election. Its own Election alone
@@ -51,7 +51,7 @@ void Node::State::stand(Time now) {
   candidacy = Candidacy{term,
                         now,
                         now + timing.at_least(timing.leader_lease),
-                        now + patience.answer(timing),
+                        now + timeouts.answer(timing),
                         timing,
                         {},
                         {},
@@ -116,7 +116,7 @@ void Node::State::on(Time now, HostId from, const Refuse& message) {
 // it was first sent, whichever copy is accepted. (rule 5)
 void Node::State::repeat_coordinator(Time now) {
   if (now < candidacy->repeat) return;
-  candidacy->repeat = now + patience.answer(timing);
+  candidacy->repeat = now + timeouts.answer(timing);
   for (const HostId id : members.voters())
     if (candidacy->accepts.count(id) == 0)
       send(id, Coordinator{candidacy->term, candidacy->timing,

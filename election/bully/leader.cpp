@@ -17,7 +17,7 @@ void Node::State::give_up(Time now, HostId successor) {
   if (lead) end_leadership(now);
   lower_own_deadline(now);
   if (grant.term.owner == config.self) grant.until = std::min(grant.until, now);
-  retry_at = now + patience.answer(timing);
+  retry_at = now + timeouts.answer(timing);
   stop_suspecting();  // The next election waits for a better id again: once in each. (rule 6)
   if (successor != HostId{}) yield_until = now + timing.leader_lease;
   for (const Term term : given_up) {

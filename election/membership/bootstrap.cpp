@@ -16,7 +16,7 @@ namespace cierzo::election {
 void Node::State::ask_for_state(Time now) {
   if (now < state_round.next) return;
   state_round.at = std::max(now, state_round.at + Duration{1});
-  state_round.next = now + std::max(timing.heartbeat, patience.round(timing));
+  state_round.next = now + std::max(timing.heartbeat, timeouts.round(timing));
   send_to_voters(StateQuery{state_round.at, members.voters(), configuration(members.version())});
   consider_founding();  // A single voter has nobody to ask.
 }
@@ -43,7 +43,7 @@ void Node::State::on(Time, HostId from, const StateQuery& message) {
 void Node::State::on(Time now, HostId from, const StateAnswer& message) {
   (void)learn_members(message.members);
   if (has_state() || !members.is_voter(from)) return;
-  if (message.at >= started && message.at <= now) patience.measured(now - message.at, timing);
+  if (message.at >= started && message.at <= now) timeouts.measured(now - message.at, timing);
   // Only of this round: an answer to an earlier boot of this host may carry any time.
   if (message.at != state_round.at) return;
   state_round.answers[from] = message;
@@ -102,7 +102,7 @@ StateStatus Node::State::state_status(Time now) const {
   StateStatus status;
   status.has_state = has_state();
   if (status.has_state) return status;
-  const Duration recent = 3 * std::max(timing.heartbeat, patience.round(timing));
+  const Duration recent = 3 * std::max(timing.heartbeat, timeouts.round(timing));
   for (const HostId id : members.voters()) {
     if (id == config.self) continue;
     const auto answer = state_round.answers.find(id);

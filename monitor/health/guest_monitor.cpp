@@ -13,8 +13,8 @@ using namespace std::chrono_literals;
 
 constexpr Duration ping_every =
     250ms;  // While a guest boots: it decides how soon it is configured.
-constexpr Duration ping_every_slow = 2s;  // After `ping_patience` of silence.
-constexpr Duration ping_patience = 60s;
+constexpr Duration ping_every_slow = 2s;  // After `slow_ping_after` of silence.
+constexpr Duration slow_ping_after = 60s;
 constexpr Duration slow_ping = 500ms;
 // Where the guest lets nobody in: its sshd writes down each try, and may lock out who tries often.
 constexpr Duration ping_every_refused = 10s;
@@ -44,8 +44,8 @@ GuestCommand command_of(const RoleCheck& check, std::string script, const char* 
 }
 
 // But for how long it has been up.
-bool same_facts(const GuestKnowledge& one, const GuestKnowledge& other) {
-  const auto facts = [](const GuestKnowledge& of) {
+bool same_facts(const ProbeResult& one, const ProbeResult& other) {
+  const auto facts = [](const ProbeResult& of) {
     return std::tie(of.network_digest, of.configured, of.outputs, of.stopped, of.drained,
                     of.joined);
   };
@@ -116,7 +116,7 @@ void GuestMonitor::ping() {
         if (std::exchange(error_, error) != error) changed_();
         if (answers) return probe();
         if (is_lasting) return turn_after(ping_every_refused);
-        const bool patient = now - answers_since_ < ping_patience;
+        const bool patient = now - answers_since_ < slow_ping_after;
         turn_after(std::max(patient ? ping_every : ping_every_slow, 2 * took));
       }));
 }
@@ -136,7 +136,7 @@ void GuestMonitor::probe() {
 void GuestMonitor::take_probe(const GuestProgress& progress, unsigned changes) {
   const Time now = executor_.now();
   if (changes != changes_) return turn();
-  GuestKnowledge knowledge;
+  ProbeResult knowledge;
   if (progress.outcome.ok() && progress.finished) knowledge = read_probe(progress.last_lines);
   if (knowledge.boot.empty()) {
     answered(false);
@@ -365,7 +365,7 @@ void GuestMonitor::role_stopped(const RoleName& role, const std::string& digest)
 
 void GuestMonitor::was_reset() {
   ++changes_;
-  knowledge_ = GuestKnowledge{};
+  knowledge_ = ProbeResult{};
   answered(false);
   answers_since_ = executor_.now();  // Also where it did not answer before.
   turn_after(ping_every);

@@ -94,7 +94,7 @@ class GuestMonitor : public std::enable_shared_from_this<GuestMonitor> {
   Checks checks_;
   Checks metrics_;  // When which is due; what they say is in `loads_`.
   std::map<RoleName, int> loads_;
-  GuestKnowledge knowledge_;
+  ProbeResult knowledge_;
   Time known_at_{};  // When it was so long up as it says.
   bool answers_ = false;
   bool stopped_ = false;

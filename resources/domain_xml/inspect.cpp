@@ -5,8 +5,8 @@
 
 namespace cierzo {
 
-std::vector<Plug> plugs_of(const std::string& xml) {
-  std::vector<Plug> plugs;
+std::vector<BridgePort> bridge_ports(const std::string& xml) {
+  std::vector<BridgePort> plugs;
   pugi::xml_document document;
   if (!document.load_buffer(xml.data(), xml.size())) return plugs;
   for (const pugi::xml_node one :

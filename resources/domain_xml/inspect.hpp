@@ -5,10 +5,10 @@
 
 namespace cierzo {
 
-struct Plug {  // An interface of the host that a guest has, and the bridge it belongs on.
+struct BridgePort {  // An interface of the host that a guest has, and the bridge it belongs on.
   std::string interface, bridge;
 };
-[[nodiscard]] std::vector<Plug> plugs_of(const std::string& xml);
+[[nodiscard]] std::vector<BridgePort> bridge_ports(const std::string& xml);
 
 // Has the guest's agent opened its channel? True where that is not said. Whoever asks an agent that
 // has not fills the log of libvirtd with it.

@@ -71,7 +71,7 @@ void take_console(xml_node devices, xml_node there) {
 
 }  // namespace
 
-std::string moved_xml(const std::string& running, const std::string& there,
+std::string migrated_xml(const std::string& running, const std::string& there,
                       const std::string& disk_id) {
   const pugi::xml_document document = load(running), other = load(there);
   xml_node domain = document.document_element();
@@ -95,7 +95,7 @@ std::string moved_xml(const std::string& running, const std::string& there,
   return printed(domain);
 }
 
-std::string moved_disk_id(const std::string& metadata) {
+std::string migrated_disk_id(const std::string& metadata) {
   return load(metadata).document_element().attribute("disk_id").value();
 }
 
@@ -107,7 +107,7 @@ std::string disk_target(const std::string& xml, const std::string& path) {
   return {};
 }
 
-bool has_processor_of_host(const std::string& xml) {
+bool uses_host_passthrough(const std::string& xml) {
   const pugi::xml_document document = load(xml);
   const std::string_view mode = document.document_element().child("cpu").attribute("mode").value();
   return mode == "host-passthrough";

@@ -9,16 +9,16 @@ namespace cierzo {
 // on the other host. From that one are the sources of disks and interfaces, the kernel, the log of
 // the console, and our metadata, which gets the name of the disk here. Throws std::invalid_argument
 // where the two do not belong together.
-[[nodiscard]] std::string moved_xml(const std::string& running, const std::string& there,
+[[nodiscard]] std::string migrated_xml(const std::string& running, const std::string& there,
                                     const std::string& disk_id);
 // From the metadata of one that has arrived.
-[[nodiscard]] std::string moved_disk_id(const std::string& metadata);
+[[nodiscard]] std::string migrated_disk_id(const std::string& metadata);
 
 // As libvirt calls the disk with this source: "vda". Empty: there is none.
 [[nodiscard]] std::string disk_target(const std::string& xml, const std::string& path);
 
 // Its guest sees the processor of this host as it is, and would not bear another one.
-[[nodiscard]] bool has_processor_of_host(const std::string& xml);
+[[nodiscard]] bool uses_host_passthrough(const std::string& xml);
 
 struct QemuUser {
   unsigned user = 0, group = 0;

@@ -86,7 +86,7 @@ std::string exec_script(const std::vector<std::string>& command, Duration limit)
          std::string(around_command);
 }
 
-std::string logs_script(const LogsWanted& wanted, const std::string& token) {
+std::string logs_script(const LogQuery& wanted, const std::string& token) {
   std::string text = "# cierzo logs\n" + set("token", token) +
                      set("lines", std::to_string(std::max(wanted.lines, 0))) +
                      set("most", std::to_string(log_part_max));
@@ -99,10 +99,10 @@ std::string logs_script(const LogsWanted& wanted, const std::string& token) {
     }
   }
   text += "  esac\n  return 1\n}\nmark() {\n  case $1 in\n";
-  for (const auto& [file, bytes] : wanted.marks) {
+  for (const auto& [file, bytes] : wanted.offsets) {
     text += "    " + shell_quote(file) + ") echo " + std::to_string(bytes) + " ;;\n";
   }
-  if (wanted.go_on) text += "    *) echo 0 ;;\n";
+  if (wanted.continues) text += "    *) echo 0 ;;\n";
   return text + "  esac\n}" + std::string(around_logs);
 }
 
@@ -141,7 +141,7 @@ std::string_view tail_of(std::string_view text, int lines) {
   return text;
 }
 
-std::string without_controls(std::string_view bytes) {
+std::string strip_control_characters(std::string_view bytes) {
   std::string out;
   for (std::size_t at = 0; at < bytes.size();) {
     const auto byte = static_cast<unsigned char>(bytes[at]);

@@ -24,12 +24,12 @@ inline constexpr std::size_t exec_output_max = 256 * 1024;
 
 inline constexpr std::size_t log_part_max = 16 * 1024;  // bytes, of each file
 
-struct LogsWanted {
+struct LogQuery {
   RoleName role;  // Empty: all.
-  int lines = 0;  // The last so many of each; of files that `marks` knows what came since.
-  std::map<std::string, std::uint64_t> marks;  // File -> bytes of it that are known.
-  // Going on from a former answer: a file that `marks` does not know is new, and wanted whole.
-  bool go_on = false;
+  int lines = 0;  // The last so many of each; of files that `offsets` knows what came since.
+  std::map<std::string, std::uint64_t> offsets;  // File -> bytes of it that are known.
+  // Going on from a former answer: a file that `offsets` does not know is new, and wanted whole.
+  bool continues = false;
 };
 
 struct GuestLog {
@@ -39,7 +39,7 @@ struct GuestLog {
 };
 
 // `token`: nobody can guess it, so no log can pretend to be another.
-[[nodiscard]] std::string logs_script(const LogsWanted& wanted, const std::string& token);
+[[nodiscard]] std::string logs_script(const LogQuery& wanted, const std::string& token);
 // The one that was written last is the last.
 [[nodiscard]] std::vector<GuestLog> read_logs(std::string_view printed, const std::string& token);
 
@@ -48,6 +48,6 @@ struct GuestLog {
 
 // As a person can read it on a terminal: without the sequences that move its cursor or change its
 // colours, and without other control characters. Lines end with a newline alone.
-[[nodiscard]] std::string without_controls(std::string_view bytes);
+[[nodiscard]] std::string strip_control_characters(std::string_view bytes);
 
 }  // namespace cierzo

@@ -430,7 +430,7 @@ bool is_plain(const std::string& word) {
 
 constexpr std::size_t members_max = 1024, outputs_max = 32, output_line_max = 1100;
 
-void read_fact(const std::vector<std::string>& words, GuestKnowledge& knowledge) {
+void read_fact(const std::vector<std::string>& words, ProbeResult& knowledge) {
   if (!std::all_of(words.begin(), words.end(), is_plain)) return;
   const std::string& kind = words[0];
   if (words.size() == 2) {
@@ -458,7 +458,7 @@ void read_fact(const std::vector<std::string>& words, GuestKnowledge& knowledge)
 
 // "output ROLE KEY=VALUE", the value being the rest of the line as it is. Of what a guest says more
 // than its start may have said is not believed.
-void read_output(const std::string& line, GuestKnowledge& knowledge) {
+void read_output(const std::string& line, ProbeResult& knowledge) {
   const std::size_t role = line.find(' ') + 1;
   const std::size_t key = line.find(' ', role) + 1;
   const std::size_t equals = line.find('=', key);
@@ -483,8 +483,8 @@ std::optional<int> read_load(std::string_view printed) {
   return load;
 }
 
-GuestKnowledge read_probe(std::string_view printed) {
-  GuestKnowledge knowledge;
+ProbeResult read_probe(std::string_view printed) {
+  ProbeResult knowledge;
   std::istringstream lines{std::string(printed)};
   for (std::string line; std::getline(lines, line);) {
     if (line.starts_with("output ")) {

@@ -44,7 +44,7 @@ namespace cierzo {
 // emulation needs 30 to 50 ms for each process.
 [[nodiscard]] std::string probe_script();
 
-struct GuestKnowledge {
+struct ProbeResult {
   std::string boot;            // The guest's boot id; empty: the text was not a probe's.
   std::string network_digest;  // Of the Configure applied in this boot.
   std::map<RoleName, std::string> configured;  // Role -> digest of its last successful start in
@@ -59,7 +59,7 @@ struct GuestKnowledge {
   std::vector<Joined> joined;           // By role and name, without failures.
   Duration up{};                        // Since its boot.
 };
-[[nodiscard]] GuestKnowledge read_probe(std::string_view printed);
+[[nodiscard]] ProbeResult read_probe(std::string_view printed);
 
 // What a script made here is for. Each says so in its first line, for whoever looks at a guest and
 // for the simulated provider, which runs no shell.

@@ -22,7 +22,7 @@ bool has(const std::string& interface, const char* what) {
 
 bool is_interface(const std::string& name) { return if_nametoindex(name.c_str()) != 0; }
 
-bool plug_in(const Plug& plug) {
+bool attach_to_bridge(const BridgePort& plug) {
   const unsigned index = if_nametoindex(plug.interface.c_str());
   if (index == 0 || has(plug.interface, "master") || !has(plug.bridge, "bridge")) return false;
   ifreq request{};

@@ -12,6 +12,6 @@ namespace cierzo {
 // True: the interface was on no bridge, and is on its own again. Whoever makes a bridge anew, as
 // `systemctl restart networking` does, leaves guests without a network that notice nothing of it;
 // libvirt mends that only when it starts itself.
-[[nodiscard]] bool plug_in(const Plug& plug);
+[[nodiscard]] bool attach_to_bridge(const BridgePort& plug);
 
 }  // namespace cierzo

@@ -19,7 +19,7 @@ std::uint64_t memory_available_kib() {
   return 0;
 }
 
-Processor processor_here() {
+Processor host_processor() {
   Processor found;
   std::ifstream in("/proc/cpuinfo");
   for (std::string line; std::getline(in, line) && !line.empty();) {  // Of the first of them.

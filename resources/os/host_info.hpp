@@ -14,7 +14,7 @@ struct Processor {
   std::string kind;  // Vendor, family and model.
   std::set<std::string> flags;
 };
-[[nodiscard]] Processor processor_here();
+[[nodiscard]] Processor host_processor();
 
 // The socket of the daemon behind that URI: another host's daemon speaks to it when a domain comes
 // from there. Of a host with one daemon for each kind of hypervisor it is QEMU's.

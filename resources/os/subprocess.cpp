@@ -28,17 +28,17 @@ constexpr std::size_t output_max = 4096;
 
 Time now() { return std::chrono::steady_clock::now().time_since_epoch(); }
 
-bool is_over(int over) {
-  pollfd asked{over, POLLIN, 0};
+bool is_over(int cancel_fd) {
+  pollfd asked{cancel_fd, POLLIN, 0};
   return poll(&asked, 1, 0) > 0;
 }
 
 // What it prints, until it has ended; what is left in the pipe then is read as well. False: the
 // time was over first. Somebody that it has started may hold the pipe for longer: nobody waits for
 // that.
-bool follow(int process, int output_end, Time until, int over, std::string& output) {
+bool follow(int process, int output_end, Time until, int cancel_fd, std::string& output) {
   std::array<char, 1024> buffer{};
-  std::array<pollfd, 3> waiting{{{output_end, POLLIN, 0}, {process, POLLIN, 0}, {over, POLLIN, 0}}};
+  std::array<pollfd, 3> waiting{{{output_end, POLLIN, 0}, {process, POLLIN, 0}, {cancel_fd, POLLIN, 0}}};
   for (;;) {
     const auto left = std::chrono::ceil<std::chrono::milliseconds>(until - now()).count();
     if (left <= 0) return false;
@@ -107,9 +107,9 @@ void let_yield(pid_t pid) {
 
 }  // namespace
 
-ProgramEnd run_program(const std::vector<std::string>& words, Duration limit,
+ProgramResult run_program(const std::vector<std::string>& words, Duration limit,
                        const std::string& input, const ProgramOptions& options) {
-  if (is_over(options.over)) return {false, true, -1, "it was not begun: the agent stops"};
+  if (is_over(options.cancel_fd)) return {false, true, -1, "it was not begun: the agent stops"};
   const UniqueFd in = input_of(input);
   std::array<int, 2> ends{};
   if (!in || pipe2(ends.data(), O_CLOEXEC) != 0) return {false, false, -1, std::strerror(errno)};
@@ -118,12 +118,12 @@ ProgramEnd run_program(const std::vector<std::string>& words, Duration limit,
   const int error = spawn(pid, in.get(), ends[1], words, options.environment);
   close(ends[1]);
   if (error != 0) return {false, false, -1, words.front() + ": " + std::strerror(error)};
-  if (options.yields) let_yield(pid);
-  ProgramEnd end;
+  if (options.low_priority) let_yield(pid);
+  ProgramResult end;
   const UniqueFd process(static_cast<int>(syscall(SYS_pidfd_open, pid, 0)));
-  if (!follow(process.get(), output.get(), now() + limit, options.over, end.output)) {
+  if (!follow(process.get(), output.get(), now() + limit, options.cancel_fd, end.output)) {
     end.timed_out = true;
-    end.output = is_over(options.over) ? "the agent stops" : "it took too long";
+    end.output = is_over(options.cancel_fd) ? "the agent stops" : "it took too long";
   }
   // Before it is reaped: its number is nobody else's yet. What it has left behind goes as well.
   kill(-pid, SIGKILL);

@@ -20,7 +20,7 @@ struct ImageInventory {
   // Maps the name and the path of each image to a text that changes when the image does.
   std::map<std::string, std::string> digests;
   std::map<std::string, ImageContent> contents;  // By name, for the images that have been read.
-  bool unread = false;                           // ImageStore::learn() has work to do.
+  bool needs_hashing = false;                           // ImageStore::hash_next() has work to do.
 };
 
 class ImageStore {
@@ -36,7 +36,7 @@ class ImageStore {
   [[nodiscard]] virtual bool has_path(const std::string& path) const = 0;
 
   // Reads on in those whose content is not known yet, for a few MiB. False: there are none.
-  [[nodiscard]] virtual bool learn() = 0;
+  [[nodiscard]] virtual bool hash_next() = 0;
 
   // At least one and at most `count` bytes of an image from `offset` on. Refused where the folder
   // has no such image, where it may not travel, or has other content than `digest` names.

@@ -274,12 +274,12 @@ class RoundTest : public testing::Test {
  protected:
   bool goes(HostId self, const std::map<HostId, AnswerKind>& answers, Time now,
             const std::map<HostId, Time>& stood = {}, HostId just_expired = {}) {
-    return decide(Round{10s, answers}, {members, self, just_expired, stood, timing, patience}, now)
+    return decide(Round{10s, answers}, {members, self, just_expired, stood, timing, timeouts}, now)
         .go;
   }
   Members members = voters(5);
   Timing timing = default_timing();
-  ElectionTimeouts patience;
+  ElectionTimeouts timeouts;
 };
 
 TEST_F(RoundTest, WaitsForLowerIdsAndAMajority) {
@@ -303,11 +303,11 @@ TEST_F(RoundTest, OneThatStandsDelaysItOnce) {
   EXPECT_TRUE(goes(n2, answers, 10s + 75ms, {{n1, 10s}}));
 }
 
-TEST_F(RoundTest, PatienceGrowsWithTheRoundTripAndNotWithAPause) {
-  patience.measured(20ms, timing);
-  EXPECT_EQ(patience.answer(timing), 80ms);
-  patience.measured(10s, timing);
-  EXPECT_LE(patience.answer(timing), timing.leader_lease / 4);
+TEST_F(RoundTest, TimeoutsGrowWithTheRoundTripAndNotWithAPause) {
+  timeouts.measured(20ms, timing);
+  EXPECT_EQ(timeouts.answer(timing), 80ms);
+  timeouts.measured(10s, timing);
+  EXPECT_LE(timeouts.answer(timing), timing.leader_lease / 4);
 }
 
 class CommandTest : public testing::Test {

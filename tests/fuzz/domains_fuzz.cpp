@@ -34,7 +34,7 @@ void check_metadata(const std::string& xml) {
 }
 
 void check_running(const std::string& xml) {
-  for (const Plug& plug : plugs_of(xml))
+  for (const BridgePort& plug : bridge_ports(xml))
     check(!plug.interface.empty() && !plug.bridge.empty(), "half a plug", xml);
   (void)guest_agent_connected(xml);
   (void)console_device(xml);
@@ -55,12 +55,12 @@ std::string ordinary_domain() {
 void check_move(const std::string& xml) {
   static const std::string ordinary = ordinary_domain();
   try {
-    (void)has_processor_of_host(xml);
+    (void)uses_host_passthrough(xml);
     (void)disk_target(xml, "/disks/a-server-1.qcow2");
-    (void)moved_disk_id(xml);
+    (void)migrated_disk_id(xml);
     (void)qemu_user(xml);
-    (void)moved_xml(xml, xml, "disk");
-    const std::string moved = moved_xml(ordinary, xml, "disk");
+    (void)migrated_xml(xml, xml, "disk");
+    const std::string moved = migrated_xml(ordinary, xml, "disk");
     check(moved.find("<name>a-server-1</name>") != std::string::npos, "another name", moved);
   } catch (const std::invalid_argument& refusal) {
     check(*refusal.what() != '\0', "refused without a reason", xml);

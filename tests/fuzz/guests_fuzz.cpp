@@ -34,7 +34,7 @@ extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size
     check(manifests::is_utf8(last_lines(status->output)), "the last lines");
   }
   (void)decode_base64(said);
-  const GuestKnowledge known = read_probe(said);
+  const ProbeResult known = read_probe(said);
   check(known.joined.size() <= 1024, "a list of members");
   for (const Joined& joined : known.joined) {
     // They become words and file names of scripts, and parts of a report.

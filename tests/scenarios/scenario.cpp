@@ -82,7 +82,7 @@ ClusterOptions options_of(const test::Command& command) {
   options.skewed_clocks = false;
   options.fences = hosts_of(command.option("fences"));
   options.fences_failing = hosts_of(command.option("failing"));
-  if (const Duration way = length(command.option("forwards", "0s")); way > Duration::zero()) {
+  if (const Duration way = length(command.option("forward-delay", "0s")); way > Duration::zero()) {
     options.takes_longer = [way](const PeerMessage& message) {
       return std::holds_alternative<Forward>(message) ? way : Duration::zero();
     };
@@ -111,7 +111,7 @@ std::string Scenario::do_command(const test::Command& command) {
     return settle(command.words.empty() ? settle_limit : length(command.words.at(0)));
   }
   if (command.verb == "agentctl") return agentctl(command);
-  if (command.verb == "look") return taken() + look();
+  if (command.verb == "show-vms") return taken() + look();
   if (command.verb == "script") return script(command);
   if (command.verb == "take-name" || command.verb == "free-name") {
     const InstanceName name{command.words.at(1)};
@@ -127,8 +127,8 @@ std::string Scenario::do_command(const test::Command& command) {
     site_->provider(host(command.words.at(0))).image_store().set(images);
     return taken();
   }
-  if (command.verb == "spoil-images" || command.verb == "mend-images") {
-    const bool spoilt = command.verb == "spoil-images";
+  if (command.verb == "corrupt-images" || command.verb == "repair-images") {
+    const bool spoilt = command.verb == "corrupt-images";
     site_->provider(host(command.words.at(0))).image_store().set_corrupt(spoilt);
     return taken();
   }
@@ -138,7 +138,7 @@ std::string Scenario::do_command(const test::Command& command) {
     }
     return taken();
   }
-  if (command.verb == "fail-disk" || command.verb == "mend-disk") {
+  if (command.verb == "fail-disk" || command.verb == "repair-disk") {
     for (std::uint32_t id = 1; id <= site_->hosts(); ++id) {
       site_->provider(HostId{id})
           .set_disk_fails({command.words.at(0)}, command.verb == "fail-disk");
@@ -161,7 +161,7 @@ std::string Scenario::do_command(const test::Command& command) {
                    static_cast<int>(number(command, "times", "1")));
     return taken();
   }
-  if (command.verb == "never-says") return never_says(command.words.at(0));
+  if (command.verb == "never-prints") return never_says(command.words.at(0));
   return befall(command);
 }
 
@@ -179,7 +179,7 @@ std::string Scenario::begin(const test::Command& command) {
   options.on_event = [this](Time now, const Event& event) { told(now, event); };
   site_ = std::make_unique<Simulator>(std::move(options));
   if (const std::string small = command.option("small"); !small.empty()) {
-    site_->provider(host(small)).add_foreign_domain(1ULL << 40, 0);
+    site_->provider(host(small)).add_foreign_vm(1ULL << 40, 0);
   }
   if (!site_->run_until([this] { return site_->leader().has_value(); }, 20s)) {
     return "nobody leads\n";
@@ -260,8 +260,8 @@ std::string Scenario::befall(const test::Command& command) {
        [&] {
          return fault::Cut{on(), host(word(1))};
        }},
-      {"switch-off", [&] { return fault::Switch{}; }},
-      {"mend-network", [&] { return fault::Heal{}; }},
+      {"fail-switch", [&] { return fault::Switch{}; }},
+      {"heal-network", [&] { return fault::Heal{}; }},
       {"lose-messages", [&] { return fault::Lose{std::stod(word(0)) / 100}; }},
       {"hang-libvirtd",
        [&] {
@@ -276,7 +276,7 @@ std::string Scenario::befall(const test::Command& command) {
       {"fail-migrations",
        [&] {
          return fault::FailMigrations{on(), static_cast<int>(number(command, "times", "1")),
-                                      command.option("unheard") == "yes"};
+                                      command.option("unacknowledged") == "yes"};
        }},
       {"fill-disk", [&] { return fault::FillDisk{on()}; }},
       {"free-disk", [&] { return fault::FreeDisk{on()}; }},
@@ -290,7 +290,7 @@ std::string Scenario::befall(const test::Command& command) {
        [&] {
          return fault::SilenceGuest{instance(), true};
        }},
-      {"free-guest-agent",
+      {"restore-guest-agent",
        [&] {
          return fault::SilenceGuest{instance(), false};
        }},
@@ -302,7 +302,7 @@ std::string Scenario::befall(const test::Command& command) {
 }
 
 // script fails|works|hangs start|stop|check|drain|join|leave ROLE [in=INSTANCE]
-// [says=WORDS_WITH_UNDERSCORES]
+// [output=WORDS_WITH_UNDERSCORES]
 std::string Scenario::script(const test::Command& command) {
   using Kind = ScriptPurpose::Kind;
   const std::map<std::string, Kind> kinds = {{"start", Kind::start}, {"stop", Kind::stop},
@@ -314,7 +314,7 @@ std::string Scenario::script(const test::Command& command) {
   if (command.words.at(0) != "works" && command.words.at(1) == "check") {
     site_->checker().may_be_replaced({command.option("in")});
   }
-  result.output = command.option("says");
+  result.output = command.option("output");
   for (char& c : result.output) c = c == '_' ? ' ' : c;
   for (std::uint32_t id = 1; id <= site_->hosts(); ++id) {
     site_->provider(HostId{id})
@@ -330,7 +330,7 @@ std::string Scenario::look() const {
     std::string line = "  node" + std::to_string(id) + ":";
     if (!site_->is_up(HostId{id})) line += " has no power;";
     auto disks = site_->hypervisor(HostId{id}).overlays();
-    for (const auto& [name, copy] : site_->hypervisor(HostId{id}).domains()) {
+    for (const auto& [name, copy] : site_->hypervisor(HostId{id}).vms()) {
       line += " " + name.value + (copy.runs ? "" : " (paused)");
       disks.erase(name);
     }
@@ -444,7 +444,7 @@ std::string Scenario::agentctl(const test::Command& command) {
     wanted.set_undo(subcommand == "undrain");
     wanted.set_keep_disks(command.option("keep-disks") == "yes");
     wanted.set_dry_run(command.option("dry-run") == "yes");
-    for (const auto& [running, copy] : site_->hypervisor(host(command.words.at(1))).domains()) {
+    for (const auto& [running, copy] : site_->hypervisor(host(command.words.at(1))).vms()) {
       if (!wanted.undo() && !wanted.dry_run()) site_->checker().may_be_replaced(running);
     }
     return answer_of(site_->request(at, "POST", "/v1/hosts/drain", api::to_json(wanted)), "drain");

@@ -130,7 +130,7 @@ void apply_changes(const Call& call, Leader& leader, const Declarations& declara
       values[change.key] = std::move(change.value);
     }
     if (row.change() == ChangeKind::unchanged) continue;
-    if (resource.ensure == Ensure::running && !leader.desired().upkeep().drained.empty()) {
+    if (resource.ensure == Ensure::running && !leader.desired().maintenance().drained.empty()) {
       const auto left = left_on_drained(leader.cluster(), resource.name);
       if (!left.empty()) return call.answer(would_lose_disks(left));
     }

@@ -27,10 +27,10 @@ const HostFacts* find(const std::vector<HostFacts>& hosts, const std::string& na
 
 // Returns the first online voter, preferring one that is neither drained nor in maintenance.
 const HostFacts* successor_of(const std::vector<HostFacts>& hosts, const election::Members& members,
-                              const HostMaintenance& upkeep, HostId self) {
+                              const HostMaintenance& maintenance, HostId self) {
   const HostFacts* best = nullptr;
   const auto busy = [&](const HostFacts& host) {
-    return upkeep.drained.contains(host.id) || upkeep.maintenance.contains(host.id);
+    return maintenance.drained.contains(host.id) || maintenance.maintenance.contains(host.id);
   };
   for (const HostFacts& host : hosts) {
     const bool can =
@@ -103,7 +103,7 @@ void set_maintenance(const Call& call, Leader& leader, const MaintenanceRequest&
   const HostFacts* host = request.host().empty() ? nullptr : find(hosts, request.host());
   if (!host && !request.host().empty()) return call.answer(no_host(hosts, request.host()));
   const HostId id = host ? host->id : HostId{};
-  const auto& under = leader.desired().upkeep().maintenance;
+  const auto& under = leader.desired().maintenance().maintenance;
   const auto known = under.find(id);
   ApplyAnswer accepted =
       accepted_answer(host ? host->name : "the site",
@@ -138,7 +138,7 @@ void hand_over_leadership(const Call& call, Leader& leader, const HandOverReques
   const HostId self = call.host.config().self;
   const HostFacts* to = find(hosts, wanted);
   if (wanted.empty()) {
-    to = successor_of(hosts, members, leader.desired().upkeep(), self);
+    to = successor_of(hosts, members, leader.desired().maintenance(), self);
     if (!to) return call.answer(refused("no other host that votes answers", {}, "agentctl hosts"));
   }
   if (!to) return call.answer(no_host(hosts, wanted));

@@ -62,17 +62,17 @@ api::LeavingRow row_of(const ClusterState& cluster, const Plan& plan, const Obse
 
 }  // namespace
 
-void add_maintenance(api::HostRow& row, const HostMaintenance& upkeep, Duration left) {
+void add_maintenance(api::HostRow& row, const HostMaintenance& maintenance, Duration left) {
   const HostId host{row.id()};
 
-  const auto drained = upkeep.drained.find(host);
-  row.set_drain(drain_mode(drained == upkeep.drained.end() ? HostDrain::no : drained->second));
-  if (drained != upkeep.drained.end()) {
+  const auto drained = maintenance.drained.find(host);
+  row.set_drain(drain_mode(drained == maintenance.drained.end() ? HostDrain::no : drained->second));
+  if (drained != maintenance.drained.end()) {
     add_reason(row, api::HostReason::drained,
                "drained: gets nothing to run before agentctl undrain " + row.name());
   }
-  const bool alone = upkeep.maintenance.contains(host);
-  row.set_maintenance(alone || upkeep.maintenance.contains(HostId{}));
+  const bool alone = maintenance.maintenance.contains(host);
+  row.set_maintenance(alone || maintenance.maintenance.contains(HostId{}));
   if (alone) {
     add_reason(row, api::HostReason::maintenance,
                "in maintenance" + until(left) +

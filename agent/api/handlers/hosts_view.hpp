@@ -11,7 +11,7 @@
 namespace cierzo {
 
 // Adds the host's drain and maintenance. `left` is the rest of the maintenance; zero means no end.
-void add_maintenance(api::HostRow& row, const HostMaintenance& upkeep, Duration left);
+void add_maintenance(api::HostRow& row, const HostMaintenance& maintenance, Duration left);
 
 // "maintenance: nothing is started, ... for another 2 h; to end it: agentctl maintenance off"
 [[nodiscard]] std::string cluster_in_maintenance(Duration left);

@@ -20,7 +20,7 @@ StatusView status_without_resources(const Call& call, const Leader* leader) {
     view.mutable_leader()->set_name(call.cluster.members().name(term.owner));
     view.mutable_leader()->set_term(to_number(term.counter));
     view.set_brake(leader->mass_failure().reason);
-    if (leader->desired().upkeep().maintenance.contains(HostId{})) {
+    if (leader->desired().maintenance().maintenance.contains(HostId{})) {
       view.set_maintenance(cluster_in_maintenance(leader->maintenance_left(HostId{})));
     }
   } else {

@@ -34,7 +34,7 @@ std::string redact(std::string text, const std::string& secret) {
 }
 
 std::string failure_message(const FenceDevice& device, const std::string& action,
-                            const ProgramEnd& end, const std::string& password) {
+                            const ProgramResult& end, const std::string& password) {
   const std::string output = brief(redact(end.output, password));
   return device.agent + " action=" + action + ": " +
          (output.empty() ? "exit status " + std::to_string(end.status) : output);
@@ -65,9 +65,9 @@ FenceEnd run_fence(const FenceDevice& device) {
   const auto run = [&](const char* action, Duration limit) {
     return run_program({device.agent}, limit, fence_input(device, action, password));
   };
-  const ProgramEnd off = run("off", off_limit);
+  const ProgramResult off = run("off", off_limit);
   if (!off.ok) return {false, failure_message(device, "off", off, password)};
-  const ProgramEnd status = run("status", status_limit);
+  const ProgramResult status = run("status", status_limit);
   if (status.status == status_off) return {true, {}};
   if (status.ok) return {false, device.agent + " says that it is still on"};
   return {false, failure_message(device, "status", status, password)};

@@ -12,7 +12,7 @@ constexpr Duration store_time_left_every = std::chrono::minutes(1);
 }  // namespace
 
 void MaintenanceController::observe(ClusterState& cluster) const {
-  const HostMaintenance& declared = desired_.upkeep();
+  const HostMaintenance& declared = desired_.maintenance();
   cluster.maintenance = declared.maintenance.contains(HostId{});
   cluster.move = declared.move;
   for (HostView& host : cluster.hosts) {
@@ -28,7 +28,7 @@ void MaintenanceController::observe(ClusterState& cluster) const {
 }
 
 void MaintenanceController::catalog_changed(const election::Catalog& /*catalog*/) {
-  const auto& records = desired_.upkeep().maintenance;
+  const auto& records = desired_.maintenance().maintenance;
   std::erase_if(limits_, [&](const auto& entry) { return !records.contains(entry.first); });
   for (const auto& [host, record] : records) {
     if (record.left == Duration::zero()) {
@@ -48,7 +48,7 @@ void MaintenanceController::before_plan() {
     if (now >= limit.end) {
       changes.push_back({maintenance_key(host), std::nullopt});
     } else if (now - limit.stored >= store_time_left_every) {
-      MaintenanceRecord record = desired_.upkeep().maintenance.at(host);
+      MaintenanceRecord record = desired_.maintenance().maintenance.at(host);
       record.left = limit.end - now;
       changes.push_back({maintenance_key(host), encode_maintenance(record)});
     }

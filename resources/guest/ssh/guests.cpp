@@ -248,7 +248,7 @@ void SshGuests::set_clock(const InstanceName& name, const std::string& machine) 
   });
 }
 
-void SshGuests::ask_to_power_off(const InstanceName& name, const std::string& machine) {
+void SshGuests::request_power_off(const InstanceName& name, const std::string& machine) {
   const Until until = steady_clock::now() + power_off_limit;
   try {
     with(name, machine, until, [&](Guest& guest) {

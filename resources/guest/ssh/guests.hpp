@@ -51,7 +51,7 @@ class SshGuests {
   [[nodiscard]] GuestProgress progress(const InstanceName& name, const GuestHandle& handle);
   void set_clock(const InstanceName& name, const std::string& machine);
   // Does not say whether it heard.
-  void ask_to_power_off(const InstanceName& name, const std::string& machine);
+  void request_power_off(const InstanceName& name, const std::string& machine);
 
  private:
   struct Guest;

@@ -182,7 +182,7 @@ Outcome FakeMigration::end_arrival(const InstanceName& name, const Vm& vm, Time 
 
 void FakeMigration::note_outrun(const InstanceName& name) {
   const Call call(host_);
-  if (Vm* const here = host_.find(name)) here->outrun = true;
+  if (Vm* const here = host_.find(name)) here->source_kept_running = true;
 }
 
 }  // namespace cierzo

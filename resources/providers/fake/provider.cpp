@@ -505,7 +505,7 @@ void FakeProvider::lose_power() {
   foreign_vcpus_ = 0;
 }
 
-void FakeProvider::add_foreign_domain(std::uint64_t memory_kib, int vcpus) {
+void FakeProvider::add_foreign_vm(std::uint64_t memory_kib, int vcpus) {
   const Call call(*this);
   foreign_memory_kib_ += memory_kib;
   foreign_vcpus_ += vcpus;
@@ -585,10 +585,10 @@ std::vector<std::string> FakeProvider::calls() const {
   return calls_;
 }
 
-std::map<InstanceName, FakeProvider::Copy> FakeProvider::domains() const {
+std::map<InstanceName, FakeProvider::VmSnapshot> FakeProvider::vms() const {
   const std::lock_guard lock(mutex_);
   const Time now = now_();
-  std::map<InstanceName, Copy> copies;
+  std::map<InstanceName, VmSnapshot> copies;
   for (const auto& [name, vm] : vms_) {
     if (vm.gone_at && *vm.gone_at <= now && !vm.stopped) continue;
     const auto overlay = disks_.overlays.find(name);
@@ -598,7 +598,7 @@ std::map<InstanceName, FakeProvider::Copy> FakeProvider::domains() const {
                     vm.metadata.new_disk,
                     overlay == disks_.overlays.end() ? 0 : overlay->second.number,
                     vm.arrival,
-                    vm.outrun};
+                    vm.source_kept_running};
   }
   return copies;
 }

@@ -103,7 +103,7 @@ class FakeProvider : public ComputeDriver,
   void set_free_space(std::uint64_t bytes);
   // What this host has at the source of an external disk. By default all hosts share it.
   void set_storage(const std::string& source, const std::string& identity);
-  void add_foreign_domain(std::uint64_t memory_kib, int vcpus);
+  void add_foreign_vm(std::uint64_t memory_kib, int vcpus);
   void set_name_taken(const InstanceName& name, bool is);  // By a VM that is not ours.
 
   void crash(const InstanceName& name);                      // Its process dies.
@@ -127,16 +127,16 @@ class FakeProvider : public ComputeDriver,
   [[nodiscard]] std::vector<std::string> calls() const;
 
   // ---- What is really there, for checkers: nobody asks the hypervisor, so it cannot hang.
-  struct Copy {
+  struct VmSnapshot {
     Incarnation incarnation;
     HypervisorProcess process;
     bool runs = false;        // Its CPUs do: neither they nor its process are stopped.
     bool new_disk = false;  // It was started on a disk that the start made, and says so.
     std::uint64_t disk = 0;   // Which one it has; 0: a shared one.
     Arrival arrival = Arrival::no;
-    bool outrun = false;  // It came from another host, where it ran on after that.
+    bool source_kept_running = false;  // It came from another host, where it ran on after that.
   };
-  [[nodiscard]] std::map<InstanceName, Copy> domains() const;
+  [[nodiscard]] std::map<InstanceName, VmSnapshot> vms() const;
   // Disks of instances, by their number; not those of what has yet to arrive.
   [[nodiscard]] std::map<InstanceName, std::uint64_t> overlays() const;
   // The application's data on an instance's disk, as a list of writes. A write goes to the disk of
@@ -178,7 +178,7 @@ class FakeProvider : public ComputeDriver,
     std::optional<Time> gone_at;       // Set by shutdown().
     Guest guest;
     Arrival arrival = Arrival::no;
-    bool outrun = false;
+    bool source_kept_running = false;
     std::shared_ptr<bool> flows;  // Of one that is coming: its source still sends.
   };
   struct Faults {

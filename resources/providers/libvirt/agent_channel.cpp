@@ -41,7 +41,7 @@ bool set_guest_clock(const DomainFound& domain) {
 
 // The agent answers only failures, and virDomainShutdownFlags would wait for the end of the guest:
 // a minute, where it does not end.
-void ask_to_power_off(const DomainFound& domain) {
+void request_power_off(const DomainFound& domain) {
   (void)ask(domain, R"({"execute":"guest-shutdown","arguments":{"mode":"powerdown"}})",
             power_off_seconds);
 }

@@ -22,6 +22,6 @@ class AgentChannel : public GuestChannel {
 };
 
 // Asks the guest agent to power off. It takes at most about a second and reports no result.
-void ask_to_power_off(const DomainFound& domain);
+void request_power_off(const DomainFound& domain);
 
 }  // namespace cierzo::libvirt

@@ -72,8 +72,8 @@ HostPoll LibvirtCompute::poll() {
     ask_storage([&] { poll.unarrived = storage_.expected(); });
     for (const auto& row : rows) {
       const bool arrives = std::erase(poll.unarrived, InstanceName{row.name.domain}) > 0;
-      for (const Plug& plug : row.plugs) {
-        if (!plug_in(plug)) continue;
+      for (const BridgePort& plug : row.plugs) {
+        if (!attach_to_bridge(plug)) continue;
         poll.repairs.push_back(row.name.domain + " was on no network: its interface " +
                                plug.interface + " is on the bridge " + plug.bridge + " again");
       }
@@ -222,7 +222,7 @@ Outcome LibvirtCompute::find_process(const InstanceName& name, const Incarnation
     hypervisor_.processes.follow(domain.name, incarnation);
     found = hypervisor_.processes.process(domain.name);
     if (found.pid != 0 || test_driver_) return;
-    refuse("the process of " + name.value + " cannot be found: is " + config_.process_folder +
+    refuse("the process of " + name.value + " cannot be found: is " + config_.pid_directory +
            " where libvirt keeps pids?");
   });
 }
@@ -277,8 +277,8 @@ Outcome LibvirtCompute::shutdown(const InstanceName& name, const Incarnation& in
       hypervisor_.refuse_last(connection, "shutting down " + name.value);
     }
     // It may ignore the button and still have an agent.
-    if (!ssh_.has(name)) return libvirt::ask_to_power_off(found);
-    ssh_.ask_to_power_off(name, found.name.uuid);
+    if (!ssh_.has(name)) return libvirt::request_power_off(found);
+    ssh_.request_power_off(name, found.name.uuid);
   });
 }
 

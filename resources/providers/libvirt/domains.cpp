@@ -130,7 +130,7 @@ std::vector<DomainRow> DomainList::list(Link& link, const Connection& connection
       fresh.memory_kib = virDomainGetMaxMemory(domain);
       fresh.vcpus = std::max(virDomainGetVcpusFlags(domain, VIR_DOMAIN_AFFECT_LIVE), 0);
       const Text xml(fresh.metadata ? virDomainGetXMLDesc(domain, 0) : nullptr);
-      if (xml) fresh.plugs = plugs_of(xml.get());
+      if (xml) fresh.plugs = bridge_ports(xml.get());
       known = known_.insert_or_assign(name, std::move(fresh)).first;
     }
     virDomainRef(domain);

@@ -28,7 +28,7 @@ struct DomainRow {
   int vcpus = 0;
   bool coming = false;  // From another host, and less than all of it is here.
   bool disk_fails = false;
-  std::vector<Plug> plugs;  // Of ours.
+  std::vector<BridgePort> plugs;  // Of ours.
 };
 
 // Of libvirt's state of a domain: it comes from another host, and less than all of it is here. One
@@ -85,7 +85,7 @@ class DomainList {
     std::optional<VmMetadata> metadata;
     std::uint64_t memory_kib = 0;
     int vcpus = 0;
-    std::vector<Plug> plugs;
+    std::vector<BridgePort> plugs;
   };
   mutable std::mutex mutex_;
   std::map<ProcessName, Known> known_;

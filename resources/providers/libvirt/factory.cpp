@@ -21,15 +21,15 @@ struct Host {
   }
 
   const LibvirtConfig config;
-  const Disks disks{config.images_folder, config.state_folder};
-  FileImageStore images{disks, config.images_folder, config.state_folder};
-  LocalStorage files{disks, {config.images_folder, config.shared_storage}};
+  const Disks disks{config.images_directory, config.state_directory};
+  FileImageStore images{disks, config.images_directory, config.state_directory};
+  LocalStorage files{disks, {config.images_directory, config.shared_storage}};
   StorageDrivers storage{{{Disk::local, &files}, {Disk::shared, &files}}};
-  SshGuests ssh{config.state_folder + "/ssh"};
+  SshGuests ssh{config.state_directory + "/ssh"};
   Hypervisor hypervisor{config};
   LibvirtConsole console{hypervisor, std::bind_front(&Disks::console_path, &disks)};
   LibvirtCompute compute{config, hypervisor, storage, images, ssh, console};
-  LibvirtMigration migration{hypervisor, compute, storage, config.migration_folder};
+  LibvirtMigration migration{hypervisor, compute, storage, config.migration_directory};
   AgentChannel agent_channel{hypervisor};
   SshChannel guests{ssh, std::bind_front(&Host::find_uuid, this), agent_channel};
   const HostDrivers drivers{compute, storage, images, guests, &migration, &console};

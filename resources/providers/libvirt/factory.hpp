@@ -14,17 +14,17 @@ namespace cierzo {
 
 struct LibvirtConfig {
   std::string uri = "qemu:///system";
-  std::string images_folder;
-  std::string state_folder;  // Overlays are under it in disks/, serial consoles in console/.
+  std::string images_directory;
+  std::string state_directory;  // Overlays are under it in disks/, serial consoles in console/.
   std::vector<NetworkConfig> networks;
   Capacity capacity;  // Whatever it says, what really runs still counts.
   // auto, kvm or qemu. `auto` takes KVM where /dev/kvm opens and the processor says vmx or svm. The
   // device alone proves nothing: under some hypervisors (PVM) it opens, makes a VM, and no ordinary
   // kernel boots in it. Whoever knows better (a test bed that has tried) says kvm or qemu.
   std::string virtualization = "auto";
-  std::string process_folder = "/run/libvirt/qemu";  // Where libvirt keeps NAME.pid.
+  std::string pid_directory = "/run/libvirt/qemu";  // Where libvirt keeps NAME.pid.
   // For the sockets of domains that move (agent/worker/socket_tunnel.hpp).
-  std::string migration_folder = "/run/libvirt/cierzo";
+  std::string migration_directory = "/run/libvirt/cierzo";
   std::vector<std::string> shared_storage;  // `storage.shared` of agentd.yaml.
 };
 

@@ -5,9 +5,9 @@
 namespace cierzo::libvirt {
 
 Hypervisor::Hypervisor(const LibvirtConfig& config)
-    : pending(config.state_folder + "/renewed"),
+    : pending(config.state_directory + "/renewed"),
       events(std::make_shared<VmEventSink>()),
-      processes(config.process_folder,
+      processes(config.pid_directory,
                 [sink = events](const std::string& domain, const Incarnation& incarnation) {
                   sink->emit(VmEvent::What::died, domain, incarnation);
                 }),

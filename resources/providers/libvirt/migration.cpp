@@ -32,7 +32,7 @@ struct Destination {
 
 // What the other host must know of this one: the domain's text here, and its processor.
 std::string arrival_text(const std::string& domain_xml) {
-  const Processor processor = processor_here();
+  const Processor processor = host_processor();
   std::string flags;
   for (const std::string& flag : processor.flags) flags += flag + " ";
   return processor.kind + "\n" + flags + "\n" + domain_xml;
@@ -51,7 +51,7 @@ Destination read_arrival(const std::string& there) {
 }
 
 void check_processor(const Processor& there) {
-  const Processor here = processor_here();
+  const Processor here = host_processor();
   if (here.kind != there.kind) {
     refuse("its processor is this host's own (" + here.kind +
            "), and the other host has another (" + there.kind + ")");
@@ -132,14 +132,14 @@ void Migrations::begin(const Connection& connection, DomainFound copy, const Mig
       virDomainGetXMLDesc(copy.handle.get(), VIR_DOMAIN_XML_MIGRATABLE | VIR_DOMAIN_XML_SECURE));
   if (!xml) refuse("asking for its text: " + last_error().text);
   const Destination arrival = read_arrival(there);
-  if (has_processor_of_host(xml.get())) check_processor(arrival.processor);
+  if (uses_host_passthrough(xml.get())) check_processor(arrival.processor);
 
   auto parameters = std::make_shared<Parameters>();
   // A guest that writes faster than the network carries is slowed down until it has arrived:
   // otherwise it would never.
   unsigned flags =
       VIR_MIGRATE_LIVE | VIR_MIGRATE_PEER2PEER | VIR_MIGRATE_PAUSED | VIR_MIGRATE_AUTO_CONVERGE;
-  parameters->add(VIR_MIGRATE_PARAM_DEST_XML, moved_xml(xml.get(), arrival.domain, disk.id));
+  parameters->add(VIR_MIGRATE_PARAM_DEST_XML, migrated_xml(xml.get(), arrival.domain, disk.id));
   parameters->add(VIR_MIGRATE_PARAM_URI, "unix://" + way.memory);
   if (!disk.path.empty()) {
     const std::string target = disk_target(xml.get(), disk.path);
@@ -211,7 +211,7 @@ std::string id_of_arrived_disk(const DomainFound& domain) {
   const Text metadata(
       virDomainGetMetadata(domain.handle.get(), VIR_DOMAIN_METADATA_ELEMENT, metadata_uri, 0));
   if (!metadata) refuse("reading what came with " + domain.name.domain + ": " + last_error().text);
-  return moved_disk_id(metadata.get());
+  return migrated_disk_id(metadata.get());
 }
 
 Outcome LibvirtMigration::expect(const StartVm& like, std::uint64_t disk_bytes,

@@ -97,11 +97,11 @@ bool is_whole(const ImageContent& content) {
 
 }  // namespace
 
-FileImageStore::FileImageStore(const Disks& disks, std::string images_folder,
-                               const std::string& state_folder)
+FileImageStore::FileImageStore(const Disks& disks, std::string images_directory,
+                               const std::string& state_directory)
     : disks_(disks),
-      folder_(std::move(images_folder)),
-      digests_path_(state_folder + "/images.digests") {
+      folder_(std::move(images_directory)),
+      digests_path_(state_directory + "/images.digests") {
   std::error_code error;
   for (fs::directory_iterator at(folder_, error), end; !error && at != end; at.increment(error)) {
     const std::string name = at->path().filename().string();
@@ -128,7 +128,7 @@ ImageInventory FileImageStore::list() const {
     if (const Known* known = current(name)) {
       images.contents[name] = known->content;
     } else if (is_quiet(folder_ + "/" + name)) {
-      images.unread = true;
+      images.needs_hashing = true;
     }
   }
   return images;
@@ -214,7 +214,7 @@ bool FileImageStore::begin_reading() {
   return false;
 }
 
-bool FileImageStore::learn() {
+bool FileImageStore::hash_next() {
   // Of this thread alone: Linux has a niceness for each.
   static thread_local const bool nice =
       ::setpriority(PRIO_PROCESS, static_cast<id_t>(::gettid()), niceness) == 0;

@@ -26,11 +26,11 @@ class FileImageStore : public ImageStore {
   static constexpr std::uint64_t kept_free_share = 20;  // 1 / 20
 
   // Clears away what an earlier process was getting when it ended.
-  FileImageStore(const Disks& disks, std::string images_folder, const std::string& state_folder);
+  FileImageStore(const Disks& disks, std::string images_directory, const std::string& state_directory);
 
   [[nodiscard]] ImageInventory list() const override;
   [[nodiscard]] bool has_path(const std::string& path) const override;
-  [[nodiscard]] bool learn() override;
+  [[nodiscard]] bool hash_next() override;
   [[nodiscard]] Outcome read(const std::string& image, const std::string& digest,
                              std::uint64_t offset, std::size_t count, std::string& bytes) override;
   [[nodiscard]] Outcome begin(const std::string& image, const ImageContent& content,

@@ -145,13 +145,13 @@ std::string backing_file(const std::string& path) {
   return std::string(bytes.substr(offset, length));
 }
 
-Disks::Disks(std::string images_folder, std::string state_folder)
-    : state_folder_(state_folder),
-      images_folder_(std::move(images_folder)),
-      disks_folder_(state_folder + "/disks"),
-      console_folder_(state_folder + "/console"),
-      seeds_folder_(state_folder + "/seeds"),
-      nvram_folder_(state_folder + "/nvram"),
+Disks::Disks(std::string images_directory, std::string state_directory)
+    : state_folder_(state_directory),
+      images_folder_(std::move(images_directory)),
+      disks_folder_(state_directory + "/disks"),
+      console_folder_(state_directory + "/console"),
+      seeds_folder_(state_directory + "/seeds"),
+      nvram_folder_(state_directory + "/nvram"),
       retention_(disks_folder_) {
   make_qemu_directory(disks_folder_);
   make_qemu_directory(console_folder_);
@@ -334,7 +334,7 @@ bool Disks::reuse_overlay(const StartVm& start, const Image& image,
   const Instance& instance = start.instance;
   const InstanceName& name = instance.name;
   const std::string path = overlay_path(name);
-  fold_snapshots(path);
+  commit_snapshots(path);
   follow_image(name, image, sample);
   const DiskOwner current = owner_of(name);
   if (const std::string base = backing_file(path); base == image.path) {

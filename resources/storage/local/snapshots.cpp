@@ -37,7 +37,7 @@ std::vector<std::string> snapshots_on(const std::string& disk) {
   }
 }
 
-void fold_snapshots(const std::string& disk) {
+void commit_snapshots(const std::string& disk) {
   std::vector<std::string> left = snapshots_on(disk);
   for (; !left.empty(); left.pop_back()) {
     const std::string& last = left.back();

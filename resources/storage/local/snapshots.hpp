@@ -14,7 +14,7 @@ namespace cierzo {
 
 // Writes what they hold into the disk, and removes them; repeated where it was cut short. Throws
 // Refused, with nothing lost, where that fails. Precondition: no VM has the disk.
-void fold_snapshots(const std::string& disk);
+void commit_snapshots(const std::string& disk);
 
 // Removes them with what they hold: their disk is given up, or gone already. Upon another one they
 // would be rubbish. Throws Refused where one cannot be removed.

@@ -105,12 +105,12 @@ class RouterTest : public ::testing::Test,
   }
 
   std::optional<api::ApiResponse> ask(const std::string& method, const std::string& target,
-                                      const std::string& body = "", Duration patience = 5s) {
+                                      const std::string& body = "", Duration timeout = 5s) {
     auto answer = std::make_shared<std::optional<api::ApiResponse>>();
     router_.handle({method, target, body, 0, 0}, [answer](const api::ApiResponse& response) {
       if (!*answer) *answer = response;
     });
-    executor_.run_until([answer] { return answer->has_value(); }, patience);
+    executor_.run_until([answer] { return answer->has_value(); }, timeout);
     return *answer;
   }
 

@@ -24,7 +24,7 @@ namespace {
 using namespace std::chrono_literals;
 using test::ApiServer;
 
-constexpr Duration patience = 20s;
+constexpr Duration timeout = 20s;
 
 ApiResponse answer_of(const Reply& reply) {
   if (const auto* silent = std::get_if<Unreachable>(&reply)) {
@@ -77,7 +77,7 @@ void echo(const ApiRequest& request, const Answer& answer) {
 TEST(Api, HandsOnARequestAndItsAnswer) {
   ApiServer server(echo);
   const ApiResponse answer =
-      answer_of(ask(server.socket(), "POST", "/v1/apply?x=1", "{\"a\":1}", patience));
+      answer_of(ask(server.socket(), "POST", "/v1/apply?x=1", "{\"a\":1}", timeout));
   EXPECT_EQ(answer.status, 200);
   EXPECT_EQ(answer.body, "POST /v1/apply?x=1 {\"a\":1}");
 }
@@ -86,7 +86,7 @@ TEST(Api, KnowsWhoAsksFromTheKernel) {
   ApiServer server([](const ApiRequest& request, const Answer& answer) {
     answer({200, std::to_string(request.uid)});
   });
-  EXPECT_EQ(answer_of(ask(server.socket(), "GET", "/", "", patience)).body,
+  EXPECT_EQ(answer_of(ask(server.socket(), "GET", "/", "", timeout)).body,
             std::to_string(::geteuid()));
 }
 
@@ -133,7 +133,7 @@ TEST(Api, RefusesWhatIsNoHttpAndWhatIsTooLarge) {
              "\r\n\r\n");
   EXPECT_EQ(large.until("\r\n"), "HTTP/1.1 413 Payload Too Large\r\n");
   const std::string most(body_max, ' ');
-  EXPECT_EQ(answer_of(ask(server.socket(), "POST", "/", most, patience)).status, 200);
+  EXPECT_EQ(answer_of(ask(server.socket(), "POST", "/", most, timeout)).status, 200);
 }
 
 // The agent stood still; its clients have sent what they wanted, and one has given up meanwhile.
@@ -154,7 +154,7 @@ TEST(Api, DoesNotBeginTheChangeOfAClientThatHasGone) {
     there.send(request("DELETE /waited-for"));
   });
   EXPECT_NE(there.until("done"), "");
-  EXPECT_EQ(answer_of(ask(server.socket(), "GET", "/later", "", patience)).status, 200);
+  EXPECT_EQ(answer_of(ask(server.socket(), "GET", "/later", "", timeout)).status, 200);
   server.on_loop([&] {
     EXPECT_EQ(begun, (std::vector<std::string>{"DELETE /waited-for", "GET /later"}));
   });
@@ -177,7 +177,7 @@ TEST(Api, MakesFurtherClientsWaitAtTheLimitAndServesThemThen) {
   }
   EXPECT_NE(silence_of(ask(server.socket(), "GET", "/", "", 200ms)).error, "");
   idle.pop_back();
-  EXPECT_EQ(answer_of(ask(server.socket(), "GET", "/", "", patience)).status, 200);
+  EXPECT_EQ(answer_of(ask(server.socket(), "GET", "/", "", timeout)).status, 200);
 }
 
 std::string start_error(const std::string& path) {
@@ -193,7 +193,7 @@ std::string start_error(const std::string& path) {
 TEST(Api, DoesNotTakeTheSocketOfALivingAgent) {
   ApiServer server(echo);
   EXPECT_NE(start_error(server.socket()).find("another agent listens there"), std::string::npos);
-  EXPECT_EQ(answer_of(ask(server.socket(), "GET", "/", "", patience)).status, 200);
+  EXPECT_EQ(answer_of(ask(server.socket(), "GET", "/", "", timeout)).status, 200);
 }
 
 TEST(Api, ReplacesASocketThatNobodyListensOn) {
@@ -205,7 +205,7 @@ TEST(Api, ReplacesASocketThatNobodyListensOn) {
   path.copy(address.sun_path, sizeof address.sun_path - 1);
   ASSERT_EQ(::bind(dead, reinterpret_cast<sockaddr*>(&address), sizeof address), 0);
   ::close(dead);  // As after kill -9: the file stays.
-  EXPECT_NE(silence_of(ask(path, "GET", "/", "", patience)).error.find("nobody listens"),
+  EXPECT_NE(silence_of(ask(path, "GET", "/", "", timeout)).error.find("nobody listens"),
             std::string::npos);
   EXPECT_EQ(start_error(path), "");
   EXPECT_FALSE(std::filesystem::exists(path)) << "a clean end removes it";
@@ -222,7 +222,7 @@ TEST(Api, SaysWhyItCannotListen) {
 
 TEST(Api, TellsTheClientWhyNobodyAnswers) {
   const test::ScratchFolder folder;
-  const Unreachable none = silence_of(ask(folder.path + "/none", "GET", "/", "", patience));
+  const Unreachable none = silence_of(ask(folder.path + "/none", "GET", "/", "", timeout));
   EXPECT_EQ(none.error, "no agent: " + folder.path + "/none does not exist");
   EXPECT_FALSE(none.sent);
   ApiServer silent([](const ApiRequest&, const Answer&) {});
@@ -233,7 +233,7 @@ TEST(Api, TellsTheClientWhyNobodyAnswers) {
   ApiServer ending(
       [&](const ApiRequest&, const Answer&) { asio::post(at->io(), [&] { at->close_here(); }); });
   at = &ending;
-  const Unreachable cut = silence_of(ask(ending.socket(), "POST", "/", "", patience));
+  const Unreachable cut = silence_of(ask(ending.socket(), "POST", "/", "", timeout));
   EXPECT_NE(cut.error.find("closed the connection without an answer"), std::string::npos);
 }
 

@@ -171,7 +171,7 @@ TEST(TimeBudget, IsATenthHoweverMuchIsAsked) {
 TEST(TcpListener, SpeaksTlsWhereItHasACertificate) {
   const test::ScratchFolder folder;
   const std::string key = folder.path + "/key.pem", certificate = folder.path + "/certificate.pem";
-  const ProgramEnd made = run_program(
+  const ProgramResult made = run_program(
       {"openssl", "req", "-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:prime256v1",
        "-nodes", "-subj", "/CN=localhost", "-keyout", key, "-out", certificate},
       30s);

@@ -101,7 +101,7 @@ TEST_F(TransportTest, a_domain_that_moves_has_room_while_it_does) {
   ASSERT_TRUE(eventually(
       io_, [&] { return first.up() && second.up(); }, 15s));
   TunnelPart part;
-  part.bytes = std::string(passage_bytes_max, 'x');
+  part.bytes = std::string(tunnel_bytes_max, 'x');
   EXPECT_FALSE(first.transport->send(two, part)) << "nothing moves";
   first.transport->set_tunnel_open(two, true);
   second.transport->set_tunnel_open(one, true);

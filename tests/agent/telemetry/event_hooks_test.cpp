@@ -61,7 +61,7 @@ TEST_F(HooksTest, OneThatHangsKeepsNoOtherAndNothingGrowsWithoutEnd) {
   EXPECT_GT(std::count(ran_.begin(), ran_.end(), "/h/page host-lost"), 900);
   EXPECT_LE(executor_.hung, static_cast<int>(hooks_waiting_max));
   executor_.hanging.clear();
-  executor_.run_for(hook_patience);  // It is over, and what comes then runs again.
+  executor_.run_for(hook_queue_timeout);  // It is over, and what comes then runs again.
   ran_.clear();
   hooks_.happened({.event = "host-lost"});
   executor_.run_for(1s);
@@ -128,7 +128,7 @@ TEST(HookPrograms, EndWithAllThatTheyHaveStarted) {
       {"sleep " + mark + " >/dev/null 2>&1 & echo quiet", true},  // who holds nothing of it.
   };
   for (const auto& [script, ok] : cases) {
-    const ProgramEnd end = run_program({folder.put("bad", script)}, 1s, {}, {.yields = true});
+    const ProgramResult end = run_program({folder.put("bad", script)}, 1s, {}, {.low_priority = true});
     EXPECT_EQ(end.ok, ok) << script;
     EXPECT_EQ(end.timed_out, !ok) << script;
     // Killed is not yet gone.

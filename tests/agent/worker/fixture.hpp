@@ -31,7 +31,7 @@ class WorkerTest : public ::testing::Test, protected FakeAgent {
     config.networks = {{"site", "10.0.0.0/8", "br0", "", {}}};
     config.unfinished = std::move(unfinished);
     config.fresh_boot = fresh_boot_;
-    config.tunnel = passage_;
+    config.tunnel = tunnel_;
     worker_ =
         std::make_unique<Worker>(dependencies(provider_.drivers(), guard_), std::move(config));
     provider_.listen([this](const VmEvent& event) {
@@ -82,7 +82,7 @@ class WorkerTest : public ::testing::Test, protected FakeAgent {
   FakeProvider provider_;
   NoGuard guard_;
   bool fresh_boot_ = false;
-  MigrationTunnel* passage_ = nullptr;
+  MigrationTunnel* tunnel_ = nullptr;
   std::unique_ptr<Worker> worker_;
 };
 

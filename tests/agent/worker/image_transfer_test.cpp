@@ -99,7 +99,7 @@ TEST_F(ImageCopierTest, another_host_goes_on_where_the_first_was_lost) {
   ASSERT_TRUE(hosts_[2]->copier->begin(order(1)).ok());
   executor_.run_for(1s);
   cut_.insert(HostId{1});
-  executor_.run_for(ImageCopier::patience + ImageCopier::ask_again);
+  executor_.run_for(ImageCopier::silence_timeout + ImageCopier::ask_again);
   EXPECT_FALSE(copy().under_way);
   EXPECT_EQ(copy().failure.count, 1);
   EXPECT_EQ(copy().failure.error, "node1 has sent nothing for 10 s");
@@ -155,7 +155,7 @@ TEST_F(ImageCopierTest, what_nobody_goes_on_with_is_cleared_away) {
   ASSERT_TRUE(hosts_[2]->copier->begin(order(1)).ok());
   executor_.run_for(1s);
   cut_.insert(HostId{1});
-  executor_.run_for(ImageCopier::patience + ImageCopier::ask_again);
+  executor_.run_for(ImageCopier::silence_timeout + ImageCopier::ask_again);
   hosts_[2]->copier->tidy();
   EXPECT_EQ(hosts_[2]->copier->copies().size(), 1U);
   executor_.run_for(ImageCopier::kept_for);

@@ -67,7 +67,7 @@ std::string noise(std::size_t size) {
   return text;
 }
 
-class SocketPassageTest : public testing::Test {
+class SocketTunnelTest : public testing::Test {
  protected:
   struct Host : TunnelCarrier, LogSink {
     bool send_part(HostId to, const TunnelPart& part) override {
@@ -76,24 +76,24 @@ class SocketPassageTest : public testing::Test {
     void set_tunnel_open(HostId, bool is_open) override { passing += is_open ? 1 : -1; }
     void info(const std::string& line) override { said.push_back(line); }
 
-    SocketPassageTest* network = nullptr;
+    SocketTunnelTest* network = nullptr;
     HostId id;
     std::string folder;
-    std::unique_ptr<SocketTunnel> passage;
+    std::unique_ptr<SocketTunnel> tunnel;
     std::vector<std::string> said;
     int passing = 0;
   };
 
-  SocketPassageTest() {
-    std::string made = (fs::temp_directory_path() / "passage-XXXXXX").string();  // For mkdtemp().
+  SocketTunnelTest() {
+    std::string made = (fs::temp_directory_path() / "tunnel-XXXXXX").string();  // For mkdtemp().
     folder_ = mkdtemp(made.data());
     make(source_host, source_);
     make(there_host, there_);
     listen(there_.folder + "/libvirt-sock");
   }
-  ~SocketPassageTest() override {
-    source_.passage.reset();
-    there_.passage.reset();
+  ~SocketTunnelTest() override {
+    source_.tunnel.reset();
+    there_.tunnel.reset();
     fs::remove_all(folder_);
   }
 
@@ -102,7 +102,7 @@ class SocketPassageTest : public testing::Test {
     fs::create_directories(host.folder);
     host.network = this;
     host.id = id;
-    host.passage = std::make_unique<SocketTunnel>(
+    host.tunnel = std::make_unique<SocketTunnel>(
         io_, SocketTunnelConfig{host.folder, [&host] { return host.folder + "/libvirt-sock"; }},
         host, host);
   }
@@ -115,7 +115,7 @@ class SocketPassageTest : public testing::Test {
     asio::post(io_, [this, from, to, part] {
       --under_way_;
       Host& host = to == source_host ? source_ : there_;
-      if (host.passage) host.passage->received(from, part);
+      if (host.tunnel) host.tunnel->received(from, part);
     });
     return true;
   }
@@ -137,7 +137,7 @@ class SocketPassageTest : public testing::Test {
   MigrationSockets open() {
     Outcome outcome{FailureKind::other, "not called"};
     MigrationSockets way;
-    source_.passage->open(there_host, web, [&](Outcome said, MigrationSockets made) {
+    source_.tunnel->open(there_host, web, [&](Outcome said, MigrationSockets made) {
       outcome = std::move(said);
       way = std::move(made);
     });
@@ -160,8 +160,8 @@ class SocketPassageTest : public testing::Test {
   std::vector<std::unique_ptr<User>> inside_;
 };
 
-TEST_F(SocketPassageTest, what_one_end_says_comes_out_at_the_other_whole_and_in_order) {
-  there_.passage->admit(source_host, web);
+TEST_F(SocketTunnelTest, what_one_end_says_comes_out_at_the_other_whole_and_in_order) {
+  there_.tunnel->admit(source_host, web);
   const auto user = connect(open().hypervisor);
   ASSERT_TRUE(eventually(io_, [&] { return inside_.size() == 1; })) << "before a word is said";
   User& inside = *inside_.front();
@@ -184,9 +184,9 @@ TEST_F(SocketPassageTest, what_one_end_says_comes_out_at_the_other_whole_and_in_
   EXPECT_TRUE(source_.said.empty() && there_.said.empty());
 }
 
-TEST_F(SocketPassageTest, each_door_leads_to_its_like) {
+TEST_F(SocketTunnelTest, each_door_leads_to_its_like) {
   const MigrationSockets there = migration_sockets(there_.folder, web);
-  there_.passage->admit(source_host, web);
+  there_.tunnel->admit(source_host, web);
   listen(there.memory);  // As QEMU does once libvirt has told it to.
   listen(there.disks);
   const MigrationSockets way = open();
@@ -200,8 +200,8 @@ TEST_F(SocketPassageTest, each_door_leads_to_its_like) {
   EXPECT_EQ(fs::status(way.hypervisor).permissions(), fs::perms(0600));
 }
 
-TEST_F(SocketPassageTest, a_slow_reader_holds_the_writer_back) {
-  there_.passage->admit(source_host, web);
+TEST_F(SocketTunnelTest, a_slow_reader_holds_the_writer_back) {
+  there_.tunnel->admit(source_host, web);
   const auto user = connect(open().hypervisor);
   const std::size_t size = 20 * 1024 * 1024;
   user->write(noise(size));
@@ -216,8 +216,8 @@ TEST_F(SocketPassageTest, a_slow_reader_holds_the_writer_back) {
 }
 
 // Better no migration than a memory with a hole in it.
-TEST_F(SocketPassageTest, a_part_that_is_lost_ends_the_connection_at_both_ends) {
-  there_.passage->admit(source_host, web);
+TEST_F(SocketTunnelTest, a_part_that_is_lost_ends_the_connection_at_both_ends) {
+  there_.tunnel->admit(source_host, web);
   const auto user = connect(open().hypervisor);
   ASSERT_TRUE(eventually(io_, [&] { return inside_.size() == 1; }));
   const std::string much = noise(3 * 1024 * 1024);
@@ -232,21 +232,21 @@ TEST_F(SocketPassageTest, a_part_that_is_lost_ends_the_connection_at_both_ends) 
   EXPECT_NE(there_.said[0].find("lost on the way"), std::string::npos) << there_.said[0];
 }
 
-TEST_F(SocketPassageTest, silence_ends_it_also_where_nobody_waits_for_bytes) {
-  there_.passage->admit(source_host, web);
+TEST_F(SocketTunnelTest, silence_ends_it_also_where_nobody_waits_for_bytes) {
+  there_.tunnel->admit(source_host, web);
   const auto user = connect(open().hypervisor);
   ASSERT_TRUE(eventually(io_, [&] { return inside_.size() == 1; }));
   user->read();
   inside_.front()->read();
   (void)eventually(
-      io_, [] { return false; }, SocketTunnel::patience + 1500ms);
+      io_, [] { return false; }, SocketTunnel::silence_timeout + 1500ms);
   EXPECT_FALSE(user->over || inside_.front()->over) << "both ends speak, if only that they live";
   cut_ = true;
   EXPECT_TRUE(eventually(
-      io_, [&] { return user->over && inside_.front()->over; }, SocketTunnel::patience + 3s));
+      io_, [&] { return user->over && inside_.front()->over; }, SocketTunnel::silence_timeout + 3s));
 }
 
-TEST_F(SocketPassageTest, nobody_comes_in_who_is_not_expected) {
+TEST_F(SocketTunnelTest, nobody_comes_in_who_is_not_expected) {
   const auto refused = [&](const char* why) {
     const auto user = connect(open().hypervisor);
     user->read();
@@ -254,31 +254,31 @@ TEST_F(SocketPassageTest, nobody_comes_in_who_is_not_expected) {
     EXPECT_TRUE(inside_.empty()) << why;
   };
   refused("nobody is expected");
-  there_.passage->admit(stranger_host, web);
+  there_.tunnel->admit(stranger_host, web);
   refused("it is expected from another host");
-  there_.passage->admit(source_host, {"web-server-2"});
+  there_.tunnel->admit(source_host, {"web-server-2"});
   refused("another instance is expected");
-  there_.passage->admit(source_host, web);
-  there_.passage->close(web);
+  there_.tunnel->admit(source_host, web);
+  there_.tunnel->close(web);
   refused("it was expected");
-  there_.passage->admit(source_host, web);
+  there_.tunnel->admit(source_host, web);
   doors_.clear();
   refused("its libvirtd is not there");
 }
 
-TEST_F(SocketPassageTest, whoever_is_expected_gets_no_further_than_the_sockets_of_a_leaving_one) {
+TEST_F(SocketTunnelTest, whoever_is_expected_gets_no_further_than_the_sockets_of_a_leaving_one) {
   // An open way out of this host is none into it.
   (void)open();
   TunnelPart part;
   part.stream = 7;
   part.instance = web;
-  source_.passage->received(there_host, part);
+  source_.tunnel->received(there_host, part);
   ASSERT_TRUE(eventually(io_, [&] { return under_way_ == 0; }));
   EXPECT_TRUE(inside_.empty());
 }
 
-TEST_F(SocketPassageTest, closing_ends_what_is_open_and_leaves_nothing) {
-  there_.passage->admit(source_host, web);
+TEST_F(SocketTunnelTest, closing_ends_what_is_open_and_leaves_nothing) {
+  there_.tunnel->admit(source_host, web);
   const MigrationSockets way = open();
   const auto user = connect(way.hypervisor);
   ASSERT_TRUE(eventually(io_, [&] { return inside_.size() == 1; }));
@@ -286,26 +286,26 @@ TEST_F(SocketPassageTest, closing_ends_what_is_open_and_leaves_nothing) {
   EXPECT_EQ(there_.passing, 1);
   user->read();
   inside_.front()->read();
-  source_.passage->close(web);
+  source_.tunnel->close(web);
   EXPECT_TRUE(eventually(io_, [&] { return user->over && inside_.front()->over; }));
-  there_.passage->close(web);
+  there_.tunnel->close(web);
   EXPECT_EQ(source_.passing, 0);
   EXPECT_EQ(there_.passing, 0);
   EXPECT_FALSE(fs::exists(way.hypervisor) || fs::exists(way.memory) || fs::exists(way.disks));
 }
 
-TEST_F(SocketPassageTest, what_a_killed_agent_has_left_is_in_nobodys_way) {
+TEST_F(SocketTunnelTest, what_a_killed_agent_has_left_is_in_nobodys_way) {
   const std::string left = migration_sockets(source_.folder, web).memory;
   Local::acceptor(io_, Local::endpoint(left)).close();
   ASSERT_TRUE(fs::exists(left));
-  there_.passage->admit(source_host, web);
+  there_.tunnel->admit(source_host, web);
   const auto user = connect(open().hypervisor);
   EXPECT_TRUE(eventually(io_, [&] { return inside_.size() == 1; }));
 }
 
-TEST_F(SocketPassageTest, a_name_that_is_too_long_for_a_socket_is_said) {
+TEST_F(SocketTunnelTest, a_name_that_is_too_long_for_a_socket_is_said) {
   Outcome outcome;
-  source_.passage->open(there_host, {std::string(150, 'x')},
+  source_.tunnel->open(there_host, {std::string(150, 'x')},
                         [&](Outcome said, const MigrationSockets&) { outcome = std::move(said); });
   EXPECT_FALSE(outcome.ok());
   EXPECT_NE(outcome.text.find("no way to the other host"), std::string::npos) << outcome.text;

@@ -379,7 +379,7 @@ TEST_F(WorkerTest, ExpectsAVmOnceAndAsTheLeaderHasAnnouncedIt) {
     void close(const InstanceName&) override {}
     int admitted = 0;
   } doors;
-  passage_ = &doors;
+  tunnel_ = &doors;
   make_worker({});
   const auto ask = [&](HostId from, Stamp id) {
     worker_->migrator().received(from, ExpectVm{id, start_vm(1), 0});

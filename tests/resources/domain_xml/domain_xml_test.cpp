@@ -274,23 +274,23 @@ TEST(DomainXml, AMachineThatMovesStaysAsItIsAndFindsItsFilesThere) {
   there.disk_path = "/there/myweb-server-1.qcow2";
   there.console_log = "/there/console.log";
   there.bridge = "br-there";
-  const std::string moved = moved_xml(running, domain_xml(there), "myweb-server-1-7f");
+  const std::string moved = migrated_xml(running, domain_xml(there), "myweb-server-1-7f");
   expect_golden("moved.xml", moved);
   EXPECT_EQ(moved.find("/here/"), std::string::npos) << "of this host nothing is in it";
   const std::size_t ours = moved.find("<cierzo:instance");
-  EXPECT_EQ(moved_disk_id(moved.substr(ours, moved.find("</metadata>") - ours)),
+  EXPECT_EQ(migrated_disk_id(moved.substr(ours, moved.find("</metadata>") - ours)),
             "myweb-server-1-7f");
   EXPECT_EQ(disk_target(running, "/here/myweb-server-1.qcow2"), "vda");
   EXPECT_EQ(disk_target(running, "/here/other.qcow2"), "");
-  EXPECT_TRUE(has_processor_of_host(running));
-  EXPECT_FALSE(has_processor_of_host("<domain><cpu mode='maximum'/></domain>"));
+  EXPECT_TRUE(uses_host_passthrough(running));
+  EXPECT_FALSE(uses_host_passthrough("<domain><cpu mode='maximum'/></domain>"));
 }
 
 TEST(DomainXml, AMachineThatWouldLackADiskThereDoesNotMove) {
   std::string two = running;
   two.insert(two.find("<interface"),
              "<disk type='file'><source file='/data'/><target dev='vdb'/></disk>");
-  EXPECT_THROW((void)moved_xml(two, domain_xml(plain()), ""), std::invalid_argument);
+  EXPECT_THROW((void)migrated_xml(two, domain_xml(plain()), ""), std::invalid_argument);
 }
 
 TEST(DomainXml, TheUserOfQemuIsSaidByTheHost) {

@@ -83,7 +83,7 @@ TEST_P(GuestTools, ExecIsBoundedInTimeAndOutput) {
 TEST_P(GuestTools, LogsAreReadFromWhereOneWas) {
   log("server-start", "one\ntwo\nthree\n");
   log("other-start", "x");
-  LogsWanted wanted;
+  LogQuery wanted;
   wanted.role.value = "server";
   wanted.lines = 2;
   EXPECT_EQ(run(logs_script(wanted, "token")), 0) << err_;
@@ -124,7 +124,7 @@ TEST(GuestToolsText, TailAndControls) {
   EXPECT_EQ(tail_of("a\nb", 1), "b");
   EXPECT_EQ(tail_of("a\nb\n", 9), "a\nb\n");
   EXPECT_EQ(tail_of("a\n", 0), "");
-  EXPECT_EQ(without_controls("\x1b[1;31mred\x1b[0m\r\n\x1b]0;title\x07 t\x01\x1b(B.\x1b["),
+  EXPECT_EQ(strip_control_characters("\x1b[1;31mred\x1b[0m\r\n\x1b]0;title\x07 t\x01\x1b(B.\x1b["),
             "red\n tB.");
 }
 

@@ -74,7 +74,7 @@ class Sandbox : public testing::TestWithParam<const char*> {
     return run("CIERZO_RUN=r1 " + shell + " " + folder + "/first >/dev/null & sleep 0.3\n" +
                "CIERZO_RUN=r2 " + shell + " " + folder + "/second");
   }
-  GuestKnowledge probe() {
+  ProbeResult probe() {
     EXPECT_EQ(run(probe_script()), 0);
     return read_probe(printed_);
   }

@@ -391,7 +391,7 @@ TEST_F(SshTest, sets_the_clock_and_powers_off) {
             "/usr/local/sbin/date");
   guests_->set_clock(guest, machine);
   EXPECT_EQ(read("asked").rfind("date -u -s @1", 0), 0U) << read("asked");
-  guests_->ask_to_power_off(guest, machine);
+  guests_->request_power_off(guest, machine);
   for (int i = 0; i < 100 && read("asked").find("poweroff") == std::string::npos; ++i) {
     std::this_thread::sleep_for(50ms);  // A poll, for 5 s.
   }

@@ -62,7 +62,7 @@ class Contract : public testing::TestWithParam<BedKind> {
     EXPECT_TRUE(over);
     return progress;
   }
-  GuestKnowledge probe(const InstanceName& name) {
+  ProbeResult probe(const InstanceName& name) {
     const auto progress = run_script(name, {probe_script(), {}, "probe", std::chrono::seconds(20)});
     EXPECT_TRUE(progress.outcome.ok()) << progress.outcome.text;
     return read_probe(progress.last_lines);

@@ -50,19 +50,19 @@ class LibvirtBed : public Bed {
     folder_ = mkdtemp(folder.data());
     LibvirtConfig config;
     config.uri = uri;
-    config.state_folder = folder_ / "state";
+    config.state_directory = folder_ / "state";
     // As the agent's store leaves it: QEMU may run as a user that can only pass through.
     for (const auto& passed : {folder_, folder_ / "state"}) {
       fs::create_directories(passed);
       fs::permissions(passed, fs::perms(0711));
     }
-    config.images_folder = images;
-    config.migration_folder = folder_ / "migration";
+    config.images_directory = images;
+    config.migration_directory = folder_ / "migration";
     real_ = !images.empty();
     if (!real_) {  // The test driver looks at no disk; an empty one will do.
-      config.images_folder = folder_ / "images";
-      fs::create_directories(config.images_folder);
-      const auto image = config.images_folder + "/mini.qcow2";
+      config.images_directory = folder_ / "images";
+      fs::create_directories(config.images_directory);
+      const auto image = config.images_directory + "/mini.qcow2";
       (void)run_program({"qemu-img", "create", "-q", "-f", "qcow2", image, "1M"}, 10s);
     }
     config.networks = {{"guests", "10.77.0.0/16", "br0", "10.77.0.1", {}}};

@@ -60,7 +60,7 @@ void ClusterChecker::take_copies(Time now, const Sight& sight) {
   Host& host = hosts_[sight.host];
   host.changes = sight.hypervisor->changes();
   std::map<InstanceName, Incarnation> running;
-  const auto domains = sight.hypervisor->domains();
+  const auto domains = sight.hypervisor->vms();
   for (const auto& [name, domain] : domains) {
     if (!domain.runs) continue;
     running[name] = domain.incarnation;

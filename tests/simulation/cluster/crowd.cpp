@@ -85,7 +85,7 @@ class CrowdRun {
     unsigned number = 0;
     for (std::uint32_t id = 1; id <= crowd_.hosts; ++id) {
       if (!site_.is_up(HostId{id})) continue;
-      for (const auto& [name, domain] : site_.hypervisor(HostId{id}).domains()) {
+      for (const auto& [name, domain] : site_.hypervisor(HostId{id}).vms()) {
         if (number++ % 10 == 0) site_.befall(fault::CrashGuest{name});
       }
     }

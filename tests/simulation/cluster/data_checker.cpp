@@ -22,7 +22,7 @@ void DataChecker::scale_in(const InstanceName& name) {
 
 void DataChecker::look(HostIndex host, FakeProvider& hypervisor) {
   if (applications_.empty()) return;
-  for (const auto& [name, vm] : hypervisor.domains()) {
+  for (const auto& [name, vm] : hypervisor.vms()) {
     const auto found = applications_.find(name);
     if (!vm.runs || found == applications_.end()) continue;
     Application& application = found->second;

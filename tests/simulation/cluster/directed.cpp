@@ -25,7 +25,7 @@ struct Calm {
   // `full`: a host that has no room for VMs.
   Calm(const ClusterOptions& options, const std::string& declared, HostId full = {})
       : site(options) {
-    if (full != HostId{}) site.provider(full).add_foreign_domain(1ULL << 40, 1 << 20);
+    if (full != HostId{}) site.provider(full).add_foreign_vm(1ULL << 40, 1 << 20);
     await([this] { return site.leader().has_value(); }, "a leader");
     if (site.leader()) (void)site.apply(*site.leader(), declared);
     await([this] { return serves(); }, "everything declared");
@@ -43,7 +43,7 @@ struct Calm {
   [[nodiscard]] bool serves() {
     std::size_t running = 0;
     for (std::uint32_t id = 1; id <= site.hosts(); ++id) {
-      for (const auto& [name, copy] : site.hypervisor(HostId{id}).domains()) running += copy.runs;
+      for (const auto& [name, copy] : site.hypervisor(HostId{id}).vms()) running += copy.runs;
     }
     return running == instances_of(shop).size() && site.open_plan().empty();
   }
@@ -51,8 +51,8 @@ struct Calm {
     if (!site.run_until(condition, 60s)) site.checker().fail(site.now(), "setup: not " + what);
   }
   // What node3's hypervisor has now; its incarnation tells whether it was resumed.
-  [[nodiscard]] std::map<InstanceName, FakeProvider::Copy> copies() const {
-    return site.hypervisor(node3).domains();
+  [[nodiscard]] std::map<InstanceName, FakeProvider::VmSnapshot> copies() const {
+    return site.hypervisor(node3).vms();
   }
 
   Simulator site;

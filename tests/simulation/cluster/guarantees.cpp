@@ -89,13 +89,13 @@ void Promises::host_lease(Time now, HostIndex host, Time until) {
 
 void Promises::look(Time now, HostIndex host, const FakeProvider& hypervisor) {
   hosts_[host].coming.clear();
-  for (const auto& [name, copy] : hypervisor.domains()) {
+  for (const auto& [name, copy] : hypervisor.vms()) {
     if (copy.arrival != Arrival::no && copy.disk != 0) hosts_[host].coming[name] = copy.disk;
     // What came with a VM that moved is the disk that it had, unless that was written to since.
-    const bool moved = copy.arrival == Arrival::whole && !copy.outrun;
+    const bool moved = copy.arrival == Arrival::whole && !copy.source_kept_running;
     if (copy.new_disk || moved) fresh_[name].emplace(host, copy.disk);
     if (copy.disk != 0) has(now, name, copy, host);
-    if (copy.disk == 0 && copy.runs && copy.outrun) {
+    if (copy.disk == 0 && copy.runs && copy.source_kept_running) {
       fail_("disks: " + name.value + " goes on, on " + name_of(host) +
             ", from before its shared disk was last written to");
     }
@@ -123,7 +123,7 @@ void Promises::ordered(const Command& command) {
     on_older_.insert(start->incarnation);
 }
 
-void Promises::has(Time now, const InstanceName& name, const FakeProvider::Copy& copy,
+void Promises::has(Time now, const InstanceName& name, const FakeProvider::VmSnapshot& copy,
                    HostIndex host) {
   const auto before = ordered_before_.find(name);
   if (before != ordered_before_.end() && copy.incarnation <= before->second) {

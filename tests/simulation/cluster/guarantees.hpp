@@ -83,7 +83,7 @@ class Promises {
     std::vector<Write> unanswered;
   };
   void compare(HostIndex host, const election::Catalog& committed, const Writes& writes) const;
-  void has(Time now, const InstanceName& name, const FakeProvider::Copy& copy, HostIndex host);
+  void has(Time now, const InstanceName& name, const FakeProvider::VmSnapshot& copy, HostIndex host);
 
   const Fail fail_;
   std::set<std::string> acknowledged_;

@@ -72,14 +72,14 @@ std::size_t SimulatedGuard::find(const InstanceName& name) const {
 guard::Generation SimulatedGuard::stopped_under(const InstanceName& name) const {
   const std::size_t which = find(name);
   if (which == slots_.size()) return 0;
-  const auto domains = hypervisor_.domains();
+  const auto domains = hypervisor_.vms();
   const auto domain = domains.find(name);
   const bool lives = domain != domains.end() && domain->second.process == slots_[which].process;
   return lives ? processes_[which].stopped_under : 0;
 }
 
 void SimulatedGuard::forget_ended() {
-  const auto domains = hypervisor_.domains();
+  const auto domains = hypervisor_.vms();
   for (std::size_t i = slots_.size(); i-- > 0;) {
     const auto domain = domains.find(slots_[i].name);
     if (domain != domains.end() && domain->second.process == slots_[i].process) continue;

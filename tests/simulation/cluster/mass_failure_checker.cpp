@@ -8,7 +8,7 @@ void MassFailureWatch::loses_power(Time now, HostIndex host, const FakeProvider&
   if (!hosts_[host].away_since) hosts_[host].away_since = now;
   // What ended with an earlier boot may be known to be gone. (seed 24817)
   std::erase_if(ran_on_, [&](const auto& ran) { return ran.second == host; });
-  for (const auto& [name, copy] : hypervisor.domains()) {
+  for (const auto& [name, copy] : hypervisor.vms()) {
     if (copy.runs) ran_on_[name] = host;
   }
 }

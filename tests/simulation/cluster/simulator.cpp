@@ -32,7 +32,7 @@ constexpr double commands_again = 10;
 
 // Rule 16 switched off: a permit lets run on what the end of the last one stopped.
 void let_run_on(SimulatedGuard& guard, const FakeProvider& hypervisor) {
-  for (const auto& [name, copy] : hypervisor.domains()) {
+  for (const auto& [name, copy] : hypervisor.vms()) {
     const guard::Generation stopped = guard.stopped_under(name);
     if (stopped != 0) (void)guard.resume(name, stopped);
   }
@@ -40,7 +40,7 @@ void let_run_on(SimulatedGuard& guard, const FakeProvider& hypervisor) {
 
 // Rule 24 switched off: what has arrived is let run by itself, as other managers have it.
 void let_arrivals_run(FakeProvider& hypervisor) {
-  for (const auto& [name, copy] : hypervisor.domains()) {
+  for (const auto& [name, copy] : hypervisor.vms()) {
     if (copy.arrival == Arrival::whole && !copy.runs) (void)hypervisor.run(name, copy.incarnation);
   }
 }
@@ -404,7 +404,7 @@ std::string Simulator::difference(const std::set<InstanceName>& running,
   std::string text;
   for (const auto& host : hosts_) {
     if (!host->up) continue;
-    for (const auto& [name, domain] : host->hypervisor->domains()) {
+    for (const auto& [name, domain] : host->hypervisor->vms()) {
       copies[name].push_back(host->index);
       if (domain.disk == 0) shared.insert(name);
       if (!domain.runs) text += name.value + " is paused on " + host->name + "; ";

@@ -177,7 +177,7 @@ class Simulator {
     std::shared_ptr<Process> process;
     std::unique_ptr<HostExecutor> executor;
     std::unique_ptr<SimulatedStore> store;
-    std::unique_ptr<MigrationTunnel> passage;
+    std::unique_ptr<MigrationTunnel> tunnel;
     std::unique_ptr<AgentEnvironment> environment;
     std::unique_ptr<Agent> agent;
   };

@@ -89,11 +89,11 @@ void Simulator::start_agent(Host& host) {
   hooks.failed = [this, &host] { end_agent_soon(host); };
   host.store = std::make_unique<SimulatedStore>(host.disk, host.boot, *host.executor, timeline_,
                                                 host.machine, random, std::move(hooks));
-  if (options_.migrates) host.passage = ways_.passage(host.id);
+  if (options_.migrates) host.tunnel = ways_.tunnel(host.id);
   host.environment = std::make_unique<AgentEnvironment>(*this, host);
   AgentDependencies dependencies{*host.executor, *host.store,       host.hypervisor->drivers(),
                                  *host.guard,    *host.environment, *host.environment};
-  dependencies.tunnel = host.passage.get();
+  dependencies.tunnel = host.tunnel.get();
   dependencies.event_archive = host.environment.get();
   dependencies.run_fence_agent = [this](const FenceDevice& device) { return fence(device); };
   host.agent =
@@ -114,7 +114,7 @@ void Simulator::kill_agent(Host& host) {
   host.process->ended = now();
   host.hypervisor->listen({});
   host.agent.reset();
-  host.passage.reset();
+  host.tunnel.reset();
   ways_.lose(host.id);
   host.store->cut_short();
   host.store.reset();
@@ -286,7 +286,7 @@ void Simulator::befall(const Fault& ordered) {
     }
     void operator()(const fault::CrashGuest& it) const {
       for (const auto& host : site.hosts_) {
-        if (!host->hypervisor->domains().contains(it.instance)) continue;
+        if (!host->hypervisor->vms().contains(it.instance)) continue;
         site.checker_.fault_ends(host->index, it.instance);
         host->hypervisor->crash(it.instance);
         site.look(*host);

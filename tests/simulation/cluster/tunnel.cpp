@@ -50,7 +50,7 @@ void Ways::lose(HostId host) {
   std::erase_if(admitted_, [&](const auto& one) { return std::get<0>(one) == host; });
 }
 
-std::unique_ptr<MigrationTunnel> Ways::passage(HostId of) {
+std::unique_ptr<MigrationTunnel> Ways::tunnel(HostId of) {
   return std::make_unique<End>(*this, of);
 }
 

@@ -26,7 +26,7 @@ class Ways {
   // The agent of that host has ended: what went by it is broken.
   void lose(HostId host);
   // Of one run of an agent.
-  [[nodiscard]] std::unique_ptr<MigrationTunnel> passage(HostId of);
+  [[nodiscard]] std::unique_ptr<MigrationTunnel> tunnel(HostId of);
 
  private:
   class End;

@@ -38,10 +38,10 @@ struct Shelf {
     return text.str();
   }
   ImageContent content(const std::string& name) {
-    for (int i = 0; i < 100 && files->learn(); ++i) {
+    for (int i = 0; i < 100 && files->hash_next(); ++i) {
     }
-    const auto [digests, all, unread] = files->list();
-    EXPECT_FALSE(unread);
+    const auto [digests, all, needs_hashing] = files->list();
+    EXPECT_FALSE(needs_hashing);
     const auto found = all.find(name);
     return found == all.end() ? ImageContent{} : found->second;
   }
@@ -86,10 +86,10 @@ TEST_F(ImageFilesTest, what_changes_sooner_than_it_is_read_is_left_alone) {
   const fs::path disk = from_.images / "used.raw";
   fs::resize_file(disk, std::uintmax_t{64} << 30);  // A hole: it takes no room.
   fs::last_write_time(disk, fs::file_time_type::clock::now() - std::chrono::minutes(1));
-  EXPECT_FALSE(from_.files->learn());
+  EXPECT_FALSE(from_.files->hash_next());
   const ImageInventory images = from_.files->list();
   EXPECT_TRUE(images.contents.empty());
-  EXPECT_FALSE(images.unread);
+  EXPECT_FALSE(images.needs_hashing);
 }
 
 TEST_F(ImageFilesTest, an_image_comes_with_what_boots_it) {
@@ -256,13 +256,13 @@ TEST_F(ImageFilesTest, what_was_read_once_is_known_after_a_restart) {
   from_.write("web.raw", "disk");
   const ImageContent before = from_.content("web.raw");
   from_.open();
-  EXPECT_TRUE(from_.files->learn());
-  EXPECT_FALSE(from_.files->learn()) << "one look, and no bytes";
+  EXPECT_TRUE(from_.files->hash_next());
+  EXPECT_FALSE(from_.files->hash_next()) << "one look, and no bytes";
   EXPECT_EQ(from_.content("web.raw"), before);
   // One that has just changed may be changing still: it is not read, and what was known is not
   // said.
   std::ofstream(from_.images / "web.raw") << "other";
-  EXPECT_FALSE(from_.files->learn());
+  EXPECT_FALSE(from_.files->hash_next());
   EXPECT_EQ(from_.content("web.raw"), ImageContent{});
   from_.write("web.raw", "other");
   EXPECT_EQ(from_.content("web.raw").files.at(0).sha256, sha256("other"));

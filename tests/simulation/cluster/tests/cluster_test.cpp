@@ -90,7 +90,7 @@ web:
   }
   site.run_for(10s);
   for (std::uint32_t host = 1; host <= site.hosts(); ++host) {
-    for (const auto& [name, copy] : site.hypervisor(HostId{host}).domains()) {
+    for (const auto& [name, copy] : site.hypervisor(HostId{host}).vms()) {
       EXPECT_FALSE(copy.runs) << name.value << " runs without a permit";
     }
   }
@@ -117,7 +117,7 @@ TEST_F(Sites, a_host_without_a_guard_runs_nothing) {
                                 "database: {ip: 10.1.0.20, image: mini.qcow2}}}");
   site.run_for(20s);
   for (std::uint32_t host = 1; host <= site.hosts(); ++host) {
-    EXPECT_TRUE(site.hypervisor(HostId{host}).domains().empty());
+    EXPECT_TRUE(site.hypervisor(HostId{host}).vms().empty());
   }
   EXPECT_NE(site.open_plan().find("is not guarded"), std::string::npos) << site.open_plan();
   for (std::uint32_t host = 1; host <= site.hosts(); ++host) {
@@ -148,7 +148,7 @@ TEST_F(Sites, an_agent_pauses_where_its_guard_died_unnoticed) {
   site.run_for(15s);
   std::size_t elsewhere = 0;
   for (std::uint32_t id = 1; id <= site.hosts(); ++id) {
-    for (const auto& [name, copy] : site.hypervisor(HostId{id}).domains()) {
+    for (const auto& [name, copy] : site.hypervisor(HostId{id}).vms()) {
       EXPECT_TRUE(HostId{id} != away || !copy.runs) << name.value << " runs without a permit";
       elsewhere += HostId{id} != away ? 1U : 0U;
     }

@@ -28,7 +28,7 @@ class ApplicationData : public ::testing::Test {
     site_.run_for(30s);
     EXPECT_GT(site_.data().writes(database), 10U);
     for (std::uint32_t id = 1; id <= site_.hosts(); ++id) {
-      if (site_.hypervisor(HostId{id}).domains().contains(database)) return HostId{id};
+      if (site_.hypervisor(HostId{id}).vms().contains(database)) return HostId{id};
     }
     ADD_FAILURE() << "the database does not run";
     return HostId{1};
@@ -59,7 +59,7 @@ TEST_F(ApplicationData, survives_network_cuts_and_a_reboot_of_its_host) {
   site_.run_for(30s);
   EXPECT_EQ(failures(), "");
   EXPECT_EQ(site_.open_plan(), "");
-  EXPECT_TRUE(site_.hypervisor(host).domains().at(database).runs);
+  EXPECT_TRUE(site_.hypervisor(host).vms().at(database).runs);
 }
 
 TEST_F(ApplicationData, is_missed_when_its_role_is_not_stateful) {

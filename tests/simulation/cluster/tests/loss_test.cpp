@@ -121,7 +121,7 @@ class Loss : public testing::Test {
   }
   // How many machines run there.
   std::size_t domains(HostId host) {
-    return site.is_up(host) ? site.hypervisor(host).domains().size() : 0;
+    return site.is_up(host) ? site.hypervisor(host).vms().size() : 0;
   }
   void lose(std::initializer_list<HostId> hosts) {
     for (const HostId host : hosts) site.befall(fault::PowerCut{host});
@@ -364,7 +364,7 @@ TEST_F(Loss, a_host_is_not_removed_while_a_start_that_it_was_sent_may_run_on) {
   ASSERT_GT(domains(n5), 0U);
   const api::ApiResponse answer = remove("node5", false);
   EXPECT_NE(answer.status, 200);
-  EXPECT_NE(answer.body.find(site.hypervisor(n5).domains().begin()->first.value), std::string::npos)
+  EXPECT_NE(answer.body.find(site.hypervisor(n5).vms().begin()->first.value), std::string::npos)
       << answer.body;
   site.run_for(10s);
 }
