@@ -64,7 +64,7 @@ SocketTunnelConfig tunnel_config(const Config& config) {
 std::unique_ptr<Guard> make_guard(const Config& config, const std::string& boot) {
   if (config.guard.require) {
     return std::make_unique<GuardClient>(
-        GuardClientConfig{config.guard.page, boot, config.guard.program});
+        GuardClientConfig{config.guard.shared_memory, boot, config.guard.program});
   }
   log::warning(
       "no guard looks after this host's VMs (guard: {require: false}): when it is cut off they run "
@@ -196,8 +196,8 @@ class Daemon::Impl final : private PeerNetwork, private AgentProcess, private Tu
   int exit_code_ = 0;
 };
 
-Lacks lacks_here(const Config& config) {
-  Lacks lacks;
+MissingPrerequisites missing_prerequisites(const Config& config) {
+  MissingPrerequisites lacks;
   try {
     (void)api::find_groups(config.operators, !config.operators_given, config.readers);
   } catch (const std::exception& error) {

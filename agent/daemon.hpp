@@ -16,10 +16,10 @@ namespace cierzo {
 // What the configuration names and this host does not have, a sentence each: groups, without which
 // the agent does not start, and files, without which it starts and something fails later. For
 // `agentd --check`, which systemd runs before each start.
-struct Lacks {
+struct MissingPrerequisites {
   std::vector<std::string> groups, files;
 };
-[[nodiscard]] Lacks lacks_here(const Config& config);
+[[nodiscard]] MissingPrerequisites missing_prerequisites(const Config& config);
 
 class Daemon {
  public:

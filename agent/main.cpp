@@ -78,7 +78,7 @@ int main(int count, char** words) {
     return exit_failed;
   }
   if (check) {
-    const auto lacks = cierzo::lacks_here(*read.config);
+    const auto lacks = cierzo::missing_prerequisites(*read.config);
     for (const std::string& lack : lacks.files) std::cerr << file << ": warning: " << lack << '\n';
     for (const std::string& lack : lacks.groups) std::cerr << file << ": " << lack << '\n';
     if (!lacks.groups.empty()) return exit_failed;

@@ -206,7 +206,7 @@ void Desired::update_history(const election::Catalog& catalog) {
   }
 }
 
-std::vector<election::CatalogChange> Desired::settling(const ResourceName& name) const {
+std::vector<election::CatalogChange> Desired::settlement_changes(const ResourceName& name) const {
   if (!recovered_ || recovered_->settled.contains(name)) return {};
   return {{election::settled_key(name.value), std::string()}};
 }

@@ -15,15 +15,15 @@ namespace {
 constexpr const char* invitation_prefix = "invitation/";
 constexpr const char* invite_again = "on a host of the site: agentctl host invite";
 
-JoinJudged refuse(const std::string& why, const std::string& next) {
-  JoinJudged judged;
+JoinDecision refuse(const std::string& why, const std::string& next) {
+  JoinDecision judged;
   judged.errors.push_back(why);
   judged.next = next;
   return judged;
 }
 
 // What no host may be let in with, whoever asks. None: it is fine.
-std::optional<JoinJudged> unfit(const api::JoinRequest& request, const Invitation& invitation,
+std::optional<JoinDecision> unfit(const api::JoinRequest& request, const Invitation& invitation,
                                 const election::Members& members) {
   if (!is_name(request.name())) {
     return refuse("name: must be letters, digits, '.', '-' and '_', 63 at most",
@@ -64,13 +64,13 @@ Invitations invitations(const election::Catalog& catalog, std::int64_t now) {
   Invitations found;
   for (const CatalogEntry& entry : entries_under(catalog, invitation_prefix)) {
     const auto invitation = decode_invitation(entry.value);
-    auto& keys = invitation && invitation->expires > now ? found.open : found.over;
+    auto& keys = invitation && invitation->expires > now ? found.open : found.expired;
     keys.insert(entry.name);
   }
   return found;
 }
 
-JoinJudged judge_join(const api::JoinRequest& request, const election::Catalog& catalog,
+JoinDecision decide_join(const api::JoinRequest& request, const election::Catalog& catalog,
                       const election::Members& members, std::int64_t now) {
   const auto entry = catalog.entries.find(invitation_key(request.invitation()));
   const auto stored =
@@ -81,7 +81,7 @@ JoinJudged judge_join(const api::JoinRequest& request, const election::Catalog& 
   if (!stored->key.empty() && stored->key != request.key()) {
     return refuse("the token was used by another host: each lets in one", invite_again);
   }
-  JoinJudged judged;
+  JoinDecision judged;
   judged.invitation = *stored;
   for (const election::Member& member : members.all()) {
     judged.id = std::max(judged.id, HostId{member.id.value + 1});
@@ -96,29 +96,29 @@ JoinJudged judge_join(const api::JoinRequest& request, const election::Catalog& 
                     "agentctl host join --name " + same->name);
     }
     judged.id = same->id;
-    judged.step = stored->done ? JoinJudged::Step::answer : JoinJudged::Step::finish;
+    judged.step = stored->done ? JoinDecision::Step::answer : JoinDecision::Step::finish;
     judged.invitation.key = request.key();
     judged.invitation.done = true;
     return judged;
   }
   if (stored->done) return refuse("this host was taken out of the site since", invite_again);
   if (auto refused = unfit(request, *stored, members)) return std::move(*refused);
-  judged.step = stored->key.empty() ? JoinJudged::Step::take : JoinJudged::Step::add;
+  judged.step = stored->key.empty() ? JoinDecision::Step::take : JoinDecision::Step::add;
   judged.invitation.key = request.key();
   return judged;
 }
 
 std::string vote_key(HostId host) { return vote_prefix + std::to_string(host.value); }
 
-std::size_t voters_wanted(std::size_t hosts) {
-  const std::size_t most = std::min(hosts, voters_most);
+std::size_t recommended_voters(std::size_t hosts) {
+  const std::size_t most = std::min(hosts, voters_max);
   return most % 2 == 0 && most > 0 ? most - 1 : most;
 }
 
 std::optional<HostId> next_vote(const election::Members& members, const std::set<HostId>& waiting) {
   const std::size_t voters = members.present().size();
   const std::size_t needed = voters % 2 == 0 ? 1 : 2;  // Until the number is odd again.
-  if (members.changing() || voters >= voters_wanted(members.all().size())) return std::nullopt;
+  if (members.changing() || voters >= recommended_voters(members.all().size())) return std::nullopt;
   if (waiting.size() < needed) return std::nullopt;
   return *waiting.begin();
 }

@@ -24,21 +24,21 @@ namespace api {
 class JoinRequest;
 }  // namespace api
 
-inline constexpr std::size_t invitations_most = 64;  // Open at once.
-inline constexpr std::uint32_t invitation_seconds_most = 7 * 24 * 3600;
+inline constexpr std::size_t invitations_max = 64;  // Open at once.
+inline constexpr std::uint32_t invitation_seconds_max = 7 * 24 * 3600;
 
 // The catalog's entry of an invitation, by the public half of its key: "invitation/KEY".
 [[nodiscard]] std::string invitation_key(const std::string& public_key);
 
 // Those that have not expired, and those that have or cannot be read, by their public keys.
 struct Invitations {
-  std::set<std::string> open, over;
+  std::set<std::string> open, expired;
 };
 [[nodiscard]] Invitations invitations(const election::Catalog& catalog, std::int64_t now);
 
 // What is to be done next for a host that asks to be let in. Each step is stored, and then it is
 // judged again.
-struct JoinJudged {
+struct JoinDecision {
   enum class Step {
     refuse,
     take,    // Write down that the invitation is this machine's.
@@ -52,7 +52,7 @@ struct JoinJudged {
   std::vector<std::string> errors;  // refuse
   std::string next;                   // What to do about them.
 };
-[[nodiscard]] JoinJudged judge_join(const api::JoinRequest& request,
+[[nodiscard]] JoinDecision decide_join(const api::JoinRequest& request,
                                     const election::Catalog& catalog,
                                     const election::Members& members, std::int64_t now);
 
@@ -62,7 +62,7 @@ struct JoinJudged {
 inline constexpr const char* vote_prefix = "vote/";
 
 // How many should vote in a site of so many hosts: all, up to 7, but an odd number.
-[[nodiscard]] std::size_t voters_wanted(std::size_t hosts);
+[[nodiscard]] std::size_t recommended_voters(std::size_t hosts);
 
 // Who is to vote next, of those that wait for it and answer; none: nobody now. An even number of
 // voters survives no more than one less does, so it is only passed through.

@@ -29,14 +29,14 @@ void check_address(const std::string& address, std::vector<std::string>& errors)
     errors.push_back("address: '" + address + "' is none; accepted: address[:port]");
 }
 
-void check_key(const std::string& key, MembersJudged& judged) {
+void check_key(const std::string& key, MemberChange& judged) {
   if (const auto problem = key_error(key)) {
     judged.errors.push_back("key: " + *problem);
     judged.next = "agentctl keygen prints the public key of a host, there";
   }
 }
 
-void add(const api::HostChange& change, MembersJudged& judged) {
+void add(const api::HostChange& change, MemberChange& judged) {
   if (change.id() == 0) judged.errors.emplace_back("id: must be at least 1, got 0");
   if (change.name().empty() || change.name().find_first_of(" \t\r\n") != std::string::npos)
     judged.errors.emplace_back("name: must be a word");
@@ -53,9 +53,9 @@ void add(const api::HostChange& change, MembersJudged& judged) {
 }
 
 // Whatever it runs would be started again elsewhere, so it must run nothing.
-void check_ties(const election::Member& member, const HostTies& ties, bool force,
-                MembersJudged& judged) {
-  judged.leaves = member.id;
+void check_ties(const election::Member& member, const HostUsage& ties, bool force,
+                MemberChange& judged) {
+  judged.leaving = member.id;
   if (member.witness) return;
   if (!ties.alive && !ties.lost) {
     judged.errors.push_back("it does not answer, and may still run VMs");
@@ -88,9 +88,9 @@ void check_ties(const election::Member& member, const HostTies& ties, bool force
 }
 
 // Nobody looks at what a witness has: it would run on there unseen, and again elsewhere.
-void check_witness(const election::Member& member, const HostTies& ties, bool force,
-                   MembersJudged& judged) {
-  judged.leaves = member.id;
+void check_witness(const election::Member& member, const HostUsage& ties, bool force,
+                   MemberChange& judged) {
+  judged.leaving = member.id;
   const std::string again = "agentctl host set " + member.name + " --witness";
   if (!ties.instances.empty()) {
     judged.errors.push_back("it still has " + manifests::join(ties.instances, ", "));
@@ -107,14 +107,14 @@ void check_witness(const election::Member& member, const HostTies& ties, bool fo
   }
 }
 
-void set_address(const api::HostChange& change, election::Member& member, MembersJudged& judged) {
+void set_address(const api::HostChange& change, election::Member& member, MemberChange& judged) {
   if (change.address().empty()) return;
   check_address(change.address(), judged.errors);
   member.address = change.address();
 }
 
-void set(const api::HostChange& change, election::Member& member, const HostTies& ties,
-         MembersJudged& judged) {
+void set(const api::HostChange& change, election::Member& member, const HostUsage& ties,
+         MemberChange& judged) {
   const election::Member before = member;
   if (change.voter() == "yes") member.voter = true;
   if (change.voter() == "no") {
@@ -132,8 +132,8 @@ void set(const api::HostChange& change, election::Member& member, const HostTies
   judged.unchanged = member == before;
 }
 
-void replace(const api::HostChange& change, election::Member& member, const HostTies& ties,
-             MembersJudged& judged) {
+void replace(const api::HostChange& change, election::Member& member, const HostUsage& ties,
+             MemberChange& judged) {
   check_key(change.key(), judged);
   if (change.key() == member.key) judged.errors.emplace_back("key: that is its key already");
   check_ties(member, ties, change.force(), judged);
@@ -141,23 +141,23 @@ void replace(const api::HostChange& change, election::Member& member, const Host
   set_address(change, member, judged);
 }
 
-void warn(MembersJudged& judged) {
+void warn(MemberChange& judged) {
   const auto voters = static_cast<std::size_t>(
       std::count_if(judged.members.begin(), judged.members.end(),
                     [](const election::Member& member) { return member.voter; }));
   if (voters % 2 == 0)
     judged.warnings.push_back(std::to_string(voters) + " voters survive no more failures than " +
                               std::to_string(voters - 1) + " would: make the number odd");
-  if (voters > voters_most)
+  if (voters > voters_max)
     judged.warnings.push_back(std::to_string(voters) +
                               " voters make every write slow: 7 are enough");
 }
 
 }  // namespace
 
-RecoveryJudged judge_recovery(const api::RecoverRequest& request, const election::Members& members,
+RecoveryMembers validate_recovery(const api::RecoverRequest& request, const election::Members& members,
                               const std::string& self) {
-  RecoveryJudged judged;
+  RecoveryMembers judged;
   judged.members = members.all();
   const auto unknown = [&](const std::string& name) {
     judged.errors.push_back(name + ": there is no such host in the site");
@@ -191,14 +191,14 @@ RecoveryJudged judge_recovery(const api::RecoverRequest& request, const election
   for (const election::Member& member : judged.members) {
     if (member.name == self) continue;
     const bool lost = judged.lost.contains(member.id);
-    (lost ? judged.names_lost : judged.names_others).push_back(member.name);
+    (lost ? judged.lost_names : judged.other_names).push_back(member.name);
   }
   return judged;
 }
 
-MembersJudged judge_change(const api::HostChange& change, const election::Members& members,
-                           const std::function<HostTies(HostId)>& ties) {
-  MembersJudged judged;
+MemberChange validate_member_change(const api::HostChange& change, const election::Members& members,
+                           const std::function<HostUsage(HostId)>& ties) {
+  MemberChange judged;
   if (members.changing()) {
     judged.errors.emplace_back("another change of the voters is not finished yet");
     judged.next = "one at a time: try again in a moment; see agentctl hosts";

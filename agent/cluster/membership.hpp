@@ -16,10 +16,10 @@ class HostChange;
 class RecoverRequest;
 }  // namespace api
 
-inline constexpr std::size_t voters_most = 7;
+inline constexpr std::size_t voters_max = 7;
 
 // What keeps a host from being taken out of the site.
-struct HostTies {
+struct HostUsage {
   bool alive = false;  // It answers: what it says it runs, it runs.
   bool lost = false;   // Its permit has certainly ended.
   // That it runs, has a disk of, or is being told to start; of a lost one what its loss does not
@@ -31,30 +31,30 @@ struct HostTies {
   std::vector<std::string> disks{};
 };
 
-struct MembersJudged {
+struct MemberChange {
   std::vector<election::Member> members;  // Where there are no mistakes.
-  HostId leaves;                          // Must be given nothing to run from now on; 0: nobody.
+  HostId leaving;                          // Must be given nothing to run from now on; 0: nobody.
   bool unchanged = false;                 // There is nothing to store.
   std::vector<std::string> errors;
   std::string next;  // What to do about them.
   std::vector<std::string> warnings;
 };
 
-struct RecoveryJudged {
+struct RecoveryMembers {
   std::vector<election::Member> members;  // With their addresses corrected.
   std::set<HostId> lost;
-  std::vector<std::string> names_lost, names_others;
+  std::vector<std::string> lost_names, other_names;
   std::vector<std::string> errors;
 };
 
 // What a recovery on the host named `self` makes of the members, or what is wrong with what was
 // asked. (rule 22)
-[[nodiscard]] RecoveryJudged judge_recovery(const api::RecoverRequest& request,
+[[nodiscard]] RecoveryMembers validate_recovery(const api::RecoverRequest& request,
                                             const election::Members& members,
                                             const std::string& self);
 
-[[nodiscard]] MembersJudged judge_change(const api::HostChange& change,
+[[nodiscard]] MemberChange validate_member_change(const api::HostChange& change,
                                          const election::Members& members,
-                                         const std::function<HostTies(HostId)>& ties);
+                                         const std::function<HostUsage(HostId)>& ties);
 
 }  // namespace cierzo

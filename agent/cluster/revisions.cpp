@@ -112,7 +112,7 @@ std::vector<election::CatalogChange> revise(const election::Catalog& catalog,
   return changes;
 }
 
-std::size_t forget_history(const election::Catalog& catalog,
+std::size_t drop_history(const election::Catalog& catalog,
                            std::vector<election::CatalogChange>& changes) {
   std::map<std::string, bool> touched;  // Is it deleted?
   for (const election::CatalogChange& change : changes) touched[change.key] = !change.value;

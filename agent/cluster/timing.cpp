@@ -9,7 +9,7 @@ namespace cierzo {
 namespace {
 
 constexpr std::string_view section = "timing.";
-constexpr std::string_view not_of_the_site = "converge";  // Each host's own.
+constexpr std::string_view not_of_the_site = "resync_interval";  // Each host's own.
 constexpr Duration plausible = std::chrono::minutes(1);   // Beyond it a length grows at once
 constexpr int growth_most = 10;                           // by this factor at most.
 
@@ -31,9 +31,9 @@ std::vector<std::string> unsafe(const election::Timing& from, const election::Ti
     Duration election::Timing::*length;
   };
   constexpr Part parts[] = {{"heartbeat", &election::Timing::heartbeat},
-                            {"lease", &election::Timing::leader_lease},
-                            {"permit", &election::Timing::host_lease},
-                            {"answer", &election::Timing::answer},
+                            {"leader_lease", &election::Timing::leader_lease},
+                            {"host_lease", &election::Timing::host_lease},
+                            {"answer_timeout", &election::Timing::answer},
                             {"guard_delay", &election::Timing::guard_delay}};
   std::vector<std::string> found;
   // Where nobody can be elected any more, nobody can change it back; and no guard is never late.
@@ -44,7 +44,7 @@ std::vector<std::string> unsafe(const election::Timing& from, const election::Ti
                     ", got " + config::length(to.*part.length));
   }
   // The longest of these is waited for ever after: "400m" for "400ms" could not be taken back.
-  for (const Part& part : {Part{"permit", &election::Timing::host_lease},
+  for (const Part& part : {Part{"host_lease", &election::Timing::host_lease},
                            Part{"destroy_after", &election::Timing::destroy_after}}) {
     const Duration most = std::max(growth_most * (from.*part.length), plausible);
     if (to.*part.length <= most) continue;
@@ -54,7 +54,7 @@ std::vector<std::string> unsafe(const election::Timing& from, const election::Ti
   }
   if (to.drift != from.drift) {
     found.emplace_back(
-        "drift: is for ever what the site was made with: a host that does not hear "
+        "clock_drift: is for ever what the site was made with: a host that does not hear "
         "of another would go by the old one");
   }
   if (to.destroy_after < from.destroy_after) {
@@ -75,16 +75,16 @@ api::SettingRow setting_row(const std::string& key, const std::string& value) {
 
 std::vector<api::SettingRow> timing_rows(const election::Timing& timing) {
   return {setting_row("heartbeat", config::length(timing.heartbeat)),
-          setting_row("lease", config::length(timing.leader_lease)),
-          setting_row("permit", config::length(timing.host_lease)),
-          setting_row("answer", config::length(timing.answer)),
-          setting_row("drift", config::percent(timing.drift)),
+          setting_row("leader_lease", config::length(timing.leader_lease)),
+          setting_row("host_lease", config::length(timing.host_lease)),
+          setting_row("answer_timeout", config::length(timing.answer)),
+          setting_row("clock_drift", config::percent(timing.drift)),
           setting_row("guard_delay", config::length(timing.guard_delay)),
           setting_row("destroy_after", config::length(timing.destroy_after))};
 }
 
-TimingJudged judge_timing(const api::TimingView& request, const election::Timing& in_force) {
-  TimingJudged judged;
+TimingChange validate_timing(const api::TimingView& request, const election::Timing& in_force) {
+  TimingChange judged;
   config::Draft draft;
   std::vector<manifests::Diagnostic> wrong;
   const std::vector<const config::Key*> keys = cluster_keys();

@@ -16,10 +16,10 @@ class TimingView;
 
 [[nodiscard]] api::SettingRow setting_row(const std::string& key, const std::string& value);
 
-// By the keys of `timing:` in the configuration: {"permit", "2s"}.
+// By the keys of `timing:` in the configuration: {"host_lease", "2s"}.
 [[nodiscard]] std::vector<api::SettingRow> timing_rows(const election::Timing& timing);
 
-struct TimingJudged {
+struct TimingChange {
   election::Timing timing;
   std::vector<std::string> errors;  // With any, `timing` is of no use.
 };
@@ -28,7 +28,7 @@ struct TimingJudged {
 // not given. Refused is what a host that is cut off would have to know: another `drift`, and a
 // shorter `destroy_after`, by which the leader would give its shared disks away too early (rule
 // 14); and what is so short that perhaps nobody could be elected.
-[[nodiscard]] TimingJudged judge_timing(const api::TimingView& request,
+[[nodiscard]] TimingChange validate_timing(const api::TimingView& request,
                                         const election::Timing& in_force);
 
 }  // namespace cierzo

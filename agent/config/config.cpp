@@ -316,8 +316,8 @@ class Checks {
 
   void capacity() {
     for (const std::string what : {"memory", "cpus"}) {
-      if (given("capacity." + what) && given("capacity.host_" + what)) {
-        refuse("capacity.host_" + what,
+      if (given("capacity." + what) && given("capacity.reserved_" + what)) {
+        refuse("capacity.reserved_" + what,
                "counts only without capacity." + what + ", which says what VMs may have in all");
       }
     }
@@ -331,8 +331,8 @@ class Checks {
       const std::size_t colon = sentence.find(": ");
       refuse("timing." + sentence.substr(0, colon), sentence.substr(colon + 2));
     }
-    if (draft_.config.converge < timing.leader_lease)
-      refuse("timing.converge", "must be at least the lease");
+    if (draft_.config.resync_interval < timing.leader_lease)
+      refuse("timing.resync_interval", "must be at least the lease");
   }
 
   Draft& draft_;

@@ -68,8 +68,8 @@ struct Config {
   int starts_max = 0;          // VMs of the site that may be starting at once; 0: any number.
   std::optional<int> reserve;  // Hosts whose loss the others have room for; none: by their number.
   // After the site had no majority: for so long what only a silent host may have waits for it.
-  Duration boot_wait = std::chrono::minutes(1);
-  Duration converge{};  // How often the leader looks at everything again, as a safety net.
+  Duration boot_grace_period = std::chrono::minutes(1);
+  Duration resync_interval{};  // How often the leader looks at everything again, as a safety net.
   std::vector<std::string> types;  // Folders of type folders; of types of one name the last wins.
   std::vector<std::string> types_given;  // Those of them that the file names.
   std::string virtualization;            // auto, kvm or qemu
@@ -77,7 +77,7 @@ struct Config {
   // the agent, the program that the agent starts where nothing else does (empty: something else
   // does), and whether VMs may run here without it.
   struct {
-    std::string page, program;
+    std::string shared_memory, program;
     bool require = true;
   } guard;
   HttpConfig http;

@@ -8,7 +8,7 @@ constexpr const char* default_images = "/var/lib/cierzo/images";
 constexpr const char* default_state = "/var/lib/cierzo";
 constexpr const char* default_socket = "/run/cierzo/agent.sock";
 constexpr const char* default_operators = "cierzo";
-constexpr const char* default_guard_page = "/run/cierzo/guard.page";
+constexpr const char* default_guard_page = "/run/cierzo/guard.shm";
 constexpr const char* default_listen = "*:7400";
 constexpr const char* default_http = "127.0.0.1:7480";
 constexpr const char* default_hooks = "/etc/cierzo/hooks.d";
@@ -46,10 +46,10 @@ Draft empty_draft() {
   draft.config.socket = default_socket;
   draft.config.operators = {default_operators};
   draft.config.virtualization = "auto";
-  draft.config.guard.page = default_guard_page;
+  draft.config.guard.shared_memory = default_guard_page;
   draft.config.http.listen = default_http;
   draft.config.hooks = default_hooks;
-  draft.config.converge = std::chrono::seconds(30);
+  draft.config.resync_interval = std::chrono::seconds(30);
   return draft;
 }
 
@@ -124,13 +124,13 @@ const std::vector<Key>& keys() {
       {"capacity.cpus", "eight for each that the host has, since VMs share them",
        "virtual CPUs that instances may have in all",
        [](Draft& d, const Field& f) { keep(count(f, 1, cpus_most), d.config.capacity.cpus); }},
-      {"capacity.host_memory",
+      {"capacity.reserved_memory",
        "512 MiB, or a twentieth of the host's where that is more; below 2 GiB a quarter",
        "memory that the host keeps for itself: VMs may use the rest; 0: they may use all of it",
-       [](Draft& d, const Field& f) { d.config.capacity.host_memory_kib = f.memory_kib(0); }},
-      {"capacity.host_cpus", "0",
+       [](Draft& d, const Field& f) { d.config.capacity.reserved_memory_kib = f.memory_kib(0); }},
+      {"capacity.reserved_cpus", "0",
        "processors that the host keeps for itself: they do not count for VMs",
-       [](Draft& d, const Field& f) { keep(count(f, 0, cpus_most), d.config.capacity.host_cpus); }},
+       [](Draft& d, const Field& f) { keep(count(f, 0, cpus_most), d.config.capacity.reserved_cpus); }},
       {"state", default_state, "folder of this host's state; what it promised is in it",
        [](Draft& d, const Field& f) { keep(f.absolute_path(), d.config.state); }},
       {"socket", default_socket, "the control socket, for agentctl",
@@ -164,8 +164,8 @@ const std::vector<Key>& keys() {
        "folder of programs that run when this host leads or leads no more, a host is lost, an "
        "instance replaced, a breaker opens",
        [](Draft& d, const Field& f) { keep(f.absolute_path(), d.config.hooks); }},
-      {"guard.page", default_guard_page, "file that it shares with its guard: cierzo-guard --page",
-       [](Draft& d, const Field& f) { keep(f.absolute_path(), d.config.guard.page); }},
+      {"guard.shared_memory", default_guard_page, "file that it shares with its guard: cierzo-guard --shared-memory",
+       [](Draft& d, const Field& f) { keep(f.absolute_path(), d.config.guard.shared_memory); }},
       {"guard.program", "none: systemd starts it",
        "path of cierzo-guard, for the agent to start where nothing else does",
        [](Draft& d, const Field& f) { keep(f.absolute_path(), d.config.guard.program); }},
@@ -180,37 +180,37 @@ const std::vector<Key>& keys() {
        }},
       {"timing.heartbeat", "100ms (fast: 20ms)", "pause between two heartbeats of the leader",
        [](Draft& d, const Field& f) { d.heartbeat = f.duration(); }},
-      {"timing.lease", "500ms (fast: 100ms)", "how long a vote binds: at least 3 heartbeats",
+      {"timing.leader_lease", "500ms (fast: 100ms)", "how long a vote binds: at least 3 heartbeats",
        [](Draft& d, const Field& f) { d.leader_lease = f.duration(); }},
-      {"timing.permit", "2s (fast: 400ms)",
+      {"timing.host_lease", "2s (fast: 400ms)",
        "how long a host may run VMs without the leader: at least 3 leases",
        [](Draft& d, const Field& f) { d.host_lease = f.duration(); }},
-      {"timing.answer", "25ms (fast: 5ms)", "how long a candidate waits for a better one",
+      {"timing.answer_timeout", "25ms (fast: 5ms)", "how long a candidate waits for a better one",
        [](Draft& d, const Field& f) { d.answer = f.duration(); }},
-      {"timing.drift", "1%", "bound on how much faster one host's clock may run than another's",
+      {"timing.clock_drift", "1%", "bound on how much faster one host's clock may run than another's",
        [](Draft& d, const Field& f) { d.drift = f.share(); }},
       {"timing.guard_delay", "50ms", "bound on how late the guard pauses VMs",
        [](Draft& d, const Field& f) { d.guard_delay = f.duration(); }},
       {"timing.destroy_after", "5s (fast: 2s)",
        "how long after its permit a host kills paused VMs on shared disks",
        [](Draft& d, const Field& f) { d.destroy_after = f.duration(); }},
-      {"timing.converge", "30s", "how often the leader looks at everything again, as a safety net",
-       [](Draft& d, const Field& f) { keep(f.duration(), d.config.converge); }},
-      {"recovery.brake", "50%",
+      {"timing.resync_interval", "30s", "how often the leader looks at everything again, as a safety net",
+       [](Draft& d, const Field& f) { keep(f.duration(), d.config.resync_interval); }},
+      {"recovery.mass_failure_threshold", "50%",
        "with more than this share of the hosts lost or suspect nothing is replaced; the same on "
        "every host",
        [](Draft& d, const Field& f) { keep(f.share(), d.config.mass_failure_share); }},
-      {"recovery.starts", "0",
+      {"recovery.max_concurrent_starts", "0",
        "how many VMs of the site may be starting or booting at once; 0: any number",
        [](Draft& d, const Field& f) { keep(count(f, 0, starts_most), d.config.starts_max); }},
-      {"recovery.reserve", "1 from 3 hosts on, else 0",
+      {"recovery.failover_capacity", "1 from 3 hosts on, else 0",
        "hosts whose loss the others are to have room for: status, plan and apply warn where they "
        "have not",
        [](Draft& d, const Field& f) { keep(count(f, 0, reserve_most), d.config.reserve); }},
-      {"recovery.boot_wait", "1m",
+      {"recovery.boot_grace_period", "1m",
        "after a power cut of all hosts: how long one that was there may take to boot, before what "
        "it ran restarts elsewhere on empty disks; stateful VMs wait until it is back",
-       [](Draft& d, const Field& f) { keep(f.duration(), d.config.boot_wait); }},
+       [](Draft& d, const Field& f) { keep(f.duration(), d.config.boot_grace_period); }},
       {"retention.period", "7d", "how long this host keeps a superseded disk, with m, h or d",
        [](Draft& d, const Field& f) {
          keep(f.duration(retention_most), d.config.retention.period);

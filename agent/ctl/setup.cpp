@@ -47,7 +47,7 @@ std::string network_line(const api::NetworkRow& network) {
   return out + "}\n";
 }
 
-// Groups settings such as "timing.permit" into YAML sections.
+// Groups settings such as "timing.host_lease" into YAML sections.
 std::string sections(const std::vector<api::SettingRow>& settings) {
   std::string out, open;
   for (const api::SettingRow& setting : settings) {

@@ -19,12 +19,12 @@ namespace {
 constexpr int exit_usage = 1, exit_failed = 2;
 constexpr int priority = 10;  // Above everything that is not real-time; below the kernel's own.
 constexpr const char* usage =
-    "cierzo-guard [--page FILE] [-- AGENT ARGUMENT...]\n"
+    "cierzo-guard [--shared-memory FILE] [-- AGENT ARGUMENT...]\n"
     "\n"
     "Pauses this host's VMs when the agent's permit to run them ends.\n"
     "\n"
-    "  --page FILE  what it shares with the agent (guard.page of its configuration);\n"
-    "               default: /run/cierzo/guard.page\n"
+    "  --shared-memory FILE  what it shares with the agent (guard.shared_memory of its configuration);\n"
+    "               default: /run/cierzo/guard.shm\n"
     "  -- AGENT...  start the agent again by this command when it has died or hangs; without it\n"
     "               somebody else does (systemd)\n";
 
@@ -72,7 +72,7 @@ int main(int count, char** words) {
       config.agent.assign(words + i + 1, words + count);
       break;
     }
-    if (word != "--page" || i + 1 == count) {
+    if (word != "--shared-memory" || i + 1 == count) {
       std::fprintf(stderr, "cierzo-guard: %s: unknown, or its value is missing\n%s", words[i],
                    usage);
       return exit_usage;

@@ -30,7 +30,7 @@ namespace cierzo::guard {
 inline constexpr std::uint32_t layout_version = 2, oldest_layout_version = 2;
 inline constexpr std::size_t slots_max = 1024;
 inline constexpr std::size_t name_max = 255;
-inline constexpr const char* default_shared_memory = "/run/cierzo/guard.page";
+inline constexpr const char* default_shared_memory = "/run/cierzo/guard.shm";
 
 enum class SlotState : std::uint32_t {
   empty,    // Free.                                                  Written by the agent.

@@ -139,7 +139,7 @@ void Leader::host_acknowledged(HostId host, const std::string& boot, const std::
   converge_soon();
 }
 
-std::vector<InstanceName> Leader::may_hold(HostId host) const {
+std::vector<InstanceName> Leader::possible_instances(HostId host) const {
   std::set<InstanceName> names = dispatcher_.pending_instances(host);
   if (const Report* report = inventory_.of(host)) {
     for (const Observed& seen : report->instances) {
@@ -256,7 +256,7 @@ void Leader::converge() {
 
 void Leader::requeue(const Plan& plan) {
   const Time from = now();
-  Time next = std::min(from + config_.converge_every, maintenance_->next_end());
+  Time next = std::min(from + config_.resync_interval, maintenance_->next_end());
   if (plan.requeue_at) next = std::min(next, *plan.requeue_at);
   if (dispatcher_.has_pending()) next = std::min(next, from + CommandDispatcher::resend_after);
   const unsigned number = ++requeues_;

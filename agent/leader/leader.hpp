@@ -30,7 +30,7 @@ class MaintenanceController;
 class StorageController;
 
 struct LeaderConfig {
-  Duration converge_every{};  // The longest time between two plans.
+  Duration resync_interval{};  // The longest time between two plans.
   // These three are passed to the planner; see ClusterState.
   double mass_failure_share = 0.5;
   int starts_max = 0;
@@ -82,7 +82,7 @@ class Leader {
   [[nodiscard]] const Report* report_of(HostId host) const { return inventory_.of(host); }
   [[nodiscard]] PollError poll_error(HostId host) const { return inventory_.poll_error(host); }
   // Returns the instances that may run on the host, including those of pending commands. (rule 14)
-  [[nodiscard]] std::vector<InstanceName> may_hold(HostId host) const;
+  [[nodiscard]] std::vector<InstanceName> possible_instances(HostId host) const;
   // Returns the planner's input, with `changed` replacing the resources of the same names.
   [[nodiscard]] ClusterState cluster(const std::vector<DesiredResource>& changed = {}) const;
   [[nodiscard]] std::vector<ResourceStatus> status() const;

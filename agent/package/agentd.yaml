@@ -9,4 +9,4 @@ hosts:
   - {id: 3, name: node3, address: 192.0.2.13, key: "public key of node3"}
 networks:
   - {name: guests, cidr: 10.77.0.0/16, bridge: br0, gateway: 10.77.0.1}
-# capacity: {host_memory: 1 GiB}          # what the host keeps for itself; man agentd.yaml
+# capacity: {reserved_memory: 1 GiB}          # what the host keeps for itself; man agentd.yaml

@@ -36,15 +36,15 @@ std::vector<std::string> validate(const Timing& timing) {
     if (!holds) found.emplace_back(message_text);
   };
   require(timing.heartbeat > Duration{0}, "heartbeat: must be above 0");
-  require(timing.answer > Duration{0}, "answer: must be above 0");
-  require(timing.drift >= 0 && timing.drift < 0.5, "drift: must be at least 0 and below 0.5");
+  require(timing.answer > Duration{0}, "answer_timeout: must be above 0");
+  require(timing.drift >= 0 && timing.drift < 0.5, "clock_drift: must be at least 0 and below 0.5");
   require(timing.guard_delay >= Duration{0}, "guard_delay: must not be negative");
   require(timing.destroy_after >= Duration{0}, "destroy_after: must not be negative");
   require(timing.leader_lease >= 3 * timing.heartbeat,
-          "lease: must be at least 3 heartbeats, so that one lost message costs no leader");
-  require(timing.answer * 4 <= timing.leader_lease, "answer: must be at most a quarter of lease");
+          "leader_lease: must be at least 3 heartbeats, so that one lost message costs no leader");
+  require(timing.answer * 4 <= timing.leader_lease, "answer_timeout: must be at most a quarter of lease");
   require(timing.host_lease >= 3 * timing.leader_lease,
-          "permit: must be at least 3 leases, so that a change of leader pauses no VM");
+          "host_lease: must be at least 3 leases, so that a change of leader pauses no VM");
   return found;
 }
 

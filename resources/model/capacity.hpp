@@ -11,8 +11,8 @@ namespace cierzo {
 struct Capacity {
   std::optional<std::uint64_t> memory_kib;       // In all; then nothing is kept beside it.
   std::optional<int> cpus;                       // Virtual ones, in all.
-  std::optional<std::uint64_t> host_memory_kib;  // Kept for the host itself.
-  int host_cpus = 0;                             // Likewise, of its own processors.
+  std::optional<std::uint64_t> reserved_memory_kib;  // Kept for the host itself.
+  int reserved_cpus = 0;                             // Likewise, of its own processors.
 };
 
 // The memory and the virtual CPUs of a host. They travel unchanged from its report to the planner.
@@ -45,12 +45,12 @@ struct Share {
                                            int machine_cpus) {
   Share share;
   share.cpus =
-      capacity.cpus.value_or(std::max(machine_cpus - capacity.host_cpus, 0) * vcpus_per_cpu);
+      capacity.cpus.value_or(std::max(machine_cpus - capacity.reserved_cpus, 0) * vcpus_per_cpu);
   if (capacity.memory_kib) {
     share.memory_kib = *capacity.memory_kib;
     return share;
   }
-  const std::uint64_t kept = capacity.host_memory_kib.value_or(memory_kept_by_default(machine_kib));
+  const std::uint64_t kept = capacity.reserved_memory_kib.value_or(memory_kept_by_default(machine_kib));
   share.memory_kept_kib = std::min(kept, machine_kib);
   share.memory_kib = machine_kib - share.memory_kept_kib;
   return share;

@@ -95,7 +95,7 @@ Decision Context::emit(const InstanceName& instance, HostId on, ActionSpec work,
     if (cluster.starts_max > 0 && starting_ >= cluster.starts_max) {
       return wait(instance, ReasonCode::concurrency_limit,
                   std::to_string(starting_) + (starting_ == 1 ? " VM is" : " VMs are") +
-                      " starting already, and recovery.starts allows " +
+                      " starting already, and recovery.max_concurrent_starts allows " +
                       std::to_string(cluster.starts_max));
     }
     ++starting_;

@@ -57,7 +57,7 @@ TEST(AgentTest, EndsItsListeningWhenItEnds) {
   config.timing.leader_lease = 4s;
   config.timing.host_lease = 20s;
   config.timing.answer = 200ms;
-  config.converge = 1s;
+  config.resync_interval = 1s;
   LoneProcess process;
   auto agent = std::make_unique<Agent>(
       config, "boot",

@@ -19,7 +19,7 @@ PATIENCE_S = 1200
 SITE = """
 virsh net-autostart default && virsh net-start default
 agentctl site init --no-start --bridge virbr0 --network 192.168.122.0/24 --gateway 192.168.122.1
-echo 'timing: {heartbeat: 500ms, lease: 5s, permit: 20s}' >>/etc/cierzo/agentd.yaml
+echo 'timing: {heartbeat: 500ms, leader_lease: 5s, host_lease: 20s}' >>/etc/cierzo/agentd.yaml
 agentctl site init
 """
 

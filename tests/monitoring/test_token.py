@@ -20,7 +20,7 @@ hypervisor: test:///default
 images: {folder}
 state: {folder}
 socket: {folder}/agent.sock
-guard: {{require: false, page: {folder}/guard.page}}
+guard: {{require: false, shared_memory: {folder}/guard.shm}}
 hooks: {folder}/hooks.d
 http: {{listen: "0.0.0.0:{port}", certificate: {folder}/certificate.pem, key: {folder}/key.pem{more}}}
 """

@@ -126,7 +126,7 @@ void apply_changes(const Call& call, Leader& leader, const Declarations& declara
   for (std::size_t i = 0; i < made.resources.size(); ++i) {
     const Resource& resource = *made.resources[i].resource;
     const ChangeRow& row = made.changes[i];
-    for (auto& change : leader.desired().settling(resource.name)) {
+    for (auto& change : leader.desired().settlement_changes(resource.name)) {
       values[change.key] = std::move(change.value);
     }
     if (row.change() == ChangeKind::unchanged) continue;

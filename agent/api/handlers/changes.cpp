@@ -51,7 +51,7 @@ void write_changes(const Call& call, std::vector<election::CatalogChange> change
   for (const election::CatalogChange& change : changes) {
     bytes += change.key.size() + change.value.value_or("").size();
   }
-  if (bytes > catalog_bytes_max) bytes -= forget_history(call.cluster.committed(), changes);
+  if (bytes > catalog_bytes_max) bytes -= drop_history(call.cluster.committed(), changes);
   if (bytes > catalog_bytes_max) {
     return call.answer(refused("the catalog would grow beyond " +
                                    std::to_string(catalog_bytes_max / (1024 * 1024)) + " MiB",

@@ -81,7 +81,7 @@ void record_stopped_host(const Call& call, HostId host, const std::string& run) 
   if (leader == nullptr || leader->report_of(host) == nullptr) {
     return call.answer(refused("what runs on this host is not known to this leader yet", {}));
   }
-  const StoppedHostRecord held{leader->may_hold(host)};
+  const StoppedHostRecord held{leader->possible_instances(host)};
   // The host is reachable, so its fencing record is void. If it stayed, it would cancel this one.
   write_changes(call,
                 {{election::stopped_key(host), run},

@@ -126,7 +126,7 @@ void set_maintenance(const Call& call, Leader& leader, const MaintenanceRequest&
     return call.answer(refused(host->name + " has not reported to this leader yet", {},
                                "ask again in a few seconds"));
   }
-  if (host && host->state != cierzo::HostState::lost) record.instances = leader.may_hold(id);
+  if (host && host->state != cierzo::HostState::lost) record.instances = leader.possible_instances(id);
   write_changes(call, {{maintenance_key(id), encode_maintenance(record)}}, accepted);
 }
 

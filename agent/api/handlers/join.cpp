@@ -78,16 +78,16 @@ JoinView cluster_settings(const Config& own, const election::Timing& timing) {
     *view.add_settings() = setting_row("timing." + in_force[i].key(), in_force[i].value());
   }
   if (own.mass_failure_share != Config().mass_failure_share) {
-    *view.add_settings() = setting_row("recovery.brake", config::percent(own.mass_failure_share));
+    *view.add_settings() = setting_row("recovery.mass_failure_threshold", config::percent(own.mass_failure_share));
   }
   if (own.starts_max != 0) {
-    *view.add_settings() = setting_row("recovery.starts", std::to_string(own.starts_max));
+    *view.add_settings() = setting_row("recovery.max_concurrent_starts", std::to_string(own.starts_max));
   }
   if (own.reserve) {
-    *view.add_settings() = setting_row("recovery.reserve", std::to_string(*own.reserve));
+    *view.add_settings() = setting_row("recovery.failover_capacity", std::to_string(*own.reserve));
   }
-  if (own.boot_wait != Config().boot_wait) {
-    *view.add_settings() = setting_row("recovery.boot_wait", config::length(own.boot_wait));
+  if (own.boot_grace_period != Config().boot_grace_period) {
+    *view.add_settings() = setting_row("recovery.boot_grace_period", config::length(own.boot_grace_period));
   }
   return view;
 }
@@ -101,7 +101,7 @@ void invite_host(const Call& call, const InviteRequest& request) {
   if (!request.name().empty() && !is_name(request.name())) {
     errors.emplace_back("name: must be letters, digits, '.', '-' and '_', 63 at most");
   }
-  if (request.seconds() == 0 || request.seconds() > invitation_seconds_most) {
+  if (request.seconds() == 0 || request.seconds() > invitation_seconds_max) {
     errors.emplace_back("how long it is good for: must be from 1 second to 7 days");
   }
   const election::Members members = call.cluster.members();
@@ -112,8 +112,8 @@ void invite_host(const Call& call, const InviteRequest& request) {
   }
   const std::int64_t now = call.host.wall_seconds();
   const Invitations known = invitations(call.cluster.committed(), now);
-  if (known.open.size() >= invitations_most) {
-    errors.push_back(std::to_string(invitations_most) +
+  if (known.open.size() >= invitations_max) {
+    errors.push_back(std::to_string(invitations_max) +
                        " invitations are open: wait until one has expired");
   }
   if (!errors.empty()) return call.answer(refused("nobody was invited", std::move(errors)));
@@ -126,7 +126,7 @@ void invite_host(const Call& call, const InviteRequest& request) {
   }
   std::vector<election::CatalogChange> changes = {
       {invitation_key(request.key()), encode_invitation(invitation)}};
-  for (const std::string& key : known.over) changes.push_back({invitation_key(key), std::nullopt});
+  for (const std::string& key : known.expired) changes.push_back({invitation_key(key), std::nullopt});
   call.catalog.write(std::move(changes), when_committed(call, [call, view] { call.reply(view); }));
 }
 
@@ -136,27 +136,27 @@ void admit_host(const Call& call, const JoinRequest& request) {
   if (call.catalog.is_writing()) {
     return call.executor.after(join_poll_interval, [call, request] { admit_host(call, request); });
   }
-  JoinJudged judged = judge_join(request, call.cluster.committed(), call.cluster.members(),
+  JoinDecision judged = decide_join(request, call.cluster.committed(), call.cluster.members(),
                                  call.host.wall_seconds());
   const WriteDone next = when_committed(call, [call, request] { admit_host(call, request); });
   std::vector<election::CatalogChange> changes = {
       {invitation_key(request.invitation()), encode_invitation(judged.invitation)}};
   switch (judged.step) {
-    case JoinJudged::Step::refuse:
+    case JoinDecision::Step::refuse:
       return call.answer(
           refused("this host was not let in", std::move(judged.errors), judged.next));
-    case JoinJudged::Step::take:
+    case JoinDecision::Step::take:
       return call.catalog.write(std::move(changes), next);
-    case JoinJudged::Step::add: {
+    case JoinDecision::Step::add: {
       std::vector<election::Member> members = call.cluster.members().all();
       members.push_back(
           {judged.id, request.name(), false, false, request.address(), request.key()});
       return call.catalog.change_members(std::move(members), HostId{}, next);
     }
-    case JoinJudged::Step::finish:
+    case JoinDecision::Step::finish:
       changes.push_back({vote_key(judged.id), request.key()});
       return call.catalog.write(std::move(changes), next);
-    case JoinJudged::Step::answer: {
+    case JoinDecision::Step::answer: {
       JoinView view = cluster_settings(call.host.config(), call.cluster.timing());
       view.set_id(judged.id.value);
       append(*view.mutable_members(), rows(call.cluster.members()));

@@ -40,9 +40,9 @@ std::set<std::string> unproven_on(const ClusterState& cluster, const HostView& l
   return names;
 }
 
-HostTies ties_of(const Leader& leader, const std::vector<HostFacts>& hosts, HostId host) {
+HostUsage usage_of(const Leader& leader, const std::vector<HostFacts>& hosts, HostId host) {
   const ClusterState cluster = leader.cluster();
-  HostTies ties;
+  HostUsage ties;
   // A witness is not in the ClusterState, so the defaults come from its report.
   const Report* report = leader.report_of(host);
   ties.heard = std::any_of(hosts.begin(), hosts.end(), [&](const HostFacts& one) {
@@ -96,8 +96,8 @@ void change_host(const Call& call, Leader& leader, const HostChange& change) {
                                 call.answer(outcome_unknown(why));
                               });
   }
-  MembersJudged judged = judge_change(change, call.cluster.members(), [&](HostId host) {
-    return ties_of(leader, call.cluster.hosts(), host);
+  MemberChange judged = validate_member_change(change, call.cluster.members(), [&](HostId host) {
+    return usage_of(leader, call.cluster.hosts(), host);
   });
   if (!judged.errors.empty()) {
     return call.answer(refused(change.action() + " " + change.name() + ": nothing was changed",
@@ -107,7 +107,7 @@ void change_host(const Call& call, Leader& leader, const HostChange& change) {
       change.name(), judged.unchanged ? ChangeKind::unchanged : change_kind(change));
   append(*accepted.mutable_warnings(), judged.warnings);
   if (judged.unchanged) return call.reply(accepted);
-  call.catalog.change_members(std::move(judged.members), judged.leaves,
+  call.catalog.change_members(std::move(judged.members), judged.leaving,
                               answer_when_stored(to_json(accepted), call.answer));
 }
 

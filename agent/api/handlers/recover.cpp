@@ -55,7 +55,7 @@ void answer_when_leading(const Call& call, std::string text, Time give_up) {
 
 void recover_from_this_host(const Call& call, const RecoverRequest& request) {
   const election::Members members = call.cluster.members();
-  RecoveryJudged judged = judge_recovery(request, members, call.host.config().name);
+  RecoveryMembers judged = validate_recovery(request, members, call.host.config().name);
   const std::string failed = "recover on " + call.host.config().name + ": nothing was changed";
   if (!judged.errors.empty()) {
     return call.answer(refused(failed, std::move(judged.errors), "see: agentctl hosts"));
@@ -71,8 +71,8 @@ void recover_from_this_host(const Call& call, const RecoverRequest& request) {
   RecoverView view;
   view.set_host(call.host.config().name);
   view.set_catalog(described(call.host.stored_stamp(), members));
-  append(*view.mutable_lost(), judged.names_lost);
-  append(*view.mutable_others(), judged.names_others);
+  append(*view.mutable_lost(), judged.lost_names);
+  append(*view.mutable_others(), judged.other_names);
   std::string text = to_json(view);
   if (request.dry_run()) return call.answer({200, std::move(text)});
   call.host.recover({call.host.random_id(), std::move(judged.members), std::move(judged.lost)});

@@ -53,7 +53,7 @@ void set_ensure(const Call& call, Leader& leader, Ensure wanted) {
   const auto& resources = leader.desired().resources();
   const auto found = resources.find(name);
   std::vector<election::CatalogChange> changes;
-  if (wanted == Ensure::absent) changes = leader.desired().settling(name);
+  if (wanted == Ensure::absent) changes = leader.desired().settlement_changes(name);
   if (found == resources.end()) {
     // An undeclared resource may have VMs or disks from before a recovery. (rule 22)
     if (changes.empty() || std::ranges::count(leader.kept(), name, &Kept::resource) == 0) {
@@ -110,7 +110,7 @@ void scale_resource(const Call& call, Leader& leader, const ScaleRequest& reques
   const ApplyAnswer accepted =
       accepted_answer(resource.name.value, same ? ChangeKind::unchanged : ChangeKind::changed);
   if (same) return call.reply(accepted);
-  write_resource(call, *found, std::move(resource), "scaled", leader.desired().settling(name),
+  write_resource(call, *found, std::move(resource), "scaled", leader.desired().settlement_changes(name),
                  accepted);
 }
 

@@ -22,7 +22,7 @@ void get_timing(const Call& call) {
 
 void set_timing(const Call& call, const TimingView& request) {
   const election::Timing before = call.cluster.timing();
-  TimingJudged judged = judge_timing(request, before);
+  TimingChange judged = validate_timing(request, before);
   if (!judged.errors.empty()) {
     return call.answer(refused("the site's timing was not changed", std::move(judged.errors),
                                "see what is in force: agentctl site timing"));
@@ -59,7 +59,7 @@ void set_timing(const Call& call, const TimingView& request) {
         const Duration took = call.executor.now() - asked;
         if (took * stores_in_a_lease <= lease) return write_changes(call, change, accepted);
         call.answer(refused(as_before,
-                            {"lease: this site needs " + config::length(took) +
+                            {"leader_lease: this site needs " + config::length(took) +
                              " to store a change, and a lease must be " +
                              std::to_string(stores_in_a_lease) + " times as long"},
                             "put the agents' state on faster disks, or choose a longer lease"));

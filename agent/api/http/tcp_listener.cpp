@@ -9,7 +9,7 @@
 #include "agent/api/token_auth.hpp"
 #include "agent/runtime/asio.hpp"
 #include "agent/runtime/log.hpp"
-#include "agent/runtime/time_budget.hpp"
+#include "agent/runtime/rate_limiter.hpp"
 
 namespace cierzo {
 namespace {
@@ -107,7 +107,7 @@ struct TcpListener::State {
 
   void answered(std::size_t bytes) {
     const Duration cost = std::chrono::milliseconds(bytes / bytes_per_ms);
-    if (cost > TimeBudget::least) allowance.spend(steady_now(), cost);
+    if (cost > RateLimiter::cost_min) allowance.spend(steady_now(), cost);
   }
 
   void serve() {
@@ -141,7 +141,7 @@ struct TcpListener::State {
   asio::steady_timer retry;
   std::deque<Question> waiting;
   bool asking = false;
-  TimeBudget allowance;  // Of the main loop's time.
+  RateLimiter allowance;  // Of the main loop's time.
   const std::shared_ptr<api::EventStream> feed;
   std::unique_ptr<api::Server> server;
   std::string told;  // What is wrong, as it was logged last.

@@ -23,7 +23,7 @@ int run_cluster_timing(Context& context, const std::vector<std::string>& setting
   for (const std::string& word : settings) {
     const std::size_t equals = word.find('=');
     if (equals == word.npos) {
-      throw Refusal{exit_usage, "'" + word + "': must be KEY=VALUE, as permit=4s"};
+      throw Refusal{exit_usage, "'" + word + "': must be KEY=VALUE, as host_lease=4s"};
     }
     api::SettingRow& setting = *request.add_settings();
     setting.set_key(word.substr(0, equals));
@@ -40,7 +40,7 @@ std::vector<Option> declare_cluster_timing(std::vector<std::string>& settings) {
 const Registration cluster_timing_subcommand(
     {20, "site timing", "show how long is waited for whom, or change it while the site runs",
      "agentctl site timing\n"
-     "  agentctl site timing permit=4s lease=1s\n"
+     "  agentctl site timing host_lease=4s leader_lease=1s\n"
      "  agentctl site timing profile=fast"},
     declare_cluster_timing, run_cluster_timing);
 

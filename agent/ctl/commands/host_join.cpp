@@ -114,7 +114,7 @@ void wait_until_online(Context& context, api::SetupView& view) {
 
 // Explains how many hosts will vote.
 std::string about_votes(std::size_t hosts) {
-  const std::size_t wanted = voters_wanted(hosts);
+  const std::size_t wanted = recommended_voters(hosts);
   return std::to_string(hosts) + " hosts now, " + std::to_string(wanted) +
          (wanted == 1 ? " votes: with a third one three will" : " vote, as soon as they answer") +
          "; see: agentctl hosts\n";

@@ -115,7 +115,7 @@ Problem instance_problem(const std::string& resource,
 
 // More memory helps only if nothing else prevents the placement.
 std::string failover_capacity_advice(const std::string& reason_code) {
-  const std::string without = "; to do without: recovery.reserve: 0 in agentd.yaml";
+  const std::string without = "; to do without: recovery.failover_capacity: 0 in agentd.yaml";
   const std::string other = placement_advice(reason_code);
   return (other.empty() ? "add a host or memory, or declare less" : other) + without;
 }

@@ -167,7 +167,7 @@ void GuardClient::replace_older(const guard::OlderGuard& older) {
 
 // In a session of its own, with nothing of this agent's but its standard streams: it outlives it.
 void GuardClient::start_guard() {
-  std::string program = config_.program, option = "--page", file = config_.shared_memory;
+  std::string program = config_.program, option = "--shared-memory", file = config_.shared_memory;
   char* words[] = {program.data(), option.data(), file.data(), nullptr};
   posix_spawnattr_t attributes;
   posix_spawnattr_init(&attributes);

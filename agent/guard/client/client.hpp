@@ -16,7 +16,7 @@ namespace cierzo {
 struct GuardClientConfig {
   std::string shared_memory = guard::default_shared_memory;
   std::string boot;
-  // Starts the guard where nothing else does (systemd does): this program with --page. Empty: not
+  // Starts the guard where nothing else does (systemd does): this program with --shared-memory. Empty: not
   // this agent's business.
   std::string program;
   std::uint32_t version = guard::layout_version;  // See MappedMemory.

@@ -52,7 +52,7 @@ std::string fence_input(const FenceDevice& device, const std::string& action,
   return input;
 }
 
-FenceEnd run_fence(const FenceDevice& device) {
+FenceResult run_fence(const FenceDevice& device) {
   std::string password;
   if (const auto file = device.options.find(fence_password_file); file != device.options.end()) {
     errno = 0;
@@ -104,15 +104,15 @@ void Fencer::begin(HostId host, const FenceDevice& device) {
   tries_[host].running = true;
   running_.insert(host);
   targets_.fencing_began(host);
-  offload<FenceEnd>(
+  offload<FenceResult>(
       executor_, "fence " + std::to_string(host.value), fence_deadline,
       [run = run_, device] { return run(device); },
-      lifetime_.bind([this, host](const std::optional<FenceEnd>& how) {
-        end(host, how ? *how : FenceEnd{false, "it did not end in time"});
+      lifetime_.bind([this, host](const std::optional<FenceResult>& how) {
+        end(host, how ? *how : FenceResult{false, "it did not end in time"});
       }));
 }
 
-void Fencer::end(HostId host, const FenceEnd& how) {
+void Fencer::end(HostId host, const FenceResult& how) {
   running_.erase(host);
   const auto found = tries_.find(host);
   if (found == tries_.end()) return begin_due();  // The host is no longer wanted.

@@ -17,17 +17,17 @@ namespace cierzo {
 [[nodiscard]] std::string fence_input(const FenceDevice& device, const std::string& action,
                                       const std::string& password);
 
-struct FenceEnd {
+struct FenceResult {
   bool off = false;   // The fence agent succeeded, and a status query confirmed it.
   std::string error;  // Otherwise the reason, without secrets.
 };
 
 // Powers the host off, then asks the device whether it is off. Blocks for at most fence_deadline.
-[[nodiscard]] FenceEnd run_fence(const FenceDevice& device);
+[[nodiscard]] FenceResult run_fence(const FenceDevice& device);
 inline constexpr Duration fence_deadline = std::chrono::seconds(90);
 
 // run_fence() or a fake. It is called on a thread of the executor.
-using FenceRun = std::function<FenceEnd(const FenceDevice&)>;
+using FenceRun = std::function<FenceResult(const FenceDevice&)>;
 
 // The hosts that a Fencer works on. Main loop only.
 class FenceTargets {
@@ -69,7 +69,7 @@ class Fencer {
   };
   void begin_due();
   void begin(HostId host, const FenceDevice& device);
-  void end(HostId host, const FenceEnd& how);
+  void end(HostId host, const FenceResult& how);
 
   Executor& executor_;
   FenceTargets& targets_;

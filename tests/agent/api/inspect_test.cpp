@@ -134,29 +134,29 @@ TEST_F(RouterTest, TimingIsChangedByItsKeysAndKeptByTheSite) {
   const auto set = [this](const std::string& key, const std::string& value) {
     return *ask("POST", "/v1/site/timing", test::timing_json(key, value));
   };
-  EXPECT_NE(ask("GET", "/v1/site/timing")->body.find(R"({"key":"permit","value":"2s"})"),
+  EXPECT_NE(ask("GET", "/v1/site/timing")->body.find(R"({"key":"host_lease","value":"2s"})"),
             std::string::npos);
-  EXPECT_EQ(set("permit", "2s").status, 200);
+  EXPECT_EQ(set("host_lease", "2s").status, 200);
   EXPECT_TRUE(written_.empty()) << "it is so already";
-  const api::ApiResponse longer = set("permit", "4s");
+  const api::ApiResponse longer = set("host_lease", "4s");
   EXPECT_EQ(longer.status, 200);
   EXPECT_NE(longer.body.find(R"(2s =\u003e 4s)"), std::string::npos) << longer.body;
   ASSERT_EQ(written_.size(), 1U);
   ASSERT_EQ(written_[0].at(0).key, election::timing_key);
   EXPECT_EQ(election::decode_timing(*written_[0][0].value)->host_lease, 4s);
 
-  EXPECT_EQ(set("permit", "1s").status, 409) << "less than three leases";
-  EXPECT_EQ(set("permit", "4").status, 409) << "without a unit";
+  EXPECT_EQ(set("host_lease", "1s").status, 409) << "less than three leases";
+  EXPECT_EQ(set("host_lease", "4").status, 409) << "without a unit";
   EXPECT_NE(set("permitt", "4s").body.find("did you mean 'permit'"), std::string::npos);
-  EXPECT_NE(set("converge", "4s").status, 200) << "each host's own";
+  EXPECT_NE(set("resync_interval", "4s").status, 200) << "each host's own";
   // A host that is cut off goes by the old one.
   EXPECT_EQ(set("destroy_after", "4s").status, 409);
   EXPECT_EQ(set("profile", "fast").status, 200);
   const election::Timing fast = *election::decode_timing(*written_.back()[0].value);
   EXPECT_EQ(fast.host_lease, election::fast_timing().host_lease);
   EXPECT_EQ(fast.destroy_after, election::default_timing().destroy_after);
-  EXPECT_EQ(set("drift", "3%").status, 409) << "likewise";
-  EXPECT_EQ(set("answer", "1ms").status, 409) << "nobody could be elected, nor change it back";
+  EXPECT_EQ(set("clock_drift", "3%").status, 409) << "likewise";
+  EXPECT_EQ(set("answer_timeout", "1ms").status, 409) << "nobody could be elected, nor change it back";
 }
 
 TEST_F(RouterTest, TimingGetsNoShorterThanTheDisksAllow) {

@@ -10,7 +10,7 @@
 
 #include "agent/api/http/event_stream.hpp"
 #include "agent/runtime/asio_web.hpp"
-#include "agent/runtime/time_budget.hpp"
+#include "agent/runtime/rate_limiter.hpp"
 #include "resources/os/subprocess.hpp"
 #include "tests/agent/api/api_server.hpp"
 
@@ -148,8 +148,8 @@ TEST(TcpListener, LetsNoAddressKeepTheOthersOut) {
 }
 
 // The main loop has more to do than to answer whoever can reach the page.
-TEST(TimeBudget, IsATenthHoweverMuchIsAsked) {
-  TimeBudget allowance;
+TEST(RateLimiter, IsATenthHoweverMuchIsAsked) {
+  RateLimiter allowance;
   Time now = 1000s;
   Duration taken{};
   std::size_t cheap = 0;

@@ -10,7 +10,7 @@ namespace {
 
 using election::Member;
 using election::Members;
-using Step = JoinJudged::Step;
+using Step = JoinDecision::Step;
 
 using namespace std::chrono_literals;
 
@@ -179,7 +179,7 @@ TEST_F(Joining, what_is_not_stored_is_not_done) {
 }
 
 TEST_F(Joining, invitations_are_bounded_and_the_old_ones_go) {
-  for (std::size_t i = 0; i < invitations_most; ++i) invite("", 60);
+  for (std::size_t i = 0; i < invitations_max; ++i) invite("", 60);
   const auto request = test::make<api::InviteRequest>(machine_, "", 60);
   expect_refused(post("/v1/site/invite", api::to_json(request)), "invitations are open");
   wall_seconds_ += 61;
@@ -197,7 +197,7 @@ TEST_F(Joining, an_invitation_is_judged) {
 
 TEST(Votes, grow_with_the_site_and_stay_an_odd_number) {
   const std::size_t wanted[] = {0, 1, 1, 3, 3, 5, 5, 7, 7, 7};
-  for (std::size_t hosts = 0; hosts < 10; ++hosts) EXPECT_EQ(voters_wanted(hosts), wanted[hosts]);
+  for (std::size_t hosts = 0; hosts < 10; ++hosts) EXPECT_EQ(recommended_voters(hosts), wanted[hosts]);
 }
 
 TEST(Votes, are_given_in_pairs) {

@@ -24,10 +24,10 @@ class MembershipTest : public ::testing::Test {
     members_ = Members(all, {}, Stamp{});
   }
 
-  MembersJudged judge(const api::HostChange& change) const {
-    return judge_change(change, members_, [this](HostId host) {
+  MemberChange judge(const api::HostChange& change) const {
+    return validate_member_change(change, members_, [this](HostId host) {
       const auto found = ties_.find(host);
-      return found == ties_.end() ? HostTies{true, false, {}, true, true} : found->second;
+      return found == ties_.end() ? HostUsage{true, false, {}, true, true} : found->second;
     });
   }
 
@@ -49,11 +49,11 @@ class MembershipTest : public ::testing::Test {
   }
 
   Members members_;
-  std::map<HostId, HostTies> ties_;
+  std::map<HostId, HostUsage> ties_;
 };
 
 TEST_F(MembershipTest, AHostIsAddedWithoutAVote) {
-  const MembersJudged judged = judge(add("node4", 4));
+  const MemberChange judged = judge(add("node4", 4));
   EXPECT_TRUE(judged.errors.empty());
   ASSERT_EQ(judged.members.size(), 4U);
   EXPECT_FALSE(judged.members.back().voter);
@@ -64,7 +64,7 @@ TEST_F(MembershipTest, AHostIsAddedWithoutAVote) {
 TEST_F(MembershipTest, AHostIsNotAddedWithAVote) {
   api::HostChange change = add("node4", 4);
   change.set_voter("yes");
-  const MembersJudged judged = judge(change);
+  const MemberChange judged = judge(change);
   EXPECT_EQ(judged.errors.size(), 1U);
   EXPECT_NE(judged.next.find("host set node4 --voter yes"), std::string::npos);
 }
@@ -72,7 +72,7 @@ TEST_F(MembershipTest, AHostIsNotAddedWithAVote) {
 TEST_F(MembershipTest, AHostBecomesAWitness) {
   api::HostChange change = on("set", "node3");
   change.set_witness(true);
-  const MembersJudged judged = judge(change);
+  const MemberChange judged = judge(change);
   EXPECT_TRUE(judged.errors.empty());
   EXPECT_TRUE(judged.members.back().witness);
   EXPECT_TRUE(judged.members.back().voter);
@@ -84,7 +84,7 @@ TEST_F(MembershipTest, AHostWithVmsBecomesNoWitness) {
   change.set_witness(true);
   change.set_force(true);
   ties_[HostId{3}] = {true, false, {"web-server-1"}, true, true};
-  MembersJudged judged = judge(change);
+  MemberChange judged = judge(change);
   ASSERT_EQ(judged.errors, std::vector<std::string>{"it still has web-server-1"});
   EXPECT_NE(judged.next.find("agentctl drain node3"), std::string::npos);
   ties_[HostId{3}] = {false, true, {}, false, false};
@@ -92,7 +92,7 @@ TEST_F(MembershipTest, AHostWithVmsBecomesNoWitness) {
   ties_[HostId{3}] = {true, false, {}, true, true};
   judged = judge(change);
   EXPECT_TRUE(judged.errors.empty());
-  EXPECT_EQ(judged.leaves, HostId{3}) << "it gets nothing while that is stored";
+  EXPECT_EQ(judged.leaving, HostId{3}) << "it gets nothing while that is stored";
 }
 
 TEST_F(MembershipTest, AWitnessWithoutAHypervisorNeedsAWord) {
@@ -115,7 +115,7 @@ TEST_F(MembershipTest, AWitnessWithoutAHypervisorStaysOneWithoutItsVote) {
   change.set_voter("no");
   EXPECT_FALSE(judge(change).members.back().witness) << "its hypervisor answers";
   ties_[HostId{3}] = {};
-  const MembersJudged judged = judge(change);
+  const MemberChange judged = judge(change);
   EXPECT_TRUE(judged.errors.empty());
   EXPECT_FALSE(judged.members.back().voter);
   EXPECT_TRUE(judged.members.back().witness);
@@ -140,7 +140,7 @@ TEST_F(MembershipTest, TheLastVoterStays) {
 
 TEST_F(MembershipTest, AHostThatRunsSomethingIsNotRemoved) {
   ties_[HostId{2}] = {true, false, {"web-server-1"}};
-  const MembersJudged judged = judge(on("remove", "node2"));
+  const MemberChange judged = judge(on("remove", "node2"));
   ASSERT_EQ(judged.errors.size(), 1U);
   EXPECT_EQ(judged.errors[0], "it still has web-server-1");
   EXPECT_FALSE(judged.next.empty());
@@ -160,9 +160,9 @@ TEST_F(MembershipTest, ASilentHostIsRemovedWhenItIsLostOrSaidToBeOff) {
   EXPECT_FALSE(judge(on("remove", "node2")).errors.empty());
   EXPECT_TRUE(judge(forced).errors.empty());
   ties_[HostId{2}] = {false, true, {}};
-  const MembersJudged judged = judge(on("remove", "node2"));
+  const MemberChange judged = judge(on("remove", "node2"));
   EXPECT_TRUE(judged.errors.empty());
-  EXPECT_EQ(judged.leaves, HostId{2});
+  EXPECT_EQ(judged.leaving, HostId{2});
   EXPECT_EQ(judged.members.size(), 2U);
 }
 
@@ -172,7 +172,7 @@ TEST_F(MembershipTest, AnotherMachineTakesTheNumberOfALostOne) {
   change.set_key(members_.key(HostId{3}));
   EXPECT_FALSE(judge(change).errors.empty()) << "the same key";
   change.set_key(generate_keys().public_key);
-  const MembersJudged judged = judge(change);
+  const MemberChange judged = judge(change);
   EXPECT_TRUE(judged.errors.empty());
   EXPECT_EQ(judged.members.back().key, change.key());
   EXPECT_TRUE(judged.members.back().voter);
@@ -181,19 +181,19 @@ TEST_F(MembershipTest, AnotherMachineTakesTheNumberOfALostOne) {
 TEST_F(MembershipTest, ARecoveryNamesHostsOfTheSiteAndNotItself) {
   auto request = test::make<api::RecoverRequest>(test::Texts{"node2", "node9", "node1"},
                                                  test::Texts{"node3=10.0.0.33", "x", "node8=a"});
-  RecoveryJudged judged = judge_recovery(request, members_, "node1");
+  RecoveryMembers judged = validate_recovery(request, members_, "node1");
   EXPECT_EQ(judged.errors.size(), 4U);
   request = test::make<api::RecoverRequest>(test::Texts{"node2"}, test::Texts{"node3=10.0.0.2"});
-  judged = judge_recovery(request, members_, "node1");
+  judged = validate_recovery(request, members_, "node1");
   ASSERT_EQ(judged.errors.size(), 1U) << "node2's";
   request =
       test::make<api::RecoverRequest>(test::Texts{"node2"}, test::Texts{"node3=10.0.0.33:7401"});
-  judged = judge_recovery(request, members_, "node1");
+  judged = validate_recovery(request, members_, "node1");
   EXPECT_EQ(judged.errors, std::vector<std::string>{});
   EXPECT_EQ(judged.members[2].address, "10.0.0.33:7401");
   EXPECT_EQ(judged.lost, std::set<HostId>{HostId{2}});
-  EXPECT_EQ(judged.names_lost, std::vector<std::string>{"node2"});
-  EXPECT_EQ(judged.names_others, std::vector<std::string>{"node3"});
+  EXPECT_EQ(judged.lost_names, std::vector<std::string>{"node2"});
+  EXPECT_EQ(judged.other_names, std::vector<std::string>{"node3"});
 }
 
 TEST_F(MembershipTest, OneChangeAtATime) {

@@ -79,7 +79,7 @@ TEST(Config, the_least_file_has_defaults_for_everything_else) {
   EXPECT_EQ(got.config->secret_key, keys(1).secret_key);
   EXPECT_EQ(got.config->state, "/var/lib/cierzo");
   EXPECT_EQ(got.config->socket, "/run/cierzo/agent.sock");
-  EXPECT_EQ(got.config->guard.page, "/run/cierzo/guard.page");
+  EXPECT_EQ(got.config->guard.shared_memory, "/run/cierzo/guard.shm");
   EXPECT_TRUE(got.config->guard.require) << "safe unless told otherwise";
   EXPECT_EQ(got.config->timing, election::default_timing());
   EXPECT_EQ(got.config->converge, 30s);
@@ -121,13 +121,13 @@ TEST(Config, recovery_has_defaults_and_bounds) {
   EXPECT_EQ(got.config->mass_failure_share, 0.5);
   EXPECT_EQ(got.config->starts_max, 0);
   EXPECT_FALSE(got.config->reserve) << "by the number of hosts";
-  const ConfigRead set = read(site() + "recovery: {brake: 40%, starts: 8, reserve: 0}\n");
+  const ConfigRead set = read(site() + "recovery: {mass_failure_threshold: 40%, max_concurrent_starts: 8, failover_capacity: 0}\n");
   ASSERT_TRUE(set.config) << errors_of(set);
   EXPECT_EQ(set.config->mass_failure_share, 0.4);
   EXPECT_EQ(set.config->starts_max, 8);
   EXPECT_EQ(set.config->reserve, 0);
-  EXPECT_TRUE(read(site() + "recovery: {brake: 100%}\n").config) << "never";
-  EXPECT_NE(errors_of(read(site() + "recovery: {brake: 150%}\n")).find("recovery.brake: must be"),
+  EXPECT_TRUE(read(site() + "recovery: {mass_failure_threshold: 100%}\n").config) << "never";
+  EXPECT_NE(errors_of(read(site() + "recovery: {mass_failure_threshold: 150%}\n")).find("recovery.mass_failure_threshold: must be"),
             std::string::npos);
 }
 
@@ -136,9 +136,9 @@ TEST(Config, what_this_host_lacks_is_told) {
   Config config;
   config.images = "/no/such/images";
   config.operators = {"no-such-group"};
-  EXPECT_TRUE(lacks_here(config).groups.empty()) << "the default need not exist";
+  EXPECT_TRUE(missing_prerequisites(config).groups.empty()) << "the default need not exist";
   config.readers = {"no-such-readers"};
-  const Lacks lacks = lacks_here(config);
+  const MissingPrerequisites lacks = missing_prerequisites(config);
   ASSERT_EQ(lacks.groups.size(), 1U);
   EXPECT_NE(lacks.groups[0].find("control.readers"), std::string::npos) << lacks.groups[0];
   EXPECT_EQ(lacks.files, std::vector<std::string>{"images: there is no folder /no/such/images"});
@@ -156,8 +156,8 @@ TEST(Config, every_key_is_read) {
            "capacity: {memory: 2 GiB, cpus: 3}\n"
            "state: /srv/state\n"
            "socket: /srv/agent.sock\n"
-           "guard: {page: /srv/guard.page, program: /srv/cierzo-guard, require: false}\n"
-           "timing: {profile: fast, heartbeat: 10ms, drift: 2%, converge: 1m}\n"
+           "guard: {shared_memory: /srv/guard.shm, program: /srv/cierzo-guard, require: false}\n"
+           "timing: {profile: fast, heartbeat: 10ms, clock_drift: 2%, resync_interval: 1m}\n"
            "types: /srv/types\n"
            "virtualization: qemu\n"
            "log: {level: debug}\n");
@@ -174,13 +174,13 @@ TEST(Config, every_key_is_read) {
   EXPECT_EQ(config.capacity.cpus, 3);
   EXPECT_EQ(config.state, "/srv/state");
   EXPECT_EQ(config.socket, "/srv/agent.sock");
-  EXPECT_EQ(config.guard.page, "/srv/guard.page");
+  EXPECT_EQ(config.guard.shared_memory, "/srv/guard.shm");
   EXPECT_EQ(config.guard.program, "/srv/cierzo-guard");
   EXPECT_FALSE(config.guard.require);
   EXPECT_EQ(config.timing.heartbeat, 10ms);
   EXPECT_EQ(config.timing.leader_lease, election::fast_timing().leader_lease);
   EXPECT_DOUBLE_EQ(config.timing.drift, 0.02);
-  EXPECT_EQ(config.converge, 60s);
+  EXPECT_EQ(config.resync_interval, 60s);
   EXPECT_EQ(config.types.back(), "/srv/types");
   EXPECT_EQ(config.virtualization, "qemu");
   EXPECT_EQ(config.log_level, LogLevel::debug);
@@ -215,12 +215,12 @@ TEST(Config, the_page_is_for_this_host_unless_others_must_prove_who_they_are) {
 
 TEST(Config, what_the_host_keeps_is_a_part_or_all_is_given) {
   const Capacity kept =
-      read(site() + "capacity: {host_memory: 0, host_cpus: 1}\n").config.value().capacity;
-  EXPECT_EQ(kept.host_memory_kib, 0U);
-  EXPECT_EQ(kept.host_cpus, 1);
+      read(site() + "capacity: {reserved_memory: 0, reserved_cpus: 1}\n").config.value().capacity;
+  EXPECT_EQ(kept.reserved_memory_kib, 0U);
+  EXPECT_EQ(kept.reserved_cpus, 1);
   EXPECT_EQ(
-      errors_of(site() + "capacity: {memory: 2 GiB, host_memory: 1 GiB, host_cpus: 1}\n"),
-      "agentd.yaml:7:27: capacity.host_memory: counts only without capacity.memory, which says "
+      errors_of(site() + "capacity: {memory: 2 GiB, reserved_memory: 1 GiB, reserved_cpus: 1}\n"),
+      "agentd.yaml:7:27: capacity.reserved_memory: counts only without capacity.memory, which says "
       "what VMs may have in all\n");
 }
 
@@ -229,7 +229,7 @@ TEST(Config, all_mistakes_are_told_at_once_where_they_are) {
                      "secret_key_file: secret.key\n"
                      "lisen: 10.77.0.11\n"
                      "capacity: {memory: much, cpus: '2'}\n"
-                     "timing: {lease: 500}\n"
+                     "timing: {leader_lease: 500}\n"
                      "virtualization: kmv\n" +
                      std::string("hosts:\n") + host_line(1)),
             "agentd.yaml:1:12: host.id: must be a whole number from 1 to 65535, got '0'\n"
@@ -240,7 +240,7 @@ TEST(Config, all_mistakes_are_told_at_once_where_they_are) {
             "agentd.yaml:4:20: capacity.memory: must be KiB, or a size with its unit, as 2 GiB, "
             "got 'much'\n"
             "agentd.yaml:4:32: capacity.cpus: must be a whole number from 1 to 65535, got '2'\n"
-            "agentd.yaml:5:17: timing.lease: must be a length of time with its unit, as 100ms, 2s "
+            "agentd.yaml:5:17: timing.leader_lease: must be a length of time with its unit, as 100ms, 2s "
             "or 1m, got '500'\n"
             "agentd.yaml:6:17: virtualization: unknown value 'kmv'; did you mean 'kvm'? "
             "(accepted: auto, kvm, qemu)\n");
@@ -316,11 +316,11 @@ TEST(Config, an_even_number_of_voters_is_worth_a_warning_not_more) {
 }
 
 TEST(Config, timing_that_promises_too_much_is_refused) {
-  const std::string told = errors_of(site() + "timing: {permit: 1s, converge: 100ms}\n");
-  EXPECT_NE(told.find("agentd.yaml:7:10: timing.permit: must be at least 3 leases"),
+  const std::string told = errors_of(site() + "timing: {host_lease: 1s, resync_interval: 100ms}\n");
+  EXPECT_NE(told.find("agentd.yaml:7:10: timing.host_lease: must be at least 3 leases"),
             std::string::npos)
       << told;
-  EXPECT_NE(told.find("timing.converge: must be at least the lease"), std::string::npos) << told;
+  EXPECT_NE(told.find("timing.resync_interval: must be at least the lease"), std::string::npos) << told;
 }
 
 TEST(Config, networks_are_networks) {
@@ -344,7 +344,7 @@ TEST(Config, networks_are_networks) {
 TEST(Config, the_help_names_every_key_with_its_default) {
   const std::string help = config_help();
   for (const char* part :
-       {"timing.permit", "default: 2s (fast: 400ms)", "hosts[].key", "required", "log.level"}) {
+       {"timing.host_lease", "default: 2s (fast: 400ms)", "hosts[].key", "required", "log.level"}) {
     EXPECT_NE(help.find(part), std::string::npos) << part;
   }
 }

@@ -321,7 +321,7 @@ TEST_F(Ctl, StatusWarnsOfTheNextLoss) {
   script("GET /v1/status", view);
   EXPECT_EQ(run({"status"}), exit_done) << "it is no failure";
   EXPECT_NE(out_.find("1 thing is wrong:\n- no room for the loss of node2"), out_.npos) << out_;
-  EXPECT_NE(out_.find("recovery.reserve: 0"), out_.npos) << out_;
+  EXPECT_NE(out_.find("recovery.failover_capacity: 0"), out_.npos) << out_;
 }
 
 TEST_F(Ctl, StopAndStartWaitForTheirOwnEnd) {

@@ -179,18 +179,18 @@ TEST_F(Ctl, HandoverWaitsUntilThatHostLeads) {
 
 TEST_F(Ctl, TimingIsShownAndChanged) {
   script("GET /v1/site/timing",
-         message<api::TimingView>(R"pb(settings { key: "permit" value: "2s" }
-                                       settings { key: "lease" value: "500ms" })pb"));
+         message<api::TimingView>(R"pb(settings { key: "host_lease" value: "2s" }
+                                       settings { key: "leader_lease" value: "500ms" })pb"));
   EXPECT_EQ(run({"site", "timing"}), exit_done) << err_;
   EXPECT_EQ(out_, "KEY     VALUE\npermit  2s\nlease   500ms\n");
   script("POST /v1/site/timing",
          message<api::ApplyAnswer>(
-             R"pb(changes { name: "permit" change: updated details: "2s => 4s" })pb"));
-  EXPECT_EQ(run({"site", "timing", "permit=4s"}), exit_done) << err_;
+             R"pb(changes { name: "host_lease" change: updated details: "2s => 4s" })pb"));
+  EXPECT_EQ(run({"site", "timing", "host_lease=4s"}), exit_done) << err_;
   EXPECT_EQ(
       last_request().body,
-      api::to_json(message<api::TimingView>(R"pb(settings { key: "permit" value: "4s" })pb")));
-  EXPECT_EQ(run({"site", "timing", "permit"}), exit_usage);
+      api::to_json(message<api::TimingView>(R"pb(settings { key: "host_lease" value: "4s" })pb")));
+  EXPECT_EQ(run({"site", "timing", "host_lease"}), exit_usage);
 }
 
 }  // namespace

@@ -109,8 +109,8 @@ TEST_F(CtlSetup, what_a_site_says_becomes_a_good_configuration) {
                                                  gateway: "10.77.0.1"
                                                  dns: "10.77.0.1")pb")};
   file.settings = {message<api::SettingRow>(R"pb(key: "timing.leader_lease" value: "600ms")pb"),
-                   message<api::SettingRow>(R"pb(key: "timing.permit" value: "3000ms")pb"),
-                   message<api::SettingRow>(R"pb(key: "recovery.brake" value: "40%")pb")};
+                   message<api::SettingRow>(R"pb(key: "timing.host_lease" value: "3000ms")pb"),
+                   message<api::SettingRow>(R"pb(key: "recovery.mass_failure_threshold" value: "40%")pb")};
   write_config(config_, config_text(file));
   const ConfigRead read = load_config(config_);
   ASSERT_TRUE(read.config);

@@ -44,7 +44,7 @@ class Program {
       dup2(standard_error, STDERR_FILENO);
       close_range(3, ~0U, 0);
       if (rights == Rights::none) give_up_rights();
-      execl(CIERZO_GUARD, CIERZO_GUARD, "--page", shm.c_str(), nullptr);
+      execl(CIERZO_GUARD, CIERZO_GUARD, "--shared-memory", shm.c_str(), nullptr);
       _exit(127);
     }
   }

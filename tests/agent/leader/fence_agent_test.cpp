@@ -39,7 +39,7 @@ class FencerTest : public testing::Test, public FenceTargets {
   std::map<HostId, FenceDevice> devices_ = {
       {n2, {"fence_2", {}}}, {n3, {"fence_3", {}}}, {n4, {"fence_4", {}}}};
   std::set<HostId> forbidden_;
-  FenceEnd end_{true, {}};
+  FenceResult end_{true, {}};
   std::vector<std::string> ran_, told_;
   std::vector<HostId> off_;
   std::unique_ptr<Fencer> fencer_;
@@ -151,16 +151,16 @@ class RunFenceTest : public testing::Test {
 };
 
 TEST_F(RunFenceTest, IsProofOnlyWhereTheDeviceSaysThatItIsOff) {
-  const FenceEnd off = run_fence(device("[ $action = off ] && exit 0; exit 2"));
+  const FenceResult off = run_fence(device("[ $action = off ] && exit 0; exit 2"));
   EXPECT_TRUE(off.off) << off.error;
   EXPECT_EQ(read("read"),
             "action=off\nip=192.0.2.1\npasswd=s3cret\naction=status\nip=192.0.2.1\n"
             "passwd=s3cret\n");
   EXPECT_EQ(read("arguments"), "0 \n0 \n") << "nothing that others see among the arguments";
-  const FenceEnd on = run_fence(device("exit 0"));
+  const FenceResult on = run_fence(device("exit 0"));
   EXPECT_FALSE(on.off);
   EXPECT_NE(on.error.find("still on"), std::string::npos) << on.error;
-  const FenceEnd unsure = run_fence(device("[ $action = off ] && exit 0; echo timeout; exit 1"));
+  const FenceResult unsure = run_fence(device("[ $action = off ] && exit 0; echo timeout; exit 1"));
   EXPECT_FALSE(unsure.off);
   EXPECT_NE(unsure.error.find("action=status: timeout"), std::string::npos) << unsure.error;
 }
@@ -168,19 +168,19 @@ TEST_F(RunFenceTest, IsProofOnlyWhereTheDeviceSaysThatItIsOff) {
 TEST_F(RunFenceTest, ASecretMayBeMadeOfAsterisks) {
   const FenceDevice toy = device("echo 'login failed: *'; exit 1");
   std::ofstream(folder_.path + "/secret") << "*\n";
-  const FenceEnd end = run_fence(toy);
+  const FenceResult end = run_fence(toy);
   EXPECT_NE(end.error.find("login failed: ***"), std::string::npos) << end.error;
 }
 
 TEST_F(RunFenceTest, SaysWhyItFailedWithoutTheSecret) {
-  const FenceEnd failed = run_fence(device("echo login with s3cret failed; exit 1"));
+  const FenceResult failed = run_fence(device("echo login with s3cret failed; exit 1"));
   EXPECT_FALSE(failed.off);
   EXPECT_NE(failed.error.find("action=off: login with *** failed"), std::string::npos)
       << failed.error;
   EXPECT_FALSE(run_fence({"/no/such/fence_program", {}}).off);
-  const FenceEnd unread = run_fence({"fence_x", {{fence_password_file, "/no/such/file"}}});
+  const FenceResult unread = run_fence({"fence_x", {{fence_password_file, "/no/such/file"}}});
   EXPECT_NE(unread.error.find("/no/such/file cannot be read"), std::string::npos) << unread.error;
-  const FenceEnd empty = run_fence({"fence_x", {{fence_password_file, "/dev/null"}}});
+  const FenceResult empty = run_fence({"fence_x", {{fence_password_file, "/dev/null"}}});
   EXPECT_EQ(empty.error, "/dev/null: its first line must be the password");
 }
 

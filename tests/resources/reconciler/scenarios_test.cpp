@@ -24,7 +24,7 @@ using manifests::Value;
 
 Value word(const std::string& text) { return Value{text, {}}; }
 
-constexpr Duration boot_wait = std::chrono::minutes(1);
+constexpr Duration boot_grace_period = std::chrono::minutes(1);
 
 std::vector<std::string> split(const std::string& text) {
   std::vector<std::string> parts;
@@ -409,7 +409,7 @@ class Story {
 
   // blackout missing=HOST declared=RESOURCE,...: just now
   void black_out(const Command& c) {
-    site_.outage = FullOutage{{site_.host(c.option("missing")).id}, {}, site_.now + boot_wait};
+    site_.outage = FullOutage{{site_.host(c.option("missing")).id}, {}, site_.now + boot_grace_period};
     for (const std::string& name : split(c.option("declared"))) {
       site_.outage->declared.insert(ResourceName{name});
     }

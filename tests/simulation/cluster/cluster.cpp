@@ -353,8 +353,8 @@ void draw_settings(Random& random, RandomRun& cluster) {
   static const std::vector<std::pair<std::string, std::string>> settings = {
       {"profile", "fast"},
       {"profile", "default"},
-      {"permit", "4s"},
-      {"lease", "300ms"},
+      {"host_lease", "4s"},
+      {"leader_lease", "300ms"},
       {"destroy_after", "9s"}};
   std::vector<Change> changes;
   if (random.chance(0.15)) {

@@ -17,7 +17,7 @@ namespace {
 using namespace std::chrono_literals;
 
 constexpr Duration look_every = 100ms;
-constexpr Duration converge_every = 30s;
+constexpr Duration resync_interval = 30s;
 constexpr Duration write_every = 500ms;
 constexpr Duration check_reasons_every = 10s;
 // Before one of the hosts that lost power at once is lost, every leader knows that the others are
@@ -119,7 +119,7 @@ Config Simulator::config(const Host& host) const {
   }
   made.networks = {{"site", "10.0.0.0/8", "br0", "", {}}};
   made.timing = options_.timing;
-  made.converge = converge_every;
+  made.resync_interval = resync_interval;
   made.mass_failure_share = options_.mass_failure_share;
   return made;
 }

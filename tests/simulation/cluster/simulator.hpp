@@ -195,7 +195,7 @@ class Simulator {
 
   void boot(Host& host);
   void power_cut(Host& host);
-  FenceEnd fence(const FenceDevice& device);
+  FenceResult fence(const FenceDevice& device);
   void start_agent(Host& host);
   void kill_agent(Host& host);
   void break_connections(HostId with);

@@ -35,7 +35,7 @@ void Simulator::power_cut(Host& host) {
 }
 
 // As a management controller does it: whatever state the host is in.
-FenceEnd Simulator::fence(const FenceDevice& device) {
+FenceResult Simulator::fence(const FenceDevice& device) {
   for (const auto& host : hosts_) {
     if (host->name != device.options.at("plug")) continue;
     if (options_.fences_failing.contains(host->id)) return {false, "no route to its controller"};

@@ -49,7 +49,7 @@ def site():
     """Four hosts, three voters; more than 40 % of them away pull the brake. node3 can be fenced."""
     folder = enclosure.scratch() / "controller"
     controller = Controller(folder)
-    with harness_cluster.Cluster(hosts=4, voters=3, types=[TYPES], settings="recovery: {brake: 40%}",
+    with harness_cluster.Cluster(hosts=4, voters=3, types=[TYPES], settings="recovery: {mass_failure_threshold: 40%}",
                        fences={3: controller.device("node3")}) as made:
         made.controller = controller
         made.start_agents()

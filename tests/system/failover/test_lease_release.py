@@ -16,7 +16,7 @@ LEASE = 20  # Seconds; as many pass after a start before anybody votes (rule 7).
 
 @pytest.fixture(name="slow", scope="module")
 def site_with_a_long_lease():
-    with Cluster(timing=f"lease: {LEASE}s, permit: {4 * LEASE}s, converge: {6 * LEASE}s") as made:
+    with Cluster(timing=f"leader_lease: {LEASE}s, host_lease: {4 * LEASE}s, resync_interval: {6 * LEASE}s") as made:
         made.start_agents()
         made.wait_until(lambda: made.status().get("leader"), 3 * LEASE, "a host leads")
         yield made

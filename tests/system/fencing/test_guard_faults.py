@@ -27,7 +27,7 @@ LATE = 1.0  # Seconds. What a guard that is in time may be at most, on the busie
 
 @pytest.fixture(name="site", scope="module")
 def site_with_a_long_permit():
-    with Cluster(timing=f"permit: {PERMIT}s, converge: {PERMIT + 3}s") as made:
+    with Cluster(timing=f"host_lease: {PERMIT}s, resync_interval: {PERMIT + 3}s") as made:
         yield made
 
 
@@ -129,7 +129,7 @@ def test_a_guard_of_another_version_goes_on_where_the_old_one_was(running, victi
     data = bytearray(page.read_bytes())
     version, size = struct.unpack_from("=II", data, 8)
     struct.pack_into("=II", data, 8, version + 1, size + 64)
-    other = page.with_name("guard.page.other")
+    other = page.with_name("guard.shm.other")
     other.write_bytes(bytes(data) + bytes(64))
     other.rename(page)
     began = guard_memory.now()

@@ -9,7 +9,7 @@ import pathlib
 import struct
 import time
 
-PAGE = "run/cierzo/guard.page"
+PAGE = "run/cierzo/guard.shm"
 DEADLINE_AT = 176
 SIGKILL_BIT = 1 << 8  # In the masks of /proc/PID/status.
 ENDING = 0x4 | 0x400  # PF_EXITING and PF_SIGNALED, as /proc/PID/stat has them.

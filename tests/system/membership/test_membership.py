@@ -92,9 +92,9 @@ def test_the_timing_is_changed_while_vms_run_and_every_host_goes_by_it(site):
         rows = json.loads(site.agentctl(host, "--output", "json", "site", "timing"))["settings"]
         return {row["key"]: row["value"] for row in rows}
     before, machines = in_force(site.leader()), [hypervisors_of(host) for host in site.hosts]
-    for permit in ("9s", before["permit"]):
-        site.agentctl(site.host(2), "site", "timing", f"permit={permit}")
-        site.wait_until(lambda wanted=permit: all(in_force(host)["permit"] == wanted
+    for permit in ("9s", before["host_lease"]):
+        site.agentctl(site.host(2), "site", "timing", f"host_lease={permit}")
+        site.wait_until(lambda wanted=permit: all(in_force(host)["host_lease"] == wanted
                                                   for host in site.hosts), 30, "all know it")
     assert in_force(site.leader()) == before
     assert [hypervisors_of(host) for host in site.hosts] == machines, "nobody lost a VM by it"

@@ -375,7 +375,7 @@ TEST_F(Loss, a_deletion_waits_for_no_command_to_a_host_that_was_removed) {
   lose({n5});
   site.apply(n1, archive);
   site.run_for(10s);
-  ASSERT_EQ(site.agent(n1)->leader()->may_hold(n5).size(), 1U) << "its start was sent there";
+  ASSERT_EQ(site.agent(n1)->leader()->possible_instances(n5).size(), 1U) << "its start was sent there";
   ASSERT_EQ(remove("node5", true).status, 200);
   ASSERT_EQ(ask("DELETE", "/v1/resources/archive").status, 200);
   const auto forgotten = [this] {
@@ -387,10 +387,10 @@ TEST_F(Loss, a_deletion_waits_for_no_command_to_a_host_that_was_removed) {
 // By it a guard measures how long its agent may hang: by the longer one its host would be lost.
 TEST_F(Loss, guards_go_by_a_shorter_permit_once_the_longer_ones_have_ended) {
   begin(shop);
-  ASSERT_EQ(set_timing("permit", "10s"), 200);
+  ASSERT_EQ(set_timing("host_lease", "10s"), 200);
   site.run_for(2s);
   EXPECT_EQ(site.guard(n5).lease_state().host_lease, 10s);
-  ASSERT_EQ(set_timing("permit", "2s"), 200);
+  ASSERT_EQ(set_timing("host_lease", "2s"), 200);
   site.run_for(12s);
   for (const HostId host : {n1, n5}) {
     EXPECT_EQ(site.guard(host).lease_state().host_lease, 2s);

@@ -7,16 +7,16 @@
 
 namespace cierzo {
 
-class TimeBudget {
+class RateLimiter {
  public:
   static constexpr int share = 10;                                  // One part in so many.
   static constexpr Duration most = std::chrono::milliseconds(500);  // What can be saved up.
   // What a question costs at least: he may have to ask others.
-  static constexpr Duration least = std::chrono::milliseconds(5);
+  static constexpr Duration cost_min = std::chrono::milliseconds(5);
 
   // One took so long.
   void spend(Time now, Duration time) {
-    left_ = std::min<Duration>(most, left_ + (now - since_) / share) - std::max(least, time);
+    left_ = std::min<Duration>(most, left_ + (now - since_) / share) - std::max(cost_min, time);
     since_ = now;
   }
   // Before the next one.
