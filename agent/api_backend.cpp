@@ -42,12 +42,12 @@ std::vector<api::HostRow> ApiBackend::host_rows() const {
     api::HostRow& row = rows.emplace_back(
         host_row(facts, node_.members().is_voter(facts.id), report, error, silent));
     row.set_witness(member != nullptr && member->witness);
-    row.set_well(facts.state == HostState::online && row.reason().empty());
+    row.set_healthy(facts.state == HostState::online && row.reason().empty());
     if (report != nullptr) row.set_version(report->software);
     add_maintenance(row, maintenance, leader ? leader->maintenance_left(facts.id) : Duration::zero());
     const auto add = [&row](api::HostReason::Value code, const std::string& text) {
       add_reason(row, code, text);
-      if (!text.empty() && code != api::HostReason::image_copy) row.set_well(false);
+      if (!text.empty() && code != api::HostReason::image_copy) row.set_healthy(false);
     };
     if (row.witness() && facts.state == HostState::online) {
       clear_reason(row);  // A witness needs no hypervisor.
@@ -55,12 +55,12 @@ std::vector<api::HostRow> ApiBackend::host_rows() const {
     }
     if (parts_.refused_peers->contains(facts.id))
       add(api::HostReason::incompatible_version, parts_.refused_peers->at(facts.id));
-    if (leader) add(api::HostReason::undeclared_vms, kept_on(facts.id, leader->kept()));
+    if (leader) add(api::HostReason::undeclared_vms, describe_kept_vms(facts.id, leader->kept()));
     if (report != nullptr && facts.state == HostState::online) {
       for (const ImageCopy& copy : report->copies) {
         if (report->images.contains(copy.image)) continue;  // The copy has finished.
         add(copy.under_way ? api::HostReason::image_copy : api::HostReason::image_copy_failed,
-            copying(copy, node_.members().name(copy.from)));
+            describe_copy(copy, node_.members().name(copy.from)));
       }
     }
     add(api::HostReason::fencing, parts_.leadership.fencing_progress(facts.id));
@@ -72,7 +72,7 @@ std::vector<api::HostRow> ApiBackend::host_rows() const {
       const Report own = parts_.worker.report();
       clear_reason(row);
       if (!own.hypervisor_answers) add_hypervisor_error(row, own.poll_error());
-      row.set_well(own.hypervisor_answers);
+      row.set_healthy(own.hypervisor_answers);
     }
   }
   return rows;

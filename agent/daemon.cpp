@@ -84,7 +84,7 @@ class Daemon::Impl final : private PeerNetwork, private AgentProcess, private Tu
         drivers_(make_libvirt_drivers(provider_config(config))),
         guard_(make_guard(config, boot_)),
         executor_(io),
-        hooks_(executor_, hooks_in(config.hooks)),
+        hooks_(executor_, hook_directory(config.hooks)),
         agent_(config, boot_, dependencies()),
         transport_(io, transport_config(config), transport_events()),
         tunnel_(io, tunnel_config(config), *this, log_),

@@ -35,7 +35,7 @@ Duration seconds_up_to(std::uint64_t value, Duration most) {
   return std::chrono::seconds(std::min(value, static_cast<std::uint64_t>(seconds)));
 }
 
-// after=3&wait=10&since=1714557600&about=myweb
+// after=3&wait=10&since=1714557600&subject=myweb
 std::optional<ApiResponse> read_query(std::string_view query, Target& target) {
   while (!query.empty()) {
     const std::string_view part = query.substr(0, query.find('&'));
@@ -45,12 +45,12 @@ std::optional<ApiResponse> read_query(std::string_view query, Target& target) {
     const std::string_view text = part.substr(std::min(equals + 1, part.size()));
     const bool of_events = target.route->query == Query::events;
     const bool known = (key == "wait" && (of_events || target.route->query == Query::wait)) ||
-                       (of_events && (key == "after" || key == "since" || key == "about"));
+                       (of_events && (key == "after" || key == "since" || key == "subject"));
     if (!known) return usage("unknown parameter '" + std::string(key) + "'");
-    if (key == "about") {
+    if (key == "subject") {
       const auto about = decode_percent(text);
-      if (!about) return usage("parameter 'about': a percent sign without two hexadecimal digits");
-      target.about = *about;
+      if (!about) return usage("parameter 'subject': a percent sign without two hexadecimal digits");
+      target.subject = *about;
       continue;
     }
     const auto value = number(text);

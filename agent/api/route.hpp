@@ -39,7 +39,7 @@ enum class Mutates : bool { no, yes };
 enum class Query {
   none,
   wait,    // wait=SECONDS, at most exec_wait_max
-  events,  // after=N, since=UNIX-TIME, about=NAME, and wait=SECONDS, at most events_wait_max
+  events,  // after=N, since=UNIX-TIME, subject=NAME, and wait=SECONDS, at most events_wait_max
 };
 
 struct Route {
@@ -68,7 +68,7 @@ struct Target {
   Duration wait{};
   std::uint64_t after = 0;
   Duration since{};  // Since 1970.
-  std::string about{};
+  std::string subject{};
 };
 
 // Returns the matching route, or the response that refuses the request: 404 for an unknown path,

@@ -42,7 +42,7 @@ void delete_resource(const Call&, Leader&);
 void stop_resource(const Call&, Leader&);
 void start_resource(const Call&, Leader&);
 void scale_resource(const Call&, Leader&, const ScaleRequest&);
-void reset_resource(const Call&, Leader&, const ResetRequest&);
+void retry_resource(const Call&, Leader&, const RetryRequest&);
 void get_outputs(const Call&, Leader&);
 void get_history(const Call&);
 
@@ -107,7 +107,7 @@ inline constexpr Route route_table[] = {
     {"POST", "/v1/apply", Role::operating, ServedBy::leader, Mutates::yes, adapt<apply_changes>,
      Query::none, nullptr, probe_external_disks},
     // The export contains all secrets.
-    {"GET", "/v1/backup", Role::owner, ServedBy::leader, Mutates::no, adapt<export_catalog>},
+    {"GET", "/v1/catalog", Role::owner, ServedBy::leader, Mutates::no, adapt<export_catalog>},
     {"DELETE", "/v1/resources/{resource}", Role::operating, ServedBy::leader, Mutates::yes,
      adapt<delete_resource>},
     {"POST", "/v1/resources/{resource}/stop", Role::operating, ServedBy::leader, Mutates::yes,
@@ -116,8 +116,8 @@ inline constexpr Route route_table[] = {
      adapt<start_resource>},
     {"POST", "/v1/resources/{resource}/scale", Role::operating, ServedBy::leader, Mutates::yes,
      adapt<scale_resource>},
-    {"POST", "/v1/resources/{resource}/reset", Role::operating, ServedBy::leader, Mutates::yes,
-     adapt<reset_resource>},
+    {"POST", "/v1/resources/{resource}/retry", Role::operating, ServedBy::leader, Mutates::yes,
+     adapt<retry_resource>},
     {"GET", "/v1/resources/{resource}/outputs", Role::operating, ServedBy::leader, Mutates::no,
      adapt<get_outputs>},
     {"GET", "/v1/resources/{resource}/history", Role::reader, ServedBy::leader, Mutates::no,

@@ -106,7 +106,7 @@ std::vector<Token> read_tokens(const std::string& path) {
     if ((role != "reader" && role != "operator") || secret.empty() || !more.empty()) {
       throw std::runtime_error(at + "must be 'reader SECRET' or 'operator SECRET'");
     }
-    if (secret.size() < token_least) {
+    if (secret.size() < token_length_min) {
       throw std::runtime_error(at + "the secret is too short; make one with: openssl rand -hex 32");
     }
     tokens.push_back({role == "reader" ? Role::reader : Role::operating, secret});

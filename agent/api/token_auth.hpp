@@ -40,6 +40,6 @@ struct WebRequest {
 // "reader SECRET" or "operator SECRET" a line, # begins a comment. Throws std::runtime_error with a
 // sentence where the file cannot be read, others may read it, or it is something else.
 [[nodiscard]] std::vector<Token> read_tokens(const std::string& path);
-inline constexpr std::size_t token_least = 16;  // Characters.
+inline constexpr std::size_t token_length_min = 16;  // Characters.
 
 }  // namespace cierzo::api

@@ -36,12 +36,12 @@ void copy_host_status(HostFacts& facts, const election::HostStatus& host, Time n
   facts.fencing_due = host.fencing_due;
   facts.unjoined = host.unjoined;
   if (host.fencing_record) {
-    facts.lost_proof = FencingStatus::proven;
+    facts.fencing_status = FencingStatus::proven;
     facts.confirmed_lost = !host.fencing_record->fenced;
     facts.in_mass_failure = host.fencing_record->in_mass_failure;
     facts.added = host.fencing_record->added;
   } else if (now >= host.disks_released_at) {
-    facts.lost_proof = FencingStatus::disks_released;
+    facts.fencing_status = FencingStatus::disks_released;
   }
 }
 

@@ -67,8 +67,8 @@ api::HistoryView history_view(const std::vector<Revision>& revisions) {
     api::RevisionRow& row = *view.add_revisions();
     row.set_revision(one.number);
     row.set_time(one.time);
-    row.set_who(one.who);
-    row.set_what(one.what);
+    row.set_user(one.who);
+    row.set_change(one.what);
     api::append(*row.mutable_details(), one.details);
   }
   return view;

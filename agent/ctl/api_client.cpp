@@ -60,7 +60,7 @@ std::variant<std::string, Refusal> ask_text(const Context& context, const std::s
 }
 
 Refusal to_refusal(int exit, const api::ErrorView& error) {
-  return {exit, error.error(), error.next(), {error.errors().begin(), error.errors().end()}};
+  return {exit, error.error(), error.hint(), {error.errors().begin(), error.errors().end()}};
 }
 
 void print(Context& context, const google::protobuf::Message& view, const std::string& text) {
@@ -79,11 +79,11 @@ void print_warnings(Context& context,
 int fail(Context& context, const Refusal& refusal) {
   api::ErrorView error;
   error.set_error(refusal.message);
-  error.set_next(refusal.next);
+  error.set_hint(refusal.next);
   api::append(*error.mutable_errors(), refusal.details);
   for (const std::string& problem : error.errors()) context.err << problem << "\n";
   context.err << context.subcommand << " failed: " << error.error() << "\n";
-  if (!error.next().empty()) context.err << error.next() << "\n";
+  if (!error.hint().empty()) context.err << error.hint() << "\n";
   print(context, error, {});
   return refusal.exit;
 }

@@ -207,7 +207,7 @@ Plan Leader::plan_without(const std::vector<HostId>& hosts) const {
   for (HostView& host : assumed.hosts) {
     if (std::find(hosts.begin(), hosts.end(), host.id) == hosts.end()) continue;
     host.state = HostState::lost;
-    host.lost_proof = FencingStatus::proven;
+    host.fencing_status = FencingStatus::proven;
     host.confirmed_lost = true;
     host.in_mass_failure = mass_failure;
   }

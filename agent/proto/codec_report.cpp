@@ -323,7 +323,7 @@ void put(const Report& report, wire::Envelope& envelope) {
   to.set_guard_error(report.guard_error);
   to.set_memory_total_kib(report.capacity.memory_total_kib);
   to.set_memory_free_kib(report.capacity.memory_free_kib);
-  to.set_memory_kept_kib(report.capacity.memory_kept_kib);
+  to.set_memory_reserved_kib(report.capacity.memory_reserved_kib);
   to.set_memory_returning_kib(report.capacity.memory_returning_kib);
   to.set_cpus_total(report.capacity.cpus_total);
   to.set_cpus_free(report.capacity.cpus_free);
@@ -367,7 +367,7 @@ Report get(const wire::Report& from, Checker& check) {
   to.guard_error = from.guard_error();
   to.capacity.memory_total_kib = from.memory_total_kib();
   to.capacity.memory_free_kib = from.memory_free_kib();
-  to.capacity.memory_kept_kib = from.memory_kept_kib();
+  to.capacity.memory_reserved_kib = from.memory_reserved_kib();
   to.capacity.memory_returning_kib = from.memory_returning_kib();
   to.capacity.cpus_total = from.cpus_total();
   to.capacity.cpus_free = from.cpus_free();

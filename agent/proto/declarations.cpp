@@ -17,7 +17,7 @@ api::ApplyRequest to_request(const Declarations& from) {
     (*to.mutable_types())[name].ParseFromString(encode_type_files(files));
   }
   for (const auto& [name, places] : from.places) {
-    api::ManifestPlaces& made = (*to.mutable_places())[name];
+    api::ManifestLocations& made = (*to.mutable_locations())[name];
     made.set_title(places.title);
     made.set_first_mac(places.first_mac);
     made.mutable_addresses()->insert(places.addresses.begin(), places.addresses.end());
@@ -40,7 +40,7 @@ std::optional<Declarations> read_declarations(const api::ApplyRequest& from, std
     if (!files) return std::nullopt;
     to.types[name] = std::move(*files);
   }
-  for (const auto& [name, places] : from.places()) {
+  for (const auto& [name, places] : from.locations()) {
     to.places[name] = {
         places.title(), places.first_mac(), {places.addresses().begin(), places.addresses().end()}};
   }

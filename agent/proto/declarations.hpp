@@ -14,7 +14,7 @@ namespace cierzo {
 
 namespace api {
 class ApplyRequest;
-inline constexpr const char* backup_format = "cierzo backup 1";  // BackupView.format
+inline constexpr const char* catalog_export_format = "cierzo backup 1";  // CatalogExport.format
 }  // namespace api
 
 // Everything that one `agentctl apply` declares.

@@ -70,7 +70,7 @@ struct ForwardAnswer {
   bool more = false;
 };
 // Within message_bytes_max (net/transport.hpp); and so many for the longest answer there is: all
-// that a catalog holds, as JSON (GET /v1/backup).
+// that a catalog holds, as JSON (GET /v1/catalog).
 inline constexpr std::size_t answer_part_bytes = 7 * 1024 * 1024;
 inline constexpr std::uint32_t answer_parts_max = 4;
 

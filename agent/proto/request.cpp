@@ -12,7 +12,7 @@ ApiResponse failure(int status, const std::string& error, const std::string& nex
   ErrorView view;
   view.set_error(error);
   append(*view.mutable_errors(), errors);
-  view.set_next(next);
+  view.set_hint(next);
   return {status, to_json(view)};
 }
 

@@ -33,7 +33,7 @@ bool others_may_write(const std::string& path) {
   return !ours || (found.st_mode & (S_IWGRP | S_IWOTH)) != 0;
 }
 
-void tell(const std::string& program, const HookEvent& what, const HookEnd& end) {
+void tell(const std::string& program, const HookEvent& what, const HookResult& end) {
   const std::string name = fs::path(program).filename();
   const log::Fields fields = {{"hook", name}, {"event", what.event}};
   std::istringstream lines(end.output);
@@ -53,12 +53,12 @@ class HookDirectory final : public HookPrograms {
   HookDirectory& operator=(const HookDirectory&) = delete;
 
   std::vector<std::string> list() override { return hook_programs(path_); }
-  HookEnd run(const std::string& program, const HookEvent& event) override {
+  HookResult run(const std::string& program, const HookEvent& event) override {
     return run_hook(program, event, stop_timer_);
   }
   void stop() override {
     itimerspec once{};
-    once.it_value.tv_sec = std::chrono::duration_cast<std::chrono::seconds>(hook_farewell).count();
+    once.it_value.tv_sec = std::chrono::duration_cast<std::chrono::seconds>(hook_stop_grace).count();
     ::timerfd_settime(stop_timer_, 0, &once, nullptr);
   }
 
@@ -102,7 +102,7 @@ std::vector<std::string> hook_environment(const HookEvent& what) {
           "CIERZO_MESSAGE=" + what.message};
 }
 
-HookEnd run_hook(const std::string& program, const HookEvent& what, int over) {
+HookResult run_hook(const std::string& program, const HookEvent& what, int over) {
   api::HookView input;
   input.set_event(what.event);
   input.set_time(what.time);
@@ -119,7 +119,7 @@ HookEnd run_hook(const std::string& program, const HookEvent& what, int over) {
   return {false, "exit status " + std::to_string(end.status)};
 }
 
-std::shared_ptr<HookPrograms> hooks_in(const std::string& folder) {
+std::shared_ptr<HookPrograms> hook_directory(const std::string& folder) {
   return std::make_shared<HookDirectory>(folder);
 }
 
@@ -128,7 +128,7 @@ EventHooks::EventHooks(Executor& executor, std::shared_ptr<HookPrograms> program
 
 EventHooks::~EventHooks() { programs_->stop(); }
 
-void EventHooks::happened(const HookEvent& what) {
+void EventHooks::run(const HookEvent& what) {
   if (!admit()) return;
   // The folder may be on a disk that hangs: it is not read here.
   offload<std::vector<std::string>>(
@@ -143,13 +143,13 @@ void EventHooks::happened(const HookEvent& what) {
 
 void EventHooks::begin(const std::string& program, const HookEvent& what) {
   if (!admit()) return;
-  offload<HookEnd>(
+  offload<HookResult>(
       executor_, "hook " + program, hook_queue_timeout,
       [hooks = programs_, program, what] { return hooks->run(program, what); },
-      [this, program, what, weak = std::weak_ptr<bool>(alive_)](const std::optional<HookEnd>& end) {
+      [this, program, what, weak = std::weak_ptr<bool>(alive_)](const std::optional<HookResult>& end) {
         if (!weak.lock()) return;
         ended();
-        tell(program, what, end ? *end : HookEnd{false, "it did not get its turn in time"});
+        tell(program, what, end ? *end : HookResult{false, "it did not get its turn in time"});
       });
 }
 

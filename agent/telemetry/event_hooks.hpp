@@ -16,7 +16,7 @@ namespace cierzo {
 
 inline constexpr Duration hook_limit = std::chrono::seconds(30);     // For one program, one event.
 inline constexpr Duration hook_queue_timeout = std::chrono::minutes(10);  // Then it does not begin.
-inline constexpr Duration hook_farewell = std::chrono::seconds(3);   // When the agent stops.
+inline constexpr Duration hook_stop_grace = std::chrono::seconds(3);   // When the agent stops.
 inline constexpr std::size_t hooks_waiting_max = 1000;  // Beyond: not run, and that is logged.
 
 // What a hook learns from its environment and its standard input. See HookView in api.proto.
@@ -26,7 +26,7 @@ struct HookEvent {
   std::string host{}, instance{}, role{}, message{};
 };
 
-struct HookEnd {
+struct HookResult {
   bool ok = false;
   std::string output;  // What it printed, or why it failed.
 };
@@ -38,8 +38,8 @@ class HookPrograms {
 
   // Returns the programs' absolute paths, in the order in which they are started.
   [[nodiscard]] virtual std::vector<std::string> list() = 0;
-  [[nodiscard]] virtual HookEnd run(const std::string& program, const HookEvent& event) = 0;
-  // Makes the running programs end within hook_farewell.
+  [[nodiscard]] virtual HookResult run(const std::string& program, const HookEvent& event) = 0;
+  // Makes the running programs end within hook_stop_grace.
   virtual void stop() {}
 };
 
@@ -49,8 +49,8 @@ class HookPrograms {
 // The environment that a program gets: CIERZO_EVENT and the other fields, PATH, and nothing else.
 [[nodiscard]] std::vector<std::string> hook_environment(const HookEvent& what);
 // `over`: as ProgramOptions.
-[[nodiscard]] HookEnd run_hook(const std::string& program, const HookEvent& what, int over = -1);
-[[nodiscard]] std::shared_ptr<HookPrograms> hooks_in(const std::string& folder);
+[[nodiscard]] HookResult run_hook(const std::string& program, const HookEvent& what, int over = -1);
+[[nodiscard]] std::shared_ptr<HookPrograms> hook_directory(const std::string& folder);
 
 class EventHooks {
  public:
@@ -60,7 +60,7 @@ class EventHooks {
   EventHooks& operator=(const EventHooks&) = delete;
 
   // The same program never runs twice at once, and sees everything in the order of its happening.
-  void happened(const HookEvent& what);
+  void run(const HookEvent& what);
 
  private:
   bool admit();

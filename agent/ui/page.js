@@ -76,7 +76,7 @@ function judge_vm(vm, resource, local) {
 
 function judge_host(host, local, self) {
   if (local && host.name !== self) return ["unseen", "not seen from here"];
-  if (host.state === "online") return host.reason && !host.well ? ["warn", "needs a look"] : ["ok", "online"];
+  if (host.state === "online") return host.reason && !host.healthy ? ["warn", "needs a look"] : ["ok", "online"];
   const words = {lost: ["bad", "lost"], unreachable: ["warn", "unreachable"], stopped: ["off", "stopped"]};
   return words[host.state] || ["warn", host.state];
 }
@@ -181,7 +181,7 @@ function banners(site, status) {
     list.push(banner("local", "bad", `${self} hears no leader: `, `${status.no_leader}. ` +
       "This is only what it knows by itself. Elsewhere the site may go on: look at another host's page."));
   }
-  if (status?.brake) list.push(banner("brake", "bad", "Nothing is replaced: ", status.brake));
+  if (status?.mass_failure) list.push(banner("brake", "bad", "Nothing is replaced: ", status.mass_failure));
   return list;
 }
 

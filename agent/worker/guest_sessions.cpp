@@ -51,12 +51,12 @@ void add_log(api::LogsView& view, const std::string& source, const std::string& 
   api::LogPart& part = *view.add_parts();
   part.set_source(source);
   part.set_text(text);
-  part.set_next(api::to_number(next));
+  part.set_offset(api::to_number(next));
 }
 
 void add_missing_scripts(api::LogsView& view, const std::string& why) {
-  if (!view.lacks().empty()) view.mutable_lacks()->append("; ");
-  view.mutable_lacks()->append("no logs of its scripts: " + why);
+  if (!view.warning().empty()) view.mutable_warning()->append("; ");
+  view.mutable_warning()->append("no logs of its scripts: " + why);
 }
 
 api::ApiResponse console_response(const std::string& session, const std::string& host,
@@ -109,8 +109,8 @@ void GuestSessions::exec(const InstanceName& name, const api::ExecRequest& reque
     view.set_exit_code(progress.exit_code);
     view.set_output(std::move(progress.output));
     view.set_errors(std::move(progress.errors));
-    view.set_output_cut(cut(*view.mutable_output()));
-    view.set_errors_cut(cut(*view.mutable_errors()));
+    view.set_output_truncated(cut(*view.mutable_output()));
+    view.set_errors_truncated(cut(*view.mutable_errors()));
     view.set_timed_out(was_killed(progress) && executor_.now() - began >= limit);
     answer(ok(api::to_json(view)));
   });
@@ -125,8 +125,8 @@ void GuestSessions::logs(const InstanceName& name, const api::LogsRequest& reque
   view.set_host(host_);
   if (!request.role().empty()) return script_logs(request, std::move(view), answer);
   std::optional<std::uint64_t> from;
-  const auto mark = request.marks().find("console");
-  if (mark != request.marks().end()) from = api::to_integer(mark->second);
+  const auto mark = request.offsets().find("console");
+  if (mark != request.offsets().end()) from = api::to_integer(mark->second);
   offload<ConsoleText>(
       executor_, console_strand(name), console_deadline,
       [consoles = consoles_, name, from] {
@@ -138,7 +138,7 @@ void GuestSessions::logs(const InstanceName& name, const api::LogsRequest& reque
         if (!console)
           console = ConsoleText{{FailureKind::timeout, "its disk does not answer"}, {}, 0};
         if (!console->outcome.ok()) {
-          view.set_lacks("no console: " + console->outcome.text);
+          view.set_warning("no console: " + console->outcome.text);
         } else if (!console->text.empty()) {
           const std::string text = strip_control_characters(console->text);
           const int lines = std::clamp<int>(request.lines(), 0, lines_max);
@@ -160,8 +160,8 @@ void GuestSessions::script_logs(const api::LogsRequest& request, api::LogsView v
   LogQuery wanted;
   wanted.role.value = request.role();
   wanted.lines = std::clamp<int>(request.lines(), 0, lines_max);
-  for (const auto& [source, mark] : request.marks()) wanted.offsets[source] = api::to_integer(mark);
-  wanted.continues = !request.marks().empty();
+  for (const auto& [source, mark] : request.offsets()) wanted.offsets[source] = api::to_integer(mark);
+  wanted.continues = !request.offsets().empty();
   const std::string token = random_id_();
   GuestCommand command;
   command.script = logs_script(wanted, token);
@@ -183,7 +183,7 @@ void GuestSessions::script_logs(const api::LogsRequest& request, api::LogsView v
 
 void GuestSessions::console(const InstanceName& name, const api::ConsoleRequest& request,
                             const api::Answer& answer) {
-  if (request.session().empty()) return open_console(name, request.take(), answer);
+  if (request.session().empty()) return open_console(name, request.force(), answer);
   if (!is_open(name, request.session())) return answer(not_yours(name));
   sessions_.at(name).heard = executor_.now();
   if (!request.close()) {

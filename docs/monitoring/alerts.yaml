@@ -34,21 +34,21 @@ groups:
           summary: "Hosts that are lost: {{ $value }}"
           description: "What they ran is started elsewhere where there is room. Which, and why: agentctl hosts"
       - alert: CierzoNothingIsReplaced
-        expr: max(cierzo_brake) > 0
+        expr: max(cierzo_mass_failure_protection) > 0
         for: 10s
         labels: {severity: critical}
         annotations:
           summary: Too many hosts are away, so nothing of them is replaced
           description: "If they are really down: agentctl confirm-lost HOST..."
       - alert: CierzoNoGuard
-        expr: cierzo_guard_alive == 0
+        expr: cierzo_guard_up == 0
         for: 1m
         labels: {severity: critical}
         annotations:
           summary: "No guard looks after the machines of {{ $labels.instance }}"
           description: "It starts none, and pauses those it has. There: systemctl status cierzo-guard"
       - alert: CierzoBreakerOpen
-        expr: max(cierzo_breakers_open) > 0
+        expr: max(cierzo_circuit_breakers_open) > 0
         labels: {severity: critical}
         annotations:
           summary: "Services that were given up after many tries: {{ $value }}"
@@ -74,7 +74,7 @@ groups:
           summary: "The leader changed {{ $value | humanize }} times in a quarter of an hour"
           description: The network between the voters loses packets, or they are overloaded.
       - alert: CierzoPermitRunsShort
-        expr: cierzo_permit_slack_lowest_seconds < 0.5 and cierzo_leader_known == 1
+        expr: cierzo_host_lease_remaining_min_seconds < 0.5 and cierzo_leader_known == 1
         for: 5m
         labels: {severity: warning}
         annotations:

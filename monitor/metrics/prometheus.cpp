@@ -130,7 +130,7 @@ void add_leader(Exposition& out, const MetricsRegistry& meter) {
   out.sample(static_cast<double>(meter.restarts), {{"kind", "restart"}});
   out.sample(static_cast<double>(meter.resets), {{"kind", "reset"}});
   out.sample(static_cast<double>(meter.replacements), {{"kind", "replacement"}});
-  out.counter("breakers_opened_total", "Breakers that opened.", meter.breakers_opened);
+  out.counter("circuit_breakers_opened_total", "Breakers that opened.", meter.breakers_opened);
   out.counter("hosts_lost_total", "How often a host was lost.", meter.hosts_lost);
   out.histogram("convergence_seconds",
                 "From a resource's first step away from what is declared until it is so again.",

@@ -18,7 +18,7 @@ struct Capacity {
 // The memory and the virtual CPUs of a host. They travel unchanged from its report to the planner.
 struct HostCapacity {
   std::uint64_t memory_total_kib = 0, memory_free_kib = 0;  // For VMs.
-  std::uint64_t memory_kept_kib = 0;  // Reserved for the host itself, and not part of the total.
+  std::uint64_t memory_reserved_kib = 0;  // Reserved for the host itself, and not part of the total.
   // Free for VMs that return to their disks on this host. They may use the host's reserve.
   std::uint64_t memory_returning_kib = 0;
   int cpus_total = 0;
@@ -37,7 +37,7 @@ inline constexpr int vcpus_per_cpu = 8;
 }
 
 struct Share {
-  std::uint64_t memory_kib = 0, memory_kept_kib = 0;
+  std::uint64_t memory_kib = 0, memory_reserved_kib = 0;
   int cpus = 0;
 };
 
@@ -51,8 +51,8 @@ struct Share {
     return share;
   }
   const std::uint64_t kept = capacity.reserved_memory_kib.value_or(memory_kept_by_default(machine_kib));
-  share.memory_kept_kib = std::min(kept, machine_kib);
-  share.memory_kib = machine_kib - share.memory_kept_kib;
+  share.memory_reserved_kib = std::min(kept, machine_kib);
+  share.memory_kib = machine_kib - share.memory_reserved_kib;
   return share;
 }
 

@@ -161,7 +161,7 @@ struct HostFacts {
   // Of a held host: what ran on it, or had its disk there, when it was stopped. Of one that was
   // lost in maintenance: when that began.
   std::set<InstanceName> instances_at_stop;
-  FencingStatus lost_proof = FencingStatus::lease_expired;  // Where the state is lost.
+  FencingStatus fencing_status = FencingStatus::lease_expired;  // Where the state is lost.
   // When time alone makes that disks_released; 0: never.
   Time disks_released_at{};
   // Where the state is suspect: its guard did not run when it was heard last, so time never makes

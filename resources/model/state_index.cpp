@@ -34,7 +34,7 @@ bool newer(const Observed* a, const Observed* b) {
 }
 
 bool is_unfenced(const HostView& lost, OnIsolation on_isolation, bool shares_storage) {
-  switch (lost.lost_proof) {
+  switch (lost.fencing_status) {
     case FencingStatus::proven:
       return false;
     case FencingStatus::disks_released:

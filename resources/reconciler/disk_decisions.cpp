@@ -91,7 +91,7 @@ DiskDecision abandon_disk(const ClusterState& cluster, const InstanceName& name)
   }
   // A guard only pauses such a VM, which then still has its external disks open. (rule 14)
   if (const HostView* lost = awaited ? index.host(awaited->host) : nullptr;
-      lost && lost->state == HostState::lost && lost->lost_proof != FencingStatus::proven &&
+      lost && lost->state == HostState::lost && lost->fencing_status != FencingStatus::proven &&
       !instance.external_disks.empty()) {
     return {Verdict::refused,
             "a paused VM on " + lost->name + " may still have " +

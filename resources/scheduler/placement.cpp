@@ -68,7 +68,7 @@ std::string network_problem(const HostView& host, const Instance& instance) {
 }
 
 Reason capacity_problem(const FreeCapacity& room, const Instance& instance, bool beside_kept) {
-  const std::uint64_t memory_kept = beside_kept ? room.memory_kept_kib : 0;
+  const std::uint64_t memory_kept = beside_kept ? room.memory_reserved_kib : 0;
   const std::uint64_t memory = room.memory_free_kib - std::min(room.memory_free_kib, memory_kept);
   if (memory < instance.memory_kib) {
     // What it keeps for itself is told where it makes the difference.
@@ -76,7 +76,7 @@ Reason capacity_problem(const FreeCapacity& room, const Instance& instance, bool
             "has " + mebibytes(memory) + " of memory free, not " + mebibytes(instance.memory_kib) +
                 (room.memory_returning_kib < memory_kept + instance.memory_kib
                      ? ""
-                     : ", and keeps " + mebibytes(room.host->capacity.memory_kept_kib) +
+                     : ", and keeps " + mebibytes(room.host->capacity.memory_reserved_kib) +
                            " for itself")};
   }
   const int cpus = std::max(room.cpus_free - (beside_kept ? room.cpus_kept : 0), 0);
@@ -189,7 +189,7 @@ void FreeCapacity::take(std::uint64_t memory_kib, int cpus) {
 
 void FreeCapacity::give_back(std::uint64_t memory_kib, int cpus) {
   // Where nothing is free the host may have lent of its own: it gets that first.
-  const std::uint64_t own = host->capacity.memory_kept_kib;
+  const std::uint64_t own = host->capacity.memory_reserved_kib;
   const std::uint64_t lent = memory_free_kib == 0 ? own - std::min(own, memory_returning_kib) : 0;
   memory_free_kib += memory_kib - std::min(memory_kib, lent);
   memory_returning_kib += memory_kib;
@@ -274,7 +274,7 @@ void CapacityLedger::keep(HostId id, const Instance& instance) {
   FreeCapacity* room = of(id);
   if (!room) return;
   kept_ = true;
-  room->memory_kept_kib += instance.memory_kib;
+  room->memory_reserved_kib += instance.memory_kib;
   room->cpus_kept += instance.vcpus;
 }
 
@@ -282,7 +282,7 @@ void CapacityLedger::forget_kept() {
   if (!kept_) return;
   kept_ = false;
   for (FreeCapacity& room : rooms_) {
-    room.memory_kept_kib = 0;
+    room.memory_reserved_kib = 0;
     room.cpus_kept = 0;
   }
 }

@@ -22,7 +22,7 @@ struct FreeCapacity {
   int cpus_free = 0;
   int actions = 0;  // commands under way or planned
   // Of what is free, kept for instances that cannot start yet and that others come after.
-  std::uint64_t memory_kept_kib = 0;
+  std::uint64_t memory_reserved_kib = 0;
   int cpus_kept = 0;
   std::uint64_t memory_returning_kib = 0;  // As HostView has it.
 

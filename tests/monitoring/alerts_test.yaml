@@ -10,8 +10,8 @@ tests:
       - {series: 'cierzo_leader{instance="node2"}', values: '0x60'}
       - {series: 'cierzo_leader_known{instance="node2"}', values: '1x60'}
       - {series: 'cierzo_hosts{instance="node1", state="lost"}', values: '0x60'}
-      - {series: 'cierzo_guard_alive{instance="node1"}', values: '1x60'}
-      - {series: 'cierzo_permit_slack_lowest_seconds{instance="node1"}', values: '1.8x60'}
+      - {series: 'cierzo_guard_up{instance="node1"}', values: '1x60'}
+      - {series: 'cierzo_host_lease_remaining_min_seconds{instance="node1"}', values: '1.8x60'}
     alert_rule_test:
       - {eval_time: 5m, alertname: CierzoNoLeader}
       - {eval_time: 5m, alertname: CierzoHostLost}

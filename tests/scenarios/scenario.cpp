@@ -368,7 +368,7 @@ std::string Scenario::answer_of(const Simulator::Reply& reply, const std::string
   if (view == nullptr) return log + "  " + subcommand + " failed: " + answer.body + "\n";
   std::string text = subcommand + " failed: " + view->error() + "\n";
   for (const std::string& problem : view->errors()) text += problem + "\n";
-  return log + indented(text + view->next() + "\n");
+  return log + indented(text + view->hint() + "\n");
 }
 
 std::string Scenario::in_words(const std::string& subcommand, const std::string& body) const {
@@ -451,7 +451,7 @@ std::string Scenario::agentctl(const test::Command& command) {
   }
   if (subcommand == "rebalance") {
     api::RebalanceRequest wanted;
-    wanted.set_begin(command.option("begin"));
+    wanted.set_instance(command.option("begin"));
     if (!wanted.begin().empty()) site_->checker().may_be_replaced({wanted.begin()});
     return answer_of(site_->request(at, "POST", "/v1/rebalance", api::to_json(wanted)), subcommand);
   }
@@ -474,9 +474,9 @@ std::string Scenario::agentctl(const test::Command& command) {
   if (subcommand == "reset") {
     const std::string& what = command.words.at(1);
     const std::size_t slash = what.find('/');
-    api::ResetRequest reset;
+    api::RetryRequest reset;
     if (slash != what.npos) reset.set_instance(what.substr(slash + 1));
-    const std::string target = "/v1/resources/" + what.substr(0, slash) + "/reset";
+    const std::string target = "/v1/resources/" + what.substr(0, slash) + "/retry";
     return answer_of(site_->request(at, "POST", target, api::to_json(reset)), subcommand);
   }
   if (subcommand == "delete") return answer_of(site_->request(at, "DELETE", name()), subcommand);

@@ -166,8 +166,8 @@ void export_catalog(const Call& call, Leader& leader) {
                                leader.desired().errors(),
                                "ask an agent of the version that wrote it, or apply these anew"));
   }
-  BackupView view;
-  view.set_format(backup_format);
+  CatalogExport view;
+  view.set_format(catalog_export_format);
   view.set_time(wall_clock());
   view.set_software(CIERZO_VERSION);
   const election::Members members = call.cluster.members();

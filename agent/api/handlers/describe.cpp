@@ -88,7 +88,7 @@ class Describer {
   void fact(const std::string& about, const std::string& name, const std::string& value) {
     if (value.empty()) return;
     api::FactRow& row = *view_.add_facts();
-    row.set_about(about);
+    row.set_subject(about);
     row.set_name(name);
     row.set_value(value);
   }
@@ -123,7 +123,7 @@ class Describer {
     for (const auto& [key, breaker] : cluster_.breakers) {
       if (breaker.reset || breaker.reason.empty() || !wanted(key.first)) continue;
       fact(key.first.value + " " + key.second.value, "breaker", "open: " + breaker.reason);
-      view_.add_next("when the cause is mended: agentctl reset " + of.value + "/" +
+      view_.add_hints("when the cause is mended: agentctl reset " + of.value + "/" +
                      key.first.value);
     }
   }
@@ -191,9 +191,9 @@ class Describer {
     }
     breakers([&](const InstanceName& name) { return name == it.name; }, it.resource);
     commands([&](const Action& action) { return action.instance == it.name; });
-    if (view_.next().empty() && !view_.resources().empty() &&
+    if (view_.hints().empty() && !view_.resources().empty() &&
         view_.resources()[0].instances()[0].state() == api::InstanceState::failed) {
-      view_.add_next("see what it says: agentctl logs " + it.name.value);
+      view_.add_hints("see what it says: agentctl logs " + it.name.value);
     }
     return std::move(view_);
   }
@@ -260,7 +260,7 @@ class Describer {
       if (row.name() == it.name) host_row(row);
     }
     if (it.state == HostState::lost && !it.confirmed_lost) {
-      view_.add_next("if it is switched off for good: agentctl confirm-lost " + it.name);
+      view_.add_hints("if it is switched off for good: agentctl confirm-lost " + it.name);
     }
     if (!it.inventory_known) return std::move(view_);
     fact("", "hypervisor", it.hypervisor_answers ? "answers" : "silent: " + it.hypervisor_error);

@@ -64,14 +64,14 @@ void drain_host(const Call& call, Leader& leader, const DrainRequest& request) {
 
 // Moves one VM at a time. The next move begins only when the last VM is ready again.
 void rebalance_cluster(const Call& call, Leader& leader, const RebalanceRequest& request) {
-  const std::string& wanted = request.begin();
+  const std::string& wanted = request.instance();
   ClusterState cluster = leader.cluster();
   const Plan now = cierzo::plan(cluster);
   // During a move the best next move is unknown, and the waiting client polls often.
   const bool moves = cluster.move && !now.move_over;
   const std::vector<RebalanceMove> better = moves ? std::vector<RebalanceMove>() : cierzo::rebalance(cluster);
   RebalanceView view = rebalance_view(cluster, now, better);
-  if (wanted.empty() || !view.moving().empty()) return call.reply(view);
+  if (wanted.empty() || !view.current().empty()) return call.reply(view);
   if (cluster.maintenance) {
     return call.answer(refused("the site is in maintenance: nothing is moved", {},
                                "end it first: agentctl maintenance off"));
@@ -94,7 +94,7 @@ void rebalance_cluster(const Call& call, Leader& leader, const RebalanceRequest&
     view.set_reason(leaving->reason);
     return call.reply(view);
   }
-  view.set_moving(wanted);
+  view.set_current(wanted);
   store_changes(call, {{move_key, encode_move(*cluster.move)}}, to_json(view));
 }
 
@@ -143,7 +143,7 @@ void hand_over_leadership(const Call& call, Leader& leader, const HandOverReques
   }
   if (!to) return call.answer(no_host(hosts, wanted));
   const ApplyAnswer accepted =
-      accepted_answer(to->name, to->id == self ? ChangeKind::unchanged : ChangeKind::is_to_lead);
+      accepted_answer(to->name, to->id == self ? ChangeKind::unchanged : ChangeKind::next_leader);
   if (to->id == self) return call.reply(accepted);
   if (!members.is_voter(to->id)) {
     return call.answer(refused(to->name + " has no vote, so it cannot lead", {},

@@ -17,11 +17,11 @@ api::DrainMode::Value drain_mode(HostDrain drain) {
 api::Evacuation::Value evacuation_of(Leaving::State way) {
   switch (way) {
     case Leaving::State::in_progress:
-      return api::Evacuation::goes;
+      return api::Evacuation::in_progress;
     case Leaving::State::waiting:
-      return api::Evacuation::waits;
+      return api::Evacuation::waiting;
     case Leaving::State::blocked:
-      return api::Evacuation::stays;
+      return api::Evacuation::blocked;
   }
   return api::Evacuation::unknown;
 }
@@ -38,14 +38,14 @@ const DesiredResource* resource_of(const ClusterState& cluster, const InstanceNa
 }
 
 // One that the plan says nothing of: only its disk is there, or it is on its way.
-api::LeavingRow row_of(const ClusterState& cluster, const Plan& plan, const Observed& seen) {
-  api::LeavingRow row;
+api::EvacuationRow row_of(const ClusterState& cluster, const Plan& plan, const Observed& seen) {
+  api::EvacuationRow row;
   row.set_instance(seen.name.value);
-  row.set_way(api::Evacuation::goes);
+  row.set_state(api::Evacuation::in_progress);
   const DesiredResource* desired = resource_of(cluster, seen.name);
   const bool stopped = desired && desired->resource->ensure == Ensure::stopped;
   if (stopped && seen.presence == Presence::absent) {
-    row.set_way(api::Evacuation::disk);
+    row.set_state(api::Evacuation::disk_only);
     row.set_reason("its resource is stopped, and its disk waits there");
     return row;
   }
@@ -96,9 +96,9 @@ api::DrainView drain_view(const ClusterState& cluster, const Plan& plan, HostId 
   for (const Leaving& one : plan.leaving) {
     if (one.host != host) continue;
     listed.insert(one.instance.value);
-    api::LeavingRow& row = *view.add_instances();
+    api::EvacuationRow& row = *view.add_instances();
     row.set_instance(one.instance.value);
-    row.set_way(evacuation_of(one.state));
+    row.set_state(evacuation_of(one.state));
     row.set_loses_disk(one.loses_disk);
     row.set_reason(one.reason);
     row.set_live(one.live);
@@ -111,9 +111,9 @@ api::DrainView drain_view(const ClusterState& cluster, const Plan& plan, HostId 
   for (const InFlight& sent : cluster.in_flight) {
     const std::string& name = sent.action.instance.value;
     if (sent.action.on != host || !listed.insert(name).second) continue;
-    api::LeavingRow& row = *view.add_instances();
+    api::EvacuationRow& row = *view.add_instances();
     row.set_instance(name);
-    row.set_way(api::Evacuation::goes);
+    row.set_state(api::Evacuation::in_progress);
     row.set_reason("a command for it is under way");
   }
   return view;
@@ -135,9 +135,9 @@ api::RebalanceView rebalance_view(const ClusterState& cluster, const Plan& plan,
     row.set_loses_disk(one.loses_disk);
     row.set_live(one.live);
   }
-  api::append(*view.mutable_staying(), bound_by_storage(cluster));
+  api::append(*view.mutable_pinned(), bound_by_storage(cluster));
   if (!cluster.move || plan.move_over) return view;
-  view.set_moving(cluster.move->instance.value);
+  view.set_current(cluster.move->instance.value);
   view.clear_moves();  // Until it has come nobody knows what is best then.
   for (const Blocked& blocked : plan.blocked) {
     if (blocked.instance != cluster.move->instance) continue;

@@ -44,7 +44,7 @@ void list_images(const Call& call, Leader& leader) {
       row.set_image(copy.image);
       row.set_host(host.name);
       row.set_bytes(to_number(copy.bytes));
-      row.set_reason(copying(copy, leader.host_name(copy.from)));
+      row.set_reason(describe_copy(copy, leader.host_name(copy.from)));
     }
   }
   std::stable_sort(view.mutable_images()->begin(), view.mutable_images()->end(),

@@ -116,7 +116,7 @@ void scale_resource(const Call& call, Leader& leader, const ScaleRequest& reques
 
 // Resets the circuit breakers. The request is stored and the planner acts on it, so that it
 // survives a change of leader.
-void reset_resource(const Call& call, Leader& leader, const ResetRequest& request) {
+void retry_resource(const Call& call, Leader& leader, const RetryRequest& request) {
   const ResourceName name{call.target.name};
   const InstanceName only{request.instance()};
   const DesiredResource* found = find_resource(call, leader);

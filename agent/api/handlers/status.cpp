@@ -19,7 +19,7 @@ StatusView status_without_resources(const Call& call, const Leader* leader) {
     view.mutable_leader()->set_id(term.owner.value);
     view.mutable_leader()->set_name(call.cluster.members().name(term.owner));
     view.mutable_leader()->set_term(to_number(term.counter));
-    view.set_brake(leader->mass_failure().reason);
+    view.set_mass_failure(leader->mass_failure().reason);
     if (leader->desired().maintenance().maintenance.contains(HostId{})) {
       view.set_maintenance(cluster_in_maintenance(leader->maintenance_left(HostId{})));
     }
@@ -48,8 +48,8 @@ void get_status(const Call& call) {
   append(*view.mutable_resources(),
          resource_rows(cierzo::status(now, cierzo::plan(now)), call.cluster.hosts()));
   const Reason reserve = missing_failover_capacity(std::move(now));
-  view.set_reserve(reserve.text);
-  view.set_reserve_code(to_string(reserve.code));
+  view.set_failover_capacity(reserve.text);
+  view.set_failover_capacity_code(to_string(reserve.code));
   call.reply(view);
 }
 

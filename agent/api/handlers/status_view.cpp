@@ -19,7 +19,7 @@ api::Fencing::Value fencing_status_of(const HostFacts& host) {
   if (host.added) return api::Fencing::never_seen;
   if (host.confirmed_lost) return api::Fencing::confirmed;
   if (host.state != HostState::lost) return api::Fencing::none;
-  switch (host.lost_proof) {
+  switch (host.fencing_status) {
     case FencingStatus::lease_expired:
       return api::Fencing::lease_expired;
     case FencingStatus::disks_released:
@@ -57,7 +57,7 @@ void explain_absence(api::HostRow& row, const HostFacts& host, const Report* rep
   }
   if (host.confirmed_lost) return add("an administrator confirmed that it is down");
   if (host.state != HostState::lost) return;
-  switch (host.lost_proof) {
+  switch (host.fencing_status) {
     case FencingStatus::proven:
       return add("its fence program has cut its power");
     case FencingStatus::lease_expired:
@@ -150,7 +150,7 @@ api::HostRow host_row(const HostFacts& host, bool voter, const Report* report,
   row.set_voter(voter);
   row.set_address(host.address);
   if (away) {
-    row.set_lost_proof(fencing_status_of(host));
+    row.set_fencing_status(fencing_status_of(host));
     explain_absence(row, host, report, silent);
   } else if (host.state == HostState::stopped) {
     add_reason(row, api::HostReason::agent_stopped, "its agent was stopped; its VMs run on");
@@ -165,19 +165,19 @@ api::HostRow host_row(const HostFacts& host, bool voter, const Report* report,
   if (report == nullptr || host.state == HostState::lost) return row;
   row.set_memory_total_kib(api::to_number(report->capacity.memory_total_kib));
   row.set_memory_free_kib(api::to_number(report->capacity.memory_free_kib));
-  row.set_memory_kept_kib(api::to_number(report->capacity.memory_kept_kib));
+  row.set_memory_reserved_kib(api::to_number(report->capacity.memory_reserved_kib));
   row.set_cpus_total(report->capacity.cpus_total);
   row.set_cpus_free(report->capacity.cpus_free);
   return row;
 }
 
-std::string copying(const ImageCopy& copy, const std::string& from) {
+std::string describe_copy(const ImageCopy& copy, const std::string& from) {
   const std::string what = "copying " + copy.image + " from " + from;
   if (copy.under_way) return what + ", " + progress(copy.done, copy.bytes);
   return what + " failed " + times(copy.failure.count) + ": " + copy.failure.error;
 }
 
-std::string kept_on(HostId host, const std::set<Kept>& all) {
+std::string describe_kept_vms(HostId host, const std::set<Kept>& all) {
   std::string names;
   for (const Kept& kept : all) {
     if (kept.host == host) names += (names.empty() ? "" : ", ") + kept.instance.value;
@@ -209,7 +209,7 @@ std::vector<api::ResourceRow> resource_rows(const std::vector<ResourceStatus>& s
       made.set_reason_has_advice(includes_advice(instance.reason.code));
       made.set_load(instance.load);
       for (const CircuitBreaker& open : instance.breakers) {
-        api::BreakerRow& breaker = *made.add_breakers();
+        api::CircuitBreakerRow& breaker = *made.add_circuit_breakers();
         breaker.set_role(open.role.value);
         breaker.set_reason(open.reason);
       }
@@ -217,7 +217,7 @@ std::vector<api::ResourceRow> resource_rows(const std::vector<ResourceStatus>& s
     for (const RoleScale& scale : resource.scale) {
       api::ScaleRow& made = *row.add_scale();
       made.set_role(scale.role.value);
-      made.set_wanted(scale.wanted);
+      made.set_desired(scale.wanted);
       made.set_declared(scale.declared);
       made.set_addresses(scale.slots);
     }

@@ -27,10 +27,10 @@ void add_hypervisor_error(api::HostRow& row, const PollError& error);
                                     const PollError& hypervisor_error, Duration silent);
 
 // "copying web.qcow2 from node1, 45 % of 1.2 GiB", or why that has failed. `from` is its name.
-[[nodiscard]] std::string copying(const ImageCopy& copy, const std::string& from);
+[[nodiscard]] std::string describe_copy(const ImageCopy& copy, const std::string& from);
 
 // Describes the undeclared VMs that the host keeps after a recovery. May be empty. (rule 22)
-[[nodiscard]] std::string kept_on(HostId host, const std::set<Kept>& all);
+[[nodiscard]] std::string describe_kept_vms(HostId host, const std::set<Kept>& all);
 [[nodiscard]] std::vector<api::ResourceRow> resource_rows(const std::vector<ResourceStatus>& status,
                                                           const std::vector<HostFacts>& hosts);
 

@@ -67,7 +67,7 @@ void listen_on(Acceptor& acceptor, const std::string& path, const SocketOwner& o
   if (::rename(temporary.c_str(), path.c_str()) != 0) cannot_listen(path, std::strerror(errno));
 }
 
-void listen_on(Acceptor& acceptor, const WebPlace& place) {
+void listen_on(Acceptor& acceptor, const TcpEndpoint& place) {
   const std::string shown = place.address + ":" + std::to_string(place.port);
   error_code error;
   const auto address = asio::ip::make_address(place.address, error);
@@ -80,7 +80,7 @@ void listen_on(Acceptor& acceptor, const WebPlace& place) {
   if (error) cannot_listen(shown, error.message());
 }
 
-std::shared_ptr<asio::ssl::context> make_tls(const WebPlace& place) {
+std::shared_ptr<asio::ssl::context> make_tls(const TcpEndpoint& place) {
   if (place.certificate.empty()) return nullptr;
   using Context = asio::ssl::context;
   auto tls = std::make_shared<Context>(Context::tls_server);
@@ -229,7 +229,7 @@ Server::Server(asio::io_context& io, std::string path, Access access, Handler ha
   state_->accept();
 }
 
-Server::Server(asio::io_context& io, const WebPlace& place, WebAccess access, Handler handler,
+Server::Server(asio::io_context& io, const TcpEndpoint& place, WebAccess access, Handler handler,
                std::shared_ptr<EventStream> feed) {
   const auto refused = [access = std::move(access)](const Caller&, const WebRequest& asked) {
     return refusal(access, asked);

@@ -43,7 +43,7 @@ inline constexpr std::size_t unsent_max = 8 * 1024 * 1024;
 class EventStream;
 
 // Where to listen over TCP. Port 0: any free one.
-struct WebPlace {
+struct TcpEndpoint {
   std::string address;  // "127.0.0.1"
   std::uint16_t port = 0;
   std::string certificate, key;  // Files, PEM; empty: without TLS.
@@ -57,7 +57,7 @@ class Server {
   // listens or the path cannot be used.
   Server(boost::asio::io_context& io, std::string path, Access access, Handler handler);
   // The same over TCP. `feed`: the live view; null: none.
-  Server(boost::asio::io_context& io, const WebPlace& place, WebAccess access, Handler handler,
+  Server(boost::asio::io_context& io, const TcpEndpoint& place, WebAccess access, Handler handler,
          std::shared_ptr<EventStream> feed);
   ~Server();
   Server(const Server&) = delete;

@@ -117,7 +117,7 @@ struct TcpListener::State {
       access.open = config.tokens.empty();
       access.names = config.names;
       if (!config.tokens.empty()) access.tokens = api::read_tokens(config.tokens);
-      const api::WebPlace place{config.address, config.port, config.certificate, config.key};
+      const api::TcpEndpoint place{config.address, config.port, config.certificate, config.key};
       server = std::make_unique<api::Server>(*io, place, std::move(access), handler_here(), feed);
       log::info("the page is at " + std::string(config.certificate.empty() ? "http" : "https") +
                 "://" + where);

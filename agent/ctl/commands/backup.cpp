@@ -20,7 +20,7 @@ struct BackupOptions : ChangeOptions {
 
 constexpr std::size_t backup_max = 64 * 1024 * 1024;  // Base64 of a full catalog takes 8 MiB.
 
-std::string held_in(const api::BackupView& view) {
+std::string held_in(const api::CatalogExport& view) {
   return counted(view.declared().resources().size(), "resource") + " with secrets, " +
          counted(view.declared().types().size(), "type") + ", " +
          counted(view.hosts().size(), "host");
@@ -28,7 +28,7 @@ std::string held_in(const api::BackupView& view) {
 
 // A restore does not add hosts, because each must be reachable and have its key. This prints the
 // commands that add them.
-void report_hosts(Context& context, const api::BackupView& view, const api::StatusView& now) {
+void report_hosts(Context& context, const api::CatalogExport& view, const api::StatusView& now) {
   std::set<std::string> known;
   for (const api::HostRow& host : now.hosts()) known.insert(host.name());
   for (const api::HostChange& host : view.hosts()) {
@@ -83,7 +83,7 @@ std::vector<Declarations> parts_of(const Declarations& whole) {
 }
 
 int run_backup(Context& context, const BackupOptions& options) {
-  const auto view = api_get<api::BackupView>(context, "/v1/backup");
+  const auto view = api_get<api::CatalogExport>(context, "/v1/catalog");
   const std::string text = api::to_json(view) + "\n";
   if (options.file.empty() || options.file == "-") {
     if (context.live) {
@@ -102,11 +102,11 @@ int run_backup(Context& context, const BackupOptions& options) {
 int run_restore(Context& context, const BackupOptions& options) {
   std::string error;
   const auto text = read_text(options.file, context.in, backup_max, error);
-  api::BackupView view;
+  api::CatalogExport view;
   std::optional<Declarations> declared;
   if (text) error = api::parse_json(*text, view).value_or(api::JsonError{}).text;
   if (error.empty()) declared = read_declarations(view.declared(), error);
-  if (declared && view.format() != api::backup_format)
+  if (declared && view.format() != api::catalog_export_format)
     error = "is no backup that this version knows";
   if (!error.empty()) {
     throw Refusal{exit_failed, options.file + ": " + error + "; nothing was changed",

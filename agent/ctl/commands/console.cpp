@@ -67,7 +67,7 @@ class Session {
 
   void open() {
     api::ConsoleRequest request;
-    request.set_take(options_.take);
+    request.set_force(options_.take);
     const auto view = api_post<api::ConsoleView>(context_, path_, request);
     session_ = view.session();
     context_.err << options_.name << " on " << view.host()

@@ -33,8 +33,8 @@ std::string show_host(const api::HostRow& host, bool itself, const Style& style)
               fmt::format("{} of {} MiB, {} of {} CPUs", mib(host.memory_free_kib()),
                           mib(host.memory_total_kib()), host.cpus_free(), host.cpus_total()),
               style);
-  if (host.memory_kept_kib() == 0) return out;
-  return out + line("kept", fmt::format("{} MiB for the host itself", mib(host.memory_kept_kib())),
+  if (host.memory_reserved_kib() == 0) return out;
+  return out + line("kept", fmt::format("{} MiB for the host itself", mib(host.memory_reserved_kib())),
                     style);
 }
 
@@ -66,8 +66,8 @@ std::string show_instances(const api::ResourceRow& resource, const Style& style)
 std::string show_facts(const api::DescribeView& view, const Style& style) {
   std::string out, about;
   for (const api::FactRow& fact : view.facts()) {
-    if (fact.about() != about) out += "\n" + fact.about() + "\n";
-    about = fact.about();
+    if (fact.subject() != about) out += "\n" + fact.subject() + "\n";
+    about = fact.subject();
     out += line(fact.name(), fact.value(), style);
   }
   return out;
@@ -105,8 +105,8 @@ std::string show_described(const api::DescribeView& view, const Style& style) {
         out += show_host(one, false, style);
     }
   }
-  if (!view.next().empty()) out += "\nwhat to do\n";
-  for (const std::string& next : view.next()) out += wrap_text("  ", next, style.columns);
+  if (!view.hints().empty()) out += "\nwhat to do\n";
+  for (const std::string& next : view.hints()) out += wrap_text("  ", next, style.columns);
   if (!view.events().empty()) out += "\nlast events\n";
   for (const api::EventRow& event : view.events()) {
     out += wrap_text("  " + event.time() + "  ", event.message(), style.columns);

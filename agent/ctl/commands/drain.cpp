@@ -32,15 +32,15 @@ api::DrainView request_drain(const Context& context, const DrainOptions& options
       ask_view<api::DrainView>(context, "POST", "/v1/hosts/drain", body_of(options, dry_run)));
 }
 
-bool loses(const api::LeavingRow& row) {
-  return row.loses_disk() && row.way() != api::Evacuation::stays;
+bool loses(const api::EvacuationRow& row) {
+  return row.loses_disk() && row.state() != api::Evacuation::blocked;
 }
-bool stays(const api::LeavingRow& row) { return row.way() == api::Evacuation::stays; }
+bool stays(const api::EvacuationRow& row) { return row.state() == api::Evacuation::blocked; }
 
 Refusal needs_yes(const Context& context, const DrainOptions& options, const api::DrainView& view) {
   const std::string command = command_hint(context, "drain " + quote_argument(options.host));
   std::vector<std::string> details;
-  for (const api::LeavingRow& row : view.instances()) {
+  for (const api::EvacuationRow& row : view.instances()) {
     if (loses(row))
       details.push_back(row.instance() +
                         ": would restart on an empty disk; its old disk would be retained");
@@ -55,9 +55,9 @@ Refusal needs_yes(const Context& context, const DrainOptions& options, const api
 void report_changes(Waiting& waiting, const api::DrainView& view,
                     std::map<std::string, api::Evacuation::Value>& known) {
   std::map<std::string, api::Evacuation::Value> now;
-  for (const api::LeavingRow& row : view.instances()) {
-    now[row.instance()] = row.way();
-    if (known[row.instance()] != row.way())
+  for (const api::EvacuationRow& row : view.instances()) {
+    now[row.instance()] = row.state();
+    if (known[row.instance()] != row.state())
       waiting.print_line(row.instance() + " " + describe_evacuation(row));
   }
   for (const auto& [name, way] : known) {
@@ -67,7 +67,7 @@ void report_changes(Waiting& waiting, const api::DrainView& view,
 }
 
 int end(Context& context, const api::DrainView& view, const std::string& why) {
-  for (const api::LeavingRow& row : view.instances()) {
+  for (const api::EvacuationRow& row : view.instances()) {
     if (is_on_host(row)) context.err << row.instance() << " " << describe_evacuation(row) << "\n";
   }
   const bool stuck = std::ranges::all_of(
@@ -118,7 +118,7 @@ int run_drain(Context& context, const DrainOptions& wanted) {
                 << "The old disks are retained (agentctl disk list), but not used. To leave these "
                    "VMs on the host: --keep-disks\n";
     require_confirmation(context, "Drain " + preview.host() + "?");
-  } else if (!options.yes && std::ranges::any_of(rows, &api::LeavingRow::live)) {
+  } else if (!options.yes && std::ranges::any_of(rows, &api::EvacuationRow::live)) {
     options.keep_disks = true;
   }
   api::DrainView view = request_drain(context, options, false);

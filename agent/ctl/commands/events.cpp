@@ -39,7 +39,7 @@ struct EventFilter {
     std::string text = "/v1/events?after=" + std::to_string(after);
     if (wait) text += "&wait=" + std::to_string(follow_wait.count());
     if (since) text += "&since=" + std::to_string(since->time_since_epoch().count());
-    if (!name.empty()) text += "&about=" + encode_path_segment(name);
+    if (!name.empty()) text += "&subject=" + encode_path_segment(name);
     return text;
   }
 };

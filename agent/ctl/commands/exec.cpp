@@ -17,15 +17,15 @@ struct ExecOptions {
 
 constexpr std::size_t input_max = 100 * 1024;  // The guest agent's limit, in bytes.
 
-api::ExecShown as_text(const api::ExecView& view) {
-  api::ExecShown shown;
+api::ExecText as_text(const api::ExecView& view) {
+  api::ExecText shown;
   shown.set_instance(view.instance());
   shown.set_host(view.host());
   shown.set_exit_code(view.exit_code());
   shown.set_output(view.output());
   shown.set_errors(view.errors());
-  shown.set_output_cut(view.output_cut());
-  shown.set_errors_cut(view.errors_cut());
+  shown.set_output_truncated(view.output_truncated());
+  shown.set_errors_truncated(view.errors_truncated());
   shown.set_timed_out(view.timed_out());
   return shown;
 }
@@ -58,8 +58,8 @@ int run_exec(Context& context, const ExecOptions& options) {
     context.err << "exec: its " << what
                 << " was longer than 256 KiB, and the rest is gone: have it written to a file\n";
   };
-  report_truncation(view.output_cut(), "output");
-  report_truncation(view.errors_cut(), "error output");
+  report_truncation(view.output_truncated(), "output");
+  report_truncation(view.errors_truncated(), "error output");
   if (!view.timed_out()) return view.exit_code();
   context.err << "exec: it was ended after " << wait << " s; --timeout gives it more\n";
   return exit_timed_out;

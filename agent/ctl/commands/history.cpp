@@ -9,7 +9,7 @@ namespace {
 std::string show_history(const api::HistoryView& view) {
   std::vector<Row> rows;
   for (const api::RevisionRow& one : view.revisions()) {
-    rows.push_back({{std::to_string(one.revision())}, {one.time()}, {one.who()}, {one.what()}});
+    rows.push_back({{std::to_string(one.revision())}, {one.time()}, {one.user()}, {one.change()}});
     for (const std::string& detail : one.details()) rows.push_back({{detail}});
   }
   return table({{"REVISION"}, {"TIME"}, {"WHO"}, {"WHAT"}}, rows, false);

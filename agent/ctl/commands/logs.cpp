@@ -41,14 +41,14 @@ int run_logs(Context& context, const LogsOptions& options) {
     std::string lacks;
     if (const auto* refusal = std::get_if<Refusal>(&answer)) {
       // After the first response, --follow tolerates changes of the leader and the host.
-      if (!options.follow || request.marks().empty()) throw *refusal;
+      if (!options.follow || request.offsets().empty()) throw *refusal;
       lacks = refusal->message;
     } else {
       const auto& view = std::get<api::LogsView>(answer);
-      lacks = view.lacks();
+      lacks = view.warning();
       for (const api::LogPart& part : view.parts()) {
         print_part(context, part, last);
-        (*request.mutable_marks())[part.source()] = part.next();
+        (*request.mutable_offsets())[part.source()] = part.offset();
       }
     }
     if (lacks != lacked && !lacks.empty()) context.err << "logs: " << lacks << "\n";

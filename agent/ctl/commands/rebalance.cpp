@@ -15,7 +15,7 @@ struct RebalanceOptions : WaitOptions {
 
 std::string body_of(const std::string& begin = {}) {
   api::RebalanceRequest request;
-  request.set_begin(begin);
+  request.set_instance(begin);
   return api::to_json(request);
 }
 
@@ -55,9 +55,9 @@ class Mover {
  private:
   // Returns the exit code when there is nothing more to wait for.
   std::optional<int> handle_poll(const api::RebalanceView& view) {
-    if (view.failed()) return stop(view.moving() + " does not get well: " + view.reason());
-    if (!view.moving().empty()) {
-      if (!view.reason().empty()) waiting_.report_problem(view.moving() + ": " + view.reason());
+    if (view.failed()) return stop(view.current() + " does not get well: " + view.reason());
+    if (!view.current().empty()) {
+      if (!view.reason().empty()) waiting_.report_problem(view.current() + ": " + view.reason());
       return std::nullopt;
     }
     if (view.moves().empty() || !approved_.contains(view.moves(0).instance())) {
@@ -71,7 +71,7 @@ class Mover {
       throw *refusal;
     }
     const auto& begun = std::get<api::RebalanceView>(answer);
-    if (begun.moving() == next.instance()) {
+    if (begun.current() == next.instance()) {
       approved_.erase(next.instance());
       waiting_.print_line(next.instance() + " moves from " + next.from() + " to " + next.to());
     } else if (!begun.reason().empty()) {
@@ -94,7 +94,7 @@ class Mover {
 
 int run_rebalance(Context& context, const RebalanceOptions& options) {
   const auto view = value_or_throw(ask(context, {}));
-  if (options.dry_run || (view.moves().empty() && view.moving().empty()))
+  if (options.dry_run || (view.moves().empty() && view.current().empty()))
     return print_answer(context, view, show_rebalance);
   if (!options.yes && !view.moves().empty()) {
     if (!context.interactive) throw needs_yes(context, view);

@@ -9,9 +9,9 @@ namespace {
 
 int run_reset(Context& context, const std::string& name) {
   const std::size_t slash = name.find('/');
-  api::ResetRequest request;
+  api::RetryRequest request;
   if (slash != std::string::npos) request.set_instance(name.substr(slash + 1));
-  const std::string path = resource_path(name.substr(0, slash)) + "/reset";
+  const std::string path = resource_path(name.substr(0, slash)) + "/retry";
   const auto answer = api_post(context, path, request);
   return print_answer(context, answer, show_changes);
 }

@@ -33,9 +33,9 @@ std::string shrinks(const api::StatusView& status, const std::string& name,
     for (const api::ScaleRow& role : resource.scale()) {
       const auto wanted = request.roles().find(role.role());
       const bool less = resource.name() == name && wanted != request.roles().end() &&
-                        wanted->second < role.wanted();
+                        wanted->second < role.desired();
       if (!less) continue;
-      text += (text.empty() ? "" : ", ") + role.role() + ": " + std::to_string(role.wanted()) +
+      text += (text.empty() ? "" : ", ") + role.role() + ": " + std::to_string(role.desired()) +
               " -> " + std::to_string(wanted->second);
     }
   }

@@ -206,13 +206,13 @@ std::string show_disks(const api::DisksView& view) {
                rows, false);
 }
 
-bool is_on_host(const api::LeavingRow& row) { return row.way() != api::Evacuation::disk; }
+bool is_on_host(const api::EvacuationRow& row) { return row.state() != api::Evacuation::disk_only; }
 
-std::string describe_evacuation(const api::LeavingRow& row) {
-  if (row.way() == api::Evacuation::stays) return "stays: " + row.reason();
-  if (row.way() == api::Evacuation::disk) return row.reason();
+std::string describe_evacuation(const api::EvacuationRow& row) {
+  if (row.state() == api::Evacuation::blocked) return "stays: " + row.reason();
+  if (row.state() == api::Evacuation::disk_only) return row.reason();
   const std::string how = row.loses_disk() ? ", and begins on a fresh disk elsewhere" : "";
-  return (row.way() == api::Evacuation::waits ? "will leave" : "leaves") + how +
+  return (row.state() == api::Evacuation::waiting ? "will leave" : "leaves") + how +
          prefixed(": ", row.reason());
 }
 
@@ -221,7 +221,7 @@ std::string show_drain(const api::DrainView& view) {
     return view.host() + ": takes VMs again; what has left does not come back by itself\n";
   }
   std::string out, disks;
-  for (const api::LeavingRow& row : view.instances()) {
+  for (const api::EvacuationRow& row : view.instances()) {
     (is_on_host(row) ? out : disks) +=
         "  " + row.instance() + " " + describe_evacuation(row) + "\n";
   }
@@ -231,11 +231,11 @@ std::string show_drain(const api::DrainView& view) {
 
 std::string show_rebalance(const api::RebalanceView& view) {
   std::string out;
-  if (!view.moving().empty()) {
-    out = view.moving() + " is on its way" + prefixed(": ", view.reason()) + "\n";
+  if (!view.current().empty()) {
+    out = view.current() + " is on its way" + prefixed(": ", view.reason()) + "\n";
   }
-  for (const std::string& line : view.staying()) out += line + "\n";
-  if (view.moves().empty() && !view.moving().empty()) return out;
+  for (const std::string& line : view.pinned()) out += line + "\n";
+  if (view.moves().empty() && !view.current().empty()) return out;
   if (view.moves().empty()) {
     return out + (out.empty() ? "nothing to move: the site is balanced\n" : "nothing to move\n");
   }

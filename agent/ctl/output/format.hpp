@@ -44,9 +44,9 @@ using Changes = google::protobuf::RepeatedPtrField<api::ChangeRow>;
 [[nodiscard]] bool changes_nothing(const Changes& changes);
 
 // Returns false for an instance that has only its disk on the drained host.
-[[nodiscard]] bool is_on_host(const api::LeavingRow& row);
+[[nodiscard]] bool is_on_host(const api::EvacuationRow& row);
 // Returns how an instance leaves a drained host, as a phrase without a newline: "will leave: ...".
-[[nodiscard]] std::string describe_evacuation(const api::LeavingRow& row);
+[[nodiscard]] std::string describe_evacuation(const api::EvacuationRow& row);
 
 // Returns "1 host" or "3 hosts".
 template <class Integer>

@@ -29,7 +29,7 @@ std::string hosts_line(const api::StatusView& view) {
 std::string wanted_lines(const api::StatusView& view, const Style& style) {
   std::string out;
   for (const api::HostRow& host : view.hosts()) {
-    if (host.well() && !host.reason().empty()) {
+    if (host.healthy() && !host.reason().empty()) {
       out += wrap_text("  ", host.name() + ": " + host.reason(), style.columns);
     }
   }
@@ -59,9 +59,9 @@ bool is_healthy(const api::InstanceRow& instance) {
 std::string scaled(const api::ResourceRow& resource) {
   std::string out;
   for (const api::ScaleRow& scale : resource.scale()) {
-    if (scale.wanted() == scale.addresses()) continue;
-    const bool declared = scale.wanted() == scale.declared();
-    out += fmt::format("{}: {} of {}", scale.role(), scale.wanted(), scale.addresses()) +
+    if (scale.desired() == scale.addresses()) continue;
+    const bool declared = scale.desired() == scale.declared();
+    out += fmt::format("{}: {} of {}", scale.role(), scale.desired(), scale.addresses()) +
            (declared ? "" : ", scaled; declared: " + std::to_string(scale.declared())) + "\n";
   }
   return out;
@@ -136,7 +136,7 @@ std::string leader_line(const api::StatusView& view) {
 
 std::string banner(const api::StatusView& view) {
   std::string out;
-  for (const std::string& text : {view.brake(), view.maintenance()}) {
+  for (const std::string& text : {view.mass_failure(), view.maintenance()}) {
     if (!text.empty()) out += text + "\n\n";
   }
   return out;

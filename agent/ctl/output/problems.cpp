@@ -31,7 +31,7 @@ std::string host_advice(const api::HostRow& host) {
            host.name();
   }
   if (host.state() != api::HostState::lost) return {};
-  if (host.lost_proof() == api::Fencing::confirmed || host.lost_proof() == api::Fencing::fenced) {
+  if (host.fencing_status() == api::Fencing::confirmed || host.fencing_status() == api::Fencing::fenced) {
     return "mend it, or take it out of the site: agentctl host remove " + host.name();
   }
   return "look at the machine; if it is off for good: agentctl confirm-lost " + host.name();
@@ -42,7 +42,7 @@ void add_hosts(const api::StatusView& view, std::vector<Problem>& found) {
   for (const api::HostRow& host : view.hosts()) {
     if (host.state() != api::HostState::online) {
       away[api::word(host.state())].push_back(&host);
-    } else if (!host.reason().empty() && !host.well()) {
+    } else if (!host.reason().empty() && !host.healthy()) {
       found.push_back({host.name() + ": " + host.reason(), {}});
     }
   }
@@ -154,8 +154,8 @@ std::vector<Problem> find_problems(const api::StatusView& view) {
       found.push_back(instance_problem(resource.name(), alike[key]));
     }
   }
-  if (!view.reserve().empty()) {
-    found.push_back({view.reserve(), failover_capacity_advice(view.reserve_code())});
+  if (!view.failover_capacity().empty()) {
+    found.push_back({view.failover_capacity(), failover_capacity_advice(view.failover_capacity_code())});
   }
   return found;
 }

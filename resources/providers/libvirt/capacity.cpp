@@ -17,14 +17,14 @@ void HostMemory::fill(HostPoll& poll, const Link& link, const Connection& connec
     }
     const Share share = share_of_vms(capacity_, machine_.memory, static_cast<int>(machine_.cpus));
     poll.capacity.memory_total_kib = share.memory_kib;
-    poll.capacity.memory_kept_kib = share.memory_kept_kib;
+    poll.capacity.memory_reserved_kib = share.memory_reserved_kib;
     poll.capacity.cpus_total = share.cpus;
   }
   for (const auto& row : rows) {  // Of anybody: what is not ours takes room all the same.
     poll.memory_used_kib += row.memory_kib;
     poll.cpus_used += row.vcpus;
   }
-  const std::uint64_t machine = poll.capacity.memory_total_kib + poll.capacity.memory_kept_kib;
+  const std::uint64_t machine = poll.capacity.memory_total_kib + poll.capacity.memory_reserved_kib;
   poll.capacity.memory_returning_kib = machine - std::min(machine, poll.memory_used_kib);
   if (invented_) return;
   // Never more left than what is really free: other programs need memory too.

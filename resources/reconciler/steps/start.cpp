@@ -65,7 +65,7 @@ const HostView* find_booting_host(const Context& ctx, const Subject& s) {
   for (const HostId id : outage->missing) {
     const HostView* host = ctx.index.host(id);
     const bool may_boot =
-        host && host->state == HostState::lost && host->lost_proof != FencingStatus::proven;
+        host && host->state == HostState::lost && host->fencing_status != FencingStatus::proven;
     if (may_boot && pool_rank(s.instance, *host)) return host;
   }
   return nullptr;

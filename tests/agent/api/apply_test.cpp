@@ -112,11 +112,11 @@ TEST_F(ChangeTest, HistorySaysWhoWhatAndHowAndNoSecret) {
   change("POST", "/v1/resources/site/stop", "", "bob");
   const auto rows = history();
   ASSERT_EQ(rows.size(), 3U);
-  EXPECT_EQ(rows[0].who(), "bob on node1");
-  EXPECT_EQ(rows[0].what(), "stopped");
+  EXPECT_EQ(rows[0].user(), "bob on node1");
+  EXPECT_EQ(rows[0].change(), "stopped");
   EXPECT_EQ(test::texts(rows[0].details()), std::vector<std::string>{"ensure: running -> stopped"});
   EXPECT_EQ(test::texts(rows[1].details()), std::vector<std::string>{"password: changed"});
-  EXPECT_EQ(rows[2].what(), "created");
+  EXPECT_EQ(rows[2].change(), "created");
   EXPECT_EQ(rows[2].revision(), 1U);
   EXPECT_EQ(rows[2].time().size(), std::string("2024-05-01T10:00:00.000Z").size());
   for (const auto& [key, value] : catalog_.entries) {
@@ -141,7 +141,7 @@ TEST_F(ChangeTest, RollbackHasItAsItWasWithTheSecretsOfToday) {
   const Resource& now = *leader_->desired().resources().at(ResourceName{"site"}).resource;
   EXPECT_EQ(now.memory_kib, 1048576U);
   EXPECT_EQ(now.secrets.at("password"), "new");
-  EXPECT_EQ(history().at(0).what(), "rolled back to 1");
+  EXPECT_EQ(history().at(0).change(), "rolled back to 1");
   back.rollback["site"] = 9;
   const auto refused = apply(back);
   EXPECT_EQ(refused.status, 409);
@@ -268,10 +268,10 @@ TEST_F(ChangeTest, ABackupHasAllThatIsDeclared) {
   Declarations request = plain("site", "10.0.0.11");
   request.resources[0].secrets["password"] = "word";
   apply(request);
-  const auto saved = view<api::BackupView>(change("GET", "/v1/backup"));
+  const auto saved = view<api::CatalogExport>(change("GET", "/v1/catalog"));
   std::string error;
   const Declarations restored = read_declarations(saved.declared(), error).value();
-  EXPECT_EQ(saved.format(), api::backup_format);
+  EXPECT_EQ(saved.format(), api::catalog_export_format);
   ASSERT_EQ(saved.hosts().size(), 1);
   EXPECT_EQ(saved.hosts()[0].key(), "key-1");
   EXPECT_EQ(restored.resources.at(0).secrets.at("password"), "word");
@@ -282,7 +282,7 @@ TEST_F(ChangeTest, ABackupHasAllThatIsDeclared) {
   EXPECT_EQ(leader_->desired().resources().size(), 1U);
   catalog_.entries["resource/broken"] = "no resource";
   leader_->catalog_changed(catalog_);
-  EXPECT_EQ(change("GET", "/v1/backup").status, 409) << "half a backup is none";
+  EXPECT_EQ(change("GET", "/v1/catalog").status, 409) << "half a backup is none";
 }
 
 // Two machines with one address would run at once, on a host that is held perhaps for hours.

@@ -54,7 +54,7 @@ TEST(Access, whatever_changes_something_needs_an_operator) {
     EXPECT_EQ(role("POST", path), Role::operating);
   }
   EXPECT_EQ(role("DELETE", "/v1/resources/a"), Role::operating);
-  EXPECT_EQ(role("GET", "/v1/backup"), Role::owner);
+  EXPECT_EQ(role("GET", "/v1/catalog"), Role::owner);
   EXPECT_EQ(role("POST", "/v1/site/recover"), Role::owner);
 }
 
@@ -136,7 +136,7 @@ TEST_F(Roles, a_reader_looks_and_an_operator_acts) {
   EXPECT_EQ(std::get<ErrorView>(view).error(),
             "user 64900 may not DELETE /v1/resources/myweb: it needs the role operator, and user "
             "64900 is a reader");
-  EXPECT_EQ(std::get<ErrorView>(view).next(),
+  EXPECT_EQ(std::get<ErrorView>(view).hint(),
             "run it as root, or have root add you to the group, and log in again: usermod -aG ops "
             "user 64900");
 }

@@ -67,7 +67,7 @@ TEST_F(FeedTest, TellsHowThingsAreAndThenWhatChanges) {
   executor_.run_for(3s);
   EXPECT_EQ(count(told_, "event: status\n"), 1U) << "nothing has changed";
   EXPECT_GE(count(told_, "event: unchanged\n"), 2U);
-  status_.set_brake("2 of 3 hosts are away");
+  status_.set_mass_failure("2 of 3 hosts are away");
   executor_.run_for(1s);
   EXPECT_EQ(count(told_, "2 of 3 hosts are away"), 1U);
 }

@@ -106,7 +106,7 @@ TEST_F(LookTest, DescribeSaysWhatIsKnownOfAnything) {
   ASSERT_EQ(view->events().size(), 1);
   std::string facts;
   for (const api::FactRow& fact : view->facts()) {
-    facts += fact.about() + "|" + fact.name() + "|" + fact.value() + "\n";
+    facts += fact.subject() + "|" + fact.name() + "|" + fact.value() + "\n";
   }
   EXPECT_NE(facts.find("on node2|incarnation|5.1.1\n"), std::string::npos) << facts;
   EXPECT_NE(facts.find("on node2|disk|here\n"), std::string::npos) << facts;
@@ -122,12 +122,12 @@ TEST_F(LookTest, DescribeSaysWhatIsKnownOfAnything) {
 TEST_F(LookTest, EventsAreAskedForByNameAndTime) {
   events_.add("host", "node2", "host node2: suspect");
   events_.add("host", "node1", "host node1: suspect");
-  const std::string about = error(ask("GET", "/v1/events?about=node2"));
+  const std::string about = error(ask("GET", "/v1/events?subject=node2"));
   EXPECT_NE(about.find("node2: suspect"), std::string::npos);
   EXPECT_EQ(about.find("node1: suspect"), std::string::npos);
   const std::string later = error(ask("GET", "/v1/events?since=99999999999"));
   EXPECT_EQ(later.find("suspect"), std::string::npos) << later;
-  EXPECT_TRUE(error(ask("GET", "/v1/events?about=%zz")).starts_with("400"));
+  EXPECT_TRUE(error(ask("GET", "/v1/events?subject=%zz")).starts_with("400"));
 }
 
 TEST_F(RouterTest, TimingIsChangedByItsKeysAndKeptByTheSite) {

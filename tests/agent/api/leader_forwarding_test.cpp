@@ -37,7 +37,7 @@ TEST_F(RouterTest, CarryAnAnswerThatIsLongerThanAMessage) {
   std::optional<api::ApiResponse> answer;
   const auto ask_again = [&] {
     answer.reset();
-    router_.handle({"GET", "/v1/backup", "", 0, 0},
+    router_.handle({"GET", "/v1/catalog", "", 0, 0},
                    [&answer](const api::ApiResponse& response) { answer = response; });
     return forwards().back().id;
   };

@@ -31,11 +31,11 @@ TEST(RouteTable, OnlyKnownPostsAreReads) {
 TEST(RouteTable, SaysWhatElseIsAccepted) {
   const auto refusal = [](const std::string& method, const std::string& path) {
     const auto view = from_json<ErrorView>(std::get<ApiResponse>(parse_target(method, path)).body);
-    return std::get<ErrorView>(view).error() + "|" + std::get<ErrorView>(view).next();
+    return std::get<ErrorView>(view).error() + "|" + std::get<ErrorView>(view).hint();
   };
   EXPECT_EQ(
       refusal("POST", "/v1/resources/a/b"),
-      "/v1/resources/a/b: no such path|accepted: stop, start, scale, reset, outputs, history");
+      "/v1/resources/a/b: no such path|accepted: stop, start, scale, retry, outputs, history");
   EXPECT_EQ(refusal("POST", "/v1/instances/a"),
             "/v1/instances/a: no such path|accepted: exec, logs, console");
   EXPECT_EQ(refusal("GET", "/v1/resources/a"), "GET /v1/resources/a: not allowed|use DELETE");

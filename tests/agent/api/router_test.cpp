@@ -89,7 +89,7 @@ TEST_F(RouterTest, MakeEveryChangeOfAResourceOnWhatIsStored) {
       {"/v1/resources/site/stop", ""},
       {"/v1/resources/site/start", ""},
       {"/v1/resources/site/scale", R"({"roles":{"app":0}})"},
-      {"/v1/resources/site/reset", R"({"instance":""})"}};
+      {"/v1/resources/site/retry", R"({"instance":""})"}};
   for (const auto& [path, body] : changes) EXPECT_FALSE(ask("POST", path, body, 100ms)) << path;
   EXPECT_FALSE(ask("DELETE", "/v1/resources/site", "", 100ms));
   EXPECT_TRUE(written_.empty());
@@ -248,7 +248,7 @@ TEST_F(RouterTest, WhatReadersAskForHasNoSecret) {
 TEST_F(RouterTest, ResetMarksWhatIsOpen) {
   store(plain("site", "10.0.0.11"));
   const auto reset = [this](const std::string& name, const std::string& instance) {
-    return ask("POST", "/v1/resources/" + name + "/reset", test::json<api::ResetRequest>(instance));
+    return ask("POST", "/v1/resources/" + name + "/retry", test::json<api::RetryRequest>(instance));
   };
   EXPECT_EQ(reset("nothing", "")->status, 404);
   EXPECT_EQ(reset("site", "site-app-2")->status, 404);
@@ -512,7 +512,7 @@ TEST_F(RouterTest, WarnOfALossThatWouldFindNoRoom) {
       "no room for the loss of node1: 1 instance (site-app-1) would not fit elsewhere; it needs "
       "1 GiB of memory and 1 CPU";
   const auto status = ask("GET", "/v1/status");
-  EXPECT_EQ(std::get<api::StatusView>(api::from_json<api::StatusView>(status->body)).reserve(),
+  EXPECT_EQ(std::get<api::StatusView>(api::from_json<api::StatusView>(status->body)).failover_capacity(),
             warning);
   const auto plan = ask("POST", "/v1/plan", test::json(declared));
   const auto planned = std::get<api::PlanView>(api::from_json<api::PlanView>(plan->body));
@@ -531,7 +531,7 @@ TEST_F(RouterTest, ShowTheBrake) {
     const auto status = ask("GET", path);
     ASSERT_TRUE(status);
     const auto view = std::get<api::StatusView>(api::from_json<api::StatusView>(status->body));
-    EXPECT_EQ(view.brake(),
+    EXPECT_EQ(view.mass_failure(),
               "brake: 2 of 3 hosts lost or suspect; agentctl confirm-lost node2 node3 if they are "
               "really down");
   }

@@ -272,7 +272,7 @@ TEST(Api, KnowsItsPaths) {
       {"POST /v1/resources/myweb/stop", "stop myweb"},
       {"POST /v1/resources/my%20web%2Fa/start", "start my web/a"},
       {"POST /v1/resources/myweb/scale", "scale myweb"},
-      {"POST /v1/resources/myweb/reset", "reset myweb"},
+      {"POST /v1/resources/myweb/retry", "retry myweb"},
       {"GET /v1/resources/myweb/outputs", "outputs myweb"},
       {"GET /v1/images", "images"},
       {"POST /v1/resources/myweb/outputs", "405"},

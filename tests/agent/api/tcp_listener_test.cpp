@@ -25,7 +25,7 @@ class WebServer {
   explicit WebServer(WebAccess access = {true, {}, {}}, const std::string& certificate = {},
                      const std::string& key = {})
       : server_(std::make_unique<Server>(
-            io_, WebPlace{"127.0.0.1", 0, certificate, key}, std::move(access), answer,
+            io_, TcpEndpoint{"127.0.0.1", 0, certificate, key}, std::move(access), answer,
             std::make_shared<EventStream>(answer,
                                           [this](Duration, std::function<void()> then) {
                                             due_.push_back(std::move(then));

@@ -49,8 +49,8 @@ class CtlChanging : public Ctl {
     return declared;
   }
   std::string write_backup(const Declarations& declared) {
-    api::BackupView saved;
-    saved.set_format(api::backup_format);
+    api::CatalogExport saved;
+    saved.set_format(api::catalog_export_format);
     *saved.mutable_declared() = to_request(declared);
     return file("site.backup", api::to_json(saved));
   }
@@ -128,15 +128,15 @@ TEST_F(CtlChanging, HistoryIsATable) {
   merge(view, R"pb(revisions {
                      revision: 2
                      time: "2024-05-01T10:00:00.000Z"
-                     who: "bob on node2"
-                     what: "changed"
+                     user: "bob on node2"
+                     change: "changed"
                      details: "vm_ncpu: 1 -> 2"
                    }
                    revisions {
                      revision: 1
                      time: "2024-05-01T09:00:00.000Z"
-                     who: "alice on node1"
-                     what: "created"
+                     user: "alice on node1"
+                     change: "created"
                    })pb");
   script("GET /v1/resources/mine/history", view);
   EXPECT_EQ(run({"history", "mine"}), exit_done);
@@ -154,7 +154,7 @@ TEST_F(CtlChanging, ScalingDownAsksOnATerminal) {
                        name: "mine"
                        ensure: running
                        state: running
-                       scale { role: "one" wanted: 4 declared: 4 addresses: 4 }
+                       scale { role: "one" desired: 4 declared: 4 addresses: 4 }
                      })pb");
   script("GET /v1/status", status);
   script("POST /v1/resources/mine/scale", api::ApplyAnswer{});
@@ -167,8 +167,8 @@ TEST_F(CtlChanging, ScalingDownAsksOnATerminal) {
 }
 
 TEST_F(CtlChanging, ABackupIsPrivateAndIsRestoredAsAWhole) {
-  api::BackupView saved;
-  saved.set_format(api::backup_format);
+  api::CatalogExport saved;
+  saved.set_format(api::catalog_export_format);
   saved.set_time("2024-05-01T10:00:00.000Z");
   merge(saved, R"pb(hosts {
                       action: "add"
@@ -180,7 +180,7 @@ TEST_F(CtlChanging, ABackupIsPrivateAndIsRestoredAsAWhole) {
                     })pb");
   apply("", false);
   *saved.mutable_declared() = to_request(sent());
-  script("GET /v1/backup", saved);
+  script("GET /v1/catalog", saved);
   const std::string kept = folder_.path + "/site.backup";
   EXPECT_EQ(run({"backup", kept}), exit_done);
   EXPECT_NE(err_.find("1 resource with secrets, 1 type, 1 host"), std::string::npos) << err_;

@@ -33,7 +33,7 @@ api::StatusView site(const std::string& state, const std::string& one, const std
                      voter: true
                      address: "10.77.0.12"
                      reason: "no report for 12 s"
-                     lost_proof: lease_expired
+                     fencing_status: lease_expired
                    })pb");
   const auto condition = [](const std::string& of) {
     return " state: " + of + (of == "running" ? " health: passing" : " health: unknown");
@@ -304,7 +304,7 @@ TEST_F(Ctl, DeleteSaysWhomItWaitsFor) {
 TEST_F(Ctl, TheBrakeStandsFirst) {
   api::StatusView view;
   merge(view, R"pb(leader { id: 1 name: "node1" term: 3 })pb");
-  view.set_brake("brake: 2 of 3 hosts lost or suspect");
+  view.set_mass_failure("brake: 2 of 3 hosts lost or suspect");
   script("GET /v1/status", view);
   script("GET /v1/hosts", view);
   for (const char* subcommand : {"status", "hosts"}) {
@@ -316,7 +316,7 @@ TEST_F(Ctl, TheBrakeStandsFirst) {
 TEST_F(Ctl, StatusWarnsOfTheNextLoss) {
   api::StatusView view;
   merge(view, R"pb(leader { id: 1 name: "node1" term: 3 })pb");
-  view.set_reserve(
+  view.set_failover_capacity(
       "no room for the loss of node2: 1 instance (mine-one-1) would not fit elsewhere");
   script("GET /v1/status", view);
   EXPECT_EQ(run({"status"}), exit_done) << "it is no failure";
@@ -367,9 +367,9 @@ TEST_F(Ctl, OutputsAreATable) {
 TEST_F(Ctl, StatusShowsWhatIsScaled) {
   api::StatusView view = site("running", "running", "running");
   merge(*view.mutable_resources(0),
-        R"pb(scale { role: "other" wanted: 1 declared: 3 addresses: 4 }
-             scale { role: "spare" wanted: 2 declared: 2 addresses: 3 }
-             scale { role: "full" wanted: 2 declared: 2 addresses: 2 })pb");
+        R"pb(scale { role: "other" desired: 1 declared: 3 addresses: 4 }
+             scale { role: "spare" desired: 2 declared: 2 addresses: 3 }
+             scale { role: "full" desired: 2 declared: 2 addresses: 2 })pb");
   script("GET /v1/status", view);
   EXPECT_EQ(run({"status"}), exit_done);
   EXPECT_NE(out_.find("other: 1 of 4, scaled; declared: 3\nspare: 2 of 3\n"), std::string::npos)
@@ -378,15 +378,15 @@ TEST_F(Ctl, StatusShowsWhatIsScaled) {
 }
 
 TEST_F(Ctl, ResetNamesAResourceOrOneInstance) {
-  script("POST /v1/resources/mine/reset",
+  script("POST /v1/resources/mine/retry",
          message<api::ApplyAnswer>(R"pb(changes { name: "mine-one-1 one" change: reset }
                                         outcome: accepted)pb"));
   EXPECT_EQ(run({"reset", "mine/mine-one-1"}), exit_done);
   EXPECT_EQ(last_request().body,
-            api::to_json(message<api::ResetRequest>(R"pb(instance: "mine-one-1")pb")));
+            api::to_json(message<api::RetryRequest>(R"pb(instance: "mine-one-1")pb")));
   EXPECT_EQ(out_, "mine-one-1 one: reset\n");
   EXPECT_EQ(run({"reset", "mine"}), exit_done);
-  EXPECT_EQ(last_request().body, api::to_json(api::ResetRequest{}));
+  EXPECT_EQ(last_request().body, api::to_json(api::RetryRequest{}));
 }
 
 TEST_F(Ctl, EventsAreLines) {
@@ -457,7 +457,7 @@ TEST_F(Ctl, ValidateNeedsNoAgent) {
   EXPECT_EQ(run_bare({"agentctl", "validate", "-", "--output", "json", "--types", types()},
                      "pair:\n  mine: {}\n"),
             exit_failed);
-  EXPECT_EQ(out_.rfind("{\"valid\":false,\"resources\":[],\"mistakes\":[\"-:2:", 0), 0u) << out_;
+  EXPECT_EQ(out_.rfind("{\"valid\":false,\"resources\":[],\"errors\":[\"-:2:", 0), 0u) << out_;
 }
 
 TEST_F(Ctl, ConvertKeepsTheMeaning) {

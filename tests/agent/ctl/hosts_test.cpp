@@ -101,7 +101,7 @@ TEST_F(Ctl, HelpFindsWhatStandsBelowAVerb) {
   EXPECT_NE(out_.find("\n  join "), std::string::npos) << out_;
 }
 
-api::DrainView draining(const std::vector<api::LeavingRow>& instances) {
+api::DrainView draining(const std::vector<api::EvacuationRow>& instances) {
   api::DrainView view;
   view.set_host("node2");
   view.set_drain(api::DrainMode::all);
@@ -112,9 +112,9 @@ api::DrainView draining(const std::vector<api::LeavingRow>& instances) {
 // ---- What takes its time is waited for, also while nobody leads.
 
 TEST_F(Ctl, DrainWaitsUntilTheHostIsEmpty) {
-  const auto web = message<api::LeavingRow>(R"pb(instance: "web-1" way: goes)pb");
+  const auto web = message<api::EvacuationRow>(R"pb(instance: "web-1" state: in_progress)pb");
   const auto next =
-      message<api::LeavingRow>(R"pb(instance: "web-2" way: waits reason: "its turn")pb");
+      message<api::EvacuationRow>(R"pb(instance: "web-2" state: waiting reason: "its turn")pb");
   script("POST /v1/hosts/drain", {{200, api::to_json(draining({web, next}))},
                                   {200, api::to_json(draining({web, next}))},
                                   {200, api::to_json(draining({web, next}))},
@@ -131,8 +131,8 @@ TEST_F(Ctl, DrainWaitsUntilTheHostIsEmpty) {
 
 TEST_F(Ctl, DrainSaysWhoseTimeWasOver) {
   const ApiResponse first{200,
-                          api::to_json(draining({message<api::LeavingRow>(R"pb(instance: "web-1"
-                                                                               way: goes)pb")}))};
+                          api::to_json(draining({message<api::EvacuationRow>(R"pb(instance: "web-1"
+                                                                               state: in_progress)pb")}))};
   script("POST /v1/hosts/drain", {first, first, api::no_leader("missing: node3")});
   EXPECT_EQ(run({"drain", "node2", "--timeout", "1s"}), exit_failed);
   EXPECT_NE(err_.find("not empty within 1 s; node2 stays drained"), std::string::npos) << err_;
@@ -148,7 +148,7 @@ TEST_F(Ctl, RebalanceMovesWhatWasAgreedToAndNoMore) {
                        const std::string& reason) {
     api::RebalanceView body;
     api::append(*body.mutable_moves(), moves);
-    body.set_moving(moving);
+    body.set_current(moving);
     body.set_reason(reason);
     return ApiResponse{200, api::to_json(body)};
   };

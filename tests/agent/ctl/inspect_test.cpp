@@ -19,7 +19,7 @@ api::HostRow host(const std::string& name, const std::string& state,
   row.set_name(name);
   merge(row, "state: " + state);
   row.set_reason(reason);
-  if (state == "lost") row.set_lost_proof(api::Fencing::lease_expired);
+  if (state == "lost") row.set_fencing_status(api::Fencing::lease_expired);
   return row;
 }
 
@@ -194,7 +194,7 @@ TEST_F(Ctl, EventsAreOfOneThingAndTheLastFew) {
     event.set_time("T" + std::to_string(i));
     event.set_id("s-" + std::to_string(i));
   }
-  script("GET /v1/events?after=0&about=node2", view);
+  script("GET /v1/events?after=0&subject=node2", view);
   EXPECT_EQ(run({"events", "node2", "--tail", "1"}), exit_done) << err_;
   EXPECT_EQ(out_, "T3  node1  it\n");
   EXPECT_EQ(run({"events", "--since", "noon"}), exit_usage);
@@ -205,7 +205,7 @@ TEST_F(Ctl, EventsAreOfOneThingAndTheLastFew) {
 TEST_F(Ctl, FollowingBeginsOnlyWhereThereIsAnAnswer) {
   script(
       "GET /v1/events?after=0",
-      {{403, api::to_json(message<api::ErrorView>(R"pb(error: "alice may not" next: "ask")pb"))}});
+      {{403, api::to_json(message<api::ErrorView>(R"pb(error: "alice may not" hint: "ask")pb"))}});
   EXPECT_EQ(run({"events", "--follow"}), exit_failed);
   EXPECT_EQ(err_, "events failed: alice may not\nask\n");
   EXPECT_EQ(run_bare({"agentctl", "--socket", "/none", "events", "--follow"}), exit_unreachable);
@@ -217,7 +217,7 @@ TEST_F(Ctl, ExecPassesStreamsAndItsExitCode) {
                                           exit_code: 7
                                           output: "out\n"
                                           errors: "err\n"
-                                          errors_cut: true)pb");
+                                          errors_truncated: true)pb");
   script("POST /v1/instances/web-1/exec?wait=60", view);
   EXPECT_EQ(run({"exec", "web-1", "--stdin", "--", "ls", "-l", "--help"}, "typed"), 7) << err_;
   EXPECT_EQ(out_, "out\n");
@@ -238,8 +238,8 @@ TEST_F(Ctl, LogsHaveHeadings) {
   auto view =
       message<api::LogsView>(R"pb(instance: "web-1"
                                   host: "node2"
-                                  parts { source: "console" text: "booted\n" next: 7 }
-                                  parts { source: "server-start" text: "ready" next: 5 })pb");
+                                  parts { source: "console" text: "booted\n" offset: 7 }
+                                  parts { source: "server-start" text: "ready" offset: 5 })pb");
   script("POST /v1/instances/web-1/logs", view);
   EXPECT_EQ(run({"logs", "web-1", "--tail", "5"}), exit_done) << err_;
   EXPECT_EQ(out_, "==> console <==\nbooted\n\n==> server-start <==\nready\n");
@@ -264,11 +264,11 @@ TEST_F(Ctl, DescribeAndGraphShowAResource) {
   merge(view, R"pb(roles { name: "server" count: "1 of 1" after: "database" }
                    roles { name: "database" count: "1 of 1" })pb");
   merge(view, R"pb(facts {
-                     about: "myweb-server-1 server"
+                     subject: "myweb-server-1 server"
                      name: "breaker"
                      value: "open: start failed 10 times"
                    })pb");
-  merge(view, R"pb(next: "when the cause is mended: agentctl reset myweb/myweb-server-1")pb");
+  merge(view, R"pb(hints: "when the cause is mended: agentctl reset myweb/myweb-server-1")pb");
   merge(view, R"pb(events {
                      sequence: 1
                      time: "T1"

@@ -332,7 +332,7 @@ TEST_F(LeaderTest, PullsTheBrakeForHostsItNeverHeard) {
   EXPECT_TRUE(starts().empty()) << "a question changes nothing";
   for (HostFacts& host : hosts_) {
     if (host.id == HostId{1}) continue;
-    host.lost_proof = FencingStatus::proven;
+    host.fencing_status = FencingStatus::proven;
     host.confirmed_lost = true;
   }
   leader_->catalog_changed(catalog_);
@@ -378,7 +378,7 @@ TEST_F(LeaderTest, StartsWhatHasASharedDiskWhenTheTimeHasCome) {
   hosts_[2].state = HostState::lost;
   hosts_[2].disks_released_at = executor_.now() + 6s;
   leader_->host_changed(HostId{3}, HostState::lost);
-  executor_.after(6s, [this] { hosts_[2].lost_proof = FencingStatus::disks_released; });
+  executor_.after(6s, [this] { hosts_[2].fencing_status = FencingStatus::disks_released; });
   executor_.run_for(5900ms);
   EXPECT_TRUE(starts().empty());
   executor_.run_for(200ms);

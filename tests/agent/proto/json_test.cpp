@@ -17,7 +17,7 @@ StatusView site() {
   const auto instance = make<InstanceRow>(
       "myweb-server-1", test::Texts{"server", "cache"}, "10.77.1.11", "", InstanceState::absent,
       InstanceHealth::unknown, "3.1.7", "no host can take it", "server=5",
-      make<BreakerRow>("cache", "start failed 10 times: exit status 1"));
+      make<CircuitBreakerRow>("cache", "start failed 10 times: exit status 1"));
   return make<StatusView>(
       make<LeaderView>(1, "node1", 3), host,
       make<ResourceRow>("web", "myweb", DesiredState::running, ResourceState::degraded, instance,
@@ -30,18 +30,18 @@ TEST(CodecApi, KeepsTheNamesAndKindsOfStatus) {
       R"({"leader":{"id":1,"name":"node1","term":3},)"
       R"("hosts":[{"id":1,"name":"node1","state":"online","voter":true,)"
       R"("address":"10.77.0.11","reason":"","memory_total_kib":4194304,)"
-      R"("memory_free_kib":3145728,"cpus_total":4,"cpus_free":-1,"lost_proof":"none","witness":true,)"
-      R"("drain":"no","maintenance":false,"version":"","memory_kept_kib":0,"well":false,)"
+      R"("memory_free_kib":3145728,"cpus_total":4,"cpus_free":-1,"fencing_status":"none","witness":true,)"
+      R"("drain":"no","maintenance":false,"version":"","memory_reserved_kib":0,"healthy":false,)"
       R"("reason_code":"none","reason_has_advice":false}],)"
       R"("resources":[{"type":"web","name":"myweb","ensure":"running","state":"degraded",)"
       R"("instances":[{"name":"myweb-server-1","roles":["server","cache"],)"
       R"("address":"10.77.1.11","host":"","state":"absent","health":"unknown",)"
       R"("incarnation":"3.1.7","reason":"no host can take it","load":"server=5",)"
-      R"("breakers":[{"role":"cache","reason":"start failed 10 times: exit status 1"}],)"
+      R"("circuit_breakers":[{"role":"cache","reason":"start failed 10 times: exit status 1"}],)"
       R"("reason_code":"","reason_has_advice":false}],)"
-      R"("scale":[{"role":"server","wanted":2,"declared":3,"addresses":4}]}],)"
-      R"("local_view":false,"no_leader":"","brake":"","maintenance":"",)"
-      R"("reserve":"","reserve_code":""})");
+      R"("scale":[{"role":"server","desired":2,"declared":3,"addresses":4}]}],)"
+      R"("local_view":false,"no_leader":"","mass_failure":"","maintenance":"",)"
+      R"("failover_capacity":"","failover_capacity_code":""})");
 }
 
 TEST(CodecApi, SaysThatThereIsNoLeader) {
@@ -51,8 +51,8 @@ TEST(CodecApi, SaysThatThereIsNoLeader) {
   const std::string json = to_json(view);
   EXPECT_EQ(json,
             R"({"leader":null,"hosts":[],"resources":[],"local_view":true,)"
-            R"("no_leader":"1 of 3 voters reachable, 2 needed; missing: node2, node3","brake":"",)"
-            R"("maintenance":"","reserve":"","reserve_code":""})");
+            R"("no_leader":"1 of 3 voters reachable, 2 needed; missing: node2, node3","mass_failure":"",)"
+            R"("maintenance":"","failover_capacity":"","failover_capacity_code":""})");
   const auto back = from_json<StatusView>(json);
   ASSERT_TRUE(std::holds_alternative<StatusView>(back));
   EXPECT_FALSE(std::get<StatusView>(back).has_leader());
@@ -108,8 +108,8 @@ TEST(CodecApi, MakesTextValid) {
 
 TEST(CodecApi, RepairsNestedTextsButNotBytes) {
   LogsRequest logs;
-  (*logs.mutable_marks())["a\xff"] = 1;
-  EXPECT_EQ(to_json(logs), R"({"role":"","lines":0,"marks":{"a?":1}})");
+  (*logs.mutable_offsets())["a\xff"] = 1;
+  EXPECT_EQ(to_json(logs), R"({"role":"","lines":0,"offsets":{"a?":1}})");
   EXPECT_EQ(test::json<ExecRequest>(test::Texts{"\xff"}, "\xff"),
             R"({"command":["?"],"input":"/w=="})");
   EXPECT_NE(to_yaml(make<OutputsView>(make<OutputRow>("a\xff"))).find("a?"), std::string::npos);

@@ -27,7 +27,7 @@ class HooksTest : public testing::Test {
   struct FakePrograms : HookPrograms {
     explicit FakePrograms(HooksTest& owner) : fixture(owner) {}
     std::vector<std::string> list() override { return fixture.programs_; }
-    HookEnd run(const std::string& program, const HookEvent& what) override {
+    HookResult run(const std::string& program, const HookEvent& what) override {
       fixture.ran_.push_back(program + " " + what.event);
       return {true, ""};
     }
@@ -42,8 +42,8 @@ class HooksTest : public testing::Test {
 };
 
 TEST_F(HooksTest, EveryProgramIsToldEverything) {
-  hooks_.happened({.event = "elected"});
-  hooks_.happened({.event = "demoted"});
+  hooks_.run({.event = "elected"});
+  hooks_.run({.event = "demoted"});
   executor_.run_for(1s);
   std::sort(ran_.begin(), ran_.end());
   EXPECT_EQ(ran_, (std::vector<std::string>{"/h/mail demoted", "/h/mail elected", "/h/page demoted",
@@ -54,7 +54,7 @@ TEST_F(HooksTest, OneThatHangsKeepsNoOtherAndNothingGrowsWithoutEnd) {
   executor_.hanging.insert("hook /h/mail");
   const std::size_t many = hooks_waiting_max + 500;
   for (std::size_t i = 0; i < many; ++i) {
-    hooks_.happened({.event = "host-lost"});
+    hooks_.run({.event = "host-lost"});
     executor_.run_for(10ms);
   }
   EXPECT_EQ(std::count(ran_.begin(), ran_.end(), "/h/mail host-lost"), 0);
@@ -63,7 +63,7 @@ TEST_F(HooksTest, OneThatHangsKeepsNoOtherAndNothingGrowsWithoutEnd) {
   executor_.hanging.clear();
   executor_.run_for(hook_queue_timeout);  // It is over, and what comes then runs again.
   ran_.clear();
-  hooks_.happened({.event = "host-lost"});
+  hooks_.run({.event = "host-lost"});
   executor_.run_for(1s);
   EXPECT_EQ(ran_.size(), 2U);
 }
@@ -96,7 +96,7 @@ TEST(HookPrograms, GetWhatHappenedAsVariablesAndAsJson) {
   const Folder folder;
   const std::string program =
       folder.put("show", "env | grep CIERZO | sort | head -n 3; cat; ls /proc/self/fd | wc -l");
-  const HookEnd end = run_hook(program, {.event = "instance-replaced",
+  const HookResult end = run_hook(program, {.event = "instance-replaced",
                                          .time = "now",
                                          .agent = "node2",
                                          .term = 4,
@@ -148,8 +148,8 @@ TEST(HookPrograms, HoldUpNoAgentThatStops) {
   folder.put("slower", "touch " + folder.path + "/begun; sleep " + mark + " & wait");
   asio::io_context io;
   std::optional<AsioExecutor> executor(io);
-  std::optional<EventHooks> hooks(std::in_place, *executor, hooks_in(folder.path));
-  hooks->happened({.event = "host-lost"});
+  std::optional<EventHooks> hooks(std::in_place, *executor, hook_directory(folder.path));
+  hooks->run({.event = "host-lost"});
   const auto there = [&](const char* name) {
     return std::filesystem::exists(folder.path + "/" + name);
   };
@@ -157,7 +157,7 @@ TEST(HookPrograms, HoldUpNoAgentThatStops) {
   const auto began = std::chrono::steady_clock::now();
   hooks.reset();
   executor.reset();
-  EXPECT_LT(std::chrono::steady_clock::now() - began, hook_farewell + 2s);
+  EXPECT_LT(std::chrono::steady_clock::now() - began, hook_stop_grace + 2s);
   EXPECT_TRUE(there("done"));
   // Killed is not yet gone.
   const auto left = [&] { return run_program({"pgrep", "-f", "sleep " + mark}, 10s).ok; };

@@ -62,7 +62,7 @@ TEST_F(GuestsTest, ACommandSaysWhatItPrintedAndHowItEnded) {
   EXPECT_EQ(view.exit_code(), 3);
   EXPECT_EQ(view.output(), "hello you");
   EXPECT_EQ(view.host(), "node2");
-  EXPECT_FALSE(view.timed_out() || view.output_cut());
+  EXPECT_FALSE(view.timed_out() || view.output_truncated());
 }
 
 TEST_F(GuestsTest, ACommandEndsAfterItsTime) {
@@ -94,17 +94,17 @@ TEST_F(GuestsTest, LogsAreTheConsoleAndTheScripts) {
   provider_.set_script(app1, ScriptPurpose::Kind::other, {},
                        {0, "\nid-1 app-start 12\nport 80\r\n\x1b[31mis in use\n"});
   const auto view = read<api::LogsView>(ask(test::make<api::LogsRequest>("", 5)));
-  ASSERT_EQ(view.parts().size(), 2) << view.lacks();
+  ASSERT_EQ(view.parts().size(), 2) << view.warning();
   EXPECT_EQ(view.parts()[0].source(), "console");
   EXPECT_NE(view.parts()[0].text().find("boot-"), std::string::npos);
   EXPECT_EQ(view.parts()[1].source(), "app-start");
   EXPECT_EQ(view.parts()[1].text(), "port 80\nis in use\n");
-  EXPECT_EQ(view.parts()[1].next(), 12);
+  EXPECT_EQ(view.parts()[1].offset(), 12);
   provider_.set_guest_silent(app1, true);
   executor_.run_for(30s);
   const auto silent = read<api::LogsView>(ask(test::make<api::LogsRequest>("", 5)));
   EXPECT_EQ(silent.parts().size(), 1) << "the console needs no guest agent";
-  EXPECT_NE(silent.lacks().find("its guest does not answer"), std::string::npos);
+  EXPECT_NE(silent.warning().find("its guest does not answer"), std::string::npos);
 }
 
 TEST_F(GuestsTest, AConsoleIsOnePersonsUntilAnotherTakesIt) {

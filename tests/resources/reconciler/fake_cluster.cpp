@@ -209,7 +209,7 @@ ClusterState FakeCluster::cluster() const {
   cluster.disk_records = disk_records;
   for (HostView& host : cluster.hosts) {
     const std::uint64_t used = memory_used(host.id);
-    const std::uint64_t machine = host.capacity.memory_free_kib + host.capacity.memory_kept_kib;
+    const std::uint64_t machine = host.capacity.memory_free_kib + host.capacity.memory_reserved_kib;
     host.capacity.memory_returning_kib = machine - std::min(machine, used);
     host.capacity.memory_free_kib -= std::min(host.capacity.memory_free_kib, used);
   }

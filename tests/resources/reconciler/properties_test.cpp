@@ -215,7 +215,7 @@ class Chaos {
       if (copy->presence != Presence::present) continue;
       if (host.id == action.on && std::holds_alternative<Resume>(action.work)) continue;
       const bool runs_on =
-          copy->on_isolation == OnIsolation::ignore && host.lost_proof != FencingStatus::proven;
+          copy->on_isolation == OnIsolation::ignore && host.fencing_status != FencingStatus::proven;
       RC_ASSERT(host.state == HostState::lost && !(runs_on && host.inventory_known));
     }
   }
@@ -227,7 +227,7 @@ class Chaos {
     if (host.state == HostState::stopped && state == HostState::lost) return;  // never by time
     if (state == HostState::lost || state == HostState::stopped) drop_commands(host);
     host.state = state;
-    host.lost_proof = proven ? FencingStatus::proven : FencingStatus::lease_expired;
+    host.fencing_status = proven ? FencingStatus::proven : FencingStatus::lease_expired;
     host.instances_at_stop.clear();
     if (state != HostState::stopped) return;
     for (const char* name : instance_names) {
@@ -337,9 +337,9 @@ class FullSite {
     converge();
     for (const char* name : {"host1", "host2"}) {
       HostView& host = site_.host(name);
-      host.capacity.memory_kept_kib = 1024 * 1024;
+      host.capacity.memory_reserved_kib = 1024 * 1024;
       host.capacity.memory_total_kib = host.capacity.memory_free_kib =
-          3 * host.capacity.memory_kept_kib;
+          3 * host.capacity.memory_reserved_kib;
     }
   }
 

@@ -343,7 +343,7 @@ class Story {
       if (name == "state")
         host.state = states.at(value);
       else if (name == "proof")
-        host.lost_proof = fencing_statuses.at(value);
+        host.fencing_status = fencing_statuses.at(value);
       else if (name == "confirmed")  // by an administrator, which proves everything
         host.confirmed_lost = set_fenced(host, value == "yes");
       else if (name == "released")  // so many seconds from now
@@ -361,7 +361,7 @@ class Story {
       else if (name == "memory")  // MiB, for its VMs: what runs there may have more by now
         host.capacity.memory_total_kib = host.capacity.memory_free_kib = std::stoull(value) * 1024;
       else if (name == "kept")  // MiB, for the host itself
-        host.capacity.memory_kept_kib = std::stoull(value) * 1024;
+        host.capacity.memory_reserved_kib = std::stoull(value) * 1024;
       else if (name == "inventory")
         host.inventory_known = value == "yes";
       else if (name == "asked")
@@ -403,7 +403,7 @@ class Story {
   }
 
   static bool set_fenced(HostView& host, bool proven) {
-    host.lost_proof = proven ? FencingStatus::proven : FencingStatus::lease_expired;
+    host.fencing_status = proven ? FencingStatus::proven : FencingStatus::lease_expired;
     return proven;
   }
 

@@ -84,14 +84,14 @@ def test_each_disk_and_isolation_waits_for_its_own_proof(site):
         # Its own disk: as soon as the permit has ended.
         site.wait_until(lambda: "own-node-1" in hypervisors(), 20, "own is started elsewhere")
         assert "common-box-1" not in hypervisors(), "whoever had its disk may still write"
-        assert host_row(site, "node4")["lost_proof"] == "lease_expired"
+        assert host_row(site, "node4")["fencing_status"] == "lease_expired"
         reason = instances(site, "common")["common-box-1"]["reason"]
         assert "may not have let go of its shared disk yet" in reason
         # The shared disk: once its host must have killed what it paused.
         site.wait_until(lambda: "common-box-1" in hypervisors(), 30, "common is started elsewhere")
         # Counted from the cut: the last permit began up to a heartbeat earlier.
         assert time.monotonic() - cut_at > PERMIT + GUARD + DESTROY_AFTER + KILL - 0.2
-        assert host_row(site, "node4")["lost_proof"] == "disks_released"
+        assert host_row(site, "node4")["fencing_status"] == "disks_released"
         # What runs on when isolated: never by time.
         row = instances(site, "iso")["iso-node-1"]
         assert row["state"] == "unknown" and "agentctl confirm-lost node4" in row["reason"], row
@@ -112,7 +112,7 @@ def test_confirm_lost_asks_refuses_and_frees(site):
     assert [row["instance"] for row in told["actions"]] == ["iso-node-1"]
     site.wait_until(lambda: "iso-node-1" in hypervisors(), 20, "iso is started elsewhere")
     row = host_row(site, "node4")
-    assert (row["state"], row["lost_proof"]) == ("lost", "confirmed")
+    assert (row["state"], row["fencing_status"]) == ("lost", "confirmed")
     assert outcomes(confirm(site, "node4")["hosts"]) == {"node4": "unchanged"}
 
 
@@ -123,7 +123,7 @@ def test_the_next_leader_knows_what_was_confirmed(site):
     site.restart_agent(before)
     leader = site.leader()
     site.wait_until(lambda: host_row(site, "node4")["state"] == "lost", 20, "node4 is lost")
-    assert host_row(site, "node4")["lost_proof"] == "confirmed", leader.name
+    assert host_row(site, "node4")["fencing_status"] == "confirmed", leader.name
 
 
 def test_a_host_that_returns_is_no_longer_confirmed_lost(site):
@@ -131,7 +131,7 @@ def test_a_host_that_returns_is_no_longer_confirmed_lost(site):
     with Watch() as watch:
         site.boot(site.host(4))
         site.wait_until(lambda: host_row(site, "node4")["state"] == "online", 30, "node4 is back")
-        assert host_row(site, "node4")["lost_proof"] == "none"
+        assert host_row(site, "node4")["fencing_status"] == "none"
         assert any("node4" in text and "taken back" in text for text in events(site, "host"))
         for name in ("own", "iso", "common"):
             settled(site, name, "running")
@@ -152,23 +152,23 @@ def test_with_two_of_four_hosts_away_nothing_is_replaced_until_they_are_confirme
     with Watch() as watch:
         site.host(3).power_cut()
         site.host(4).power_cut()
-        site.wait_until(lambda: site.status()["brake"], 30, "the brake is on")
+        site.wait_until(lambda: site.status()["mass_failure"], 30, "the brake is on")
         view = site.status()
-        assert view["brake"] == ("brake: 2 of 4 hosts lost or suspect; agentctl confirm-lost node3 "
+        assert view["mass_failure"] == ("brake: 2 of 4 hosts lost or suspect; agentctl confirm-lost node3 "
                                  "node4 if they are really down")
         site.wait_until(lambda: all(host_row(site, name)["state"] == "lost"
                                     for name in ("node3", "node4")), 20, "both are lost")
         for name in ("many-node-1", "many-node-2"):
-            assert instances(site, "many")[name]["reason"] == view["brake"]
+            assert instances(site, "many")[name]["reason"] == view["mass_failure"]
         assert site.agentctl(site.leader(), "status").startswith("brake: 2 of 4 hosts")
         assert site.agentctl(site.leader(), "hosts").startswith("brake: 2 of 4 hosts")
         # A new leader comes to the same answer.
         site.restart_agent(site.leader())
-        site.wait_until(lambda: site.status().get("brake"), 30, "the next leader brakes, too")
+        site.wait_until(lambda: site.status().get("mass_failure"), 30, "the next leader brakes, too")
         assert not gone & set(hypervisors())
         confirm(site, "node3", "node4")
         site.wait_until(lambda: gone <= set(hypervisors()), 30, "they are started elsewhere")
-        assert site.status()["brake"] == ""
+        assert site.status()["mass_failure"] == ""
         assert watch.doubles == []
     assert any(text.startswith("brake: released") for text in events(site, "mass-failure"))
     assert site.controller.asked("node3") == [], "nobody is fenced while the brake is on"
@@ -197,7 +197,7 @@ def test_a_fence_program_proves_what_time_cannot(site):
         controller.cut(victim)
         site.wait_until(lambda: "fenced-node-1" in hypervisors(), 30, "it is started elsewhere")
         assert watch.doubles == []
-    assert host_row(site, "node3")["lost_proof"] == "fenced"
+    assert host_row(site, "node3")["fencing_status"] == "fenced"
     assert controller.asked("node3") == ["off", "off", "status"]
     for host in site.hosts:
         for log in pathlib.Path(host.folder, "log").rglob("*.log"):

@@ -83,7 +83,7 @@ def test_console_is_typed_on_from_anywhere(site, elsewhere):
 
 def test_describe_names_the_copy_and_what_happened(site, elsewhere):
     view = json.loads(site.agentctl(elsewhere, "--output", "json", "describe", NAME))
-    facts = {(fact["about"], fact["name"]): fact["value"] for fact in view["facts"]}
+    facts = {(fact["subject"], fact["name"]): fact["value"] for fact in view["facts"]}
     host = view["resources"][0]["instances"][0]["host"]
     assert facts[f"on {host}", "guest agent"] == "answers"
     assert facts["role first", "check"] == "passing"

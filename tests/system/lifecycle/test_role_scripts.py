@@ -133,7 +133,7 @@ def test_scaling_up_starts_domains_and_the_next_leader_keeps_them(site):
     first.stop("agentd", signal.SIGTERM)  # Cleanly: its guests run on.
     site.wait_until(lambda: site.leader() != first, 30, "another host leads")
     told = clerks(site)
-    assert (told["wanted"], told["declared"], told["addresses"]) == (2, 1, 3)
+    assert (told["desired"], told["declared"], told["addresses"]) == (2, 1, 3)
     site.start_agent(first)
     site.wait_until(lambda: all(row(site, name)["state"] == "running" for name in everybody), 60, "all are running")
     assert domains(site) == before, "nothing was moved"

@@ -87,7 +87,7 @@ class Loss : public testing::Test {
   std::string brake() {
     const auto view = api::from_json<api::StatusView>(ask("GET", "/v1/hosts").body);
     const auto* status = std::get_if<api::StatusView>(&view);
-    return status != nullptr ? status->brake() : "no answer";
+    return status != nullptr ? status->mass_failure() : "no answer";
   }
   api::HostRow row(HostId host) {
     const auto view = api::from_json<api::StatusView>(ask("GET", "/v1/hosts").body);
@@ -236,14 +236,14 @@ TEST_F(Loss, what_runs_on_when_isolated_waits_for_a_word_that_the_next_leader_kn
   lose({n5});
   site.run_for(60s);
   EXPECT_EQ(domains(n1), before);
-  EXPECT_EQ(row(n5).lost_proof(), api::Fencing::disks_released);
+  EXPECT_EQ(row(n5).fencing_status(), api::Fencing::disks_released);
   EXPECT_EQ(confirm({"node5"}).status, 200);
   EXPECT_TRUE(settles()) << site.difference(names(), {}) << site.open_plan();
   EXPECT_GT(domains(n1), before);
   const HostId first = site.leader().value_or(n1);
   site.befall(fault::KillAgent{first});
   site.run_for(10s);
-  EXPECT_EQ(row(n5).lost_proof(), api::Fencing::confirmed);
+  EXPECT_EQ(row(n5).fencing_status(), api::Fencing::confirmed);
   site.befall(fault::StartAgent{first});
   // Back, it is taken back; and lost again it is as unproved as any other.
   site.befall(fault::Boot{n5});
@@ -251,7 +251,7 @@ TEST_F(Loss, what_runs_on_when_isolated_waits_for_a_word_that_the_next_leader_kn
   EXPECT_TRUE(settles()) << site.difference(names(), {}) << site.open_plan();
   lose({n5});
   site.run_for(20s);
-  EXPECT_EQ(row(n5).lost_proof(), api::Fencing::disks_released);
+  EXPECT_EQ(row(n5).fencing_status(), api::Fencing::disks_released);
 }
 
 // Its stale disks wait to be removed; but what the mark proves must stay all that can be there
