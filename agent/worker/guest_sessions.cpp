@@ -204,7 +204,7 @@ void GuestSessions::open_console(const InstanceName& name, bool take, const api:
         if (!outcome->ok()) {
           const bool taken = outcome->kind == FailureKind::already_exists;
           return answer(api::refused(
-              outcome->text, {}, taken ? "take it: agentctl console --take " + name.value : ""));
+              outcome->text, {}, taken ? "take it: agentctl console --force " + name.value : ""));
         }
         const std::string id = random_id_();
         sessions_[name] = {id, executor_.now()};

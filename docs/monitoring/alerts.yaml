@@ -52,7 +52,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "Services that were given up after many tries: {{ $value }}"
-          description: "Which, and why: agentctl status. When that is mended: agentctl reset NAME"
+          description: "Which, and why: agentctl status. When that is mended: agentctl retry NAME"
       - alert: CierzoUnhealthy
         expr: max by (type, role) (cierzo_instances_unhealthy) > 0
         for: 5m

@@ -75,7 +75,7 @@ struct Plan {
 // has reported or is lost (rules 14, 15). Planning again after applying a plan gives no action.
 [[nodiscard]] Plan plan(const ClusterState& cluster);
 
-// Returns the entries that `agentctl reset` stores: a reset breaker for each role that has a
+// Returns the entries that `agentctl retry` stores: a reset breaker for each role that has a
 // breaker or counted failures. `only` selects one instance; an empty name selects all.
 [[nodiscard]] std::vector<CircuitBreaker> breakers_to_reset(const ClusterState& cluster,
                                                             const ResourceName& resource,

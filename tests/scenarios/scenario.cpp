@@ -471,7 +471,7 @@ std::string Scenario::agentctl(const test::Command& command) {
     return answer_of(site_->request(at, "POST", "/v1/leader/handover", api::to_json(wanted)),
                      subcommand);
   }
-  if (subcommand == "reset") {
+  if (subcommand == "retry") {
     const std::string& what = command.words.at(1);
     const std::size_t slash = what.find('/');
     api::RetryRequest reset;

@@ -123,7 +123,7 @@ class Describer {
     for (const auto& [key, breaker] : cluster_.breakers) {
       if (breaker.reset || breaker.reason.empty() || !wanted(key.first)) continue;
       fact(key.first.value + " " + key.second.value, "breaker", "open: " + breaker.reason);
-      view_.add_hints("when the cause is mended: agentctl reset " + of.value + "/" +
+      view_.add_hints("when the cause is mended: agentctl retry " + of.value + "/" +
                      key.first.value);
     }
   }

@@ -136,7 +136,7 @@ int run_console(Context& context, const ConsoleOptions& options) {
 
 std::vector<Option> declare_console(ConsoleOptions& options) {
   return {instance_argument(options.name),
-          Option("--take", &options.take, "whoever has it now loses it")};
+          Option("--force", &options.take, "whoever has it now loses it")};
 }
 
 const Registration console_subcommand({300, "console",

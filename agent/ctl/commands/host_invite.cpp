@@ -49,7 +49,7 @@ int run_host_invite(Context& context, const InviteOptions& options) {
 
 std::vector<Option> declare_host_invite(InviteOptions& options) {
   return {Option("NAME", &options.name, "that the machine must have"),
-          Option("--for TIME", &options.validity, "how long it is good for, with s, m or h")
+          Option("--ttl TIME", &options.validity, "how long it is good for, with s, m or h")
               .accept_time("smh")
               .accept_range(1, 7 * 24 * 3600)
               .show_default("1h"),
@@ -59,7 +59,7 @@ std::vector<Option> declare_host_invite(InviteOptions& options) {
 
 const Registration host_invite_subcommand({50, "host invite",
                                            "print a token with which one machine can join the site",
-                                           "agentctl host invite node2 --for 15m"},
+                                           "agentctl host invite node2 --ttl 15m"},
                                           declare_host_invite, run_host_invite);
 
 }  // namespace

@@ -18,7 +18,7 @@ bool has_failures(const RoleObserved& seen) { return seen.start.count != 0 || se
 Decision block_on_breaker(Context& ctx, const Subject& s, const CircuitBreaker& breaker) {
   return ctx.block(s.name, ReasonCode::circuit_breaker_open,
                    "the breaker of " + breaker.role.value + " is open: " + breaker.reason +
-                       "; nothing more is tried before agentctl reset " +
+                       "; nothing more is tried before agentctl retry " +
                        s.instance.resource.value + "/" + s.name.value);
 }
 

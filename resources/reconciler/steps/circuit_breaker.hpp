@@ -3,7 +3,7 @@
 // the catalog, so that neither a new leader nor a restarted agent begins the repairs again.
 //
 //   failures -> trip_breaker() -> Plan::opened -> catalog -> ClusterState::breakers
-//   agentctl reset, a new VM or new inputs -> ForgetFailures -> no failures -> Plan::closed
+//   agentctl retry, a new VM or new inputs -> ForgetFailures -> no failures -> Plan::closed
 #pragma once
 #include <string>
 

@@ -182,7 +182,7 @@ TEST_F(CtlChanging, ABackupIsPrivateAndIsRestoredAsAWhole) {
   *saved.mutable_declared() = to_request(sent());
   script("GET /v1/catalog", saved);
   const std::string kept = folder_.path + "/site.backup";
-  EXPECT_EQ(run({"backup", kept}), exit_done);
+  EXPECT_EQ(run({"catalog", "export", kept}), exit_done);
   EXPECT_NE(err_.find("1 resource with secrets, 1 type, 1 host"), std::string::npos) << err_;
   struct stat status {};
   ASSERT_EQ(stat(kept.c_str(), &status), 0);
@@ -191,15 +191,15 @@ TEST_F(CtlChanging, ABackupIsPrivateAndIsRestoredAsAWhole) {
   api::StatusView now;
   merge(now, R"pb(resources { type: "pair" name: "other" ensure: running state: running })pb");
   script("GET /v1/status", now);
-  EXPECT_EQ(run({"restore", kept}), exit_failed) << "nobody can be asked";
-  EXPECT_NE(err_.find("restore --yes " + kept), std::string::npos) << err_;
-  EXPECT_EQ(run({"restore", kept, "--no-wait"}, "y\n", true), exit_done);
+  EXPECT_EQ(run({"catalog", "import", kept}), exit_failed) << "nobody can be asked";
+  EXPECT_NE(err_.find("catalog import --yes " + kept), std::string::npos) << err_;
+  EXPECT_EQ(run({"catalog", "import", kept, "--no-wait"}, "y\n", true), exit_done);
   EXPECT_NE(err_.find("agentctl host add node9 --id 9 --address 192.0.2.9 --key 'its key'\n"),
             std::string::npos)
       << err_;
   EXPECT_NE(err_.find("other: is not in the backup, and stays as it is\n"), std::string::npos);
   EXPECT_EQ(sent().resources.size(), 1U);
-  EXPECT_EQ(run({"restore", file("torn", "{\"format\":\"cierzo backup 9\"}")}), exit_failed);
+  EXPECT_EQ(run({"catalog", "import", file("torn", "{\"format\":\"cierzo backup 9\"}")}), exit_failed);
   EXPECT_NE(err_.find("is no backup that this version knows; nothing was changed"),
             std::string::npos)
       << err_;
@@ -208,7 +208,7 @@ TEST_F(CtlChanging, ABackupIsPrivateAndIsRestoredAsAWhole) {
 // A catalog may hold more than a request does.
 TEST_F(CtlChanging, ALargeBackupIsRestoredInParts) {
   const std::string kept = large_backup();
-  EXPECT_EQ(run({"restore", kept, "--yes", "--no-wait"}), exit_done) << err_;
+  EXPECT_EQ(run({"catalog", "import", kept, "--yes", "--no-wait"}), exit_done) << err_;
   EXPECT_NE(err_.find("part 1 of 2: 2 resources\npart 2 of 2: 1 resource\n"), std::string::npos)
       << err_;
   EXPECT_EQ(sent().resources.at(0).name.value, "third");
@@ -216,7 +216,7 @@ TEST_F(CtlChanging, ALargeBackupIsRestoredInParts) {
 
   // The first part never gets well; the second is declared all the same.
   const std::size_t before = requests().size();
-  EXPECT_EQ(run({"restore", kept, "--yes", "--timeout", "1s"}), exit_failed);
+  EXPECT_EQ(run({"catalog", "import", kept, "--yes", "--timeout", "1s"}), exit_failed);
   EXPECT_TRUE(requests().substr(before).starts_with(
       "GET /v1/status\nPOST /v1/apply\nPOST /v1/apply\nGET /v1/status\n"))
       << requests();
@@ -227,7 +227,7 @@ TEST_F(CtlChanging, ARefusedPartOfABackupIsNamed) {
   const std::string kept = large_backup();
   script("POST /v1/apply", {ApiResponse{200, api::to_json(api::ApplyAnswer{})},
                             api::refused("nothing was changed", {"third: no such address"})});
-  EXPECT_EQ(run({"restore", kept, "--yes", "--timeout", "1s"}), exit_failed);
+  EXPECT_EQ(run({"catalog", "import", kept, "--yes", "--timeout", "1s"}), exit_failed);
   EXPECT_NE(err_.find("part 2 and what comes after it was not restored; the same command goes on"),
             std::string::npos)
       << err_;
@@ -238,7 +238,7 @@ TEST_F(CtlChanging, ATypeCountsOnceInABackup) {
   Declarations declared = three_resources();
   declared.types.begin()->second["large"] = std::string(api::body_max * 3 / 10, 'x');
   const std::string kept = write_backup(declared);
-  EXPECT_EQ(run({"restore", kept, "--yes", "--no-wait"}), exit_done) << err_;
+  EXPECT_EQ(run({"catalog", "import", kept, "--yes", "--no-wait"}), exit_done) << err_;
   EXPECT_EQ(err_.find("part 1"), std::string::npos) << err_;
   EXPECT_EQ(sent().resources.size(), 3U);
 }

@@ -381,11 +381,11 @@ TEST_F(Ctl, ResetNamesAResourceOrOneInstance) {
   script("POST /v1/resources/mine/retry",
          message<api::ApplyAnswer>(R"pb(changes { name: "mine-one-1 one" change: reset }
                                         outcome: accepted)pb"));
-  EXPECT_EQ(run({"reset", "mine/mine-one-1"}), exit_done);
+  EXPECT_EQ(run({"retry", "mine/mine-one-1"}), exit_done);
   EXPECT_EQ(last_request().body,
             api::to_json(message<api::RetryRequest>(R"pb(instance: "mine-one-1")pb")));
   EXPECT_EQ(out_, "mine-one-1 one: reset\n");
-  EXPECT_EQ(run({"reset", "mine"}), exit_done);
+  EXPECT_EQ(run({"retry", "mine"}), exit_done);
   EXPECT_EQ(last_request().body, api::to_json(api::RetryRequest{}));
 }
 

@@ -268,7 +268,7 @@ TEST_F(Ctl, DescribeAndGraphShowAResource) {
                      name: "breaker"
                      value: "open: start failed 10 times"
                    })pb");
-  merge(view, R"pb(hints: "when the cause is mended: agentctl reset myweb/myweb-server-1")pb");
+  merge(view, R"pb(hints: "when the cause is mended: agentctl retry myweb/myweb-server-1")pb");
   merge(view, R"pb(events {
                      sequence: 1
                      time: "T1"
@@ -283,7 +283,7 @@ TEST_F(Ctl, DescribeAndGraphShowAResource) {
   for (const char* part :
        {"resource myweb\n",
         "\nmyweb-server-1 server\n  breaker:        open: start failed 10 times\n",
-        "\nwhat to do\n  when the cause is mended: agentctl reset myweb/myweb-server-1\n",
+        "\nwhat to do\n  when the cause is mended: agentctl retry myweb/myweb-server-1\n",
         "\nlast events\n  T1  it failed\n"}) {
     EXPECT_NE(out_.find(part), std::string::npos) << part << out_;
   }

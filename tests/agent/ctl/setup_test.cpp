@@ -127,7 +127,7 @@ TEST_F(CtlSetup, a_token_is_printed_and_its_secret_told_to_nobody) {
            members { id: 1 name: "node1" address: "192.0.2.11" voter: true })pb");
   view.mutable_members(0)->set_key(generate_keys().public_key);
   script("POST /v1/site/invite", view);
-  ASSERT_EQ(run({"host", "invite", "node2", "--for", "15m"}), exit_done) << err_;
+  ASSERT_EQ(run({"host", "invite", "node2", "--ttl", "15m"}), exit_done) << err_;
   std::string error;
   const auto token = decode_token(out_, error);
   ASSERT_TRUE(token) << error;

@@ -117,7 +117,7 @@ TEST_F(GuestsTest, AConsoleIsOnePersonsUntilAnotherTakesIt) {
             "ls\r");
   const auto refused = say({});
   EXPECT_EQ(refused.status, 409);
-  EXPECT_NE(refused.body.find("agentctl console --take site-app-1"), std::string::npos);
+  EXPECT_NE(refused.body.find("agentctl console --force site-app-1"), std::string::npos);
   const auto other =
       read<api::ConsoleView>(say(test::make<api::ConsoleRequest>("", "", true, false)));
   EXPECT_EQ(say(test::make<api::ConsoleRequest>(mine.session(), "x", false, false)).status, 409)

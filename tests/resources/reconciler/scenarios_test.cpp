@@ -81,7 +81,7 @@ class Story {
       set_broken(command, true);
     else if (verb == "mend")
       set_broken(command, false);
-    else if (verb == "reset")
+    else if (verb == "retry")
       return reset(command);
     else if (verb == "abandon")
       return abandon({command.words.at(0)});
@@ -481,7 +481,7 @@ class Story {
     }
   }
 
-  // reset RESOURCE [INSTANCE]
+  // retry RESOURCE [INSTANCE]
   std::string reset(const Command& c) {
     const InstanceName only{c.words.size() > 1 ? c.words.at(1) : ""};
     std::string text;

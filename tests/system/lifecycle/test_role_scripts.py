@@ -103,7 +103,7 @@ def test_a_start_that_always_fails_opens_the_breaker_which_is_told_and_kept(site
     assert said["state"] == "failed"
     assert said["reason"].startswith(
         f"the breaker of sick is open: start failed {TRIES} times: exit status 3: the safe is locked"), said["reason"]
-    assert said["reason"].endswith("agentctl reset shop/shop-sick-1")
+    assert said["reason"].endswith("agentctl retry shop/shop-sick-1")
     sick = inside(site, "shop-sick-1")
     site.restart_agent(sick.host, signal.SIGKILL)  # It had counted; what it knew is gone.
     site.leader()
@@ -118,7 +118,7 @@ def test_a_start_that_always_fails_opens_the_breaker_which_is_told_and_kept(site
 def test_reset_has_it_tried_again_and_it_heals(site):
     sick = inside(site, "shop-sick-1")
     assert sick.shell("touch /data/key")[0] == 0
-    assert "reset" in site.agentctl(site.host(1), "reset", "shop/shop-sick-1")
+    assert "reset" in site.agentctl(site.host(1), "retry", "shop/shop-sick-1")
     wait_to_run(site, "shop-sick-1")
     assert row(site, "shop-sick-1")["reason"] in ("", "fresh disk")
     assert len(read(sick, "/data/tries")) == TRIES + 1

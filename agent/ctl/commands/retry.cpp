@@ -1,4 +1,4 @@
-// agentctl reset NAME[/INSTANCE]: retries failed services now, from the first step of the restart
+// agentctl retry NAME[/INSTANCE]: retries failed services now, from the first step of the restart
 // policy.
 #include "agent/ctl/api_client.hpp"
 #include "agent/ctl/output/format.hpp"
@@ -22,8 +22,8 @@ std::vector<Option> declare_reset(std::string& name) {
 }
 
 const Registration reset_subcommand(
-    {180, "reset", "try again what has failed: closes its breakers, ends its waiting",
-     "agentctl reset myweb/myweb-server-1"},
+    {180, "retry", "try again what has failed: closes its breakers, ends its waiting",
+     "agentctl retry myweb/myweb-server-1"},
     declare_reset, run_reset);
 
 }  // namespace

@@ -1,6 +1,6 @@
-// agentctl backup [FILE]: exports the catalog, including secrets and the list of hosts.
+// agentctl catalog export [FILE]: exports the catalog, including secrets and the list of hosts.
 //
-// agentctl restore FILE: imports it into this or another cluster. The import is one atomic apply
+// agentctl catalog import FILE: imports it into this or another cluster. The import is one atomic apply
 // unless it is too large for one request. The disks of VMs are not included.
 
 #include <set>
@@ -88,7 +88,7 @@ int run_backup(Context& context, const BackupOptions& options) {
   if (options.file.empty() || options.file == "-") {
     if (context.live) {
       throw Refusal{exit_usage, "it has all secrets in clear, and would be shown on this terminal",
-                    "name a file: agentctl backup FILE"};
+                    "name a file: agentctl catalog export FILE"};
     }
     context.out << text;
     return exit_done;
@@ -110,7 +110,7 @@ int run_restore(Context& context, const BackupOptions& options) {
     error = "is no backup that this version knows";
   if (!error.empty()) {
     throw Refusal{exit_failed, options.file + ": " + error + "; nothing was changed",
-                  "such a file is made by: agentctl backup FILE"};
+                  "such a file is made by: agentctl catalog export FILE"};
   }
   if (declared->resources.empty()) {
     context.err << options.file << ": declares no resource; there is nothing to restore\n";
@@ -132,7 +132,7 @@ int run_restore(Context& context, const BackupOptions& options) {
     parts[i].new_disks = options.new_disks;
     try {
       auto [answer, goals] = store_declarations(context, options, std::move(parts[i]),
-                                                "restore --yes " + quote_argument(options.file));
+                                                "catalog import --yes " + quote_argument(options.file));
       api::append(*all.answer.mutable_changes(), answer.changes());
       api::append(*all.answer.mutable_warnings(), answer.warnings());
       all.goals.merge(goals);
@@ -152,9 +152,12 @@ std::vector<Option> declare_backup(BackupOptions& options) {
   return {Option("FILE", &options.file, "of mode 0600; without it standard output")};
 }
 
+const Registration catalog_group({210, "catalog", "export or import the catalog",
+                                  "agentctl catalog export catalog.json"});
+
 const Registration backup_subcommand(
-    {210, "backup", "as root: save all that is declared, secrets included, in a file",
-     "agentctl backup /root/site.backup"},
+    {10, "catalog export", "as root: save all that is declared, secrets included, in a file",
+     "agentctl catalog export /root/site.backup"},
     declare_backup, run_backup);
 
 std::vector<Option> declare_restore(BackupOptions& options) {
@@ -162,9 +165,9 @@ std::vector<Option> declare_restore(BackupOptions& options) {
           new_disks_option(options.new_disks), no_wait_option(options), timeout_option(options)};
 }
 
-const Registration restore_subcommand({220, "restore",
+const Registration restore_subcommand({20, "catalog import",
                                        "declare again what a backup has; other resources stay",
-                                       "agentctl restore /root/site.backup"},
+                                       "agentctl catalog import /root/site.backup"},
                                       declare_restore, run_restore);
 
 }  // namespace
