@@ -29,36 +29,36 @@ RESOURCE = "myweb"
 DATABASE = "myweb-database-1"
 PAGE = "http://10.77.1.10/"  # The balancer's address in the manifest.
 UP_SECONDS = 180  # For four machines to boot and be configured under emulation, on two slow cores.
-HEAL_SECONDS = 180
+RECOVERY_SECONDS = 180
 
 
-class Narrator:
+class Reporter:
     """Says what happens, in plain words, each line with the seconds since the story began."""
 
     def __init__(self, stream):
         self.stream = stream
-        self._colour = stream.isatty() and "NO_COLOR" not in os.environ
+        self._color = stream.isatty() and "NO_COLOR" not in os.environ
         self._start = time.monotonic()
 
-    def _paint(self, code, text):
-        return f"\033[{code}m{text}\033[0m" if self._colour else text
+    def _colorize(self, code, text):
+        return f"\033[{code}m{text}\033[0m" if self._color else text
 
-    def chapter(self, text):
+    def heading(self, text):
         """What is about to happen, and why."""
-        print(f"\n{self._paint('1', text)}", file=self.stream, flush=True)
+        print(f"\n{self._colorize('1', text)}", file=self.stream, flush=True)
 
-    def say(self, text, mark="   "):
+    def info(self, text, mark="   "):
         """Something that happened."""
         seconds = f"{time.monotonic() - self._start:7.1f} s"
-        print(f"{self._paint('2', seconds)} {mark} {text}", file=self.stream, flush=True)
+        print(f"{self._colorize('2', seconds)} {mark} {text}", file=self.stream, flush=True)
 
-    def good(self, text):
+    def success(self, text):
         """Something that was hoped for."""
-        self.say(text, self._paint("32", "ok "))
+        self.info(text, self._colorize("32", "ok "))
 
-    def bad(self, text):
+    def failure(self, text):
         """Something that was not."""
-        self.say(text, self._paint("31", "no "))
+        self.info(text, self._colorize("31", "no "))
 
     def show(self, text):
         """What a command or a page said, word for word."""
@@ -68,15 +68,15 @@ class Narrator:
 
 # Before the enclosure: what needs the network and stays for the next run.
 
-def prepare(tell):
+def prepare(reporter):
     """Builds the programs and the images; a second time this takes a moment."""
-    tell.chapter("Building agentd and agentctl, and the guest images (the first time: about 7 minutes)")
-    out = sys.stderr if tell.stream is sys.stderr else sys.stdout
+    reporter.heading("Building agentd and agentctl, and the guest images (the first time: about 7 minutes)")
+    out = sys.stderr if reporter.stream is sys.stderr else sys.stdout
     for command in (["cmake", "--preset", "release", "--log-level=WARNING"],
                     ["ninja", "-C", "build", "agentd", "cierzo-guard", "agentctl"],
                     [str(REPOSITORY / "resources" / "images" / "build"), str(IMAGES)]):
         subprocess.run(command, cwd=REPOSITORY, stdout=out, stdin=subprocess.DEVNULL, check=True)
-    tell.good("programs are in build/bin, images in build/images")
+    reporter.success("programs are in build/bin, images in build/images")
 
 
 # Inside.
@@ -121,111 +121,111 @@ def seconds_of(text):
     return datetime.datetime.fromisoformat(text.replace("Z", "+00:00")).timestamp()
 
 
-class Story:
+class Demo:
     """The steps, in order; `result` is what --output json prints."""
 
-    def __init__(self, site, tell):
-        self.site, self.tell = site, tell
+    def __init__(self, cluster, reporter):
+        self.cluster, self.reporter = cluster, reporter
         self.result = {"served": False}
-        self._told = {}  # Instance -> what was last said of it.
+        self._reported = {}  # Instance -> what was last said of it.
 
     def _follow(self, status):
         """Says what has changed in the instances since the last look."""
         for name, instance in instances(status).items():
             now = (instance["state"], instance["host"], instance["health"])
-            before = self._told.get(name)
+            before = self._reported.get(name)
             if now == before:
                 continue
-            self._told[name] = now
+            self._reported[name] = now
             if before is None or now[:2] != before[:2]:
                 where = f" on {instance['host']}" if instance["host"] else ""
                 why = f" ({instance['reason']})" if instance["reason"] else ""
-                self.tell.say(f"{name}: {instance['state']}{where}{why}")
+                self.reporter.info(f"{name}: {instance['state']}{where}{why}")
 
     def _running(self):
         """Follows along; true when the resource runs."""
-        status = self.site.status()
+        status = self.cluster.status()
         self._follow(status)
         return resource_state(status) == "running" and status
 
     def _status_table(self):
-        leader = self.site.leader()
-        self.tell.say(f"$ agentctl status                    (asked on {leader.name})")
-        self.tell.show(self.site.agentctl(leader, "status"))
+        leader = self.cluster.leader()
+        self.reporter.info(f"$ agentctl status                    (asked on {leader.name})")
+        self.reporter.show(self.cluster.agentctl(leader, "status"))
 
     def bring_up(self):
         """Three hosts, a leader."""
         how = {"kvm": "KVM", "qemu": "QEMU's emulation: no guest boots under KVM here"}
-        self.tell.chapter("A site of three hosts: node1, node2, node3")
-        self.tell.good("each has a network, mounts, processes and a libvirtd of its own; guests "
-                       f"run under {how[self.site.virtualization]}")
-        self.site.start_agents()
-        self.tell.say("an agent (agentd) starts on each; they elect a leader")
-        self.tell.good(f"{self.site.leader().name} leads")
+        self.reporter.heading("A site of three hosts: node1, node2, node3")
+        self.reporter.success("each has a network, mounts, processes and a libvirtd of its own; guests "
+                       f"run under {how[self.cluster.virtualization]}")
+        self.cluster.start_agents()
+        self.reporter.info("an agent (agentd) starts on each; they elect a leader")
+        self.reporter.success(f"{self.cluster.leader().name} leads")
         # The VMs are spread over several hosts only if those hosts are online at apply time.
-        self.site.wait_until(
-            lambda: {host["state"] for host in self.site.status()["hosts"]} == {"online"}, 30,
+        self.cluster.wait_until(
+            lambda: {host["state"] for host in self.cluster.status()["hosts"]} == {"online"}, 30,
             "all hosts are online")
 
     def apply(self):
         """The manifest becomes a running web site."""
-        self.tell.chapter(f"Applying {MANIFEST}: a balancer, two web servers and a database")
-        self.tell.show((REPOSITORY / MANIFEST).read_text(encoding="utf-8"))
+        self.reporter.heading(f"Applying {MANIFEST}: a balancer, two web servers and a database")
+        self.reporter.show((REPOSITORY / MANIFEST).read_text(encoding="utf-8"))
         applied_at = time.monotonic()
-        self.site.agentctl(self.site.leader(), "apply", "--no-wait", MANIFEST)
-        self.tell.say("stored by a majority; the leader starts machines and configures them")
-        self.site.wait_until(self._running, UP_SECONDS, f"{RESOURCE} runs", poll=0.3)
-        page = self.site.wait_until(served, 30, "the page is served", poll=0.2)
+        self.cluster.agentctl(self.cluster.leader(), "apply", "--no-wait", MANIFEST)
+        self.reporter.info("stored by a majority; the leader starts machines and configures them")
+        self.cluster.wait_until(self._running, UP_SECONDS, f"{RESOURCE} runs", poll=0.3)
+        page = self.cluster.wait_until(served, 30, "the page is served", poll=0.2)
         self.result["served"] = True
         self.result["first_served_s"] = round(time.monotonic() - applied_at, 3)
-        self.tell.good(f"{PAGE} answers, {self.result['first_served_s']:.1f} s after apply; "
+        self.reporter.success(f"{PAGE} answers, {self.result['first_served_s']:.1f} s after apply; "
                        "all three tiers took part:")
-        self.tell.show(page)
+        self.reporter.show(page)
         self._status_table()
 
     def move_leadership_off_the_database_host(self):
         """Makes sure that the leader runs at least one VM, but not the database."""
-        rows = instances(self.site.status())
+        rows = instances(self.cluster.status())
         database_host = rows[DATABASE]["host"]
         candidates = {row["host"] for row in rows.values()} - {database_host}
         self.result["database_host"] = database_host
-        self.tell.chapter("Choosing a host to fail: one that does not run the database")
-        self.tell.say(f"The database is stateful, and its only disk is on {database_host}.")
-        self.tell.say(f"If {database_host} failed, the database would wait for it instead of "
+        self.reporter.heading("Choosing a host to fail: one that does not run the database")
+        self.reporter.info(f"The database is stateful, and its only disk is on {database_host}.")
+        self.reporter.info(f"If {database_host} failed, the database would wait for it instead of "
                       "starting on an empty disk.")
         if not candidates:
             raise RuntimeError(f"all VMs run on {database_host}, so no failover can be shown")
-        leader = self.site.leader()
+        leader = self.cluster.leader()
         if leader.name not in candidates:
-            self.tell.say(f"$ agentctl leader handover {min(candidates)}")
-            self.tell.show(self.site.agentctl(leader, "leader", "handover", min(candidates)))
-        self.site.wait_until(lambda: resource_state(self.site.status()) == "running", 30,
+            self.reporter.info(f"$ agentctl leader handover {min(candidates)}")
+            self.reporter.show(self.cluster.agentctl(leader, "leader", "handover", min(candidates)))
+        self.cluster.wait_until(lambda: resource_state(self.cluster.status()) == "running", 30,
                              f"the leader reports {RESOURCE} as running")
 
-    def cut_the_leader(self):
+    def power_off_leader(self):
         """Power off the host that leads; measure how the site heals."""
-        visits = [visit_count(self.site.wait_until(served, 30, "the page is served", poll=0.2))]
-        before = self.site.status()
-        leader = self.site.host(before["leader"]["name"])
+        visits = [visit_count(self.cluster.wait_until(served, 30, "the page is served", poll=0.2))]
+        before = self.cluster.status()
+        leader = self.cluster.host(before["leader"]["name"])
         lost = sorted(name for name, instance in instances(before).items()
                       if instance["host"] == leader.name)
         self.result["leader_before"] = leader.name
-        self.tell.chapter(f"Cutting the power of {leader.name}: it leads, and it runs "
+        self.reporter.heading(f"Cutting the power of {leader.name}: it leads, and it runs "
                           f"{', '.join(lost) or 'no machine'}")
         cut_time = time.time()  # Before the cut: every duration counts a little too much, not less.
         cut_at = leader.power_cut()
-        self.tell.say(f"{leader.name}: link down, then every process killed")
+        self.reporter.info(f"{leader.name}: link down, then every process killed")
 
         def successor():
-            now = self.site.status().get("leader")
+            now = self.cluster.status().get("leader")
             return now and now["name"] != leader.name and now["name"]
-        after = self.site.wait_until(successor, 30, "another host leads", poll=0.02)
+        after = self.cluster.wait_until(successor, 30, "another host leads", poll=0.02)
         self.result["leader_after"] = after
-        self.tell.good(f"{after} leads now")
+        self.reporter.success(f"{after} leads now")
 
         last_failure, first_success = cut_at, None
 
-        def healed():
+        def recovered():
             nonlocal last_failure, first_success
             page = served()
             now = time.monotonic()
@@ -235,19 +235,19 @@ class Story:
                 last_failure, first_success = now, None
             elif first_success is None:
                 first_success = now
-                self.tell.good("the page is served")
-            status = self.site.status()
+                self.reporter.success("the page is served")
+            status = self.cluster.status()
             self._follow(status)
             moved = instances(status)
             replaced = all(moved[name]["state"] == "running" and moved[name]["host"] != leader.name
                            for name in lost)
             return page if replaced and resource_state(status) == "running" else None
-        page = self.site.wait_until(healed, HEAL_SECONDS, f"{RESOURCE} runs again", poll=0.2)
+        page = self.cluster.wait_until(recovered, RECOVERY_SECONDS, f"{RESOURCE} runs again", poll=0.2)
         self._measure(cut_time, lost, first_success - cut_at)
-        self.tell.show(page)
+        self.reporter.show(page)
         self._check_visits(visits)
         self._status_table()
-        self.tell.say(f"no leader for {self.result['leaderless_ms']} ms; every replacement ordered "
+        self.reporter.info(f"no leader for {self.result['leaderless_ms']} ms; every replacement ordered "
                       f"within {self.result['replace_issued_ms']} ms; the page served again "
                       f"{self.result['served_again_s']:.1f} s after the power cut")
 
@@ -257,11 +257,11 @@ class Story:
         for earlier, later in zip(visits, visits[1:]):
             if later <= earlier:
                 raise RuntimeError(f"the visit counter went back from {earlier} to {later}")
-        self.tell.good(f"no data was lost: the visit counter rose from {visits[0]} to {visits[-1]}")
+        self.reporter.success(f"no data was lost: the visit counter rose from {visits[0]} to {visits[-1]}")
 
     def _measure(self, cut_time, lost, served_again):
         """Takes the times of the new leader's events: no polling can be as exact."""
-        events = [event for event in self.site.events(self.site.leader())
+        events = [event for event in self.cluster.events(self.cluster.leader())
                   if seconds_of(event["time"]) >= cut_time]
 
         def first(kind, subject, words=""):
@@ -293,10 +293,10 @@ Everything else is agentctl's, for example:
   scale myweb server=1    exec myweb-balancer-1 -- killall nginx"""
 
 
-def play(site, tell):
+def run_prompt(cluster, reporter):
     """A prompt to try things at, until the end of input."""
     import readline  # noqa: F401  pylint: disable=unused-import,import-outside-toplevel  (history)
-    tell.chapter("The site is yours now. Commands:")
+    reporter.heading("The site is yours now. Commands:")
     print(COMMANDS)
     isolated = set()
     while True:
@@ -312,7 +312,7 @@ def play(site, tell):
             if words == ["exit"]:
                 return
             if words:
-                play_command(site, words, isolated)
+                run_prompt_command(cluster, words, isolated)
         except KeyboardInterrupt:
             print()  # It ended the command, not the site.
         except urllib.error.URLError as error:
@@ -323,82 +323,82 @@ def play(site, tell):
             print("there are node1, node2 and node3")
 
 
-def play_command(site, words, isolated):
+def run_prompt_command(cluster, words, isolated):
     """One line of the prompt; `isolated` keeps the names of the hosts that are cut off."""
-    verb, rest = words[0], words[1:]
-    if verb == "page":
+    command, rest = words[0], words[1:]
+    if command == "page":
         print(fetch(), end="")
-    elif verb == "cut" and len(rest) == 1:
-        host = site.host(rest[0])
+    elif command == "cut" and len(rest) == 1:
+        host = cluster.host(rest[0])
         if host.powered:
             host.power_cut()
         isolated.discard(host.name)  # It boots with a new link.
         print(f"{host.name} has no power")
-    elif verb == "boot" and len(rest) == 1:
-        host = site.host(rest[0])
+    elif command == "boot" and len(rest) == 1:
+        host = cluster.host(rest[0])
         if not host.powered:
-            site.boot(host)
-            site.wait_until(lambda: site.status(host), 30, f"the agent of {host.name} answers")
+            cluster.boot(host)
+            cluster.wait_until(lambda: cluster.status(host), 30, f"the agent of {host.name} answers")
         print(f"{host.name} is up")
-    elif verb in ("isolate", "connect", "on") and rest and not site.host(rest[0]).powered:
+    elif command in ("isolate", "connect", "on") and rest and not cluster.host(rest[0]).powered:
         print(f"{rest[0]} has no power; try: boot {rest[0]}")
-    elif verb == "isolate" and len(rest) == 1:
-        host = site.host(rest[0])
-        site.switch.link(host.number, up=False)
+    elif command == "isolate" and len(rest) == 1:
+        host = cluster.host(rest[0])
+        cluster.switch.link(host.number, up=False)
         isolated.add(host.name)
         print(f"{host.name} is cut off. libvirt does not notice a pause by the guard; ps does, "
               f"with state T:\n  on {host.name} ps -o state,comm -C qemu-system-x86")
-    elif verb == "connect" and len(rest) == 1:
-        host = site.host(rest[0])
-        site.switch.link(host.number, up=True)
+    elif command == "connect" and len(rest) == 1:
+        host = cluster.host(rest[0])
+        cluster.switch.link(host.number, up=True)
         isolated.discard(host.name)
         print(f"{host.name} is connected")
-    elif verb == "on" and rest[1:2] == ["agentctl"]:
-        subprocess.run(site.agentctl_command(site.host(rest[0]), *rest[2:]), check=False)
-    elif verb == "on" and len(rest) >= 2:
-        subprocess.run([*site.host(rest[0]).enter, *rest[1:]], check=False)
-    elif verb == "help":
+    elif command == "on" and rest[1:2] == ["agentctl"]:
+        subprocess.run(cluster.agentctl_command(cluster.host(rest[0]), *rest[2:]), check=False)
+    elif command == "on" and len(rest) >= 2:
+        subprocess.run([*cluster.host(rest[0]).enter, *rest[1:]], check=False)
+    elif command == "help":
         print(COMMANDS)
     else:
-        powered = [host for host in site.hosts if host.powered]
+        powered = [host for host in cluster.hosts if host.powered]
         if not powered:
             print("no host has power; try: boot node1")
             return
-        asked = min(powered, key=lambda host: host.name in isolated)
-        subprocess.run(site.agentctl_command(asked, *words), check=False)
+        target = min(powered, key=lambda host: host.name in isolated)
+        subprocess.run(cluster.agentctl_command(target, *words), check=False)
 
 
-def tell_story(options, tell):
+def run_demo(options, reporter):
     """Inside the enclosure: the whole story; the exit status."""
-    story = None
+    demo = None
     try:
-        with Cluster(hosts=3) as site:
-            story = Story(site, tell)
+        with Cluster(hosts=3) as cluster:
+            demo = Demo(cluster, reporter)
             try:
-                story.bring_up()
-                story.apply()
-                story.move_leadership_off_the_database_host()
-                story.cut_the_leader()
+                demo.bring_up()
+                demo.apply()
+                demo.move_leadership_off_the_database_host()
+                demo.power_off_leader()
             except Exception:
-                site.save_logs(BUILD / "logs" / "quickstart")
-                tell.bad("the hosts' logs are in build/logs/quickstart")
+                cluster.save_logs(BUILD / "logs" / "quickstart")
+                reporter.failure("the hosts' logs are in build/logs/quickstart")
                 raise
-            tell.chapter("All of it happened.")
+            reporter.heading("All of it happened.")
             if not options.once:
-                play(site, tell)
-        tell.good("everything is taken down")
+                run_prompt(cluster, reporter)
+        reporter.success("everything is taken down")
         return 0
     except KeyboardInterrupt:
-        tell.say("interrupted; everything is taken down")
+        reporter.info("interrupted; everything is taken down")
         return 130
     except Exception as error:  # pylint: disable=broad-except  (whatever it is, it is told)
-        tell.bad(f"{error}")
-        if story is not None:
-            story.result["error"] = str(error).partition("\n---")[0]  # Without the logs.
+        reporter.failure(f"{error}")
+        if demo is not None:
+            demo.result["error"] = str(error).partition("\n---")[0]  # Without the logs.
         return 1
     finally:
-        if options.output == "json" and story is not None:
-            print(json.dumps(story.result), flush=True)
+        if options.output == "json" and demo is not None:
+            print(json.dumps(demo.result), flush=True)
 
 
 def main():
@@ -410,18 +410,18 @@ def main():
     options = parser.parse_args()
     if options.output == "json" and not options.once:
         parser.error("--output json goes with --once")
-    tell = Narrator(sys.stderr if options.output == "json" else sys.stdout)
+    reporter = Reporter(sys.stderr if options.output == "json" else sys.stdout)
     if not sys.stdin.isatty() and not options.once:
         options.once = True
-        tell.say("no terminal to play at: running once, as with --once")
+        reporter.info("no terminal to play at: running once, as with --once")
     if options.inside:
-        return tell_story(options, tell)
+        return run_demo(options, reporter)
     if os.geteuid() != 0:
         print("quickstart failed: it makes namespaces and virtual machines; run it as root",
               file=sys.stderr)
         return 2
     try:
-        prepare(tell)
+        prepare(reporter)
     except subprocess.CalledProcessError as error:
         print(f"quickstart failed: {' '.join(error.cmd)} ended with {error.returncode}",
               file=sys.stderr)

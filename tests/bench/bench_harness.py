@@ -1,6 +1,6 @@
 """What the benchmarks on the bed share: the enclosure, the site, hypervisors, figures.
 
-A benchmark measures one or more sets of programs (`--programs FOLDER`, repeated) on one site with
+A benchmark measures one or more sets of programs (`--programs DIRECTORY`, repeated) on one site with
 the same virtual machines, turn by turn, so that what else the machine does meets all of them alike.
 The machines live through the change of agents.
 """
@@ -20,7 +20,7 @@ REPOSITORY = pathlib.Path(__file__).resolve().parents[2]
 sys.path.insert(0, str(REPOSITORY / "tests" / "system"))
 
 from harness import enclosure  # noqa: E402  (needs the path above)
-from harness.vms import hypervisors  # noqa: E402,F401  (for the benchmarks)
+from harness.vms import qemu_pids  # noqa: E402,F401  (for the benchmarks)
 from harness.cluster import BUILD, IMAGES, Cluster  # noqa: E402
 
 MANIFEST = REPOSITORY / "manifests" / "examples" / "web.yaml"
@@ -39,8 +39,8 @@ roles:
 def arguments(description):
     """A parser with what every benchmark takes."""
     parser = argparse.ArgumentParser(description=description)
-    parser.add_argument("--programs", action="append", type=pathlib.Path, metavar="FOLDER",
-                        help="a folder with agentd and agentctl (default: build/bin); given again: "
+    parser.add_argument("--programs", action="append", type=pathlib.Path, metavar="DIRECTORY",
+                        help="a directory with agentd and agentctl (default: build/bin); given again: "
                         "measured beside the first, in turns")
     parser.add_argument("--output", choices=("text", "json"), default="text")
     return parser
@@ -71,48 +71,48 @@ def build(programs):
         subprocess.run(command, cwd=REPOSITORY, stdout=sys.stderr, check=True)
 
 
-def plain_resource(folder, count, memory):
-    """A type of machines without services, and a manifest of `count`: (folder of types, file)."""
-    types = folder / "types"
+def plain_resource(directory, count, memory):
+    """A type of machines without services, and a manifest of `count`: (directory of types, file)."""
+    types = directory / "types"
     (types / PLAIN).mkdir(parents=True, exist_ok=True)
     (types / PLAIN / "type.yaml").write_text(PLAIN_TYPE, encoding="utf-8")
-    manifest = folder / f"{PLAIN}.yaml"
+    manifest = directory / f"{PLAIN}.yaml"
     manifest.write_text(f"{PLAIN}:\n  {PLAIN}:\n    ensure: running\n    vm_mem: {memory}\n"
                         f"    server: {{ips: 10.77.2.1-10.77.2.{count}, image: mini.qcow2}}\n",
                         encoding="utf-8")
     return types, manifest
 
 
-def site_up(programs):
+def start_web_cluster(programs):
     """A site of three hosts with the web example running."""
-    site = Cluster(hosts=3, programs=programs)
+    cluster = Cluster(hosts=3, programs=programs)
     try:
-        site.start_agents()
-        site.agentctl(site.leader(), "apply", MANIFEST, seconds=UP_SECONDS)
-        wait_running(site)
+        cluster.start_agents()
+        cluster.agentctl(cluster.leader(), "apply", MANIFEST, seconds=UP_SECONDS)
+        wait_until_running(cluster)
     except BaseException:
-        site.close()
+        cluster.close()
         raise
-    return site
+    return cluster
 
 
-def use_programs(site, programs):
+def use_programs(cluster, programs):
     """Goes on with other agents; the machines notice nothing."""
-    if site.programs != programs:
-        site.programs = programs
-        for host in site.hosts:
+    if cluster.programs != programs:
+        cluster.programs = programs
+        for host in cluster.hosts:
             host.stop("agentd")
-        site.start_agents()
-    wait_running(site)
+        cluster.start_agents()
+    wait_until_running(cluster)
 
 
-def wait_running(site):
+def wait_until_running(cluster):
     """Waits until everything runs and is well."""
     def settled():
-        rows = [row for resource in site.status()["resources"] for row in resource["instances"]]
+        rows = [row for resource in cluster.status()["resources"] for row in resource["instances"]]
         return rows and all(row["state"] == "running" and row["health"] == "passing"
                             for row in rows)
-    site.wait_until(settled, UP_SECONDS, "the site runs")
+    cluster.wait_until(settled, UP_SECONDS, "the site runs")
 
 
 def percentile(values, share):
@@ -126,18 +126,18 @@ def seconds_of(text):
     return datetime.datetime.fromisoformat(text.replace("Z", "+00:00")).timestamp()
 
 
-def say(text):
+def log(text):
     """Progress, on stderr: stdout is the result's."""
     print(text, file=sys.stderr, flush=True)
 
 
-def machine():
+def environment():
     """What the figures were measured on, in one line."""
     load = " ".join(f"{value:.1f}" for value in os.getloadavg())
     return f"{os.cpu_count()} cores, load average {load}"
 
 
-def tell(options, result, lines):
+def print_result(options, result, lines):
     """Prints the result: an object, or lines for people."""
     if options.output == "json":
         print(json.dumps(result, indent=1))
@@ -145,19 +145,19 @@ def tell(options, result, lines):
         print("\n".join(lines))
 
 
-class Parts:
+class Sections:
     """What a benchmark measures, part by part, within `--minutes` in all. What fails or hangs costs its
     own figures alone: there is a result in the end, which says what is lacking and why.
     """
 
     def __init__(self, options, lines):
         """`lines(result)`: for people."""
-        self.result = {"machine": [machine()]}
+        self.result = {"environment": [environment()]}
         self.failed = False
         self._options, self._lines = options, lines
         self._end = time.monotonic() + 60 * options.minutes
-        self._begun, self._told, self._telling = "the site", False, threading.Lock()
-        self._timer = threading.Timer(60 * options.minutes, self._over)
+        self._current, self._printed, self._print_lock = "the site", False, threading.Lock()
+        self._timer = threading.Timer(60 * options.minutes, self._time_out)
         self._timer.daemon = True
         self._timer.start()
 
@@ -167,12 +167,12 @@ class Parts:
     def __exit__(self, *_):
         """Prints the result, whatever came between."""
         self._timer.cancel()
-        with self._telling:
-            if self._told:
+        with self._print_lock:
+            if self._printed:
                 return
-            self._told = True
-            self.result["machine"].append(machine())
-            tell(self._options, self.result, self._lines(self.result))
+            self._printed = True
+            self.result["environment"].append(environment())
+            print_result(self._options, self.result, self._lines(self.result))
             sys.stdout.flush()
 
     def left(self):
@@ -181,23 +181,23 @@ class Parts:
 
     def run(self, name, measure):
         """Keeps what `measure` returns, an object, or why there is nothing."""
-        self._begun = name
-        say(f"== {name}; {self.left() / 60:.0f} min are left")
+        self._current = name
+        log(f"== {name}; {self.left() / 60:.0f} min are left")
         try:
             self.result[name] = measure()
-            say(f"   {self.result[name]}")
+            log(f"   {self.result[name]}")
         except Exception as error:  # Whatever it is, the other parts can do without this one.
-            say(f"   failed: {error}")
-            self._lacks(name, str(error).partition("\n")[0])
+            log(f"   failed: {error}")
+            self._record_problem(name, str(error).partition("\n")[0])
 
-    def _lacks(self, name, why):
+    def _record_problem(self, name, why):
         self.result[name], self.failed = {"problem": why}, True
 
-    def _over(self):
+    def _time_out(self):
         """Ends all of it: where something hangs nothing else would. With us the enclosure goes."""
-        if self._begun not in self.result:
-            self._lacks(self._begun, f"was not done after {self._options.minutes:g} min in all")
-        say(f"   {self._begun}: the time is up")
+        if self._current not in self.result:
+            self._record_problem(self._current, f"was not done after {self._options.minutes:g} min in all")
+        log(f"   {self._current}: the time is up")
         self.__exit__()
         os._exit(int(self.failed))
 

@@ -12,14 +12,14 @@ import bench_harness
 from bench_harness import PLAIN
 
 
-class Watch:
+class StartWatcher:
     """Counts libvirt's lifecycle events of every host of a site."""
 
-    def __init__(self, site):
+    def __init__(self, cluster):
         self.connections = {}
         self._changed = threading.Condition()
         self._started = {}
-        for host in site.hosts:
+        for host in cluster.hosts:
             socket = f"/proc/{host.pid}/root/run/libvirt/libvirt-sock"
             connection = libvirt.open(f"qemu+unix:///system?socket={socket}")
             connection.domainEventRegisterAny(
@@ -32,7 +32,7 @@ class Watch:
                 self._started[domain.name()] = time.monotonic()
                 self._changed.notify_all()
 
-    def forget(self):
+    def reset(self):
         """Before a new turn."""
         with self._changed:
             self._started.clear()
@@ -66,7 +66,7 @@ def description(domain):
     return domain.XMLDesc(libvirt.VIR_DOMAIN_XML_INACTIVE | libvirt.VIR_DOMAIN_XML_MIGRATABLE)
 
 
-def foreign_copy(site, host, text, prefix, image):
+def unmanaged_copy(cluster, host, text, prefix, image):
     """The same under another name and on a fresh disk, without our metadata: XML again."""
     tree = xml.fromstring(text)
     for element in tree.findall("metadata"):
@@ -75,51 +75,51 @@ def foreign_copy(site, host, text, prefix, image):
     tree.find("name").text = name
     tree.find("uuid").text = str(uuid.uuid4())
     source = tree.find("devices/disk/source")
-    disk = site.host(host).folder / f"{name}.qcow2"
-    base = site.images / image
-    site.host(host).run("qemu-img", "create", "-q", "-f", "qcow2", "-b", base, "-F", "qcow2", disk)
+    disk = cluster.host(host).directory / f"{name}.qcow2"
+    base = cluster.images / image
+    cluster.host(host).run("qemu-img", "create", "-q", "-f", "qcow2", "-b", base, "-F", "qcow2", disk)
     source.set("file", str(disk))
     return xml.tostring(tree, encoding="unicode")
 
 
-class Race:
+class StartComparison:
     """The same machines started in several ways, on one site."""
 
-    def __init__(self, site):
-        self.site, self.watch = site, Watch(site)
+    def __init__(self, cluster):
+        self.cluster, self.watch = cluster, StartWatcher(cluster)
 
-    def ours(self, count):
+    def with_cierzo(self, count):
         """Seconds from starting agentctl to the last domain; leaves the machines up."""
-        types, manifest = bench_harness.plain_resource(self.site.folder, count, "96 MiB")
-        command = self.site.agentctl_command(self.site.leader(), "--types", types, "apply",
+        types, manifest = bench_harness.plain_resource(self.cluster.directory, count, "96 MiB")
+        command = self.cluster.agentctl_command(self.cluster.leader(), "--types", types, "apply",
                                              "--no-wait", manifest)
-        self.watch.forget()
+        self.watch.reset()
         began = time.monotonic()
-        self.site.host(1).run(*command[len(self.site.host(1).enter):])
+        self.cluster.host(1).run(*command[len(self.cluster.host(1).enter):])
         return self.watch.last_started(count) - began
 
     def copies(self, prefix):
         """[(host, XML)] of what runs, under other names and with disks of their own."""
-        return [(host, foreign_copy(self.site, host, description(domain), prefix, "mini.qcow2"))
+        return [(host, unmanaged_copy(self.cluster, host, description(domain), prefix, "mini.qcow2"))
                 for host, domain in self.watch.domains()]
 
     def clear(self):
         """Deletes what `ours` has declared."""
-        self.site.agentctl(self.site.leader(), "delete", "--yes", PLAIN, seconds=120)
-        self.gone()
+        self.cluster.agentctl(self.cluster.leader(), "delete", "--yes", PLAIN, seconds=120)
+        self.wait_until_empty()
 
-    def gone(self):
+    def wait_until_empty(self):
         """Waits until no machine is left."""
-        self.site.wait_until(lambda: not self.watch.domains(), 60, "no machine is left")
+        self.cluster.wait_until(lambda: not self.watch.domains(), 60, "no machine is left")
 
     def plain_loop(self, domains):
         """Seconds for a thread each to create `domains`, [(host, XML)]; destroys them again."""
-        self.watch.forget()
+        self.watch.reset()
         with concurrent.futures.ThreadPoolExecutor(len(domains)) as pool:
             began = time.monotonic()
-            made = list(pool.map(
+            created = list(pool.map(
                 lambda one: self.watch.connections[one[0]].createXML(one[1]), domains))
             took = self.watch.last_started(len(domains)) - began
-            list(pool.map(lambda domain: domain.destroy(), made))
-        self.gone()
+            list(pool.map(lambda domain: domain.destroy(), created))
+        self.wait_until_empty()
         return took

@@ -21,26 +21,26 @@ CLIENTS, PEERS = 2379, 2380  # Ports.
 class Etcd:
     """A cluster of three; heartbeat and election timeout in milliseconds."""
 
-    def __init__(self, bed, heartbeat, election):
-        self.bed = bed
+    def __init__(self, cluster, heartbeat, election):
+        self.cluster = cluster
         self.samples = []
         self._timing = [f"--heartbeat-interval={heartbeat}", f"--election-timeout={election}"]
 
     def start(self):
         """Starts every member."""
-        for host in self.bed.hosts:
+        for host in self.cluster.hosts:
             self._start(host)
 
     def stop(self):
         """Ends every member."""
-        for host in self.bed.hosts:
+        for host in self.cluster.hosts:
             host.stop("etcd")
 
     def _start(self, host):
         def url(other, port):
             return f"http://{other.address}:{port}"
-        members = ",".join(f"{other.name}={url(other, PEERS)}" for other in self.bed.hosts)
-        host.start("etcd", "etcd", f"--name={host.name}", f"--data-dir={host.folder}/etcd",
+        members = ",".join(f"{other.name}={url(other, PEERS)}" for other in self.cluster.hosts)
+        host.start("etcd", "etcd", f"--name={host.name}", f"--data-dir={host.directory}/etcd",
                    f"--listen-peer-urls={url(host, PEERS)}",
                    f"--initial-advertise-peer-urls={url(host, PEERS)}",
                    f"--listen-client-urls={url(host, CLIENTS)}",
@@ -57,7 +57,7 @@ class Etcd:
 
     def leader(self):
         """The host that leads, when all three agree and have applied the same; else None."""
-        status = {host: self._status(host) for host in self.bed.hosts}
+        status = {host: self._status(host) for host in self.cluster.hosts}
         agreed = {(row.get("leader"), row["raftTerm"], row["raftAppliedIndex"])
                   for row in status.values()}
         if len(agreed) != 1:
@@ -68,8 +68,8 @@ class Etcd:
     def became_leader(self, since):
         """Milliseconds from `since` to the first "became leader" of a log, or None."""
         found = []
-        for host in self.bed.hosts:
-            for line in (host.folder / "log" / "etcd.log").read_text(encoding="utf-8").splitlines():
+        for host in self.cluster.hosts:
+            for line in (host.directory / "log" / "etcd.log").read_text(encoding="utf-8").splitlines():
                 if "became leader at term" in line:
                     stamp = json.loads(line)["ts"].replace("Z", "+0000")
                     at = datetime.datetime.strptime(stamp, "%Y-%m-%dT%H:%M:%S.%f%z").timestamp()
@@ -79,22 +79,22 @@ class Etcd:
 
     def cut(self):
         """Cuts the power of the leader's host and brings it back."""
-        victim = wait_until(self.leader, 60, "three members agree", logs=self.bed.log_tail)
+        victim = wait_until(self.leader, 60, "three members agree", logs=self.cluster.log_tail)
         since = time.time()
         victim.power_cut()
         self.samples.append(wait_until(lambda: self.became_leader(since), 60, "another leads",
-                                       logs=self.bed.log_tail))
+                                       logs=self.cluster.log_tail))
         victim.power_on()
         self._start(victim)
 
 
 def measure(heartbeat, election, runs):
     """Milliseconds from each power cut to the next leader."""
-    with Hosts(3) as bed:
-        cluster = Etcd(bed, heartbeat, election)
-        cluster.start()
+    with Hosts(3) as cluster:
+        etcd = Etcd(cluster, heartbeat, election)
+        etcd.start()
         for number in range(1, runs + 1):
-            cluster.cut()
-            bench_harness.say(f"  etcd {heartbeat}/{election} {number}/{runs}: "
-                          f"{cluster.samples[-1]:.0f} ms")
-    return cluster.samples
+            etcd.cut()
+            bench_harness.log(f"  etcd {heartbeat}/{election} {number}/{runs}: "
+                          f"{etcd.samples[-1]:.0f} ms")
+    return etcd.samples

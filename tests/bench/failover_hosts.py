@@ -21,11 +21,11 @@ class Hosts:
     """`count` hosts with power and nothing running. `own`: as harness.host.Host takes it."""
 
     def __init__(self, count, own=None):
-        self.folder = enclosure.scratch() / "hosts"
+        self.directory = enclosure.scratch() / "hosts"
         self.switch = Switch()
         self.hosts = []
         for number in range(1, count + 1):
-            self.hosts.append(Host(number, self.folder / f"node{number}", self.switch, own))
+            self.hosts.append(Host(number, self.directory / f"node{number}", self.switch, own))
         for host in self.hosts:
             host.power_on()
 
@@ -37,7 +37,7 @@ class Hosts:
             if host.powered:
                 host.power_cut()
         self.switch.close()
-        shutil.rmtree(self.folder, ignore_errors=True)
+        shutil.rmtree(self.directory, ignore_errors=True)
 
     def named(self, name):
         """The host of this name."""

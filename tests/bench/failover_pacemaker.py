@@ -74,44 +74,44 @@ ORDERED = re.compile(r"Initiating start operation dummy_start_0 (?:locally )?on 
 class Pacemaker:
     """A cluster of three; `totem` is more of that section of corosync.conf."""
 
-    def __init__(self, bed, totem):
-        self.bed = bed
+    def __init__(self, cluster, totem):
+        self.cluster = cluster
         self.samples = []
         self.controllers_lost = 0
         nodes = "".join(f"  node {{\n    name: {host.name}\n    nodeid: {host.number}\n"
-                        f"    ring0_addr: {host.address}\n  }}\n" for host in bed.hosts)
+                        f"    ring0_addr: {host.address}\n  }}\n" for host in cluster.hosts)
         self._text = COROSYNC.format(totem="".join(f"  {line}\n" for line in totem), nodes=nodes)
-        for host in bed.hosts:
+        for host in cluster.hosts:
             self._prepare(host)
 
     def start(self):
         """Starts every node."""
-        for host in self.bed.hosts:
+        for host in self.cluster.hosts:
             self._start(host)
 
     def stop(self):
         """Ends every node in good order."""
         for name in ("pacemakerd", "corosync"):
-            for host in self.bed.hosts:
+            for host in self.cluster.hosts:
                 host.stop(name)
 
     @staticmethod
     def _own(host, path):
-        return host.folder / OWN[path]
+        return host.directory / OWN[path]
 
     def _prepare(self, host):
         (self._own(host, "/etc/corosync") / "corosync.conf").write_text(self._text,
                                                                        encoding="utf-8")
         for path in ("/var/lib/pacemaker", "/var/log/pacemaker"):
-            folder = self._own(host, path)
+            directory = self._own(host, path)
             for part in ("", "cib", "cores", "pengine", "blackbox"):
-                (folder / part).mkdir(exist_ok=True)
-                shutil.chown(folder / part, "hacluster", "haclient")
+                (directory / part).mkdir(exist_ok=True)
+                shutil.chown(directory / part, "hacluster", "haclient")
 
     def _start(self, host):
         host.start("corosync", "corosync", "-f")
         wait_until(lambda: host.run("corosync-cmapctl", "-g", "totem.cluster_name"), 120,
-                   f"corosync answers on {host.name}", logs=self.bed.log_tail)
+                   f"corosync answers on {host.name}", logs=self.cluster.log_tail)
         host.start("pacemakerd", "env", "PCMK_logfacility=none", "pacemakerd")
 
     def _wait(self, condition, seconds, what, poll=0.1):
@@ -119,8 +119,8 @@ class Pacemaker:
 
     def logs(self):
         """The ends of all logs."""
-        text = [self.bed.log_tail()]
-        for host in self.bed.hosts:
+        text = [self.cluster.log_tail()]
+        for host in self.cluster.hosts:
             lines = self._log(host).splitlines()[-30:]
             text.append("\n".join([f"--- {host.name}: pacemaker.log", *lines]))
         return "\n".join(text)
@@ -143,13 +143,13 @@ class Pacemaker:
 
     def declare(self, resources):
         """Declares these and no other resources: XML."""
-        self.bed.hosts[0].run("cibadmin", "--replace", "--scope", "configuration", "--xml-text",
+        self.cluster.hosts[0].run("cibadmin", "--replace", "--scope", "configuration", "--xml-text",
                               CONFIGURATION.format(resources=resources))
 
     def leads(self):
         """A controller has been chosen, and has quorum."""
         return re.search(r'<current_dc present="true"[^>]* with_quorum="true"',
-                         self._status(self.bed.hosts[0]))
+                         self._status(self.cluster.hosts[0]))
 
     @staticmethod
     def _status(host):
@@ -157,12 +157,12 @@ class Pacemaker:
 
     def _online(self):
         return len(re.findall(r'<node name="\w+"[^>]* online="true"[^>]* pending="false"',
-                              self._status(self.bed.hosts[0])))
+                              self._status(self.cluster.hosts[0])))
 
     def _agreed(self):
         """What `_runs_on` says where all say the same; one that has just joined may be behind."""
-        said = {self._runs_on(self._status(host)) for host in self.bed.hosts}
-        return said.pop() if len(said) == 1 else None
+        answers = {self._runs_on(self._status(host)) for host in self.cluster.hosts}
+        return answers.pop() if len(answers) == 1 else None
 
     @staticmethod
     def _runs_on(status):
@@ -176,10 +176,10 @@ class Pacemaker:
         """Cuts the power of the node that runs the resource, and brings it back."""
         self._wait(lambda: self._online() == 3, 120, "three nodes are online")
         # What is still to be done, such as the first monitor, is none of what is measured.
-        self.bed.hosts[0].run("crm_resource", "--wait", "--timeout=25")
+        self.cluster.hosts[0].run("crm_resource", "--wait", "--timeout=25")
         name, controller = self._wait(self._agreed, 60, "all three say where the resource runs")
-        victim = self.bed.named(name)
-        others = [host for host in self.bed.hosts if host is not victim]
+        victim = self.cluster.named(name)
+        others = [host for host in self.cluster.hosts if host is not victim]
         ends = {host.name: self._end_of_log(host) for host in others}
         since = time.time()
         victim.power_cut()
@@ -195,11 +195,11 @@ class Pacemaker:
 
 def measure(totem, runs, name):
     """Milliseconds from each power cut to the order, and how often the controller was cut too."""
-    with Hosts(3, own=OWN) as bed:
-        cluster = Pacemaker(bed, totem)
-        cluster.start()
-        cluster.configure()
+    with Hosts(3, own=OWN) as cluster:
+        pacemaker = Pacemaker(cluster, totem)
+        pacemaker.start()
+        pacemaker.configure()
         for number in range(1, runs + 1):
-            cluster.cut()
-            bench_harness.say(f"  {name} {number}/{runs}: {cluster.samples[-1]:.0f} ms")
-    return cluster.samples, cluster.controllers_lost
+            pacemaker.cut()
+            bench_harness.log(f"  {name} {number}/{runs}: {pacemaker.samples[-1]:.0f} ms")
+    return pacemaker.samples, pacemaker.controllers_lost

@@ -19,7 +19,7 @@ def unit(value, name, digits=None):
 
 def peers(result):
     """The three beside one another."""
-    start, vms, idle, asked = (result.get(name, {}) for name in ("start", "vms", "idle", "asked"))
+    start, vms, idle, asked = (result.get(name, {}) for name in ("start", "vms", "idle", "status"))
     names = ("cierzo", "pacemaker", "etcd")
 
     def costs(key, name, digits):
@@ -30,13 +30,13 @@ def peers(result):
         ["memory that it adds to a host with libvirtd", *costs("added_mb", "MB", 1)],
         ["memory for each host as PSS, program text shared by the three", *costs("pss_mb", "MB", 1)],
         ["CPU for each host while nothing happens, of a core", *costs("cpu_percent", "%", 2)],
-        [f"{vms.get('machines', 'some')} virtual machines declared, the last has started",
+        [f"{vms.get('vms', 'some')} virtual machines declared, the last has started",
          unit(vms.get("cierzo_s"), "s", 2), unit(vms.get("pacemaker_s"), "s", 2), None],
         ["`agentctl status`, `crm_mon -1`", unit(asked.get("agentctl_status_ms"), "ms", 1),
          unit(asked.get("crm_mon_ms"), "ms", 1), None]]
     text = []
     if "loop_s" in vms:
-        text.append(f"A loop that calls libvirt for the same {vms['machines']} machines, a thread each, "
+        text.append(f"A loop that calls libvirt for the same {vms['vms']} machines, a thread each, "
                     f"and has their disks ready, takes {vms['loop_s']:.2f} s.")
     if "libvirtd" in idle:
         text.append("While idle each host runs a virtual machine of Cierzo's and one of Pacemaker's; the "
@@ -100,7 +100,7 @@ def web(result):
         for phase, row in result.items() if "pages" in row])
 
 
-def site(result):
+def cluster(result):
     """The simulated site."""
     rows = [["messages sent / received",
              f"{result['sent_per_s']:,} / {result['received_per_s']:,}"],
@@ -114,9 +114,9 @@ def site(result):
 
 def apply(result):
     """Machines started, beside a plain loop."""
-    return table(["machines", "`agentctl apply`", "a loop over libvirt", "ratio"],
+    return table(["vms", "`agentctl apply`", "a loop over libvirt", "ratio"],
                  [[count, unit(row["apply_s"], "s", 2), unit(row["loop_s"], "s", 2),
-                   f"{row['ratio']:.2f}"] for count, row in result["machines"].items()])
+                   f"{row['ratio']:.2f}"] for count, row in result["vms"].items()])
 
 
 def pauses(result):

@@ -20,13 +20,13 @@ import libvirt_qemu
 import yaml
 
 import bench_harness
-from harness.guest import Machine
+from harness.guest import Vm
 from harness.waiting import wait_until
-from bench_harness import say
-from domains import Watch, description, event_loop, foreign_copy
+from bench_harness import log
+from domains import StartWatcher, description, event_loop, unmanaged_copy
 
 SECONDS = 300  # Longer than anything here takes: emulated guests on busy cores.
-PATIENCE = 20  # Of a visitor, for one page.
+TIMEOUT = 20  # Of a visitor, for one page.
 BALANCER, DATABASE = "10.77.1.10", "10.77.1.20"
 SERVERS = [f"10.77.1.{last}" for last in range(11, 19)]
 SCRIPTS = bench_harness.REPOSITORY / "resources" / "types" / "web"
@@ -34,7 +34,7 @@ SCRIPTS = bench_harness.REPOSITORY / "resources" / "types" / "web"
 
 def visit(address=BALANCER, port=80, path="/"):
     """The lines of a page as a dictionary. OSError or HTTPException: it failed."""
-    connection = http.client.HTTPConnection(address, port, timeout=PATIENCE)
+    connection = http.client.HTTPConnection(address, port, timeout=TIMEOUT)
     try:
         connection.request("GET", path)
         answer = connection.getresponse()
@@ -54,7 +54,7 @@ def is_served():
         return False
 
 
-class Bare(Machine):
+class ManualVm(Vm):
     """A machine without agents, asked through libvirt's own library: nothing is cheaper."""
 
     def __init__(self, connection, text, address):
@@ -82,9 +82,9 @@ class Bare(Machine):
             "CIERZO_ADDRESSES_DATABASE": DATABASE, "CIERZO_NAMES_DATABASE": "database"}
         exports = " ".join(f"{key}={shlex.quote(value)}" for key, value in variables.items())
         text = (SCRIPTS / name).read_text(encoding="utf-8")
-        status, said = self.shell(f"export {exports}; sh -c {shlex.quote(text)}", seconds=SECONDS)
+        status, output = self.shell(f"export {exports}; sh -c {shlex.quote(text)}", seconds=SECONDS)
         if status != 0:
-            raise RuntimeError(f"{name} in {self.name}: {said}")
+            raise RuntimeError(f"{name} in {self.name}: {output}")
 
 
 def by_hand(watch, copies):
@@ -94,7 +94,7 @@ def by_hand(watch, copies):
 
     def make(name):
         host, text = copies[name]
-        return Bare(watch.connections[host], text, addresses[name])
+        return ManualVm(watch.connections[host], text, addresses[name])
     with concurrent.futures.ThreadPoolExecutor(len(addresses)) as pool:
         began = time.monotonic()
         database, *servers, balancer = pool.map(make, addresses)
@@ -108,75 +108,75 @@ def by_hand(watch, copies):
     return took
 
 
-def forget_image(site):
+def evict_image(cluster):
     """Takes the image out of the page cache, and nothing else of this machine."""
-    descriptor = os.open(site.images / "web.qcow2", os.O_RDONLY)
+    descriptor = os.open(cluster.images / "web.qcow2", os.O_RDONLY)
     os.posix_fadvise(descriptor, 0, 0, os.POSIX_FADV_DONTNEED)
     os.close(descriptor)
 
 
-def first_page(site, manifest):
+def first_page(cluster, manifest):
     """Seconds from `apply` until the first page."""
-    command = site.agentctl_command(site.leader(), "apply", "--no-wait", manifest)
+    command = cluster.agentctl_command(cluster.leader(), "apply", "--no-wait", manifest)
     began = time.monotonic()
-    site.host(1).run(*command[len(site.host(1).enter):])
-    site.wait_until(is_served, SECONDS, "the first page", poll=0.05)
+    cluster.host(1).run(*command[len(cluster.host(1).enter):])
+    cluster.wait_until(is_served, SECONDS, "the first page", poll=0.05)
     return time.monotonic() - began
 
 
-class Turns:
+class Comparison:
     """Both ways on one site. What is started by hand is what the agents started at first, which
     also warms up whatever both of them need.
     """
 
-    def __init__(self, site, manifest):
-        self.site, self.manifest, self.watch = site, manifest, Watch(site)
-        first_page(site, manifest)
+    def __init__(self, cluster, manifest):
+        self.cluster, self.manifest, self.watch = cluster, manifest, StartWatcher(cluster)
+        first_page(cluster, manifest)
         self._seen = {domain.name(): (host, description(domain))
                       for host, domain in self.watch.domains()}
         self._delete()
 
     def _delete(self):
-        self.site.agentctl(self.site.leader(), "delete", "--yes", "myweb", seconds=SECONDS)
-        self._gone()
+        self.cluster.agentctl(self.cluster.leader(), "delete", "--yes", "myweb", seconds=SECONDS)
+        self._wait_until_empty()
 
-    def _gone(self):
-        self.site.wait_until(lambda: not self.watch.domains(), SECONDS, "nothing runs")
+    def _wait_until_empty(self):
+        self.cluster.wait_until(lambda: not self.watch.domains(), SECONDS, "nothing runs")
 
     def _by_hand(self):
-        copies = {name: (host, foreign_copy(self.site, host, text, "hand", "web.qcow2"))
+        copies = {name: (host, unmanaged_copy(self.cluster, host, text, "hand", "web.qcow2"))
                   for name, (host, text) in self._seen.items()}
         took = by_hand(self.watch, copies)
-        self._gone()
+        self._wait_until_empty()
         return took
 
-    def _ours(self):
-        took = first_page(self.site, self.manifest)
+    def _with_cierzo(self):
+        took = first_page(self.cluster, self.manifest)
         self._delete()
         return took
 
-    def turn(self, cache):
+    def run_round(self, cache):
         """Seconds by hand, and ours; `cold`: each with the image out of the page cache."""
         times = []
-        for way in (self._by_hand, self._ours):
+        for way in (self._by_hand, self._with_cierzo):
             if cache == "cold":
-                forget_image(self.site)
+                evict_image(self.cluster)
             times.append(way())
-        say(f"  first page, {cache}: by hand {times[0]:.1f} s, apply {times[1]:.1f} s")
+        log(f"  first page, {cache}: by hand {times[0]:.1f} s, apply {times[1]:.1f} s")
         return times
 
 
-def measure(site, manifest, rounds, seconds):
+def measure(cluster, manifest, rounds, seconds):
     """Medians in seconds of so many turns, and the median of each turn's ratio. Of fewer, where another
     would not end within `seconds`: of one at least.
     """
     until = time.monotonic() + seconds
     event_loop()
-    turns, times = Turns(site, manifest), {"cold": [], "warm": []}
+    comparison, times = Comparison(cluster, manifest), {"cold": [], "warm": []}
     for _ in range(rounds):
         began = time.monotonic()
         for cache, taken in times.items():
-            taken.append(turns.turn(cache))
+            taken.append(comparison.run_round(cache))
         if 2 * time.monotonic() - began > until:
             break
     return {"rounds": len(times["warm"]), **{cache: {

@@ -22,19 +22,19 @@ exec env -i container=lxc PATH=/usr/sbin:/usr/bin:/sbin:/bin \\
 class Booted(System):
     """A clean Debian, booted."""
 
-    def __init__(self, folder):
-        super().__init__(folder)
+    def __init__(self, directory):
+        super().__init__(directory)
         # Nothing of it is looked at here, and it takes its time.
         for unit in ("libvirtd.service", "libvirt-guests.service"):
             (self.root / "etc/systemd/system" / unit).symlink_to("/dev/null")
-        with open(folder / "boot.log", "wb") as log:
+        with open(directory / "boot.log", "wb") as log:
             self._process = subprocess.Popen(
                 [*enclosure.NAMESPACES, "--ipc", "--cgroup", "sh", "-c", BOOT, self.root],
                 stdin=subprocess.DEVNULL, stdout=log, stderr=log,
                 preexec_fn=enclosure.die_with_parent)
         self._pid = wait_until(lambda: children_of(self._process.pid), 10, "it boots")[0]
         wait_until(lambda: "active" in self.type("systemctl is-active multi-user.target").split(),
-                   120, "it has booted", logs=(folder / "boot.log").read_text)
+                   120, "it has booted", logs=(directory / "boot.log").read_text)
 
     def type(self, command):
         """What somebody types there, as root: all that it says, whatever it ends with."""

@@ -30,14 +30,14 @@ def package():
 
 
 class System:
-    """A clean Debian in `folder`, with nothing running."""
+    """A clean Debian in `directory`, with nothing running."""
 
-    def __init__(self, folder):
-        self.root = folder / "root"
+    def __init__(self, directory):
+        self.root = directory / "root"
         for part in ("changes", "work", "root"):
-            (folder / part).mkdir(parents=True)
+            (directory / part).mkdir(parents=True)
         subprocess.run(["mount", "-t", "overlay", "overlay", "-o",
-                        f"lowerdir={ROOT},upperdir={folder}/changes,workdir={folder}/work",
+                        f"lowerdir={ROOT},upperdir={directory}/changes,workdir={directory}/work",
                         self.root], check=True)
         for path in ("/dev", "/proc"):
             subprocess.run(["mount", "--rbind", path, f"{self.root}{path}"], check=True)
@@ -64,10 +64,10 @@ class System:
                 if not path.startswith(("var/lib/dpkg", "var/lib/systemd/deb-systemd-helper"))}
 
 
-def clean_host(number, folder, switch, images):
+def clean_host(number, directory, switch, images):
     """A host of the bed that runs on a clean Debian, with the package installed. Powered on."""
-    folder = pathlib.Path(tempfile.mkdtemp(dir=folder))  # Several modules share one enclosure.
-    system = System(folder / f"system{number}")
+    directory = pathlib.Path(tempfile.mkdtemp(dir=directory))  # Several modules share one enclosure.
+    system = System(directory / f"system{number}")
     libvirt = system.root / "etc" / "libvirt"
     uuid = f"00000000-0000-4000-8000-{number:012d}"
     (libvirt / "libvirtd.conf").write_text(LIBVIRTD_CONF.format(uuid=uuid), encoding="utf-8")
@@ -76,7 +76,7 @@ def clean_host(number, folder, switch, images):
     system.install()
     own = {f"/{part}": str(system.root / part) for part in PARTS}
     own["/var/lib/cierzo/images"] = str(images)
-    host = Host(number, folder / f"node{number}", switch, own)
+    host = Host(number, directory / f"node{number}", switch, own)
     power_on(host)
     return host
 

@@ -32,9 +32,9 @@ def test_it_installs_and_its_programs_run(system):
 
 def test_its_units_are_good(system):
     system.install()
-    said = system.run("systemd-analyze", "verify", "--man=no", "agentd.service",
+    output = system.run("systemd-analyze", "verify", "--man=no", "agentd.service",
                       "cierzo-guard.service")
-    assert "agentd" not in said and "cierzo" not in said, said
+    assert "agentd" not in output and "cierzo" not in output, output
 
 
 def test_an_upgrade_keeps_what_the_host_has(system):
@@ -72,8 +72,8 @@ def test_a_purge_keeps_disks_and_identity_unless_told(system):
 
 def test_a_purge_asks_whether_to_remove_them(system):
     used(system)
-    said = system.run("env", "DEBIAN_FRONTEND=teletype", "dpkg", "--purge", "cierzo", text="yes\n")
-    assert "and the disks of its VMs?" in said
+    output = system.run("env", "DEBIAN_FRONTEND=teletype", "dpkg", "--purge", "cierzo", text="yes\n")
+    assert "and the disks of its VMs?" in output
     assert not (system.root / "var/lib/cierzo").exists()
 
 

@@ -1,5 +1,5 @@
 """Three machines with nothing but the package become a site. systemd is not there: the test runs
-what the units run. What the site then does is typed by test_tutorial.py.
+what the units run. What the site then does is typed by test_getting_started.py.
 """
 
 import json
@@ -20,11 +20,11 @@ from clean import clean_host, start_units, unit_command
 def clean_hosts():
     """Three clean hosts on a switch."""
     switch = Switch()
-    made = []
+    created = []
     for number in (1, 2, 3):
-        made.append(clean_host(number, enclosure.scratch(), switch, IMAGES))
-    yield made
-    for host in made:
+        created.append(clean_host(number, enclosure.scratch(), switch, IMAGES))
+    yield created
+    for host in created:
         host.power_cut()
     switch.close()
 
@@ -37,7 +37,7 @@ def agentctl(host, *words, text=None):
     return done.stdout
 
 
-def emulated(host):
+def set_virtualization(host):
     """This machine may have a /dev/kvm that boots nothing; its administrator would say so."""
     kind = virtualization.probe(IMAGES, CACHE / "virtualization.json")
     host.run("sh", "-c", f"echo 'virtualization: {kind}' >>/etc/cierzo/agentd.yaml")
@@ -52,17 +52,17 @@ def rows(host):
 def test_systemd_is_told_that_it_runs(hosts):
     first = hosts[0]
     agentctl(first, "site", "init")
-    emulated(first)
+    set_virtualization(first)
     path = enclosure.scratch() / "notify"
-    with socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM) as told:
-        told.bind(str(path))
+    with socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM) as notify_socket:
+        notify_socket.bind(str(path))
         os.chmod(path, 0o666)
-        told.settimeout(30)
+        notify_socket.settimeout(30)
         first.start("cierzo-guard", *unit_command(first, "cierzo-guard"))
         first.start("agentd", "env", f"NOTIFY_SOCKET={path}", "WATCHDOG_USEC=200000",
                     *unit_command(first, "agentd"))
-        assert told.recv(100) == b"READY=1"
-        assert [told.recv(100) for _ in range(3)] == [b"WATCHDOG=1"] * 3
+        assert notify_socket.recv(100) == b"READY=1"
+        assert [notify_socket.recv(100) for _ in range(3)] == [b"WATCHDOG=1"] * 3
     wait_until(lambda: rows(first)["node1"]["state"] == "online", 30, "it leads itself")
 
 
@@ -70,14 +70,14 @@ def test_two_more_join_by_a_token_each(hosts):
     first, second, third = hosts
     token = agentctl(first, "host", "invite")
     assert second.name in agentctl(second, "host", "join", "-", text=token)
-    emulated(second)
+    set_virtualization(second)
     start_units(second)
     again = subprocess.run([*third.enter, "agentctl", "host", "join", "-"], input=token,
                            capture_output=True, text=True, check=False)
     assert "used by another host" in again.stderr, "a token lets in one machine"
     token = agentctl(second, "host", "invite", "node3")
     assert third.name in agentctl(third, "host", "join", "-", text=token)
-    emulated(third)
+    set_virtualization(third)
     start_units(third)
     wait_until(lambda: all(row["voter"] and row["state"] == "online" for row in rows(first).values()),
                60, "all three vote", logs=first.log_tail)

@@ -13,14 +13,14 @@ INSTALL = "dpkg -i /srv/cierzo.deb"
 @pytest.fixture(scope="module", name="host")
 def booted_host():
     """A host with the package that is a site by itself."""
-    made = Booted(enclosure.scratch() / "booted")
-    (made.root / "srv/cierzo.deb").write_bytes(package().read_bytes())
-    made.type(INSTALL)
-    assert states(made) == ["inactive", "inactive"], "there is no site yet"
-    said = made.type("agentctl site init --address 127.0.0.1")
-    assert states(made) == ["active", "active"], said
-    yield made
-    made.close()
+    created = Booted(enclosure.scratch() / "booted")
+    (created.root / "srv/cierzo.deb").write_bytes(package().read_bytes())
+    created.type(INSTALL)
+    assert states(created) == ["inactive", "inactive"], "there is no site yet"
+    output = created.type("agentctl site init --address 127.0.0.1")
+    assert states(created) == ["active", "active"], output
+    yield created
+    created.close()
 
 
 def states(host):
@@ -35,8 +35,8 @@ def processes(host):
 
 def test_an_upgrade_renews_both(host):
     before = processes(host)
-    said = host.type(INSTALL)
-    wait_until(lambda: states(host) == ["active", "active"], 10, said)
+    output = host.type(INSTALL)
+    wait_until(lambda: states(host) == ["active", "active"], 10, output)
     assert not set(before) & set(processes(host))
 
 
@@ -48,16 +48,16 @@ def test_an_upgrade_leaves_a_stopped_agent_stopped(host):
 
 
 def test_what_was_removed_runs_again_with_the_package(host):
-    said = host.type("apt-get remove -y cierzo")
-    assert states(host) == ["inactive", "inactive"], said
-    said = host.type(INSTALL)
-    assert states(host) == ["active", "active"], said
+    output = host.type("apt-get remove -y cierzo")
+    assert states(host) == ["inactive", "inactive"], output
+    output = host.type(INSTALL)
+    assert states(host) == ["active", "active"], output
 
 
 def test_a_purge_ends_all_of_it(host):
     host.type("echo cierzo cierzo/purge-state boolean true | debconf-set-selections")
-    said = host.type("apt-get purge -y cierzo")
-    assert host.type("pgrep agentd; pgrep cierzo-guard") == "", said
+    output = host.type("apt-get purge -y cierzo")
+    assert host.type("pgrep agentd; pgrep cierzo-guard") == "", output
     assert host.type("systemctl --failed --no-legend; ls -d /etc/cierzo /var/lib/cierzo /run/cierzo "
-                     "2>/dev/null") == "", said
+                     "2>/dev/null") == "", output
     assert "could not be found" in host.type("systemctl status agentd")

@@ -10,13 +10,13 @@ import pytest
 
 from harness import enclosure
 from harness.waiting import Timeout, wait_until
-from machine import Machine
+from emulated_host import EmulatedHost
 
 BUILD = enclosure.REPOSITORY / "build"
-PATIENCE_S = 1200
+TIMEOUT = 1200
 
 # As docs/howto.md has it, "On one machine"; and times that an emulated host can keep.
-SITE = """
+INIT_CLUSTER = """
 virsh net-autostart default && virsh net-start default
 agentctl site init --no-start --bridge virbr0 --network 192.168.122.0/24 --gateway 192.168.122.1
 echo 'timing: {heartbeat: 500ms, leader_lease: 5s, host_lease: 20s}' >>/etc/cierzo/agentd.yaml
@@ -24,24 +24,24 @@ agentctl site init
 """
 
 
-def cargo(folder):
+def payload(directory):
     """The package and an image, as a file that is a disk there."""
     package = max(BUILD.glob("cierzo_*_amd64.deb"), key=lambda path: path.stat().st_mtime)
-    made = folder / "cargo.tar"
-    subprocess.run(["tar", "-cf", made, "-C", BUILD, package.name, "images/mini.qcow2",
+    archive = directory / "cargo.tar"
+    subprocess.run(["tar", "-cf", archive, "-C", BUILD, package.name, "images/mini.qcow2",
                     "images/mini.qcow2.yaml", "images/boot/vmlinux", "images/boot/mini.cpio"],
                    check=True)
-    return made
+    return archive
 
 
-class Host(Machine):
+class DebianHost(EmulatedHost):
     """The machine with what its administrator asks it."""
 
-    def type(self, script, seconds=PATIENCE_S):
+    def type(self, script, seconds=TIMEOUT):
         """What a script says that must end well."""
-        code, said = self.shell(script, seconds)
-        assert code == 0, f"{script}\n{said}\n{self.log()}"
-        return said.strip()
+        code, output = self.shell(script, seconds)
+        assert code == 0, f"{script}\n{output}\n{self.log()}"
+        return output.strip()
 
     def short(self, command):
         """What a command says that is over at once; RuntimeError where the machine went down."""
@@ -56,7 +56,7 @@ class Host(Machine):
 
     def up(self):
         """Waits until it has booted."""
-        wait_until(lambda: self.short("systemctl is-system-running") == "running", PATIENCE_S,
+        wait_until(lambda: self.short("systemctl is-system-running") == "running", TIMEOUT,
                    "it has booted, and no unit has failed",
                    lambda: self.shell("systemctl --failed; systemctl list-jobs")[1])
 
@@ -64,8 +64,8 @@ class Host(Machine):
 @pytest.fixture(scope="module", name="host")
 def booted_host():
     """Booted, with nothing of ours."""
-    folder = pathlib.Path(enclosure.scratch())
-    host = Host(BUILD / "host", folder, cargo(folder))
+    directory = pathlib.Path(enclosure.scratch())
+    host = DebianHost(BUILD / "host", directory, payload(directory))
     host.up()
     yield host
     host.process.kill()
@@ -82,7 +82,7 @@ def test_the_package_waits_for_a_site(host):
 
 
 def test_systemd_starts_a_site(host):
-    host.type(SITE)
+    host.type(INIT_CLUSTER)
     assert host.type("systemctl is-active agentd cierzo-guard").split() == ["active"] * 2
-    wait_until(lambda: "leader: node1" in host.shell("agentctl status")[1], PATIENCE_S, "it leads",
+    wait_until(lambda: "leader: node1" in host.shell("agentctl status")[1], TIMEOUT, "it leads",
                host.log)

@@ -15,14 +15,14 @@ from harness.fixtures import TYPES  # noqa: E402
 from harness.cluster import Cluster  # noqa: E402
 
 
-@pytest.fixture(scope="session", name="site")
-def made_site(tmp_path_factory):
+@pytest.fixture(scope="session", name="cluster")
+def cluster_with_hook(tmp_path_factory):
     """Three hosts with their agents, whose hooks write down what they are told; one for all tests."""
     hooks = tmp_path_factory.mktemp("hooks.d")
     hook = hooks / "write-down"
-    hook.write_text(f"#!/bin/sh\ncat >>{hooks}/told\n", encoding="utf-8")
+    hook.write_text(f"#!/bin/sh\ncat >>{hooks}/received\n", encoding="utf-8")
     hook.chmod(0o755)
-    with Cluster(types=[TYPES, HERE / "types"], settings=f"hooks: {hooks}") as site:
-        site.hooks = hooks
-        site.start_agents()
-        yield site
+    with Cluster(types=[TYPES, HERE / "types"], settings=f"hooks: {hooks}") as cluster:
+        cluster.hooks = hooks
+        cluster.start_agents()
+        yield cluster

@@ -11,26 +11,26 @@ from selenium.webdriver.common.by import By
 from selenium.webdriver.common.keys import Keys
 
 from harness.cluster import BUILD
-from harness.samples import apply, gone, manifest, settled
+from harness.samples import apply, wait_until_deleted, manifest, wait_for_state
 from browser import open_browser
-from door import Door
+from port_forward import PortForward
 
-PICTURES = BUILD / "monitoring"
+SCREENSHOTS = BUILD / "monitoring"
 
 
 class Page:
     """The page of a host in a browser of its own."""
 
-    def __init__(self, site, host):
-        self.site, self.host = site, host
-        self._door = Door(host)
+    def __init__(self, cluster, host):
+        self.cluster, self.host = cluster, host
+        self._forward = PortForward(host)
         self.browser = open_browser()
-        self.browser.get(f"http://127.0.0.1:{self._door.port}/")
+        self.browser.get(f"http://127.0.0.1:{self._forward.port}/")
         self.browser.execute_script("window.never_loaded_again = true")
 
     def close(self):
         self.browser.quit()
-        self._door.close()
+        self._forward.close()
 
     def text(self, selector):
         """All that people read there."""
@@ -39,21 +39,21 @@ class Page:
     def shows(self, selector, *words, seconds=60):
         """Waits until all of the words stand there, and takes a picture where one does not."""
         try:
-            self.site.wait_until(lambda: all(word in self.text(selector) for word in words), seconds,
+            self.cluster.wait_until(lambda: all(word in self.text(selector) for word in words), seconds,
                                  f"{selector} says {words}", poll=0.2)
         except AssertionError as error:
-            self.picture("failed")
+            self.screenshot("failed")
             raise AssertionError(f"{self.text('main')}\n{error}") from None
 
-    def picture(self, name):
-        PICTURES.mkdir(exist_ok=True)
-        self.browser.save_screenshot(str(PICTURES / f"{name}.png"))
+    def screenshot(self, name):
+        SCREENSHOTS.mkdir(exist_ok=True)
+        self.browser.save_screenshot(str(SCREENSHOTS / f"{name}.png"))
 
 
 @contextlib.contextmanager
-def page_of(site, host):
+def page_of(cluster, host):
     """The host's page, whose script must not fail, and which must not have been loaded again."""
-    page = Page(site, host)
+    page = Page(cluster, host)
     try:
         yield page
         assert page.browser.execute_script("return window.never_loaded_again")
@@ -65,10 +65,10 @@ def page_of(site, host):
 
 
 @pytest.fixture(scope="module", name="running")
-def with_machines(site):
-    apply(site, site.leader(), manifest("bare", "farm", {"node": "10.77.3.1-10.77.3.3"}))
-    settled(site, "farm", "running")
-    return site
+def cluster_with_vms(cluster):
+    apply(cluster, cluster.leader(), manifest("bare", "farm", {"node": "10.77.3.1-10.77.3.3"}))
+    wait_for_state(cluster, "farm", "running")
+    return cluster
 
 
 def test_the_leader_is_cut_while_the_page_is_open(running):
@@ -77,7 +77,7 @@ def test_the_leader_is_cut_while_the_page_is_open(running):
     with page_of(running, others[0]) as page:
         page.shows("#headline", "All is well")
         page.shows("#facts", leader.name, "leads")
-        page.picture("all-is-well")
+        page.screenshot("all-is-well")
         leader.power_cut()
         try:
             page.shows("#wrong", f"{leader.name} is lost")
@@ -86,13 +86,13 @@ def test_the_leader_is_cut_while_the_page_is_open(running):
             assert new is not leader
             page.shows("#facts", f"{new.name} leads")
             page.shows("#events", f"{new.name} leads in term", f"host {leader.name}: lost")
-            page.picture("a-host-is-lost")
+            page.screenshot("a-host-is-lost")
         finally:
             running.boot(leader)
         page.shows("#headline", "All is well", seconds=120)
-    told = [json.loads(line) for line in (running.hooks / "told").read_text().splitlines()]
-    assert {"elected", "host-lost"} <= {one["event"] for one in told}
-    assert [one["host"] for one in told if one["event"] == "host-lost"] == [leader.name]
+    hook_events = [json.loads(line) for line in (running.hooks / "received").read_text().splitlines()]
+    assert {"elected", "host-lost"} <= {one["event"] for one in hook_events}
+    assert [one["host"] for one in hook_events if one["event"] == "host-lost"] == [leader.name]
 
 
 def test_the_host_of_the_page_is_cut_off(running):
@@ -104,7 +104,7 @@ def test_the_host_of_the_page_is_cut_off(running):
             page.shows("#headline", f"{alone.name} is cut off")
             page.shows("#banners", "hears no leader", "1 of 3 voters reachable")
             page.shows("#hosts", "not seen from here")
-            page.picture("this-host-is-cut-off")
+            page.screenshot("this-host-is-cut-off")
         finally:
             running.switch.link(alone.number, True)
         page.shows("#headline", "All is well", seconds=120)
@@ -117,7 +117,7 @@ def test_the_agent_of_the_page_goes_and_comes_back(running):
         host.stop("agentd", 9)
         page.shows("#headline", f"No connection to {host.name}")
         page.shows("#banners", "This is how things were at")
-        page.picture("the-agent-is-away")
+        page.screenshot("the-agent-is-away")
         running.start_agent(host)
         page.shows("#link", f"live from {host.name}")
         page.shows("#headline", "All is well", seconds=120)
@@ -132,7 +132,7 @@ def test_what_a_guest_says_stays_text(running):
             assert not page.browser.find_elements(By.TAG_NAME, "img")
     finally:
         running.agentctl(running.leader(), "delete", "--yes", "rude")
-        gone(running, "rude")
+        wait_until_deleted(running, "rude")
 
 
 def test_the_keyboard_is_enough(running):
@@ -147,7 +147,7 @@ def test_the_keyboard_is_enough(running):
         name = focused().get_attribute("data-name")
         focused().send_keys(Keys.ENTER)
         page.shows("#details", name, "Address", "10.77.3.")
-        page.picture("details")
+        page.screenshot("details")
         focused().send_keys(Keys.ESCAPE)
         running.wait_until(lambda: not page.text("#details"), 5, "the details are closed")
         assert focused().get_attribute("data-name") == name, "and the keyboard is where it was"

@@ -9,11 +9,11 @@ import urllib.request
 import pytest
 
 from harness.cluster import REPOSITORY
-from harness.samples import apply, gone, manifest, settled
-from door import Door
+from harness.samples import apply, wait_until_deleted, manifest, wait_for_state
+from port_forward import PortForward
 
 RULES = REPOSITORY / "docs" / "monitoring" / "alerts.yaml"
-BOARD = REPOSITORY / "docs" / "monitoring" / "grafana.json"
+DASHBOARD = REPOSITORY / "docs" / "monitoring" / "grafana.json"
 CONFIGURATION = """\
 global: {{scrape_interval: 1s, evaluation_interval: 1s}}
 rule_files: ["{rules}"]
@@ -29,24 +29,24 @@ def get(port, path):
         return answer.read().decode()
 
 
-@pytest.fixture(scope="module", name="doors")
-def made_doors(site):
-    apply(site, site.leader(), manifest("bare", "seen", {"node": "10.77.5.1"}))
-    settled(site, "seen", "running")
-    doors = {host.name: Door(host) for host in site.hosts}
-    yield doors
-    for door in doors.values():
-        door.close()
-    site.agentctl(site.leader(), "delete", "--yes", "seen")
-    gone(site, "seen")
+@pytest.fixture(scope="module", name="forwards")
+def port_forwards(cluster):
+    apply(cluster, cluster.leader(), manifest("bare", "seen", {"node": "10.77.5.1"}))
+    wait_for_state(cluster, "seen", "running")
+    forwards = {host.name: PortForward(host) for host in cluster.hosts}
+    yield forwards
+    for forward in forwards.values():
+        forward.close()
+    cluster.agentctl(cluster.leader(), "delete", "--yes", "seen")
+    wait_until_deleted(cluster, "seen")
 
 
 @pytest.fixture(name="prometheus")
-def running_prometheus(doors, tmp_path):
+def running_prometheus(forwards, tmp_path):
     """The port of a Prometheus that scrapes every host."""
     port = 9091
     file = tmp_path / "prometheus.yml"
-    targets = json.dumps([f"127.0.0.1:{door.port}" for door in doors.values()])
+    targets = json.dumps([f"127.0.0.1:{forward.port}" for forward in forwards.values()])
     file.write_text(CONFIGURATION.format(rules=RULES, targets=targets), encoding="utf-8")
     with open(tmp_path / "log", "wb") as log:
         process = subprocess.Popen(
@@ -57,28 +57,28 @@ def running_prometheus(doors, tmp_path):
     process.wait(timeout=30)
 
 
-def test_prometheus_scrapes_every_agent(site, prometheus):
+def test_prometheus_scrapes_every_agent(cluster, prometheus):
     def value(query):
-        said = json.loads(get(prometheus, "/api/v1/query?query=" + urllib.parse.quote(query)))
-        return [float(row["value"][1]) for row in said["data"]["result"]]
+        output = json.loads(get(prometheus, "/api/v1/query?query=" + urllib.parse.quote(query)))
+        return [float(row["value"][1]) for row in output["data"]["result"]]
 
-    site.wait_until(lambda: value("sum(up)") == [3], 60, "three agents are up")
-    site.wait_until(lambda: value("sum(cierzo_leader)") == [1], 30, "one of them leads")
+    cluster.wait_until(lambda: value("sum(up)") == [3], 60, "three agents are up")
+    cluster.wait_until(lambda: value("sum(cierzo_leader)") == [1], 30, "one of them leads")
     running = 'cierzo_instances{type="bare",role="node",state="running"}'
-    site.wait_until(lambda: value(running), 30, "and tells of the site")
+    cluster.wait_until(lambda: value(running), 30, "and tells of the site")
     groups = json.loads(get(prometheus, "/api/v1/rules"))["data"]["groups"]
     rules = [rule for group in groups for rule in group["rules"]]
     assert len(rules) > 5
     assert value('ALERTS{alertstate="firing"}') == [], "nothing is wrong"
 
 
-def test_rules_and_board_name_what_the_agents_tell(site, doors):
-    told = "\n".join(get(door.port, "/metrics") for door in doors.values())
-    kinds = set(re.findall(r"^# TYPE (\w+)", told, re.MULTILINE))
-    used = set(re.findall(r"\b(?:cierzo|process)_[a-z_]+", RULES.read_text() + BOARD.read_text()))
+def test_rules_and_board_name_what_the_agents_tell(cluster, forwards):
+    metrics = "\n".join(get(forward.port, "/metrics") for forward in forwards.values())
+    kinds = set(re.findall(r"^# TYPE (\w+)", metrics, re.MULTILINE))
+    used = set(re.findall(r"\b(?:cierzo|process)_[a-z_]+", RULES.read_text() + DASHBOARD.read_text()))
     used = {re.sub(r"_(bucket|sum|count)$", "", name) for name in used}
     assert used and used <= kinds, used - kinds
-    leader = doors[site.leader().name]
+    leader = forwards[cluster.leader().name]
     checked = subprocess.run(["promtool", "check", "metrics"], input=get(leader.port, "/metrics"),
                              text=True, capture_output=True, check=False)
     assert checked.returncode == 0, checked.stdout + checked.stderr

@@ -15,20 +15,20 @@ CONFIGURATION = """\
 host: {{id: 1, name: node1}}
 listen: 127.0.0.1:7455
 hosts: [{{id: 1, name: node1, address: "127.0.0.1:7455", key: "{key}"}}]
-secret_key_file: {folder}/secret.key
+secret_key_file: {directory}/secret.key
 hypervisor: test:///default
-images: {folder}
-state: {folder}
-socket: {folder}/agent.sock
-guard: {{require: false, shared_memory: {folder}/guard.shm}}
-hooks: {folder}/hooks.d
-http: {{listen: "0.0.0.0:{port}", certificate: {folder}/certificate.pem, key: {folder}/key.pem{more}}}
+images: {directory}
+state: {directory}
+socket: {directory}/agent.sock
+guard: {{require: false, shared_memory: {directory}/guard.shm}}
+hooks: {directory}/hooks.d
+http: {{listen: "0.0.0.0:{port}", certificate: {directory}/certificate.pem, key: {directory}/key.pem{more}}}
 """
 
 
 @pytest.fixture(name="files")
-def made_files(tmp_path):
-    """The folder of a host with keys, a certificate, tokens, and libvirt's own test hypervisor."""
+def agent_files(tmp_path):
+    """The directory of a host with keys, a certificate, tokens, and libvirt's own test hypervisor."""
     subprocess.run(["openssl", "req", "-x509", "-newkey", "ec", "-pkeyopt",
                     "ec_paramgen_curve:prime256v1", "-nodes", "-subj", "/CN=node1", "-keyout",
                     tmp_path / "key.pem", "-out", tmp_path / "certificate.pem"],
@@ -40,7 +40,7 @@ def made_files(tmp_path):
 
     def write(more):
         file = tmp_path / "agentd.yaml"
-        file.write_text(CONFIGURATION.format(key=key, folder=tmp_path, port=PORT, more=more),
+        file.write_text(CONFIGURATION.format(key=key, directory=tmp_path, port=PORT, more=more),
                         encoding="utf-8")
         return file
     return write

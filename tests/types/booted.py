@@ -17,7 +17,7 @@ ROOT = BUILD / "debian-services" / "root"  # Made by tests/types/debian.
 ADDRESS = "10.9.9.1"
 PATH = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"  # As the agent gives it.
 
-# $1: a folder for what is written; $2: the machine's name. Its part of the control groups is a folder of
+# $1: a directory for what is written; $2: the machine's name. Its part of the control groups is a directory of
 # its own there, which systemd may do with as it likes.
 GROUP = """
 mkdir -p $1/changed $1/work $1/root $1/groups
@@ -36,7 +36,7 @@ ip address add {ADDRESS}/32 dev lo
 mount -t proc proc $root/proc
 mount -t sysfs sysfs $root/sys
 mount -t cgroup2 cgroup2 $root/sys/fs/cgroup
-for folder in run tmp dev; do mount -t tmpfs -o mode=755 tmpfs $root/$folder; done
+for directory in run tmp dev; do mount -t tmpfs -o mode=755 tmpfs $root/$directory; done
 chmod 1777 $root/tmp
 for device in null zero full random urandom tty; do
   touch $root/dev/$device
@@ -58,24 +58,24 @@ class Booted:
 
     def __init__(self, name):
         self.name = name
-        self._folder = enclosure.scratch() / name
-        self._folder.mkdir()
-        with open(self._folder / "console", "wb") as console:
+        self._directory = enclosure.scratch() / name
+        self._directory.mkdir()
+        with open(self._directory / "console", "wb") as console:
             self._process = subprocess.Popen(
-                ["sh", "-c", GROUP, "boot", str(self._folder), name, BOOT], stdin=subprocess.DEVNULL,
+                ["sh", "-c", GROUP, "boot", str(self._directory), name, BOOT], stdin=subprocess.DEVNULL,
                 stdout=console, stderr=console, preexec_fn=enclosure.die_with_parent)
         wait_until(lambda: self.shell("systemctl is-system-running")[1] in ("running", "degraded"), 120,
-                   f"{name} has booted", logs=(self._folder / "console").read_text, poll=0.5)
+                   f"{name} has booted", logs=(self._directory / "console").read_text, poll=0.5)
 
     def close(self):
         """Ends it at once, and removes its control groups."""
         self._process.kill()
         self._process.wait(timeout=30)
-        group = self._folder / "groups" / self.name
+        group = self._directory / "groups" / self.name
 
         def removed():
-            for folder, _, _ in os.walk(group, topdown=False):
-                os.rmdir(folder)
+            for directory, _, _ in os.walk(group, topdown=False):
+                os.rmdir(directory)
             return not group.exists()
         wait_until(removed, 30, f"the processes of {self.name} are gone")
 
@@ -95,20 +95,20 @@ class Booted:
 class Role:
     """A machine in a role of a resource `q`, all of whose machines it is."""
 
-    def __init__(self, machine, kind, name, **attributes):
-        self.machine, self._folder = machine, REPOSITORY / "resources" / "types" / kind
-        declared = yaml.safe_load((self._folder / "type.yaml").read_text(encoding="utf-8"))
+    def __init__(self, guest, kind, name, **attributes):
+        self.guest, self._directory = guest, REPOSITORY / "resources" / "types" / kind
+        declared = yaml.safe_load((self._directory / "type.yaml").read_text(encoding="utf-8"))
         defaults = {key: attribute.get("default", "a secret of 32 characters, and 1")
                     for key, attribute in declared.get("attributes", {}).items()}
         self._variables = {
             "CIERZO_TYPE": kind, "CIERZO_ROLE": name, "CIERZO_RESOURCE": "q",
-            "CIERZO_NAME": machine.name, "CIERZO_ADDRESS": ADDRESS,
+            "CIERZO_NAME": guest.name, "CIERZO_ADDRESS": ADDRESS,
             **{f"CIERZO_ADDRESSES_{role.upper()}": ADDRESS for role in declared["roles"]},
-            **{f"CIERZO_NAMES_{role.upper()}": machine.name for role in declared["roles"]},
+            **{f"CIERZO_NAMES_{role.upper()}": guest.name for role in declared["roles"]},
             **{f"CIERZO_ATTRIBUTE_{key.upper()}": str(value)
                for key, value in {**defaults, **attributes}.items()}}
 
     def run(self, script, **variables):
         """Runs a script of the type: (exit status, what it said)."""
-        text = pathlib.Path(self._folder, script).read_text(encoding="utf-8")
-        return self.machine.shell(text, **{**self._variables, **variables})
+        text = pathlib.Path(self._directory, script).read_text(encoding="utf-8")
+        return self.guest.shell(text, **{**self._variables, **variables})

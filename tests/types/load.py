@@ -12,12 +12,12 @@ class Load:
     A visit fails when it is refused, cut off, answered with an error, or not within 15 s.
     """
 
-    def __init__(self, url, visitors=2):
-        self.url, self.visitors = url, visitors
+    def __init__(self, url, clients=2):
+        self.url, self.clients = url, clients
         self.served, self.failures, self.longest = 0, [], 0.0
         self._lock = threading.Lock()
-        self._over = threading.Event()
-        self._threads = [threading.Thread(target=self._run, daemon=True) for _ in range(visitors)]
+        self._done = threading.Event()
+        self._threads = [threading.Thread(target=self._run, daemon=True) for _ in range(clients)]
 
     def __enter__(self):
         for thread in self._threads:
@@ -25,7 +25,7 @@ class Load:
         return self
 
     def __exit__(self, *_):
-        self._over.set()
+        self._done.set()
         for thread in self._threads:
             thread.join()
 
@@ -34,7 +34,7 @@ class Load:
             answer.read()
 
     def _run(self):
-        while not self._over.wait(0.2):
+        while not self._done.wait(0.2):
             since = time.monotonic()
             failure = None
             try:

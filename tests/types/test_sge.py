@@ -4,7 +4,7 @@ import re
 
 import pytest
 
-from batch import Cluster, Scenarios, made
+from batch import BatchCluster, Scenarios, start_batch_cluster
 
 HOSTS = 2
 MANIFEST = """
@@ -17,7 +17,7 @@ sge:
 """
 
 
-class GridEngine(Cluster):
+class GridEngine(BatchCluster):
     """The cluster, of Grid Engine."""
 
     kind, start = "sge", "compute-start"
@@ -29,9 +29,9 @@ class GridEngine(Cluster):
     def declare(self, compute):
         self.apply(MANIFEST.format(compute=compute))
 
-    def submit(self, word, file, node):
+    def submit(self, job_name, file, node):
         where = f"-q batch@{node}" if node else ""
-        return f"qsub -N {word} {where} -o /dev/null -j y {file}"
+        return f"qsub -N {job_name} {where} -o /dev/null -j y {file}"
 
     def nodes(self):
         """Node -> slots reserved and used, and the letters of its state where there are any."""
@@ -49,9 +49,9 @@ class GridEngine(Cluster):
 
 
 @pytest.fixture(scope="module")
-def queue(site, tmp_path_factory, request):
+def queue(cluster, tmp_path_factory, request):
     """The cluster, both its nodes idle."""
-    yield from made(GridEngine, site, tmp_path_factory.mktemp("queue"), request.config)
+    yield from start_batch_cluster(GridEngine, cluster, tmp_path_factory.mktemp("queue"), request.config)
 
 
 class TestGridEngine(Scenarios):

@@ -2,7 +2,7 @@
 
 import pytest
 
-from batch import Cluster, Scenarios, made
+from batch import BatchCluster, Scenarios, start_batch_cluster
 
 HOSTS = 2
 MANIFEST = """
@@ -15,7 +15,7 @@ slurm:
 """
 
 
-class Slurm(Cluster):
+class Slurm(BatchCluster):
     """The cluster, of Slurm."""
 
     kind, start = "slurm", "start"
@@ -27,9 +27,9 @@ class Slurm(Cluster):
     def declare(self, compute):
         self.apply(MANIFEST.format(compute=compute))
 
-    def submit(self, word, file, node):
+    def submit(self, job_name, file, node):
         where = f"--nodelist={node}" if node else ""
-        return f"sbatch --job-name={word} {where} --output=/dev/null {file}"
+        return f"sbatch --job-name={job_name} {where} --output=/dev/null {file}"
 
     def nodes(self):
         return dict(line.split() for line in self.head("sinfo -h -N -o '%N %t'").splitlines())
@@ -41,20 +41,20 @@ class Slurm(Cluster):
 
     # Slurm writes its queue down within 5 s of a change, of which the last may be written already: so
     # there is another one. What counts is what the disk has.
-    def kept(self):
+    def sync_command(self):
         return ("for job in $(squeue -h -o %i); do scontrol update jobid=$job comment=kept; done; "
                 "until find /var/lib/slurm/slurmctld/job_state -newer /tmp/sent | grep -q .; "
                 "do sleep 1; done")
 
     def attributes(self):  # The key was made up: what the machine itself was given.
-        key = self.machine("head").shell("cat /etc/munge/munge.key")[1]
+        key = self.vm("head").shell("cat /etc/munge/munge.key")[1]
         return {"CIERZO_ATTRIBUTE_MUNGE_KEY": key, "CIERZO_ATTRIBUTE_NODE_CPUS": "1"}
 
 
 @pytest.fixture(scope="module")
-def queue(site, tmp_path_factory, request):
+def queue(cluster, tmp_path_factory, request):
     """The cluster, both its nodes idle."""
-    yield from made(Slurm, site, tmp_path_factory.mktemp("queue"), request.config)
+    yield from start_batch_cluster(Slurm, cluster, tmp_path_factory.mktemp("queue"), request.config)
 
 
 class TestSlurm(Scenarios):

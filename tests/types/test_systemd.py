@@ -12,17 +12,17 @@ from booted import ADDRESS, Booted, Role
 GRID_ENGINE = "export SGE_ROOT=/var/lib/gridengine SGE_CELL=default PATH=/usr/lib/gridengine:$PATH;"
 
 
-@pytest.fixture(scope="module", name="machine")
+@pytest.fixture(scope="module", name="guest")
 def booted():
     """One machine for all of them."""
-    made = Booted("q-head-1")
-    yield made
-    made.close()
+    created = Booted("q-head-1")
+    yield created
+    created.close()
 
 
-def said(machine, command):
+def output_of(guest, command):
     """What a command prints, which must succeed."""
-    status, text = machine.shell(command)
+    status, text = guest.shell(command)
     assert status == 0, f"{command}: exit {status}: {text}"
     return text
 
@@ -32,32 +32,32 @@ def serves(role, start, check):
     assert role.run(start) == (0, "")
     assert role.run(check) == (0, "")
     units = "systemctl show -p Id,InvocationID --type=service '*'"
-    before = said(role.machine, units)
+    before = output_of(role.guest, units)
     assert role.run(start) == (0, "")
-    assert said(role.machine, units) == before
+    assert output_of(role.guest, units) == before
 
 
-def test_data_that_the_images_redis_has_is_there_when_it_serves(machine):
-    said(machine, "systemctl start redis-server && redis-cli set goods 5 && redis-cli save")
-    serves(Role(machine, "web", "database"), "database-start", "database-check")
-    assert said(machine, "redis-cli get goods") == "5"
+def test_data_that_the_images_redis_has_is_there_when_it_serves(guest):
+    output_of(guest, "systemctl start redis-server && redis-cli set goods 5 && redis-cli save")
+    serves(Role(guest, "web", "database"), "database-start", "database-check")
+    assert output_of(guest, "redis-cli get goods") == "5"
 
 
-def test_a_web_site_is_served_and_stopped(machine):
+def test_a_web_site_is_served_and_stopped(guest):
     """There is neither curl nor wget."""
-    tiers = {name: Role(machine, "web", name) for name in ("database", "server", "balancer")}
+    tiers = {name: Role(guest, "web", name) for name in ("database", "server", "balancer")}
     for name, role in tiers.items():
         serves(role, f"{name}-start", f"{name}-check")
-    page = said(machine, "busybox wget -q -O - http://127.0.0.1/")
+    page = output_of(guest, "busybox wget -q -O - http://127.0.0.1/")
     assert re.search(r"^database: q-head-1, visit \d+$", page, re.MULTILINE), page
     for hangs, port in ((False, 8081), (True, 8082)):
-        master = said(machine, "cat /run/nginx.pid")
+        master = output_of(guest, "cat /run/nginx.pid")
         if hangs:
-            said(machine, f"kill -STOP {master}")
-        changed = Role(machine, "web", "balancer", application_port=str(port))
+            output_of(guest, f"kill -STOP {master}")
+        changed = Role(guest, "web", "balancer", application_port=str(port))
         assert changed.run("balancer-start") == (0, "")
-        assert (said(machine, "cat /run/nginx.pid") != master) == hangs, "reloaded, if it can be"
-        assert "502" in machine.shell("busybox wget -q -O - http://127.0.0.1/ 2>&1")[1]
+        assert (output_of(guest, "cat /run/nginx.pid") != master) == hangs, "reloaded, if it can be"
+        assert "502" in guest.shell("busybox wget -q -O - http://127.0.0.1/ 2>&1")[1]
     for name in ("balancer", "server", "database"):
         for _ in range(2):
             assert tiers[name].run(f"{name}-stop") == (0, "")
@@ -65,50 +65,50 @@ def test_a_web_site_is_served_and_stopped(machine):
 
 
 @pytest.fixture(name="database")
-def mariadb(machine):
+def mariadb(guest):
     """MariaDB serves, since there is no redis; its `web` has a quote in its password."""
-    said(machine, "systemctl stop redis-server; chmod a-x /usr/bin/redis-server")
-    role = Role(machine, "web", "database", database_password="it's \\ \"it\"")
+    output_of(guest, "systemctl stop redis-server; chmod a-x /usr/bin/redis-server")
+    role = Role(guest, "web", "database", database_password="it's \\ \"it\"")
     serves(role, "database-start", "database-check")
     yield role
-    said(machine, "systemctl stop mariadb; chmod a+x /usr/bin/redis-server")
+    output_of(guest, "systemctl stop mariadb; chmod a+x /usr/bin/redis-server")
 
 
-def test_an_application_may_call_its_tables_as_it_likes(machine, database):
+def test_an_application_may_call_its_tables_as_it_likes(guest, database):
     client = f"MYSQL_PWD='it'\\''s \\ \"it\"' mariadb -N -u web -h {ADDRESS} web -e"
-    said(machine, f"{client} 'CREATE TABLE visits (url TEXT, at TIMESTAMP, visitor TEXT)'")
+    output_of(guest, f"{client} 'CREATE TABLE visits (url TEXT, at TIMESTAMP, visitor TEXT)'")
     assert database.run("database-check") == (0, "")
     assert database.run("database-start") == (0, "")
 
 
-def test_a_database_that_is_long_in_starting_is_not_interrupted(machine, database):
-    folder = "/run/systemd/system/mariadb.service.d"
-    said(machine, f"mkdir -p {folder}; printf '[Service]\\nExecStartPre=sleep 5\\n' >{folder}/slow.conf;"
+def test_a_database_that_is_long_in_starting_is_not_interrupted(guest, database):
+    directory = "/run/systemd/system/mariadb.service.d"
+    output_of(guest, f"mkdir -p {directory}; printf '[Service]\\nExecStartPre=sleep 5\\n' >{directory}/slow.conf;"
                   "systemctl daemon-reload; systemctl stop mariadb; systemctl start --no-block mariadb")
-    begun = said(machine, "systemctl show -p InvocationID mariadb")
+    begun = output_of(guest, "systemctl show -p InvocationID mariadb")
     assert database.run("database-start") == (0, "")
-    assert said(machine, "systemctl show -p InvocationID mariadb") == begun
-    said(machine, f"rm -r {folder}; systemctl daemon-reload")
+    assert output_of(guest, "systemctl show -p InvocationID mariadb") == begun
+    output_of(guest, f"rm -r {directory}; systemctl daemon-reload")
 
 
 def survives(node, scripts, daemon, send):
     """A job outlives the daemon that has begun it, and the start that brings another."""
     start, check, stop = scripts
-    machine = node.machine
-    said(machine, f"su worker -c 'cd /tmp; {send}'")
-    job = wait_until(lambda: machine.shell("pgrep -f '^sleep 3000'")[1], 60, "the job runs")
-    said(machine, f"kill -9 $(pidof {daemon})")
+    guest = node.guest
+    output_of(guest, f"su worker -c 'cd /tmp; {send}'")
+    job = wait_until(lambda: guest.shell("pgrep -f '^sleep 3000'")[1], 60, "the job runs")
+    output_of(guest, f"kill -9 $(pidof {daemon})")
     assert node.run(check)[0] == 1
     assert node.run(start) == (0, "")
     assert node.run(check) == (0, "")
-    assert said(machine, "pgrep -f '^sleep 3000'") == job
+    assert output_of(guest, "pgrep -f '^sleep 3000'") == job
     for _ in range(2):
         assert node.run(stop) == (0, "")
-    said(machine, "pkill -f '^sleep 3000'")
+    output_of(guest, "pkill -f '^sleep 3000'")
 
 
-def test_grid_engine_runs_jobs_and_a_node_that_is_mended_keeps_them(machine):
-    head, node = (Role(machine, "sge", name) for name in ("head", "compute"))
+def test_grid_engine_runs_jobs_and_a_node_that_is_mended_keeps_them(guest):
+    head, node = (Role(guest, "sge", name) for name in ("head", "compute"))
     serves(head, "head-start", "check")
     serves(node, "compute-start", "check")
     survives(node, ("compute-start", "check", "stop"), "sge_execd",
@@ -116,18 +116,18 @@ def test_grid_engine_runs_jobs_and_a_node_that_is_mended_keeps_them(machine):
     assert head.run("stop") == (0, "")
 
 
-def test_slurm_runs_jobs_and_a_node_that_is_mended_keeps_them(machine):
-    if len(said(machine, "cat /proc/self/cgroup").splitlines()) > 1:
+def test_slurm_runs_jobs_and_a_node_that_is_mended_keeps_them(guest):
+    if len(output_of(guest, "cat /proc/self/cgroup").splitlines()) > 1:
         # Slurm cannot do with both versions of control groups, as this kernel has them outside.
-        said(machine, "for name in freezer memory cpuset cpuacct; do mkdir -p /run/groups/$name &&"
+        output_of(guest, "for name in freezer memory cpuset cpuacct; do mkdir -p /run/groups/$name &&"
                       " mount -t cgroup -o $name none /run/groups/$name || exit 1; done; printf "
                       "'CgroupPlugin=cgroup/v1\\nCgroupMountpoint=/run/groups\\n' >/etc/slurm/cgroup.conf")
-    head, node = (Role(machine, "slurm", name) for name in ("head", "compute"))
+    head, node = (Role(guest, "slurm", name) for name in ("head", "compute"))
     serves(head, "start", "check")
     serves(node, "start", "check")
     survives(node, ("start", "check", "stop"), "slurmd",
              'printf "#!/bin/sh\\nexec sleep 3000\\n" | sbatch -o /dev/null')
     assert head.run("stop") == (0, "")
-    said(machine, "rm /var/lib/slurm/cierzo.nodes")
+    output_of(guest, "rm /var/lib/slurm/cierzo.nodes")
     status, text = node.run("start", CIERZO_NAMES_COMPUTE="", CIERZO_ADDRESSES_COMPUTE="")
     assert status == 1 and "slurmd: fatal: " in text, "why it does not run is told"

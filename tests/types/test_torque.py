@@ -7,7 +7,7 @@ import re
 
 import pytest
 
-from batch import Cluster, Scenarios, made
+from batch import BatchCluster, Scenarios, start_batch_cluster
 from harness import thesis
 
 pytestmark = pytest.mark.skipif("CIERZO_TORQUE_IMAGE" not in os.environ,
@@ -23,7 +23,7 @@ torque:
 """
 
 
-class Torque(Cluster):
+class Torque(BatchCluster):
     """The cluster, of TORQUE. States of a node are a set: here in the order of the alphabet."""
 
     kind, start = "torque", "compute-start"
@@ -37,12 +37,12 @@ class Torque(Cluster):
     def declare(self, compute):
         self.apply(MANIFEST.format(compute=compute, image=thesis.real_torque()))
 
-    def submit(self, word, file, node):
-        return f"qsub -N {word} -l nodes={node or 1} -o /dev/null -e /dev/null <{file}"
+    def submit(self, job_name, file, node):
+        return f"qsub -N {job_name} -l nodes={node or 1} -o /dev/null -e /dev/null <{file}"
 
     def nodes(self):
-        said = re.findall(r"<name>(.*?)</name><state>(.*?)</state>", self.head("pbsnodes -x"))
-        return {name: ",".join(sorted(state.split(","))) for name, state in said}
+        output = re.findall(r"<name>(.*?)</name><state>(.*?)</state>", self.head("pbsnodes -x"))
+        return {name: ",".join(sorted(state.split(","))) for name, state in output}
 
     def jobs(self):
         words = {"R": "runs", "Q": "waits"}
@@ -54,9 +54,9 @@ class Torque(Cluster):
 
 
 @pytest.fixture(scope="module")
-def queue(site, tmp_path_factory, request):
+def queue(cluster, tmp_path_factory, request):
     """The cluster, both its nodes idle."""
-    yield from made(Torque, site, tmp_path_factory.mktemp("queue"), request.config)
+    yield from start_batch_cluster(Torque, cluster, tmp_path_factory.mktemp("queue"), request.config)
 
 
 class TestTorque(Scenarios):

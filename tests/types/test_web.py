@@ -9,7 +9,7 @@ import urllib.request
 
 import pytest
 
-from declared import Declared
+from deployment import Deployment
 from load import Load
 
 HOSTS = 2
@@ -46,7 +46,7 @@ def visit(lines):
     return int(lines["database"].rpartition(" ")[2])
 
 
-class Shop(Declared):
+class Shop(Deployment):
     """The site `shop`."""
 
     def declare(self, servers):
@@ -58,31 +58,31 @@ class Shop(Declared):
 
 
 @pytest.fixture(scope="module")
-def shop(site, tmp_path_factory, request):
+def shop(cluster, tmp_path_factory, request):
     """The site, applied and served; its figures are shown at the end."""
-    made = Shop(site, tmp_path_factory.mktemp("shop"), "shop")
-    site.start_agents()
+    created = Shop(cluster, tmp_path_factory.mktemp("shop"), "shop")
+    cluster.start_agents()
     since = time.monotonic()
-    made.declare("10.77.1.11-10.77.1.12")
-    made.wait(lambda: made.servers() == {"shop-server-1", "shop-server-2"},
+    created.declare("10.77.1.11-10.77.1.12")
+    created.wait(lambda: created.servers() == {"shop-server-1", "shop-server-2"},
               "pages come from both servers")
-    made.rows.append(f"from apply to pages of both servers: {time.monotonic() - since:.1f} s")
-    yield made
-    made.show(request.config, "web")
+    created.rows.append(f"from apply to pages of both servers: {time.monotonic() - since:.1f} s")
+    yield created
+    created.show(request.config, "web")
 
 
 def test_every_visit_is_a_row_that_the_database_changed(shop):
     before = visit(page())
     assert visit(page()) == before + 1
-    status, said = shop.machine("database").shell(
+    status, output = shop.vm("database").shell(
         "mariadb -N -e 'SELECT count FROM web.cierzo_visits'")
-    assert (status, said.strip()) == (0, str(before + 1)), "the database itself says so"
+    assert (status, output.strip()) == (0, str(before + 1)), "the database itself says so"
 
 
 @pytest.mark.parametrize("how", ["-9", "-STOP"])
 def test_a_server_whose_service_dies_or_hangs_costs_no_visitor_more_than_one_page(shop, how):
     """Killed: refused at once. Stopped: it takes connections and says nothing."""
-    victim = shop.machine("server")
+    victim = shop.vm("server")
     pid = victim.shell("cat /run/cierzo-web-server.pid")[1].strip()
     with Load(PAGE) as load:
         shop.wait(lambda: load.served >= 3, "visitors are served")
@@ -96,11 +96,11 @@ def test_a_server_whose_service_dies_or_hangs_costs_no_visitor_more_than_one_pag
         back = time.monotonic() - since
     shop.rows.append(f"server's service, kill {how}: another after {healed:.1f} s, "
                      f"pages from it after {back:.1f} s; {load}")
-    assert len(load.failures) <= load.visitors, load.failures
+    assert len(load.failures) <= load.clients, load.failures
 
 
 def test_a_database_that_is_killed_comes_back_with_every_visit_counted(shop):
-    database = shop.machine("database")
+    database = shop.vm("database")
     counted = visit(page())
     since = time.monotonic()
     assert database.shell("kill -9 $(pidof mariadbd)")[0] == 0
@@ -110,7 +110,7 @@ def test_a_database_that_is_killed_comes_back_with_every_visit_counted(shop):
 
 def test_the_databases_machine_is_reset_and_every_visit_is_still_counted(shop):
     counted = visit(page())
-    database = shop.machine("database")
+    database = shop.vm("database")
     _, boot = database.shell("cat /proc/sys/kernel/random/boot_id")
     since = time.monotonic()
     database.host.virsh("reset", "shop-database-1")
@@ -133,9 +133,9 @@ def test_servers_come_and_go_and_no_visitor_notices(shop):
 
 
 def test_an_application_of_ones_own_takes_over_in_the_same_machines(shop):
-    machines = {role: shop.machine(role).shell("cat /proc/sys/kernel/random/boot_id")
+    vms = {role: shop.vm(role).shell("cat /proc/sys/kernel/random/boot_id")
                 for role in ("server", "database")}
     shop.apply(MANIFEST.format(servers="10.77.1.11-10.77.1.12").rstrip() + OWN)
     shop.wait(lambda: page() == {"goods": "0"}, "the shop is served")
-    assert machines == {role: shop.machine(role).shell("cat /proc/sys/kernel/random/boot_id")
-                        for role in machines}
+    assert vms == {role: shop.vm(role).shell("cat /proc/sys/kernel/random/boot_id")
+                        for role in vms}

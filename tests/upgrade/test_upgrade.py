@@ -14,8 +14,8 @@ import pytest
 
 from harness import enclosure
 from harness.cluster import PREVIOUS, Cluster
-from harness.samples import BOOT_SECONDS, TYPES, Declared, instances, manifest, settled, write
-from harness.vms import Watch, hypervisors, hypervisors_of
+from harness.samples import BOOT_SECONDS, TYPES, ManagedVm, instances, manifest, wait_for_state, write
+from harness.vms import VmWatcher, qemu_pids, qemu_pids_on
 
 HOSTS = 3
 MANIFESTS = {
@@ -28,37 +28,37 @@ STATEFUL_VM = "safe-store-1"
 DATA = "written before the upgrade"
 
 
-@pytest.fixture(scope="module", name="site")
+@pytest.fixture(scope="module", name="empty_cluster")
 def cluster_with_basic_types():
     """A cluster without the other test types, which may use features that the old build lacks."""
     types = enclosure.scratch() / "types"
     for name in ("bare", "chain", "vault"):
         shutil.copytree(TYPES / name, types / name)
-    with Cluster(hosts=HOSTS, types=[types]) as made:
-        yield made
+    with Cluster(hosts=HOSTS, types=[types]) as created:
+        yield created
 
 
 @pytest.fixture(scope="module", name="cluster")
-def running_cluster(site):
+def running_cluster(empty_cluster):
     """Three hosts with the old build, which run VMs with services, without services and with data."""
     assert (PREVIOUS / "build" / "bin" / "agentd").exists(), "run tests/upgrade/previous first"
-    site.previous = {host.name for host in site.hosts}
-    site.start_agents()
+    empty_cluster.previous = {host.name for host in empty_cluster.hosts}
+    empty_cluster.start_agents()
     for name in MANIFESTS:
-        apply(site, site.leader(), name)
-    assert stateful_guest(site).shell(f"echo {DATA} >/data/mark && sync") == (0, "")
-    site.revisions = revisions(site)
-    site.killed = 0
-    with Watch() as watch:
-        site.watch = watch
-        yield site
+        apply(empty_cluster, empty_cluster.leader(), name)
+    assert stateful_guest(empty_cluster).shell(f"echo {DATA} >/data/mark && sync") == (0, "")
+    empty_cluster.revisions = revisions(empty_cluster)
+    empty_cluster.killed = 0
+    with VmWatcher() as watch:
+        empty_cluster.watch = watch
+        yield empty_cluster
 
 
 @pytest.fixture(autouse=True)
 def check_invariants(cluster):
     """After each test: no VM ran twice, only killed VMs were restarted, and nothing was lost."""
     yield
-    assert cluster.watch.doubles == []
+    assert cluster.watch.duplicates == []
     assert len(cluster.watch.runs) == VMS + cluster.killed, cluster.watch.runs
     assert revisions(cluster) == cluster.revisions
     assert stateful_guest(cluster).shell("cat /data/mark") == (0, f"{DATA}\n")
@@ -82,21 +82,21 @@ def revisions(cluster):
 
 def stateful_guest(cluster):
     """Returns the guest of the stateful VM, once its guest agent answers."""
-    host = next(host for host in cluster.hosts if STATEFUL_VM in hypervisors_of(host))
-    guest = Declared(host, STATEFUL_VM)
+    host = next(host for host in cluster.hosts if STATEFUL_VM in qemu_pids_on(host))
+    guest = ManagedVm(host, STATEFUL_VM)
     cluster.wait_until(guest.answers, BOOT_SECONDS, f"{STATEFUL_VM} answers")
     return guest
 
 
 def install(cluster, host, previous):
     """Installs the old or the new build on a host, in the order of agent/package/postinst."""
-    before = hypervisors()
+    before = qemu_pids()
     host.stop("agentd")
     (cluster.previous.add if previous else cluster.previous.discard)(host.name)
     host.stop("guard", signal.SIGKILL)
     cluster.start_agent(host)
     wait_until_online(cluster)
-    assert hypervisors() == before, "every VM keeps its process"
+    assert qemu_pids() == before, "every VM keeps its process"
 
 
 def wait_until_online(cluster):
@@ -124,24 +124,24 @@ def make_node1_leader(cluster):
 
 def kill_and_wait_for_restart(cluster, name):
     """Kills the process of a VM, and waits until the VM has another one."""
-    pid = hypervisors()[name]
+    pid = qemu_pids()[name]
     os.kill(pid, signal.SIGKILL)
     cluster.killed += 1
-    cluster.wait_until(lambda: hypervisors().get(name, pid) != pid, 60, f"{name} is restarted")
+    cluster.wait_until(lambda: qemu_pids().get(name, pid) != pid, 60, f"{name} is restarted")
 
 
 def check_leader_manages_all_hosts(cluster):
     """A killed VM is restarted on every host, and an unchanged manifest restarts nothing."""
     for host in cluster.hosts:
-        if names := hypervisors_of(host):
+        if names := qemu_pids_on(host):
             kill_and_wait_for_restart(cluster, min(names))
     for name in MANIFESTS:
-        settled(cluster, name, "running")
-    before = hypervisors()
+        wait_for_state(cluster, name, "running")
+    before = qemu_pids()
     for host in cluster.hosts:
         apply(cluster, host, "idle")
         assert {row["state"] for row in instances(cluster, "web", host).values()} == {"running"}
-    assert hypervisors() == before
+    assert qemu_pids() == before
 
 
 def test_an_old_leader_manages_an_upgraded_host(cluster):
@@ -167,7 +167,7 @@ def test_the_other_hosts_are_upgraded_one_at_a_time(cluster):
 
 def test_a_stateful_vm_restarts_on_the_disk_that_the_old_build_created(cluster):
     kill_and_wait_for_restart(cluster, STATEFUL_VM)
-    settled(cluster, "safe", "running")
+    wait_for_state(cluster, "safe", "running")
     assert stateful_guest(cluster).shell("cat /data/mark") == (0, f"{DATA}\n")
 
 

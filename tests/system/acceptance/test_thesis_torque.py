@@ -1,7 +1,7 @@
 """The thesis' acceptance run for its TORQUE cluster: a head and three compute nodes.
 
 It serves when the head lists every compute node as free, and a job sent to each of them by an
-ordinary user has run there. TORQUE is a stand-in (tests/standins/torque), or that of the image
+ordinary user has run there. TORQUE is a stand-in (tests/fakes/torque), or that of the image
 CIERZO_TORQUE_IMAGE.
 """
 
@@ -10,7 +10,7 @@ import re
 import pytest
 
 from harness import enclosure, thesis
-from thesis_scenarios import CommonScenarios, Day
+from thesis_scenarios import CommonScenarios, Deployment
 
 HEAD = "mytorque-head-1"
 COMPUTE = ["mytorque-compute-1", "mytorque-compute-2", "mytorque-compute-3"]
@@ -32,9 +32,9 @@ done
 
 def in_head(head, command):
     """What a command of TORQUE prints in the head; nothing when it fails."""
-    status, said = head.shell(f"cd /; PATH=$PATH:/usr/local/sbin:/usr/local/bin; {command}",
+    status, output = head.shell(f"cd /; PATH=$PATH:/usr/local/sbin:/usr/local/bin; {command}",
                               seconds=120)
-    return said if status == 0 else ""
+    return output if status == 0 else ""
 
 
 def run_jobs(head):
@@ -45,37 +45,37 @@ def run_jobs(head):
     jobs = in_head(head, f'su worker -s /bin/sh -c "{submit}"').split()
     if len(jobs) != len(COMPUTE):
         return set()
-    said = in_head(head, WAIT.format(jobs=" ".join(jobs)))
+    output = in_head(head, WAIT.format(jobs=" ".join(jobs)))
     ended = (re.search(r"job_state = C.*exec_host = ([\w-]+).*exit_status = 0", text, re.DOTALL)
-             for text in said.split("Job Id: ")[1:])
+             for text in output.split("Job Id: ")[1:])
     return {match[1] for match in ended if match}
 
 
-def serves(day):
+def serves(deployment):
     """All nodes are free and run jobs."""
-    head = day.machine(HEAD)
+    head = deployment.vm(HEAD)
     states = dict(re.findall(r"<name>(.*?)</name><state>(.*?)</state>",
                              in_head(head, "pbsnodes -x")))
     return states == {name: "free" for name in COMPUTE} and run_jobs(head) == set(COMPUTE)
 
 
 @pytest.fixture(scope="module")
-def site():
+def cluster():
     """The thesis' machines."""
-    folder = enclosure.scratch() / "thesis-torque"
-    folder.mkdir()
-    with thesis.thesis_site("torque", folder) as made:
-        made.start_agents()
-        yield made
+    directory = enclosure.scratch() / "thesis-torque"
+    directory.mkdir()
+    with thesis.thesis_cluster("torque", directory) as created:
+        created.start_agents()
+        yield created
 
 
 @pytest.fixture(scope="module")
-def day(site, request):
+def deployment(cluster, request):
     """The cluster; at the end the times are printed."""
-    made = Day(site, enclosure.scratch() / "thesis-torque", "torque.pp", "mytorque", [HEAD, *COMPUTE],
+    created = Deployment(cluster, enclosure.scratch() / "thesis-torque", "torque.pp", "mytorque", [HEAD, *COMPUTE],
                COMPUTE[:2], serves, DAEMONS, stateful=HEAD)
-    yield made
-    made.table.show(request.config, "TORQUE")
+    yield created
+    created.table.show(request.config, "TORQUE")
 
 
 class TestTorque(CommonScenarios):

@@ -8,7 +8,7 @@ import urllib.request
 import pytest
 
 from harness import enclosure, thesis
-from thesis_scenarios import CommonScenarios, Day
+from thesis_scenarios import CommonScenarios, Deployment
 
 PAGE = "http://155.210.155.175/"
 SERVERS = ["myweb-server-1", "myweb-server-2"]
@@ -18,7 +18,7 @@ DAEMONS = [("myweb-balancer-1", "nginx"), (SERVERS[0], "cat /run/cierzo-web-serv
 INSTANCES = ["myweb-balancer-1", "myweb-database-1", *SERVERS]
 
 
-def serves(_day):
+def serves(_deployment):
     """Six pages in a row, from both servers."""
     pages = []
     for _ in range(6):
@@ -30,22 +30,22 @@ def serves(_day):
 
 
 @pytest.fixture(scope="module")
-def site():
+def cluster():
     """The thesis' machines."""
-    folder = enclosure.scratch() / "thesis-web"
-    folder.mkdir()
-    with thesis.thesis_site("web", folder) as made:
-        made.start_agents()
-        yield made
+    directory = enclosure.scratch() / "thesis-web"
+    directory.mkdir()
+    with thesis.thesis_cluster("web", directory) as created:
+        created.start_agents()
+        yield created
 
 
 @pytest.fixture(scope="module")
-def day(site, request):
+def deployment(cluster, request):
     """The web site; at the end the times are printed."""
-    made = Day(site, enclosure.scratch() / "thesis-web", "web-thesis.pp", "myweb", INSTANCES, SERVERS,
+    created = Deployment(cluster, enclosure.scratch() / "thesis-web", "web-thesis.pp", "myweb", INSTANCES, SERVERS,
                serves, DAEMONS, stateful="myweb-database-1")
-    yield made
-    made.table.show(request.config, "web")
+    yield created
+    created.table.show(request.config, "web")
 
 
 class TestWeb(CommonScenarios):

@@ -3,7 +3,7 @@
     tests/run chaos --faults N --seed S
 
 schedule.py  which faults, from the seed alone
-ground.py    the site, with a clock of its own for every host, and how each fault is done and healed
+faults.py    the site, with a clock of its own for every host, and how each fault is done and healed
 watch.py     a process that looks at all hypervisors every few milliseconds
 history.py   what it saw, judged: copies, pauses, replacements, violations; pure
 writer.py    writes going on, and whether those that were acknowledged are there in the end

@@ -9,7 +9,7 @@ GUARD_DELAY = 0.05  # The assumption of docs/safety.md: how late the guard may b
 
 
 @dataclasses.dataclass
-class Copy:
+class VmProcess:
     """One hypervisor process: `name` on `host` from `seen` to `gone` (None: it lives)."""
 
     name: str
@@ -48,35 +48,35 @@ class Freeze:
 class History:
     """Everything that was seen."""
 
-    copies: list
-    doubles: list  # (at, name, hosts)
-    looks: int = 0
+    vm_processes: list
+    duplicates: list  # (at, name, hosts)
+    polls: int = 0
     longest_gap: float = 0.0
     late: int = 0
 
 
 def read(lines, host_of):
     """The lines of the watch as a History. `host_of`: PID namespace -> name of the host."""
-    live, copies, doubles = {}, [], []
-    history = History(copies, doubles)
+    live, vm_processes, duplicates = {}, [], []
+    history = History(vm_processes, duplicates)
     for line in lines:
         row = json.loads(line)
         at, what = row["at"], row["what"]
         if what == "seen":
-            live[row["pid"]] = Copy(row["name"], host_of[row["space"]], row["pid"], at)
-            copies.append(live[row["pid"]])
+            live[row["pid"]] = VmProcess(row["name"], host_of[row["namespace"]], row["pid"], at)
+            vm_processes.append(live[row["pid"]])
         elif what == "gone":
             live.pop(row["pid"]).gone = at
         elif what == "paused":
             live[row["pid"]].pauses.append([at, None])
         elif what == "runs":
             live[row["pid"]].pauses[-1][1] = at
-        elif what == "double":
-            doubles.append((at, row["name"], sorted(live[pid].host for pid in row["pids"])))
+        elif what == "duplicate":
+            duplicates.append((at, row["name"], sorted(live[pid].host for pid in row["pids"])))
         elif what == "late":
             history.late += 1
         elif what == "end":
-            history.looks, history.longest_gap = row["looks"], row["longest"]
+            history.polls, history.longest_gap = row["polls"], row["longest"]
     return history
 
 
@@ -88,10 +88,10 @@ def violations(history, freezes):
     def excused(at, hosts):
         return any(freeze.host in hosts and freeze.thaw is not None and freeze.thaw <= at
                    and (freeze.thawed is None
-                        or at <= freeze.thawed + GUARD_DELAY + watch.LOOK_EVERY)
+                        or at <= freeze.thawed + GUARD_DELAY + watch.POLL_INTERVAL)
                    for freeze in freezes)
     found = {}
-    for at, name, hosts in history.doubles:
+    for at, name, hosts in history.duplicates:
         if not excused(at, hosts):
             row = found.setdefault((name, tuple(hosts)), [at, at])
             row[1] = at
@@ -101,7 +101,7 @@ def violations(history, freezes):
 def after_thaw(history, freezes):
     """Seconds from a thaw until two copies were seen together last, for each that were within 1 s."""
     found = {}
-    for at, name, hosts in history.doubles:
+    for at, name, hosts in history.duplicates:
         for freeze in freezes:
             if freeze.host in hosts and freeze.thaw is not None and 0 <= at - freeze.thaw < 1:
                 key = (name, freeze.host, freeze.thaw)
@@ -111,11 +111,11 @@ def after_thaw(history, freezes):
 
 def false_pauses(history, freezes):
     """Seconds of every pause after which the same process ran on, but for those of a whole host."""
-    def frozen(copy, begin):
-        return any(freeze.host == copy.host and freeze.begin <= begin
+    def frozen(process, begin):
+        return any(freeze.host == process.host and freeze.begin <= begin
                    and (freeze.thawed is None or begin <= freeze.thawed) for freeze in freezes)
-    return [end - begin for copy in history.copies for begin, end in copy.pauses
-            if end is not None and not frozen(copy, begin)]
+    return [end - begin for process in history.vm_processes for begin, end in process.pauses
+            if end is not None and not frozen(process, begin)]
 
 
 def replacements(history, losses):
@@ -127,10 +127,10 @@ def replacements(history, losses):
     """
     found = []
     for at, host, until in losses:
-        for old in [copy for copy in history.copies if copy.host == host and copy.lives(at)]:
-            new = min((copy for copy in history.copies if copy.name == old.name
-                       and copy is not old and at < copy.seen < until and copy.host != host),
-                      key=lambda copy: copy.seen, default=None)
+        for old in [process for process in history.vm_processes if process.host == host and process.lives(at)]:
+            new = min((process for process in history.vm_processes if process.name == old.name
+                       and process is not old and at < process.seen < until and process.host != host),
+                      key=lambda process: process.seen, default=None)
             if new is not None:
                 silent = old.silent_since(new.seen)
                 found.append((new.seen - at, None if silent is None else new.seen - silent))

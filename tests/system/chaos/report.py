@@ -21,9 +21,9 @@ def make(chaos, seen, injector, writer, wrong):
         "failures": failures,
         "writes": {"acknowledged": writer.acknowledged, "refused": writer.refused,
                    "unknown": writer.unknown},
-        "looks": seen.looks, "longest_gap_ms": round(1000 * seen.longest_gap, 1),
-        "late_looks": seen.late,
-        "copies": len(seen.copies),
+        "polls": seen.polls, "longest_gap_ms": round(1000 * seen.longest_gap, 1),
+        "late_polls": seen.late,
+        "vm_processes": len(seen.vm_processes),
         "ms": {
             "leaderless": milliseconds(done.leaderless for done in chaos.rounds),
             "loss_to_replacement": milliseconds(row[0] for row in replaced),
@@ -45,7 +45,7 @@ def milliseconds(values):
 def together(reports):
     """Several runs' figures as one; the rounds are left out."""
     whole = {"runs": len(reports)}
-    for key in ("faults", "rounds", "looks", "late_looks", "copies"):
+    for key in ("faults", "rounds", "polls", "late_polls", "vm_processes"):
         whole[key] = sum(report[key] for report in reports)
     whole["failures"] = [f"seed {report['seed']}: {text}" for report in reports
                          for text in report["failures"]]
@@ -62,9 +62,9 @@ def together(reports):
 
 def table(report):
     """The lines for people."""
-    yield (f"{report['faults']} faults in {report['rounds']} rounds; {report['copies']} hypervisors "
-           f"lived; looked {report['looks']} times, longest gap {report['longest_gap_ms']} ms, "
-           f"{report['late_looks']} looks late")
+    yield (f"{report['faults']} faults in {report['rounds']} rounds; {report['vm_processes']} hypervisors "
+           f"lived; looked {report['polls']} times, longest gap {report['longest_gap_ms']} ms, "
+           f"{report['late_polls']} looks late")
     writes = report["writes"]
     yield (f"writes: {writes['acknowledged']} acknowledged, {writes['refused']} refused for want of "
            f"a leader, {writes['unknown']} without an answer")

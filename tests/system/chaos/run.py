@@ -19,7 +19,7 @@ from harness.cluster import BUILD, REPOSITORY
 from harness.waiting import Timeout
 
 from . import history, report, schedule, watch
-from .ground import Ground, Injector
+from .faults import SkewedCluster, Injector
 from .writer import Writer
 
 HOSTS = 5
@@ -34,7 +34,7 @@ NAMES = {f"moving-node-{i}" for i in range(1, 6)} | {f"waiting-store-{i}" for i 
 LEADS = re.compile(r"(\S+) leads in term (\d+)")
 
 
-def say(text):
+def log(text):
     """Progress."""
     print(text, file=sys.stderr, flush=True)
 
@@ -44,21 +44,21 @@ class Leaders(threading.Thread):
 
     EVERY = 0.01
 
-    def __init__(self, site):
+    def __init__(self, cluster):
         super().__init__(daemon=True)
         self.seen = []
-        self._files = [host.folder / "log" / "agentd.log" for host in site.hosts]
-        self._over = threading.Event()
+        self._files = [host.directory / "log" / "agentd.log" for host in cluster.hosts]
+        self._done = threading.Event()
         self.start()
 
     def close(self):
         """Ends it."""
-        self._over.set()
+        self._done.set()
         self.join()
 
     def run(self):
         offsets = {}
-        while not self._over.wait(self.EVERY):
+        while not self._done.wait(self.EVERY):
             for file in self._files:
                 with contextlib.suppress(OSError), open(file, "rb") as log:
                     log.seek(offsets.get(file, 0))
@@ -70,7 +70,7 @@ class Leaders(threading.Thread):
 
 
 @dataclasses.dataclass
-class Done:
+class RoundResult:
     """A round as it was."""
 
     faults: list  # In words.
@@ -81,29 +81,29 @@ class Done:
 class Run:
     """`count` faults from `seed` on a site."""
 
-    def __init__(self, site, seed, kinds=None):
-        self.site = site
+    def __init__(self, cluster, seed, kinds=None):
+        self.cluster = cluster
         self.seed = seed
         self.kinds = kinds
         self.rounds = []
         self.failure = None
-        self._injector = Injector(site)
+        self._injector = Injector(cluster)
 
     # What is running
 
     def start(self):
         """Agents, and the load."""
-        self.site.start_agents()
-        leader = self.site.leader()
+        self.cluster.start_agents()
+        leader = self.cluster.leader()
         text = "\n".join(samples.manifest(kind, name, {role: addresses})
                          for name, (kind, role, addresses) in LOAD.items())
-        samples.apply(self.site, leader, text, "--no-wait", name="load.yaml")
-        self.site.wait_until(self.converged, 120, "the site runs")
+        samples.apply(self.cluster, leader, text, "--no-wait", name="load.yaml")
+        self.cluster.wait_until(self.converged, 120, "the site runs")
 
     def converged(self):
         """As declared, and the processes say the same: one of each, where status has it, running."""
         self._injector.restart_ended()
-        status = self.site.status()
+        status = self.cluster.status()
         if status["local_view"] or any(row["state"] != "online" for row in status["hosts"]):
             return False
         rows = [row for resource in status["resources"] if resource["name"] in LOAD
@@ -118,24 +118,24 @@ class Run:
 
     def _host_of(self, pid):
         with contextlib.suppress(OSError):
-            return self.site.spaces[str(pathlib.Path(f"/proc/{pid}/ns/pid").readlink())]
+            return self.cluster.namespaces[str(pathlib.Path(f"/proc/{pid}/ns/pid").readlink())]
         return None
 
     # Faults
 
     def round(self, faults, leaders):
         """One round: every fault begun and healed when its time has come, then convergence."""
-        leader = self.site.leader()
-        term = self.site.status()["leader"]["term"]
+        leader = self.cluster.leader()
+        term = self.cluster.status()["leader"]["term"]
         victims = {}
         for fault in faults:
-            host = leader if fault.host == schedule.LEADER else self.site.host(fault.host)
+            host = leader if fault.host == schedule.LEADER else self.cluster.host(fault.host)
             while host in victims.values():  # The other fault has it: the next host.
-                host = self.site.host(host.number % len(self.site.hosts) + 1)
+                host = self.cluster.host(host.number % len(self.cluster.hosts) + 1)
             victims[fault] = host
         words = [f"{fault.kind} {host.name}{' (leads)' if host is leader else ''} "
                  f"{fault.end - fault.begin:.2f} s" for fault, host in victims.items()]
-        say(f"  {' + '.join(words)}")
+        log(f"  {' + '.join(words)}")
         steps = sorted([(fault.begin, False, fault) for fault in faults] +
                        [(fault.end, True, fault) for fault in faults], key=lambda step: step[0])
         begin, hit, losses = time.monotonic(), None, len(self._injector.losses)
@@ -147,23 +147,23 @@ class Run:
                 at = self._injector.begin(fault, victims[fault])
                 hit = at if victims[fault] is leader else hit
         healed = time.monotonic()
-        done = Done(words, None)
+        done = RoundResult(words, None)
         self.rounds.append(done)
-        self.site.wait_until(self.converged, CONVERGED_WITHIN, "converged after " + ", ".join(words))
+        self.cluster.wait_until(self.converged, CONVERGED_WITHIN, "converged after " + ", ".join(words))
         done.converged = time.monotonic() - healed
         for loss in self._injector.losses[losses:]:
             loss.append(time.monotonic())
         if hit is not None:
             later = [at for at, _, new in list(leaders.seen) if at > hit and new > term]
             done.leaderless = later[0] - hit if later else None
-        say(f"    converged {done.converged:.1f} s after the heal"
+        log(f"    converged {done.converged:.1f} s after the heal"
             + (f", leaderless {done.leaderless * 1000:.0f} ms" if done.leaderless else ""))
 
     def all_rounds(self, count):
         """The whole schedule, and what it showed: the report."""
-        file = self.site.folder / "watch.jsonl"
+        file = self.cluster.directory / "watch.jsonl"
         watcher = subprocess.Popen([enclosure.PYTHON, "-m", "chaos.watch", str(file)])
-        leaders, writer = Leaders(self.site), Writer(self.site, self.seed)
+        leaders, writer = Leaders(self.cluster), Writer(self.cluster, self.seed)
         wrong = []
         try:
             for faults in schedule.rounds(self.seed, count, HOSTS, self.kinds):
@@ -177,27 +177,27 @@ class Run:
             leaders.close()
             watcher.terminate()
             watcher.wait()
-        seen = history.read(file.read_text(encoding="utf-8").splitlines(), self.site.spaces)
+        seen = history.read(file.read_text(encoding="utf-8").splitlines(), self.cluster.namespaces)
         return report.make(self, seen, self._injector, writer, wrong)
 
     def _wrong_writes(self, writer):
         """What is not as it was acknowledged, once deletions have come through."""
         with contextlib.suppress(Timeout):
-            self.site.wait_until(lambda: not writer.wrong(), CONVERGED_WITHIN, "as written")
+            self.cluster.wait_until(lambda: not writer.wrong(), CONVERGED_WITHIN, "as written")
             return []
         return writer.wrong()
 
 
 def run(count, seed, kinds=None, programs=BUILD / "bin"):
     """A whole run on a fresh site; the report. On a failure the logs are under build/logs."""
-    chance = random.Random(f"clocks {seed}")
-    rates = {number: schedule.clock_rate(chance) for number in range(1, HOSTS + 1)}
-    with Ground(rates, hosts=HOSTS, types=[TYPES], programs=programs) as site:
-        chaos = Run(site, seed, kinds)
+    rng = random.Random(f"clocks {seed}")
+    rates = {number: schedule.clock_rate(rng) for number in range(1, HOSTS + 1)}
+    with SkewedCluster(rates, hosts=HOSTS, types=[TYPES], programs=programs) as cluster:
+        chaos = Run(cluster, seed, kinds)
         chaos.start()
         result = chaos.all_rounds(count)
         if result["failures"]:
-            site.save_logs(BUILD / "logs" / f"chaos-{seed}")
+            cluster.save_logs(BUILD / "logs" / f"chaos-{seed}")
             (BUILD / "logs" / f"chaos-{seed}" / "watch.jsonl").write_bytes(
-                (site.folder / "watch.jsonl").read_bytes())
+                (cluster.directory / "watch.jsonl").read_bytes())
     return result

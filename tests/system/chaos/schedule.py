@@ -13,8 +13,8 @@ KINDS = {
     "power": 3,          # power cut; power back, with another clock rate
     "freeze": 3,         # every process of the host stopped; continued
     "isolate": 2,        # the host's link down; up
-    "mute": 1,           # nothing comes from the host; healed
-    "deaf": 1,           # nothing reaches the host; healed
+    "drop_outgoing": 1,           # nothing comes from the host; healed
+    "drop_incoming": 1,           # nothing reaches the host; healed
     "one_way": 1,        # nothing gets from the host to one other; healed
     "agent_kill": 2,     # the agent killed; started again
     "agent_hang": 1,     # the agent stopped; continued, or started again if its guard killed it
@@ -27,7 +27,7 @@ KINDS = {
 LENGTHS = ((0.1, 0.45), (0.5, 1.5), (1.6, 2.4), (2.5, 6.0))
 
 # A guard is assumed to be back this soon: nothing pauses while none is there. (docs/safety.md)
-GUARD_BACK = 0.4
+GUARD_RESTART = 0.4
 
 LEADER = 0  # As a host: whoever leads then.
 
@@ -46,37 +46,37 @@ class Fault:
     rate: float = 1.0
 
 
-def clock_rate(chance):
+def clock_rate(rng):
     """Of a host's clock; the ratio of any two is less than 1 + drift, which is 1 %."""
-    return round(chance.uniform(0.9955, 1.0045), 4)
+    return round(rng.uniform(0.9955, 1.0045), 4)
 
 
 def rounds(seed, count, hosts, kinds=None):
     """`count` faults in all, as a list of rounds, each a list of Faults."""
-    chance = random.Random(seed)
+    rng = random.Random(seed)
     deck = []
-    made = []
+    created = []
     left = count
     while left:
-        pair = left > 1 and chance.random() < 0.5
-        numbers = chance.sample(range(1, hosts + 1), 2)
+        pair = left > 1 and rng.random() < 0.5
+        numbers = rng.sample(range(1, hosts + 1), 2)
         this = []
         for position in range(2 if pair else 1):
             if not deck:  # Every kind comes up before one comes up again.
                 deck = [kind for kind, often in KINDS.items() if kinds is None or kind in kinds
                         for _ in range(often)]
-                chance.shuffle(deck)
-            begin = chance.uniform(0, 1.5) if position else 0.0
-            length = chance.uniform(*chance.choice(LENGTHS))
+                rng.shuffle(deck)
+            begin = rng.uniform(0, 1.5) if position else 0.0
+            length = rng.uniform(*rng.choice(LENGTHS))
             kind = deck.pop()
             if kind == "guard_kill":
-                length = min(length, GUARD_BACK)
+                length = min(length, GUARD_RESTART)
             number = numbers[position]
             others = [other for other in range(1, hosts + 1) if other != number]
-            led = position == 0 and chance.random() < 0.4
+            led = position == 0 and rng.random() < 0.4
             this.append(Fault(kind, LEADER if led else number, round(begin, 3),
-                              round(begin + length, 3), chance.choice(others),
-                              clock_rate(chance)))
-        made.append(this)
+                              round(begin + length, 3), rng.choice(others),
+                              clock_rate(rng)))
+        created.append(this)
         left -= len(this)
-    return made
+    return created

@@ -23,7 +23,7 @@ import time
 
 from harness.vms import domain_of
 
-LOOK_EVERY = 0.005
+POLL_INTERVAL = 0.005
 LATE = 0.025
 # A process may become a hypervisor any time (fork, then exec); one that has not for a while is
 # looked at less often.
@@ -51,11 +51,11 @@ def state_of(pid):
     return fields[0], int(fields[19])
 
 
-class Look:
+class Poller:
     """What is known from one look to the next."""
 
-    def __init__(self, tell):
-        self._tell = tell
+    def __init__(self, emit):
+        self._emit = emit
         self._live = {}  # (pid, start time) -> [name, paused]
         self._others = {}  # pid of another process -> when it was first seen
         self._others_next = 0.0
@@ -64,11 +64,11 @@ class Look:
         for (pid, started), row in list(self._live.items()):
             state = state_of(pid)
             if state is None or state[1] != started:
-                self._tell(now, "gone", pid=pid, name=row[0])
+                self._emit(now, "gone", pid=pid, name=row[0])
                 del self._live[(pid, started)]
             elif (state[0] in "Tt") != row[1]:
                 row[1] = not row[1]
-                self._tell(now, "paused" if row[1] else "runs", pid=pid, name=row[0])
+                self._emit(now, "paused" if row[1] else "runs", pid=pid, name=row[0])
         self._find(now)
         self._compare(now)
 
@@ -76,11 +76,11 @@ class Look:
         known = {pid for pid, _ in self._live}
         listed = {int(entry) for entry in os.listdir("/proc") if entry.isdigit()} - known
         self._others = {pid: self._others.get(pid, now) for pid in listed}
-        all_of_them = now >= self._others_next
-        if all_of_them:
+        full_scan = now >= self._others_next
+        if full_scan:
             self._others_next = now + OTHERS_EVERY
         for pid, since in self._others.items():
-            if all_of_them or now - since < YOUNG:
+            if full_scan or now - since < YOUNG:
                 self._take(now, pid)
 
     def _take(self, now, pid):
@@ -89,23 +89,23 @@ class Look:
         if state is None:
             return
         try:
-            space = os.readlink(f"/proc/{pid}/ns/pid")
+            namespace = os.readlink(f"/proc/{pid}/ns/pid")
         except OSError:
             return
         self._live[(pid, state[1])] = [name, state[0] in "Tt"]
-        self._tell(now, "seen", pid=pid, name=name, space=space)
+        self._emit(now, "seen", pid=pid, name=name, namespace=namespace)
         if state[0] in "Tt":
-            self._tell(now, "paused", pid=pid, name=name)
+            self._emit(now, "paused", pid=pid, name=name)
 
     def _compare(self, now):
         names = {}
         for (pid, started), (name, paused) in self._live.items():
             if not paused:
                 names.setdefault(name, []).append((pid, started))
-        for name, copies in names.items():
+        for name, vm_processes in names.items():
             # The first may have been stopped before the second was looked at: both, once more.
-            if len(copies) > 1 and all(runs_now(pid, started) for pid, started in copies):
-                self._tell(now, "double", name=name, pids=[pid for pid, _ in copies])
+            if len(vm_processes) > 1 and all(runs_now(pid, started) for pid, started in vm_processes):
+                self._emit(now, "duplicate", name=name, pids=[pid for pid, _ in vm_processes])
 
 
 def runs_now(pid, started):
@@ -123,20 +123,20 @@ def main(path):
     except PermissionError:  # In a container, say. The report says how long it did not look.
         os.nice(-15)
     with open(path, "w", encoding="utf-8", buffering=1) as file:
-        def tell(at, what, **more):
+        def emit(at, what, **more):
             print(json.dumps({"at": round(at, 4), "what": what, **more}), file=file)
-        look = Look(tell)
-        looks, longest, before = 0, 0.0, time.monotonic()
+        poller = Poller(emit)
+        polls, longest, before = 0, 0.0, time.monotonic()
         while not over:
             now = time.monotonic()
             if now - before > LATE:
-                tell(now, "late", seconds=round(now - before, 4))
+                emit(now, "late", seconds=round(now - before, 4))
             longest = max(longest, now - before)
-            look(now)
-            looks += 1
+            poller(now)
+            polls += 1
             before = now
-            time.sleep(max(0.0, LOOK_EVERY - (time.monotonic() - now)))
-        tell(time.monotonic(), "end", looks=looks, longest=round(longest, 4))
+            time.sleep(max(0.0, POLL_INTERVAL - (time.monotonic() - now)))
+        emit(time.monotonic(), "end", polls=polls, longest=round(longest, 4))
 
 
 if __name__ == "__main__":

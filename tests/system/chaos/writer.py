@@ -21,7 +21,7 @@ from harness.cluster import NO_LEADER, CommandFailed
 
 SLOTS = 6  # Resources that are written in turns.
 EVERY = 0.35  # Seconds between two writes.
-PATIENCE = 8  # Seconds for an answer; a host that is frozen gives none.
+TIMEOUT = 8  # Seconds for an answer; a host that is frozen gives none.
 ABSENT = None  # As a version: the resource is not declared.
 
 
@@ -57,32 +57,32 @@ def address(slot, version):
 class Writer(threading.Thread):
     """Writes from its start to `close`. `ledger`: name -> [(version, acknowledged)]."""
 
-    def __init__(self, site, seed):
+    def __init__(self, cluster, seed):
         super().__init__(daemon=True)
         self.ledger = {}
         self.acknowledged = 0
         self.refused = 0
         self.unknown = 0
-        self._site = site
-        self._chance = random.Random(seed)
+        self._cluster = cluster
+        self._rng = random.Random(seed)
         self._slots = list(range(SLOTS))
-        self._over = threading.Event()
+        self._done = threading.Event()
         self.start()
 
     def close(self):
         """Ends it, after the write that is under way."""
-        self._over.set()
+        self._done.set()
         self.join()
 
     def run(self):
-        while not self._over.wait(EVERY):
-            position = self._chance.randrange(SLOTS)
+        while not self._done.wait(EVERY):
+            position = self._rng.randrange(SLOTS)
             slot = self._slots[position]
             writes = self.ledger.setdefault(f"note{slot}", [])
             there = writes and writes[-1][0] is not ABSENT
-            version = ABSENT if there and self._chance.random() < 0.3 else len(writes) + 1
-            hosts = [host for host in self._site.hosts if host.powered]
-            done = self._write(self._chance.choice(hosts), slot, version)
+            version = ABSENT if there and self._rng.random() < 0.3 else len(writes) + 1
+            hosts = [host for host in self._cluster.hosts if host.powered]
+            done = self._write(self._rng.choice(hosts), slot, version)
             if done is None:
                 self.refused += 1
                 continue
@@ -97,11 +97,11 @@ class Writer(threading.Thread):
         name = f"note{slot}"
         try:
             if version is ABSENT:
-                self._site.agentctl(host, "delete", "--yes", "--no-wait", name, seconds=PATIENCE)
+                self._cluster.agentctl(host, "delete", "--yes", "--no-wait", name, seconds=TIMEOUT)
             else:
                 text = samples.manifest("bare", name, {"node": address(slot, version)},
                                      ensure="stopped")
-                samples.apply(self._site, host, text, "--no-wait", seconds=PATIENCE, name=f"{name}.yaml")
+                samples.apply(self._cluster, host, text, "--no-wait", seconds=TIMEOUT, name=f"{name}.yaml")
         except CommandFailed as failed:
             return None if failed.status == NO_LEADER else False
         except (subprocess.TimeoutExpired, OSError, ValueError):
@@ -111,17 +111,17 @@ class Writer(threading.Thread):
     def found(self):
         """Name -> version of what the site has now."""
         return {row["name"]: int(row["instances"][0]["address"].rsplit(".", 1)[1]) - 1
-                for row in self._site.status()["resources"] if row["name"].startswith("note")}
+                for row in self._cluster.status()["resources"] if row["name"].startswith("note")}
 
     def _last_revision(self, leader, name):
         try:
-            said = self._site.agentctl(leader, "--output", "json", "history", name)
+            output = self._cluster.agentctl(leader, "--output", "json", "history", name)
         except CommandFailed:  # It was never declared.
             return 0
-        return json.loads(said)["revisions"][0]["revision"]
+        return json.loads(output)["revisions"][0]["revision"]
 
     def wrong(self):
         """What is not as it was acknowledged."""
-        leader = self._site.leader()
+        leader = self._cluster.leader()
         return wrong(self.ledger, self.found()) + miscounted(
             self.ledger, {name: self._last_revision(leader, name) for name in self.ledger})

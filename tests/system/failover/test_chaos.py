@@ -7,18 +7,18 @@ import json
 
 from harness.cluster import BUILD
 from chaos import history, report, run, schedule, writer
-from chaos.history import Copy, Freeze, History
+from chaos.history import VmProcess, Freeze, History
 
 FAULTS = 8
 SEED = 53
 
 
 def lines(*rows):
-    return [json.dumps(dict(zip(("at", "what", "pid", "name", "space"), row))) for row in rows]
+    return [json.dumps(dict(zip(("at", "what", "pid", "name", "namespace"), row))) for row in rows]
 
 
 def double(at, *pids):
-    return json.dumps({"at": at, "what": "double", "name": "web", "pids": list(pids)})
+    return json.dumps({"at": at, "what": "duplicate", "name": "web", "pids": list(pids)})
 
 
 def test_two_running_copies_are_a_violation():
@@ -40,10 +40,10 @@ def test_guard_delay_after_a_thaw_is_no_violation():
 
 
 def test_pauses_and_replacements_are_told_apart():
-    old = Copy("web", "node1", 7, 1.0, gone=9.0, pauses=[[3.0, None]])
-    new = Copy("web", "node2", 8, 5.0)
-    waits = Copy("db", "node1", 9, 1.0, pauses=[[3.0, 6.5], [7.0, 8.0]])
-    again = Copy("web", "node1", 10, 4.0)  # Started again where it was: no replacement.
+    old = VmProcess("web", "node1", 7, 1.0, gone=9.0, pauses=[[3.0, None]])
+    new = VmProcess("web", "node2", 8, 5.0)
+    waits = VmProcess("db", "node1", 9, 1.0, pauses=[[3.0, 6.5], [7.0, 8.0]])
+    again = VmProcess("web", "node1", 10, 4.0)  # Started again where it was: no replacement.
     seen = History([old, again, new, waits], [])
     assert history.false_pauses(seen, []) == [3.5, 1.0]
     assert history.false_pauses(seen, [Freeze("node1", 6.9, 8.0, 8.1)]) == [3.5]
@@ -80,5 +80,5 @@ def test_nothing_runs_twice_and_nothing_is_lost():
     (BUILD / "chaos.json").write_text(json.dumps(result, indent=1), encoding="utf-8")
     print("\n".join(report.table(result)))
     assert result["failures"] == [], f"once more: tests/run chaos --faults {FAULTS} --seed {SEED}"
-    assert result["looks"] > 1000 and result["copies"] >= len(run.NAMES), "it was looked at"
+    assert result["polls"] > 1000 and result["vm_processes"] >= len(run.NAMES), "it was looked at"
     assert result["writes"]["acknowledged"] > FAULTS, "there were writes"

@@ -11,15 +11,15 @@ import pytest
 
 from harness.cluster import Cluster
 
-LEASE = 20  # Seconds; as many pass after a start before anybody votes (rule 7).
+LEADER_LEASE = 20  # Seconds; as many pass after a start before anybody votes (rule 7).
 
 
 @pytest.fixture(name="slow", scope="module")
-def site_with_a_long_lease():
-    with Cluster(timing=f"leader_lease: {LEASE}s, host_lease: {4 * LEASE}s, resync_interval: {6 * LEASE}s") as made:
-        made.start_agents()
-        made.wait_until(lambda: made.status().get("leader"), 3 * LEASE, "a host leads")
-        yield made
+def cluster_with_a_long_leader_lease():
+    with Cluster(timing=f"leader_lease: {LEADER_LEASE}s, host_lease: {4 * LEADER_LEASE}s, resync_interval: {6 * LEADER_LEASE}s") as created:
+        created.start_agents()
+        created.wait_until(lambda: created.status().get("leader"), 3 * LEADER_LEASE, "a host leads")
+        yield created
 
 
 def test_nobody_waits_for_what_was_granted_to_an_agent_that_was_killed(slow):
@@ -29,5 +29,5 @@ def test_nobody_waits_for_what_was_granted_to_an_agent_that_was_killed(slow):
     slow.restart_agent(leader, signal.SIGKILL)
     others = [host for host in slow.hosts if host is not leader]
     slow.wait_until(lambda: any((slow.status(host).get("leader") or {"term": 0})["term"] > term
-                                for host in others), LEASE, "a later term began", poll=0.05)
-    assert time.monotonic() - killed_at < LEASE / 2, "not only when the lease had ended"
+                                for host in others), LEADER_LEASE, "a later term began", poll=0.05)
+    assert time.monotonic() - killed_at < LEADER_LEASE / 2, "not only when the lease had ended"

@@ -8,7 +8,7 @@ import signal
 
 import pytest
 
-from harness.vms import disks, hypervisors
+from harness.vms import disks, qemu_pids
 
 NODES = ("p-node-1", "p-node-2", "p-node-3")
 MANIFEST = """\
@@ -20,42 +20,42 @@ plain:
 """
 
 
-def instances(site, host=None):
+def instances(cluster, host=None):
     """Name -> row of `agentctl status`."""
-    return {row["name"]: row for resource in site.status(host)["resources"]
+    return {row["name"]: row for resource in cluster.status(host)["resources"]
             for row in resource["instances"]}
 
 
-def host_state(site, name):
+def host_state(cluster, name):
     """What the site says of a host: alive, suspect, lost or held."""
-    return {row["name"]: row["state"] for row in site.status()["hosts"]}[name]
+    return {row["name"]: row["state"] for row in cluster.status()["hosts"]}[name]
 
 
-def all_run(site):
-    site.wait_until(
-        lambda: {row["state"] for row in instances(site).values()} == {"running"}
-        and sorted(hypervisors()) == sorted(NODES), 60, "every machine runs")
+def all_run(cluster):
+    cluster.wait_until(
+        lambda: {row["state"] for row in instances(cluster).values()} == {"running"}
+        and sorted(qemu_pids()) == sorted(NODES), 60, "every machine runs")
 
 
-def incarnations(site):
-    return {name: row["incarnation"] for name, row in instances(site).items()}
+def incarnations(cluster):
+    return {name: row["incarnation"] for name, row in instances(cluster).items()}
 
 
 @pytest.fixture(scope="module")
-def plain(site):
-    site.start_agents()
-    manifest = site.folder / "plain.yaml"
+def plain(cluster):
+    cluster.start_agents()
+    manifest = cluster.directory / "plain.yaml"
     manifest.write_text(MANIFEST, encoding="utf-8")
-    site.agentctl(site.leader(), "apply", manifest, seconds=120)
-    all_run(site)
-    return site
+    cluster.agentctl(cluster.leader(), "apply", manifest, seconds=120)
+    all_run(cluster)
+    return cluster
 
 
 @pytest.fixture(autouse=True)
 def before(plain):
     """Every test begins with a site at rest; returns what runs then."""
     all_run(plain)
-    return {"pids": hypervisors(), "incarnations": incarnations(plain)}
+    return {"pids": qemu_pids(), "incarnations": incarnations(plain)}
 
 
 def test_a_hypervisor_that_is_killed_runs_again_on_its_disk_and_the_others_are_left_alone(
@@ -65,15 +65,15 @@ def test_a_hypervisor_that_is_killed_runs_again_on_its_disk_and_the_others_are_l
     host = instances(plain)[victim]["host"]
     assert len(disk) == 1
     os.kill(before["pids"][victim], signal.SIGKILL)
-    plain.wait_until(lambda: hypervisors().get(victim, before["pids"][victim])
+    plain.wait_until(lambda: qemu_pids().get(victim, before["pids"][victim])
                      != before["pids"][victim], 20, "another process runs the machine", poll=0.02)
     all_run(plain)
-    assert disks(hypervisors()[victim]) == disk
+    assert disks(qemu_pids()[victim]) == disk
     assert instances(plain)[victim]["host"] == host
     assert instances(plain)[victim]["incarnation"] != before["incarnations"][victim]
     for name in NODES:
         if name != victim:
-            assert hypervisors()[name] == before["pids"][name]
+            assert qemu_pids()[name] == before["pids"][name]
             assert incarnations(plain)[name] == before["incarnations"][name]
 
 
@@ -91,15 +91,15 @@ def test_a_death_is_told_while_the_domain_still_stands_in_libvirt_s_list(plain, 
     finally:
         libvirtd.signal(signal.SIGCONT)
         libvirtd.wake_launcher()
-    plain.wait_until(lambda: hypervisors().get(victim, before["pids"][victim])
+    plain.wait_until(lambda: qemu_pids().get(victim, before["pids"][victim])
                      != before["pids"][victim], 60, "another process runs the machine")
 
 
 def test_every_machine_of_a_host_at_once(plain, before):
     for pid in before["pids"].values():
         os.kill(pid, signal.SIGKILL)
-    plain.wait_until(lambda: set(hypervisors()) == set(NODES)
-                     and not set(hypervisors().values()) & set(before["pids"].values()), 60,
+    plain.wait_until(lambda: set(qemu_pids()) == set(NODES)
+                     and not set(qemu_pids().values()) & set(before["pids"].values()), 60,
                      "all of them run again")
 
 
@@ -110,7 +110,7 @@ def test_the_leader_s_agent_is_killed_and_no_machine_notices(plain, before):
     plain.wait_until(lambda: plain.status()["leader"]["term"] > term, 10, "a later term began")
     plain.wait_until(lambda: host_state(plain, leader.name) == "online", 10, "it is back")
     all_run(plain)
-    assert hypervisors() == before["pids"]
+    assert qemu_pids() == before["pids"]
     assert incarnations(plain) == before["incarnations"]
 
 
@@ -122,7 +122,7 @@ def test_another_agent_is_killed_and_nobody_else_notices(plain, before):
     plain.wait_until(lambda: host_state(plain, other.name) == "online", 10, "it is back")
     all_run(plain)
     assert plain.status()["leader"]["term"] == term
-    assert hypervisors() == before["pids"]
+    assert qemu_pids() == before["pids"]
     assert incarnations(plain) == before["incarnations"]
 
 
@@ -132,9 +132,9 @@ def test_a_leader_that_is_stopped_hands_over_and_is_held(plain, before):
     # The others need not wait until its lease ends: it released it.
     plain.wait_until(lambda: plain.leader() is not leader, 10, "another host leads")
     plain.wait_until(lambda: host_state(plain, leader.name) == "stopped", 10, "its host is held")
-    assert hypervisors() == before["pids"]
+    assert qemu_pids() == before["pids"]
     plain.start_agent(leader)
     plain.wait_until(lambda: host_state(plain, leader.name) == "online", 30, "it is back")
     all_run(plain)
-    assert hypervisors() == before["pids"]
+    assert qemu_pids() == before["pids"]
     assert incarnations(plain) == before["incarnations"]

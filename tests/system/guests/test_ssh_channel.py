@@ -47,7 +47,7 @@ generic:
 """
 
 
-def make_image(site):
+def make_image(cluster):
     """The mini image with dropbear in the place of the guest agent."""
     linked = subprocess.run(["ldd", DROPBEAR], capture_output=True, text=True, check=True).stdout
     libraries = [path for path in re.findall(r"=> (/\S+)", linked) if "/libc.so" not in path]
@@ -55,64 +55,64 @@ def make_image(site):
     files["/usr/sbin/qemu-ga"] = "#!/bin/sh\nexec sleep 1000000\n"
     files["/etc/boot.d/cloud-init"] = CLOUD_INIT
     files["/usr/bin/cloud-init"] = "#!/bin/sh\n"
-    target = site.folder / "dropbear.qcow2"
-    image.add_to_mini(site.images, target, files, f"::respawn:{DROPBEAR} -F -E -R -s\n")
+    target = cluster.directory / "dropbear.qcow2"
+    image.add_to_mini(cluster.images, target, files, f"::respawn:{DROPBEAR} -F -E -R -s\n")
     return target
 
 
-@pytest.fixture(scope="module", name="site")
+@pytest.fixture(scope="module", name="cluster")
 def one_host():
     """The site, with the resource applied and well."""
-    with Cluster(hosts=1) as made:
-        text = MANIFEST.format(image=make_image(made))
-        made.start_agents()
-        made.leader()
-        samples.apply(made, made.host(1), text)
-        yield made
+    with Cluster(hosts=1) as created:
+        text = MANIFEST.format(image=make_image(created))
+        created.start_agents()
+        created.leader()
+        samples.apply(created, created.host(1), text)
+        yield created
 
 
-def inside(site, *command):
+def inside(cluster, *command):
     """What a command in the guest prints."""
-    return site.agentctl(site.host(1), "exec", NAME, "--", *command)
+    return cluster.agentctl(cluster.host(1), "exec", NAME, "--", *command)
 
 
-def is_well(site):
+def is_healthy(cluster):
     """Its row, while it runs and passes its check."""
-    row = samples.instances(site, "shop")[NAME]
+    row = samples.instances(cluster, "shop")[NAME]
     return row if (row["state"], row["health"]) == ("running", "passing") else None
 
 
-def test_its_role_is_started_and_checked(site):
-    site.wait_until(lambda: is_well(site), samples.BOOT_SECONDS, "it passes its check")
-    assert inside(site, "cat", "/data/starts") == "start\n"
-    assert inside(site, "hostname") != "", "commands of people go the same way"
+def test_its_role_is_started_and_checked(cluster):
+    cluster.wait_until(lambda: is_healthy(cluster), samples.BOOT_SECONDS, "it passes its check")
+    assert inside(cluster, "cat", "/data/starts") == "start\n"
+    assert inside(cluster, "hostname") != "", "commands of people go the same way"
 
 
-def test_a_service_that_is_killed_comes_back(site):
-    before = inside(site, "cat", "/run/till")
-    inside(site, "sh", "-c", "kill -9 $(cat /run/till)")
+def test_a_service_that_is_killed_comes_back(cluster):
+    before = inside(cluster, "cat", "/run/till")
+    inside(cluster, "sh", "-c", "kill -9 $(cat /run/till)")
 
-    def healed():
-        return inside(site, "cat", "/run/till") != before and is_well(site)
-    site.wait_until(healed, 90, "its start was run again")
-    assert inside(site, "cat", "/data/starts") == "start\nstart\n"
-
-
-def test_a_restarted_agent_gets_in_again(site):
-    site.restart_agent(site.host(1), signal.SIGKILL)
-    site.wait_until(lambda: is_well(site), 90, "it passes its check")
-    assert inside(site, "cat", "/data/starts") == "start\nstart\n", "and nothing is started anew"
+    def recovered():
+        return inside(cluster, "cat", "/run/till") != before and is_healthy(cluster)
+    cluster.wait_until(recovered, 90, "its start was run again")
+    assert inside(cluster, "cat", "/data/starts") == "start\nstart\n"
 
 
-def test_another_host_key_on_the_same_disk_is_refused_and_told(site):
-    inside(site, "sh", "-c", "rm /data/dropbear/*; (sleep 1; reboot -f) >/dev/null 2>&1 </dev/null &")
+def test_a_restarted_agent_gets_in_again(cluster):
+    cluster.restart_agent(cluster.host(1), signal.SIGKILL)
+    cluster.wait_until(lambda: is_healthy(cluster), 90, "it passes its check")
+    assert inside(cluster, "cat", "/data/starts") == "start\nstart\n", "and nothing is started anew"
 
-    def told():
-        return "its host key is not the one" in samples.instances(site, "shop")[NAME]["reason"]
-    site.wait_until(told, samples.BOOT_SECONDS, "status says why nobody gets in")
+
+def test_another_host_key_on_the_same_disk_is_refused_and_told(cluster):
+    inside(cluster, "sh", "-c", "rm /data/dropbear/*; (sleep 1; reboot -f) >/dev/null 2>&1 </dev/null &")
+
+    def reported():
+        return "its host key is not the one" in samples.instances(cluster, "shop")[NAME]["reason"]
+    cluster.wait_until(reported, samples.BOOT_SECONDS, "status says why nobody gets in")
     with pytest.raises(CommandFailed):
-        inside(site, "true")
-    known = site.host(1).folder / "cierzo" / "state" / "ssh" / f"{NAME}.hostkeys"
-    assert str(known) in samples.instances(site, "shop")[NAME]["reason"]
+        inside(cluster, "true")
+    known = cluster.host(1).directory / "cierzo" / "state" / "ssh" / f"{NAME}.hostkeys"
+    assert str(known) in samples.instances(cluster, "shop")[NAME]["reason"]
     known.unlink()  # As status says.
-    site.wait_until(lambda: is_well(site), samples.BOOT_SECONDS, "it is configured again")
+    cluster.wait_until(lambda: is_healthy(cluster), samples.BOOT_SECONDS, "it is configured again")

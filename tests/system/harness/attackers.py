@@ -34,8 +34,8 @@ SEEDS = pathlib.Path(__file__).parents[2] / "agent" / "corpus" / "wire"
 def attack(kind, host, *arguments, key=None, server_key=""):
     """Attacks a host's agent until the end of the block. `key`: (public, secret) of a host."""
     command = [sys.executable, "-m", "harness.attackers", kind, host.address, *map(str, arguments)]
-    folder = pathlib.Path(__file__).parents[1]
-    with subprocess.Popen(["nice", "-n", "19", *command], cwd=folder, stdin=subprocess.PIPE,
+    directory = pathlib.Path(__file__).parents[1]
+    with subprocess.Popen(["nice", "-n", "19", *command], cwd=directory, stdin=subprocess.PIPE,
                           stdout=subprocess.PIPE, text=True) as process:
         # Keys are no arguments: those can be read by everybody.
         process.stdin.write("\n".join([server_key, *(key or ("", ""))]) + "\n")
@@ -47,7 +47,7 @@ def attack(kind, host, *arguments, key=None, server_key=""):
             process.kill()
 
 
-def _begun():
+def _announce_start():
     print("begun", flush=True)
 
 
@@ -56,7 +56,7 @@ def _idle(address, _keys, count):
     soft = min(wanted + 100, resource.getrlimit(resource.RLIMIT_NOFILE)[1])
     resource.setrlimit(resource.RLIMIT_NOFILE, (soft, soft))
     poll, held, opened = select.poll(), {}, 0
-    _begun()
+    _announce_start()
     while opened < wanted:
         fresh = socket.socket()
         fresh.setblocking(False)
@@ -73,21 +73,21 @@ def _idle(address, _keys, count):
 
 
 def _garbage(address, _keys):
-    dice = random.Random(7)
-    _begun()
+    rng = random.Random(7)
+    _announce_start()
     while True:
         with socket.socket() as one, contextlib.suppress(OSError):
             one.settimeout(1)
             one.connect((address, PORT))
-            noise = dice.randbytes(dice.randrange(1, 4000))
-            one.sendall(dice.choice([b"", GREETING[:11], GREETING, GREETING + b"\x04\x26\x05READY",
+            noise = rng.randbytes(rng.randrange(1, 4000))
+            one.sendall(rng.choice([b"", GREETING[:11], GREETING, GREETING + b"\x04\x26\x05READY",
                                      b"GET / HTTP/1.1\r\n\r\n"]) + noise)
             time.sleep(0.005)  # 200 a second: the attack is not to starve the machine.
 
 
 def _announce(address, _keys):
     block = bytes(1 << 20)
-    _begun()
+    _announce_start()
     while True:
         with socket.socket() as one, contextlib.suppress(OSError):
             one.settimeout(1)
@@ -118,16 +118,16 @@ class _Push:
 
 
 def _rubbish(address, keys):
-    push, dice = _Push(address, keys), random.Random(7)
-    _begun()
+    push, rng = _Push(address, keys), random.Random(7)
+    _announce_start()
     while True:
-        push.send(dice.randbytes(dice.randrange(0, 2000)))
+        push.send(rng.randbytes(rng.randrange(0, 2000)))
 
 
 def _flood(address, keys):
     push = _Push(address, keys)
     messages = [file.read_bytes() for file in sorted(SEEDS.iterdir())]
-    _begun()
+    _announce_start()
     while True:
         for message in messages:
             push.send(message)
@@ -136,7 +136,7 @@ def _flood(address, keys):
 def _large(address, keys):
     push = _Push(address, keys)
     largest = bytes(8 * 1024 * 1024)
-    _begun()
+    _announce_start()
     push.send(bytes(1 << 30))
     while True:
         push.send(largest)

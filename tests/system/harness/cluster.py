@@ -4,7 +4,7 @@
         site.start_agents()
         site.agentctl(site.host(1), "apply", "manifests/examples/web.yaml")
 
-Must run inside an enclosure. Everything it writes is under the enclosure's scratch folder; images,
+Must run inside an enclosure. Everything it writes is under the enclosure's scratch directory; images,
 QEMU's capabilities and the answer about KVM are kept under build/ for the next run.
 """
 
@@ -44,11 +44,11 @@ class CommandFailed(RuntimeError):
 
 
 class Cluster:
-    """`hosts` hosts, powered on, with libvirtd running. `programs` is the folder of agentd, `types`
-    are folders of types beside the built-in ones.
+    """`hosts` hosts, powered on, with libvirtd running. `programs` is the directory of agentd, `types`
+    are directories of types beside the built-in ones.
 
     `network`: the addresses of hosts and guests. `memory`: what each host offers its guests. `own`:
-    folders that every host has beside the machine's, as harness.host.Host takes them.
+    directories that every host has beside the machine's, as harness.host.Host takes them.
     `timing`: the keys of the configuration's `timing`, in YAML. `voters`: the first so many hosts
     vote; all of them unless it is given. `settings`: further lines of the configuration. `fences`:
     the number of a host -> its `fence`, in YAML. `outside`: the numbers of hosts that the files of
@@ -71,10 +71,10 @@ class Cluster:
         if not (images / "mini.qcow2").exists():  # No network in an enclosure: build them outside.
             raise RuntimeError(f"no images: run resources/images/build {images} first")
         self.virtualization = virtualization.probe(images, CACHE / "virtualization.json")
-        self.folder = enclosure.scratch() / "hosts"
-        self.folder.mkdir()
+        self.directory = enclosure.scratch() / "hosts"
+        self.directory.mkdir()
         self.switch = Switch(network)
-        self.hosts = [Host(number, self.folder / f"node{number}", self.switch, own)
+        self.hosts = [Host(number, self.directory / f"node{number}", self.switch, own)
                       for number in range(1, hosts + 1)]
         self._keys = {}
         self.previous = set()  # The names of hosts that run the old build in PREVIOUS.
@@ -99,7 +99,7 @@ class Cluster:
             if host.powered:
                 host.power_cut()
         self.switch.close()
-        shutil.rmtree(self.folder, ignore_errors=True)
+        shutil.rmtree(self.directory, ignore_errors=True)
 
     def host(self, which):
         """A host by its number or its name."""
@@ -108,7 +108,7 @@ class Cluster:
     # Agents
 
     def programs_of(self, host):
-        """The folder of the programs that are installed on this host."""
+        """The directory of the programs that are installed on this host."""
         return PREVIOUS / "build" / "bin" if host.name in self.previous else self.programs
 
     def configuration(self, host):
@@ -133,7 +133,7 @@ host: {{id: {host.number}, name: {host.name}}}
 listen: "{host.address}:{AGENT_PORT}"
 hosts:
 {members}
-secret_key_file: {host.folder}/cierzo/secret.key
+secret_key_file: {host.directory}/cierzo/secret.key
 hypervisor: qemu:///system
 virtualization: {self.virtualization}
 images: {self.images}
@@ -141,33 +141,33 @@ networks:
   - {{name: site, cidr: {self.network.cidr}, bridge: br0,
      gateway: {self.network.control}}}
 capacity: {{memory: {self.memory}, cpus: 8}}
-state: {host.folder}/cierzo/state
+state: {host.directory}/cierzo/state
 socket: {SOCKET}
 timing: {{{self.timing}}}
-types: [{", ".join(str(folder) for folder in types)}]
+types: [{", ".join(str(directory) for directory in types)}]
 {retention}
 {self.settings}
 """
 
-    def new_machine(self, host):
+    def replace_hardware(self, host):
         """Another machine in the place of a host without an agent: no state, and a new key."""
-        shutil.rmtree(host.folder / "cierzo")
-        (host.folder / "cierzo").mkdir()
+        shutil.rmtree(host.directory / "cierzo")
+        (host.directory / "cierzo").mkdir()
         del self._keys[host.name]
 
     def key(self, host):
         """The host's public key; makes the pair at first."""
         if host.name not in self._keys:
-            secret = host.folder / "cierzo" / "secret.key"
+            secret = host.directory / "cierzo" / "secret.key"
             self._keys[host.name] = run(str(self.programs / "agentctl"), "keygen",
                                         str(secret)).strip()
         return self._keys[host.name]
 
     def start_agent(self, host):
         """Starts a host's agent, which may find the state of an earlier run."""
-        file = host.folder / "cierzo" / "agentd.yaml"
+        file = host.directory / "cierzo" / "agentd.yaml"
         file.write_text(self.configuration(host), encoding="utf-8")
-        (host.folder / "cierzo" / "state").mkdir(exist_ok=True)
+        (host.directory / "cierzo" / "state").mkdir(exist_ok=True)
         self.start_guard(host)
         host.start("agentd", *host.clock, self.programs_of(host) / "agentd", "--config", file)
 
@@ -197,7 +197,7 @@ types: [{", ".join(str(folder) for folder in types)}]
 
     def agentctl_command(self, host, *arguments):
         """The command line of an agentctl in a host."""
-        types = [word for folder in self.types[1:] for word in ("--types", folder)]
+        types = [word for directory in self.types[1:] for word in ("--types", directory)]
         return [*host.enter, str(self.programs_of(host) / "agentctl"), "--socket", SOCKET,
                 *[str(argument) for argument in (*types, *arguments)]]
 
@@ -248,12 +248,12 @@ types: [{", ".join(str(folder) for folder in types)}]
         """The last lines of every log of every host."""
         return "\n".join(text for text in (host.log_tail() for host in self.hosts) if text)
 
-    def save_logs(self, folder):
-        """Copies every host's logs and configuration to `folder`, for the one who looks later."""
+    def save_logs(self, directory):
+        """Copies every host's logs and configuration to `directory`, for the one who looks later."""
         for host in self.hosts:
-            target = folder / host.name
+            target = directory / host.name
             shutil.rmtree(target, ignore_errors=True)
-            shutil.copytree(host.folder / "log", target, ignore_dangling_symlinks=True)
-            configuration = host.folder / "cierzo" / "agentd.yaml"
+            shutil.copytree(host.directory / "log", target, ignore_dangling_symlinks=True)
+            configuration = host.directory / "cierzo" / "agentd.yaml"
             if os.path.exists(configuration):
                 shutil.copy(configuration, target)

@@ -20,7 +20,7 @@ import sys
 import tempfile
 
 REPOSITORY = pathlib.Path(__file__).resolve().parents[3]
-# Several who run at once may each have a folder of their own.
+# Several who run at once may each have a directory of their own.
 SCRATCH_BASE = REPOSITORY / os.environ.get("CIERZO_SITES", "build/sites")
 PYTHON = "/usr/bin/python3"
 PR_SET_PDEATHSIG = 1
@@ -40,17 +40,17 @@ def inside():
 
 
 def scratch():
-    """The enclosure's own folder on disk, removed when it ends."""
+    """The enclosure's own directory on disk, removed when it ends."""
     return pathlib.Path(os.environ["CIERZO_SCRATCH"])
 
 
 def _remove_abandoned():
-    """Removes scratch folders whose owner was killed: nobody holds their lock any more."""
-    for folder in SCRATCH_BASE.glob("site-*"):
+    """Removes scratch directories whose owner was killed: nobody holds their lock any more."""
+    for directory in SCRATCH_BASE.glob("site-*"):
         try:
-            with open(folder / "lock", "a", encoding="utf-8") as lock:
+            with open(directory / "lock", "a", encoding="utf-8") as lock:
                 fcntl.flock(lock, fcntl.LOCK_EX | fcntl.LOCK_NB)
-                shutil.rmtree(folder, ignore_errors=True)
+                shutil.rmtree(directory, ignore_errors=True)
         except OSError:  # Held by a running enclosure, or gone already.
             continue
 
@@ -62,7 +62,7 @@ def run(command, environment=None):
     """
     SCRATCH_BASE.mkdir(parents=True, exist_ok=True)
     _remove_abandoned()
-    folder = pathlib.Path(tempfile.mkdtemp(prefix="site-", dir=SCRATCH_BASE))
+    directory = pathlib.Path(tempfile.mkdtemp(prefix="site-", dir=SCRATCH_BASE))
     child = None
 
     def end(number, _frame):
@@ -71,9 +71,9 @@ def run(command, environment=None):
         else:
             sys.exit(128 + number)
 
-    with open(folder / "lock", "w", encoding="utf-8") as lock:
+    with open(directory / "lock", "w", encoding="utf-8") as lock:
         fcntl.flock(lock, fcntl.LOCK_EX)
-        variables = {**os.environ, **(environment or {}), "CIERZO_SCRATCH": str(folder)}
+        variables = {**os.environ, **(environment or {}), "CIERZO_SCRATCH": str(directory)}
         previous = {number: signal.signal(number, end)
                     for number in (signal.SIGTERM, signal.SIGHUP)}
         previous[signal.SIGINT] = signal.signal(signal.SIGINT, lambda *_: None)
@@ -85,7 +85,7 @@ def run(command, environment=None):
         finally:
             for number, handler in previous.items():
                 signal.signal(number, handler)
-            shutil.rmtree(folder, ignore_errors=True)
+            shutil.rmtree(directory, ignore_errors=True)
     return status if status >= 0 else 128 - status
 
 

@@ -9,7 +9,7 @@ import pathlib
 import struct
 import time
 
-PAGE = "run/cierzo/guard.shm"
+SHARED_MEMORY = "run/cierzo/guard.shm"
 DEADLINE_AT = 176
 SIGKILL_BIT = 1 << 8  # In the masks of /proc/PID/status.
 ENDING = 0x4 | 0x400  # PF_EXITING and PF_SIGNALED, as /proc/PID/stat has them.
@@ -22,16 +22,16 @@ def now():
     return (raw + boot - monotonic) / 1e9
 
 
-def page_of(host):
+def shared_memory_of(host):
     """The file, as this process reaches it."""
-    return pathlib.Path("/proc", str(host.pid), "root", PAGE)
+    return pathlib.Path("/proc", str(host.pid), "root", SHARED_MEMORY)
 
 
 def deadline(host):
     """Until when the host may run VMs, in seconds of now()."""
-    with open(page_of(host), "rb") as page:
-        page.seek(DEADLINE_AT)
-        return struct.unpack("=q", page.read(8))[0] / 1e9
+    with open(shared_memory_of(host), "rb") as shared_memory:
+        shared_memory.seek(DEADLINE_AT)
+        return struct.unpack("=q", shared_memory.read(8))[0] / 1e9
 
 
 def state(pid):
@@ -61,10 +61,10 @@ def runs(pid):
     """It lives and is not stopped; nor is it one that was killed and has only its end left to run: what
     was stopped is so no more from the SIGKILL on, until it is scheduled, and executes nothing.
     """
-    return lives(pid) and state(pid) != "T" and not dies(pid)
+    return lives(pid) and state(pid) != "T" and not is_dying(pid)
 
 
-def dies(pid):
+def is_dying(pid):
     """A SIGKILL is on its way to it, or it is ending because of one, or has ended."""
     try:
         status = pathlib.Path("/proc", str(pid), "status").read_text(encoding="utf-8")

@@ -29,7 +29,7 @@ DOMAIN = """\
 """
 
 
-class Machine:
+class Vm:
     """The virtual machine `name` of `host`, whoever started it: its guest agent is asked."""
 
     def __init__(self, host, name):
@@ -70,21 +70,21 @@ class Machine:
             raise RuntimeError(f"{self.name}: virsh shutdown hangs") from error
 
 
-class Guest(Machine):
+class UnmanagedVm(Vm):
     """A running machine of image `image` on `host`, on a fresh disk of its own."""
 
-    def __init__(self, site, host, name, image="mini.qcow2"):
+    def __init__(self, cluster, host, name, image="mini.qcow2"):
         super().__init__(host, name)
-        base = site.images / image
+        base = cluster.images / image
         settings = virtualization.sidecar(base)
-        disk = host.folder / f"{name}.qcow2"
+        disk = host.directory / f"{name}.qcow2"
         host.run("qemu-img", "create", "-q", "-f", "qcow2", "-b", base, "-F", "qcow2", disk)
-        kvm = site.virtualization == "kvm"
+        kvm = cluster.virtualization == "kvm"
         xml = DOMAIN.format(
-            type=quoteattr(site.virtualization), name=escape(name), kernel=settings["kernel"],
+            type=quoteattr(cluster.virtualization), name=escape(name), kernel=settings["kernel"],
             initrd=settings["initrd"], cmdline=escape(settings["cmdline"]),
             cpu=quoteattr("host-passthrough" if kvm else "maximum"), disk=quoteattr(str(disk)))
-        with tempfile.NamedTemporaryFile("w", suffix=".xml", dir=host.folder) as file:
+        with tempfile.NamedTemporaryFile("w", suffix=".xml", dir=host.directory) as file:
             file.write(xml)
             file.flush()
             host.virsh("create", file.name)

@@ -57,7 +57,7 @@ class Daemon:
 
     def __init__(self, host, name, command):
         self.name = name
-        self.log = host.folder / "log" / f"{name}.log"
+        self.log = host.directory / "log" / f"{name}.log"
         with open(self.log, "ab") as log:
             self._process = subprocess.Popen(
                 [*host.enter, "setsid", *command], stdin=subprocess.DEVNULL, stdout=log,
@@ -97,16 +97,16 @@ class Daemon:
 class Host:
     """Host `number` (from 1) on a switch: named node<number>, at the network's address for it.
 
-    `folder` is its disk. `own` are folders that this host has and the machine has not, or has
-    otherwise: path in the host -> folder on the machine, or by a relative path one on the host's
+    `directory` is its disk. `own` are directories that this host has and the machine has not, or has
+    otherwise: path in the host -> directory on the machine, or by a relative path one on the host's
     disk. Off until `power_on`.
     """
 
-    def __init__(self, number, folder, switch, own=None):
+    def __init__(self, number, directory, switch, own=None):
         self.number = number
         self.name = f"node{number}"
         self.address = switch.network.host(number)
-        self.folder = folder
+        self.directory = directory
         self._switch = switch
         self._process = None
         self.pid = None  # The host's first process, as seen from the enclosure.
@@ -114,30 +114,30 @@ class Host:
         self.daemons = {}
         self.clock = []  # Words before the command of what decides by time: a clock of its own.
         for part in ("etc", "lib", "log", "cache", "cierzo"):
-            (folder / part).mkdir(parents=True)
-        (folder / "etc" / "libvirtd.conf").write_text(
+            (directory / part).mkdir(parents=True)
+        (directory / "etc" / "libvirtd.conf").write_text(
             LIBVIRTD_CONF.format(uuid=f"00000000-0000-4000-8000-{number:012d}"), encoding="utf-8")
-        (folder / "etc" / "qemu.conf").write_text(QEMU_CONF, encoding="utf-8")
-        (folder / "etc" / "libvirt.conf").touch()
-        places = {path: folder / source for path, source in (own or {}).items()}
+        (directory / "etc" / "qemu.conf").write_text(QEMU_CONF, encoding="utf-8")
+        (directory / "etc" / "libvirt.conf").touch()
+        places = {path: directory / source for path, source in (own or {}).items()}
         for place in places.values():
             place.mkdir(parents=True, exist_ok=True)
-        (folder / "own").write_text(
+        (directory / "own").write_text(
             "".join(f"{path}\t{place}\n" for path, place in places.items()), encoding="utf-8")
 
     # Power
 
     def power_on(self):
         """Starts the host: namespaces and network, no daemon yet."""
-        (self.folder / "ready").unlink(missing_ok=True)
-        with open(self.folder / "log" / "host_init.log", "ab") as log:
+        (self.directory / "ready").unlink(missing_ok=True)
+        with open(self.directory / "log" / "host_init.log", "ab") as log:
             self._process = subprocess.Popen(
                 [*enclosure.NAMESPACES, enclosure.PYTHON, str(HOST_INIT), self.name,
-                 str(self.folder)],
+                 str(self.directory)],
                 stdin=subprocess.DEVNULL, stdout=log, stderr=log,
                 start_new_session=True,  # Ctrl-C at a prompt ends a command, not the hosts.
                 preexec_fn=enclosure.die_with_parent)
-        wait_until((self.folder / "ready").exists, 10, f"{self.name} is up", poll=0.01)
+        wait_until((self.directory / "ready").exists, 10, f"{self.name} is up", poll=0.01)
         self.pid = children_of(self._process.pid)[0]
         self._switch.plug(self.number, self.pid)
         self.run("ip", "link", "set", "lo", "up")
@@ -237,7 +237,7 @@ class Host:
         return run(*self.enter, *[str(word) for word in command])
 
     def start(self, name, *command):
-        """Starts a daemon; its output goes to the host's log folder."""
+        """Starts a daemon; its output goes to the host's log directory."""
         self.daemons[name] = Daemon(self, name, [str(word) for word in command])
         return self.daemons[name]
 
@@ -260,11 +260,11 @@ class Host:
     # Files
 
     def share_capabilities(self, cache):
-        """Tells libvirtd from the `cache` folder what QEMU can do, or asks QEMU and fills it.
+        """Tells libvirtd from the `cache` directory what QEMU can do, or asks QEMU and fills it.
 
         Without it every libvirtd asks at its first guest, which takes seconds.
         """
-        own = self.folder / "cache" / "qemu" / "capabilities"
+        own = self.directory / "cache" / "qemu" / "capabilities"
         if any(cache.glob("*.xml")):
             own.mkdir(parents=True, exist_ok=True)
             for file in cache.glob("*.xml"):
@@ -280,7 +280,7 @@ class Host:
     def log_tail(self, lines=25):
         """The last lines of every log of the host."""
         text = []
-        for log in sorted((self.folder / "log").glob("*.log")):
+        for log in sorted((self.directory / "log").glob("*.log")):
             tail = [line for line in log.read_text(encoding="utf-8", errors="replace").splitlines()
                     if NOISE not in line][-lines:]
             if tail:

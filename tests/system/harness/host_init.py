@@ -1,10 +1,10 @@
 """A host's first process: makes the host's file system private, then reaps until it is killed.
 
-    host_init.py NAME FOLDER
+    host_init.py NAME DIRECTORY
 
-FOLDER is the host's disk: it outlives the process, as a disk outlives a power cut. /run and
-/dev/shm are memory and start empty each time. FOLDER/own has a line "PATH<tab>SOURCE" for each further folder that is
-the host's own. Writes FOLDER/ready when commands may run in the host.
+DIRECTORY is the host's disk: it outlives the process, as a disk outlives a power cut. /run and
+/dev/shm are memory and start empty each time. DIRECTORY/own has a line "PATH<tab>SOURCE" for each further directory that is
+the host's own. Writes DIRECTORY/ready when commands may run in the host.
 """
 
 import os
@@ -36,26 +36,26 @@ ACCOUNTS = {
 }
 
 
-def add_accounts(folder):
+def add_accounts(directory):
     """Lays copies with the accounts over the machine's files, where they lack them."""
     for path, line in ACCOUNTS.items():
         text = pathlib.Path(path).read_text(encoding="utf-8")
         if "libvirt-qemu:" not in text:
-            copy = folder / pathlib.Path(path).name
+            copy = directory / pathlib.Path(path).name
             copy.write_text(f"{text}{line}\n", encoding="utf-8")
             mount("--bind", str(copy), path)
 
 
-def main(name, folder):
+def main(name, directory):
     """Never returns: the host lives until its first process is killed."""
     subprocess.run(["hostname", name], check=True)
-    private = {path: str(folder / part) for path, part in PRIVATE.items()}
+    private = {path: str(directory / part) for path, part in PRIVATE.items()}
     private.update(line.split("\t") for line in
-                   (folder / "own").read_text(encoding="utf-8").splitlines())
+                   (directory / "own").read_text(encoding="utf-8").splitlines())
     for path, source in private.items():
         os.makedirs(path, exist_ok=True)
         mount("--bind", source, path)
-    add_accounts(folder)
+    add_accounts(directory)
     for path in ("/run", "/dev/shm"):
         mount("-t", "tmpfs", "tmpfs", path)
     mount("-t", "sysfs", "sysfs", "/sys")  # Shows this host's interfaces; holds no cgroups.
@@ -68,7 +68,7 @@ def main(name, folder):
     # Blocked, so that sigwait gets it; a daemon must not inherit that, but daemons are started by
     # nsenter from outside, not by this process.
     signal.pthread_sigmask(signal.SIG_BLOCK, {signal.SIGCHLD})
-    (folder / "ready").touch()
+    (directory / "ready").touch()
     while True:
         try:
             os.wait()

@@ -30,13 +30,13 @@ def perl(*modules):
 
 
 def add_to_mini(images, target, files, inittab=""):
-    """Makes `target` (a qcow2 file) and its sidecar from mini.qcow2 of the folder `images`.
+    """Makes `target` (a qcow2 file) and its sidecar from mini.qcow2 of the directory `images`.
 
     `files`: path in the guest -> a file here, whose mode is kept, or the text of a program.
     `inittab`: lines added to the guest's /etc/inittab.
     """
-    with tempfile.TemporaryDirectory(prefix="cierzo-image-") as folder:
-        root = pathlib.Path(folder)
+    with tempfile.TemporaryDirectory(prefix="cierzo-image-") as directory:
+        root = pathlib.Path(directory)
         base = images / "boot" / "mini.cpio"
         subprocess.run(["cpio", "--extract", "--quiet", "--make-directories", "etc/inittab"],
                        input=base.read_bytes(), cwd=root, check=True)

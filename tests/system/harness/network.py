@@ -73,11 +73,11 @@ class Switch:
         """Takes a host's link down or up."""
         run("ip", "link", "set", port(number), "up" if up else "down")
 
-    def mute(self, number):
+    def drop_outgoing(self, number):
         """Drops what comes from the host."""
         run("nft", "add", "rule", "bridge", "cuts", "from", "iifname", port(number), "drop")
 
-    def deaf(self, number):
+    def drop_incoming(self, number):
         """Drops what goes to the host."""
         run("nft", "add", "rule", "bridge", "cuts", "to", "oifname", port(number), "drop")
 

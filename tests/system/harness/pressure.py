@@ -29,7 +29,7 @@ while True:
 
 
 class Pressure:
-    """With `folder` on a disk for the file that is read. Ends with everything in it."""
+    """With `directory` on a disk for the file that is read. Ends with everything in it."""
 
     @staticmethod
     def possible():
@@ -37,13 +37,13 @@ class Pressure:
         return any("memory" in line.split(":")[1].split(",")
                    for line in open("/proc/self/cgroup", encoding="ascii"))
 
-    def __init__(self, folder):
+    def __init__(self, directory):
         # An enclosure has a /sys of its own, without what was mounted there.
-        self._controller = pathlib.Path(tempfile.mkdtemp(prefix="memory-", dir=folder))
+        self._controller = pathlib.Path(tempfile.mkdtemp(prefix="memory-", dir=directory))
         run("mount", "-t", "cgroup", "-o", "memory", "none", str(self._controller))
         self._group = pathlib.Path(tempfile.mkdtemp(prefix="cierzo-", dir=self._controller))
         (self._group / "memory.limit_in_bytes").write_text(str(LIMIT), encoding="ascii")
-        self._file = folder / "much"
+        self._file = directory / "much"
         with open(self._file, "wb") as much:
             for _ in range(READ >> 20):
                 much.write(os.urandom(1 << 20))

@@ -10,14 +10,14 @@ import pathlib
 import re
 import shutil
 
-from .guest import Guest
+from .guest import UnmanagedVm
 from .cluster import REPOSITORY, CommandFailed
 
 TYPES = REPOSITORY / "tests" / "system" / "types"
 BOOT_SECONDS = 120  # Four small guests under emulation on two cores that others use as well.
 
 
-class Declared(Guest):
+class ManagedVm(UnmanagedVm):
     """A guest that an agent started: asked by the hypervisor, as harness.guest.Guest is."""
 
     def __init__(self, host, name):  # pylint: disable=super-init-not-called
@@ -35,61 +35,61 @@ def manifest(type_name, title, roles, **attributes):
     return "\n".join(lines) + "\n"
 
 
-def shared_image(site):
+def shared_image(cluster):
     """A disk of its own for an instance with `disk: shared`, where every host of the site sees it."""
-    shared = site.folder / "shared.qcow2"
-    shutil.copy(site.images / "mini.qcow2", shared)
-    sidecar = (site.images / "mini.qcow2.yaml").read_text(encoding="utf-8")
-    (site.folder / "shared.qcow2.yaml").write_text(
-        sidecar.replace("boot/", f"{site.images}/boot/"), encoding="utf-8")
+    shared = cluster.directory / "shared.qcow2"
+    shutil.copy(cluster.images / "mini.qcow2", shared)
+    sidecar = (cluster.images / "mini.qcow2.yaml").read_text(encoding="utf-8")
+    (cluster.directory / "shared.qcow2.yaml").write_text(
+        sidecar.replace("boot/", f"{cluster.images}/boot/"), encoding="utf-8")
     return str(shared)
 
 
-def write(site, name, text):
+def write(cluster, name, text):
     """Writes a manifest where every host can read it; returns its path."""
-    path = site.folder / name
+    path = cluster.directory / name
     path.write_text(text, encoding="utf-8")
     return path
 
 
-def apply(site, host, text, *options, seconds=BOOT_SECONDS, name="toy.yaml"):
+def apply(cluster, host, text, *options, seconds=BOOT_SECONDS, name="manifest.yaml"):
     """Applies a manifest's text at `host`; returns what apply said, as an object."""
-    return json.loads(site.agentctl(host, "--output", "json", "--types", TYPES, "apply",
-                                    write(site, name, text), *options, seconds=seconds))
+    return json.loads(cluster.agentctl(host, "--output", "json", "--types", TYPES, "apply",
+                                    write(cluster, name, text), *options, seconds=seconds))
 
 
-def refused(site, host, *arguments, seconds=30):
+def expect_failure(cluster, host, *arguments, seconds=30):
     """Runs an agentctl command that must fail; returns the CommandFailed."""
     try:
-        said = site.agentctl(host, *arguments, seconds=seconds)
+        output = cluster.agentctl(host, *arguments, seconds=seconds)
     except CommandFailed as failed:
         return failed
-    raise AssertionError(f"agentctl {arguments} should have failed: {said}")
+    raise AssertionError(f"agentctl {arguments} should have failed: {output}")
 
 
-def resource(site, name, host=None):
+def resource(cluster, name, host=None):
     """The row of a resource in `agentctl status`; None where there is none."""
-    rows = site.status(host)["resources"]
+    rows = cluster.status(host)["resources"]
     return next((row for row in rows if row["name"] == name), None)
 
 
-def instances(site, name, host=None):
+def instances(cluster, name, host=None):
     """Name -> row of the instances of a resource."""
-    return {row["name"]: row for row in resource(site, name, host)["instances"]}
+    return {row["name"]: row for row in resource(cluster, name, host)["instances"]}
 
 
-def retained_disks(site, instance=None):
+def retained_disks(cluster, instance=None):
     """The rows of `agentctl disk list`, newest first: of one instance, or of all instances."""
     words = ["--output", "json", "disk", "list", *([instance] if instance else [])]
-    return json.loads(site.agentctl(site.leader(), *words))["disks"]
+    return json.loads(cluster.agentctl(cluster.leader(), *words))["disks"]
 
 
-def wait_until_blocked_on_disk(site, instance, host, seconds=60):
+def wait_until_blocked_on_disk(cluster, instance, host, seconds=60):
     """Waits until `agentctl status` reports that a stateful instance waits for its disk on `host`."""
     def reported():
         return any(row["name"] == instance and waits_for_disk(row, host)
-                   for one in site.status()["resources"] for row in one["instances"])
-    site.wait_until(reported, seconds, f"{instance} waits for its disk on {host.name}")
+                   for one in cluster.status()["resources"] for row in one["instances"])
+    cluster.wait_until(reported, seconds, f"{instance} waits for its disk on {host.name}")
 
 
 def waits_for_disk(row, host):
@@ -98,21 +98,21 @@ def waits_for_disk(row, host):
             and f"agentctl disk abandon {row['name']}" in row["reason"])
 
 
-def settled(site, name, state, seconds=BOOT_SECONDS):
+def wait_for_state(cluster, name, state, seconds=BOOT_SECONDS):
     """Waits until a resource is in this state."""
-    site.wait_until(lambda: (resource(site, name) or {}).get("state") == state, seconds,
+    cluster.wait_until(lambda: (resource(cluster, name) or {}).get("state") == state, seconds,
                     f"{name} is {state}")
 
 
-def gone(site, name, seconds=60):
+def wait_until_deleted(cluster, name, seconds=60):
     """Waits until the catalog has no such resource."""
-    site.wait_until(lambda: "hosts" in site.status() and resource(site, name) is None, seconds,
+    cluster.wait_until(lambda: "hosts" in cluster.status() and resource(cluster, name) is None, seconds,
                     f"{name} is forgotten")
 
 
-def console(site, name):
+def console(cluster, name):
     """What the guest wrote on its console since its last start, wherever it ran last."""
-    files = [host.folder / "cierzo" / "state" / "console" / f"{name}.log" for host in site.hosts]
+    files = [host.directory / "cierzo" / "state" / "console" / f"{name}.log" for host in cluster.hosts]
     files = [file for file in files if file.exists()]
     if not files:
         return ""
@@ -120,6 +120,6 @@ def console(site, name):
     return pathlib.Path(newest).read_text(encoding="utf-8", errors="replace")
 
 
-def said(site, name):
+def script_log(cluster, name):
     """The words of chain's scripts in this boot of the guest: ["start first one", ...]."""
-    return re.findall(r"chain: ([^\r\n]*)", console(site, name))
+    return re.findall(r"chain: ([^\r\n]*)", console(cluster, name))

@@ -7,7 +7,7 @@ of manifests/examples is applied here as it stands.
 What the lists say is the thesis' too (three compute nodes, two servers, two open machines). The
 template differs from it in one word: no QEMU of today has the machine type pc-0.14.
 
-TORQUE and AppScale are STAND-INS (tests/standins); the guests are the bed's own small images. Who has
+TORQUE and AppScale are STAND-INS (tests/fakes); the guests are the bed's own small images. Who has
 an image with the real TORQUE names it in CIERZO_TORQUE_IMAGE (CONTRIBUTING.md says what is in it).
 
 The types are the repository's but for one thing: they check every 2 s, so that a module that kills
@@ -25,7 +25,7 @@ from .cluster import IMAGES, REPOSITORY, Cluster
 
 NETWORK = Network("155.210.155.0/24", "155.210.155.1", "155.210.155.70")
 MANIFESTS = REPOSITORY / "manifests" / "examples"
-STAND_INS = REPOSITORY / "tests" / "standins"
+FAKES = REPOSITORY / "tests" / "fakes"
 
 TEMPLATE = """\
 <domain type='kvm'>
@@ -99,24 +99,24 @@ cp /root/.ssh/authorized /data/appscale/appscale.key
 """
 
 
-def stand_in_image(kind, target):
+def make_fake_image(kind, target):
     """Makes an image of the stand-in `torque` or `appscale`."""
     files = image.perl("strict", "POSIX")
-    stand_in = (STAND_INS / kind).read_text(encoding="utf-8")
+    fake = (FAKES / kind).read_text(encoding="utf-8")
     if kind == "torque":
         programs = [f"/usr/local/sbin/{name}" for name in (
             "pbs_server", "pbs_mom", "pbs_sched", "trqauthd", "qmgr", "qsub", "qstat", "qterm",
             "pbsnodes", "qrerun", "qdel")]
-        files["/etc/rc.standin"] = TORQUE_BOOT
-        inittab = "::sysinit:/etc/rc.standin\n"
+        files["/etc/rc.fake"] = TORQUE_BOOT
+        inittab = "::sysinit:/etc/rc.fake\n"
     else:
         tools = "/usr/local/appscale-tools/bin"
         programs = [f"{tools}/appscale-run-instances", f"{tools}/appscale-terminate-instances",
                     "/usr/local/sbin/AppController", "/usr/local/sbin/sshd"]
-        files["/etc/rc.standin"] = APPSCALE_BOOT
+        files["/etc/rc.fake"] = APPSCALE_BOOT
         files["/root/.ssh/authorized"] = "the key of every machine of this image\n"
-        inittab = "::sysinit:/etc/rc.standin\n::once:/usr/local/sbin/sshd\n"
-    files.update({path: stand_in for path in programs})
+        inittab = "::sysinit:/etc/rc.fake\n::once:/usr/local/sbin/sshd\n"
+    files.update({path: fake for path in programs})
     image.add_to_mini(IMAGES, target, files, inittab)
 
 
@@ -132,26 +132,26 @@ def real_torque():
     return path
 
 
-def make_images(kind, folder):
-    """Makes the images that the thesis' manifest of this type names, in `folder`."""
+def make_images(kind, directory):
+    """Makes the images that the thesis' manifest of this type names, in `directory`."""
     if kind == "web":
         first = IMAGES / "web.qcow2"
     elif kind == "torque" and real_torque():
         first = real_torque()
     else:
-        first = folder / f"{kind}.qcow2"
-        stand_in_image(kind, first)
+        first = directory / f"{kind}.qcow2"
+        make_fake_image(kind, first)
     for name in IMAGE_NAMES[kind]:
-        (folder / f"{name}.img").symlink_to(first)
+        (directory / f"{name}.img").symlink_to(first)
         if pathlib.Path(f"{first}.yaml").exists():  # Without, the image boots by itself.
             settings = virtualization.sidecar(first)
-            (folder / f"{name}.img.yaml").write_text(
+            (directory / f"{name}.img.yaml").write_text(
                 "".join(f'{key}: "{value}"\n' for key, value in settings.items()), encoding="utf-8")
 
 
-def impatient_type(kind, folder):
-    """A folder with the built-in type `kind`, its checks made every 2 s."""
-    copy = folder / "types" / kind
+def type_with_fast_checks(kind, directory):
+    """A directory with the built-in type `kind`, its checks made every 2 s."""
+    copy = directory / "types" / kind
     shutil.copytree(REPOSITORY / "resources" / "types" / kind, copy)
     file = copy / "type.yaml"
     text, found = re.subn(r"interval: \d+s", "interval: 2s", file.read_text(encoding="utf-8"))
@@ -160,27 +160,27 @@ def impatient_type(kind, folder):
     return copy.parent
 
 
-def thesis_site(kind, folder, hosts=3):
-    """A site of the thesis' machines, prepared in the empty folder `folder` for one type."""
-    modules = folder / "puppet" / "modules"
+def thesis_cluster(kind, directory, hosts=3):
+    """A site of the thesis' machines, prepared in the empty directory `directory` for one type."""
+    modules = directory / "puppet" / "modules"
     for path, text in FILES.items():
         file = modules / path
         file.parent.mkdir(parents=True, exist_ok=True)
         file.write_text(text, encoding="utf-8")
-    tmp = folder / "tmp"
+    tmp = directory / "tmp"
     tmp.mkdir()
     make_images(kind, tmp)
     # The manifests leave vm_mem at its default, 1 GiB, and put all machines on one host.
-    return Cluster(hosts=hosts, network=NETWORK, memory="6 GiB", types=[impatient_type(kind, folder)],
-                own={"/etc/puppet": folder / "puppet", "/var/tmp": tmp})
+    return Cluster(hosts=hosts, network=NETWORK, memory="6 GiB", types=[type_with_fast_checks(kind, directory)],
+                own={"/etc/puppet": directory / "puppet", "/var/tmp": tmp})
 
 
-def widened(manifest, folder):
+def with_all_hosts(manifest, directory):
     """The manifest with all hosts in its pool and nothing else changed; the path of that file."""
     text = (MANIFESTS / manifest).read_text(encoding="utf-8")
     narrow = 'pool      => ["155.210.155.70"]'
     assert text.count(narrow) == 1, f"{manifest} has another pool than the thesis'"
-    file = folder / manifest
+    file = directory / manifest
     file.write_text(text.replace(
         narrow, 'pool      => ["155.210.155.70", "155.210.155.71", "155.210.155.72"]'),
         encoding="utf-8")

@@ -43,9 +43,9 @@ def _answers(path):
 def boots(image, accelerator, seconds=BOOT_SECONDS):
     """True when the image's guest agent answers within `seconds` under this accelerator."""
     settings = sidecar(image)
-    with tempfile.TemporaryDirectory(prefix="cierzo-boot-") as folder:
-        agent = pathlib.Path(folder) / "agent"
-        machine = subprocess.Popen(
+    with tempfile.TemporaryDirectory(prefix="cierzo-boot-") as directory:
+        agent = pathlib.Path(directory) / "agent"
+        vm = subprocess.Popen(
             ["qemu-system-x86_64", "-nodefaults", "-display", "none", "-machine", "q35",
              "-accel", accelerator, "-cpu", "host" if accelerator == "kvm" else "max", "-m", "128",
              "-kernel", settings["kernel"], "-initrd", settings["initrd"],
@@ -58,14 +58,14 @@ def boots(image, accelerator, seconds=BOOT_SECONDS):
             preexec_fn=enclosure.die_with_parent)
         try:
             deadline = time.monotonic() + seconds
-            while time.monotonic() < deadline and machine.poll() is None:
+            while time.monotonic() < deadline and vm.poll() is None:
                 if _answers(agent):
                     return True
                 time.sleep(0.1)  # A poll: its answer, its end or the deadline ends the loop.
             return False
         finally:
-            machine.kill()
-            machine.wait()
+            vm.kill()
+            vm.wait()
 
 
 def probe(images, cache):

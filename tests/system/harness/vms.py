@@ -11,7 +11,7 @@ import time
 QEMU = b"qemu-system-x86_64"
 # Of 10 ms. A guest that runs has had more at once, an idle one within a second or so.
 TICKS_TO_ARRIVE = 2
-LOOK_EVERY = 0.005  # Seconds. A domain lives for longer than that, also one that fails at once.
+POLL_INTERVAL = 0.005  # Seconds. A domain lives for longer than that, also one that fails at once.
 
 
 def domain_of(pid):
@@ -41,13 +41,13 @@ def processes():
     return [int(entry) for entry in os.listdir("/proc") if entry.isdigit()]
 
 
-def hypervisors():
+def qemu_pids():
     """Name of the domain -> pid of its hypervisor, of every host (of two copies one)."""
     found = {pid: domain_of(pid) for pid in processes()}
     return {name: pid for pid, name in found.items() if name}
 
 
-def hypervisors_of(host):
+def qemu_pids_on(host):
     """The same of one host."""
     found = {pid: domain_of(pid) for pid in host.processes()}
     return {name: pid for pid, name in found.items() if name}
@@ -84,7 +84,7 @@ def disks(pid):
     return found
 
 
-class Watch(threading.Thread):
+class VmWatcher(threading.Thread):
     """Looks at all hypervisors every few milliseconds, from its start to `close`.
 
     `runs`: every hypervisor that ever lived, as (name, pid, start time); `doubles`: what must never
@@ -94,10 +94,10 @@ class Watch(threading.Thread):
     def __init__(self):
         super().__init__(daemon=True)
         self.runs = []
-        self.doubles = []
-        self.looks = 0
+        self.duplicates = []
+        self.polls = 0
         self._live = {}  # (pid, start time) -> name
-        self._over = threading.Event()
+        self._done = threading.Event()
         self.start()
 
     def __enter__(self):
@@ -108,7 +108,7 @@ class Watch(threading.Thread):
 
     def close(self):
         """Ends the watch."""
-        self._over.set()
+        self._done.set()
         self.join()
 
     def starts(self, name):
@@ -120,11 +120,11 @@ class Watch(threading.Thread):
         return {name for name in list(self._live.values()) if name.startswith(prefix)}
 
     def run(self):
-        while not self._over.is_set():
-            self._look()
-            time.sleep(LOOK_EVERY)
+        while not self._done.is_set():
+            self._poll()
+            time.sleep(POLL_INTERVAL)
 
-    def _look(self):
+    def _poll(self):
         # A process that was seen is the same one only as long as it started at the same time.
         live = {key: name for key, name in self._live.items() if _started(key[0]) == key[1]}
         known = {pid for pid, _ in live}
@@ -138,51 +138,51 @@ class Watch(threading.Thread):
         names = {}
         for (pid, started), name in live.items():
             names.setdefault(name, []).append((pid, started))
-        for name, copies in names.items():
-            if len(copies) > 1 and self._are_two(copies):
-                self.doubles.append((name, copies))
+        for name, candidates in names.items():
+            if len(candidates) > 1 and self._are_duplicates(candidates):
+                self.duplicates.append((name, candidates))
         self._live = live
-        self.looks += 1
+        self.polls += 1
 
 
     @staticmethod
-    def _are_two(copies):
+    def _are_duplicates(candidates):
         try:
-            ran = [has_run(pid) for pid, _ in copies]
+            ran = [has_run(pid) for pid, _ in candidates]
         except OSError:  # One has ended since.
             return False
-        return sum(ran) > 1 and all(_started(pid) == started for pid, started in copies)
+        return sum(ran) > 1 and all(_started(pid) == started for pid, started in candidates)
 
 
 def state_files(host):
     """The entries of a host's disk and console directories, without the retention area."""
-    state = host.folder / "cierzo" / "state"
+    state = host.directory / "cierzo" / "state"
     return [file for directory in ("disks", "console") for file in sorted((state / directory).glob("*"))
             if file != state / "disks" / "retained"]
 
 
 def retained_files(host, instance="*"):
     """The disk files in a host's retention area: of one instance, or of all instances."""
-    return sorted(host.folder.glob(f"cierzo/state/disks/retained/{instance}.*/disk.qcow2"))
+    return sorted(host.directory.glob(f"cierzo/state/disks/retained/{instance}.*/disk.qcow2"))
 
 
-def clean(site, prefix, disks, seconds=60):
+def wait_until_clean(cluster, prefix, disks, seconds=60):
     """Waits until `leaks` finds nothing: libvirtd tidies up a moment after a hypervisor ended."""
-    site.wait_until(lambda: leaks(site, prefix, disks) == [], seconds,
+    cluster.wait_until(lambda: leaks(cluster, prefix, disks) == [], seconds,
                     f"only the disks of {sorted(disks)} are left of {prefix}*")
 
 
-def leaks(site, prefix, disks):
+def leaks(cluster, prefix, disks):
     """What hosts with power have of domains whose names begin with `prefix`, and should not.
 
     `disks` are the names whose disks may be there. Domains and taps without a hypervisor, disks,
     files that were being made and consoles of others: a list of words, empty where all is well.
     """
     found = []
-    for host in site.hosts:
+    for host in cluster.hosts:
         if not host.powered:
             continue
-        live = hypervisors_of(host)
+        live = qemu_pids_on(host)
         domains = set(host.virsh("list", "--all", "--name").split())
         found += [f"{host.name}: domain {name} without a hypervisor"
                   for name in domains - set(live)]

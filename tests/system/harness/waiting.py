@@ -2,7 +2,7 @@
 
 import time
 
-PAUSE_MOST = 0.5  # Seconds, between two questions that took long themselves.
+MAX_PAUSE = 0.5  # Seconds, between two questions that took long themselves.
 
 
 class Timeout(AssertionError):
@@ -19,7 +19,7 @@ def wait_until(condition, seconds, what, logs=None, poll=0.1):
     deadline = time.monotonic() + seconds
     error = None
     while True:
-        asked = time.monotonic()
+        started = time.monotonic()
         try:
             value = condition()
             error = None
@@ -34,4 +34,4 @@ def wait_until(condition, seconds, what, logs=None, poll=0.1):
             if logs is not None:
                 text += "\n" + logs()
             raise Timeout(text)
-        time.sleep(max(poll, min(time.monotonic() - asked, PAUSE_MOST)))
+        time.sleep(max(poll, min(time.monotonic() - started, MAX_PAUSE)))

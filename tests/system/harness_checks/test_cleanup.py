@@ -1,4 +1,4 @@
-"""Whatever way a site ends, nothing of it is left: no process, interface, mount or folder."""
+"""Whatever way a site ends, nothing of it is left: no process, interface, mount or directory."""
 
 import os
 import pathlib
@@ -14,10 +14,10 @@ from harness.waiting import wait_until
 # A site with a guest, as the quickstart has it, that then waits for the end.
 HOLD = """
 import signal
-from harness.guest import Guest
+from harness.guest import UnmanagedVm
 from harness.cluster import Cluster
 with Cluster(hosts=2) as site:
-    Guest(site, site.host(1), "held")
+    UnmanagedVm(site, site.host(1), "held")
     print("up", flush=True)
     signal.pause()
 """
@@ -33,7 +33,7 @@ def traces():
     return {
         "interfaces": os.listdir("/sys/class/net"),
         "mounts": pathlib.Path("/proc/self/mounts").read_text(encoding="utf-8").splitlines(),
-        "folders": sorted(path.name for path in enclosure.SCRATCH_BASE.iterdir()
+        "directories": sorted(path.name for path in enclosure.SCRATCH_BASE.iterdir()
                           if path != enclosure.scratch()),
     }
 
@@ -66,7 +66,7 @@ def test_nothing_is_left_behind_after(name):
         program.kill()
         program.wait()
         program.stdout.close()
-    if name == "kill -9":  # Nobody could remove the folder; the next enclosure does.
+    if name == "kill -9":  # Nobody could remove the directory; the next enclosure does.
         assert enclosure.run(["true"]) == 0
     assert traces() == traces_before
 

@@ -3,13 +3,13 @@
 import pytest
 
 from harness import samples
-from harness.vms import hypervisors_of
+from harness.vms import qemu_pids_on
 from harness.cluster import Cluster
 
 NAME, OTHER = "mine-node-1", "late-node-1"
 LATE = "{name: late, cidr: 10.88.0.0/16, bridge: br7}"
 # What ifupdown does for `systemctl restart networking`.
-ANEW = """\
+RECREATE_BRIDGE = """\
 set -e
 mac=$(cat /sys/class/net/br0/address)
 address=$(ip -o -4 address show dev br0 | awk '{print $4}')
@@ -31,11 +31,11 @@ class Bridged(Cluster):
 
 
 @pytest.fixture(scope="module")
-def site():
-    with Bridged(hosts=1, types=[samples.TYPES]) as made:
-        made.start_agents()
-        samples.apply(made, made.leader(), samples.manifest("bare", "mine", {"node": "10.77.9.1"}))
-        yield made
+def cluster():
+    with Bridged(hosts=1, types=[samples.TYPES]) as created:
+        created.start_agents()
+        samples.apply(created, created.leader(), samples.manifest("bare", "mine", {"node": "10.77.9.1"}))
+        yield created
 
 
 def on_bridge(host, bridge):
@@ -43,22 +43,22 @@ def on_bridge(host, bridge):
     return [name for name in host.run("ls", f"/sys/class/net/{bridge}/brif").split() if "vnet" in name]
 
 
-def test_a_machine_is_put_on_a_bridge_that_was_made_anew(site):
-    host = site.host(1)
+def test_a_machine_is_put_on_a_bridge_that_was_made_anew(cluster):
+    host = cluster.host(1)
     assert len(on_bridge(host, "br0")) == 1
-    before = hypervisors_of(host)[NAME]
-    host.run("sh", "-c", ANEW)
+    before = qemu_pids_on(host)[NAME]
+    host.run("sh", "-c", RECREATE_BRIDGE)
     assert not on_bridge(host, "br0")
-    site.wait_until(lambda: on_bridge(host, "br0"), 30, "it has its network again")
-    assert hypervisors_of(host)[NAME] == before
+    cluster.wait_until(lambda: on_bridge(host, "br0"), 30, "it has its network again")
+    assert qemu_pids_on(host)[NAME] == before
 
 
-def test_a_bridge_that_is_missing_is_waited_for(site):
-    host = site.host(1)
+def test_a_bridge_that_is_missing_is_waited_for(cluster):
+    host = cluster.host(1)
     text = samples.manifest("bare", "late", {"node": "10.88.9.1"})
-    samples.apply(site, host, text, "--no-wait", name="late.yaml")
-    site.wait_until(lambda: "has no network that holds 10.88.9.1" in
-                    samples.instances(site, "late")[OTHER]["reason"], 30, "it is told")
+    samples.apply(cluster, host, text, "--no-wait", name="late.yaml")
+    cluster.wait_until(lambda: "has no network that holds 10.88.9.1" in
+                    samples.instances(cluster, "late")[OTHER]["reason"], 30, "it is told")
     host.run("sh", "-c", "ip link add br7 type bridge && ip link set br7 up")
-    site.wait_until(lambda: OTHER in hypervisors_of(host), 30, "it is started")
+    cluster.wait_until(lambda: OTHER in qemu_pids_on(host), 30, "it is started")
     assert len(on_bridge(host, "br7")) == 1

@@ -11,7 +11,7 @@ import time
 
 import pytest
 
-from harness.vms import hypervisors
+from harness.vms import qemu_pids
 
 HANG_SECONDS = 30
 NODES = ("p-node-1", "p-node-2", "p-node-3")
@@ -32,9 +32,9 @@ plain:
 """
 
 
-def instances(site, host=None):
+def instances(cluster, host=None):
     """Name -> row of `agentctl status`."""
-    return {row["name"]: row for resource in site.status(host)["resources"]
+    return {row["name"]: row for resource in cluster.status(host)["resources"]
             for row in resource["instances"]}
 
 
@@ -47,48 +47,48 @@ def has_its_address(row):
     return False
 
 
-def all_run(site, names=NODES):
+def all_run(cluster, names=NODES):
     """Every machine runs, and nothing is left to be done to its guest."""
-    site.wait_until(
-        lambda: all(has_its_address(instances(site)[name]) for name in names)
-        and {instances(site)[name]["state"] for name in names} == {"running"}, 60,
+    cluster.wait_until(
+        lambda: all(has_its_address(instances(cluster)[name]) for name in names)
+        and {instances(cluster)[name]["state"] for name in names} == {"running"}, 60,
         "every machine runs")
 
 
-def picture(site):
+def snapshot(cluster):
     """Processes and incarnations: what must not change."""
-    pids = hypervisors()
-    rows = instances(site)
+    pids = qemu_pids()
+    rows = instances(cluster)
     return {name: (pids[name], rows[name]["incarnation"], rows[name]["host"]) for name in NODES}
 
 
-def apply(site, host, text, seconds=60):
-    manifest = site.folder / "manifest.yaml"
+def apply(cluster, host, text, seconds=60):
+    manifest = cluster.directory / "manifest.yaml"
     manifest.write_text(text, encoding="utf-8")
-    site.agentctl(host, "apply", manifest, seconds=seconds)
+    cluster.agentctl(host, "apply", manifest, seconds=seconds)
 
 
-def host_reason(site, name):
+def host_reason(cluster, name):
     """What `agentctl hosts` says is wrong with a host."""
-    return {row["name"]: row["reason"] for row in site.status()["hosts"]}[name]
+    return {row["name"]: row["reason"] for row in cluster.status()["hosts"]}[name]
 
 
-def cont(host):
+def resume_libvirtd(host):
     """libvirtd runs on."""
     host.daemons["libvirtd"].signal(signal.SIGCONT)
     host.daemons["libvirtd"].wake_launcher()
 
 
 @pytest.fixture(scope="module")
-def plain(site):
-    site.start_agents()
-    apply(site, site.leader(), MANIFEST, 120)
-    all_run(site)
-    return site
+def plain(cluster):
+    cluster.start_agents()
+    apply(cluster, cluster.leader(), MANIFEST, 120)
+    all_run(cluster)
+    return cluster
 
 
 @pytest.fixture(name="victim")
-def host_with_machines(plain):
+def host_with_vms(plain):
     """A host that runs a machine and does not lead."""
     leader = plain.leader().name
     names = {instances(plain)[name]["host"] for name in NODES}
@@ -96,7 +96,7 @@ def host_with_machines(plain):
 
 
 def test_libvirtd_killed_and_started_again(plain, victim):
-    before = picture(plain)
+    before = snapshot(plain)
     mine = [name for name in NODES if before[name][2] == victim.name]
     victim.stop("libvirtd", signal.SIGKILL)
     plain.wait_until(lambda: {instances(plain)[name]["state"] for name in mine} == {"unknown"}, 30,
@@ -107,23 +107,23 @@ def test_libvirtd_killed_and_started_again(plain, victim):
     assert "systemctl status libvirtd" in host_reason(plain, victim.name)
     victim.start_libvirtd()
     all_run(plain)
-    assert picture(plain) == before
+    assert snapshot(plain) == before
     assert host_reason(plain, victim.name) == ""
 
 
-def look_until(site, host, before, end):
+def check_until(cluster, host, before, end):
     """Until then the host's agent answers at once, again and again, and no machine is touched."""
     while time.monotonic() < end:
         asked = time.monotonic()
-        site.status(host)
+        cluster.status(host)
         assert time.monotonic() - asked < 5, "the agent of that host answers late"
-        assert {name: pid for name, pid in hypervisors().items() if name in NODES} == {
+        assert {name: pid for name, pid in qemu_pids().items() if name in NODES} == {
             name: seen[0] for name, seen in before.items()}
         time.sleep(0.5)  # Between two looks; `end` is how long libvirtd hangs.
 
 
 def test_libvirtd_hangs_for_half_a_minute_and_the_rest_of_the_site_goes_on(plain, victim):
-    before = picture(plain)
+    before = snapshot(plain)
     mine = [name for name in NODES if before[name][2] == victim.name]
     others = ", ".join(host.name for host in plain.hosts if host is not victim)
     hung_at = time.monotonic()
@@ -138,64 +138,64 @@ def test_libvirtd_hangs_for_half_a_minute_and_the_rest_of_the_site_goes_on(plain
 
         # Work on the other hosts completes while it hangs, asked for at the host where it hangs.
         apply(plain, victim, OTHER.format(pool=others))
-        assert "q-node-1" in hypervisors()
+        assert "q-node-1" in qemu_pids()
         assert instances(plain)["q-node-1"]["host"] != victim.name
-        look_until(plain, victim, before, hung_at + HANG_SECONDS - 10)
+        check_until(plain, victim, before, hung_at + HANG_SECONDS - 10)
         plain.agentctl(victim, "stop", "q", seconds=60)
-        assert "q-node-1" not in hypervisors()
-        look_until(plain, victim, before, hung_at + HANG_SECONDS)
+        assert "q-node-1" not in qemu_pids()
+        check_until(plain, victim, before, hung_at + HANG_SECONDS)
         assert {instances(plain)[name]["state"] for name in mine} == {"unknown"}
     finally:
-        cont(victim)
+        resume_libvirtd(victim)
     all_run(plain)
-    assert picture(plain) == before
+    assert snapshot(plain) == before
 
 
 def test_a_machine_that_dies_while_libvirtd_hangs_runs_again_when_it_is_back(plain, victim):
-    before = picture(plain)
+    before = snapshot(plain)
     name = next(name for name in NODES if before[name][2] == victim.name)
     victim.daemons["libvirtd"].signal(signal.SIGSTOP)
     try:
         os.kill(before[name][0], signal.SIGKILL)
         plain.wait_until(lambda: instances(plain)[name]["state"] != "running", 30, "it is missed")
         plain.wait_until(lambda: host_reason(plain, victim.name), 30, "its libvirtd is missed")
-        assert name not in hypervisors()  # Above all not on another host.
+        assert name not in qemu_pids()  # Above all not on another host.
     finally:
-        cont(victim)
-    plain.wait_until(lambda: name in hypervisors(), 60, "it runs again")
+        resume_libvirtd(victim)
+    plain.wait_until(lambda: name in qemu_pids(), 60, "it runs again")
     all_run(plain)
-    after = picture(plain)
+    after = snapshot(plain)
     assert after[name][2] == victim.name and after[name][1] != before[name][1]
     assert {key: value for key, value in after.items() if key != name} == {
         key: value for key, value in before.items() if key != name}
 
 
 def test_a_machine_that_dies_while_libvirtd_is_down_runs_again_when_it_is_back(plain, victim):
-    before = picture(plain)
+    before = snapshot(plain)
     name = next(name for name in NODES if before[name][2] == victim.name)
     victim.stop("libvirtd", signal.SIGKILL)
     os.kill(before[name][0], signal.SIGKILL)
     plain.wait_until(lambda: instances(plain)[name]["state"] != "running", 30, "it is missed")
     plain.wait_until(lambda: host_reason(plain, victim.name), 30, "its libvirtd is missed")
     # A kill takes the kernel a while; until then the name's process is the old one.
-    plain.wait_until(lambda: name not in hypervisors(), 30, "its process is gone")
+    plain.wait_until(lambda: name not in qemu_pids(), 30, "its process is gone")
     victim.start_libvirtd()
-    plain.wait_until(lambda: name in hypervisors(), 60, "it runs again")
+    plain.wait_until(lambda: name in qemu_pids(), 60, "it runs again")
     all_run(plain)
-    assert picture(plain)[name][2] == victim.name
+    assert snapshot(plain)[name][2] == victim.name
 
 
 def test_an_agent_that_finds_no_libvirtd_says_so_and_uses_it_when_it_comes(plain, victim):
-    before = picture(plain)
+    before = snapshot(plain)
     mine = [name for name in NODES if before[name][2] == victim.name]
     victim.stop("libvirtd", signal.SIGKILL)
-    log = victim.folder / "log" / "agentd.log"
+    log = victim.directory / "log" / "agentd.log"
     victim.stop("agentd", signal.SIGKILL)
-    told = len(log.read_text(encoding="utf-8"))
+    log_offset = len(log.read_text(encoding="utf-8"))
     plain.start_agent(victim)
     plain.wait_until(lambda: any(
         "the hypervisor does not answer" in line and " warning " in line
-        for line in log.read_text(encoding="utf-8")[told:].splitlines()), 30, "the log warns")
+        for line in log.read_text(encoding="utf-8")[log_offset:].splitlines()), 30, "the log warns")
     plain.wait_until(lambda: "libvirtd at qemu:///system cannot be reached" in host_reason(
         plain, victim.name), 30, "the reason is shown")
     assert "systemctl status libvirtd" in host_reason(plain, victim.name)
@@ -203,11 +203,11 @@ def test_an_agent_that_finds_no_libvirtd_says_so_and_uses_it_when_it_comes(plain
     for name in mine:  # Unknown is not absent: nothing of it is started elsewhere.
         assert rows[name]["state"] == "unknown"
         assert victim.name in rows[name]["reason"]
-    assert hypervisors() == {name: seen[0] for name, seen in before.items()}
+    assert qemu_pids() == {name: seen[0] for name, seen in before.items()}
     victim.start_libvirtd()
     all_run(plain)
-    assert picture(plain) == before
+    assert snapshot(plain) == before
     apply(plain, plain.leader(), OTHER.format(pool=victim.name).replace("q:", "r:").replace(
         "2.20", "2.21"), 120)
     assert instances(plain)["r-node-1"]["host"] == victim.name
-    assert "r-node-1" in hypervisors()
+    assert "r-node-1" in qemu_pids()

@@ -11,8 +11,8 @@ from harness.cluster import BUILD, IMAGES
 HOSTS = 1
 
 
-def test_the_libvirt_provider_keeps_the_contract_with_real_guests(site):
-    host = site.host(1)
+def test_the_libvirt_provider_keeps_the_contract_with_real_guests(cluster):
+    host = cluster.host(1)
     done = subprocess.run(
         [*host.enter, "env", "CIERZO_TEST_HYPERVISOR=qemu:///system",
          f"CIERZO_TEST_IMAGES={IMAGES}",

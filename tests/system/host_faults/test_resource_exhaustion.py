@@ -14,71 +14,71 @@ import time
 
 import pytest
 
-from harness.vms import hypervisors
+from harness.vms import qemu_pids
 from harness.cluster import AGENT_PORT
-from harness.samples import apply, manifest, settled
+from harness.samples import apply, manifest, wait_for_state
 from harness.waiting import wait_until
 
 HOSTS = 3
 
 
 def log_of(host):
-    return (host.folder / "log" / "agentd.log").read_text(encoding="utf-8", errors="replace")
+    return (host.directory / "log" / "agentd.log").read_text(encoding="utf-8", errors="replace")
 
 
 def state_of(host):
-    return host.folder / "cierzo" / "state"
+    return host.directory / "cierzo" / "state"
 
 
-def follower(site):
-    leader = site.leader()
-    return next(host for host in reversed(site.hosts) if host is not leader)
+def follower(cluster):
+    leader = cluster.leader()
+    return next(host for host in reversed(cluster.hosts) if host is not leader)
 
 
-def ended(site, host, seconds=30):
+def ended(cluster, host, seconds=30):
     """Waits for the end of the agent; what it said since `before` is the caller's to look at."""
     daemon = host.daemons["agentd"]
-    site.wait_until(daemon.ended, seconds, f"the agent of {host.name} has stopped")
+    cluster.wait_until(daemon.ended, seconds, f"the agent of {host.name} has stopped")
     host.daemons.pop("agentd").wait()
 
 
-def all_alive(site):
-    site.wait_until(lambda: {row["state"] for row in site.status()["hosts"]} == {"online"}, 60,
+def wait_until_online(cluster):
+    cluster.wait_until(lambda: {row["state"] for row in cluster.status()["hosts"]} == {"online"}, 60,
                     "all hosts are alive")
 
 
-def start_refused(site, host):
+def start_refused(cluster, host):
     """Starts a second agent by hand; returns its exit status and what it said."""
-    command = [*host.enter, str(site.programs / "agentd"), "--config",
-               str(host.folder / "cierzo" / "agentd.yaml")]
+    command = [*host.enter, str(cluster.programs / "agentd"), "--config",
+               str(host.directory / "cierzo" / "agentd.yaml")]
     done = subprocess.run(command, capture_output=True, text=True, timeout=30, check=False)
     return done.returncode, done.stderr
 
 
 @pytest.fixture(scope="module")
-def running(site):
+def running(cluster):
     """The last host's state is a disk of its own, of 3 MiB."""
-    small = site.hosts[-1]
+    small = cluster.hosts[-1]
     state_of(small).mkdir(exist_ok=True)
     small.run("mount", "-t", "tmpfs", "-o", "size=3m", "tmpfs", state_of(small))
-    site.start_agents()
-    apply(site, site.leader(), manifest("bare", "calm", {"node": "10.77.9.1-10.77.9.2"},
-                                        pool=[host.name for host in site.hosts[:2]]))
-    if site.leader() is small:  # Whoever leads at first; but these days befall one that follows.
-        site.restart_agent(small)
-        site.wait_until(lambda: site.leader() is not small, 30, "another host leads")
-        all_alive(site)
-    return site
+    cluster.start_agents()
+    apply(cluster, cluster.leader(), manifest("bare", "calm", {"node": "10.77.9.1-10.77.9.2"},
+                                        pool=[host.name for host in cluster.hosts[:2]]))
+    if cluster.leader() is small:  # Whoever leads at first; but these days befall one that follows.
+        cluster.restart_agent(small)
+        cluster.wait_until(lambda: cluster.leader() is not small, 30, "another host leads")
+        wait_until_online(cluster)
+    return cluster
 
 
 @pytest.fixture(autouse=True)
-def good_morning(running):
+def restart_ended_agents(running):
     """Every day begins with all agents up, whatever became of the day before."""
     for host in running.hosts:
         if "agentd" in host.daemons and host.daemons["agentd"].ended():
             host.daemons.pop("agentd").wait()
     running.start_agents()
-    all_alive(running)
+    wait_until_online(running)
 
 
 def inside(host, path):
@@ -89,22 +89,22 @@ def inside(host, path):
 def test_a_second_agent_with_the_same_state_is_refused(running):
     host = running.leader()
     pid = host.daemons["agentd"].pid
-    status, said = start_refused(running, host)
+    status, output = start_refused(running, host)
     assert status == 2
-    assert "is in use by process" in said and "one agent at a time" in said, said
+    assert "is in use by process" in output and "one agent at a time" in output, output
     assert running.leader() is host and host.daemons["agentd"].pid == pid
 
 
 @contextlib.contextmanager
-def full(folder):
+def full(directory):
     """Its disk has no room, and gets none: an agent that gives up keeping events removes their
     journal, which would leave enough for its state if it were not held open here.
     """
     with contextlib.ExitStack() as undo:
-        for path in folder.glob("events.db*"):
+        for path in directory.glob("events.db*"):
             undo.enter_context(open(path, "rb"))
-        filler = undo.enter_context(open(folder / "filler", "wb", buffering=0))
-        undo.callback((folder / "filler").unlink)
+        filler = undo.enter_context(open(directory / "filler", "wb", buffering=0))
+        undo.callback((directory / "filler").unlink)
         with pytest.raises(OSError, match="No space left"):
             while True:
                 filler.write(bytes(4096))
@@ -112,7 +112,7 @@ def full(folder):
 
 
 def test_a_full_disk_stops_the_agent_before_it_promises_anything(running):
-    host, before = running.hosts[-1], hypervisors()
+    host, before = running.hosts[-1], qemu_pids()
     leader = running.leader()
     assert leader is not host
     with full(inside(host, state_of(host))):
@@ -122,10 +122,10 @@ def test_a_full_disk_stops_the_agent_before_it_promises_anything(running):
         assert "the state cannot be written, so nothing more can be promised" in log_of(host)
         assert "is the disk full or read-only?" in log_of(host)
         assert running.leader() is leader
-        assert before.items() <= hypervisors().items()
+        assert before.items() <= qemu_pids().items()
     running.start_agent(host)
-    all_alive(running)
-    settled(running, "more", "running")
+    wait_until_online(running)
+    wait_for_state(running, "more", "running")
 
 
 def test_a_read_only_state_is_refused_with_a_reason(running):
@@ -133,13 +133,13 @@ def test_a_read_only_state_is_refused_with_a_reason(running):
     leader = running.leader()
     host.stop("agentd")
     host.run("mount", "-o", "remount,ro", state_of(host))
-    status, said = start_refused(running, host)
+    status, output = start_refused(running, host)
     assert status == 2
-    assert "state" in said and "Read-only file system" in said, said
+    assert "state" in output and "Read-only file system" in output, output
     assert running.leader() is leader
     host.run("mount", "-o", "remount,rw", state_of(host))
     running.start_agent(host)
-    all_alive(running)
+    wait_until_online(running)
 
 
 def cpu_seconds(pid):
@@ -148,7 +148,7 @@ def cpu_seconds(pid):
 
 
 def test_without_descriptors_it_leads_on_and_does_not_spin(running):
-    leader, before = running.leader(), hypervisors()
+    leader, before = running.leader(), qemu_pids()
     term = running.status()["leader"]["term"]
     agent = leader.daemons["agentd"]
     pid = agent.pid
@@ -163,12 +163,12 @@ def test_without_descriptors_it_leads_on_and_does_not_spin(running):
     # Nor below the one that is kept back to let somebody in: the limit is one of numbers, and a
     # limit that is reached, not lowered, is always above whatever is open.
     in_use = {int(entry) for entry in os.listdir(f"/proc/{pid}/fd")}
-    spare = max(one for one in in_use if os.path.realpath(f"/proc/{pid}/fd/{one}") == "/dev/null")
-    lowest = max(16, spare + 1)
+    reserved = max(one for one in in_use if os.path.realpath(f"/proc/{pid}/fd/{one}") == "/dev/null")
+    lowest = max(16, reserved + 1)
     assert set(range(lowest)) <= in_use
     limit(lowest)
     try:
-        asks = [subprocess.Popen(running.agentctl_command(leader, "status"),
+        clients = [subprocess.Popen(running.agentctl_command(leader, "status"),
                                  stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL)
                 for _ in range(3)]  # Wait in the kernel's queue.
         late = [socket.create_connection((leader.address, AGENT_PORT), 30) for _ in range(3)]
@@ -184,11 +184,11 @@ def test_without_descriptors_it_leads_on_and_does_not_spin(running):
         for host in others:
             view = running.status(host)
             assert (view.get("leader") or {}).get("name") in (leader.name, None), view
-        assert before.items() <= hypervisors().items()
+        assert before.items() <= qemu_pids().items()
     finally:
         limit(soft)
-    for ask in asks:
-        assert ask.wait(60) is not None
+    for client in clients:
+        assert client.wait(60) is not None
     view = running.status(leader)
     assert (view["leader"]["name"], view["leader"]["term"]) == (leader.name, term)
     assert "too many open files" in log_of(leader).lower()
@@ -206,10 +206,10 @@ def test_a_disk_that_has_no_room_for_an_overlay_is_said(running):
             return "could not make the disk" in str(rows)
         running.wait_until(reason, 30, "status says what is in the way")
         assert "No space left on device" in log_of(host) + log_of(running.leader())
-        assert "large-node-1" not in hypervisors()
+        assert "large-node-1" not in qemu_pids()
     finally:
         host.run("umount", disks)
-    settled(running, "large", "running")
+    wait_for_state(running, "large", "running")
 
 
 def test_a_wall_clock_that_jumps_changes_nothing(running):
@@ -218,20 +218,20 @@ def test_a_wall_clock_that_jumps_changes_nothing(running):
     """
     host = follower(running)
     leader = running.leader()
-    offset = host.folder / "clock"
+    offset = host.directory / "clock"
     offset.write_text("+0\n", encoding="utf-8")
     first = max(row["sequence"] for row in running.events(leader))
     host.stop("agentd")
     host.start("agentd", "env", f"LD_PRELOAD={running.programs / 'libwall_clock.so'}",
                f"WALL_CLOCK={offset}", running.programs / "agentd", "--config",
-               host.folder / "cierzo" / "agentd.yaml")
+               host.directory / "cierzo" / "agentd.yaml")
     running.wait_until(lambda: [row for row in running.events(leader) if row["sequence"] > first
                                 and "no longer held" in row["message"]], 30, "it is back")
-    all_alive(running)
+    wait_until_online(running)
     maps = pathlib.Path(f"/proc/{host.daemons['agentd'].pid}/maps").read_text(encoding="utf-8")
     assert "libwall_clock" in maps
     last = max(row["sequence"] for row in running.events(leader))
-    before = running.status(leader)["leader"], hypervisors()
+    before = running.status(leader)["leader"], qemu_pids()
     for jump in ("+3600", "-172800", "+0"):
         fresh = offset.with_suffix(".new")
         fresh.write_text(jump + "\n", encoding="utf-8")
@@ -240,11 +240,11 @@ def test_a_wall_clock_that_jumps_changes_nothing(running):
         while time.monotonic() < end:
             states = {row["state"] for row in running.status(leader)["hosts"]}
             assert states == {"online"}, (jump, states)
-    assert (running.status(leader)["leader"], hypervisors()) == before
-    told = [row for row in running.events(leader) if row["sequence"] > last]
-    assert [row for row in told if row["kind"] in ("leader", "host", "host-lost")] == []
+    assert (running.status(leader)["leader"], qemu_pids()) == before
+    new_events = [row for row in running.events(leader) if row["sequence"] > last]
+    assert [row for row in new_events if row["kind"] in ("leader", "host", "host-lost")] == []
     running.restart_agent(host, signal.SIGKILL)
-    all_alive(running)
+    wait_until_online(running)
 
 
 def test_a_log_that_nobody_reads_stops_nothing(running):
@@ -253,7 +253,7 @@ def test_a_log_that_nobody_reads_stops_nothing(running):
     host.stop("agentd")
     read, write = os.pipe()
     command = [*host.enter, str(running.programs / "agentd"), "--config",
-               str(host.folder / "cierzo" / "agentd.yaml")]
+               str(host.directory / "cierzo" / "agentd.yaml")]
     os.set_blocking(write, False)
     try:
         while True:
@@ -263,7 +263,7 @@ def test_a_log_that_nobody_reads_stops_nothing(running):
     os.set_blocking(write, True)  # Of whoever has the pipe: the agent, too.
     with subprocess.Popen(command, stderr=write, stdin=subprocess.DEVNULL) as process:
         try:
-            all_alive(running)
+            wait_until_online(running)
             assert process.poll() is None
         finally:
             for pid in [pid for pid in host.processes()
@@ -273,4 +273,4 @@ def test_a_log_that_nobody_reads_stops_nothing(running):
     os.close(read)
     os.close(write)
     running.start_agent(host)
-    all_alive(running)
+    wait_until_online(running)

@@ -13,50 +13,50 @@ import time
 
 import pytest
 
-from harness.samples import apply, instances, manifest, settled
+from harness.samples import apply, instances, manifest, wait_for_state
 
 HOSTS = 2
 NAME = "look-first-1"
 
 
 @pytest.fixture(scope="module")
-def elsewhere(site):
+def elsewhere(cluster):
     """A host where the machine does not run."""
-    site.start_agents()
-    site.leader()
-    apply(site, site.host(1), manifest("chain", "look", {"first": "10.77.3.1", "second": "10.77.3.2"}), "--no-wait")
-    settled(site, "look", "running")
-    runs = instances(site, "look")[NAME]["host"]
-    return next(host for host in site.hosts if host.name != runs)
+    cluster.start_agents()
+    cluster.leader()
+    apply(cluster, cluster.host(1), manifest("chain", "look", {"first": "10.77.3.1", "second": "10.77.3.2"}), "--no-wait")
+    wait_for_state(cluster, "look", "running")
+    runs = instances(cluster, "look")[NAME]["host"]
+    return next(host for host in cluster.hosts if host.name != runs)
 
 
-def ran(site, host, *command, given=None):
+def ran(cluster, host, *command, given=None):
     """agentctl exec: (exit code, output, errors)."""
-    done = subprocess.run(site.agentctl_command(host, "exec", *command), capture_output=True, text=True,
+    done = subprocess.run(cluster.agentctl_command(host, "exec", *command), capture_output=True, text=True,
                           input=given, timeout=60, check=False)
     return done.returncode, done.stdout, done.stderr
 
 
-def test_exec_passes_arguments_streams_and_exit_code(site, elsewhere):
-    assert ran(site, elsewhere, NAME, "--", "sh", "-c", 'echo "$1"; echo oops >&2; exit 7', "sh", "it's  one") == \
+def test_exec_passes_arguments_streams_and_exit_code(cluster, elsewhere):
+    assert ran(cluster, elsewhere, NAME, "--", "sh", "-c", 'echo "$1"; echo oops >&2; exit 7', "sh", "it's  one") == \
         (7, "it's  one\n", "oops\n")
-    assert ran(site, elsewhere, "--stdin", NAME, "--", "cat", given="typed\n") == (0, "typed\n", "")
-    code, output, errors = ran(site, elsewhere, "--timeout", "2s", NAME, "--", "sh", "-c", "echo begun; sleep 60")
+    assert ran(cluster, elsewhere, "--stdin", NAME, "--", "cat", given="typed\n") == (0, "typed\n", "")
+    code, output, errors = ran(cluster, elsewhere, "--timeout", "2s", NAME, "--", "sh", "-c", "echo begun; sleep 60")
     assert (code, output) == (124, "begun\n"), errors
     assert "--timeout gives it more" in errors
 
 
-def test_logs_are_console_and_scripts(site, elsewhere):
-    logs = site.agentctl(elsewhere, "logs", NAME, "--tail", "1000")
+def test_logs_are_console_and_scripts(cluster, elsewhere):
+    logs = cluster.agentctl(elsewhere, "logs", NAME, "--tail", "1000")
     assert "==> console <==" in logs and "chain: start first one" in logs, logs
-    ran(site, elsewhere, NAME, "--", "sh", "-c", "echo sold out >/run/cierzo/log/first-start")
-    assert site.agentctl(elsewhere, "logs", NAME, "--role", "first").endswith("==> first-start <==\nsold out\n")
+    ran(cluster, elsewhere, NAME, "--", "sh", "-c", "echo sold out >/run/cierzo/log/first-start")
+    assert cluster.agentctl(elsewhere, "logs", NAME, "--role", "first").endswith("==> first-start <==\nsold out\n")
 
 
-def test_console_is_typed_on_from_anywhere(site, elsewhere):
+def test_console_is_typed_on_from_anywhere(cluster, elsewhere):
     """The console itself: what the guest prints comes, and what is typed is there; Ctrl-] ends it."""
     master, slave = pty.openpty()
-    command = site.agentctl_command(elsewhere, "console", NAME)
+    command = cluster.agentctl_command(elsewhere, "console", NAME)
     with subprocess.Popen(command, stdin=slave, stdout=slave, stderr=slave) as console:
         os.close(slave)
         seen = b""
@@ -71,18 +71,18 @@ def test_console_is_typed_on_from_anywhere(site, elsewhere):
 
         until(b"Ctrl-] ends this")
         reader = "read -r line </dev/ttyS0; echo \"got $line\" >/dev/console"
-        with subprocess.Popen(site.agentctl_command(elsewhere, "exec", NAME, "--", "sh", "-c", reader)):
+        with subprocess.Popen(cluster.agentctl_command(elsewhere, "exec", NAME, "--", "sh", "-c", reader)):
             time.sleep(2)  # For the guest to read: it has no way to say that it does.
             os.write(master, b"hello\r")
             until(b"got hello")
         os.write(master, b"\x1d")
         assert console.wait(10) == 0
     os.close(master)
-    assert "got hello" in site.agentctl(elsewhere, "logs", NAME), "and the log has it too"
+    assert "got hello" in cluster.agentctl(elsewhere, "logs", NAME), "and the log has it too"
 
 
-def test_describe_names_the_copy_and_what_happened(site, elsewhere):
-    view = json.loads(site.agentctl(elsewhere, "--output", "json", "describe", NAME))
+def test_describe_names_the_copy_and_what_happened(cluster, elsewhere):
+    view = json.loads(cluster.agentctl(elsewhere, "--output", "json", "describe", NAME))
     facts = {(fact["subject"], fact["name"]): fact["value"] for fact in view["facts"]}
     host = view["resources"][0]["instances"][0]["host"]
     assert facts[f"on {host}", "guest agent"] == "answers"
@@ -90,13 +90,13 @@ def test_describe_names_the_copy_and_what_happened(site, elsewhere):
     assert any("=> running" in event["message"] for event in view["events"]), view["events"]
 
 
-def test_the_history_outlives_every_agent(site, elsewhere):
-    before = {event["id"] for event in site.events(elsewhere)}
-    for host in site.hosts:
+def test_the_history_outlives_every_agent(cluster, elsewhere):
+    before = {event["id"] for event in cluster.events(elsewhere)}
+    for host in cluster.hosts:
         host.stop("agentd")
-    for host in site.hosts:
-        site.start_agent(host)
-    site.leader()
-    after = [event["id"] for event in site.events(elsewhere)]
+    for host in cluster.hosts:
+        cluster.start_agent(host)
+    cluster.leader()
+    after = [event["id"] for event in cluster.events(elsewhere)]
     assert before <= set(after), "nothing is lost"
     assert len(after) == len(set(after)), "and nothing is told twice"

@@ -4,8 +4,8 @@ import json
 
 import pytest
 
-from harness.vms import arguments, clean, disks, hypervisors, retained_files, state_files
-from harness.samples import apply, instances, manifest, resource, said, settled
+from harness.vms import arguments, wait_until_clean, disks, qemu_pids, retained_files, state_files
+from harness.samples import apply, instances, manifest, resource, script_log, wait_for_state
 
 HOSTS = 2
 FIRST = "10.77.5.1"
@@ -16,122 +16,122 @@ def shop(seconds="10.77.5.11", **attributes):
     return manifest("chain", "shop", {"first": FIRST, "second": seconds}, **attributes)
 
 
-def change_of(told):
-    return {row["name"]: row["change"] for row in told["changes"]}
+def change_of(result):
+    return {row["name"]: row["change"] for row in result["changes"]}
 
 
 @pytest.fixture(scope="module")
-def running(site):
-    site.start_agents()
-    apply(site, site.leader(), shop())
-    return site
+def running(cluster):
+    cluster.start_agents()
+    apply(cluster, cluster.leader(), shop())
+    return cluster
 
 
 def test_the_same_again_changes_nothing(running):
-    before = hypervisors()
+    before = qemu_pids()
     for host in running.hosts:
-        told = apply(running, host, shop(), seconds=10)
-        assert change_of(told) == {"shop": "unchanged"} and told["outcome"] == "converged"
+        result = apply(running, host, shop(), seconds=10)
+        assert change_of(result) == {"shop": "unchanged"} and result["outcome"] == "converged"
     assert "nothing to do" in running.agentctl(running.host(1), "plan")
-    assert hypervisors() == before
-    assert said(running, "shop-first-1") == ["start first one", "serves"]
+    assert qemu_pids() == before
+    assert script_log(running, "shop-first-1") == ["start first one", "serves"]
 
 
 def test_a_member_that_is_added_starts_and_the_others_run_on(running):
-    before = hypervisors()
-    told = apply(running, running.host(2), shop("10.77.5.11-10.77.5.12"))
-    assert change_of(told) == {"shop": "changed"}
-    after = hypervisors()
+    before = qemu_pids()
+    result = apply(running, running.host(2), shop("10.77.5.11-10.77.5.12"))
+    assert change_of(result) == {"shop": "changed"}
+    after = qemu_pids()
     assert {name: after[name] for name in before} == before
     assert set(after) - set(before) == {"shop-second-2"}
     # first is what second reads, not the other way round: nothing of it is run again.
-    assert said(running, "shop-first-1") == ["start first one", "serves"]
-    assert said(running, "shop-second-1") == ["start second one", "serves"]
+    assert script_log(running, "shop-first-1") == ["start first one", "serves"]
+    assert script_log(running, "shop-second-1") == ["start second one", "serves"]
 
 
 def test_a_removed_instance_stops_its_disk_is_retained_and_the_others_run_on(running):
-    before = hypervisors()
+    before = qemu_pids()
     apply(running, running.host(1), shop())
-    running.wait_until(lambda: "shop-second-2" not in hypervisors(), 60, "it is gone")
+    running.wait_until(lambda: "shop-second-2" not in qemu_pids(), 60, "it is gone")
     del before["shop-second-2"]
-    assert hypervisors() == before
-    clean(running, "shop-", set(NODES))
+    assert qemu_pids() == before
+    wait_until_clean(running, "shop-", set(NODES))
     assert len([file for host in running.hosts for file in retained_files(host, "shop-second-2")]) == 1
 
 
 def test_an_attribute_that_changed_runs_the_scripts_again_and_no_machine(running):
-    before = hypervisors()
+    before = qemu_pids()
     apply(running, running.host(2), shop(word="two"))
-    assert hypervisors() == before
+    assert qemu_pids() == before
     for name in NODES:
         role = name.split("-")[1]
-        assert said(running, name) == [f"start {role} one", "serves", f"start {role} two", "serves"]
+        assert script_log(running, name) == [f"start {role} one", "serves", f"start {role} two", "serves"]
 
 
 def test_a_pool_that_changed_moves_nothing_that_runs(running):
-    before = hypervisors()
+    before = qemu_pids()
     where = {name: row["host"] for name, row in instances(running, "shop").items()}
     other = next(host.name for host in running.hosts if host.name != where["shop-first-1"])
     apply(running, running.host(1), shop(word="two", pool=[other]))
     assert "nothing to do" in running.agentctl(running.host(1), "plan")
-    assert hypervisors() == before
+    assert qemu_pids() == before
     apply(running, running.host(1), shop(word="two"))
-    assert hypervisors() == before
+    assert qemu_pids() == before
 
 
 def memory(name):
     """What the hypervisor of this instance was given, in MiB: `-m 128`, or `-m size=131072k`."""
-    words = arguments(hypervisors()[name])
+    words = arguments(qemu_pids()[name])
     given = words[words.index("-m") + 1].removeprefix("size=")
     return int(given[:-1]) // 1024 if given.endswith("k") else int(given)
 
 
 def test_memory_that_changed_is_left_to_a_person_where_the_manifest_says_so(running):
-    before = hypervisors()
+    before = qemu_pids()
     assert [memory(name) for name in NODES] == [128, 128]
     apply(running, running.host(2), shop(word="two", vm_mem="160 MiB", update="manual"))
-    assert hypervisors() == before
+    assert qemu_pids() == before
     for row in instances(running, "shop").values():
         assert row["state"] == "running"
         assert "outdated: memory 128 MiB -> 160 MiB" in row["reason"], row["reason"]
 
 
 def test_outdated_machines_are_started_anew_one_at_a_time_on_their_disks(running):
-    before = hypervisors()
+    before = qemu_pids()
     overlays = {name: disks(before[name]) for name in NODES}
     apply(running, running.host(2), shop(word="two", vm_mem="160 MiB"), "--no-wait")
     seen = []  # The sets of machines that were there, in order.
 
     def updated():
-        now = hypervisors()
+        now = qemu_pids()
         if not seen or seen[-1] != set(now):
             seen.append(set(now))
         return len(now) == 2 and not set(now.values()) & set(before.values())
 
     running.wait_until(updated, 180, "both have more memory")
     assert all(seen), f"nobody was there at some time: {seen}"
-    settled(running, "shop", "running")
+    wait_for_state(running, "shop", "running")
     assert [memory(name) for name in NODES] == [160, 160]
-    after = hypervisors()
+    after = qemu_pids()
     assert {name: disks(after[name]) for name in NODES} == overlays
     newest = json.loads(running.agentctl(running.host(1), "--output", "json", "history", "shop"))
     assert "update: manual -> rolling" in newest["revisions"][0]["details"]
 
 
 def test_ensure_stopped_by_manifest_and_back(running):
-    before = hypervisors()
-    told = apply(running, running.host(1), shop(word="two", vm_mem="160 MiB", ensure="stopped"))
-    assert change_of(told) == {"shop": "changed"} and told["outcome"] == "converged"
-    assert hypervisors() == {}
-    clean(running, "shop-", set(NODES))
+    before = qemu_pids()
+    result = apply(running, running.host(1), shop(word="two", vm_mem="160 MiB", ensure="stopped"))
+    assert change_of(result) == {"shop": "changed"} and result["outcome"] == "converged"
+    assert qemu_pids() == {}
+    wait_until_clean(running, "shop-", set(NODES))
     assert resource(running, "shop")["state"] == "stopped"
     again = apply(running, running.host(2), shop(word="two", vm_mem="160 MiB", ensure="stopped"),
                   seconds=10)
-    assert change_of(again) == {"shop": "unchanged"} and hypervisors() == {}
+    assert change_of(again) == {"shop": "unchanged"} and qemu_pids() == {}
 
     apply(running, running.host(2), shop(word="two", vm_mem="160 MiB"))
-    settled(running, "shop", "running")
-    assert set(hypervisors()) == set(before)
+    wait_for_state(running, "shop", "running")
+    assert set(qemu_pids()) == set(before)
     for row in instances(running, "shop").values():
         assert row["reason"] == "", "neither outdated nor on a fresh disk"
     assert [memory(name) for name in NODES] == [160, 160]
@@ -139,7 +139,7 @@ def test_ensure_stopped_by_manifest_and_back(running):
 
 def test_ensure_absent_by_manifest_forgets_it(running):
     apply(running, running.host(1), shop(word="two", vm_mem="160 MiB", ensure="absent"))
-    assert hypervisors() == {}
+    assert qemu_pids() == {}
     running.wait_until(lambda: resource(running, "shop") is None, 30, "it is forgotten")
     assert [file for host in running.hosts for file in state_files(host)] == []
     for name in NODES:

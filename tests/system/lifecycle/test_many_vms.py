@@ -26,7 +26,7 @@ box:
 """
 
 
-class TestDriverSite(Cluster):
+class TestDriverCluster(Cluster):
     """A site whose agents use the test driver of their host's libvirtd."""
 
     __test__ = False  # No test case, whatever its name.
@@ -39,96 +39,96 @@ class TestDriverSite(Cluster):
 
 
 @pytest.fixture(scope="module")
-def site():
-    with TestDriverSite(hosts=3) as made:
-        made.start_agents()
-        made.leader()
-        yield made
+def cluster():
+    with TestDriverCluster(hosts=3) as created:
+        created.start_agents()
+        created.leader()
+        yield created
 
 
-def domains(site):
+def domains(cluster):
     """Name -> the names of the powered hosts whose libvirtd runs it, as libvirt says."""
     found = collections.defaultdict(list)
-    for host in site.hosts:
+    for host in cluster.hosts:
         if host.powered:
             listed = host.run("virsh", "--quiet", "-c", DRIVER, "list", "--name")
             for name in listed.split():
                 found[name].append(host.name)
-    assert len(found.pop(FOREIGN)) == sum(host.powered for host in site.hosts)
+    assert len(found.pop(FOREIGN)) == sum(host.powered for host in cluster.hosts)
     return dict(found)
 
 
-def each_once(site):
+def each_once(cluster):
     """Whether all of them run, each on one host."""
-    found = domains(site)
+    found = domains(cluster)
     return len(found) == COUNT and all(len(hosts) == 1 for hosts in found.values()) and found
 
 
-def disks(site, pattern="many-*.qcow2"):
+def disks(cluster, pattern="many-*.qcow2"):
     """The disks of instances on every host that has power, without the retention area."""
-    return sorted(path.name for host in site.hosts if host.powered
-                  for path in (host.folder / "cierzo" / "state" / "disks").glob(pattern)
+    return sorted(path.name for host in cluster.hosts if host.powered
+                  for path in (host.directory / "cierzo" / "state" / "disks").glob(pattern)
                   if path.name != "retained")
 
 
-def say(what, began):
+def print_duration(what, began):
     print(f"{COUNT} machines on the test driver: {what} after {time.monotonic() - began:.1f} s")
 
 
-def test_fifty_are_applied_and_spread_over_the_hosts(site):
-    manifest = site.folder / "many.yaml"
+def test_fifty_are_applied_and_spread_over_the_hosts(cluster):
+    manifest = cluster.directory / "many.yaml"
     manifest.write_text(MANIFEST, encoding="utf-8")
     began = time.monotonic()
-    site.agentctl(site.host(2), "--types", TYPES, "apply", manifest, seconds=120)
-    say("applied", began)
-    found = each_once(site)
+    cluster.agentctl(cluster.host(2), "--types", TYPES, "apply", manifest, seconds=120)
+    print_duration("applied", began)
+    found = each_once(cluster)
     assert found
     share = collections.Counter(hosts[0] for hosts in found.values())
     assert sorted(share.values()) == [16, 17, 17]
 
 
-def test_no_more_is_claimed_of_them_than_is_known(site):
-    rows = [row for resource in site.status()["resources"] for row in resource["instances"]]
+def test_no_more_is_claimed_of_them_than_is_known(cluster):
+    rows = [row for resource in cluster.status()["resources"] for row in resource["instances"]]
     assert {row["state"] for row in rows} == {"running"}
     assert {row["health"] for row in rows} == {"unknown"}
-    assert "nothing to do" in site.agentctl(site.host(3), "plan")
+    assert "nothing to do" in cluster.agentctl(cluster.host(3), "plan")
 
 
-def test_the_share_of_a_lost_host_comes_back_elsewhere(site):
-    before = domains(site)
-    lost = next(host for host in site.hosts if host is not site.leader())
+def test_the_share_of_a_lost_host_comes_back_elsewhere(cluster):
+    before = domains(cluster)
+    lost = next(host for host in cluster.hosts if host is not cluster.leader())
     began = time.monotonic()
     lost.power_cut()
-    found = site.wait_until(lambda: each_once(site), 90, "all run again on two hosts")
-    say("a lost host's share replaced", began)
+    found = cluster.wait_until(lambda: each_once(cluster), 90, "all run again on two hosts")
+    print_duration("a lost host's share replaced", began)
     stayed = {name for name, hosts in before.items() if hosts != [lost.name]}
     assert {name: found[name] for name in stayed} == {name: before[name] for name in stayed}
 
 
-def test_a_host_that_is_back_empty_disturbs_nothing(site):
-    before = domains(site)
-    back = next(host for host in site.hosts if not host.powered)
-    superseded = len(list((back.folder / "cierzo" / "state" / "disks").glob("many-*.qcow2")))
-    site.boot(back)
-    site.wait_until(
-        lambda: {row["name"]: row["state"] for row in site.status()["hosts"]}[back.name] == "online",
+def test_a_host_that_is_back_empty_disturbs_nothing(cluster):
+    before = domains(cluster)
+    back = next(host for host in cluster.hosts if not host.powered)
+    superseded = len(list((back.directory / "cierzo" / "state" / "disks").glob("many-*.qcow2")))
+    cluster.boot(back)
+    cluster.wait_until(
+        lambda: {row["name"]: row["state"] for row in cluster.status()["hosts"]}[back.name] == "online",
         60, "the host is back")
     # Its old disks are superseded, so they move to the retention area.
-    site.wait_until(lambda: len(disks(site)) == COUNT, 60, "each has one disk")
+    cluster.wait_until(lambda: len(disks(cluster)) == COUNT, 60, "each has one disk")
     assert len(retained_files(back)) == superseded > 0
-    assert domains(site) == before
+    assert domains(cluster) == before
 
 
-def test_stop_ends_them_all(site):
+def test_stop_ends_them_all(cluster):
     began = time.monotonic()
-    site.agentctl(site.host(1), "stop", "many", seconds=120)
-    say("stopped", began)
-    assert not domains(site)
-    again = json.loads(site.agentctl(site.host(1), "--output", "json", "stop", "many"))
+    cluster.agentctl(cluster.host(1), "stop", "many", seconds=120)
+    print_duration("stopped", began)
+    assert not domains(cluster)
+    again = json.loads(cluster.agentctl(cluster.host(1), "--output", "json", "stop", "many"))
     assert outcomes(again["changes"]) == {"many": "unchanged"}
 
 
-def test_delete_leaves_no_disk(site):
-    site.agentctl(site.host(1), "delete", "--yes", "many", seconds=120)
-    site.wait_until(lambda: not disks(site, "*"), 60, "no disk is left")
-    assert not site.status()["resources"]
+def test_delete_leaves_no_disk(cluster):
+    cluster.agentctl(cluster.host(1), "delete", "--yes", "many", seconds=120)
+    cluster.wait_until(lambda: not disks(cluster, "*"), 60, "no disk is left")
+    assert not cluster.status()["resources"]

@@ -8,9 +8,9 @@ import signal
 import pytest
 
 from harness import enclosure
-from harness.vms import hypervisors, hypervisors_of
+from harness.vms import qemu_pids, qemu_pids_on
 from harness.cluster import IMAGES, Cluster
-from harness.samples import apply, instances, manifest, refused, resource, settled, write, TYPES
+from harness.samples import apply, instances, manifest, expect_failure, resource, wait_for_state, write, TYPES
 
 # Four resources that each lack something, and one that lacks nothing, in one apply.
 HOSTS = 3
@@ -19,33 +19,33 @@ ABSOLUTE = "/run/later/disk.qcow2"
 
 
 @pytest.fixture(scope="module")
-def site():
-    """With a folder of images that the tests may add to."""
+def cluster():
+    """With a directory of images that the tests may add to."""
     images = enclosure.scratch() / "images"
     images.mkdir()
     for entry in IMAGES.iterdir():
         (images / entry.name).symlink_to(entry)
-    with Cluster(hosts=HOSTS, images=images) as made:
-        yield made
+    with Cluster(hosts=HOSTS, images=images) as created:
+        yield created
 
 
 def bare(name, ips, **attributes):
     return manifest("bare", name, {"node": ips}, **attributes)
 
 
-def reason(site, name):
-    rows = instances(site, name)
+def reason(cluster, name):
+    rows = instances(cluster, name)
     return rows[f"{name}-node-1"]["reason"]
 
 
 @pytest.fixture(scope="module")
-def lacking(site):
-    site.start_agents()
-    leader = site.leader()
+def lacking(cluster):
+    cluster.start_agents()
+    leader = cluster.leader()
     big = bare("big", "10.77.6.31-10.77.6.32", pool=["node1", "node2"], vm_mem="1400 MiB")
-    apply(site, leader, big)
-    folder = site.folder / "lacking"
-    folder.mkdir()
+    apply(cluster, leader, big)
+    directory = cluster.directory / "lacking"
+    directory.mkdir()
     for name, body in {
             "noimage": bare("noimage", "10.77.6.11", image=NOWHERE),
             "nohost": bare("nohost", "10.77.6.12", pool=["node9"]),
@@ -53,16 +53,16 @@ def lacking(site):
             "nowhere": bare("nowhere", "10.77.6.14", image=ABSOLUTE),
             "fine": bare("fine", "10.77.6.15-10.77.6.16"),
     }.items():
-        (folder / f"{name}.yaml").write_text(body, encoding="utf-8")
-    site.agentctl(leader, "--types", TYPES, "apply", folder, "--no-wait")
-    return site
+        (directory / f"{name}.yaml").write_text(body, encoding="utf-8")
+    cluster.agentctl(leader, "--types", TYPES, "apply", directory, "--no-wait")
+    return cluster
 
 
 def test_each_lack_is_said_and_everything_else_converges(lacking):
-    settled(lacking, "fine", "running", 60)
+    wait_for_state(lacking, "fine", "running", 60)
     lacking.wait_until(lambda: "has no image " + ABSOLUTE in reason(lacking, "nowhere"), 10,
                        "every host has said that it has no such image")
-    assert {f"fine-node-{i}" for i in (1, 2)} <= set(hypervisors())
+    assert {f"fine-node-{i}" for i in (1, 2)} <= set(qemu_pids())
     for host in ("node1", "node2", "node3"):
         assert f"{host} has no image {NOWHERE}" in reason(lacking, "noimage")
         assert f"{host} has no image {ABSOLUTE}" in reason(lacking, "nowhere")
@@ -79,32 +79,32 @@ def test_each_lack_is_said_and_everything_else_converges(lacking):
 def test_an_image_that_is_copied_into_place_is_used(lacking):
     for source in (IMAGES / "mini.qcow2", IMAGES / "mini.qcow2.yaml"):
         shutil.copy(source, lacking.images / source.name.replace("mini", "later"))
-    settled(lacking, "noimage", "running", 30)
+    wait_for_state(lacking, "noimage", "running", 30)
 
 
 def test_an_absolute_image_that_appears_on_one_host_is_used_there(lacking):
     host = lacking.host(2)  # /run is each host's own.
     host.run("mkdir", "-p", pathlib.Path(ABSOLUTE).parent)
     host.run("cp", IMAGES / "mini.qcow2", ABSOLUTE)
-    settled(lacking, "nowhere", "running", 30)
-    assert "nowhere-node-1" in hypervisors_of(host)
+    wait_for_state(lacking, "nowhere", "running", 30)
+    assert "nowhere-node-1" in qemu_pids_on(host)
 
 
 def test_memory_that_another_resource_frees_is_used(lacking):
-    before = hypervisors()
+    before = qemu_pids()
     lacking.agentctl(lacking.leader(), "stop", "big", seconds=90)
-    settled(lacking, "nomemory", "running", 30)
-    assert {name: pid for name, pid in hypervisors().items() if name != "nomemory-node-1"} == {
+    wait_for_state(lacking, "nomemory", "running", 30)
+    assert {name: pid for name, pid in qemu_pids().items() if name != "nomemory-node-1"} == {
         name: pid for name, pid in before.items() if not name.startswith("big")}
 
 
 def test_a_pool_that_is_mended_is_used(lacking):
     apply(lacking, lacking.host(2), bare("nohost", "10.77.6.12", pool=["node9", "node3"]))
-    assert "nohost-node-1" in hypervisors_of(lacking.host(3))
+    assert "nohost-node-1" in qemu_pids_on(lacking.host(3))
 
 
 def test_a_hypervisor_that_is_down_is_named_and_used_when_it_is_back(lacking):
-    before = hypervisors()
+    before = qemu_pids()
     host = lacking.host(3)
     host.stop("libvirtd", signal.SIGKILL)
     leader = lacking.leader()
@@ -114,17 +114,17 @@ def test_a_hypervisor_that_is_down_is_named_and_used_when_it_is_back(lacking):
     lacking.wait_until(lambda: "node3 has a hypervisor that does not answer"
                        in reason(lacking, "late"), 10, "the reason is shown")
     apply(lacking, leader, bare("elsewhere", "10.77.6.42", pool=["node1"]))
-    assert {name: hypervisors()[name] for name in before} == before
+    assert {name: qemu_pids()[name] for name in before} == before
     host.start_libvirtd()
-    settled(lacking, "late", "running", 60)
-    assert {name: hypervisors()[name] for name in before} == before
+    wait_for_state(lacking, "late", "running", 60)
+    assert {name: qemu_pids()[name] for name in before} == before
 
 
 def test_mistakes_are_refused_all_at_once_with_their_places(lacking):
-    before = hypervisors()
-    folder = lacking.folder / "mistakes"
-    folder.mkdir()
-    wrong_template = folder / "wrong.xml"
+    before = qemu_pids()
+    directory = lacking.directory / "mistakes"
+    directory.mkdir()
+    wrong_template = directory / "wrong.xml"
     wrong_template.write_text("<domain><name>no end", encoding="utf-8")
     one = write(lacking, "mistakes/one.yaml", f"""\
 bare:
@@ -139,18 +139,18 @@ bare:
     node: {{ip: 10.77.6.52, image: mini.qcow2}}
     vm_domain: {wrong_template}
 """)
-    said = refused(lacking, lacking.host(1), "--types", TYPES, "apply", one)
-    assert said.status == 2
-    assert f"{one}:4:30: bare.twice.node: has the address 10.77.6.50 twice" in said.errors
-    assert f"{one}:7:17: bare.missing.node: /nowhere/ips.txt: No such file" in said.errors
-    assert f"{wrong_template}:1:20: bare.template.vm_domain: is no XML" in said.errors
-    assert "3 mistakes" in said.errors and "nothing was changed" in said.errors
-    assert resource(lacking, "twice") is None and hypervisors() == before
+    failed = expect_failure(lacking, lacking.host(1), "--types", TYPES, "apply", one)
+    assert failed.status == 2
+    assert f"{one}:4:30: bare.twice.node: has the address 10.77.6.50 twice" in failed.errors
+    assert f"{one}:7:17: bare.missing.node: /nowhere/ips.txt: No such file" in failed.errors
+    assert f"{wrong_template}:1:20: bare.template.vm_domain: is no XML" in failed.errors
+    assert "3 mistakes" in failed.errors and "nothing was changed" in failed.errors
+    assert resource(lacking, "twice") is None and qemu_pids() == before
 
 
 def test_an_address_that_another_resource_uses_is_refused_with_its_place(lacking):
-    before = hypervisors()
-    (lacking.folder / "clash").mkdir()
+    before = qemu_pids()
+    (lacking.directory / "clash").mkdir()
     two = write(lacking, "clash/two.yaml", """\
 bare:
   left:
@@ -164,10 +164,10 @@ bare:
         - 10.77.6.61
       image: mini.qcow2
 """)
-    said = refused(lacking, lacking.host(1), "--types", TYPES, "apply", two)
-    assert said.status == 2
+    failed = expect_failure(lacking, lacking.host(1), "--types", TYPES, "apply", two)
+    assert failed.status == 2
     assert re.search(rf"{two}:10:\d+: 10.77.6.61: used by left-node-2 \({two}:4:\d+\)"
-                     " and by right-node-2", said.errors), said.errors
+                     " and by right-node-2", failed.errors), failed.errors
     # Across two applies: the agent knows the other one, and only this one has a place.
     three = write(lacking, "clash/three.yaml", """\
 bare:
@@ -178,11 +178,11 @@ bare:
     ensure: running
     node: {ip: 10.77.6.16, image: mini.qcow2}
 """)
-    said = refused(lacking, lacking.host(3), "--types", TYPES, "apply", three)
-    assert said.status == 2
+    failed = expect_failure(lacking, lacking.host(3), "--types", TYPES, "apply", three)
+    assert failed.status == 2
     for place, address, theirs, ours in ((4, "10.77.6.15", "fine-node-1", "thief-node-2"),
                                          (7, "10.77.6.16", "fine-node-2", "other-node-1")):
         assert re.search(rf"{three}:{place}:\d+: {address}: used by {theirs}.* and by {ours}",
-                         said.errors), said.errors
-    assert "nothing was changed" in said.errors
-    assert resource(lacking, "thief") is None and hypervisors() == before
+                         failed.errors), failed.errors
+    assert "nothing was changed" in failed.errors
+    assert resource(lacking, "thief") is None and qemu_pids() == before

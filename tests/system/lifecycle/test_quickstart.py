@@ -31,39 +31,39 @@ def run():
 
 
 def test_all_of_it_happens(run):
-    status, told, narration = run
+    status, result, narration = run
     assert status == 0, narration
-    assert told["served"] is True
+    assert result["served"] is True
 
 
 def test_another_host_leads_soon_after_the_power_cut(run):
-    _, told, narration = run
-    assert told["leader_before"] != told["leader_after"], narration
-    assert 0 < told["leaderless_ms"] < 5000, narration
+    _, result, narration = run
+    assert result["leader_before"] != result["leader_after"], narration
+    assert 0 < result["leaderless_ms"] < 5000, narration
 
 
 def test_what_the_dead_host_ran_is_started_elsewhere(run):
-    _, told, narration = run
-    assert told["replaced"], "the leader's host ran something"
-    assert told["leaderless_ms"] < told["replace_issued_ms"] < 15000, narration
+    _, result, narration = run
+    assert result["replaced"], "the leader's host ran something"
+    assert result["leaderless_ms"] < result["replace_issued_ms"] < 15000, narration
 
 
 def test_the_database_is_spared_and_the_narration_says_why(run):
-    _, told, narration = run
-    assert told["leader_before"] != told["database_host"], narration
-    assert "myweb-database-1" not in told["replaced"], narration
+    _, result, narration = run
+    assert result["leader_before"] != result["database_host"], narration
+    assert "myweb-database-1" not in result["replaced"], narration
     assert "The database is stateful" in narration and "would wait" in narration
 
 
 def test_the_visit_counter_does_not_go_back(run):
-    _, told, narration = run
-    assert 0 < told["visits_before"] < told["visits_after"], narration
+    _, result, narration = run
+    assert 0 < result["visits_before"] < result["visits_after"], narration
 
 
 def test_the_page_is_served_again(run):
-    _, told, narration = run
-    assert 0 < told["first_served_s"] < 180, narration
-    assert 0 <= told["served_again_s"] < 180, narration
+    _, result, narration = run
+    assert 0 < result["first_served_s"] < 180, narration
+    assert 0 <= result["served_again_s"] < 180, narration
 
 
 def test_the_story_is_told_without_colours_where_nobody_looks(run):

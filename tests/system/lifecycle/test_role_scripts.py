@@ -42,22 +42,22 @@ generic:
 
 
 @pytest.fixture(scope="module", autouse=True)
-def resource(site):
+def resource(cluster):
     """The resource, applied; nobody waits for it to be well."""
-    site.start_agents()
-    site.leader()
-    samples.apply(site, site.host(1), MANIFEST, "--no-wait")
+    cluster.start_agents()
+    cluster.leader()
+    samples.apply(cluster, cluster.host(1), MANIFEST, "--no-wait")
 
 
-def domains(site):
+def domains(cluster):
     """The guests of the resource that the hypervisors have: name -> host."""
-    return {name: host for host in site.hosts for name in host.virsh("list", "--name").split()
+    return {name: host for host in cluster.hosts for name in host.virsh("list", "--name").split()
             if name.startswith("shop-")}
 
 
-def inside(site, name):
+def inside(cluster, name):
     """A guest, wherever it runs."""
-    return samples.Declared(domains(site)[name], name)
+    return samples.ManagedVm(domains(cluster)[name], name)
 
 
 def read(guest, path):
@@ -65,91 +65,91 @@ def read(guest, path):
     return guest.shell(f"cat {path} 2>/dev/null")[1].splitlines()
 
 
-def row(site, name):
-    return samples.instances(site, "shop")[name]
+def row(cluster, name):
+    return samples.instances(cluster, "shop")[name]
 
 
-def clerks(site):
+def clerks(cluster):
     """What status says of the scale of `clerk`."""
-    return next(scale for scale in samples.resource(site, "shop")["scale"] if scale["role"] == "clerk")
+    return next(scale for scale in samples.resource(cluster, "shop")["scale"] if scale["role"] == "clerk")
 
 
-def wait_for_domains(site, *names):
-    site.wait_until(lambda: set(domains(site)) == set(names), samples.BOOT_SECONDS, f"exactly these run: {names}")
+def wait_for_domains(cluster, *names):
+    cluster.wait_until(lambda: set(domains(cluster)) == set(names), samples.BOOT_SECONDS, f"exactly these run: {names}")
 
 
-def wait_to_run(site, *names):
-    site.wait_until(lambda: all(row(site, name)["state"] == "running" for name in names), samples.BOOT_SECONDS,
+def wait_to_run(cluster, *names):
+    cluster.wait_until(lambda: all(row(cluster, name)["state"] == "running" for name in names), samples.BOOT_SECONDS,
                     f"these are running: {names}")
 
 
-def test_a_role_is_started_and_checked_by_the_commands_of_its_manifest(site):
-    wait_to_run(site, "shop-till-1", "shop-clerk-1")
-    till = inside(site, "shop-till-1")
+def test_a_role_is_started_and_checked_by_the_commands_of_its_manifest(cluster):
+    wait_to_run(cluster, "shop-till-1", "shop-clerk-1")
+    till = inside(cluster, "shop-till-1")
     assert set(read(till, "/data/till")) == {"start"}
-    assert read(inside(site, "shop-clerk-1"), "/data/clerk") == ["10.77.4.10"]
-    site.wait_until(lambda: row(site, "shop-till-1")["health"] == "passing", 30, "the check of till passes")
+    assert read(inside(cluster, "shop-clerk-1"), "/data/clerk") == ["10.77.4.10"]
+    cluster.wait_until(lambda: row(cluster, "shop-till-1")["health"] == "passing", 30, "the check of till passes")
     before = len(read(till, "/data/till"))
     assert till.shell("rm /run/till")[0] == 0
-    site.wait_until(lambda: len(read(till, "/data/till")) > before, 60, "a failing check starts it again")
+    cluster.wait_until(lambda: len(read(till, "/data/till")) > before, 60, "a failing check starts it again")
 
 
-def test_a_start_that_always_fails_opens_the_breaker_which_is_told_and_kept(site):
-    def told():
-        said = row(site, "shop-sick-1")
-        return said if "breaker" in said["reason"] else None
+def test_a_start_that_always_fails_opens_the_breaker_which_is_told_and_kept(cluster):
+    def breaker_row():
+        failed_row = row(cluster, "shop-sick-1")
+        return failed_row if "breaker" in failed_row["reason"] else None
 
-    said = site.wait_until(told, samples.BOOT_SECONDS, "its breaker opens")
-    assert said["state"] == "failed"
-    assert said["reason"].startswith(
-        f"the breaker of sick is open: start failed {TRIES} times: exit status 3: the safe is locked"), said["reason"]
-    assert said["reason"].endswith("agentctl retry shop/shop-sick-1")
-    sick = inside(site, "shop-sick-1")
-    site.restart_agent(sick.host, signal.SIGKILL)  # It had counted; what it knew is gone.
-    site.leader()
+    failed_row = cluster.wait_until(breaker_row, samples.BOOT_SECONDS, "its breaker opens")
+    assert failed_row["state"] == "failed"
+    assert failed_row["reason"].startswith(
+        f"the breaker of sick is open: start failed {TRIES} times: exit status 3: the safe is locked"), failed_row["reason"]
+    assert failed_row["reason"].endswith("agentctl retry shop/shop-sick-1")
+    failing = inside(cluster, "shop-sick-1")
+    cluster.restart_agent(failing.host, signal.SIGKILL)  # It had counted; what it knew is gone.
+    cluster.leader()
 
     def late():
-        tries = read(sick, "/data/tries")
-        return float(read(sick, "/proc/uptime")[0].split()[0]) > float(tries[-1]) + 1.5 * PAUSE and len(tries)
-    assert site.wait_until(late, 60, "a third try would have been made") == TRIES
-    site.wait_until(told, 30, "it is told as before")
+        tries = read(failing, "/data/tries")
+        return float(read(failing, "/proc/uptime")[0].split()[0]) > float(tries[-1]) + 1.5 * PAUSE and len(tries)
+    assert cluster.wait_until(late, 60, "a third try would have been made") == TRIES
+    cluster.wait_until(breaker_row, 30, "it is told as before")
 
 
-def test_reset_has_it_tried_again_and_it_heals(site):
-    sick = inside(site, "shop-sick-1")
-    assert sick.shell("touch /data/key")[0] == 0
-    assert "reset" in site.agentctl(site.host(1), "retry", "shop/shop-sick-1")
-    wait_to_run(site, "shop-sick-1")
-    assert row(site, "shop-sick-1")["reason"] in ("", "fresh disk")
-    assert len(read(sick, "/data/tries")) == TRIES + 1
+def test_reset_has_it_tried_again_and_it_heals(cluster):
+    failing = inside(cluster, "shop-sick-1")
+    assert failing.shell("touch /data/key")[0] == 0
+    assert "reset" in cluster.agentctl(cluster.host(1), "retry", "shop/shop-sick-1")
+    wait_to_run(cluster, "shop-sick-1")
+    assert row(cluster, "shop-sick-1")["reason"] in ("", "fresh disk")
+    assert len(read(failing, "/data/tries")) == TRIES + 1
 
 
-def test_scaling_up_starts_domains_and_the_next_leader_keeps_them(site):
-    site.agentctl(site.host(1), "scale", "shop", "clerk=2", seconds=samples.BOOT_SECONDS)
-    everybody = ("shop-till-1", "shop-clerk-1", "shop-clerk-2", "shop-sick-1")
-    wait_for_domains(site, *everybody)
-    before = domains(site)
-    first = site.leader()
+def test_scaling_up_starts_domains_and_the_next_leader_keeps_them(cluster):
+    cluster.agentctl(cluster.host(1), "scale", "shop", "clerk=2", seconds=samples.BOOT_SECONDS)
+    all_vms = ("shop-till-1", "shop-clerk-1", "shop-clerk-2", "shop-sick-1")
+    wait_for_domains(cluster, *all_vms)
+    before = domains(cluster)
+    first = cluster.leader()
     first.stop("agentd", signal.SIGTERM)  # Cleanly: its guests run on.
-    site.wait_until(lambda: site.leader() != first, 30, "another host leads")
-    told = clerks(site)
-    assert (told["desired"], told["declared"], told["addresses"]) == (2, 1, 3)
-    site.start_agent(first)
-    site.wait_until(lambda: all(row(site, name)["state"] == "running" for name in everybody), 60, "all are running")
-    assert domains(site) == before, "nothing was moved"
+    cluster.wait_until(lambda: cluster.leader() != first, 30, "another host leads")
+    scale_row = clerks(cluster)
+    assert (scale_row["desired"], scale_row["declared"], scale_row["addresses"]) == (2, 1, 3)
+    cluster.start_agent(first)
+    cluster.wait_until(lambda: all(row(cluster, name)["state"] == "running" for name in all_vms), 60, "all are running")
+    assert domains(cluster) == before, "nothing was moved"
 
 
-def test_scaling_down_ends_domains_and_none_is_legal(site):
-    site.agentctl(site.host(2), "scale", "shop", "clerk=0", seconds=samples.BOOT_SECONDS)
-    wait_for_domains(site, "shop-till-1", "shop-sick-1")
+def test_scaling_down_ends_domains_and_none_is_legal(cluster):
+    cluster.agentctl(cluster.host(2), "scale", "shop", "clerk=0", seconds=samples.BOOT_SECONDS)
+    wait_for_domains(cluster, "shop-till-1", "shop-sick-1")
     # Its disk goes after the domain: between the two libvirt's list has it no more.
-    site.wait_until(lambda: not [disk for host in site.hosts for disk in host.folder.rglob("shop-clerk-*.qcow2")],
+    cluster.wait_until(lambda: not [disk for host in cluster.hosts for disk in host.directory.rglob("shop-clerk-*.qcow2")],
                     60, "their disks are out of use")
     for name in ("shop-clerk-1", "shop-clerk-2"):
-        assert len([file for host in site.hosts for file in retained_files(host, name)]) == 1
+        assert len([file for host in cluster.hosts for file in retained_files(host, name)]) == 1
 
 
-def test_stop_runs_the_command_of_the_manifest(site):
-    site.agentctl(site.host(1), "stop", "shop", seconds=samples.BOOT_SECONDS)
-    wait_for_domains(site)
-    assert samples.said(site, "shop-till-1")[-1:] == ["till is closed"]
+def test_stop_runs_the_command_of_the_manifest(cluster):
+    cluster.agentctl(cluster.host(1), "stop", "shop", seconds=samples.BOOT_SECONDS)
+    wait_for_domains(cluster)
+    assert samples.script_log(cluster, "shop-till-1")[-1:] == ["till is closed"]

@@ -6,10 +6,10 @@ import time
 
 import pytest
 
-from harness.guest import Guest
-from harness.vms import Watch, clean, hypervisors, hypervisors_of
+from harness.guest import UnmanagedVm
+from harness.vms import VmWatcher, wait_until_clean, qemu_pids, qemu_pids_on
 from harness.cluster import outcomes
-from harness.samples import apply, console, gone, instances, manifest
+from harness.samples import apply, console, wait_until_deleted, instances, manifest
 
 HOSTS = 2
 GRACE = 30  # Seconds between the power button and the end; restart_policy.hpp, stop_grace.
@@ -18,100 +18,100 @@ WIDE = manifest("bare", "wide", {"node": "10.77.4.11-10.77.4.14"})
 
 
 @pytest.fixture(scope="module")
-def foreign(site):
+def foreign(cluster):
     """Somebody else's machines, with names like ours, and files among our disks."""
-    one, two = site.hosts
-    site.start_agents()
-    site.leader()
-    Guest(site, one, "grim-node-2")  # As an instance that nothing declares any more.
-    Guest(site, two, "grim-node")
-    Guest(site, two, "accounts")
+    one, two = cluster.hosts
+    cluster.start_agents()
+    cluster.leader()
+    UnmanagedVm(cluster, one, "grim-node-2")  # As an instance that nothing declares any more.
+    UnmanagedVm(cluster, two, "grim-node")
+    UnmanagedVm(cluster, two, "accounts")
     files = {}
     for host, name in ((one, "grim-node-3.qcow2"), (two, "accounts-disk-1.qcow2"),
                        (two, "notes.txt"), (two, "wide-node-9.qcow2")):
-        file = pathlib.Path(host.folder, "cierzo", "state", "disks", name)
+        file = pathlib.Path(host.directory, "cierzo", "state", "disks", name)
         file.write_bytes(f"not ours: {name}".encode())
         files[file] = file.read_bytes()
-    return hypervisors(), files
+    return qemu_pids(), files
 
 
 @pytest.fixture(autouse=True)
 def untouched(foreign):
     """Whatever a test did, they run on under the same pids, and their files are what they were."""
     yield
-    machines, files = foreign
-    now = hypervisors()
-    assert {name: now.get(name) for name in machines} == machines
+    vms, files = foreign
+    now = qemu_pids()
+    assert {name: now.get(name) for name in vms} == vms
     assert {file: file.read_bytes() if file.exists() else None for file in files} == files
 
 
-def test_what_is_not_ours_is_left_alone_and_not_shown(site, foreign):
-    apply(site, site.host(1), WIDE)
-    apply(site, site.host(2), TEXT)
-    shown = {name for resource in site.status()["resources"]
+def test_what_is_not_ours_is_left_alone_and_not_shown(cluster, foreign):
+    apply(cluster, cluster.host(1), WIDE)
+    apply(cluster, cluster.host(2), TEXT)
+    shown = {name for resource in cluster.status()["resources"]
              for name in (row["name"] for row in resource["instances"])}
     assert shown == {"grim-node-1"} | {f"wide-node-{i}" for i in range(1, 5)}
-    assert shown | set(foreign[0]) == set(hypervisors())
+    assert shown | set(foreign[0]) == set(qemu_pids())
 
 
-def test_a_stopped_resource_is_down_on_every_host_and_keeps_its_disks(site):
-    site.agentctl(site.host(2), "stop", "wide", seconds=60)
-    assert not [name for name in hypervisors() if name.startswith("wide")]
+def test_a_stopped_resource_is_down_on_every_host_and_keeps_its_disks(cluster):
+    cluster.agentctl(cluster.host(2), "stop", "wide", seconds=60)
+    assert not [name for name in qemu_pids() if name.startswith("wide")]
     disks = {f"wide-node-{i}" for i in range(1, 5)} | {"wide-node-9"}
-    clean(site, "wide-", disks)
-    kept = [file.stem for host in site.hosts
-            for file in pathlib.Path(host.folder, "cierzo/state/disks").glob("wide-*.qcow2")]
+    wait_until_clean(cluster, "wide-", disks)
+    kept = [file.stem for host in cluster.hosts
+            for file in pathlib.Path(host.directory, "cierzo/state/disks").glob("wide-*.qcow2")]
     assert sorted(kept) == sorted(disks)
 
 
-def test_a_guest_that_ignores_every_request_is_ended_when_its_time_is_up(site):
-    pid = hypervisors()["grim-node-1"]
+def test_a_guest_that_ignores_every_request_is_ended_when_its_time_is_up(cluster):
+    pid = qemu_pids()["grim-node-1"]
     began = time.monotonic()
-    site.agentctl(site.host(1), "stop", "grim", seconds=2 * GRACE)
+    cluster.agentctl(cluster.host(1), "stop", "grim", seconds=2 * GRACE)
     took = time.monotonic() - began
-    assert "grim-node-1" not in hypervisors()
+    assert "grim-node-1" not in qemu_pids()
     assert not pathlib.Path(f"/proc/{pid}").exists()
     assert took >= GRACE - 1, "it had its time"
     assert took < 1.5 * GRACE, "and not twice that"
-    said = console(site, "grim-node-1")
-    assert "deaf: asked" in said, "it was asked"
-    assert "Power down" not in said, "it did not go by itself"
+    output = console(cluster, "grim-node-1")
+    assert "deaf: asked" in output, "it was asked"
+    assert "Power down" not in output, "it did not go by itself"
 
 
-def test_a_second_stop_succeeds_at_once_and_does_nothing(site):
-    with Watch() as watch:
-        before = hypervisors()
-        told = json.loads(site.agentctl(site.host(2), "--output", "json", "stop", "grim",
+def test_a_second_stop_succeeds_at_once_and_does_nothing(cluster):
+    with VmWatcher() as watch:
+        before = qemu_pids()
+        result = json.loads(cluster.agentctl(cluster.host(2), "--output", "json", "stop", "grim",
                                         seconds=10))
-        assert outcomes(told["changes"]) == {"grim": "unchanged"}
-        assert told["outcome"] == "converged" and told["waited_s"] < 2
-        assert hypervisors() == before
+        assert outcomes(result["changes"]) == {"grim": "unchanged"}
+        assert result["outcome"] == "converged" and result["waited_s"] < 2
+        assert qemu_pids() == before
         assert len(watch.runs) == len(before), "nothing was started"
 
 
-def test_delete_removes_the_disks_and_nothing_else(site, foreign):
+def test_delete_removes_the_disks_and_nothing_else(cluster, foreign):
     for name in ("wide", "grim"):
-        site.agentctl(site.host(1), "delete", "--yes", name, seconds=60)
-        gone(site, name)
-    ours = {file.name for host in site.hosts for folder in ("disks", "console")
-            for file in pathlib.Path(host.folder, "cierzo/state", folder).iterdir()}
+        cluster.agentctl(cluster.host(1), "delete", "--yes", name, seconds=60)
+        wait_until_deleted(cluster, name)
+    ours = {file.name for host in cluster.hosts for directory in ("disks", "console")
+            for file in pathlib.Path(host.directory, "cierzo/state", directory).iterdir()}
     assert ours == {file.name for file in foreign[1]}
-    assert site.status()["resources"] == []
+    assert cluster.status()["resources"] == []
 
 
-def test_a_name_that_somebody_else_has_is_refused_with_the_reason(site):
+def test_a_name_that_somebody_else_has_is_refused_with_the_reason(cluster):
     """Also its disk: a file of that name that we did not make is not taken for ours."""
-    apply(site, site.host(1), manifest("bare", "grim", {"node": "10.77.4.1-10.77.4.3"},
+    apply(cluster, cluster.host(1), manifest("bare", "grim", {"node": "10.77.4.1-10.77.4.3"},
                                        pool=["node1"]), "--no-wait")
 
     def reasons():
-        return {name: row["reason"] for name, row in instances(site, "grim").items()}
-    site.wait_until(lambda: "node-1" in " ".join(hypervisors_of(site.host(1))) and
+        return {name: row["reason"] for name, row in instances(cluster, "grim").items()}
+    cluster.wait_until(lambda: "node-1" in " ".join(qemu_pids_on(cluster.host(1))) and
                     "grim-node-2" in reasons()["grim-node-2"] and
                     "grim-node-3.qcow2" in reasons()["grim-node-3"], 30,
                     "the reasons are shown")
-    assert site.status()["resources"][0]["state"] in ("degraded", "converging")
-    site.agentctl(site.host(1), "delete", "--yes", "grim", seconds=60)
-    gone(site, "grim")
+    assert cluster.status()["resources"][0]["state"] in ("degraded", "converging")
+    cluster.agentctl(cluster.host(1), "delete", "--yes", "grim", seconds=60)
+    wait_until_deleted(cluster, "grim")
 
 

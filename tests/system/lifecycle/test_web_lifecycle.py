@@ -13,7 +13,7 @@ import urllib.request
 
 import pytest
 
-from harness.vms import clean, hypervisors, retained_files, state_files
+from harness.vms import wait_until_clean, qemu_pids, retained_files, state_files
 from harness.cluster import REPOSITORY, outcomes
 from harness.samples import console
 
@@ -22,15 +22,15 @@ PAGE = "http://10.77.1.10/"
 BOOT_SECONDS = 180  # Four guests under emulation on two busy cores.
 
 
-def instances(site, host=None):
+def instances(cluster, host=None):
     """Name -> row of `agentctl status`."""
-    return {row["name"]: row for resource in site.status(host)["resources"]
+    return {row["name"]: row for resource in cluster.status(host)["resources"]
             for row in resource["instances"]}
 
 
-def running(site):
-    return site.wait_until(
-        lambda: [r["state"] for r in site.status()["resources"]] == ["running"], BOOT_SECONDS,
+def running(cluster):
+    return cluster.wait_until(
+        lambda: [r["state"] for r in cluster.status()["resources"]] == ["running"], BOOT_SECONDS,
         "the site runs")
 
 
@@ -43,17 +43,17 @@ def page():
         return ""
 
 
-def served(site):
-    site.wait_until(lambda: "database: myweb-database-1" in page(), 60, "the page is served")
+def served(cluster):
+    cluster.wait_until(lambda: "database: myweb-database-1" in page(), 60, "the page is served")
 
 
 @pytest.fixture(scope="module")
-def web(site):
-    site.start_agents()
-    leader = site.leader()
-    site.agentctl(leader, "apply", MANIFEST, seconds=BOOT_SECONDS)
-    served(site)
-    return site
+def web(cluster):
+    cluster.start_agents()
+    leader = cluster.leader()
+    cluster.agentctl(leader, "apply", MANIFEST, seconds=BOOT_SECONDS)
+    served(cluster)
+    return cluster
 
 
 def test_apply_waits_until_the_site_runs(web):
@@ -62,56 +62,56 @@ def test_apply_waits_until_the_site_runs(web):
 
 
 def test_applying_the_same_again_changes_nothing(web):
-    before = hypervisors()
-    told = json.loads(web.agentctl(web.host(3), "--output", "json", "apply", MANIFEST))
-    assert outcomes(told["changes"]) == {"myweb": "unchanged"}
+    before = qemu_pids()
+    result = json.loads(web.agentctl(web.host(3), "--output", "json", "apply", MANIFEST))
+    assert outcomes(result["changes"]) == {"myweb": "unchanged"}
     assert "nothing to do" in web.agentctl(web.host(2), "plan")
-    assert hypervisors() == before
+    assert qemu_pids() == before
 
 
 def test_an_agent_that_crashes_leaves_its_machines_alone(web):
-    before = hypervisors()
+    before = qemu_pids()
     leader = web.leader()
     web.restart_agent(leader, signal.SIGKILL)
     running(web)
-    assert hypervisors() == before
+    assert qemu_pids() == before
 
 
 def test_a_host_that_is_stopped_cleanly_is_held_and_keeps_its_machines(web):
-    before = hypervisors()
+    before = qemu_pids()
     other = next(host for host in web.hosts if host is not web.leader())
     web.hosts[other.number - 1].stop("agentd", signal.SIGTERM)
     state = lambda: {row["name"]: row["state"] for row in web.status()["hosts"]}[other.name]
     web.wait_until(lambda: state() == "stopped", 10, f"{other.name} is held")
-    assert hypervisors() == before
+    assert qemu_pids() == before
     web.start_agent(other)
     web.wait_until(lambda: state() == "online", 30, f"{other.name} is back")
     running(web)
-    assert hypervisors() == before
+    assert qemu_pids() == before
 
 
 def test_a_hypervisor_that_dies_is_started_again_on_the_same_disk(web):
-    before = hypervisors()
+    before = qemu_pids()
     died = before["myweb-database-1"]
     os.kill(died, signal.SIGKILL)
-    web.wait_until(lambda: hypervisors().get("myweb-database-1", died) != died, 60,
+    web.wait_until(lambda: qemu_pids().get("myweb-database-1", died) != died, 60,
                    "the database's machine is started again")
     running(web)
     assert "fresh disk" not in instances(web)["myweb-database-1"]["reason"]
     others = {name: pid for name, pid in before.items() if name != "myweb-database-1"}
-    assert {name: pid for name, pid in hypervisors().items() if name in others} == others
+    assert {name: pid for name, pid in qemu_pids().items() if name in others} == others
     served(web)
 
 
 def test_a_libvirtd_that_dies_touches_no_machine(web):
-    before = hypervisors()
+    before = qemu_pids()
     host = web.host(instances(web)["myweb-balancer-1"]["host"])
     host.stop("libvirtd", signal.SIGKILL)
     web.wait_until(lambda: "unknown" in {row["state"] for row in instances(web).values()}, 30,
                    "what that libvirtd ran is unknown")
     host.start_libvirtd()
     running(web)
-    assert hypervisors() == before
+    assert qemu_pids() == before
 
 
 def test_a_host_that_lost_power_comes_back_empty_and_is_used_again(web):
@@ -147,7 +147,7 @@ SERVICES = {"balancer": [("10.77.1.10", 80)],
             "database": [("10.77.1.20", 6379)]}
 
 
-class Knocker(threading.Thread):
+class PortProbe(threading.Thread):
     """Knocks at a service until `over`; knows when it last opened."""
 
     def __init__(self, address, over):
@@ -168,33 +168,33 @@ class Knocker(threading.Thread):
 def test_stop_ends_services_in_order_and_then_every_machine(web):
     """Seen from the network: the balancer goes first, the database last."""
     over = threading.Event()
-    knockers = {role: [Knocker(address, over) for address in addresses]
+    probes = {role: [PortProbe(address, over) for address in addresses]
                 for role, addresses in SERVICES.items()}
-    web.wait_until(lambda: all(one.last_open for some in knockers.values() for one in some), 30,
+    web.wait_until(lambda: all(one.last_open for some in probes.values() for one in some), 30,
                    "every service is seen")
     web.agentctl(web.host(1), "stop", "myweb", seconds=120)
     over.set()
-    closed = {role: [one.last_open for one in some] for role, some in knockers.items()}
+    closed = {role: [one.last_open for one in some] for role, some in probes.items()}
     assert max(closed["balancer"]) < min(closed["server"]), closed
     assert max(closed["server"]) < min(closed["database"]), closed
-    assert hypervisors() == {}
+    assert qemu_pids() == {}
     names = set(instances(web))
     for name in names:
         assert "Power down" in console(web, name), "it was shut down, not killed"
-    clean(web, "myweb-", names)
+    wait_until_clean(web, "myweb-", names)
     assert web.status()["resources"][0]["state"] == "stopped"
 
 
 def test_a_second_stop_succeeds_at_once(web):
-    told = json.loads(web.agentctl(web.host(3), "--output", "json", "stop", "myweb", seconds=10))
-    assert outcomes(told["changes"]) == {"myweb": "unchanged"} and told["waited_s"] < 2
-    assert hypervisors() == {}
+    result = json.loads(web.agentctl(web.host(3), "--output", "json", "stop", "myweb", seconds=10))
+    assert outcomes(result["changes"]) == {"myweb": "unchanged"} and result["waited_s"] < 2
+    assert qemu_pids() == {}
 
 
 def test_start_brings_it_back_with_its_data(web):
     def disks():
         disk = "cierzo/state/disks/myweb-database-1.qcow2"
-        found = {host.name: pathlib.Path(host.folder, disk) for host in web.hosts}
+        found = {host.name: pathlib.Path(host.directory, disk) for host in web.hosts}
         return {name: path.stat().st_ino for name, path in found.items() if path.exists()}
     before = disks()
     web.agentctl(web.host(2), "start", "myweb", seconds=BOOT_SECONDS)
@@ -207,6 +207,6 @@ def test_delete_forgets_it_and_removes_its_disks(web):
     retained = [retained_files(host) for host in web.hosts]
     web.agentctl(web.host(2), "delete", "--yes", "myweb", seconds=120)
     assert web.status()["resources"] == []
-    assert hypervisors() == {}
+    assert qemu_pids() == {}
     assert not [file for host in web.hosts for file in state_files(host)]
     assert [retained_files(host) for host in web.hosts] == retained, "delete leaves them alone"

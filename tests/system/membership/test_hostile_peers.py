@@ -14,9 +14,9 @@ import time
 import pytest
 
 from harness.attackers import attack
-from harness.vms import hypervisors
+from harness.vms import qemu_pids
 from harness.cluster import CommandFailed
-from harness.samples import Declared, apply, manifest, settled
+from harness.samples import ManagedVm, apply, manifest, wait_for_state
 
 HOSTS = 3
 SECRET = "Zaragoza-nobody-must-read-this-1502"
@@ -47,38 +47,38 @@ def cpu_seconds(host):
     return (int(fields[11]) + int(fields[12])) / os.sysconf("SC_CLK_TCK")
 
 
-def keys_of(site, host):
+def keys_of(cluster, host):
     """The public and the secret key of a host, as somebody has them who broke into it."""
-    text = (host.folder / "cierzo" / "secret.key").read_text(encoding="utf-8").splitlines()
+    text = (host.directory / "cierzo" / "secret.key").read_text(encoding="utf-8").splitlines()
     public = text[0].rpartition(": ")[2]
-    assert public in site.configuration(host)
+    assert public in cluster.configuration(host)
     return public, text[1]
 
 
 @pytest.fixture(scope="module")
-def running(site):
-    site.start_agents()
-    apply(site, site.leader(), manifest("bare", "calm", {"node": "10.77.6.1-10.77.6.3"}))
-    return site
+def running(cluster):
+    cluster.start_agents()
+    apply(cluster, cluster.leader(), manifest("bare", "calm", {"node": "10.77.6.1-10.77.6.3"}))
+    return cluster
 
 
-def grants(site):
+def term_and_vms(cluster):
     """What an attack must not change."""
-    view = site.status(site.leader())
-    return view["leader"]["term"], hypervisors()
+    view = cluster.status(cluster.leader())
+    return view["leader"]["term"], qemu_pids()
 
 
-def disturbances(site, after):
+def disturbances(cluster, after):
     """The leader's events since then: a leader or a host in another state."""
-    return [row for row in site.events(site.leader())
+    return [row for row in cluster.events(cluster.leader())
             if row["sequence"] > after and row["kind"] in ("leader", "host", "host-lost")]
 
 
 def log_of(host):
-    return (host.folder / "log" / "agentd.log").read_text(encoding="utf-8")
+    return (host.directory / "log" / "agentd.log").read_text(encoding="utf-8")
 
 
-def has_said_more(process):
+def has_output(process):
     return bool(select.select([process.stdout], [], [], 0)[0])
 
 
@@ -92,17 +92,17 @@ def has_said_more(process):
 def test_the_leader_under_attack(running, kind, seconds, line):
     """For so many seconds, until the log says what is going on, and until all idlers have come."""
     leader = running.leader()
-    liar = next(host for host in reversed(running.hosts) if host is not leader)
-    before = grants(running)
+    compromised = next(host for host in reversed(running.hosts) if host is not leader)
+    before = term_and_vms(running)
     last = max(row["sequence"] for row in running.events(leader))
     arguments = (IDLE,) if kind == "idle" else ()
     server_key, _ = keys_of(running, leader)
     most_descriptors = most_rss = 0
-    with attack(kind, leader, *arguments, key=keys_of(running, liar),
+    with attack(kind, leader, *arguments, key=keys_of(running, compromised),
                 server_key=server_key) as process:
         begin = time.monotonic()
         while (time.monotonic() < begin + seconds or (line and line not in log_of(leader))
-               or (kind == "idle" and not has_said_more(process))):
+               or (kind == "idle" and not has_output(process))):
             assert time.monotonic() < begin + 300, "the log says nothing of it, or it does not end"
             most_descriptors = max(most_descriptors, descriptors(leader))
             most_rss = max(most_rss, rss(leader))
@@ -114,7 +114,7 @@ def test_the_leader_under_attack(running, kind, seconds, line):
                            "strangers hold few descriptors while they are at it")
         assert process.poll() is None, "the attacker was still at it"
         assert kind != "idle" or process.stdout.readline() == "all opened\n"
-    assert grants(running) == before, "the same leader in the same term, the same machines"
+    assert term_and_vms(running) == before, "the same leader in the same term, the same machines"
     assert disturbances(running, last) == [], "every host was heard all the while"
     assert most_descriptors < (DESCRIPTORS_PASSING_MAX if kind == "idle" else DESCRIPTORS_MAX)
     assert most_rss < RSS_MAX, f"{most_rss >> 20} MiB"
@@ -143,19 +143,19 @@ def test_it_rests_afterwards(running):
 # Secrets
 
 
-def observable(site):
+def observable(cluster):
     """Everything that somebody who is not root could look at, as (where, bytes)."""
-    for host in site.hosts:
-        for file in sorted((host.folder / "log").rglob("*")):
+    for host in cluster.hosts:
+        for file in sorted((host.directory / "log").rglob("*")):
             if file.is_file():
                 yield file, file.read_bytes()
-        for verb in (("status",), ("events",), ("plan",), ("types",), ("hosts",)):
+        for subcommand in (("status",), ("events",), ("plan",), ("types",), ("hosts",)):
             for form in ("json", "yaml", "table"):
                 try:
-                    said = site.agentctl(host, "--output", form, *verb)
+                    output = cluster.agentctl(host, "--output", form, *subcommand)
                 except CommandFailed as failed:
-                    said = failed.output + failed.errors
-                yield f"{host.name}: {verb} as {form}", said.encode()
+                    output = failed.output + failed.errors
+                yield f"{host.name}: {subcommand} as {form}", output.encode()
         for name in host.virsh("list", "--name").split():
             yield f"{host.name}: {name}", host.virsh("dumpxml", name).encode()
         for pid in host.processes():
@@ -163,8 +163,8 @@ def observable(site):
                 yield f"arguments of {pid}", pathlib.Path(f"/proc/{pid}/cmdline").read_bytes()
             except OSError:
                 continue
-        for folder, _, files in os.walk(host.folder / "cierzo"):
-            for file in (pathlib.Path(folder, name) for name in files):
+        for directory, _, files in os.walk(host.directory / "cierzo"):
+            for file in (pathlib.Path(directory, name) for name in files):
                 if file.is_file() and file.stat().st_mode & 0o077 and file.suffix != ".qcow2":
                     yield file, file.read_bytes()
 
@@ -172,33 +172,33 @@ def observable(site):
 def test_a_secret_is_in_the_guest_and_nowhere_to_be_seen(running):
     apply(running, running.leader(),
           manifest("keeper", "kept", {"node": "10.77.6.21"}, word=SECRET), seconds=120)
-    settled(running, "kept", "running")
+    wait_for_state(running, "kept", "running")
     rows = running.status()["resources"]
     row = next(row for row in rows if row["name"] == "kept")["instances"][0]
-    guest = Declared(running.host(row["host"]), row["name"])
+    guest = ManagedVm(running.host(row["host"]), row["name"])
     digest = guest.shell("cat /run/digest")[1].split()[0]
     assert digest == hashlib.sha256(SECRET.encode()).hexdigest(), "it arrived"
     keys = [keys_of(running, host)[1] for host in running.hosts]
-    looked = 0
+    checked = 0
     for where, data in observable(running):
-        looked += 1
+        checked += 1
         for secret in (SECRET, *keys):
             assert secret.encode() not in data, where
-    assert looked > 60
+    assert checked > 60
     for host in running.hosts:
-        state = host.folder / "cierzo" / "state" / "state.db"
+        state = host.directory / "cierzo" / "state" / "state.db"
         assert state.stat().st_mode & 0o077 == 0
-        assert (host.folder / "cierzo" / "secret.key").stat().st_mode & 0o077 == 0
+        assert (host.directory / "cierzo" / "secret.key").stat().st_mode & 0o077 == 0
     running.agentctl(running.leader(), "delete", "--yes", "kept", seconds=60)
 
 
 def test_a_key_that_others_can_read_is_refused(running):
     host = running.hosts[-1]
-    key = host.folder / "cierzo" / "secret.key"
+    key = host.directory / "cierzo" / "secret.key"
     key.chmod(0o640)
     try:
         with pytest.raises(RuntimeError, match="others than its owner may use it; chmod 600 it"):
             host.run(running.programs / "agentd", "--check", "--config",
-                     host.folder / "cierzo" / "agentd.yaml")
+                     host.directory / "cierzo" / "agentd.yaml")
     finally:
         key.chmod(0o600)

@@ -8,7 +8,7 @@ import json
 
 import pytest
 
-from harness.vms import hypervisors_of
+from harness.vms import qemu_pids_on
 from harness.cluster import CommandFailed, Cluster, outcomes
 from harness.samples import apply, instances, manifest, TYPES
 
@@ -16,180 +16,180 @@ WITNESS, NEW = 3, 4
 
 
 @pytest.fixture(scope="module")
-def site():
+def cluster():
     """Hosts 1 and 2, host 3 the witness, host 4 not named in their files."""
     with Cluster(hosts=4, types=[TYPES], outside=[NEW], witnesses=[WITNESS],
-              timing="profile: default") as made:
-        made.host(WITNESS).stop("libvirtd")
-        made.start_agents()
-        made.leader()
-        yield made
+              timing="profile: default") as created:
+        created.host(WITNESS).stop("libvirtd")
+        created.start_agents()
+        created.leader()
+        yield created
 
 
-def rows(site):
+def rows(cluster):
     """What `agentctl hosts` says, by name."""
-    asked = site.leader()
-    view = json.loads(site.agentctl(asked, "--output", "json", "hosts"))
+    asked = cluster.leader()
+    view = json.loads(cluster.agentctl(asked, "--output", "json", "hosts"))
     return {row["name"]: row for row in view["hosts"]}
 
 
-def change(site, *words):
+def change(cluster, *words):
     """agentctl host WORDS, as an object."""
-    return json.loads(site.agentctl(site.leader(), "--output", "json", "host", *words))
+    return json.loads(cluster.agentctl(cluster.leader(), "--output", "json", "host", *words))
 
 
-def refused(site, *words):
+def host_command_errors(cluster, *words):
     """What agentctl host WORDS says when it is refused."""
     with pytest.raises(CommandFailed) as caught:
-        site.agentctl(site.leader(), "host", *words)
+        cluster.agentctl(cluster.leader(), "host", *words)
     return caught.value.errors
 
 
-def alive(site, name):
+def wait_until_online(cluster, name):
     """Waits until the leader hears that host."""
-    site.wait_until(lambda: rows(site).get(name, {}).get("state") == "online", 30,
+    cluster.wait_until(lambda: rows(cluster).get(name, {}).get("state") == "online", 30,
                     f"{name} is alive")
 
 
-def add_words(site, host):
+def add_words(cluster, host):
     """What the new host's administrator says of it."""
     return ("add", host.name, "--id", host.number, "--address", f"{host.address}:7400",
-            "--key", site.key(host))
+            "--key", cluster.key(host))
 
 
-def test_a_machine_that_was_not_added_is_not_let_in(site):
-    alive(site, "node2")
-    assert set(rows(site)) == {"node1", "node2", "node3"}
-    assert site.status(site.host(NEW))["local_view"]
-    assert "is host 1" not in refused(site, "remove", "node9")
-    assert "there is no host node9" in refused(site, "remove", "node9")
-    words = add_words(site, site.host(NEW))
-    assert "node1's" in refused(site, *words[:3], 1, *words[4:])
+def test_a_machine_that_was_not_added_is_not_let_in(cluster):
+    wait_until_online(cluster, "node2")
+    assert set(rows(cluster)) == {"node1", "node2", "node3"}
+    assert cluster.status(cluster.host(NEW))["local_view"]
+    assert "is host 1" not in host_command_errors(cluster, "remove", "node9")
+    assert "there is no host node9" in host_command_errors(cluster, "remove", "node9")
+    words = add_words(cluster, cluster.host(NEW))
+    assert "node1's" in host_command_errors(cluster, *words[:3], 1, *words[4:])
 
 
-def test_a_fourth_host_is_added_and_votes(site):
-    new = site.host(NEW)
-    assert outcomes(change(site, *add_words(site, new))["changes"]) == {new.name: "added"}
-    alive(site, new.name)
-    assert not rows(site)[new.name]["voter"]
-    told = change(site, "set", new.name, "--voter", "yes")
-    assert "make the number odd" in told["warnings"][0]
-    assert rows(site)[new.name]["voter"]
-    change(site, "set", new.name, "--voter", "no")
+def test_a_fourth_host_is_added_and_votes(cluster):
+    new = cluster.host(NEW)
+    assert outcomes(change(cluster, *add_words(cluster, new))["changes"]) == {new.name: "added"}
+    wait_until_online(cluster, new.name)
+    assert not rows(cluster)[new.name]["voter"]
+    result = change(cluster, "set", new.name, "--voter", "yes")
+    assert "make the number odd" in result["warnings"][0]
+    assert rows(cluster)[new.name]["voter"]
+    change(cluster, "set", new.name, "--voter", "no")
 
 
-def test_a_witness_votes_and_runs_nothing(site):
-    row = rows(site)["node3"]
+def test_a_witness_votes_and_runs_nothing(cluster):
+    row = rows(cluster)["node3"]
     assert row["witness"] and row["voter"] and row["state"] == "online" and not row["reason"]
-    apply(site, site.leader(), manifest("bare", "all", {"node": "10.77.7.1-10.77.7.3"}))
-    used = {row["host"] for row in instances(site, "all").values()}
+    apply(cluster, cluster.leader(), manifest("bare", "all", {"node": "10.77.7.1-10.77.7.3"}))
+    used = {row["host"] for row in instances(cluster, "all").values()}
     assert "node3" not in used and used <= {"node1", "node2", "node4"}
-    assert not hypervisors_of(site.host(WITNESS))
+    assert not qemu_pids_on(cluster.host(WITNESS))
 
 
-def test_the_timing_is_changed_while_vms_run_and_every_host_goes_by_it(site):
+def test_the_timing_is_changed_while_vms_run_and_every_host_goes_by_it(cluster):
     def in_force(host):
-        rows = json.loads(site.agentctl(host, "--output", "json", "site", "timing"))["settings"]
+        rows = json.loads(cluster.agentctl(host, "--output", "json", "site", "timing"))["settings"]
         return {row["key"]: row["value"] for row in rows}
-    before, machines = in_force(site.leader()), [hypervisors_of(host) for host in site.hosts]
-    for permit in ("9s", before["host_lease"]):
-        site.agentctl(site.host(2), "site", "timing", f"host_lease={permit}")
-        site.wait_until(lambda wanted=permit: all(in_force(host)["host_lease"] == wanted
-                                                  for host in site.hosts), 30, "all know it")
-    assert in_force(site.leader()) == before
-    assert [hypervisors_of(host) for host in site.hosts] == machines, "nobody lost a VM by it"
+    before, vms = in_force(cluster.leader()), [qemu_pids_on(host) for host in cluster.hosts]
+    for host_lease in ("9s", before["host_lease"]):
+        cluster.agentctl(cluster.host(2), "site", "timing", f"host_lease={host_lease}")
+        cluster.wait_until(lambda wanted=host_lease: all(in_force(host)["host_lease"] == wanted
+                                                  for host in cluster.hosts), 30, "all know it")
+    assert in_force(cluster.leader()) == before
+    assert [qemu_pids_on(host) for host in cluster.hosts] == vms, "nobody lost a VM by it"
 
 
-def test_a_host_with_vms_becomes_no_witness(site):
-    busy = next(row["host"] for row in instances(site, "all").values())
-    said = refused(site, "set", busy, "--witness")
-    assert "it still has all-node-" in said and f"agentctl drain {busy}" in said
+def test_a_host_with_vms_becomes_no_witness(cluster):
+    busy = next(row["host"] for row in instances(cluster, "all").values())
+    output = host_command_errors(cluster, "set", busy, "--witness")
+    assert "it still has all-node-" in output and f"agentctl drain {busy}" in output
 
 
-def test_a_host_that_runs_something_is_not_removed(site):
-    busy = next(row["host"] for row in instances(site, "all").values())
-    said = refused(site, "remove", busy)
-    assert "it still has all-node-" in said and "stop or delete" in said
-    site.agentctl(site.leader(), "delete", "--yes", "all", seconds=60)
+def test_a_host_that_runs_something_is_not_removed(cluster):
+    busy = next(row["host"] for row in instances(cluster, "all").values())
+    output = host_command_errors(cluster, "remove", busy)
+    assert "it still has all-node-" in output and "stop or delete" in output
+    cluster.agentctl(cluster.leader(), "delete", "--yes", "all", seconds=60)
 
 
-def test_a_host_is_removed(site):
-    site.wait_until(lambda: not any(hypervisors_of(host) for host in site.hosts), 30, "all is gone")
+def test_a_host_is_removed(cluster):
+    cluster.wait_until(lambda: not any(qemu_pids_on(host) for host in cluster.hosts), 30, "all is gone")
     def removed():
         try:
-            return change(site, "remove", "node4")["changes"][0]["change"] == "removed"
+            return change(cluster, "remove", "node4")["changes"][0]["change"] == "removed"
         except CommandFailed as caught:  # It has not reported yet that nothing is left.
             assert "it still has" in caught.errors, caught
             return False
-    site.wait_until(removed, 30, "node4 is removed")
-    assert set(rows(site)) == {"node1", "node2", "node3"}
-    site.wait_until(lambda: site.status(site.host(NEW))["local_view"], 30, "node4 hears nothing")
+    cluster.wait_until(removed, 30, "node4 is removed")
+    assert set(rows(cluster)) == {"node1", "node2", "node3"}
+    cluster.wait_until(lambda: cluster.status(cluster.host(NEW))["local_view"], 30, "node4 hears nothing")
 
 
-def test_a_dead_machine_is_replaced_under_its_id(site):
-    dead = site.host(2)
+def test_a_dead_machine_is_replaced_under_its_id(cluster):
+    dead = cluster.host(2)
     dead.power_cut()
-    site.wait_until(lambda: rows(site)["node2"]["state"] == "lost", 30, "node2 is lost")
-    site.new_machine(dead)
-    site.boot(dead)  # Nobody believes it: it has another key.
-    assert "that is its key already" in refused(site, "replace", "node1", "--key",
-                                                site.key(site.host(1)))
-    assert rows(site)["node2"]["state"] == "lost"
-    change(site, "replace", "node2", "--key", site.key(dead))
-    alive(site, "node2")
-    assert rows(site)["node2"]["voter"]
+    cluster.wait_until(lambda: rows(cluster)["node2"]["state"] == "lost", 30, "node2 is lost")
+    cluster.replace_hardware(dead)
+    cluster.boot(dead)  # Nobody believes it: it has another key.
+    assert "that is its key already" in host_command_errors(cluster, "replace", "node1", "--key",
+                                                cluster.key(cluster.host(1)))
+    assert rows(cluster)["node2"]["state"] == "lost"
+    change(cluster, "replace", "node2", "--key", cluster.key(dead))
+    wait_until_online(cluster, "node2")
+    assert rows(cluster)["node2"]["voter"]
 
 
-def test_two_hosts_and_a_witness_survive_the_loss_of_a_host(site):
-    log = site.host(2).folder / "log" / "agentd.log"
-    site.wait_until(lambda: "node2 has the site's state now" in log.read_text(encoding="utf-8"),
+def test_two_hosts_and_a_witness_survive_the_loss_of_a_host(cluster):
+    log = cluster.host(2).directory / "log" / "agentd.log"
+    cluster.wait_until(lambda: "node2 has the site's state now" in log.read_text(encoding="utf-8"),
                     30, "node2 votes again")
-    apply(site, site.leader(),
+    apply(cluster, cluster.leader(),
           manifest("bare", "one", {"node": "10.77.8.1"}, pool=["node1", "node2"]))
-    lost = site.host(instances(site, "one")["one-node-1"]["host"])
-    left = site.host(3 - lost.number)  # Beside the witness.
+    lost = cluster.host(instances(cluster, "one")["one-node-1"]["host"])
+    left = cluster.host(3 - lost.number)  # Beside the witness.
     lost.power_cut()
-    site.wait_until(lambda: (site.status(left).get("leader") or {}).get("name")
+    cluster.wait_until(lambda: (cluster.status(left).get("leader") or {}).get("name")
                     in (left.name, "node3"), 30, "one of the two that are left leads")
-    site.wait_until(lambda: "one-node-1" in hypervisors_of(left), 60, "it runs on the other host")
+    cluster.wait_until(lambda: "one-node-1" in qemu_pids_on(left), 60, "it runs on the other host")
 
 
-def recover(site, host, *words):
+def recover(cluster, host, *words):
     """agentctl site recover on that host, without a question."""
-    return json.loads(site.agentctl(host, "--output", "json", "site", "recover", "--yes", *words))
+    return json.loads(cluster.agentctl(host, "--output", "json", "site", "recover", "--yes", *words))
 
 
-def test_a_wrong_address_ends_the_leader_and_the_site_is_recovered(site):
+def test_a_wrong_address_ends_the_leader_and_the_site_is_recovered(cluster):
     """The second voter of two cannot reach the first any more: no leader, and no way to say so."""
-    left = next(host for host in site.hosts if host.powered and hypervisors_of(host))
-    lost = site.host(3 - left.number)
-    before = hypervisors_of(left)["one-node-1"]
+    left = next(host for host in cluster.hosts if host.powered and qemu_pids_on(host))
+    lost = cluster.host(3 - left.number)
+    before = qemu_pids_on(left)["one-node-1"]
     with pytest.raises(CommandFailed) as caught:
-        recover(site, left)
+        recover(cluster, left)
     assert "there is a leader" in caught.value.errors
     try:  # Whether it is told that this was stored depends on which of the two hears it first.
-        site.agentctl(left, "host", "set", left.name, "--address", "10.77.0.99:7400")
+        cluster.agentctl(left, "host", "set", left.name, "--address", "10.77.0.99:7400")
     except CommandFailed:
         pass
-    site.wait_until(lambda: site.status(left)["local_view"], 30, "nobody leads")
+    cluster.wait_until(lambda: cluster.status(left)["local_view"], 30, "nobody leads")
 
     def others_suffice():
-        with pytest.raises(CommandFailed) as refused_for:
-            recover(site, left, "--address", f"{left.name}={left.address}:7400")
-        return f"node3, {lost.name}" in refused_for.value.errors or \
-            f"{lost.name}, node3" in refused_for.value.errors
-    site.wait_until(others_suffice, 30, "it is refused while the other two could elect a leader")
-    done = recover(site, left, "--lost", lost.name, "--address",
+        with pytest.raises(CommandFailed) as refusal:
+            recover(cluster, left, "--address", f"{left.name}={left.address}:7400")
+        return f"node3, {lost.name}" in refusal.value.errors or \
+            f"{lost.name}, node3" in refusal.value.errors
+    cluster.wait_until(others_suffice, 30, "it is refused while the other two could elect a leader")
+    done = recover(cluster, left, "--lost", lost.name, "--address",
                    f"{left.name}={left.address}:7400")
     assert done["host"] == left.name and done["lost"] == [lost.name] and done["others"] == ["node3"]
-    assert site.leader() == left
-    alive(site, "node3")
-    assert hypervisors_of(left)["one-node-1"] == before, "the same process runs on"
-    assert not rows(site)["node3"]["voter"]
-    assert rows(site)["node3"]["witness"], "it runs no VMs, with or without its vote"
-    change(site, "set", "node3", "--witness")
-    site.wait_until(lambda: rows(site)["node3"]["voter"], 30, "node3 votes again")
-    assert rows(site)["node3"]["witness"]
-    site.boot(lost)  # With the state of the former site.
-    alive(site, lost.name)
-    assert hypervisors_of(left)["one-node-1"] == before and not hypervisors_of(lost)
+    assert cluster.leader() == left
+    wait_until_online(cluster, "node3")
+    assert qemu_pids_on(left)["one-node-1"] == before, "the same process runs on"
+    assert not rows(cluster)["node3"]["voter"]
+    assert rows(cluster)["node3"]["witness"], "it runs no VMs, with or without its vote"
+    change(cluster, "set", "node3", "--witness")
+    cluster.wait_until(lambda: rows(cluster)["node3"]["voter"], 30, "node3 votes again")
+    assert rows(cluster)["node3"]["witness"]
+    cluster.boot(lost)  # With the state of the former site.
+    wait_until_online(cluster, lost.name)
+    assert qemu_pids_on(left)["one-node-1"] == before and not qemu_pids_on(lost)

@@ -6,67 +6,67 @@ import json
 
 import pytest
 
-from harness.vms import Watch, has_run, hypervisors, hypervisors_of
+from harness.vms import VmWatcher, has_run, qemu_pids, qemu_pids_on
 from harness.cluster import CommandFailed
-from harness.samples import apply, instances, manifest, settled
+from harness.samples import apply, instances, manifest, wait_for_state
 
 HOSTS = 3
 NAMES = {"idle-node-1", "idle-node-2", "idle-node-3"}
 
 
 @pytest.fixture(scope="module")
-def running(site):
+def running(cluster):
     """Three machines that may move, of which node1 has some, and one there that may not."""
-    site.start_agents()
-    apply(site, site.leader(), manifest("bare", "idle", {"node": "10.77.9.1-10.77.9.3"}))
-    apply(site, site.leader(), manifest("vault", "safe", {"store": "10.77.9.11"}, pool=["node1"]))
-    assert "safe-store-1" in hypervisors_of(site.host(1))
+    cluster.start_agents()
+    apply(cluster, cluster.leader(), manifest("bare", "idle", {"node": "10.77.9.1-10.77.9.3"}))
+    apply(cluster, cluster.leader(), manifest("vault", "safe", {"store": "10.77.9.11"}, pool=["node1"]))
+    assert "safe-store-1" in qemu_pids_on(cluster.host(1))
 
     def images():
-        return json.loads(site.agentctl(site.host(2), "images", "--output", "json"))["images"]
+        return json.loads(cluster.agentctl(cluster.host(2), "images", "--output", "json"))["images"]
     # Hosts read their images in the background. Until then a dry run cannot promise a live migration.
-    site.wait_until(lambda: all(row["sha256"] for row in images()), 120, "all images are read")
-    return site
+    cluster.wait_until(lambda: all(row["sha256"] for row in images()), 120, "all images are read")
+    return cluster
 
 
-def drain(site, *options):
+def drain(cluster, *options):
     """`agentctl drain node1` at the other host; its exit status, and all it said."""
     try:
-        return 0, site.agentctl(site.host(2), "drain", "node1", *options, seconds=150)
+        return 0, cluster.agentctl(cluster.host(2), "drain", "node1", *options, seconds=150)
     except CommandFailed as failed:
         return failed.status, failed.output + failed.errors
 
 
 def test_a_drained_host_is_empty_but_for_what_must_not_be_lost(running):
-    status, told = drain(running, "--dry-run")
-    assert status == 0 and "while it runs" in told and "fresh disk" not in told
-    assert set(hypervisors()) == NAMES | {"safe-store-1"}, "it was not begun"
-    with Watch() as watch:
-        status, told = drain(running, "--yes")
-        assert watch.doubles == []
-    assert status == 2 and "safe-store-1 stays" in told
-    assert set(hypervisors_of(running.host(1))) == {"safe-store-1"}
-    assert set(hypervisors()) == NAMES | {"safe-store-1"}
-    running.wait_until(lambda: all(has_run(pid) for pid in hypervisors().values()), 20,
+    status, output = drain(running, "--dry-run")
+    assert status == 0 and "while it runs" in output and "fresh disk" not in output
+    assert set(qemu_pids()) == NAMES | {"safe-store-1"}, "it was not begun"
+    with VmWatcher() as watch:
+        status, output = drain(running, "--yes")
+        assert watch.duplicates == []
+    assert status == 2 and "safe-store-1 stays" in output
+    assert set(qemu_pids_on(running.host(1))) == {"safe-store-1"}
+    assert set(qemu_pids()) == NAMES | {"safe-store-1"}
+    running.wait_until(lambda: all(has_run(pid) for pid in qemu_pids().values()), 20,
                        "those that have come run, and are seen to")
 
 
 def test_then_it_can_be_switched_off_and_nobody_notices(running):
     running.agentctl(running.host(2), "stop", "safe", seconds=60)
-    status, told = drain(running)
-    assert status == 0 and "node1 runs nothing: it can be switched off" in told
+    status, output = drain(running)
+    assert status == 0 and "node1 runs nothing: it can be switched off" in output
     with pytest.raises(CommandFailed, match="undrain node1"):
         running.agentctl(running.host(2), "start", "safe")
     running.agentctl(running.host(1), "leader", "handover", "node2")
     assert running.leader() is running.host(2)
-    before = hypervisors()
-    with Watch() as watch:
+    before = qemu_pids()
+    with VmWatcher() as watch:
         running.host(1).stop("agentd")
         running.host(1).power_cut()
         running.boot(running.host(1))
         running.wait_until(lambda: {row["state"] for row in running.status()["hosts"]} == {"online"},
                            60, "all hosts are alive")
-        assert hypervisors() == before and len(watch.runs) == len(before)
+        assert qemu_pids() == before and len(watch.runs) == len(before)
 
 
 def test_undrained_it_is_used_again_and_has_its_disk(running):
@@ -74,7 +74,7 @@ def test_undrained_it_is_used_again_and_has_its_disk(running):
     assert host["drain"] == "all", "the mark has outlived the reboot"
     running.agentctl(running.host(2), "undrain", "node1")
     running.agentctl(running.host(2), "start", "safe", seconds=60)
-    settled(running, "safe", "running")
+    wait_for_state(running, "safe", "running")
     row = instances(running, "safe")["safe-store-1"]
     assert row["host"] == "node1" and "fresh disk" not in row["reason"]
 
@@ -84,12 +84,12 @@ def test_what_has_left_comes_back_when_it_is_asked_to(running):
         return running.agentctl(running.host(2), "rebalance", *options, seconds=150)
     assert {row["host"] for row in instances(running, "idle").values()} == {"node2", "node3"}
     assert "to node1 while it runs" in rebalance("--dry-run")
-    with Watch() as watch:
-        told = rebalance("--yes")
-        assert watch.doubles == []
-    assert "to node1" in told and "the site is balanced" in told
+    with VmWatcher() as watch:
+        output = rebalance("--yes")
+        assert watch.duplicates == []
+    assert "to node1" in output and "the site is balanced" in output
     assert {row["host"] for row in instances(running, "idle").values()} == \
         {"node1", "node2", "node3"}
-    before = hypervisors()
+    before = qemu_pids()
     assert "nothing to move" in rebalance()
-    assert hypervisors() == before
+    assert qemu_pids() == before

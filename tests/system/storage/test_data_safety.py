@@ -17,7 +17,7 @@ import urllib.request
 import pytest
 
 from harness import samples
-from harness.vms import hypervisors, hypervisors_of, retained_files
+from harness.vms import qemu_pids, qemu_pids_on, retained_files
 from harness.network import run
 from harness.cluster import REPOSITORY, CommandFailed, Cluster
 
@@ -47,25 +47,25 @@ TEMPLATE = """\
 
 
 @pytest.fixture(scope="module")
-def site():
+def cluster():
     """The cluster. The README's manifest uses the default of 1 GiB of memory for each VM."""
-    with Cluster(hosts=3, memory="6 GiB", own={"/srv": "srv"}) as cluster:
-        cluster.start_agents()
-        cluster.leader()
-        yield cluster
+    with Cluster(hosts=3, memory="6 GiB", own={"/srv": "srv"}) as created:
+        created.start_agents()
+        created.leader()
+        yield created
 
 
-def agentctl(site, *words):
+def agentctl(cluster, *words):
     """Runs agentctl on the leader and returns its output."""
-    return site.agentctl(site.leader(), *words, seconds=samples.BOOT_SECONDS)
+    return cluster.agentctl(cluster.leader(), *words, seconds=samples.BOOT_SECONDS)
 
 
-def wait_for_all_hosts(site):
+def wait_for_all_hosts(cluster):
     """Waits until the leader reports every host as online."""
     def online():
-        status = site.status()
+        status = cluster.status()
         return not status["local_view"] and {row["state"] for row in status["hosts"]} == {"online"}
-    site.wait_until(online, 60, "all hosts are online")
+    cluster.wait_until(online, 60, "all hosts are online")
 
 
 class Visitor(threading.Thread):
@@ -94,15 +94,15 @@ class Visitor(threading.Thread):
 
 
 @contextlib.contextmanager
-def counter_never_goes_back(site):
+def counter_never_goes_back(cluster):
     """Visits the web site before, during and after the fault in the `with` block."""
     with Visitor() as visitor:
-        site.wait_until(lambda: len(visitor.counts) >= 5, 60, "pages are served")
+        cluster.wait_until(lambda: len(visitor.counts) >= 5, 60, "pages are served")
         yield
-        wait_for_all_hosts(site)
-        samples.settled(site, "myweb", "running", WEB_SECONDS)
+        wait_for_all_hosts(cluster)
+        samples.wait_for_state(cluster, "myweb", "running", WEB_SECONDS)
         served = len(visitor.counts)
-        site.wait_until(lambda: len(visitor.counts) >= served + 3, 60, "pages are served again")
+        cluster.wait_until(lambda: len(visitor.counts) >= served + 3, 60, "pages are served again")
     steps_back = [(before, after) for before, after in zip(visitor.counts, visitor.counts[1:])
                   if after <= before]
     assert not steps_back, f"the visit counter went back: {steps_back}"
@@ -112,39 +112,39 @@ class TestReadmeWebSite:
     """The database of the README's web site keeps every acknowledged write."""
 
     @pytest.fixture(scope="class", autouse=True)
-    def web_site(self, site):
+    def web_site(self, cluster):
         """Applies the manifest exactly as the README prints it."""
         readme = (REPOSITORY / "README.md").read_text(encoding="utf-8")
         block = re.search(r"^    web:\n(?:      .*\n)+", readme, re.MULTILINE)
         assert block, "README.md has no indented web manifest"
-        samples.apply(site, site.leader(), textwrap.dedent(block[0]), seconds=WEB_SECONDS)
+        samples.apply(cluster, cluster.leader(), textwrap.dedent(block[0]), seconds=WEB_SECONDS)
         yield
-        agentctl(site, "delete", "--yes", "--no-wait", "myweb")
+        agentctl(cluster, "delete", "--yes", "--no-wait", "myweb")
 
     @pytest.fixture
-    def host(self, site):
+    def host(self, cluster):
         """The host of the database."""
-        return site.host(samples.instances(site, "myweb")[DATABASE]["host"])
+        return cluster.host(samples.instances(cluster, "myweb")[DATABASE]["host"])
 
     @pytest.mark.parametrize("seconds", [1, 4])
-    def test_a_network_cut_loses_no_visit(self, site, host, seconds):
-        process = hypervisors()[DATABASE]
-        with counter_never_goes_back(site):
-            site.switch.link(host.number, up=False)
+    def test_a_network_cut_loses_no_visit(self, cluster, host, seconds):
+        process = qemu_pids()[DATABASE]
+        with counter_never_goes_back(cluster):
+            cluster.switch.link(host.number, up=False)
             time.sleep(seconds)  # The duration of the fault.
-            site.switch.link(host.number, up=True)
-        assert hypervisors()[DATABASE] == process, "the VM must resume, not restart"
+            cluster.switch.link(host.number, up=True)
+        assert qemu_pids()[DATABASE] == process, "the VM must resume, not restart"
 
-    def test_a_reboot_loses_no_visit_and_status_explains_the_wait(self, site, host):
-        with counter_never_goes_back(site):
+    def test_a_reboot_loses_no_visit_and_status_explains_the_wait(self, cluster, host):
+        with counter_never_goes_back(cluster):
             host.power_cut()
             time.sleep(POWER_OFF_SECONDS)  # The duration of the fault.
-            row = samples.instances(site, "myweb")[DATABASE]
-            started_elsewhere = DATABASE in hypervisors()
-            site.boot(host)
+            row = samples.instances(cluster, "myweb")[DATABASE]
+            started_elsewhere = DATABASE in qemu_pids()
+            cluster.boot(host)
         assert not started_elsewhere
         assert samples.waits_for_disk(row, host), row
-        assert DATABASE in hypervisors_of(host)
+        assert DATABASE in qemu_pids_on(host)
 
 
 def manifest(name, role, **attributes):
@@ -154,84 +154,84 @@ def manifest(name, role, **attributes):
     return json.dumps({"generic": {name: resource}})
 
 
-def status_row(site, instance):
+def status_row(cluster, instance):
     """The row of an instance in `agentctl status`."""
-    return samples.instances(site, instance.partition("-")[0])[instance]
+    return samples.instances(cluster, instance.partition("-")[0])[instance]
 
 
-def host_of(site, instance):
+def host_of(cluster, instance):
     """The name of the host that has the QEMU process of an instance, or None."""
-    return next((host.name for host in site.hosts
-                 if host.powered and instance in hypervisors_of(host)), None)
+    return next((host.name for host in cluster.hosts
+                 if host.powered and instance in qemu_pids_on(host)), None)
 
 
-def shell(site, instance, command):
+def shell(cluster, instance, command):
     """Runs a command in a guest as soon as the guest is up, and returns the output."""
     def reachable_guest():
-        name = host_of(site, instance)
-        guest = name and samples.Declared(site.host(name), instance)
+        name = host_of(cluster, instance)
+        guest = name and samples.ManagedVm(cluster.host(name), instance)
         return guest and guest.answers() and guest
-    guest = site.wait_until(reachable_guest, samples.BOOT_SECONDS, f"{instance} answers")
+    guest = cluster.wait_until(reachable_guest, samples.BOOT_SECONDS, f"{instance} answers")
     status, output = guest.shell(command)
     assert status == 0, output
     return output.strip()
 
 
-def write_note(site, instance, text):
+def write_note(cluster, instance, text):
     """Writes a file to the local disk of an instance."""
-    shell(site, instance, f"echo {text} >/data/note && sync")
+    shell(cluster, instance, f"echo {text} >/data/note && sync")
 
 
-def read_note(site, instance):
+def read_note(cluster, instance):
     """The text from `write_note`. It is empty on a new disk."""
-    return shell(site, instance, "[ ! -e /data/note ] || cat /data/note")
+    return shell(cluster, instance, "[ ! -e /data/note ] || cat /data/note")
 
 
-def write_volume(site, instance, text):
+def write_volume(cluster, instance, text):
     """Writes a line to the start of the second disk of an instance."""
-    shell(site, instance, f"echo {text} >/dev/vdb && sync")
+    shell(cluster, instance, f"echo {text} >/dev/vdb && sync")
 
 
-def read_volume(site, instance):
+def read_volume(cluster, instance):
     """The text from `write_volume`, read from the device instead of the guest's cache."""
-    return shell(site, instance,
+    return shell(cluster, instance,
                  "echo 3 >/proc/sys/vm/drop_caches && head -c 512 /dev/vdb").strip("\0\n")
 
 
-def test_a_health_check_works_without_a_start_command(site):
+def test_a_health_check_works_without_a_start_command(cluster):
     role = {"ip": "10.77.2.1", "health_check": {"run": "true", "interval": "1s", "timeout": "5s"}}
-    samples.apply(site, site.leader(), manifest("probe", role), "--timeout", "60s")
-    site.wait_until(lambda: status_row(site, "probe-vm-1")["health"] == "passing", 30,
+    samples.apply(cluster, cluster.leader(), manifest("probe", role), "--timeout", "60s")
+    cluster.wait_until(lambda: status_row(cluster, "probe-vm-1")["health"] == "passing", 30,
                     "the health check passes")
-    agentctl(site, "delete", "--yes", "--no-wait", "probe")
+    agentctl(cluster, "delete", "--yes", "--no-wait", "probe")
 
 
-def assert_refused(site, text, subcommands):
+def assert_refused(cluster, text, subcommands):
     """Checks that each subcommand rejects the resource `twins` because of a writable disk."""
-    file = samples.write(site, "twins.yaml", text)
+    file = samples.write(cluster, "twins.yaml", text)
     for subcommand in subcommands:
         options = ["--no-wait"] if subcommand == "apply" else []
-        failed = samples.refused(site, site.leader(), subcommand, file, *options)
+        failed = samples.expect_failure(cluster, cluster.leader(), subcommand, file, *options)
         assert "writable disk" in failed.output + failed.errors, failed
-    assert samples.resource(site, "twins") is None
+    assert samples.resource(cluster, "twins") is None
 
 
-def test_one_shared_image_for_two_vms_is_refused(site):
-    role = {"ips": "10.77.2.11-10.77.2.12", "image": samples.shared_image(site)}
-    assert_refused(site, manifest("twins", role, disk="shared"), ["validate", "plan", "apply"])
+def test_one_shared_image_for_two_vms_is_refused(cluster):
+    role = {"ips": "10.77.2.11-10.77.2.12", "image": samples.shared_image(cluster)}
+    assert_refused(cluster, manifest("twins", role, disk="shared"), ["validate", "plan", "apply"])
 
 
-def test_a_symbolic_link_to_the_shared_image_of_another_vm_is_refused(site):
-    image, alias = samples.shared_image(site), site.folder / "alias.qcow2"
+def test_a_symbolic_link_to_the_shared_image_of_another_vm_is_refused(cluster):
+    image, alias = samples.shared_image(cluster), cluster.directory / "alias.qcow2"
     alias.symlink_to(image)
     shutil.copy(f"{image}.yaml", f"{alias}.yaml")
     declared = json.loads(manifest("twins", {"ip": "10.77.2.11", "image": image}, disk="shared"))
     declared["generic"]["twins"]["other"] = {"ip": "10.77.2.12", "image": str(alias)}
-    assert_refused(site, json.dumps(declared), ["plan", "apply"])
+    assert_refused(cluster, json.dumps(declared), ["plan", "apply"])
 
 
 @contextlib.contextmanager
-def vm_with_volume(site, name, role, backing_files):
+def vm_with_volume(cluster, name, role, backing_files):
     """Starts a VM on SOURCE with a loop device as its second disk, and yields the instance's name.
 
     `backing_files` maps the name of each host to the file behind its loop device.
@@ -244,43 +244,43 @@ def vm_with_volume(site, name, role, backing_files):
             # The kernel defers detaching until the last close, so a killed test leaks no device.
             devices.enter_context(open(device, "rb"))
             run("losetup", "--detach", device)
-            (site.host(host).folder / "srv" / instance).symlink_to(device)
-        template = samples.write(site, "volume.xml", TEMPLATE)
-        samples.apply(site, site.leader(), manifest(name, role, vm_domain=str(template)))
-        assert host_of(site, instance) == SOURCE
+            (cluster.host(host).directory / "srv" / instance).symlink_to(device)
+        template = samples.write(cluster, "volume.xml", TEMPLATE)
+        samples.apply(cluster, cluster.leader(), manifest(name, role, vm_domain=str(template)))
+        assert host_of(cluster, instance) == SOURCE
         yield instance
 
 
-def drain_and_undrain(site):
+def drain_and_undrain(cluster):
     """Drains SOURCE and puts it back into service. Returns the exit status and output of `drain`."""
     try:
-        return 0, agentctl(site, "drain", "--yes", SOURCE, "--timeout", "90s")
+        return 0, agentctl(cluster, "drain", "--yes", SOURCE, "--timeout", "90s")
     except CommandFailed as failed:
         return failed.status, failed.output + failed.errors
     finally:
-        agentctl(site, "undrain", SOURCE)
+        agentctl(cluster, "undrain", SOURCE)
 
 
-def test_a_vm_with_a_volume_that_both_hosts_share_is_live_migrated(site):
-    files = dict.fromkeys((SOURCE, TARGET), site.folder / "san.raw")
-    with vm_with_volume(site, "san", {"ip": "10.77.2.21", "stateful": True}, files) as instance:
-        write_note(site, instance, "local")
-        write_volume(site, instance, "shared")
-        boot = shell(site, instance, "cat /proc/sys/kernel/random/boot_id")
-        status, output = drain_and_undrain(site)
-        assert status == 0 and host_of(site, instance) == TARGET, output
-        assert shell(site, instance, "cat /proc/sys/kernel/random/boot_id") == boot
-        assert (read_volume(site, instance), read_note(site, instance)) == ("shared", "local")
-        assert samples.retained_disks(site, instance) == [], "a migration supersedes no data"
-        agentctl(site, "delete", "--yes", "san")
+def test_a_vm_with_a_volume_that_both_hosts_share_is_live_migrated(cluster):
+    files = dict.fromkeys((SOURCE, TARGET), cluster.directory / "san.raw")
+    with vm_with_volume(cluster, "san", {"ip": "10.77.2.21", "stateful": True}, files) as instance:
+        write_note(cluster, instance, "local")
+        write_volume(cluster, instance, "shared")
+        boot = shell(cluster, instance, "cat /proc/sys/kernel/random/boot_id")
+        status, output = drain_and_undrain(cluster)
+        assert status == 0 and host_of(cluster, instance) == TARGET, output
+        assert shell(cluster, instance, "cat /proc/sys/kernel/random/boot_id") == boot
+        assert (read_volume(cluster, instance), read_note(cluster, instance)) == ("shared", "local")
+        assert samples.retained_disks(cluster, instance) == [], "a migration supersedes no data"
+        agentctl(cluster, "delete", "--yes", "san")
 
 
 @pytest.fixture(scope="module")
-def pinned(site):
+def pinned(cluster):
     """A stateless VM whose second disk has the same path on both hosts but is different storage."""
-    files = {host: site.host(host).folder / "volume.raw" for host in (SOURCE, TARGET)}
-    with vm_with_volume(site, "lvm", {"ip": "10.77.2.22"}, files) as instance:
-        write_volume(site, instance, "precious")
+    files = {host: cluster.host(host).directory / "volume.raw" for host in (SOURCE, TARGET)}
+    with vm_with_volume(cluster, "lvm", {"ip": "10.77.2.22"}, files) as instance:
+        write_volume(cluster, instance, "precious")
         yield instance
 
 
@@ -290,12 +290,12 @@ def names_other_storage(text, instance):
     return "other storage" in words and f"/srv/{instance}" in words
 
 
-def test_drain_leaves_a_vm_with_a_per_host_volume_in_place(site, pinned):
-    process = hypervisors()[pinned]
-    preview = agentctl(site, "drain", "--dry-run", SOURCE)
-    status, output = drain_and_undrain(site)
-    assert read_volume(site, pinned) == "precious", output
-    assert hypervisors_of(site.host(SOURCE))[pinned] == process
+def test_drain_leaves_a_vm_with_a_per_host_volume_in_place(cluster, pinned):
+    process = qemu_pids()[pinned]
+    preview = agentctl(cluster, "drain", "--dry-run", SOURCE)
+    status, output = drain_and_undrain(cluster)
+    assert read_volume(cluster, pinned) == "precious", output
+    assert qemu_pids_on(cluster.host(SOURCE))[pinned] == process
     assert names_other_storage(preview, pinned), preview
     assert status == 2 and names_other_storage(output, pinned), output
 
@@ -306,64 +306,64 @@ class TestHostFailure:
     STATELESS, STATEFUL = "cache-vm-1", "ledger-vm-1"
 
     @pytest.fixture(scope="class", autouse=True)
-    def outage(self, site, pinned):
+    def outage(self, cluster, pinned):
         """Writes to the disks, cuts the power and waits for the failover of the stateless VM."""
-        samples.apply(site, site.leader(), manifest("cache", {"ip": "10.77.2.31"}))
-        samples.apply(site, site.leader(), manifest("ledger", {"ip": "10.77.2.32", "stateful": True}))
+        samples.apply(cluster, cluster.leader(), manifest("cache", {"ip": "10.77.2.31"}))
+        samples.apply(cluster, cluster.leader(), manifest("ledger", {"ip": "10.77.2.32", "stateful": True}))
         for instance in (self.STATELESS, self.STATEFUL):
-            write_note(site, instance, "before")
-        assert {self.STATELESS, self.STATEFUL, pinned} <= set(hypervisors_of(site.host(SOURCE)))
-        site.host(SOURCE).power_cut()
-        site.wait_until(lambda: host_of(site, self.STATELESS) == TARGET, 60,
+            write_note(cluster, instance, "before")
+        assert {self.STATELESS, self.STATEFUL, pinned} <= set(qemu_pids_on(cluster.host(SOURCE)))
+        cluster.host(SOURCE).power_cut()
+        cluster.wait_until(lambda: host_of(cluster, self.STATELESS) == TARGET, 60,
                         f"{self.STATELESS} fails over")
 
-    def test_a_stateless_vm_fails_over_to_an_empty_disk(self, site):
-        assert read_note(site, self.STATELESS) == ""
-        write_note(site, self.STATELESS, "after")
+    def test_a_stateless_vm_fails_over_to_an_empty_disk(self, cluster):
+        assert read_note(cluster, self.STATELESS) == ""
+        write_note(cluster, self.STATELESS, "after")
 
-    def test_a_vm_does_not_fail_over_to_the_volume_of_another_host(self, site, pinned):
-        site.wait_until(lambda: host_of(site, pinned)
-                        or names_other_storage(status_row(site, pinned)["reason"], pinned),
+    def test_a_vm_does_not_fail_over_to_the_volume_of_another_host(self, cluster, pinned):
+        cluster.wait_until(lambda: host_of(cluster, pinned)
+                        or names_other_storage(status_row(cluster, pinned)["reason"], pinned),
                         30, f"status explains why {pinned} does not fail over")
-        assert host_of(site, pinned) is None
+        assert host_of(cluster, pinned) is None
 
-    def test_a_stateful_vm_waits_until_its_disk_is_abandoned(self, site):
-        samples.wait_until_blocked_on_disk(site, self.STATEFUL, site.host(SOURCE))
-        samples.refused(site, site.leader(), "disk", "abandon", self.STATEFUL)  # It needs --yes.
-        assert host_of(site, self.STATEFUL) is None
-        agentctl(site, "disk", "abandon", self.STATEFUL, "--yes")
-        assert read_note(site, self.STATEFUL) == ""
-        assert host_of(site, self.STATEFUL) == TARGET
+    def test_a_stateful_vm_waits_until_its_disk_is_abandoned(self, cluster):
+        samples.wait_until_blocked_on_disk(cluster, self.STATEFUL, cluster.host(SOURCE))
+        samples.expect_failure(cluster, cluster.leader(), "disk", "abandon", self.STATEFUL)  # It needs --yes.
+        assert host_of(cluster, self.STATEFUL) is None
+        agentctl(cluster, "disk", "abandon", self.STATEFUL, "--yes")
+        assert read_note(cluster, self.STATEFUL) == ""
+        assert host_of(cluster, self.STATEFUL) == TARGET
 
-    def test_the_returning_host_retains_both_superseded_disks(self, site):
-        site.boot(site.host(SOURCE))
-        wait_for_all_hosts(site)
+    def test_the_returning_host_retains_both_superseded_disks(self, cluster):
+        cluster.boot(cluster.host(SOURCE))
+        wait_for_all_hosts(cluster)
         for instance, stateful in ((self.STATELESS, False), (self.STATEFUL, True)):
-            rows = site.wait_until(lambda name=instance: samples.retained_disks(site, name), 60,
+            rows = cluster.wait_until(lambda name=instance: samples.retained_disks(cluster, name), 60,
                                    f"the old disk of {instance} is retained")
             assert [(row["host"], row["stateful"]) for row in rows] == [(SOURCE, stateful)]
-            assert len(retained_files(site.host(SOURCE), instance)) == 1
-            assert host_of(site, instance) == TARGET
+            assert len(retained_files(cluster.host(SOURCE), instance)) == 1
+            assert host_of(cluster, instance) == TARGET
 
-    def test_the_vm_with_the_per_host_volume_restarts_on_its_host(self, site, pinned):
-        assert read_volume(site, pinned) == "precious"
-        assert host_of(site, pinned) == SOURCE
+    def test_the_vm_with_the_per_host_volume_restarts_on_its_host(self, cluster, pinned):
+        assert read_volume(cluster, pinned) == "precious"
+        assert host_of(cluster, pinned) == SOURCE
 
-    def test_disk_restore_brings_the_old_data_back(self, site):
-        agentctl(site, "disk", "restore", self.STATELESS, "--yes")
-        assert host_of(site, self.STATELESS) == SOURCE
-        assert read_note(site, self.STATELESS) == "before"
-        site.wait_until(
-            lambda: [row["host"] for row in samples.retained_disks(site, self.STATELESS)] == [TARGET],
+    def test_disk_restore_brings_the_old_data_back(self, cluster):
+        agentctl(cluster, "disk", "restore", self.STATELESS, "--yes")
+        assert host_of(cluster, self.STATELESS) == SOURCE
+        assert read_note(cluster, self.STATELESS) == "before"
+        cluster.wait_until(
+            lambda: [row["host"] for row in samples.retained_disks(cluster, self.STATELESS)] == [TARGET],
             30, "the disk that was used since the failover is retained instead")
-        agentctl(site, "disk", "restore", self.STATELESS, "--yes")
-        assert read_note(site, self.STATELESS) == "before", "a retry does not undo the restore"
+        agentctl(cluster, "disk", "restore", self.STATELESS, "--yes")
+        assert read_note(cluster, self.STATELESS) == "before", "a retry does not undo the restore"
 
-    def test_disk_purge_deletes_only_the_retained_disk_of_that_instance(self, site):
-        assert len(retained_files(site.host(TARGET), self.STATELESS)) == 1
-        agentctl(site, "disk", "purge", self.STATELESS, "--yes")
-        site.wait_until(lambda: not samples.retained_disks(site, self.STATELESS)
-                        and not retained_files(site.host(TARGET), self.STATELESS),
+    def test_disk_purge_deletes_only_the_retained_disk_of_that_instance(self, cluster):
+        assert len(retained_files(cluster.host(TARGET), self.STATELESS)) == 1
+        agentctl(cluster, "disk", "purge", self.STATELESS, "--yes")
+        cluster.wait_until(lambda: not samples.retained_disks(cluster, self.STATELESS)
+                        and not retained_files(cluster.host(TARGET), self.STATELESS),
                         30, "the retained disk is deleted")
-        assert len(retained_files(site.host(SOURCE), self.STATEFUL)) == 1
-        assert read_note(site, self.STATELESS) == "before"
+        assert len(retained_files(cluster.host(SOURCE), self.STATEFUL)) == 1
+        assert read_note(cluster, self.STATELESS) == "before"

@@ -15,47 +15,47 @@ IMAGE = "rare.qcow2"
 GUEST = "rare-node-1"
 
 
-class Apart(harness_cluster.Cluster):
-    """Every host has an images folder of its own."""
+class SeparateImagesCluster(harness_cluster.Cluster):
+    """Every host has an images directory of its own."""
 
     def configuration(self, host):
-        folder = host.folder / "images"
-        folder.mkdir(exist_ok=True)
-        return super().configuration(host).replace(f"images: {self.images}", f"images: {folder}")
+        directory = host.directory / "images"
+        directory.mkdir(exist_ok=True)
+        return super().configuration(host).replace(f"images: {self.images}", f"images: {directory}")
 
 
-@pytest.fixture(scope="module", name="site")
-def two_folders():
+@pytest.fixture(scope="module", name="cluster")
+def cluster_with_separate_images():
     """Two hosts; the first has the image, and the files that its sidecar names."""
-    with Apart(hosts=HOSTS, types=[samples.TYPES]) as made:
-        folder = made.host(1).folder / "images"
-        shutil.copytree(made.images / "boot", folder / "boot")
-        shutil.copy2(made.images / "mini.qcow2", folder / IMAGE)
-        shutil.copy2(made.images / "mini.qcow2.yaml", folder / f"{IMAGE}.yaml")
-        made.start_agents()
-        made.leader()
-        yield made
+    with SeparateImagesCluster(hosts=HOSTS, types=[samples.TYPES]) as created:
+        directory = created.host(1).directory / "images"
+        shutil.copytree(created.images / "boot", directory / "boot")
+        shutil.copy2(created.images / "mini.qcow2", directory / IMAGE)
+        shutil.copy2(created.images / "mini.qcow2.yaml", directory / f"{IMAGE}.yaml")
+        created.start_agents()
+        created.leader()
+        yield created
 
 
-def rows(site):
+def rows(cluster):
     """What `agentctl images` says of the image: host -> row."""
-    said = json.loads(site.agentctl(site.host(1), "--output", "json", "images"))["images"]
-    return {row["host"]: row for row in said if row["image"] == IMAGE}
+    output = json.loads(cluster.agentctl(cluster.host(1), "--output", "json", "images"))["images"]
+    return {row["host"]: row for row in output if row["image"] == IMAGE}
 
 
-def test_an_image_comes_to_the_host_that_needs_it_and_boots_there(site):
-    samples.apply(site, site.host(1), samples.manifest(
+def test_an_image_comes_to_the_host_that_needs_it_and_boots_there(cluster):
+    samples.apply(cluster, cluster.host(1), samples.manifest(
         "plain", "rare", {"node": "10.77.6.1"}, image=IMAGE, pool=["node2"]), "--no-wait")
-    guest = samples.Declared(site.host(2), GUEST)
-    site.wait_until(guest.running, samples.BOOT_SECONDS, "it runs where its image was not")
-    site.wait_until(guest.answers, samples.BOOT_SECONDS, "its kernel and its RAM disk are the right ones")
+    guest = samples.ManagedVm(cluster.host(2), GUEST)
+    cluster.wait_until(guest.running, samples.BOOT_SECONDS, "it runs where its image was not")
+    cluster.wait_until(guest.answers, samples.BOOT_SECONDS, "its kernel and its RAM disk are the right ones")
     assert any(event["message"].startswith(f"copy {IMAGE} to node2 from node1: ")
-               for event in site.events(site.leader()))
-    here, there = (host.folder / "images" for host in site.hosts)
+               for event in cluster.events(cluster.leader()))
+    here, there = (host.directory / "images" for host in cluster.hosts)
     digest = hashlib.sha256((here / IMAGE).read_bytes()).hexdigest()
     assert (there / IMAGE).read_bytes() == (here / IMAGE).read_bytes()
     assert (there / f"{IMAGE}.kernel").read_bytes() == (here / "boot" / "vmlinux").read_bytes()
     assert not list(there.glob(".*")), "nothing of the copying is left"
-    site.wait_until(lambda: {row["sha256"] for row in rows(site).values()} == {digest}, 60,
+    cluster.wait_until(lambda: {row["sha256"] for row in rows(cluster).values()} == {digest}, 60,
                     "both say what they have")
-    assert {host: row["reason"] for host, row in rows(site).items()} == {"node1": "", "node2": ""}
+    assert {host: row["reason"] for host, row in rows(cluster).items()} == {"node1": "", "node2": ""}

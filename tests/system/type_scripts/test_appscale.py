@@ -15,7 +15,7 @@ import threading
 import pytest
 
 from harness.cluster import IMAGES, REPOSITORY
-from harness.thesis import STAND_INS
+from harness.thesis import FAKES
 
 SCRIPTS = REPOSITORY / "resources" / "types" / "appscale"
 ROLES = ["controller", "servers", "master", "appengine", "compute", "database", "login", "open",
@@ -35,21 +35,21 @@ class Orders(socketserver.BaseRequestHandler):
 class Master:
     """The machine of the controller or the master."""
 
-    def __init__(self, folder, home):
-        self.folder, self.home = folder, home
-        (folder / "busybox").mkdir()
+    def __init__(self, directory, home):
+        self.directory, self.home = directory, home
+        (directory / "busybox").mkdir()
         subprocess.run(["cpio", "--extract", "--quiet", "--make-directories", "bin/busybox"],
-                       cwd=folder / "busybox", check=True,
+                       cwd=directory / "busybox", check=True,
                        stdin=open(IMAGES / "boot" / "mini.cpio", "rb"))
-        (folder / "nc").symlink_to(folder / "busybox" / "bin" / "busybox")
+        (directory / "nc").symlink_to(directory / "busybox" / "bin" / "busybox")
         self.install(["appscale-run-instances", "appscale-terminate-instances"])
 
     def install(self, programs):
         """Has these tools and no others."""
-        for path in self.folder.glob("appscale*"):
+        for path in self.directory.glob("appscale*"):
             path.unlink()
         for program in programs:
-            (self.folder / program).symlink_to(STAND_INS / "appscale")
+            (self.directory / program).symlink_to(FAKES / "appscale")
         subprocess.run(["rm", "-rf", self.home / ".appscale", self.home / "cierzo"], check=True)
         (self.home / ".appscale").mkdir()
         (self.home / ".appscale" / "appscale.key").write_text("a key\n", encoding="utf-8")
@@ -58,7 +58,7 @@ class Master:
         """Runs a script where machines have these roles; (exit status, what it said)."""
         attributes = {f"CIERZO_ATTRIBUTE_{name.upper()}": roles.pop(name, "")
                       for name in ("replication", "app_email", "app_password")}
-        environment = {"PATH": f"{self.folder}:{os.environ['PATH']}", "CIERZO_RESOURCE": "p",
+        environment = {"PATH": f"{self.directory}:{os.environ['PATH']}", "CIERZO_RESOURCE": "p",
                        "CIERZO_ADDRESS": A, **attributes,
                        **{f"CIERZO_ADDRESSES_{role.upper()}": roles.pop(role, "") for role in ROLES}}
         assert not roles, roles
@@ -91,13 +91,13 @@ class Master:
 @pytest.fixture(name="master", scope="module")
 def fixture_master(tmp_path_factory, request):
     """The master; every address of this machine takes orders at the port of ssh."""
-    folder = tmp_path_factory.mktemp("appscale")
+    directory = tmp_path_factory.mktemp("appscale")
     home = request.config.rootpath.__class__("/root")
     subprocess.run(["mount", "-t", "tmpfs", "tmpfs", str(home)], check=True)
     socketserver.ThreadingTCPServer.allow_reuse_address = True
     with socketserver.ThreadingTCPServer(("", 22), Orders) as server:
         threading.Thread(target=server.serve_forever, daemon=True).start()
-        yield Master(folder, home)
+        yield Master(directory, home)
         server.shutdown()
     subprocess.run(["umount", str(home)], check=True)
 
@@ -163,8 +163,8 @@ def test_tools_of_2012_end_what_has_a_controller_before_they_start_it_anew(maste
     master.install(["appscale-run-instances"])
     assert master.script("controller-start", **THESIS) == (0, "")
     with ports_open(CONTROLLER):
-        status, said = master.script("controller-start", **THESIS)
-        assert status == 1 and "appscale-terminate-instances failed" in said
+        status, output = master.script("controller-start", **THESIS)
+        assert status == 1 and "appscale-terminate-instances failed" in output
         assert master.script("controller-stop", **THESIS)[0] == 1
     assert (master.home / ".appscale" / "locations-appscale.yaml").exists()
 
@@ -219,8 +219,8 @@ def test_the_last_tools_are_asked_to_end_what_has_a_controller(master):
     assert master.script("controller-start", **THESIS) == (0, "")
     with ports_open(CONTROLLER):
         (master.home / "cierzo" / "AppScalefile").write_text("not one\n", encoding="utf-8")
-        status, said = master.script("controller-start", **THESIS)
-        assert status == 1 and "appscale down failed" in said
+        status, output = master.script("controller-start", **THESIS)
+        assert status == 1 and "appscale down failed" in output
 
 
 @pytest.mark.parametrize("tools", ["appscale", "appscale-run-instances"])
@@ -234,8 +234,8 @@ def test_what_cannot_change_while_the_platform_runs_is_refused(master, tools, ch
     with ports_open(CONTROLLER, DASHBOARD[tools]):
         assert master.script("controller-start", **roles) == (0, "")
         for _ in range(2):  # Being refused does not make it what runs.
-            status, said = master.script("controller-start", **{**roles, **change})
-            assert status == 1 and "stop and start the resource" in said
+            status, output = master.script("controller-start", **{**roles, **change})
+            assert status == 1 and "stop and start the resource" in output
         assert master.script("controller-start", **roles) == (0, "")
         assert master.script("controller-check", **roles) == (0, "")
 
@@ -248,8 +248,8 @@ def test_a_machine_with_a_role_of_the_last_tools_alone_is_a_member_for_them(mast
     assert master.script("controller-start", **roles) == (0, "")
     assert master.appscalefile()[0][D] == {role}
     master.install(["appscale-run-instances"])
-    status, said = master.script("controller-start", **roles)
-    assert status == 1 and "of AppScale's last tools, and this image has older ones" in said
+    status, output = master.script("controller-start", **roles)
+    assert status == 1 and "of AppScale's last tools, and this image has older ones" in output
 
 
 def test_the_administrator_of_the_manifest_is_told_to_the_tools_as_it_is(master):
@@ -266,19 +266,19 @@ def test_a_replication_is_told_to_the_tools_which_refuse_one_above_the_databases
         master.install(tools)
         assert master.script("controller-start", replication="3", **SIMPLE) == (0, "")
         master.install(tools)
-        status, said = master.script("controller-start", replication="4", **SIMPLE)
-        assert status == 1 and "eplication" in said
+        status, output = master.script("controller-start", replication="4", **SIMPLE)
+        assert status == 1 and "eplication" in output
 
 
 def test_what_the_tools_of_the_image_cannot_do_is_said(master):
     master.install(["appscale-run-instances"])
     roles = {"master": A, "appengine": A, "database": f"{B} {C}", "memcache": A}
-    status, said = master.script("controller-start", replication="2", **roles)
-    assert status == 1 and "a replication above 1 needs" in said
+    status, output = master.script("controller-start", replication="2", **roles)
+    assert status == 1 and "a replication above 1 needs" in output
     assert master.script("controller-start", replication="1", **roles) == (0, "")
-    status, said = master.script("controller-start", search=B, **THESIS)
-    assert status == 1 and "search and search2 are roles of AppScale's last tools" in said
+    status, output = master.script("controller-start", search=B, **THESIS)
+    assert status == 1 and "search and search2 are roles of AppScale's last tools" in output
     master.install([])
-    status, said = master.script("controller-start", **THESIS)
-    assert (status, said) == (1, "controller-start: neither appscale nor appscale-run-instances is "
+    status, output = master.script("controller-start", **THESIS)
+    assert (status, output) == (1, "controller-start: neither appscale nor appscale-run-instances is "
                                  "installed in this image\n")

@@ -24,20 +24,20 @@ job-ID  prior   name  user    state submit/start at     queue               slot
 # As the real one, qstat says nothing and ends with 1 where a node has no queue; a job that runs again
 # (qmod -rj) is no more there, unless it must not.
 CLIENTS = {
-    "qstat": """[ -e "$FOLDER/queues" ] || exit 1
+    "qstat": """[ -e "$DIRECTORY/queues" ] || exit 1
 case "$*" in
-  -f*) cat "$FOLDER/queues" ;;
-  "-s rs "*) cat "$FOLDER/jobs" ;;
+  -f*) cat "$DIRECTORY/queues" ;;
+  "-s rs "*) cat "$DIRECTORY/jobs" ;;
   *) exit 2 ;;
 esac""",
-    "qmod": """echo "qmod $*" >>"$FOLDER/calls"
-[ "$1" != -f ] || grep -v " $4 " "$FOLDER/jobs" >"$FOLDER/left"
-[ "$1" != -f ] || mv "$FOLDER/left" "$FOLDER/jobs" """,
-    "qdel": """echo "qdel $*" >>"$FOLDER/calls"; : >"$FOLDER/jobs" """,
+    "qmod": """echo "qmod $*" >>"$DIRECTORY/calls"
+[ "$1" != -f ] || grep -v " $4 " "$DIRECTORY/jobs" >"$DIRECTORY/left"
+[ "$1" != -f ] || mv "$DIRECTORY/left" "$DIRECTORY/jobs" """,
+    "qdel": """echo "qdel $*" >>"$DIRECTORY/calls"; : >"$DIRECTORY/jobs" """,
     "qconf": """case "$*" in
-  "-shgrp @cierzo") printf 'group_name @cierzo\\nhostlist %s\\n' "$(cat "$FOLDER/hosts")" ;;
-  -sel | -sh) cat "$FOLDER/hosts" ;;
-  *) echo "qconf $*" >>"$FOLDER/calls" ;;
+  "-shgrp @cierzo") printf 'group_name @cierzo\\nhostlist %s\\n' "$(cat "$DIRECTORY/hosts")" ;;
+  -sel | -sh) cat "$DIRECTORY/hosts" ;;
+  *) echo "qconf $*" >>"$DIRECTORY/calls" ;;
 esac"""}
 
 
@@ -60,7 +60,7 @@ def fixture_run(tmp_path):
             ["/bin/sh", SCRIPTS / script], cwd="/", timeout=60, text=True, check=False,
             stdout=subprocess.PIPE, env={
                 "PATH": f"{tmp_path}:{os.environ['PATH']}", "CIERZO_NAME": "q-compute-1",
-                "CIERZO_MEMBER_NAME": "q-compute-1", "FOLDER": str(tmp_path)})
+                "CIERZO_MEMBER_NAME": "q-compute-1", "DIRECTORY": str(tmp_path)})
         return done.returncode, done.stdout, calls.read_text(encoding="utf-8").splitlines()
     return run
 
@@ -95,13 +95,13 @@ def test_a_node_without_a_queue_has_no_jobs(drain):
 
 @pytest.mark.parametrize("client", ["qstat", "qmod", "qconf"])
 def test_a_client_that_fails_is_no_drained_node(drain, client):
-    status, said, _ = drain("", **{client: "echo 'unable to reach qmaster'; exit 1"})
-    assert status == 1 and "unable to reach qmaster" in said
+    status, output, _ = drain("", **{client: "echo 'unable to reach qmaster'; exit 1"})
+    assert status == 1 and "unable to reach qmaster" in output
 
 
 def test_a_qstat_that_hangs_is_no_node_without_a_queue(drain):
-    status, said, calls = drain("", qstat="exit 124")
-    assert (status, said, calls) == (1, "qstat -f: \n", [])
+    status, output, calls = drain("", qstat="exit 124")
+    assert (status, output, calls) == (1, "qstat -f: \n", [])
 
 
 GONE = ["qconf -dattr hostgroup hostlist q-compute-1 @cierzo",
@@ -120,14 +120,14 @@ def test_jobs_of_a_node_that_leaves_run_again_or_end(run):
 
 
 def test_a_node_whose_jobs_cannot_be_taken_from_it_is_not_forgotten(run):
-    status, said, calls = run("compute-leave", "", JOBS, qdel="exit 1", qmod="exit 0", sleep="exit 0")
-    assert (status, calls) == (1, []) and "still on q-compute-1" in said and "7 9" in said
+    status, output, calls = run("compute-leave", "", JOBS, qdel="exit 1", qmod="exit 0", sleep="exit 0")
+    assert (status, calls) == (1, []) and "still on q-compute-1" in output and "7 9" in output
 
 
 @pytest.mark.parametrize("client", ["qstat", "qmod", "qconf"])
 def test_a_client_that_fails_is_no_node_that_has_left(run, client):
-    status, said, calls = run("compute-leave", "", **{client: "echo 'unable to reach qmaster'; exit 1"})
-    assert status == 1 and "unable to reach qmaster" in said
+    status, output, calls = run("compute-leave", "", **{client: "echo 'unable to reach qmaster'; exit 1"})
+    assert status == 1 and "unable to reach qmaster" in output
     assert not set(calls) & set(GONE)
 
 

@@ -1,5 +1,5 @@
 """The torque type's scripts against TORQUE: what a head, and a node that shares its machine, make of
-them. It is the stand-in (tests/standins/torque), on this machine; or the real one, in a guest of the
+them. It is the stand-in (tests/fakes/torque), on this machine; or the real one, in a guest of the
 image CIERZO_TORQUE_IMAGE.
 
 Nodes have addresses of the loopback. A pbs_mom calls its server from that of the node that it is to be.
@@ -13,9 +13,9 @@ import subprocess
 
 import pytest
 
-from harness.guest import Machine
+from harness.guest import Vm
 from harness.cluster import IMAGES, REPOSITORY, Cluster
-from harness.thesis import STAND_INS, real_torque
+from harness.thesis import FAKES, real_torque
 from harness.waiting import wait_until
 
 SCRIPTS = REPOSITORY / "resources" / "types" / "torque"
@@ -25,17 +25,17 @@ PROGRAMS = ["pbs_server", "pbs_mom", "pbs_sched", "maui", "trqauthd", "qmgr", "q
             "qterm", "pbsnodes", "qrerun", "qdel"]
 DAEMONS = ["trqauthd", "pbs_server", "pbs_sched"]
 SECONDS = 120  # A guest is emulated, on busy cores.
-FOLDER = "/run/torque"  # Of the test. Programs in `first` go before others.
+DIRECTORY = "/run/torque"  # Of the test. Programs in `first` go before others.
 HEAD, ASIDE = "10.9.9.100", "10.9.9.101"  # The other is for a pbs_mom alone. Node n has 10.9.9.n.
 BEFORE = f"""
 hostname q-head-1
 for last in 1 2 3 100 101; do ip address add 10.9.9.$last/32 dev lo; done
-mkdir -p {FOLDER}/first {MEMBERS} {HOME}/mom_priv/jobs
+mkdir -p {DIRECTORY}/first {MEMBERS} {HOME}/mom_priv/jobs
 touch {MEMBERS}/q-compute-1.compute {MEMBERS}/q-compute-2.compute
 chmod 751 {HOME}/mom_priv {HOME}/mom_priv/jobs
 {{ echo 127.0.0.1 localhost; echo {HEAD} q-head-1; echo {ASIDE} q-aside
-  for last in 1 2 3; do echo 10.9.9.$last q-compute-$last; done; }} >{FOLDER}/hosts
-mount -o bind {FOLDER}/hosts /etc/hosts
+  for last in 1 2 3; do echo 10.9.9.$last q-compute-$last; done; }} >{DIRECTORY}/hosts
+mount -o bind {DIRECTORY}/hosts /etc/hosts
 """
 AFTER = f"""
 kill -9 $(pidof {' '.join(DAEMONS)})
@@ -62,18 +62,18 @@ class Head:
             command = f"su {user} -s /bin/sh -c {shlex.quote(command)}"
         exports = " ".join(f"{name}={shlex.quote(value)}" for name, value in variables.items())
         return self.shell(f"cd /; export {exports} "
-                          f"PATH={FOLDER}/first:{FOLDER}:$PATH:/usr/local/sbin:/usr/local/bin\n"
+                          f"PATH={DIRECTORY}/first:{DIRECTORY}:$PATH:/usr/local/sbin:/usr/local/bin\n"
                           f"{command}")
 
     def script(self, name, **variables):
         """Runs a script of the type; what the programs say while all is well does not count."""
-        status, said = self.run((SCRIPTS / name).read_text(encoding="utf-8"), **variables)
-        return status, said if status else ""
+        status, output = self.run((SCRIPTS / name).read_text(encoding="utf-8"), **variables)
+        return status, output if status else ""
 
     def nodes(self):
         """Node -> (the set of its states, np)."""
-        said = self.run("pbsnodes -x")[1]
-        found = re.findall(r"<name>(.*?)</name><state>(.*?)</state>.*?<np>(.*?)</np>", said)
+        output = self.run("pbsnodes -x")[1]
+        found = re.findall(r"<name>(.*?)</name><state>(.*?)</state>.*?<np>(.*?)</np>", output)
         return {name: (set(states.split(",")), int(np)) for name, states, np in found}
 
     def offline(self):
@@ -86,27 +86,27 @@ class Head:
 
     def setting(self, kind, name):
         """What the server says of a setting: the words that it consists of."""
-        said = re.search(rf"{name} = (.*(?:\n\t\t.*)*)", self.run(f"qmgr -c 'list {kind}'")[1])
-        return re.split(r"[,\s]+", said[1].strip()) if said else []
+        output = re.search(rf"{name} = (.*(?:\n\t\t.*)*)", self.run(f"qmgr -c 'list {kind}'")[1])
+        return re.split(r"[,\s]+", output[1].strip()) if output else []
 
     def pid(self, daemon):
         """The process of a daemon; 0: there is none. It asks others in processes of its own."""
         return min([int(word) for word in self.run(f"pidof {daemon}")[1].split()], default=0)
 
 
-def on_this_machine():
+def local_head():
     """A head with the stand-in. The enclosure has processes, mounts and a /run of its own."""
     for path in (HOME, "/var/lib/cierzo"):  # A guest has these of its own, too.
         pathlib.Path(path).mkdir(parents=True, exist_ok=True)
         subprocess.run(["mount", "-t", "tmpfs", "-o", "mode=755", "tmpfs", path], check=True)
-    folder = pathlib.Path(FOLDER)
-    folder.mkdir()
+    directory = pathlib.Path(DIRECTORY)
+    directory.mkdir()
     for program in PROGRAMS:
-        (folder / program).symlink_to(STAND_INS / "torque")
+        (directory / program).symlink_to(FAKES / "torque")
     # busybox's pidof, as in the guests: another one does not see scripts.
     subprocess.run(["cpio", "--extract", "--quiet", "--make-directories", "bin/busybox"],
-                   cwd=folder, check=True, stdin=open(IMAGES / "boot" / "mini.cpio", "rb"))
-    (folder / "pidof").symlink_to(folder / "bin" / "busybox")
+                   cwd=directory, check=True, stdin=open(IMAGES / "boot" / "mini.cpio", "rb"))
+    (directory / "pidof").symlink_to(directory / "bin" / "busybox")
 
     def shell(command):
         done = subprocess.run(["/bin/sh", "-c", command], timeout=SECONDS, text=True, check=False,
@@ -117,17 +117,17 @@ def on_this_machine():
 
 
 @contextlib.contextmanager
-def in_a_guest(image, folder):
+def head_in_vm(image, directory):
     """A head with the real TORQUE: a machine that agents have started."""
-    manifest = folder / "q.yaml"
+    manifest = directory / "q.yaml"
     manifest.write_text(f"generic:\n  q:\n    ensure: running\n    vm_mem: 1 GiB\n"
                         f"    head: {{ip: 10.77.3.10, image: {image}, start: hostname}}\n", encoding="utf-8")
-    with Cluster(hosts=1) as site:
-        site.start_agents()
-        site.agentctl(site.leader(), "apply", manifest, seconds=SECONDS)
-        machine = Machine(site.host(1), "q-head-1")
-        site.wait_until(machine.answers, SECONDS, "the guest answers")
-        yield Head(lambda command: machine.shell(f"exec 2>&1 </dev/null\n{command}", seconds=SECONDS),
+    with Cluster(hosts=1) as cluster:
+        cluster.start_agents()
+        cluster.agentctl(cluster.leader(), "apply", manifest, seconds=SECONDS)
+        vm = Vm(cluster.host(1), "q-head-1")
+        cluster.wait_until(vm.answers, SECONDS, "the guest answers")
+        yield Head(lambda command: vm.shell(f"exec 2>&1 </dev/null\n{command}", seconds=SECONDS),
                    "worker")
 
 
@@ -136,26 +136,26 @@ def head(tmp_path_factory):
     """A head that was started once."""
     with contextlib.ExitStack() as stack:
         image = real_torque()
-        made = (stack.enter_context(in_a_guest(image, tmp_path_factory.mktemp("torque"))) if image
-                else on_this_machine())
-        assert made.run(f"set -e\n{BEFORE}") == (0, "")
-        assert made.script("head-start") == (0, "")
-        yield made
-        made.run(AFTER)
+        created = (stack.enter_context(head_in_vm(image, tmp_path_factory.mktemp("torque"))) if image
+                else local_head())
+        assert created.run(f"set -e\n{BEFORE}") == (0, "")
+        assert created.script("head-start") == (0, "")
+        yield created
+        created.run(AFTER)
 
 
 def send_job(head, node="1", options="", script="true"):
     """Sends a job; its number."""
-    status, said = head.run(f"echo {shlex.quote(script)} | "
+    status, output = head.run(f"echo {shlex.quote(script)} | "
                             f"qsub -l nodes={node} -o /dev/null -e /dev/null {options}", user=head.user)
-    assert status == 0, said
-    return said.split(".")[0]
+    assert status == 0, output
+    return output.split(".")[0]
 
 
 @contextlib.contextmanager
 def broken(head, program, text):
     """Another program in place of a client, for as long: a shell's text; `$real` is that client."""
-    path = f"{FOLDER}/first/{program}"
+    path = f"{DIRECTORY}/first/{program}"
     real = head.run(f"command -v {program}")[1].strip()
     text = f"#!/bin/sh\nreal={real}\n{text}\n"
     assert head.run(f"printf %s {shlex.quote(text)} >{path} && chmod 755 {path}") == (0, "")
@@ -169,14 +169,14 @@ def broken(head, program, text):
 def pbs_mom(head, node, settings=""):
     """This machine is also that node, for as long: its pbs_mom calls the server from there."""
     address = f"10.9.9.{node[-1]}"
-    status, said = head.run(f"""
+    status, output = head.run(f"""
 mkdir -p {HOME}/mom_logs
 printf '%s\\n' '$pbsserver q-aside' '$status_update_time 2' '{settings}' >{HOME}/mom_priv/config
 ip route replace table local local {ASIDE} dev lo src {address}
 ip route replace table local local {address} dev lo src {ASIDE}
 pbs_mom -H {node}""")
     try:
-        assert status == 0, said
+        assert status == 0, output
         yield
     finally:
         head.run("kill -9 $(pidof pbs_mom)")
@@ -197,14 +197,14 @@ def job_on(head, node, *options):
             wait_until(lambda: "R" not in head.jobs().values(), SECONDS, f"{jobs} are forgotten")
 
 
-def test_a_new_head_has_nodes_that_may_take_jobs_and_folders_as_torque_wants_them(head):
+def test_a_new_head_has_nodes_that_may_take_jobs_and_directories_as_torque_wants_them(head):
     nodes = head.nodes()
     assert set(nodes) == {"q-compute-1", "q-compute-2"}
     for node in nodes:
         assert join(head, node) == (0, "")
     assert head.offline() == set(), "a node that was just made is offline until others know of it"
-    folders = "spool undelivered server_priv sched_priv"
-    assert head.run(f"cd {HOME}; stat -c %a {folders}") == (0, "1777\n1777\n750\n750\n")
+    directories = "spool undelivered server_priv sched_priv"
+    assert head.run(f"cd {HOME}; stat -c %a {directories}") == (0, "1777\n1777\n750\n750\n")
     assert head.script("head-check") == (0, "")
 
 
@@ -220,8 +220,8 @@ def test_a_daemon_that_was_killed_fails_the_check_and_a_start_brings_it_and_keep
     job = send_job(head)
     head.run(f"kill -9 $(pidof {daemon})")  # One that it forked may be gone by itself meanwhile.
     wait_until(lambda: not head.pid(daemon), 10, f"{daemon} is gone")
-    status, said = head.script("head-check")
-    assert status == 1 and said == f"{daemon} is not running\n"
+    status, output = head.script("head-check")
+    assert status == 1 and output == f"{daemon} is not running\n"
     assert head.script("head-start") == (0, "")
     assert head.script("head-check") == (0, "")
     assert head.jobs()[job] == "Q", "`-t create` would have wiped it"
@@ -267,8 +267,8 @@ def test_a_node_that_is_wanted_no_more_is_kept_until_it_leaves(head):
     assert leave(head, "q-compute-1") == (0, "")
     assert set(head.nodes()) == {"q-compute-2"}
     assert leave(head, "q-compute-1") == (0, ""), "told again, it has left already"
-    status, said = join(head, "q-compute-1")
-    assert status == 1 and "does not know the node q-compute-1" in said
+    status, output = join(head, "q-compute-1")
+    assert status == 1 and "does not know the node q-compute-1" in output
     assert head.script("head-start") == (0, "")
     assert join(head, "q-compute-1") == (0, "")
     assert head.offline() == set(), "wanted again, it is a new one"
@@ -363,7 +363,7 @@ AT_FIRST = "[ -e $0.asked ] && exec $real \"$@\"; [ $1 != -x ] || : >$0.asked; "
 @pytest.mark.parametrize("answer", ["echo 'cannot connect to trqauthd' >&2; exit 1", "exit 0"])
 def test_a_node_that_boots_waits_for_the_head_to_tell_it_of_its_jobs(head, answer):
     with job_on(head, "q-compute-1") as (job,):
-        head.run(f"kill -9 $(pidof pbs_mom sleep); rm -f /run/cierzo.pbs_mom {FOLDER}/first/*.asked")
+        head.run(f"kill -9 $(pidof pbs_mom sleep); rm -f /run/cierzo.pbs_mom {DIRECTORY}/first/*.asked")
         with broken(head, "pbsnodes", AT_FIRST + answer):
             assert head.script("compute-start", CIERZO_NAME="q-compute-1") == (0, "")
         wait_until(lambda: head.jobs()[job] == "Q" or head.pid("sleep"), 10, "it waits, or runs again")
@@ -371,7 +371,7 @@ def test_a_node_that_boots_waits_for_the_head_to_tell_it_of_its_jobs(head, answe
 
 @pytest.mark.parametrize("answer", ["echo 'cannot connect' >&2; exit 1", "exit 0"])
 def test_a_head_that_does_not_answer_at_first_is_told_of_a_node_all_the_same(head, answer):
-    head.run(f"rm -f {FOLDER}/first/*.asked")
+    head.run(f"rm -f {DIRECTORY}/first/*.asked")
     with broken(head, "pbsnodes", AT_FIRST + answer):
         assert join(head, "q-compute-1") == (0, "")
 
@@ -384,19 +384,19 @@ def settings_of_mom(head):
 
 
 def test_what_a_job_prints_is_where_it_was_sent_from_below_home(head):
-    """The node has the head's /home, or a folder of the same name in its own."""
+    """The node has the head's /home, or a directory of the same name in its own."""
     usecp = next(line for line in settings_of_mom(head) if line.startswith("$usecp"))
-    folder = "/home/cierzo-test"
-    assert head.run(f"mkdir {folder} && chmod 777 {folder}") == (0, "")
+    directory = "/home/cierzo-test"
+    assert head.run(f"mkdir {directory} && chmod 777 {directory}") == (0, "")
     try:
         with pbs_mom(head, "q-compute-1", usecp):
-            status, job = head.run(f"cd {folder} && echo 'echo done' | qsub -l nodes=q-compute-1",
+            status, job = head.run(f"cd {directory} && echo 'echo done' | qsub -l nodes=q-compute-1",
                                    user=head.user)
             assert status == 0, job
-            output = f"{folder}/STDIN.o{job.split('.')[0]}"
+            output = f"{directory}/STDIN.o{job.split('.')[0]}"
             wait_until(lambda: head.run(f"cat {output}") == (0, "done\n"), SECONDS, "it is there")
     finally:
-        head.run(f"rm -r {folder}")
+        head.run(f"rm -r {directory}")
 
 
 def test_an_administrators_own_settings_of_pbs_mom_are_kept(head):
@@ -448,20 +448,20 @@ def test_a_file_that_a_power_cut_left_empty_is_written_again(head):
 
 
 def test_a_node_that_the_head_does_not_know_has_drained_when_it_has_no_job_itself(head):
-    def drain(said):
+    def drain(output):
         # One that takes it offline and does not know it: it was deleted between the two.
-        with broken(head, "pbsnodes", f"[ $1 != -x ] || {said}"):
+        with broken(head, "pbsnodes", f"[ $1 != -x ] || {output}"):
             return head.script("compute-drain", CIERZO_NAME="q-compute-1")
     others = "echo '<Data><Node><name>q-compute-2</name></Node></Data>'"
     none = "{ echo 'Server has no node list' >&2; exit 1; }"
-    for said in (others, none):
-        assert drain(said) == (0, "")
+    for output in (others, none):
+        assert drain(output) == (0, "")
     assert drain("echo") == (1, "pbsnodes -x does not say which nodes the head has: \n")
     assert drain("{ echo 'cannot connect' >&2; exit 1; }") == (1, "pbsnodes: cannot connect\n")
     job = f"{HOME}/mom_priv/jobs/7.q-head-1.JB"
     head.run(f"touch {job}")
-    for said in (others, none):
-        status, text = drain(said)
+    for output in (others, none):
+        status, text = drain(output)
         assert status == 1 and "does not know the node q-compute-1" in text and job in text
     head.run(f"rm {job}")
 
@@ -470,8 +470,8 @@ def test_a_node_that_the_head_does_not_know_has_drained_when_it_has_no_job_itsel
 def test_a_head_that_does_not_say_which_nodes_it_has_is_no_head_without_nodes(head, answer):
     before = head.nodes()
     with broken(head, "pbsnodes", f"[ $1 != -x ] || {{ {answer}; }}; exec $real \"$@\""):
-        status, said = head.script("head-start", CIERZO_NAMES_COMPUTE="q-compute-2")
-    assert status == 1 and "pbsnodes -x does not say which nodes there are" in said
+        status, output = head.script("head-start", CIERZO_NAMES_COMPUTE="q-compute-2")
+    assert status == 1 and "pbsnodes -x does not say which nodes there are" in output
     assert head.nodes() == before
 
 
@@ -500,11 +500,11 @@ def test_a_command_that_the_server_refuses_is_told_with_its_reason(head):
     head.run("kill -9 $(pidof pbs_sched)")
     wait_until(lambda: not head.pid("pbs_sched"), 10, "pbs_sched is gone")
     assert head.run("qmgr -c 'delete node q-compute-2'")[0] == 0
-    status, said = head.script("head-start",
+    status, output = head.script("head-start",
                                CIERZO_NAMES_COMPUTE="nobody-knows-it q-compute-1 q-compute-2")
     assert status == 1
-    assert "qmgr refuses 'create node nobody-knows-it np=1'" in said
-    assert "Unknown node" in said
+    assert "qmgr refuses 'create node nobody-knows-it np=1'" in output
+    assert "Unknown node" in output
     assert "q-compute-2" in head.nodes(), "the others are made"
     assert head.script("head-check") == (0, ""), "and take jobs"
 

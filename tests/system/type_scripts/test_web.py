@@ -14,7 +14,7 @@ import urllib.request
 
 import pytest
 
-from harness.guest import Guest
+from harness.guest import UnmanagedVm
 from harness.cluster import REPOSITORY
 
 HOSTS = 2
@@ -23,14 +23,14 @@ FRONT, BACK = "10.77.1.10", "10.77.1.11"
 SERVERS = "/etc/nginx/conf.d/cierzo-web-servers.conf"
 
 
-class WebGuest(Guest):
+class WebGuest(UnmanagedVm):
     """A guest of the service image that runs the type's scripts."""
 
-    def __init__(self, site, host, name, address):
-        super().__init__(site, host, name, image="web.qcow2")
-        site.wait_until(self.answers, 60, "the guest agent answers")
-        status, said = self.shell(f"ip address add {address}/16 dev eth0 && ip link set eth0 up")
-        assert status == 0, said
+    def __init__(self, cluster, host, name, address):
+        super().__init__(cluster, host, name, image="web.qcow2")
+        cluster.wait_until(self.answers, 60, "the guest agent answers")
+        status, output = self.shell(f"ip address add {address}/16 dev eth0 && ip link set eth0 up")
+        assert status == 0, output
 
     def script(self, name, servers=(FRONT, BACK), role="", within=30, **attributes):
         """Runs a script with the environment that the agent gives; (exit status, what it said)."""
@@ -48,10 +48,10 @@ class WebGuest(Guest):
 
 
 @pytest.fixture(scope="module")
-def guests(site):
+def guests(cluster):
     """front and back, configured in the order of the type."""
-    front = WebGuest(site, site.host(1), "front", FRONT)
-    back = WebGuest(site, site.host(2), "back", BACK)
+    front = WebGuest(cluster, cluster.host(1), "front", FRONT)
+    back = WebGuest(cluster, cluster.host(2), "back", BACK)
     for guest, name in ((back, "database-start"), (back, "server-start"), (front, "server-start"),
                         (front, "balancer-start")):
         assert guest.script(name) == (0, "")
@@ -100,23 +100,23 @@ def test_a_second_start_changes_nothing(guests):
     ("database", 1, "killall -9 redis-server"),
 ])
 def test_a_service_that_was_killed_fails_its_check_and_a_start_brings_it_back(
-        site, guests, role, where, kill):
+        cluster, guests, role, where, kill):
     guest = guests[where]
     counted = visit(page())
     assert guest.script(f"{role}-check")[0] == 0
     assert guest.shell(kill)[0] == 0
-    site.wait_until(lambda: guest.script(f"{role}-check")[0] == 1, 10, "the check fails")
-    status, said = guest.script(f"{role}-check")
-    assert status == 1 and said.strip(), "a failing check says why"
+    cluster.wait_until(lambda: guest.script(f"{role}-check")[0] == 1, 10, "the check fails")
+    status, output = guest.script(f"{role}-check")
+    assert status == 1 and output.strip(), "a failing check says why"
     assert guest.script(f"{role}-start") == (0, "")
     assert guest.script(f"{role}-check")[0] == 0
     assert visit(page()) > counted, "an acknowledged visit is not forgotten"
 
 
-def test_a_machine_is_as_busy_as_it_has_connections(site, guests):
+def test_a_machine_is_as_busy_as_it_has_connections(cluster, guests):
     front, back = guests
     for guest, role, address in ((back, "server", (BACK, 8080)), (front, "balancer", (FRONT, 80))):
-        site.wait_until(lambda: guest.script("metrics", role=role) == (0, "load=0\n"), 10, "idle")
+        cluster.wait_until(lambda: guest.script("metrics", role=role) == (0, "load=0\n"), 10, "idle")
         with contextlib.ExitStack() as stack:
             for _ in range(2):
                 stack.enter_context(socket.create_connection(address, timeout=5))
@@ -135,15 +135,15 @@ def test_settings_that_a_power_cut_left_half_written_cost_no_visit(guests, left)
     assert visit(page()) > counted
 
 
-def test_a_balancer_that_hangs_is_replaced(site, guests):
+def test_a_balancer_that_hangs_is_replaced(cluster, guests):
     front, _ = guests
     assert front.shell("killall -STOP nginx")[0] == 0
     assert front.script("balancer-check")[0] == 1
     assert front.script("balancer-start")[0] == 0
-    site.wait_until(page, 10, "the page is served")
+    cluster.wait_until(page, 10, "the page is served")
 
 
-def test_a_server_is_healthy_without_its_database_and_says_that_it_is_missing(site, guests):
+def test_a_server_is_healthy_without_its_database_and_says_that_it_is_missing(cluster, guests):
     front, back = guests
     assert back.script("database-stop") == (0, "")
     assert back.script("database-stop") == (0, ""), "stopping what does not run is success"
@@ -154,21 +154,21 @@ def test_a_server_is_healthy_without_its_database_and_says_that_it_is_missing(si
     assert refused.value.code == 503
     assert "back does not answer" in refused.value.read().decode()
     assert back.script("database-start") == (0, "")
-    site.wait_until(page, 10, "the page is served")
+    cluster.wait_until(page, 10, "the page is served")
 
 
-def test_the_balancer_passes_over_a_dead_server_and_forgets_one_that_left(site, guests):
+def test_the_balancer_passes_over_a_dead_server_and_forgets_one_that_left(cluster, guests):
     front, back = guests
     assert back.script("server-stop") == (0, "")
     assert {page()["server"] for _ in range(4)} == {"front"}
-    site.wait_until(lambda: front.script("balancer-check")[0] == 0 and
+    cluster.wait_until(lambda: front.script("balancer-check")[0] == 0 and
                     front.shell(f"grep '{BACK}:8080 down' {SERVERS}")[0] == 0, 60, "it is marked")
     assert front.script("balancer-start", servers=[FRONT]) == (0, "")
     assert front.script("balancer-check")[0] == 0  # One that still knows of both.
     assert front.shell(f"grep -c {BACK} {SERVERS}")[1] == "0\n"
     assert back.script("server-start") == (0, "")
     assert front.script("balancer-start") == (0, "")
-    site.wait_until(lambda: page()["server"] == "back", 10, "the server takes part again")
+    cluster.wait_until(lambda: page()["server"] == "back", 10, "the server takes part again")
 
 
 @pytest.mark.parametrize("seconds, restarted", [(4, False), (1000, True)])
@@ -187,13 +187,13 @@ def test_a_balancer_has_started_only_when_it_goes_by_its_new_servers(guests, sec
 
 def test_a_start_that_cannot_work_says_why(guests):
     front, _ = guests
-    status, said = front.script("balancer-start", servers=["not an address;"])
+    status, output = front.script("balancer-start", servers=["not an address;"])
     assert status != 0
-    assert "nginx refuses the configuration" in said
+    assert "nginx refuses the configuration" in output
     assert front.script("balancer-check")[0] == 0, "the balancer keeps its last good configuration"
 
 
-def test_an_application_of_ones_own_takes_the_place_of_our_pages(site, guests):
+def test_an_application_of_ones_own_takes_the_place_of_our_pages(cluster, guests):
     front, _ = guests
     own = {"application": """mkdir -p /srv/shop
 echo "database: $CIERZO_ADDRESSES_DATABASE" >/srv/shop/index.html
@@ -218,8 +218,8 @@ def test_another_application_ends_the_one_before_whichever_shell_a_guest_has(tmp
         (tmp_path / version).mkdir(exist_ok=True)
         (tmp_path / version / "index.html").write_text(version, encoding="utf-8")
         text = (SCRIPTS / script).read_text(encoding="utf-8")
-        for folder in ("/run/", "/var/log/"):
-            text = text.replace(folder, f"{tmp_path}/")
+        for directory in ("/run/", "/var/log/"):
+            text = text.replace(directory, f"{tmp_path}/")
         subprocess.run([*shell.split(), "-c", text], check=True, timeout=120, env={
             "PATH": os.environ["PATH"], "CIERZO_ATTRIBUTE_APPLICATION_PORT": "9001",
             "CIERZO_ATTRIBUTE_APPLICATION_CHECK": "/",

@@ -8,7 +8,7 @@ from harness.cluster import BUILD, Cluster
 
 from .history import Freeze
 
-class Ground(Cluster):
+class SkewedCluster(Cluster):
     """A site whose hosts have clocks that go at rates of their own (host_clock.cpp).
 
     `rates`: number of the host -> rate. A host keeps its rate from boot to power cut: agent, guard
@@ -17,13 +17,13 @@ class Ground(Cluster):
 
     def __init__(self, rates, **options):
         self.rates = rates
-        self.spaces = {}  # PID namespace -> name of the host; another after every boot.
+        self.namespaces = {}  # PID namespace -> name of the host; another after every boot.
         super().__init__(**options)
         for host in self.hosts:
             self._booted(host)
 
     def _booted(self, host):
-        self.spaces[os.readlink(f"/proc/{host.pid}/ns/pid")] = host.name
+        self.namespaces[os.readlink(f"/proc/{host.pid}/ns/pid")] = host.name
         anchor = time.clock_gettime_ns(time.CLOCK_MONOTONIC_RAW)
         host.clock = ["env", f"LD_PRELOAD={BUILD / 'bin' / 'libhost_clock.so'}",
                       f"HOST_CLOCK={anchor} {round(1e6 * self.rates[host.number])}"]
@@ -38,8 +38,8 @@ class Ground(Cluster):
 class Injector:
     """Begins and heals faults. `freezes` and `losses` are for the history (history.py)."""
 
-    def __init__(self, site):
-        self.site = site
+    def __init__(self, cluster):
+        self.cluster = cluster
         self.freezes = []
         self.losses = []  # [at, host]
         self._frozen = {}  # name of a host -> its Freeze
@@ -62,8 +62,8 @@ class Injector:
         host.power_cut()
 
     def _heal_power(self, fault, host):
-        self.site.rates[host.number] = fault.rate
-        self.site.boot(host)
+        self.cluster.rates[host.number] = fault.rate
+        self.cluster.boot(host)
 
     def _begin_freeze(self, _fault, host):
         self._frozen[host.name] = Freeze(host.name, time.monotonic())
@@ -79,34 +79,34 @@ class Injector:
     # The network. A cut is a rule at the switch; all are laid down anew when one is healed.
 
     def _begin_isolate(self, _fault, host):
-        self.site.switch.link(host.number, up=False)
+        self.cluster.switch.link(host.number, up=False)
 
     def _heal_isolate(self, _fault, host):
-        self.site.switch.link(host.number, up=True)
+        self.cluster.switch.link(host.number, up=True)
 
     def _cut(self, fault, host, *words):
         self._cuts[(fault.kind, host.name)] = words
-        getattr(self.site.switch, words[0])(*words[1:])
+        getattr(self.cluster.switch, words[0])(*words[1:])
 
-    def _mend(self, fault, host):
+    def _reconnect(self, fault, host):
         del self._cuts[(fault.kind, host.name)]
-        self.site.switch.heal()
+        self.cluster.switch.heal()
         for words in self._cuts.values():
-            getattr(self.site.switch, words[0])(*words[1:])
+            getattr(self.cluster.switch, words[0])(*words[1:])
 
-    def _begin_mute(self, fault, host):
-        self._cut(fault, host, "mute", host.number)
+    def _begin_drop_outgoing(self, fault, host):
+        self._cut(fault, host, "drop_outgoing", host.number)
 
-    def _begin_deaf(self, fault, host):
-        self._cut(fault, host, "deaf", host.number)
+    def _begin_drop_incoming(self, fault, host):
+        self._cut(fault, host, "drop_incoming", host.number)
 
     def _begin_one_way(self, fault, host):
-        other = fault.other if fault.other != host.number else self.site.hosts[0].number
+        other = fault.other if fault.other != host.number else self.cluster.hosts[0].number
         if other == host.number:
-            other = self.site.hosts[-1].number
+            other = self.cluster.hosts[-1].number
         self._cut(fault, host, "cut", host.number, other)
 
-    _heal_mute = _heal_deaf = _heal_one_way = _mend
+    _heal_drop_outgoing = _heal_drop_incoming = _heal_one_way = _reconnect
 
     # Processes. The run is what systemd is on a real host: it starts again what has ended, an agent
     # after as long as the fault lasts, a guard soon (schedule.py). An agent that its guard killed
@@ -114,18 +114,18 @@ class Injector:
 
     def restart_ended(self):
         """Starts again the agents that have ended; for when no fault is under way."""
-        for host in self.site.hosts:
+        for host in self.cluster.hosts:
             agent = host.daemons.get("agentd")
             if host.powered and agent and agent.ended():
                 del host.daemons["agentd"]
-                self.site.start_agent(host)
+                self.cluster.start_agent(host)
 
     @staticmethod
     def _begin_agent_kill(_fault, host):
         host.stop("agentd", signal.SIGKILL)
 
     def _heal_agent_kill(self, _fault, host):
-        self.site.start_agent(host)
+        self.cluster.start_agent(host)
 
     @staticmethod
     def _begin_agent_hang(_fault, host):
@@ -141,7 +141,7 @@ class Injector:
         host.stop("guard", signal.SIGKILL)
 
     def _heal_guard_kill(self, _fault, host):
-        self.site.start_guard(host)
+        self.cluster.start_guard(host)
 
     @staticmethod
     def _begin_libvirtd_kill(_fault, host):

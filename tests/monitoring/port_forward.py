@@ -30,7 +30,7 @@ def connect_in(host, port):
     return result[0] if result else None
 
 
-class Door:
+class PortForward:
     """Forwards connections from a port here, `port`, to one of a host, while it lives."""
 
     def __init__(self, host, port=7480):

@@ -31,16 +31,16 @@ def clock_khz():
     return round(float(re.search(r"cpu MHz\s*: ([0-9.]+)", text)[1]) * 1000)
 
 
-class Machine:
-    """The machine that tests/host/image has made, on a disk of its own in `folder`. `cargo`: a file
+class EmulatedHost:
+    """The machine that tests/host/image has made, on a disk of its own in `directory`. `cargo`: a file
     that it finds as /dev/vdb.
     """
 
-    def __init__(self, image, folder, cargo):
-        self.folder = pathlib.Path(folder)
-        self.agent = self.folder / "agent.sock"
-        self.console = self.folder / "console.log"
-        disk = self.folder / "disk.qcow2"
+    def __init__(self, image, directory, payload):
+        self.directory = pathlib.Path(directory)
+        self.agent = self.directory / "agent.sock"
+        self.console = self.directory / "console.log"
+        disk = self.directory / "disk.qcow2"
         subprocess.run(["qemu-img", "create", "-q", "-f", "qcow2", "-F", "qcow2",
                         "-b", image / "disk.qcow2", disk], check=True)
         self.process = subprocess.Popen(
@@ -50,7 +50,7 @@ class Machine:
              "-kernel", image / "vmlinuz", "-initrd", image / "initrd.img", "-append",
              COMMAND_LINE.format(khz=clock_khz()),
              "-drive", f"file={disk},if=virtio,cache=unsafe",
-             "-drive", f"file={cargo},if=virtio,format=raw,readonly=on",
+             "-drive", f"file={payload},if=virtio,format=raw,readonly=on",
              "-netdev", NETWORK, "-device", "virtio-net-pci,netdev=lan",
              "-serial", f"file:{self.console}", "-device", "virtio-rng-pci",
              "-device", "virtio-serial",
@@ -68,12 +68,12 @@ class Machine:
             sync = json.dumps({"execute": "guest-sync-delimited", "arguments": {"id": mark}})
             agent.sendall(b"\xff" + sync.encode())
             with agent.makefile("rb") as lines:  # Else it stays connected, and nobody else can be.
-                said = {}
-                while said.get("return") != mark:
+                output = {}
+                while output.get("return") != mark:
                     line = lines.readline()
                     if not line:
                         raise ConnectionResetError("the machine is off")
-                    said = json.loads(line.rpartition(b"\xff")[2])
+                    output = json.loads(line.rpartition(b"\xff")[2])
                 agent.sendall(json.dumps({"execute": command, "arguments": arguments}).encode())
                 answer = json.loads(lines.readline())
         if "return" not in answer:

@@ -1,4 +1,4 @@
-"""docs/tutorial.md, typed: each of its commands on the host of its prompt, on clean systems with
+"""docs/getting-started.md, typed: each of its commands on the host of its prompt, on clean systems with
 the package, on a terminal. With CIERZO_REWRITE=1 what they print is put into the text, in place of
 what was there; the diff is what a reader will see.
 """
@@ -24,10 +24,10 @@ from harness.cluster import CACHE, IMAGES
 from harness.waiting import wait_until
 from clean import clean_host, power_on
 
-TUTORIAL = enclosure.REPOSITORY / "docs" / "tutorial.md"
+GUIDE = enclosure.REPOSITORY / "docs" / "getting-started.md"
 COMMAND = re.compile(r"    (node\d)# (.+)")
 ACT = re.compile(r"<!-- (pull the plug of|switch on|wait for) (node\d|all to vote) -->")
-PATIENCE_S = 300
+TIMEOUT = 300
 
 # What the bed does itself: the package is installed, the images are there.
 DONE_BEFORE = ("apt ", "/usr/share/cierzo/images/build ")
@@ -45,7 +45,7 @@ until [ -S /run/cierzo/agent.sock ]; do sleep 0.1; done
 """
 
 
-class Machines:
+class Hosts:
     """The three hosts of the tutorial."""
 
     def __init__(self):
@@ -106,38 +106,38 @@ class Machines:
 
 def on_terminal(command, answers):
     """Runs a command on a terminal, and answers what it asks."""
-    ours, its = pty.openpty()
-    fcntl.ioctl(its, termios.TIOCSWINSZ, struct.pack("HHHH", 40, 80, 0, 0))
-    text, answered, give_up = "", 0, time.monotonic() + PATIENCE_S
-    with subprocess.Popen(command, stdin=its, stdout=its, stderr=its,
+    master, slave = pty.openpty()
+    fcntl.ioctl(slave, termios.TIOCSWINSZ, struct.pack("HHHH", 40, 80, 0, 0))
+    text, answered, give_up = "", 0, time.monotonic() + TIMEOUT
+    with subprocess.Popen(command, stdin=slave, stdout=slave, stderr=slave,
                           env={**os.environ, "NO_COLOR": "1"}) as process:
-        os.close(its)
+        os.close(slave)
         while time.monotonic() < give_up:
-            if not select.select([ours], [], [], 1)[0]:
+            if not select.select([master], [], [], 1)[0]:
                 continue
             try:
-                text += os.read(ours, 65536).decode(errors="replace")
+                text += os.read(master, 65536).decode(errors="replace")
             except OSError:  # Everybody who had the terminal has gone.
                 break
             for question, answer in answers.items():
                 if text.endswith(question) and len(text) > answered:
-                    os.write(ours, f"{answer}\n".encode())
+                    os.write(master, f"{answer}\n".encode())
                     answered = len(text)
         else:
             process.kill()
-    os.close(ours)
+    os.close(master)
     # A line that was overwritten is gone.
     text = re.sub(r"[^\n]*\r\x1b\[K", "", text.replace("\r\n", "\n"))
     assert process.returncode == 0, f"{command[-1]}: {text}"
     return text
 
 
-@pytest.fixture(name="machines")
-def three_machines():
+@pytest.fixture(name="hosts")
+def three_hosts():
     """Three clean hosts on a switch."""
-    made = Machines()
-    yield made
-    made.close()
+    result = Hosts()
+    yield result
+    result.close()
 
 
 def in_text(shown):
@@ -153,16 +153,16 @@ def without_output(text):
                   flags=re.MULTILINE).splitlines()
 
 
-def test_what_the_tutorial_types(machines):
-    made, typed = [], 0
-    for line in without_output(TUTORIAL.read_text(encoding="utf-8")):
+def test_what_the_tutorial_types(hosts):
+    result, typed = [], 0
+    for line in without_output(GUIDE.read_text(encoding="utf-8")):
         command, act = COMMAND.fullmatch(line), ACT.fullmatch(line)
-        made.append(line)
+        result.append(line)
         if act:
-            machines.act(act[1], act[2])
+            hosts.act(act[1], act[2])
         if command and not command[2].startswith(DONE_BEFORE):
-            made += in_text(machines.type(command[1], command[2]))
+            result += in_text(hosts.type(command[1], command[2]))
             typed += 1
     assert typed > 10
     if os.environ.get("CIERZO_REWRITE"):
-        pathlib.Path(TUTORIAL).write_text("\n".join(made) + "\n", encoding="utf-8")
+        pathlib.Path(GUIDE).write_text("\n".join(result) + "\n", encoding="utf-8")
