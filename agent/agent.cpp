@@ -64,7 +64,7 @@ election::Config Agent::election_config() const {
   }
   made.timing = config_.timing;
   made.boot = boot_;
-  made.fresh_site_id = deps_.process.random_id();
+  made.fresh_cluster_id = deps_.process.random_id();
   made.fresh_state_id = deps_.process.random_id();
   made.run = process_;
   made.guard_deadline = deps_.guard.deadline();
@@ -112,8 +112,8 @@ void Agent::start() {
   leaderless_since_ = now();
   if (node_.timing() != config_.timing) {
     log::info(
-        "the site's own timing is in force, not that of this host's file: "
-        "agentctl site timing");
+        "the cluster's own timing is in force, not that of this host's file: "
+        "agentctl cluster timing");
   }
   guard_.run();
   election_.tick();
@@ -264,18 +264,18 @@ void Agent::handle(const election::InventoryDigest& fact) {
 }
 
 void Agent::handle(const election::ClusterFounded&) {
-  events_.add("start", config_.name, config_.name + " started a new site");
+  events_.add("start", config_.name, config_.name + " started a new cluster");
 }
 
 void Agent::handle(const election::StateJoined&) {
-  events_.add("start", config_.name, config_.name + " has the site's state now");
+  events_.add("start", config_.name, config_.name + " has the cluster's state now");
 }
 
 // A recovery must leave a trace in the event log. (rule 22)
 void Agent::handle(const election::ClusterRecovered& fact) {
-  const char* what = fact.here ? " has made the site anew, and votes alone: site "
-                               : " has joined the recovered site ";
-  events_.add("members", config_.name, config_.name + what + fact.site + ", before " + fact.former);
+  const char* what = fact.here ? " has made the cluster anew, and votes alone: cluster "
+                               : " has joined the recovered cluster ";
+  events_.add("members", config_.name, config_.name + what + fact.cluster + ", before " + fact.former);
 }
 
 void Agent::handle(const election::RivalCluster& fact) {

@@ -18,7 +18,7 @@ constexpr Duration forward_valid_max = std::chrono::minutes(1);  // Limits what 
 std::string votes_alone(const election::Members& members, const election::Catalog& committed) {
   const bool alone = members.voters().size() < 2 && members.all().size() > 1;
   if (!alone || !election::first_term(committed)) return {};
-  return "votes alone since the site was recovered: when others have joined, agentctl host set "
+  return "votes alone since the cluster was recovered: when others have joined, agentctl host set "
          "NAME --voter yes";
 }
 
@@ -117,9 +117,9 @@ std::string ApiBackend::explain_removal() const {
   const bool replaced = members().is_member(config_.self);
   if (replaced && members().key(config_.self) == key) return {};
   return std::string(replaced ? "another machine has this host's number now"
-                              : "this host was removed from the site") +
+                              : "this host was removed from the cluster") +
          "; to bring it back stop its agent, rm " + config_.state +
-         "/state.db*, add it on a host of the site (agentctl host add" +
+         "/state.db*, add it on a host of the cluster (agentctl host add" +
          (replaced ? ", under another number" : " " + config_.name) + "), and start it";
 }
 
@@ -130,7 +130,7 @@ std::string ApiBackend::explain_no_leader() const {
   std::string text = election::to_string(quorum_status, node_.members());
   if (!state.has_state && !state.silent.empty()) {
     text +=
-        "; this host has no state, and a new site starts only when every voter answers; silent:";
+        "; this host has no state, and a new cluster starts only when every voter answers; silent:";
     for (const HostId host : state.silent) text += " " + node_.members().name(host);
   }
   return text;

@@ -168,7 +168,7 @@ class Daemon::Impl final : private PeerNetwork, private AgentProcess, private Tu
             },
             [this](const api::JoinRequest& request, const JoinReply& answer) {
               agent_.request(
-                  {"POST", "/v1/site/join", api::to_json(request), 0, 0},
+                  {"POST", "/v1/cluster/join", api::to_json(request), 0, 0},
                   [answer](const api::ApiResponse& done) { answer(done.status, done.body); });
             },
             [](const std::string& line) { log::info(line); },

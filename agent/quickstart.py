@@ -156,7 +156,7 @@ class Demo:
     def bring_up(self):
         """Three hosts, a leader."""
         how = {"kvm": "KVM", "qemu": "QEMU's emulation: no guest boots under KVM here"}
-        self.reporter.heading("A site of three hosts: node1, node2, node3")
+        self.reporter.heading("A cluster of three hosts: node1, node2, node3")
         self.reporter.success("each has a network, mounts, processes and a libvirtd of its own; guests "
                        f"run under {how[self.cluster.virtualization]}")
         self.cluster.start_agents()
@@ -203,7 +203,7 @@ class Demo:
                              f"the leader reports {RESOURCE} as running")
 
     def power_off_leader(self):
-        """Power off the host that leads; measure how the site heals."""
+        """Power off the host that leads; measure how the cluster heals."""
         visits = [visit_count(self.cluster.wait_until(served, 30, "the page is served", poll=0.2))]
         before = self.cluster.status()
         leader = self.cluster.host(before["leader"]["name"])
@@ -296,7 +296,7 @@ Everything else is agentctl's, for example:
 def run_prompt(cluster, reporter):
     """A prompt to try things at, until the end of input."""
     import readline  # noqa: F401  pylint: disable=unused-import,import-outside-toplevel  (history)
-    reporter.heading("The site is yours now. Commands:")
+    reporter.heading("The cluster is yours now. Commands:")
     print(COMMANDS)
     isolated = set()
     while True:
@@ -314,7 +314,7 @@ def run_prompt(cluster, reporter):
             if words:
                 run_prompt_command(cluster, words, isolated)
         except KeyboardInterrupt:
-            print()  # It ended the command, not the site.
+            print()  # It ended the command, not the cluster.
         except urllib.error.URLError as error:
             print(f"the balancer gives no page: {error.reason}; look with: status")
         except (CommandFailed, RuntimeError, OSError, LookupError, ValueError) as error:

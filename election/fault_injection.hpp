@@ -31,10 +31,10 @@ enum class Mutation {
   rule_20,              // a voter takes a Store below its promise
   rule_20_follows,      // a Store applies to whatever is there
   rule_22,              // a voter that lost its state votes
-  rule_22_unjoined,     // a host that has not joined the recovered site is lost by time
-  rule_22_alone,        // a host joins the recovered site while it is led in the former one
+  rule_22_unjoined,     // a host that has not joined the recovered cluster is lost by time
+  rule_22_alone,        // a host joins the recovered cluster while it is led in the former one
   rule_22_suffice,      // recovered is also where the others could elect a leader
-  rule_22_called,       // a host that is called into the recovered site votes in the former one
+  rule_22_called,       // a host that is called into the recovered cluster votes in the former one
   rule_22_led,          // a call that came while it was led counts when it is led no more
   rule_23_both_quorums,  // a change of voters needs only a majority of the new ones
   rule_23_one_at_a_time,    // the next change begins while one is not committed

@@ -136,7 +136,7 @@ struct StateAnswer {
   Configuration members{};  // Newer ones than the asker's; as of zero: none. (rule 23)
 };
 
-// The lowest voter starts the site: all voters have answered that they have no state. Binds the
+// The lowest voter starts the cluster: all voters have answered that they have no state. Binds the
 // receiver only if its state id is still the one that answered. (rule 22)
 struct Found {
   std::string state_id;
@@ -146,7 +146,7 @@ struct Found {
 struct MembersNews {
   Term term;
   Configuration members;
-  // The sites that this one was recovered from: hosts of those join it. (rule 22)
+  // The clusters that this one was recovered from: hosts of those join it. (rule 22)
   std::vector<std::string> former{};
 };
 
@@ -154,9 +154,9 @@ using Body =
     std::variant<Election, Answer, Coordinator, Accept, Refuse, Heartbeat, HeartbeatAck, Store,
                  Stored, Release, Fetch, FetchReply, StateQuery, StateAnswer, Found, MembersNews>;
 
-// A message of another site is dropped; one without a site comes from a host that has no state yet.
+// A message of another cluster is dropped; one without a cluster comes from a host that has no state yet.
 struct Message {
-  std::string site;
+  std::string cluster;
   Body body;
 };
 

@@ -62,15 +62,15 @@ Node::State::State(Config given, Durable durable, Time now)
 
 bool Node::State::accepts_message(HostId from, const Message& message) {
   if (from == config.self) return false;
-  if (is_disabled(Mutation::rule_22) && voter && !record.votes && !message.site.empty()) {
-    record.site = message.site;
+  if (is_disabled(Mutation::rule_22) && voter && !record.votes && !message.cluster.empty()) {
+    record.cluster = message.cluster;
     record.votes = true;
   }
   // Where it does not know yet where it belongs, only what can tell is understood. (rule 22)
-  if (record.site.empty())
+  if (record.cluster.empty())
     return is_one_of<StateQuery, StateAnswer, Found, Heartbeat, Store, MembersNews>(message.body);
-  const bool here = message.site == record.site ||
-                    (message.site.empty() && is_one_of<StateQuery, HeartbeatAck>(message.body)) ||
+  const bool here = message.cluster == record.cluster ||
+                    (message.cluster.empty() && is_one_of<StateQuery, HeartbeatAck>(message.body)) ||
                     is_from_recovered_cluster(message);
   // A leader may be one of whom this host has not heard: what says so is a majority, not this
   // host's list. Who may speak at all is the transport's to know. (rule 23)
@@ -87,14 +87,14 @@ void Node::State::step(Time now, HostId from, const Message& message) {
     const auto released = released_terms.find(from);
     // A released term is dead: every later message of it is ignored. (rule 8)
     if (released != released_terms.end() && term->counter <= released->second) return;
-    // Not of another site: terms of the former one must stay below those of the recovered. (rule
+    // Not of another cluster: terms of the former one must stay below those of the recovered. (rule
     // 22)
-    if (message.site == record.site || record.site.empty() || message.site.empty()) observe_term(*term);
+    if (message.cluster == record.cluster || record.cluster.empty() || message.cluster.empty()) observe_term(*term);
   }
-  if (has_state() && !record.founding.empty() && !message.site.empty() &&
+  if (has_state() && !record.founding.empty() && !message.cluster.empty() &&
       record.founding.erase(from) > 0)
     record_changed = true;
-  site_of_message = message.site;
+  cluster_of_message = message.cluster;
   std::visit([&](const auto& body) { on(now, from, body); }, message.body);
 }
 

@@ -56,9 +56,9 @@ struct Config {
   std::string key;   // This host's own public key: Member::key.
   Timing timing;     // For the first start: later the catalog's is in force.
   std::string boot;  // This boot's id.
-  // Random, made by the caller at each start. The first is used if this host starts the site, the
+  // Random, made by the caller at each start. The first is used if this host starts the cluster, the
   // second if it has no state yet, the third names this start of the agent. (rules 14, 17, 22)
-  std::string fresh_site_id;
+  std::string fresh_cluster_id;
   std::string fresh_state_id;
   std::string run;
   Time guard_deadline{};  // What the guard's page still holds from an earlier run; zero: nothing.
@@ -142,20 +142,20 @@ struct MembersChanged {
   Members members;
 };  // Node::members() did: whom to listen to, and where they are.
 struct ClusterFounded {
-  std::string site;
-};  // This host started the site. (rule 22)
+  std::string cluster;
+};  // This host started the cluster. (rule 22)
 struct StateJoined {
-  std::string site;
+  std::string cluster;
   Stamp catalog;
 };  // This host got its state. (rule 22)
 struct ClusterRecovered {
-  std::string former, site;
+  std::string former, cluster;
   bool here = false;  // By this host; otherwise it has joined what another made anew.
-};                    // This host belongs to another site now. (rule 22)
+};                    // This host belongs to another cluster now. (rule 22)
 struct RivalCluster {
   HostId by;
-  std::string site;
-};  // `by` leads a site that was made out of this one, which lives. Told once. (rule 22)
+  std::string cluster;
+};  // `by` leads a cluster that was made out of this one, which lives. Told once. (rule 22)
 using Fact = std::variant<LeaderChanged, LeaderLeaseBegan, LeadershipReady, LeaderLeaseEnded,
                           CatalogCommitted, WriteCommitted, WriteUnknown, WriteRefused, HostOnline,
                           HostUnreachable, HostStopped, HostLost, InventoryDigest, MembersChanged,
@@ -172,14 +172,14 @@ enum class Role { stateless, waiting, follower, candidate, leader };
 // What a host without its state knows of the others. (rule 22)
 struct StateStatus {
   bool has_state = true;
-  std::vector<HostId> silent;  // Voters that have not answered lately: all must, to start a site.
-  std::vector<HostId> with_state;  // So the site exists: wait for its leader to let this host in.
+  std::vector<HostId> silent;  // Voters that have not answered lately: all must, to start a cluster.
+  std::vector<HostId> with_state;  // So the cluster exists: wait for its leader to let this host in.
   std::vector<HostId> disagree;    // Their file lists other voters.
 };
 
-// The site is made anew from what one voter has stored. (rule 22)
+// The cluster is made anew from what one voter has stored. (rule 22)
 struct Recovery {
-  std::string site;             // The new id, random.
+  std::string cluster;             // The new id, random.
   std::vector<Member> members;  // The present ones; only their addresses may be others.
   std::set<HostId> lost;        // Gone for good, or without their state: an administrator's word.
 };
@@ -218,13 +218,13 @@ class Node {
   // that removes this host's own vote: then its successor finishes it. (rule 23)
   [[nodiscard]] Output change_members(Time now, WriteId write, std::vector<Member> members);
 
-  // Why this host may not recover the site; none: it may. (rule 22)
+  // Why this host may not recover the cluster; none: it may. (rule 22)
   std::optional<RecoveryRefusal> recovery_refused(Time now, const std::set<HostId>& lost) const;
   // Only where it may, in the same instant. This host then votes alone and leads; the hosts in
   // `lost` count as confirmed lost, all others as unknown until they have joined.
   [[nodiscard]] Output recover(Time now, const Recovery& recovery);
 
-  // That host leads a site that was made out of this one, which lives, and called lately. (rule 22)
+  // That host leads a cluster that was made out of this one, which lives, and called lately. (rule 22)
   bool is_rival(HostId host, Time now) const;
 
   // Gives up leading or standing, so that the others elect without waiting; after it this host only

@@ -92,7 +92,7 @@ struct Leadership {
   Stamp members_version;         // Of the committed members, once no change is under way.
   std::vector<HostId> removed_hosts;  // Removed by the change that is being finished.
   Time leave_at = Time::max();   // Its own vote was removed: hands over then. (rule 23)
-  Time next_call{};              // Of the hosts that have not joined the recovered site, (rule 22)
+  Time next_call{};              // Of the hosts that have not joined the recovered cluster, (rule 22)
   unsigned calls = 0;            // and how often that was done.
 };
 
@@ -114,7 +114,7 @@ struct Node::State {
   void schedule(Time now);
   Output finish();
   bool is_disabled(Mutation mutation) const { return has(config.mutations, mutation); }
-  void send(HostId to, Body body) { out.messages.push_back({to, {record.site, std::move(body)}}); }
+  void send(HostId to, Body body) { out.messages.push_back({to, {record.cluster, std::move(body)}}); }
   template <class B>
   void send_to_voters(const B& body) {
     for (const HostId id : members.voters())
@@ -147,7 +147,7 @@ struct Node::State {
   void send_members(HostId host);
 
   // voter.cpp
-  bool has_state() const { return voter ? record.votes : !record.site.empty(); }
+  bool has_state() const { return voter ? record.votes : !record.cluster.empty(); }
   bool can_vote(Time now) const { return record.votes && now >= votes_from(); }
   Time votes_from() const { return std::max(wait_until, suspended_until); }
   bool may_lead() const { return voter && members.stays_voter(config.self); }
@@ -213,7 +213,7 @@ struct Node::State {
   Time ask_members_at() const;
   void consider_founding();
   void repeat_found(Time now);
-  void handle_admission(Time now, HostId from, const std::string& site, const Store& store);
+  void handle_admission(Time now, HostId from, const std::string& cluster, const Store& store);
   void on(Time now, HostId from, const StateQuery& message);
   void on(Time now, HostId from, const StateAnswer& message);
   void on(Time now, HostId from, const Found& message);
@@ -223,7 +223,7 @@ struct Node::State {
   bool is_leaderless(Time now) const;
   bool is_from_recovered_cluster(const Message& message) const;
   std::optional<RecoveryRefusal> recovery_refused(Time now, const std::set<HostId>& lost) const;
-  void leave_cluster(Time now, const std::string& site);
+  void leave_cluster(Time now, const std::string& cluster);
   void recover_cluster(Time now, const Recovery& recovery);
   bool ignores_call(Time now, HostId from);
   void suspend_voting(Time now);
@@ -237,7 +237,7 @@ struct Node::State {
   Time started{};
   Time wait_until{};                    // A restarted voter has forgotten its grants. (rule 7)
   std::map<HostId, Time> rivals_seen;  // Leaders of record.rivals.
-  Time suspended_until{};  // Called into a recovered site: neither stands nor votes. (rule 22)
+  Time suspended_until{};  // Called into a recovered cluster: neither stands nor votes. (rule 22)
 
   Record record;
   bool record_changed = false;
@@ -256,7 +256,7 @@ struct Node::State {
   Time known_until{};
   HeartbeatStamp last_heartbeat;  // Of whatever leader.
   std::string digest;
-  std::string site_of_message;  // Of the message being handled.
+  std::string cluster_of_message;  // Of the message being handled.
 
   std::optional<Round> round;
   Time last_round{};

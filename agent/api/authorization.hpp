@@ -1,5 +1,5 @@
 // Who may do what over the control socket. A reader sees everything and changes nothing; an
-// operator changes the whole site, so it is as good as root on every host of it.
+// operator changes the whole cluster, so it is as good as root on every host of it.
 //
 // Root, and the user the agent runs as, may all of that, and what concerns this host's own state;
 // others by the groups of their process, as

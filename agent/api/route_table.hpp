@@ -148,10 +148,10 @@ inline constexpr Route route_table[] = {
      adapt<confirm_hosts_lost>},
     {"GET", "/v1/site/timing", Role::reader, ServedBy::any_host, Mutates::no, adapt<get_timing>},
     {"POST", "/v1/site/timing", Role::operating, ServedBy::leader, Mutates::yes, adapt<set_timing>},
-    {"POST", "/v1/site/invite", Role::operating, ServedBy::leader, Mutates::yes,
+    {"POST", "/v1/cluster/invite", Role::operating, ServedBy::leader, Mutates::yes,
      adapt<invite_host>},
-    {"POST", "/v1/site/join", Role::operating, ServedBy::leader, Mutates::yes, adapt<admit_host>},
-    {"POST", "/v1/site/recover", Role::owner, ServedBy::any_host, Mutates::yes,
+    {"POST", "/v1/cluster/join", Role::operating, ServedBy::leader, Mutates::yes, adapt<admit_host>},
+    {"POST", "/v1/cluster/recover", Role::owner, ServedBy::any_host, Mutates::yes,
      adapt<recover_from_this_host>},
 };
 

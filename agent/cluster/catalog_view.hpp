@@ -4,11 +4,11 @@
 //   resource/NAME       a Resource          type/DIGEST   the files of a type
 //   breaker/INSTANCE/ROLE   a CircuitBreaker   outputs/INSTANCE/ROLE   what it said about itself
 //   held/ID             rule 14             held-instances/ID   what ran there, if it is held
-//   drained/ID          a HostDrain         maintenance/ID, 0: the site   a MaintenanceRecord
+//   drained/ID          a HostDrain         maintenance/ID, 0: the cluster   a MaintenanceRecord
 //   disk/INSTANCE       a DiskRecord
 //   move                a Move, of agentctl rebalance
 //   boots               a BootRecord: agent/leader/controllers/outage.cpp
-//   settled/NAME        rule 22: declared, or deleted, since the site was recovered
+//   settled/NAME        rule 22: declared, or deleted, since the cluster was recovered
 #pragma once
 #include <map>
 #include <memory>
@@ -42,13 +42,13 @@ struct CatalogEntry {
 [[nodiscard]] std::string instances_at_stop_key(HostId host);
 [[nodiscard]] std::string drain_key(HostId host);
 inline constexpr const char* move_key = "move";
-[[nodiscard]] std::string maintenance_key(HostId host);  // Of nobody: of the whole site.
+[[nodiscard]] std::string maintenance_key(HostId host);  // Of nobody: of the whole cluster.
 
 // What an administrator does with hosts. Of one that cannot be read it is as if he did: nothing is
 // done there that he may not want.
 struct HostMaintenance {
   std::map<HostId, HostDrain> drained;
-  std::map<HostId, MaintenanceRecord> maintenance;  // Of nobody: of the whole site.
+  std::map<HostId, MaintenanceRecord> maintenance;  // Of nobody: of the whole cluster.
   std::optional<Move> move;                         // agentctl rebalance
   bool operator==(const HostMaintenance&) const = default;
 };
@@ -77,7 +77,7 @@ class Desired {
   [[nodiscard]] const std::map<InstanceName, DiskRecord>& disk_records() const {
     return disk_records_;
   }
-  // Where the site was recovered: since when, and what has been said since. (rule 22)
+  // Where the cluster was recovered: since when, and what has been said since. (rule 22)
   [[nodiscard]] const std::optional<Recovered>& recovered() const { return recovered_; }
   // What is stored with an administrator's word on that resource, so that what it does not declare
   // counts as not wanted. Nothing where that is so already. (rule 22)

@@ -82,7 +82,7 @@ void ReplicatedCatalogWriter::emit_members() {
   for (const election::Member& member : node_.members().all()) {
     names += (names.empty() ? "" : ", ") + member.name + (member.voter ? " (votes)" : "");
   }
-  events_.add("members", host_name_, "the site's hosts from now on: " + names);
+  events_.add("members", host_name_, "the cluster's hosts from now on: " + names);
 }
 
 // The next host with this ID must not inherit the drain or the maintenance of the removed one.

@@ -13,7 +13,7 @@ namespace cierzo {
 namespace {
 
 constexpr const char* invitation_prefix = "invitation/";
-constexpr const char* invite_again = "on a host of the site: agentctl host invite";
+constexpr const char* invite_again = "on a host of the cluster: agentctl host invite";
 
 JoinDecision refuse(const std::string& why, const std::string& next) {
   JoinDecision judged;
@@ -45,7 +45,7 @@ std::optional<JoinDecision> unfit(const api::JoinRequest& request, const Invitat
     if (member.name == request.name()) {
       return refuse("there is a host " + member.name + " already",
                     "choose another name (agentctl host join --name NAME); or, if this machine "
-                    "takes its place, on a host of the site: agentctl host replace " +
+                    "takes its place, on a host of the cluster: agentctl host replace " +
                         member.name + " --key " + "'" + request.key() + "'");
     }
     if (endpoint_of(member.address) == endpoint) {
@@ -92,7 +92,7 @@ JoinDecision decide_join(const api::JoinRequest& request, const election::Catalo
       });
   if (same != members.all().end()) {
     if (same->name != request.name()) {
-      return refuse("this machine is " + same->name + " in the site already",
+      return refuse("this machine is " + same->name + " in the cluster already",
                     "agentctl host join --name " + same->name);
     }
     judged.id = same->id;
@@ -101,7 +101,7 @@ JoinDecision decide_join(const api::JoinRequest& request, const election::Catalo
     judged.invitation.done = true;
     return judged;
   }
-  if (stored->done) return refuse("this host was taken out of the site since", invite_again);
+  if (stored->done) return refuse("this host was taken out of the cluster since", invite_again);
   if (auto refused = unfit(request, *stored, members)) return std::move(*refused);
   judged.step = stored->key.empty() ? JoinDecision::Step::take : JoinDecision::Step::add;
   judged.invitation.key = request.key();

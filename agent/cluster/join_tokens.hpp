@@ -1,4 +1,4 @@
-// How hosts come into the site by a token (agentctl host invite, agentctl host join), judged by the
+// How hosts come into the cluster by a token (agentctl host invite, agentctl host join), judged by the
 // leader. Pure.
 //
 // A token holds the secret half of a key pair; the public half is in the catalog, as an invitation.
@@ -61,7 +61,7 @@ struct JoinDecision {
 [[nodiscard]] std::string vote_key(HostId host);
 inline constexpr const char* vote_prefix = "vote/";
 
-// How many should vote in a site of so many hosts: all, up to 7, but an odd number.
+// How many should vote in a cluster of so many hosts: all, up to 7, but an odd number.
 [[nodiscard]] std::size_t recommended_voters(std::size_t hosts);
 
 // Who is to vote next, of those that wait for it and answer; none: nobody now. An even number of

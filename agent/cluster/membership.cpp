@@ -160,7 +160,7 @@ RecoveryMembers validate_recovery(const api::RecoverRequest& request, const elec
   RecoveryMembers judged;
   judged.members = members.all();
   const auto unknown = [&](const std::string& name) {
-    judged.errors.push_back(name + ": there is no such host in the site");
+    judged.errors.push_back(name + ": there is no such host in the cluster");
   };
   for (const std::string& name : request.lost()) {
     const auto found = find(judged.members, name);
@@ -212,7 +212,7 @@ MemberChange validate_member_change(const api::HostChange& change, const electio
     if (found == judged.members.end()) {
       judged.errors.push_back("there is no host " + change.name());
       judged.next =
-          "the site has: " + manifests::join(members.all(), ", ", &election::Member::name);
+          "the cluster has: " + manifests::join(members.all(), ", ", &election::Member::name);
       return judged;
     }
     if (change.action() == "remove") {

@@ -1,4 +1,4 @@
-// What an administrator may change about the members of the site, judged before it is asked of the
+// What an administrator may change about the members of the cluster, judged before it is asked of the
 // election: who they would be then, or what is against it and what to do. Pure. (rule 23)
 #pragma once
 #include <functional>
@@ -18,7 +18,7 @@ class RecoverRequest;
 
 inline constexpr std::size_t voters_max = 7;
 
-// What keeps a host from being taken out of the site.
+// What keeps a host from being taken out of the cluster.
 struct HostUsage {
   bool alive = false;  // It answers: what it says it runs, it runs.
   bool lost = false;   // Its permit has certainly ended.

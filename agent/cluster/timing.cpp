@@ -9,22 +9,22 @@ namespace cierzo {
 namespace {
 
 constexpr std::string_view section = "timing.";
-constexpr std::string_view not_of_the_site = "resync_interval";  // Each host's own.
+constexpr std::string_view not_of_the_cluster = "resync_interval";  // Each host's own.
 constexpr Duration plausible = std::chrono::minutes(1);   // Beyond it a length grows at once
 constexpr int growth_most = 10;                           // by this factor at most.
 
-// Every key of `timing:` that is the site's.
+// Every key of `timing:` that is the cluster's.
 std::vector<const config::Key*> cluster_keys() {
   std::vector<const config::Key*> found;
   for (const config::Key& key : config::keys()) {
-    if (key.path.starts_with(section) && !key.path.ends_with(not_of_the_site)) {
+    if (key.path.starts_with(section) && !key.path.ends_with(not_of_the_cluster)) {
       found.push_back(&key);
     }
   }
   return found;
 }
 
-// What is wrong with that change while the site runs.
+// What is wrong with that change while the cluster runs.
 std::vector<std::string> unsafe(const election::Timing& from, const election::Timing& to) {
   struct Part {
     const char* key;
@@ -54,7 +54,7 @@ std::vector<std::string> unsafe(const election::Timing& from, const election::Ti
   }
   if (to.drift != from.drift) {
     found.emplace_back(
-        "clock_drift: is for ever what the site was made with: a host that does not hear "
+        "clock_drift: is for ever what the cluster was made with: a host that does not hear "
         "of another would go by the old one");
   }
   if (to.destroy_after < from.destroy_after) {

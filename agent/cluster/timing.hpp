@@ -1,5 +1,5 @@
-// The site's timing (election/membership/members.hpp) as administrators see and change it:
-// `agentctl site timing`. The catalog owns it; `timing:` in the configuration is what a new site
+// The cluster's timing (election/membership/members.hpp) as administrators see and change it:
+// `agentctl cluster timing`. The catalog owns it; `timing:` in the configuration is what a new cluster
 // begins with. Pure.
 #pragma once
 #include <string>

@@ -27,7 +27,7 @@ using manifests::YamlNode;
 constexpr std::size_t voters_by_default_most = 7;
 constexpr std::uint16_t default_http_port = 7480;
 constexpr std::size_t socket_path_most = 107;  // sun_path, less its NUL.
-constexpr const char* site_types = "/etc/cierzo/types";
+constexpr const char* cluster_types = "/etc/cierzo/types";
 
 // ---- From the tree to a draft, by the table
 
@@ -119,7 +119,7 @@ class Checks {
   void all(const SecretReader& secret_reader) {
     if (!draft_.at.contains("host")) refuse("host", "required: host: {id: 1, name: node1}");
     if (draft_.hosts.empty())
-      refuse("hosts", "required: every host of the site, this one included");
+      refuse("hosts", "required: every host of the cluster, this one included");
     for (std::size_t i = 0; i < draft_.hosts.size(); ++i) host(i);
     voters();
     address("listen", draft_.config.listen, true);
@@ -358,7 +358,7 @@ ConfigRead read_config(std::string_view text, const std::string& file_name,
   for (DraftHost& host : draft.hosts) read.config->hosts.push_back(std::move(host.host));
   std::sort(read.config->hosts.begin(), read.config->hosts.end(),
             [](const HostConfig& a, const HostConfig& b) { return a.id < b.id; });
-  read.config->types = {builtin_types_directory(), site_types};
+  read.config->types = {builtin_types_directory(), cluster_types};
   for (const std::string& folder : draft.types) read.config->types.push_back(folder);
   read.config->types_given = std::move(draft.types);
   return read;

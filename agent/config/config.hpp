@@ -2,7 +2,7 @@
 // reads, checks and documents it (`agentd --help-config`). Unknown keys are refused; all mistakes
 // are reported at once.
 //
-// `hosts:` and `timing:` only seed a site's first start: later the catalog owns them.
+// `hosts:` and `timing:` only seed a cluster's first start: later the catalog owns them.
 // (ARCHITECTURE.md)
 #pragma once
 #include <cstdint>
@@ -60,14 +60,14 @@ struct Config {
   std::vector<std::string> shared_storage;  // Sources that are the same storage on every host.
   std::string state;                        // Folder
   std::string socket;                       // Path of the control socket.
-  // Groups whose members may change the site, and those that may only look (authorization.hpp).
+  // Groups whose members may change the cluster, and those that may only look (authorization.hpp).
   std::vector<std::string> operators, readers;
   bool operators_given = false;  // Else `operators` is the default, which need not exist.
   election::Timing timing;
   double mass_failure_share = 0.5;    // With more of the hosts away nothing is replaced. (rule 19)
-  int starts_max = 0;          // VMs of the site that may be starting at once; 0: any number.
+  int starts_max = 0;          // VMs of the cluster that may be starting at once; 0: any number.
   std::optional<int> reserve;  // Hosts whose loss the others have room for; none: by their number.
-  // After the site had no majority: for so long what only a silent host may have waits for it.
+  // After the cluster had no majority: for so long what only a silent host may have waits for it.
   Duration boot_grace_period = std::chrono::minutes(1);
   Duration resync_interval{};  // How often the leader looks at everything again, as a safety net.
   std::vector<std::string> types;  // Folders of type folders; of types of one name the last wins.

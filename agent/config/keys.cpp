@@ -76,7 +76,7 @@ const std::vector<Key>& keys() {
        "address[:port] where other agents reach this one; port 7400 unless given",
        [](Draft& d, const Field& f) { keep(f.text(), d.config.listen); }},
       {"hosts[].id", "",
-       "every host of the site, this one included: its number. Seeds the first start only",
+       "every host of the cluster, this one included: its number. Seeds the first start only",
        [](Draft& d, const Field& f) {
          keep(f.number(1, host_id_most), d.hosts.back().host.id.value);
        }},
@@ -88,7 +88,7 @@ const std::vector<Key>& keys() {
       {"hosts[].key", "", "its public key, quoted: agentctl keygen prints it",
        [](Draft& d, const Field& f) { keep(f.text(), d.hosts.back().host.key); }},
       {"hosts[].voter", "true up to 7 hosts",
-       "whether it votes: an odd number should, 3 to 7 of a large site",
+       "whether it votes: an odd number should, 3 to 7 of a large cluster",
        [](Draft& d, const Field& f) { d.hosts.back().voter = f.boolean(); }},
       {"hosts[].fence.agent", "",
        "program that cuts its power when its loss must be proved, of the package fence-agents: "
@@ -99,7 +99,7 @@ const std::vector<Key>& keys() {
        "passwd_script or passwd_file",
        [](Draft& d, const Field& f) { fence_of(d).options = f.mapping(); }},
       {"hosts[].witness", "false",
-       "a voter that runs no VMs, and needs no libvirt: makes a site of two hosts safe",
+       "a voter that runs no VMs, and needs no libvirt: makes a cluster of two hosts safe",
        [](Draft& d, const Field& f) { keep(f.boolean(), d.hosts.back().host.witness); }},
       {"secret_key_file", "",
        "file with this host's secret key, mode 0600: agentctl keygen makes it",
@@ -138,7 +138,7 @@ const std::vector<Key>& keys() {
       {"control.operators", "cierzo, where there is such a group",
        "groups whose members may use all of the control socket, as root may; a list or one. With "
        "it "
-       "they control every host of the site",
+       "they control every host of the cluster",
        [](Draft& d, const Field& f) {
          d.config.operators = f.texts();
          d.config.operators_given = true;
@@ -173,7 +173,7 @@ const std::vector<Key>& keys() {
        "whether VMs run here only under a live guard; false: two copies of a VM may run at once",
        [](Draft& d, const Field& f) { keep(f.boolean(), d.config.guard.require); }},
       {"timing.profile", "default",
-       "what a new site begins with, later: agentctl site timing. default, or fast for a quiet "
+       "what a new cluster begins with, later: agentctl cluster timing. default, or fast for a quiet "
        "network: replaces a lost host's VMs sooner",
        [](Draft& d, const Field& f) {
          d.fast = f.one_of({"default", "fast"}) == "fast";
@@ -201,7 +201,7 @@ const std::vector<Key>& keys() {
        "every host",
        [](Draft& d, const Field& f) { keep(f.share(), d.config.mass_failure_share); }},
       {"recovery.max_concurrent_starts", "0",
-       "how many VMs of the site may be starting or booting at once; 0: any number",
+       "how many VMs of the cluster may be starting or booting at once; 0: any number",
        [](Draft& d, const Field& f) { keep(count(f, 0, starts_most), d.config.starts_max); }},
       {"recovery.failover_capacity", "1 from 3 hosts on, else 0",
        "hosts whose loss the others are to have room for: status, plan and apply warn where they "

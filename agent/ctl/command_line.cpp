@@ -14,9 +14,9 @@ namespace cierzo::ctl {
 namespace {
 
 constexpr const char* program_summary =
-    "agentctl: control a Cierzo site through the agent of this host";
+    "agentctl: control a Cierzo cluster through the agent of this host";
 constexpr const char* program_footer = R"(Examples:
-  agentctl site init
+  agentctl cluster init
   agentctl apply web.yaml
   agentctl status
   agentctl status myweb --output json

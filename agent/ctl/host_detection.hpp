@@ -1,4 +1,4 @@
-// Detects this host's name and network, for the defaults of `site init` and `host join`.
+// Detects this host's name and network, for the defaults of `cluster init` and `host join`.
 #pragma once
 #include <cstdint>
 #include <optional>

@@ -71,7 +71,7 @@ std::string subsections(const Subcommand& group) {
 
 std::string manual_page(const Subcommand& table, const std::string& version) {
   return ".TH AGENTCTL 1 \"\" \"Cierzo " + version + "\" \"Cierzo\"\n" +
-         ".SH NAME\nagentctl \\- control a Cierzo site through the agent of this host\n" +
+         ".SH NAME\nagentctl \\- control a Cierzo cluster through the agent of this host\n" +
          ".SH SYNOPSIS\n.B agentctl\n[\\fIOPTION\\fR]... \\fIVERB\\fR [\\fIARGUMENT\\fR]...\n" +
          ".SH OPTIONS\nThese stand before the verb or behind it.\n" + option_items(table) +
          ".SH VERBS\n" + subsections(table) + ".SH NOTES\n.nf\n" + escape_roff(table.info.example) +

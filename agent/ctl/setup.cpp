@@ -25,8 +25,8 @@ constexpr const char* usual_listen = "tcp://*:7400";
 constexpr const char* start_command = "systemctl enable --now cierzo-guard agentd";
 constexpr const char* heads = R"(# The agent of this host. man agentd.yaml explains every key.
 #
-# `hosts` names whom to ask at the first start, and `timing` is what a new site begins with: later
-# the site itself keeps both (agentctl hosts, agentctl site timing). After a change of the rest:
+# `hosts` names whom to ask at the first start, and `timing` is what a new cluster begins with: later
+# the cluster itself keeps both (agentctl hosts, agentctl cluster timing). After a change of the rest:
 # agentd --check && systemctl restart agentd
 )";
 

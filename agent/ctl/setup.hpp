@@ -1,4 +1,4 @@
-// The shared steps of `site init` and `host join`: this host's keys, configuration and systemd
+// The shared steps of `cluster init` and `host join`: this host's keys, configuration and systemd
 // units.
 #pragma once
 #include <string>
@@ -10,7 +10,7 @@
 
 namespace cierzo::ctl {
 
-// The options of `site init` and `host join`. An empty value is detected.
+// The options of `cluster init` and `host join`. An empty value is detected.
 struct SetupOptions {
   std::string name, address, bridge;
   std::string config = default_config_file, key_file = default_key_file;

@@ -127,7 +127,7 @@ int finish_change(Context& context, const WaitOptions& options, api::ApplyAnswer
       << (outcome == Outcome::failed
               ? "it does not come up"
               : "not reached within " + std::to_string(options.timeout.count()) + " s")
-      << "; it is stored, and the site goes on trying, but for what an open breaker has ended\n"
+      << "; it is stored, and the cluster goes on trying, but for what an open breaker has ended\n"
       << "look with: agentctl status\n";
   for (const api::ChangeRow& row : answer.changes()) {
     if (row.change() != api::ChangeKind::changed || row.details().empty()) continue;

@@ -1,5 +1,5 @@
 // What the guard does, as a pure state machine: rules 13 and 14 of LEADERSHIP.md. The guard process
-// (main.cpp) drives it with the shared page and real signals, the simulated site
+// (main.cpp) drives it with the shared page and real signals, the simulated cluster
 // (tests/simulation/cluster) with virtual ones.
 //
 // The guard lets this host's hypervisor processes run until a deadline, and stops them there. It

@@ -212,7 +212,7 @@ void MappedMemory::create(const std::string& path, const std::string& boot) {
     case Verdict::Is::invalid:
       ::close(fd);
       refuse(path,
-             verdict.why + "; where no VM of the site runs, remove it and start the guard again");
+             verdict.why + "; where no VM of the cluster runs, remove it and start the guard again");
   }
 }
 

@@ -64,7 +64,7 @@ void EventRecorder::record_maintenance() {
   const HostMaintenance& now = leader_.desired().maintenance();
   const auto emit = [&](HostId host, const std::string& what) {
     const std::string name = host == HostId{} ? "" : leader_.host_name(host);
-    deps_.events.add("host", name, (name.empty() ? "the site" : "host " + name) + ": " + what);
+    deps_.events.add("host", name, (name.empty() ? "the cluster" : "host " + name) + ": " + what);
   };
   for (const auto& [host, drain] : now.drained) {
     const auto known = before.drained.find(host);
@@ -79,7 +79,7 @@ void EventRecorder::record_maintenance() {
     deps_.events.add("instance", now.move->instance.value,
                      now.move->instance.value + ": is to move from " +
                          leader_.host_name(now.move->from) + " to " +
-                         leader_.host_name(now.move->to) + ": the site is balanced");
+                         leader_.host_name(now.move->to) + ": the cluster is balanced");
   }
   for (const auto& [host, record] : now.maintenance) {
     if (before.maintenance.contains(host)) continue;

@@ -22,7 +22,7 @@ class ConnectionLimiter {
  public:
   using Instant = std::chrono::steady_clock::time_point;
 
-  // Connections over which nobody has proven who he is, beside one for each host of the site, since
+  // Connections over which nobody has proven who he is, beside one for each host of the cluster, since
   // all of them may connect at once. Each of these may hold one message that is coming in, so they
   // bound what strangers can make the agent allocate: 32 times message_bytes_max.
   static constexpr std::size_t unauthenticated_max = 32;
@@ -56,7 +56,7 @@ class ConnectionLimiter {
 
   void ended(int connection) { open_.erase(connection); }
 
-  void set_hosts(std::size_t count) { hosts_ = count; }  // Of the site.
+  void set_hosts(std::size_t count) { hosts_ = count; }  // Of the cluster.
 
   [[nodiscard]] std::size_t connections() const { return open_.size(); }
 

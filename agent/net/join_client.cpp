@@ -165,25 +165,25 @@ api::ApiResponse ask_to_join(const api::JoinToken& token, const api::JoinRequest
   } catch (const zmq::error_t& error) {
     return api::failure(
         409, "this host cannot listen on " + listen + ": " + error.what(),
-        "stop what listens there: an agent of another site? (systemctl stop agentd)");
+        "stop what listens there: an agent of another cluster? (systemctl stop agentd)");
   }
   if (last) return *last;
   if (seen.contains(Outcome::no_reply_connection)) {
     return api::failure(
-        503, "the site does not reach this host at " + request.address(),
+        503, "the cluster does not reach this host at " + request.address(),
         "is that its address (--address), and does its firewall let the others in?");
   }
   if (seen.contains(Outcome::silent)) {
-    return api::failure(503, "nobody in the site could decide",
+    return api::failure(503, "nobody in the cluster could decide",
                         "see there: agentctl hosts; then again");
   }
   if (seen.contains(Outcome::refused)) {
     return api::failure(409,
-                        "the site does not let this token in: it was used, has expired, or is "
-                        "another site's",
-                        "on a host of the site: agentctl host invite");
+                        "the cluster does not let this token in: it was used, has expired, or is "
+                        "another cluster's",
+                        "on a host of the cluster: agentctl host invite");
   }
-  return api::failure(503, "no host of the site is reached at " + list_of(token),
+  return api::failure(503, "no host of the cluster is reached at " + list_of(token),
                       "is the network up, and do their firewalls let this host in?");
 }
 

@@ -1,4 +1,4 @@
-// The other side of join_listener.hpp: a host that has a token and no agent yet asks the site to
+// The other side of join_listener.hpp: a host that has a token and no agent yet asks the cluster to
 // let it in. Blocks; for agentctl.
 #pragma once
 #include <functional>

@@ -1,4 +1,4 @@
-// Those who are no hosts of the site and have an open invitation (agent/cluster/join_tokens.hpp).
+// Those who are no hosts of the cluster and have an open invitation (agent/cluster/join_tokens.hpp).
 // Each may say one thing, a JoinRequest, and is answered over a connection of our own, to the
 // address and under the key that it named: so whoever is let in listens there and has that key, and
 // nobody else can read the answer. Nothing is asked of the leader before that connection stands.

@@ -287,7 +287,7 @@ void Transport::Impl::connection_event(const Endpoint::Frames& frames) {
   if (leaves && ++dropped_ % dropped_log_interval == 1) {
     log("warning: too many connections over which nobody says who he is, now from " + ends->far +
         ": hung up on " + std::to_string(dropped_) +
-        " so far; only hosts of the site should reach " + "port " + std::to_string(port_));
+        " so far; only hosts of the cluster should reach " + "port " + std::to_string(port_));
   }
   drop(leaves);
 }

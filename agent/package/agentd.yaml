@@ -1,5 +1,5 @@
 # An example of /etc/cierzo/agentd.yaml, for three hosts; the same on each but for `host`. It is made by
-# `agentctl site init` and `agentctl host join`; who writes it by hand makes the keys by
+# `agentctl cluster init` and `agentctl host join`; who writes it by hand makes the keys by
 # `agentctl keygen` on each host, and puts the public ones here. man agentd.yaml explains every key.
 host: {id: 1, name: node1}
 secret_key_file: /etc/cierzo/secret.key

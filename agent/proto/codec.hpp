@@ -55,11 +55,11 @@ struct StoppedHostRecord {
 [[nodiscard]] std::string encode_drain(HostDrain drain);
 [[nodiscard]] std::optional<HostDrain> decode_drain(std::string_view bytes, std::string& error);
 
-// Which VM is being moved to balance the site.
+// Which VM is being moved to balance the cluster.
 [[nodiscard]] std::string encode_move(const Move& move);
 [[nodiscard]] std::optional<Move> decode_move(std::string_view bytes, std::string& error);
 
-// That he works on a host, or on the site.
+// That he works on a host, or on the cluster.
 struct MaintenanceRecord {
   std::vector<InstanceName> instances;  // That the host had when it began.
   Duration left{};                      // From when it was written; 0: it has no end.
@@ -72,7 +72,7 @@ struct MaintenanceRecord {
 // In which boot each host was heard last. After a power cut of all hosts it says who was there.
 struct BootRecord {
   std::map<HostId, std::string> boots;
-  std::set<HostId> missing;         // Of these: not heard since the site had no majority.
+  std::set<HostId> missing;         // Of these: not heard since the cluster had no majority.
   std::set<ResourceName> declared;  // Then; empty where nobody is missing.
   Duration left{};                  // So long they are still waited for.
   bool operator==(const BootRecord&) const = default;

@@ -240,12 +240,12 @@ election::Found get(const wire::Found& from, Checker& check) {
 void put(const election::MembersNews& from, wire::ElectionMessage& to) {
   *to.mutable_members_news()->mutable_term() = codec::put(from.term);
   *to.mutable_members_news()->mutable_members() = codec::put(from.members);
-  for (const std::string& site : from.former) to.mutable_members_news()->add_former(site);
+  for (const std::string& cluster : from.former) to.mutable_members_news()->add_former(cluster);
 }
 election::MembersNews get(const wire::MembersNews& from, Checker& check) {
   check.require(from.has_members(), "members news: no members");
   return {term_of(from, check), codec::get(from.members(), check),
-          get_names(from.former(), check, "members news: site id too long")};
+          get_names(from.former(), check, "members news: cluster id too long")};
 }
 
 election::Body body_of(const wire::ElectionMessage& from, Checker& check) {
@@ -294,12 +294,12 @@ election::Body body_of(const wire::ElectionMessage& from, Checker& check) {
 
 void put(const election::Message& message, wire::Envelope& envelope) {
   wire::ElectionMessage& to = *envelope.mutable_election();
-  to.set_site(message.site);
+  to.set_cluster(message.cluster);
   std::visit([&to](const auto& body) { put(body, to); }, message.body);
 }
 
 election::Message get(const wire::ElectionMessage& from, Checker& check) {
-  return {check.name(from.site(), "election: site id too long"), body_of(from, check)};
+  return {check.name(from.cluster(), "election: cluster id too long"), body_of(from, check)};
 }
 
 }  // namespace cierzo::codec

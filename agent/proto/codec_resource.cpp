@@ -344,7 +344,7 @@ std::optional<RoleOutputs> decode_outputs(std::string_view bytes, std::string& e
 
 std::string encode_record(const election::Record& record) {
   wire::VoterRecord to;
-  to.set_site(record.site);
+  to.set_cluster(record.cluster);
   to.set_votes(record.votes);
   *to.mutable_members() = codec::put(record.members);
   to.set_state_id(record.state_id);
@@ -359,7 +359,7 @@ std::string encode_record(const election::Record& record) {
     one.set_host(host.value);
     one.set_state_id(state_id);
   }
-  for (const std::string& site : record.rivals) to.add_rivals(site);
+  for (const std::string& cluster : record.rivals) to.add_rivals(cluster);
   return to.SerializeAsString();
 }
 
@@ -369,7 +369,7 @@ std::optional<election::Record> decode_record(std::string_view bytes, std::strin
     check.require(from.has_promised() && from.has_promised_before() && from.has_last_led() &&
                       from.has_longest() && from.has_members(),
                   "record: a part is missing");
-    to.site = check.name(from.site(), "record: site id too long");
+    to.cluster = check.name(from.cluster(), "record: cluster id too long");
     to.votes = from.votes();
     to.members = codec::get(from.members(), check);
     to.state_id = check.name(from.state_id(), "record: state id too long");
@@ -383,7 +383,7 @@ std::optional<election::Record> decode_record(std::string_view bytes, std::strin
       to.founding[codec::get_host(one.host(), check, "record: host 0")] =
           check.name(one.state_id(), "record: state id too long");
     }
-    to.rivals = codec::get_names(from.rivals(), check, "record: site id too long");
+    to.rivals = codec::get_names(from.rivals(), check, "record: cluster id too long");
     return to;
   });
 }

@@ -46,7 +46,7 @@ std::optional<api::JoinToken> decode_token(std::string_view text, std::string& e
   text.remove_prefix(std::min(text.find_first_not_of(blanks), text.size()));
   text = text.substr(0, text.find_last_not_of(blanks) + 1);
   if (!text.starts_with(token_begin) || text.size() > token_most) {
-    error = "it is no token: agentctl host invite, on a host of the site, prints one";
+    error = "it is no token: agentctl host invite, on a host of the cluster, prints one";
     return std::nullopt;
   }
   text.remove_prefix(token_begin.size());

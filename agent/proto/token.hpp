@@ -17,7 +17,7 @@ class JoinToken;
 [[nodiscard]] std::optional<api::JoinToken> decode_token(std::string_view text, std::string& error);
 
 struct Invitation {
-  std::int64_t expires = 0;  // Seconds since 1970, by the wall clocks of the site's hosts.
+  std::int64_t expires = 0;  // Seconds since 1970, by the wall clocks of the cluster's hosts.
   std::string name;          // That the host must have; empty: any.
   std::string key;           // Of the machine that has taken it; empty: none yet.
   bool done = false;         // That machine was let in. Kept, so that it can be told again.

@@ -48,7 +48,7 @@ std::string TelemetryCollector::render_metrics(const Leader* leader, std::size_t
   const auto term = node_.leader();
   out.family("build_info", "gauge", "1, with the version of the agent.");
   out.sample(1, {{"version", CIERZO_VERSION}});
-  out.gauge("leader", "1 where this host leads the site, else 0.", leads ? 1 : 0);
+  out.gauge("leader", "1 where this host leads the cluster, else 0.", leads ? 1 : 0);
   out.gauge("leader_known", "1 where this host knows a leader, itself included; 0: it is cut off.",
             term ? 1 : 0);
   out.gauge("term", "Term of that leader; 0 where there is none.",
@@ -74,7 +74,7 @@ std::string TelemetryCollector::render_metrics(const Leader* leader, std::size_t
 
   std::map<HostState, int> hosts;
   for (const HostFacts& host : hosts_.all_hosts()) ++hosts[host.state];
-  out.family("hosts", "gauge", "Hosts of the site by state.");
+  out.family("hosts", "gauge", "Hosts of the cluster by state.");
   for (const auto& [state, label] : host_state_labels) out.sample(hosts[state], {{"state", label}});
   out.gauge("mass_failure_protection", "1 where too many hosts are away for anything to be replaced.",
             leader->mass_failure().on ? 1 : 0);

@@ -1,5 +1,5 @@
 // Programs of the administrator that run when something happens on this host or, while it leads, in
-// its site: every executable of one folder (/etc/cierzo/hooks.d), each time. docs/monitoring.md is
+// its cluster: every executable of one folder (/etc/cierzo/hooks.d), each time. docs/monitoring.md is
 // their manual.
 //
 // Nothing they do can hold the agent up: they run on threads of their own, a few at once, each in a

@@ -81,7 +81,7 @@ function judge_host(host, local, self) {
   return words[host.state] || ["warn", host.state];
 }
 
-// The whole site as values: hosts with their VMs, what is wrong, how much is under way.
+// The whole cluster as values: hosts with their VMs, what is wrong, how much is under way.
 function picture(status, self) {
   const local = status.local_view, hosts = new Map(), wrong = [];
   let vms = 0, busy = 0;
@@ -115,12 +115,12 @@ function picture(status, self) {
   return {hosts: [...hosts.values(), ...(nowhere.vms.length ? [nowhere] : [])], wrong, vms, busy, local};
 }
 
-function headline(site, status) {
+function headline(cluster, status) {
   if (!connected) return ["bad", `No connection to ${seen.agent?.host || "the agent"}`];
-  if (site.local) return ["bad", `${seen.agent?.host || "This host"} is cut off`];
-  if (site.wrong.length === 1) return [site.wrong[0].tone, site.wrong[0].title];
-  if (site.wrong.length) return [site.wrong[0].tone, `${site.wrong.length} things need attention`];
-  if (site.busy) return ["busy", `All is well, ${count(site.busy, "machine")} on the way`];
+  if (cluster.local) return ["bad", `${seen.agent?.host || "This host"} is cut off`];
+  if (cluster.wrong.length === 1) return [cluster.wrong[0].tone, cluster.wrong[0].title];
+  if (cluster.wrong.length) return [cluster.wrong[0].tone, `${cluster.wrong.length} things need attention`];
+  if (cluster.busy) return ["busy", `All is well, ${count(cluster.busy, "machine")} on the way`];
   return ["ok", status.resources.length ? "All is well" : "All is well, and nothing is declared yet"];
 }
 
@@ -168,18 +168,18 @@ function draw_resource({resource}) {
 
 function banner(key, tone, title, text) { return {key, tone, title, text}; }
 
-function banners(site, status) {
+function banners(cluster, status) {
   const list = [], self = seen.agent?.host || "this host";
   if (!connected) {
     list.push(banner("link", "bad", `The agent of ${self} does not answer. `,
       (seen.status_at ? `This is how things were at ${clock(seen.status_at)}. ` : "") +
       "It is asked again every few seconds; meanwhile another host's page may know more."));
   } else if (seen.trouble) {
-    list.push(banner("trouble", "warn", "The site cannot be asked now: ", seen.trouble));
+    list.push(banner("trouble", "warn", "The cluster cannot be asked now: ", seen.trouble));
   }
-  if (connected && site?.local) {
+  if (connected && cluster?.local) {
     list.push(banner("local", "bad", `${self} hears no leader: `, `${status.no_leader}. ` +
-      "This is only what it knows by itself. Elsewhere the site may go on: look at another host's page."));
+      "This is only what it knows by itself. Elsewhere the cluster may go on: look at another host's page."));
   }
   if (status?.mass_failure) list.push(banner("brake", "bad", "Nothing is replaced: ", status.mass_failure));
   return list;
@@ -200,24 +200,24 @@ function show() {
   const late = connected && status && Date.now() - seen.status_at > silence_ms;
   const link = !connected ? ["bad", "not live"] : late ? ["busy", "waits for the leader"] : ["ok", `live from ${agent?.host || "the agent"}`];
   draw(at("link"), [{key: "link", link}], () => make("span", {class: "state " + link[0]}, icon(link[0]), link[1]));
-  const site = status && picture(status, agent?.host);
-  draw(at("banners"), banners(site, status), (b) => make("p", {class: "banner " + b.tone}, make("strong", {}, b.title), b.text));
-  if (!site) return connected || set_text(at("headline"), headline(null, null)[1]);
+  const cluster = status && picture(status, agent?.host);
+  draw(at("banners"), banners(cluster, status), (b) => make("p", {class: "banner " + b.tone}, make("strong", {}, b.title), b.text));
+  if (!cluster) return connected || set_text(at("headline"), headline(null, null)[1]);
 
-  const [tone, title] = headline(site, status);
+  const [tone, title] = headline(cluster, status);
   set_text(at("headline"), title);
   document.title = title + " · Cierzo";
   draw_favicon(tone);
-  const facts = {key: "facts", leader: status.leader, hosts: status.hosts.length, vms: site.vms, resources: status.resources.length};
+  const facts = {key: "facts", leader: status.leader, hosts: status.hosts.length, vms: cluster.vms, resources: status.resources.length};
   draw(at("facts"), [facts], () => make("span", {}, facts.leader ? icon("leads") : "", facts.leader ? " " : "",
     facts.leader ? make("strong", {}, facts.leader.name) : "Nobody", facts.leader ? ` leads in term ${facts.leader.term}` : " is known to lead",
     ` · ${count(facts.hosts, "host")} · ${count(facts.vms, "machine")} in ${count(facts.resources, "resource")}`));
-  const wrong = site.local ? [] : site.wrong.slice(0, wrong_shown);
-  const more = site.local ? 0 : site.wrong.length - wrong.length;
+  const wrong = cluster.local ? [] : cluster.wrong.slice(0, wrong_shown);
+  const more = cluster.local ? 0 : cluster.wrong.length - wrong.length;
   if (more) wrong.push({key: "more", tone: "warn", title: `and ${more} more`, text: ""});
   draw(at("wrong"), wrong, (w) => make("li", {class: w.tone}, icon(w.tone), make("strong", {}, w.title), w.text ? make("p", {}, w.text) : ""));
-  draw(at("hosts"), site.hosts, draw_host);
-  at("resources-section").hidden = site.local || !status.resources.length;
+  draw(at("hosts"), cluster.hosts, draw_host);
+  at("resources-section").hidden = cluster.local || !status.resources.length;
   draw(at("resources"), status.resources.map((resource) => ({key: resource.name, resource})), draw_resource);
   if (opened) show_details();
 }

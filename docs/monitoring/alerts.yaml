@@ -1,5 +1,5 @@
 # Alert rules for Prometheus: add this file to rule_files. `critical` wakes somebody, `warning` waits
-# until morning. Only the leader tells of the site, so the sums and maxima are over all agents.
+# until morning. Only the leader tells of the cluster, so the sums and maxima are over all agents.
 groups:
   - name: cierzo
     rules:
@@ -8,7 +8,7 @@ groups:
         for: 30s
         labels: {severity: critical}
         annotations:
-          summary: Nobody leads the site
+          summary: Nobody leads the cluster
           description: >-
             Nothing is changed, repaired or replaced until a majority of the voters answers. Who is missing:
             agentctl hosts

@@ -74,8 +74,8 @@ void Node::State::on(Time now, HostId from, const Heartbeat& message) {
   // 9)
   if ((lead && lead->term < message.term) || (candidacy && candidacy->term < message.term))
     give_up(now);
-  if (!voter && record.site.empty()) {  // A host without a vote just learns where it belongs.
-    record.site = site_of_message;
+  if (!voter && record.cluster.empty()) {  // A host without a vote just learns where it belongs.
+    record.cluster = cluster_of_message;
     record_changed = true;
   }
   if (record.last_led < message.term) {
@@ -122,7 +122,7 @@ void Node::State::acknowledge(Time now, HostId to, const Heartbeat& heartbeat, b
 }
 
 void Node::State::on(Time now, HostId from, const Store& message) {
-  if (!record.votes) return handle_admission(now, from, site_of_message, message);
+  if (!record.votes) return handle_admission(now, from, cluster_of_message, message);
   if (message.term < record.promised && !is_disabled(Mutation::rule_20))
     return refuse(now, from, message.term);
   if ((lead && lead->term < message.term) || (candidacy && candidacy->term < message.term))

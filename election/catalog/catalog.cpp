@@ -27,19 +27,19 @@ std::string lost_key(HostId host) { return "lost/" + std::to_string(host.value);
 
 std::string unjoined_key(HostId host) { return "unjoined/" + std::to_string(host.value); }
 
-std::string encode_former(const std::vector<std::string>& sites) {
+std::string encode_former(const std::vector<std::string>& clusters) {
   std::string text;
-  for (const std::string& site : sites) text += (text.empty() ? "" : " ") + site;
+  for (const std::string& cluster : clusters) text += (text.empty() ? "" : " ") + cluster;
   return text;
 }
 
-std::vector<std::string> former_sites(const Catalog& catalog) {
-  std::vector<std::string> sites;
+std::vector<std::string> former_clusters(const Catalog& catalog) {
+  std::vector<std::string> clusters;
   const auto entry = catalog.entries.find(former_key);
-  if (entry == catalog.entries.end()) return sites;
+  if (entry == catalog.entries.end()) return clusters;
   std::istringstream in(entry->second);
-  for (std::string site; in >> site;) sites.push_back(site);
-  return sites;
+  for (std::string cluster; in >> cluster;) clusters.push_back(cluster);
+  return clusters;
 }
 
 std::string encode(const Term& term) {

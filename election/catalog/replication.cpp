@@ -37,7 +37,7 @@ void Node::State::on(Time now, HostId from, const FetchReply& message) {
 void Node::State::restamp(Time now) {
   lead->phase = Phase::storing;
   CatalogDelta delta{false, catalog.stamp, {lead->term, 0}, {}};
-  // The first leader of the site puts its file's timing where it belongs.
+  // The first leader of the cluster puts its file's timing where it belongs.
   if (catalog.entries.count(timing_key) == 0) delta.changes.push_back({timing_key, encode(timing)});
   if (catalog.entries.count(members_key) == 0)  // And its members.
     delta.changes.push_back({members_key, encode(Members(members.all(), {}, delta.stamp))});

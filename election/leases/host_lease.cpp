@@ -98,7 +98,7 @@ HostStatus HostLeaseLedger::status(HostId host, Time now, const Timing& timing,
   }
   status.liveness = Liveness::unreachable;
   if (!host_records) return status;
-  // Others may lead it, in the site that it has not left. (rule 22)
+  // Others may lead it, in the cluster that it has not left. (rule 22)
   status.unjoined = host_records->unjoined && !status.seen && !status.fencing_record &&
                     !has(mutations, Mutation::rule_22_unjoined);
   if (status.unjoined) return status;

@@ -83,7 +83,7 @@ struct HostStatus {
   std::optional<FencingRecord>
       fencing_record;  // The same where the host was not heard since: proof.
   bool unjoined =
-      false;  // Not heard since the site was recovered: unknown, however long. (rule 22)
+      false;  // Not heard since the cluster was recovered: unknown, however long. (rule 22)
 };
 
 // What the committed catalog says of a host. (rule 14)
@@ -91,7 +91,7 @@ struct HostRecords {
   Term term;                        // The leader's.
   bool stopped = false;                // Stopped cleanly: not lost by time,
   std::optional<std::string> lost;  // but by proof: the text of its lost mark.
-  bool unjoined = false;            // It has not been heard since the site's recovery. (rule 22)
+  bool unjoined = false;            // It has not been heard since the cluster's recovery. (rule 22)
 };
 
 // The leader's ledger. (rules 12, 14, 15)

@@ -1,7 +1,7 @@
-// Starting a site, and a voter that lost its state. (rule 22)
+// Starting a cluster, and a voter that lost its state. (rule 22)
 //
-// A voter without state asks all the others. The file's `hosts:` start a site only when every
-// listed voter answers, in one round, that it has no state: then the lowest id makes the site and
+// A voter without state asks all the others. The file's `hosts:` start a cluster only when every
+// listed voter answers, in one round, that it has no state: then the lowest id makes the cluster and
 // tells the others. Found names the state id of its receiver, so that it never reaches a disk that
 // came later; the founder keeps on disk whom it still owes it, so that its restart strands nobody.
 //
@@ -33,7 +33,7 @@ Time Node::State::ask_members_at() const {
 }
 
 void Node::State::on(Time, HostId from, const StateQuery& message) {
-  StateAnswer answer{message.at, !record.site.empty(), message.voters == members.voters(),
+  StateAnswer answer{message.at, !record.cluster.empty(), message.voters == members.voters(),
                      record.state_id};
   if (members_as_of > message.members.as_of)
     answer.members = configuration(message.members.version);
@@ -51,7 +51,7 @@ void Node::State::on(Time now, HostId from, const StateAnswer& message) {
 }
 
 void Node::State::consider_founding() {
-  if (!record.site.empty() || members.voters().front() != config.self) return;
+  if (!record.cluster.empty() || members.voters().front() != config.self) return;
   std::map<HostId, std::string> others;
   for (const HostId id : members.voters()) {
     if (id == config.self) continue;
@@ -60,11 +60,11 @@ void Node::State::consider_founding() {
     if (answer->second.has_state || !answer->second.same_voters) return;
     others[id] = answer->second.state_id;
   }
-  record.site = config.fresh_site_id;
+  record.cluster = config.fresh_cluster_id;
   record.votes = true;
   record.founding = others;
   record_changed = true;
-  emit(ClusterFounded{record.site});
+  emit(ClusterFounded{record.cluster});
   for (const auto& [id, state_id] : others) send(id, Found{state_id});
 }
 
@@ -75,26 +75,26 @@ void Node::State::repeat_found(Time now) {
 }
 
 void Node::State::on(Time, HostId from, const Found& message) {
-  const bool for_me = voter && record.site.empty() && message.state_id == record.state_id;
-  if (!for_me || from != members.voters().front() || site_of_message.empty()) return;
-  record.site = site_of_message;
+  const bool for_me = voter && record.cluster.empty() && message.state_id == record.state_id;
+  if (!for_me || from != members.voters().front() || cluster_of_message.empty()) return;
+  record.cluster = cluster_of_message;
   record.votes = true;
   record_changed = true;
-  emit(StateJoined{record.site, catalog.stamp});
+  emit(StateJoined{record.cluster, catalog.stamp});
 }
 
-void Node::State::handle_admission(Time now, HostId from, const std::string& site, const Store& store) {
+void Node::State::handle_admission(Time now, HostId from, const std::string& cluster, const Store& store) {
   // What it granted before it lost its state has ended by then: also under the lease in force,
   // which its file may not have, and a heartbeat has told. (rule 7)
   const Time forgotten = started + timing.at_most(record.longest.leader_lease);
-  if (now < wait_until || (now < forgotten && !is_disabled(Mutation::rule_7)) || site.empty()) return;
+  if (now < wait_until || (now < forgotten && !is_disabled(Mutation::rule_7)) || cluster.empty()) return;
   if (store.admits != record.state_id || !store.delta.whole) return;
-  record.site = site;
+  record.cluster = cluster;
   record.votes = true;
   promise(store.term);
   change_catalog(store.delta);
   record_changed = true;
-  emit(StateJoined{site, catalog.stamp});
+  emit(StateJoined{cluster, catalog.stamp});
   send(from, Stored{store.term, catalog.stamp, false});
 }
 

@@ -1,4 +1,4 @@
-// Who belongs to the site, what a majority is, and the site's timing parameters. Plain values.
+// Who belongs to the cluster, what a majority is, and the cluster's timing parameters. Plain values.
 //
 // LEADERSHIP.md, "Words" and "Parameters", and rule 23.
 #pragma once
@@ -17,7 +17,7 @@ struct Member {
   HostId id;
   std::string name;
   bool voter = true;
-  // A voter that runs no VMs: only the shell makes a difference. After a recovery of the site it
+  // A voter that runs no VMs: only the shell makes a difference. After a recovery of the cluster it
   // waits for its vote, and runs none either. (rule 22)
   bool witness = false;
   // Where its agent listens, and the public key that proves who it is. Opaque here, but for this: a
@@ -92,7 +92,7 @@ Members finished(const Members& from, Stamp version);
 // What is wrong with a list of members, one sentence each; empty: nothing.
 std::vector<std::string> validate(const std::vector<Member>& members);
 
-// The site's timing. Message and catalog carry it: a grant or permit has the length named in the
+// The cluster's timing. Message and catalog carry it: a grant or permit has the length named in the
 // message that gives it.
 struct Timing {
   Duration heartbeat{};      // Leader to every host.

@@ -124,10 +124,10 @@ bool Node::State::may_ask_for_votes(HostId from, const Stamp& as_of) const {
 }
 
 void Node::State::on(Time now, HostId from, const MembersNews& message) {
-  const bool elsewhere = !record.site.empty() && site_of_message != record.site;
+  const bool elsewhere = !record.cluster.empty() && cluster_of_message != record.cluster;
   if (elsewhere && ignores_call(now, from)) return;
   if (elsewhere && !join_recovered(now)) return suspend_voting(now);
-  // A host without a site may be of none of those in its file: this is where it belongs.
+  // A host without a cluster may be of none of those in its file: this is where it belongs.
   (void)learn_members(message.members);
 }
 
@@ -185,8 +185,8 @@ void Node::State::begin_change(Time now) {
   for (const Member& member : then.all()) {
     if (members.is_member(member.id) && members.key(member.id) == member.key) continue;
     delta.changes.push_back({stopped_key(member.id), std::nullopt});
-    // The former site may have had it, by a change that this catalog never had. (rule 22)
-    const std::vector<std::string> former = former_sites(lead->committed);
+    // The former cluster may have had it, by a change that this catalog never had. (rule 22)
+    const std::vector<std::string> former = former_clusters(lead->committed);
     if (!members.is_member(member.id) && !former.empty()) {
       delta.changes.push_back({lost_key(member.id), std::nullopt});
       delta.changes.push_back({unjoined_key(member.id), former.back()});
@@ -230,7 +230,7 @@ void Node::State::send_members(HostId host) {
   if (entry == lead->committed.entries.end()) return;
   send(host, MembersNews{lead->term,
                          {lead->committed.stamp, lead->members_version, entry->second},
-                         former_sites(lead->committed)});
+                         former_clusters(lead->committed)});
 }
 
 }  // namespace cierzo::election

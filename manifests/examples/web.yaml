@@ -1,5 +1,5 @@
 # A three-tier web site on three hosts: four small machines, 160 MiB each.
-# Addresses belong to the site's network (10.77.0.0/16); images lie in each host's images folder.
+# Addresses belong to the cluster's network (10.77.0.0/16); images lie in each host's images folder.
 web:
   myweb:
     ensure: running

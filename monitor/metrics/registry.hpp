@@ -1,5 +1,5 @@
-// What an agent counts and measures of itself and, while it leads, of the site: the figures behind
-// /metrics. Plain numbers; counting costs nothing that grows with the site. Main loop only.
+// What an agent counts and measures of itself and, while it leads, of the cluster: the figures behind
+// /metrics. Plain numbers; counting costs nothing that grows with the cluster. Main loop only.
 #pragma once
 #include <cstdint>
 #include <map>
@@ -42,7 +42,7 @@ class MetricsRegistry {
   Histogram loop_delay{{0.001, 0.0025, 0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1}};
   Lowest host_lease_remaining;  // s
 
-  // Of the site, as its leader: counters go on where this host led before.
+  // Of the cluster, as its leader: counters go on where this host led before.
   std::map<std::string, std::uint64_t> actions, failures, refusals;  // By verb.
   std::uint64_t restarts = 0, resets = 0, replacements = 0;
   std::uint64_t breakers_opened = 0;

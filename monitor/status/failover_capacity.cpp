@@ -11,7 +11,7 @@
 namespace cierzo {
 namespace {
 
-// From as many hosts on a site is expected to go on without one of them. Two can only by leaving
+// From as many hosts on a cluster is expected to go on without one of them. Two can only by leaving
 // half of all they have unused: who wants that says so.
 constexpr std::size_t hosts_with_reserve = 3;
 constexpr std::size_t named_max = 3;

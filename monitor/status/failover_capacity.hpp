@@ -2,7 +2,7 @@
 //
 // The losses are rehearsed with the planner's own placement (placement.hpp): memory, processors,
 // pools, images and networks count, and priorities, as they would that day. Work for a person who
-// asks, not for every plan: the fullest hosts come first, and of a large site only these are tried.
+// asks, not for every plan: the fullest hosts come first, and of a large cluster only these are tried.
 #pragma once
 
 #include "resources/model/cluster_state.hpp"

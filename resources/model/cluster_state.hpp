@@ -172,7 +172,7 @@ struct HostFacts {
   bool in_mass_failure = false;
   bool returning = false;  // It answers, but the proof of its loss is not yet taken back.
   bool added = false;      // It was never heard since it became a member: nothing can be there.
-  bool unjoined = false;   // Not heard since the site was recovered: suspect, however long.
+  bool unjoined = false;   // Not heard since the cluster was recovered: suspect, however long.
 };
 
 // A host together with its last report.
@@ -245,14 +245,14 @@ struct DesiredResource {
   std::map<RoleKey, Outputs> outputs;  // As the catalog has them: what scripts are given.
 };
 
-// The site was made anew from one host's catalog, which may have missed what was declared last.
+// The cluster was made anew from one host's catalog, which may have missed what was declared last.
 // (rule 22)
 struct Recovered {
-  Term first_term;                 // Whatever is of an older one was made in the former site.
+  Term first_term;                 // Whatever is of an older one was made in the former cluster.
   std::set<ResourceName> settled;  // Of these somebody has said since what they are to be.
 };
 
-// One VM that is to leave a host which is not drained: the site is balanced (rebalance.hpp). Only
+// One VM that is to leave a host which is not drained: the cluster is balanced (rebalance.hpp). Only
 // that copy of it: where it has to come back to its host, it stays there.
 struct Move {
   InstanceName instance;
@@ -261,7 +261,7 @@ struct Move {
   bool operator==(const Move&) const = default;
 };
 
-// The site had no majority, as after a power cut of all hosts. These have not been heard since, and
+// The cluster had no majority, as after a power cut of all hosts. These have not been heard since, and
 // may still be booting with the disks that they had.
 struct FullOutage {
   std::set<HostId> missing;
@@ -276,9 +276,9 @@ struct ClusterState {
   std::map<CircuitBreakerKey, CircuitBreaker> breakers;
   std::map<InstanceName, DiskRecord> disk_records;  // As the catalog has them.
   std::map<ActionKey, Failure> action_failures;     // Counted by this leader (backoff.hpp).
-  std::optional<Recovered> recovered;               // None: the site never was.
+  std::optional<Recovered> recovered;               // None: the cluster never was.
   std::vector<Observed> observed;
-  std::vector<HostView> hosts;  // Every host of the site, by id.
+  std::vector<HostView> hosts;  // Every host of the cluster, by id.
   std::vector<InFlight> in_flight;
   // Absolute images that hosts were asked about only lately: until then, or until every host that
   // could take it has answered, nothing is placed by such an image. The first to answer would get
@@ -287,13 +287,13 @@ struct ClusterState {
   // The sources of external disks, and until when placement waits for every host to report on them.
   std::map<std::string, Time> storage_awaited;
   double mass_failure_share = 0.5;  // Of the hosts: with more of them away nothing is replaced. (rule 19)
-  int starts_max = 0;        // VMs of the site that may be starting or booting at once; 0: any.
-  // Hosts whose loss the others are to have room for (failover_capacity.hpp); none: as large a site
+  int starts_max = 0;        // VMs of the cluster that may be starting or booting at once; 0: any.
+  // Hosts whose loss the others are to have room for (failover_capacity.hpp); none: as large a cluster
   // wants.
   std::optional<int> failover_hosts;
   std::optional<Move> move;
   std::optional<FullOutage> outage;
-  bool maintenance = false;  // Of the whole site: as HostView::maintenance of every host.
+  bool maintenance = false;  // Of the whole cluster: as HostView::maintenance of every host.
   Time now{};                // The leader's clock.
 };
 

@@ -50,20 +50,20 @@ const NetworkConfig* network_of(const std::vector<NetworkConfig>& networks,
   return best;
 }
 
-std::string address_error(const ClusterAddresses& site, std::string_view address) {
-  if (const auto host = site.hosts.find(std::string(address)); host != site.hosts.end()) {
+std::string address_error(const ClusterAddresses& cluster, std::string_view address) {
+  if (const auto host = cluster.hosts.find(std::string(address)); host != cluster.hosts.end()) {
     return "is the address of host " + host->second;
   }
   const auto known = [&](const std::string& cidr) { return in_network(address, cidr); };
-  const NetworkConfig* network = network_of(site.networks, address);
+  const NetworkConfig* network = network_of(cluster.networks, address);
   if (!network) {
-    if (site.networks.empty() && site.cidrs.empty()) return {};
-    if (std::ranges::any_of(site.cidrs, known)) return {};
+    if (cluster.networks.empty() && cluster.cidrs.empty()) return {};
+    if (std::ranges::any_of(cluster.cidrs, known)) return {};
     std::string all;
-    for (const NetworkConfig& each : site.networks) {
+    for (const NetworkConfig& each : cluster.networks) {
       all += (all.empty() ? "" : ", ") + each.name + " " + each.cidr;
     }
-    return "is in no network of this site" + (all.empty() ? all : " (" + all + ")");
+    return "is in no network of this cluster" + (all.empty() ? all : " (" + all + ")");
   }
   if (network->gateway == address) return "is the gateway of the network " + network->name;
   const auto cidr = read_cidr(network->cidr);

@@ -1,4 +1,4 @@
-// The networks that guests are attached to, as the site's configuration lists them. Pure.
+// The networks that guests are attached to, as the cluster's configuration lists them. Pure.
 #pragma once
 #include <cstdint>
 #include <map>
@@ -36,16 +36,16 @@ struct Cidr {
 [[nodiscard]] const NetworkConfig* network_of(const std::vector<NetworkConfig>& networks,
                                               std::string_view address);
 
-// What a site knows of addresses: the networks of its guests, and those of its hosts by name.
+// What a cluster knows of addresses: the networks of its guests, and those of its hosts by name.
 struct ClusterAddresses {
   std::vector<NetworkConfig> networks;
   std::vector<std::string> cidrs;            // More networks, of which only this is known.
   std::map<std::string, std::string> hosts;  // IPv4 addresses to names
 };
 
-// Why no guest of this site may have the address: "is the address of host node1"; empty: it may. A
-// site without networks leaves addresses to its templates.
-[[nodiscard]] std::string address_error(const ClusterAddresses& site, std::string_view address);
+// Why no guest of this cluster may have the address: "is the address of host node1"; empty: it may. A
+// cluster without networks leaves addresses to its templates.
+[[nodiscard]] std::string address_error(const ClusterAddresses& cluster, std::string_view address);
 
 // What to say where network_of() found none: "no network of this host holds 10.0.0.1; ...".
 [[nodiscard]] std::string no_network(const std::string& address);

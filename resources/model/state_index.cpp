@@ -53,7 +53,7 @@ std::string why_unreachable(const HostView& host) {
            "is down (agentctl confirm-lost " + host.name + ")";
   }
   if (host.unjoined) {
-    return "host " + host.name + " has not joined the recovered site (see agentctl hosts)";
+    return "host " + host.name + " has not joined the recovered cluster (see agentctl hosts)";
   }
   if (host.state == HostState::unreachable) return "host " + host.name + " is suspect, not yet lost";
   const std::string why = host.hypervisor_error.empty() ? "" : ": " + host.hypervisor_error;
@@ -195,7 +195,7 @@ bool StateIndex::answers(const HostView& host) {
 
 void StateIndex::add_copy(const Observed& seen, const Instance& instance, Copies& copies) const {
   const HostView* on = host(seen.host);
-  if (!on) return;  // no host of the site any more: an administrator has removed it
+  if (!on) return;  // no host of the cluster any more: an administrator has removed it
   // What has left does not come back: it counts whatever became of that host since.
   const bool left = seen.presence == Presence::absent && seen.leave.state == Leave::State::left;
   if (left && (!copies.left || copies.left->leave.copy < seen.leave.copy)) copies.left = &seen;

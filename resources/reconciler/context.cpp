@@ -77,7 +77,7 @@ Decision Context::emit(const InstanceName& instance, HostId on, ActionSpec work,
   const auto* resume = std::get_if<Resume>(&work);
   const bool exempt = despite_maintenance || (resume && resume->generation != 0);
   if (!exempt && (cluster.maintenance || host.maintenance)) {
-    const std::string what = cluster.maintenance ? "the site" : "host " + host.name;
+    const std::string what = cluster.maintenance ? "the cluster" : "host " + host.name;
     return wait(instance, ReasonCode::maintenance,
                 what + " is in maintenance: nothing is done there");
   }

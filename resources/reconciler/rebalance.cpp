@@ -193,7 +193,7 @@ class Balance {
     return best;
   }
 
-  // Those that can be better off move, in one walk over all: on a large site one for each would
+  // Those that can be better off move, in one walk over all: on a large cluster one for each would
   // take seconds. Of full hosts the fullest gives first; once it is one that has given, they are
   // put in order anew.
   bool improve(Aim aim) {

@@ -1,4 +1,4 @@
-// Which VMs should move so that the site is balanced, as if it were placed anew. Pure. Work for a
+// Which VMs should move so that the cluster is balanced, as if it were placed anew. Pure. Work for a
 // person who asks (agentctl rebalance): by itself nothing that runs is moved for this, since each
 // move costs something, at worst a stop and a start.
 //

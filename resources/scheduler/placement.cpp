@@ -143,7 +143,7 @@ class Refusals {
     return lacks_image && lacks_capacity_ ? ReasonCode::insufficient_capacity : code_;
   }
   [[nodiscard]] std::string text() const {
-    if (count_ == 0) return "no host can take it: the site has none";
+    if (count_ == 0) return "no host can take it: the cluster has none";
     std::string text = "no host can take it: " + text_;
     if (count_ > reasons_max) text += "; and " + std::to_string(count_ - reasons_max) + " more";
     return text;
@@ -377,7 +377,7 @@ Placement place(const PlacementRequest& wish, const CapacityLedger& rooms) {
   Refusals refusals;
   for (const std::string& name : instance.pool) {
     if (is_of_cluster(name, rooms)) continue;
-    refusals.add(name, {ReasonCode::unknown_pool_host, "is in its pool but no host of this site"});
+    refusals.add(name, {ReasonCode::unknown_pool_host, "is in its pool but no host of this cluster"});
   }
   const auto key_of = [&](const FreeCapacity& room, std::size_t rank) -> std::optional<Preference> {
     const Reason why = refusal(wish, rooms, room);

@@ -40,7 +40,7 @@ class Uses {
   static std::string shown(const User& user) {
     if (!user.place.empty()) return user.name + " (" + user.place + ")";
     if (user.goes) return user.name + ", which is being deleted and may still run,";
-    return user.name + (user.is_new ? "" : ", which the site has already,");
+    return user.name + (user.is_new ? "" : ", which the cluster has already,");
   }
 
   std::map<std::string, User> users_;

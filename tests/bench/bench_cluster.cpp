@@ -1,4 +1,4 @@
-// What leading a large site costs: messages and CPU of the leader per second, on a simulated site
+// What leading a large cluster costs: messages and CPU of the leader per second, on a simulated cluster
 // whose agents are those of agentd. The CPU is that of everything the leader's agent does
 // (election, permits, reports, plan) and of the wire format; sockets and encryption are not in it.
 //
@@ -40,26 +40,26 @@ std::chrono::nanoseconds cpu_now() {
 class Bench {
  public:
   Bench(unsigned hosts, unsigned voters, unsigned instances)
-      : instances_(instances), site_(options(hosts, voters)) {}
+      : instances_(instances), cluster_(options(hosts, voters)) {}
 
   bool converge() {
-    if (!site_.run_until([this] { return site_.leader().has_value(); }, 20s)) return false;
+    if (!cluster_.run_until([this] { return cluster_.leader().has_value(); }, 20s)) return false;
     for (unsigned number = 1; number * instances_each <= instances_; ++number) {
-      site_.apply(*site_.leader(), manifest({number, instances_each, false, true}));
+      cluster_.apply(*cluster_.leader(), manifest({number, instances_each, false, true}));
     }
-    site_.run_for(2s);
-    return site_.run_until([this] { return site_.open_plan().empty(); }, 5min);
+    cluster_.run_for(2s);
+    return cluster_.run_until([this] { return cluster_.open_plan().empty(); }, 5min);
   }
 
   Measured idle() {
-    const HostId leader = *site_.leader();
-    const Simulator::Traffic before = site_.traffic(leader);
+    const HostId leader = *cluster_.leader();
+    const Simulator::Traffic before = cluster_.traffic(leader);
     counted_ = leader;
     wire_ = {};
     result_ = {};
-    site_.run_for(measured);
+    cluster_.run_for(measured);
     counted_ = HostId{0};
-    const Simulator::Traffic after = site_.traffic(leader);
+    const Simulator::Traffic after = cluster_.traffic(leader);
     const double seconds = std::chrono::duration<double>(measured).count();
     const auto ms = [seconds](Duration time) {
       return std::chrono::duration<double, std::milli>(time).count() / seconds;
@@ -106,7 +106,7 @@ class Bench {
   HostId counted_{0};
   Measured result_;
   Duration wire_{}, aside_{};
-  Simulator site_;
+  Simulator cluster_;
 };
 
 unsigned option(int argc, char** argv, const std::string& name, unsigned otherwise) {
@@ -134,7 +134,7 @@ int main(int argc, char** argv) {
   const unsigned instances = option(argc, argv, "--instances", 1000);
   Bench bench(hosts, voters, instances);
   if (!bench.converge()) {
-    std::fprintf(stderr, "the site did not converge\n");
+    std::fprintf(stderr, "the cluster did not converge\n");
     return 1;
   }
   const Measured it = bench.idle();

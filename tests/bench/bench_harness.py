@@ -1,6 +1,6 @@
-"""What the benchmarks on the bed share: the enclosure, the site, hypervisors, figures.
+"""What the benchmarks on the bed share: the enclosure, the cluster, hypervisors, figures.
 
-A benchmark measures one or more sets of programs (`--programs DIRECTORY`, repeated) on one site with
+A benchmark measures one or more sets of programs (`--programs DIRECTORY`, repeated) on one cluster with
 the same virtual machines, turn by turn, so that what else the machine does meets all of them alike.
 The machines live through the change of agents.
 """
@@ -84,7 +84,7 @@ def plain_resource(directory, count, memory):
 
 
 def start_web_cluster(programs):
-    """A site of three hosts with the web example running."""
+    """A cluster of three hosts with the web example running."""
     cluster = Cluster(hosts=3, programs=programs)
     try:
         cluster.start_agents()
@@ -112,7 +112,7 @@ def wait_until_running(cluster):
         rows = [row for resource in cluster.status()["resources"] for row in resource["instances"]]
         return rows and all(row["state"] == "running" and row["health"] == "passing"
                             for row in rows)
-    cluster.wait_until(settled, UP_SECONDS, "the site runs")
+    cluster.wait_until(settled, UP_SECONDS, "the cluster runs")
 
 
 def percentile(values, share):
@@ -156,7 +156,7 @@ class Sections:
         self.failed = False
         self._options, self._lines = options, lines
         self._end = time.monotonic() + 60 * options.minutes
-        self._current, self._printed, self._print_lock = "the site", False, threading.Lock()
+        self._current, self._printed, self._print_lock = "the cluster", False, threading.Lock()
         self._timer = threading.Timer(60 * options.minutes, self._time_out)
         self._timer.daemon = True
         self._timer.start()

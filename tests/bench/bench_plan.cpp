@@ -1,9 +1,9 @@
-// What the leader pays to look at a site that is as it should be: make_desired once for each change
+// What the leader pays to look at a cluster that is as it should be: make_desired once for each change
 // of a resource, plan and status again and again.
 //
 //     build/bin/bench_plan [--benchmark_filter=plan]
 //
-// The site: 1,000 hosts, resources of 100 instances each, all running and healthy. A converged site
+// The cluster: 1,000 hosts, resources of 100 instances each, all running and healthy. A converged cluster
 // is the one that a leader looks at for most of its life.
 #include <benchmark/benchmark.h>
 
@@ -101,7 +101,7 @@ Observed running(const DesiredResource& desired, std::size_t which, HostId on) {
   return seen;
 }
 
-ClusterState converged_site(int instance_count) {
+ClusterState converged_cluster(int instance_count) {
   const auto type = shop_type();
   ClusterState cluster;
   cluster.now = now;
@@ -118,21 +118,21 @@ ClusterState converged_site(int instance_count) {
   const Plan nothing = plan(cluster);
   if (cluster.observed.size() != static_cast<std::size_t>(instance_count) ||
       !nothing.actions.empty() || !nothing.blocked.empty()) {
-    give_up("the site is not converged: " + std::to_string(nothing.actions.size()) + " actions, " +
+    give_up("the cluster is not converged: " + std::to_string(nothing.actions.size()) + " actions, " +
             std::to_string(nothing.blocked.size()) + " blocked");
   }
   return cluster;
 }
 
 void plan_converged(benchmark::State& state) {
-  const ClusterState cluster = converged_site(static_cast<int>(state.range(0)));
+  const ClusterState cluster = converged_cluster(static_cast<int>(state.range(0)));
   for (auto _ : state) benchmark::DoNotOptimize(plan(cluster));
   state.SetItemsProcessed(state.iterations() * state.range(0));
 }
 BENCHMARK(plan_converged)->Arg(1'000)->Arg(10'000)->Arg(100'000)->Unit(benchmark::kMillisecond);
 
 void status_converged(benchmark::State& state) {
-  const ClusterState cluster = converged_site(static_cast<int>(state.range(0)));
+  const ClusterState cluster = converged_cluster(static_cast<int>(state.range(0)));
   const Plan made = plan(cluster);
   for (auto _ : state) benchmark::DoNotOptimize(status(cluster, made));
   state.SetItemsProcessed(state.iterations() * state.range(0));
@@ -141,7 +141,7 @@ BENCHMARK(status_converged)->Arg(1'000)->Arg(10'000)->Arg(100'000)->Unit(benchma
 
 // Twenty hosts have come back empty. A leader that does this hears nobody meanwhile.
 void rebalance_uneven(benchmark::State& state) {
-  ClusterState cluster = converged_site(static_cast<int>(state.range(0)));
+  ClusterState cluster = converged_cluster(static_cast<int>(state.range(0)));
   for (Observed& seen : cluster.observed) {
     if (seen.host.value <= 20) seen.host.value += 20;
   }

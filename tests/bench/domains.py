@@ -1,4 +1,4 @@
-"""Domains as libvirt sees them on the hosts of a site, past any agent: when they start."""
+"""Domains as libvirt sees them on the hosts of a cluster, past any agent: when they start."""
 
 import concurrent.futures
 import threading
@@ -13,7 +13,7 @@ from bench_harness import PLAIN
 
 
 class StartWatcher:
-    """Counts libvirt's lifecycle events of every host of a site."""
+    """Counts libvirt's lifecycle events of every host of a cluster."""
 
     def __init__(self, cluster):
         self.connections = {}
@@ -83,7 +83,7 @@ def unmanaged_copy(cluster, host, text, prefix, image):
 
 
 class StartComparison:
-    """The same machines started in several ways, on one site."""
+    """The same machines started in several ways, on one cluster."""
 
     def __init__(self, cluster):
         self.cluster, self.watch = cluster, StartWatcher(cluster)

@@ -101,7 +101,7 @@ def web(result):
 
 
 def cluster(result):
-    """The simulated site."""
+    """The simulated cluster."""
     rows = [["messages sent / received",
              f"{result['sent_per_s']:,} / {result['received_per_s']:,}"],
             ["KiB sent / received",
@@ -125,7 +125,7 @@ def pauses(result):
              f"{row['seconds'] / 60:g} min", row["pauses"], f"{row['pauses_per_hour']:g}",
              f"{row['elections_per_hour']:g}"]
             for profile, rows in result.items() for name, row in rows.items()]
-    return table(["timings", "the site is", "watched for", "pauses", "an hour",
+    return table(["timings", "the cluster is", "watched for", "pauses", "an hour",
                   "elections an hour"], rows)
 
 

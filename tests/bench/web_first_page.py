@@ -125,7 +125,7 @@ def first_page(cluster, manifest):
 
 
 class Comparison:
-    """Both ways on one site. What is started by hand is what the agents started at first, which
+    """Both ways on one cluster. What is started by hand is what the agents started at first, which
     also warms up whatever both of them need.
     """
 

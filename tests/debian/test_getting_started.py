@@ -77,7 +77,7 @@ class Hosts:
             host.run("timeout", "30", "systemctl")
         else:
             host.power_cut()
-        # Who walks back to the keyboard needs longer than the site does to notice.
+        # Who walks back to the keyboard needs longer than the cluster does to notice.
         wait_until(lambda: (self.rows()[name]["state"] == "online") == host.powered, 30, what)
 
     def rows(self):

@@ -21,7 +21,7 @@ def test_it_installs_and_its_programs_run(system):
     for program in ("agentd", "agentctl", "cierzo-guard"):
         assert program in system.run(program, "--version")
     assert "web" in system.run("agentctl", "types")
-    assert "agentctl site init" in system.run("agentctl", "status", check=False)
+    assert "agentctl cluster init" in system.run("agentctl", "status", check=False)
     assert "cierzo" in text_of(system.root / "etc/group")
     assert (system.root / "var/lib/cierzo").stat().st_mode & 0o777 == 0o711
     assert "hosts:" in system.run("zcat", "/usr/share/man/man5/agentd.yaml.5.gz").replace(
@@ -57,7 +57,7 @@ def test_nothing_is_left_of_what_was_never_used(system):
 
 
 def used(system):
-    """A host that belongs to a site."""
+    """A host that belongs to a cluster."""
     system.install()
     for path in ("etc/cierzo/secret.key", "var/lib/cierzo/state.db"):
         (system.root / path).write_text("precious", encoding="utf-8")

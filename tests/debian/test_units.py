@@ -1,4 +1,4 @@
-"""What apt does to the units of a host that belongs to a site: systemd runs them."""
+"""What apt does to the units of a host that belongs to a cluster: systemd runs them."""
 
 import pytest
 
@@ -12,12 +12,12 @@ INSTALL = "dpkg -i /srv/cierzo.deb"
 
 @pytest.fixture(scope="module", name="host")
 def booted_host():
-    """A host with the package that is a site by itself."""
+    """A host with the package that is a cluster by itself."""
     created = Booted(enclosure.scratch() / "booted")
     (created.root / "srv/cierzo.deb").write_bytes(package().read_bytes())
     created.type(INSTALL)
-    assert states(created) == ["inactive", "inactive"], "there is no site yet"
-    output = created.type("agentctl site init --address 127.0.0.1")
+    assert states(created) == ["inactive", "inactive"], "there is no cluster yet"
+    output = created.type("agentctl cluster init --address 127.0.0.1")
     assert states(created) == ["active", "active"], output
     yield created
     created.close()

@@ -1,5 +1,5 @@
-// Recovering a site from one voter: when it is refused, what it leaves in the catalog, and what a
-// host does that is called into it. (rule 22) Whole sites:
+// Recovering a cluster from one voter: when it is refused, what it leaves in the catalog, and what a
+// host does that is called into it. (rule 22) Whole clusters:
 // tests/simulation/cluster/directed.cpp.
 #include <gtest/gtest.h>
 
@@ -26,7 +26,7 @@ std::vector<Member> voters(const std::set<std::uint32_t>& ids) {
   return members;
 }
 
-// With its state, of the site "former".
+// With its state, of the cluster "former".
 std::unique_ptr<Node> node(HostId self, const Members& members,
                            const std::map<std::string, std::string>& entries = {}) {
   Config config;
@@ -37,7 +37,7 @@ std::unique_ptr<Node> node(HostId self, const Members& members,
   config.boot = "boot";
   config.run = "run";
   Durable durable;
-  durable.record.site = "former";
+  durable.record.cluster = "former";
   durable.record.votes = true;
   durable.record.state_id = "state";
   durable.record.promised = {7, n1};
@@ -93,7 +93,7 @@ TEST(RecoveryTest, KeepsWitnessesAsSuchAndForgetsWhatWasSettledBefore) {
   EXPECT_LE(*first_term(one->local_view()), one->term());
 }
 
-// What is not in the recovered catalog may have been a host of the former site, and run anything;
+// What is not in the recovered catalog may have been a host of the former cluster, and run anything;
 // elsewhere nothing can be on a host that is new. (rules 14, 22)
 TEST(RecoveryTest, AHostThatIsAddedAfterwardsIsUnknownAndElsewhereEmpty) {
   const auto records_of_added = [](Node& leads, Time now, std::vector<Member> members) {
@@ -146,7 +146,7 @@ TEST(RecoveryTest, TheOthersAreCalledOftenAndToldTheMembers) {
   EXPECT_GE(texts, 2);
 }
 
-// Host 2 votes alone in the former site, of which host 1 was a host.
+// Host 2 votes alone in the former cluster, of which host 1 was a host.
 TEST(RecoveryTest, WhoIsCalledStaysStillAndItsTermsStayBelow) {
   std::vector<Member> members = voters({2});
   members.push_back(voters({1}).front());
@@ -164,7 +164,7 @@ TEST(RecoveryTest, WhoIsCalledStaysStillAndItsTermsStayBelow) {
   ASSERT_TRUE(called->leader()) << "nobody calls any more";
   EXPECT_LT(called->leader()->counter, 1'000'000U);
   (void)called->step(now, n1, {"new", call});
-  EXPECT_EQ(called->record().site, "former") << "no working leader is called away";
+  EXPECT_EQ(called->record().cluster, "former") << "no working leader is called away";
   EXPECT_TRUE(called->leader());
 }
 
@@ -172,11 +172,11 @@ TEST(RecoveryTest, WhoIsCalledJoinsWhenNobodyHasLedItForAPermit) {
   const auto called = node(n2, Members(voters({1, 2, 3})));
   const MembersNews call{{1'000'003, n1}, {}, {"older", "former"}};
   (void)called->step(started + 1s, n1, {"new", call});
-  EXPECT_EQ(called->record().site, "former");
+  EXPECT_EQ(called->record().cluster, "former");
   (void)called->step(started + 3s, n1, {"other", MembersNews{{1'000'003, n1}, {}, {"others"}}});
-  EXPECT_EQ(called->record().site, "former") << "that one was not made out of its site";
+  EXPECT_EQ(called->record().cluster, "former") << "that one was not made out of its cluster";
   (void)called->step(started + 3s, n1, {"new", call});
-  EXPECT_EQ(called->record().site, "new");
+  EXPECT_EQ(called->record().cluster, "new");
   EXPECT_FALSE(called->record().votes);
 }
 
@@ -210,7 +210,7 @@ TEST(BeatTest, TheNewestOfTheLeaderIsKnownAndItsAgeToTheLeaderAlone) {
   EXPECT_FALSE(leads->age_of({{own.counter - 1, n1}, now - 3s}, now)) << "of an earlier term";
 }
 
-// Node 1 is dead. What it sent last arrives just before the recovered site calls.
+// Node 1 is dead. What it sent last arrives just before the recovered cluster calls.
 TEST(RecoveryTest, AHeartbeatThatWasLongOnItsWayKeepsNobodyFromJoining) {
   const MembersNews call{{1'000'003, n3}, {}, {"former"}};
   const auto called_after = [&](Duration age, bool guarded) {
@@ -224,15 +224,15 @@ TEST(RecoveryTest, AHeartbeatThatWasLongOnItsWayKeepsNobodyFromJoining) {
       (void)host->step(now, n3, {"new", call});
       (void)host->tick(now);
     }
-    return host->record().site;
+    return host->record().cluster;
   };
   EXPECT_EQ(called_after(3s, true), "new") << "longer than a permit";
   EXPECT_EQ(called_after(1s, true), "former") << "its leader may well live";
   EXPECT_EQ(called_after(3s, false), "former") << "without a guard nobody can tell";
 }
 
-// Its leader, node 1, has restarted when the other site calls again; so has it itself.
-TEST(RecoveryTest, WhoIsCalledWhileLedIgnoresThatSiteForGood) {
+// Its leader, node 1, has restarted when the other cluster calls again; so has it itself.
+TEST(RecoveryTest, WhoIsCalledWhileLedIgnoresThatClusterForGood) {
   const Members members(voters({1, 2, 3}));
   auto led = node(n2, members);
   Time now = later;
@@ -263,10 +263,10 @@ TEST(RecoveryTest, WhoIsCalledWhileLedIgnoresThatSiteForGood) {
     (void)led->tick(now);
     stood = stood || led->role() == Role::candidate;
   }
-  EXPECT_EQ(led->record().site, "former");
+  EXPECT_EQ(led->record().cluster, "former");
   EXPECT_TRUE(stood) << "nor does it stay still";
   (void)led->step(now, n3, {"newer", MembersNews{{2'000'003, n3}, {}, {"former", "new"}}});
-  EXPECT_EQ(led->record().site, "newer") << "that one it did not hear while it was led";
+  EXPECT_EQ(led->record().cluster, "newer") << "that one it did not hear while it was led";
 }
 
 }  // namespace

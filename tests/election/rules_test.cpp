@@ -212,8 +212,8 @@ TEST_F(HostLeaseLedgerTest, AMarkThatCannotBeReadProvesNothing) {
   EXPECT_EQ(decode_fencing_record(encode(added)), added);
 }
 
-// Rule 22: after a recovery others may lead it, in the site that it has not left.
-TEST_F(HostLeaseLedgerTest, AHostThatHasNotJoinedTheRecoveredSiteIsUnknownHoweverLong) {
+// Rule 22: after a recovery others may lead it, in the cluster that it has not left.
+TEST_F(HostLeaseLedgerTest, AHostThatHasNotJoinedTheRecoveredClusterIsUnknownHoweverLong) {
   HostRecords host_records{term, true, std::nullopt, true};
   EXPECT_EQ(status(500s, host_records).liveness, Liveness::unreachable);
   EXPECT_TRUE(status(500s, host_records).unjoined);
@@ -224,7 +224,7 @@ TEST_F(HostLeaseLedgerTest, AHostThatHasNotJoinedTheRecoveredSiteIsUnknownHoweve
   EXPECT_TRUE(hear(510s, 7, "b"));
   EXPECT_EQ(status(510s, host_records).liveness, Liveness::online);
   EXPECT_FALSE(status(510s, host_records).unjoined);
-  EXPECT_EQ(status(520s, host_records).liveness, Liveness::lost) << "as any host of the site";
+  EXPECT_EQ(status(520s, host_records).liveness, Liveness::lost) << "as any host of the cluster";
 }
 
 // Rule 14: 102 s + 50 ms of the guard + 5 s until it kills + 1 s to die, each by the slowest clock.

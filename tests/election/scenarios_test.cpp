@@ -1,8 +1,8 @@
-// The stories of tests/election/scenarios: simulated sites, told as commands and what the hosts
+// The stories of tests/election/scenarios: simulated clusters, told as commands and what the hosts
 // log.
 //
-//   site voters=3 [others=1] [spares=1] [timing=fast]   all hosts are started; node1, node2, ...;
-//                                            spares are machines that the site's file does not name
+//   cluster voters=3 [others=1] [spares=1] [timing=fast]   all hosts are started; node1, node2, ...;
+//                                            spares are machines that the cluster's file does not name
 //   run 5s                                   prints what happens meanwhile, with the time since the
 //   start kill|start|power-off|boot|pause|resume|release|lose-disk|hold|isolate|deaf|mute NODE
 //   restart NODE after=5ms                   of the agent
@@ -32,8 +32,8 @@ using namespace std::chrono_literals;
 class Story {
  public:
   std::string operator()(const test::Command& command) {
-    if (command.verb == "site") return site(command);
-    if (!world_) throw std::runtime_error("the first command is site");
+    if (command.verb == "cluster") return cluster(command);
+    if (!world_) throw std::runtime_error("the first command is cluster");
     if (command.verb == "run") return run(length(command.words.at(0)));
     if (command.verb == "status") return status();
     if (command.verb == "mend") return world_->heal_all(), taken();
@@ -51,7 +51,7 @@ class Story {
   const Checker& checker() const { return world_->checker; }
 
  private:
-  std::string site(const test::Command& command) {
+  std::string cluster(const test::Command& command) {
     Options options;
     options.timing = command.option("timing") == "fast" ? fast_timing() : default_timing();
     const auto voters = static_cast<std::uint32_t>(std::stoul(command.option("voters", "3")));

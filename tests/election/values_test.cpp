@@ -80,14 +80,14 @@ TEST(CatalogTest, AWholeDeltaReplacesAndAnotherChanges) {
 
 TEST(DurableTest, WhatIsNotPersistedStays) {
   Durable durable;
-  durable.record.site = "s";
+  durable.record.cluster = "s";
   durable.catalog.entries["a"] = "1";
   Persist persist;
   EXPECT_TRUE(persist.empty());
   persist.record = Record{};
-  persist.record->site = "t";
+  persist.record->cluster = "t";
   apply(durable, persist);
-  EXPECT_EQ(durable.record.site, "t");
+  EXPECT_EQ(durable.record.cluster, "t");
   EXPECT_EQ(durable.catalog.entries.at("a"), "1");
 }
 

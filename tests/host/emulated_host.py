@@ -13,7 +13,7 @@ import time
 from harness import enclosure
 from harness.waiting import wait_until
 
-# A route out is what `agentctl site init` finds its address by; nothing of it leads anywhere.
+# A route out is what `agentctl cluster init` finds its address by; nothing of it leads anywhere.
 NETWORK = "user,id=lan,restrict=on,net=10.0.2.0/24,host=10.0.2.2"
 
 # Without what takes long under emulation. The clock must be told its rate: measured on a busy machine

@@ -18,9 +18,9 @@ TIMEOUT = 1200
 # As docs/howto.md has it, "On one machine"; and times that an emulated host can keep.
 INIT_CLUSTER = """
 virsh net-autostart default && virsh net-start default
-agentctl site init --no-start --bridge virbr0 --network 192.168.122.0/24 --gateway 192.168.122.1
+agentctl cluster init --no-start --bridge virbr0 --network 192.168.122.0/24 --gateway 192.168.122.1
 echo 'timing: {heartbeat: 500ms, leader_lease: 5s, host_lease: 20s}' >>/etc/cierzo/agentd.yaml
-agentctl site init
+agentctl cluster init
 """
 
 
@@ -72,7 +72,7 @@ def booted_host():
     host.process.wait()
 
 
-def test_the_package_waits_for_a_site(host):
+def test_the_package_waits_for_a_cluster(host):
     host.type("tar -xf /dev/vdb -C /srv")
     host.type("DEBIAN_FRONTEND=noninteractive apt-get install -y /srv/cierzo_*.deb")
     host.type("cp -r /srv/images/. /var/lib/cierzo/images/")
@@ -81,7 +81,7 @@ def test_the_package_waits_for_a_site(host):
     assert host.type("systemctl --failed --no-legend") == ""
 
 
-def test_systemd_starts_a_site(host):
+def test_systemd_starts_a_cluster(host):
     host.type(INIT_CLUSTER)
     assert host.type("systemctl is-active agentd cierzo-guard").split() == ["active"] * 2
     wait_until(lambda: "leader: node1" in host.shell("agentctl status")[1], TIMEOUT, "it leads",

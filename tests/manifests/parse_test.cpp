@@ -106,7 +106,7 @@ TEST(Parse, CostlyTextsAreAnsweredSoon) {
 TEST(Parse, ALargeManifestIsReadWhole) {
   std::string puppet = "$pool = ['node1', 'node2']\n";
   for (int i = 0; i < 5000; ++i) {
-    puppet += "web { 'site" + std::to_string(i) + "': ensure => running, pool => $pool }\n";
+    puppet += "web { 'cluster" + std::to_string(i) + "': ensure => running, pool => $pool }\n";
   }
   const Parsed parsed = parse(puppet, "a.pp");
   EXPECT_TRUE(parsed.ok());

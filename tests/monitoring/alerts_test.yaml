@@ -1,4 +1,4 @@
-# What happens to a site of three, and which alerts come of it: promtool test rules.
+# What happens to a cluster of three, and which alerts come of it: promtool test rules.
 rule_files: [../../docs/monitoring/alerts.yaml]
 evaluation_interval: 10s
 tests:
@@ -49,7 +49,7 @@ tests:
         exp_alerts:
           - exp_labels: {severity: critical}
             exp_annotations:
-              summary: Nobody leads the site
+              summary: Nobody leads the cluster
               description: >-
                 Nothing is changed, repaired or replaced until a majority of the voters answers. Who is missing:
                 agentctl hosts

@@ -1,4 +1,4 @@
-"""The page in a browser, while things happen to the site: it shows them, without being loaded again.
+"""The page in a browser, while things happen to the cluster: it shows them, without being loaded again.
 
 Each story leaves a picture in build/monitoring/, for whoever changes the page.
 """

@@ -65,7 +65,7 @@ def test_prometheus_scrapes_every_agent(cluster, prometheus):
     cluster.wait_until(lambda: value("sum(up)") == [3], 60, "three agents are up")
     cluster.wait_until(lambda: value("sum(cierzo_leader)") == [1], 30, "one of them leads")
     running = 'cierzo_instances{type="bare",role="node",state="running"}'
-    cluster.wait_until(lambda: value(running), 30, "and tells of the site")
+    cluster.wait_until(lambda: value(running), 30, "and tells of the cluster")
     groups = json.loads(get(prometheus, "/api/v1/rules"))["data"]["groups"]
     rules = [rule for group in groups for rule in group["rules"]]
     assert len(rules) > 5

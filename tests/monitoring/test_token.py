@@ -46,14 +46,14 @@ def agent_files(tmp_path):
     return write
 
 
-def test_an_agent_does_not_start_that_would_show_the_site_to_everybody(files):
+def test_an_agent_does_not_start_that_would_show_the_cluster_to_everybody(files):
     done = subprocess.run([BUILD / "bin" / "agentd", "--config", files("")], timeout=30,
                           capture_output=True, text=True, check=False)
     assert done.returncode != 0
     assert "set http.certificate, http.key and http.tokens" in done.stderr
 
 
-def test_the_page_asks_for_a_token_and_then_shows_the_site(files, tmp_path):
+def test_the_page_asks_for_a_token_and_then_shows_the_cluster(files, tmp_path):
     file = files(f", tokens: {tmp_path}/tokens")
     with open(tmp_path / "log", "wb") as log:
         agent = subprocess.Popen([BUILD / "bin" / "agentd", "--config", file], stdout=log, stderr=log)
@@ -68,7 +68,7 @@ def test_the_page_asks_for_a_token_and_then_shows_the_site(files, tmp_path):
         wait_until(lambda: headline.text == "That token is not known", 20, "it knows who may")
         token.clear()
         token.send_keys(SECRET + "\n")
-        wait_until(lambda: headline.text.startswith("All is well"), 30, "it shows the site")
+        wait_until(lambda: headline.text.startswith("All is well"), 30, "it shows the cluster")
         assert not token.is_displayed()
         assert SECRET not in (tmp_path / "log").read_text(encoding="utf-8")
     finally:

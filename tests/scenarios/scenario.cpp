@@ -95,8 +95,8 @@ ClusterOptions options_of(const test::Command& command) {
 }  // namespace
 
 std::string Scenario::operator()(const test::Command& command) {
-  if (command.verb == "site") return begin(command);
-  if (!site_) throw std::runtime_error("the first command is site");
+  if (command.verb == "cluster") return begin(command);
+  if (!cluster_) throw std::runtime_error("the first command is cluster");
   std::string printed = do_command(command);
   everything_ += printed;
   return printed;
@@ -104,7 +104,7 @@ std::string Scenario::operator()(const test::Command& command) {
 
 std::string Scenario::do_command(const test::Command& command) {
   if (command.verb == "run") {
-    site_->run_for(length(command.words.at(0)));
+    cluster_->run_for(length(command.words.at(0)));
     return taken();
   }
   if (command.verb == "settle") {
@@ -115,7 +115,7 @@ std::string Scenario::do_command(const test::Command& command) {
   if (command.verb == "script") return script(command);
   if (command.verb == "take-name" || command.verb == "free-name") {
     const InstanceName name{command.words.at(1)};
-    site_->provider(host(command.words.at(0))).set_name_taken(name, command.verb == "take-name");
+    cluster_->provider(host(command.words.at(0))).set_name_taken(name, command.verb == "take-name");
     return taken();
   }
   if (command.verb == "images") {
@@ -124,39 +124,39 @@ std::string Scenario::do_command(const test::Command& command) {
     for (std::string name; std::getline(names, name, ',');) {
       images[name] = command.option("content", "1");
     }
-    site_->provider(host(command.words.at(0))).image_store().set(images);
+    cluster_->provider(host(command.words.at(0))).image_store().set(images);
     return taken();
   }
   if (command.verb == "corrupt-images" || command.verb == "repair-images") {
     const bool spoilt = command.verb == "corrupt-images";
-    site_->provider(host(command.words.at(0))).image_store().set_corrupt(spoilt);
+    cluster_->provider(host(command.words.at(0))).image_store().set_corrupt(spoilt);
     return taken();
   }
   if (command.verb == "ignore-power-button") {
-    for (std::uint32_t id = 1; id <= site_->hosts(); ++id) {
-      site_->provider(HostId{id}).set_ignores_shutdown({command.words.at(0)}, true);
+    for (std::uint32_t id = 1; id <= cluster_->hosts(); ++id) {
+      cluster_->provider(HostId{id}).set_ignores_shutdown({command.words.at(0)}, true);
     }
     return taken();
   }
   if (command.verb == "fail-disk" || command.verb == "repair-disk") {
-    for (std::uint32_t id = 1; id <= site_->hosts(); ++id) {
-      site_->provider(HostId{id})
+    for (std::uint32_t id = 1; id <= cluster_->hosts(); ++id) {
+      cluster_->provider(HostId{id})
           .set_disk_fails({command.words.at(0)}, command.verb == "fail-disk");
     }
     return taken();
   }
   if (command.verb == "storage") {
-    site_->provider(host(command.words.at(0)))
+    cluster_->provider(host(command.words.at(0)))
         .set_storage(command.words.at(1), command.option("is"));
     return taken();
   }
   if (command.verb == "free-space") {
-    site_->provider(host(command.words.at(0)))
+    cluster_->provider(host(command.words.at(0)))
         .set_free_space(std::stoull(command.words.at(1)) << 30);
     return taken();
   }
   if (command.verb == "fail-calls") {
-    site_->provider(host(command.words.at(0)))
+    cluster_->provider(host(command.words.at(0)))
         .fail_next(command.words.at(1), {FailureKind::not_found, "it fails"},
                    static_cast<int>(number(command, "times", "1")));
     return taken();
@@ -165,7 +165,7 @@ std::string Scenario::do_command(const test::Command& command) {
   return befall(command);
 }
 
-// ---- The site, and time
+// ---- The cluster, and time
 
 std::string Scenario::manifest(const std::string& name) const {
   if (stateful_) return file(name);
@@ -177,40 +177,40 @@ std::string Scenario::begin(const test::Command& command) {
   stateful_ = command.option("stateful") != "no";
   ClusterOptions options = options_of(command);
   options.on_event = [this](Time now, const Event& event) { told(now, event); };
-  site_ = std::make_unique<Simulator>(std::move(options));
+  cluster_ = std::make_unique<Simulator>(std::move(options));
   if (const std::string small = command.option("small"); !small.empty()) {
-    site_->provider(host(small)).add_foreign_vm(1ULL << 40, 0);
+    cluster_->provider(host(small)).add_foreign_vm(1ULL << 40, 0);
   }
-  if (!site_->run_until([this] { return site_->leader().has_value(); }, 20s)) {
+  if (!cluster_->run_until([this] { return cluster_->leader().has_value(); }, 20s)) {
     return "nobody leads\n";
   }
   // What heads of the type `farm` say of themselves.
-  for (std::uint32_t id = 1; id <= site_->hosts(); ++id) {
-    site_->provider(HostId{id})
+  for (std::uint32_t id = 1; id <= cluster_->hosts(); ++id) {
+    cluster_->provider(HostId{id})
         .set_script({}, ScriptPurpose::Kind::start, {"head"}, {0, "url=http://head/\nticket=t"});
   }
   std::istringstream resources(command.option("resources"));
   for (std::string name; std::getline(resources, name, ',');) {
     const std::string answer =
-        answer_of(site_->apply(HostId{1}, manifest(name + ".yaml")), "apply");
+        answer_of(cluster_->apply(HostId{1}, manifest(name + ".yaml")), "apply");
     if (answer.find("created") == answer.npos) return answer;
   }
   const std::string settled = settle(settle_limit);
-  site_->run_for(notice);  // For what is told of it.
+  cluster_->run_for(notice);  // For what is told of it.
   log_.clear();
-  began_ = site_->now();
-  const std::string leads = "node" + std::to_string(site_->leader().value_or(HostId{}).value);
+  began_ = cluster_->now();
+  const std::string leads = "node" + std::to_string(cluster_->leader().value_or(HostId{}).value);
   if (settled.find("settled") == settled.npos) return settled;
   return leads + " leads\n" + (resources.str().empty() ? "" : look());
 }
 
 std::string Scenario::settle(Duration limit) {
-  const Time began = site_->now();
-  site_->run_for(notice);
-  const bool well = site_->run_until([this] { return site_->open_plan().empty(); }, limit - notice);
-  const std::string took = in_seconds(site_->now() - began);
+  const Time began = cluster_->now();
+  cluster_->run_for(notice);
+  const bool well = cluster_->run_until([this] { return cluster_->open_plan().empty(); }, limit - notice);
+  const std::string took = in_seconds(cluster_->now() - began);
   return taken() + (well ? "settled after " + took + "\n"
-                         : "not settled after " + took + ": " + site_->open_plan() + "\n");
+                         : "not settled after " + took + ": " + cluster_->open_plan() + "\n");
 }
 
 // Who leads is told by everybody: once is enough.
@@ -297,7 +297,7 @@ std::string Scenario::befall(const test::Command& command) {
   };
   const auto found = faults.find(command.verb);
   if (found == faults.end()) throw std::runtime_error("unknown command: " + command.text);
-  site_->befall(found->second());
+  cluster_->befall(found->second());
   return taken();
 }
 
@@ -312,12 +312,12 @@ std::string Scenario::script(const test::Command& command) {
   if (command.words.at(0) == "fails") result.exit_code = 1;
   if (command.words.at(0) == "hangs") result.takes = 24h;
   if (command.words.at(0) != "works" && command.words.at(1) == "check") {
-    site_->checker().may_be_replaced({command.option("in")});
+    cluster_->checker().may_be_replaced({command.option("in")});
   }
   result.output = command.option("output");
   for (char& c : result.output) c = c == '_' ? ' ' : c;
-  for (std::uint32_t id = 1; id <= site_->hosts(); ++id) {
-    site_->provider(HostId{id})
+  for (std::uint32_t id = 1; id <= cluster_->hosts(); ++id) {
+    cluster_->provider(HostId{id})
         .set_script({command.option("in")}, kinds.at(command.words.at(1)), {command.words.at(2)},
                     result);
   }
@@ -326,11 +326,11 @@ std::string Scenario::script(const test::Command& command) {
 
 std::string Scenario::look() const {
   std::string text;
-  for (std::uint32_t id = 1; id <= site_->hosts(); ++id) {
+  for (std::uint32_t id = 1; id <= cluster_->hosts(); ++id) {
     std::string line = "  node" + std::to_string(id) + ":";
-    if (!site_->is_up(HostId{id})) line += " has no power;";
-    auto disks = site_->hypervisor(HostId{id}).overlays();
-    for (const auto& [name, copy] : site_->hypervisor(HostId{id}).vms()) {
+    if (!cluster_->is_up(HostId{id})) line += " has no power;";
+    auto disks = cluster_->hypervisor(HostId{id}).overlays();
+    for (const auto& [name, copy] : cluster_->hypervisor(HostId{id}).vms()) {
       line += " " + name.value + (copy.runs ? "" : " (paused)");
       disks.erase(name);
     }
@@ -351,14 +351,14 @@ std::string Scenario::never_says(const std::string& text) const {
 
 HostId Scenario::asked(const test::Command& command) const {
   if (const std::string at = command.option("at"); !at.empty()) return host(at);
-  for (std::uint32_t id = 1; id <= site_->hosts(); ++id) {
-    if (site_->agent(HostId{id}) != nullptr) return HostId{id};
+  for (std::uint32_t id = 1; id <= cluster_->hosts(); ++id) {
+    if (cluster_->agent(HostId{id}) != nullptr) return HostId{id};
   }
   throw std::runtime_error("no agent runs");
 }
 
 std::string Scenario::answer_of(const Simulator::Reply& reply, const std::string& subcommand) {
-  const bool answered = site_->run_until([&] { return reply->has_value(); }, answer_limit);
+  const bool answered = cluster_->run_until([&] { return reply->has_value(); }, answer_limit);
   const std::string log = taken();
   if (!answered) return log + "  " + subcommand + " failed: no answer\n";
   const api::ApiResponse& answer = **reply;
@@ -400,9 +400,9 @@ std::string Scenario::in_words(const std::string& subcommand, const std::string&
 // Returns the spec digest of every instance that the leader's catalog declares.
 std::map<InstanceName, std::string> Scenario::declared_specs() const {
   std::map<InstanceName, std::string> specs;
-  const auto leader = site_->leader();
+  const auto leader = cluster_->leader();
   if (!leader) return specs;
-  for (const auto& [name, desired] : site_->agent(*leader)->leader()->desired().resources()) {
+  for (const auto& [name, desired] : cluster_->agent(*leader)->leader()->desired().resources()) {
     if (desired.resource->ensure == Ensure::absent) continue;
     for (const Instance& one : desired.instances) specs[one.name] = one.spec_digest;
   }
@@ -413,7 +413,7 @@ std::map<InstanceName, std::string> Scenario::declared_specs() const {
 void Scenario::expect_starts(const std::map<InstanceName, std::string>& before) {
   for (const auto& [name, spec] : declared_specs()) {
     const auto old = before.find(name);
-    if (old != before.end() && old->second != spec) site_->checker().may_be_replaced(name);
+    if (old != before.end() && old->second != spec) cluster_->checker().may_be_replaced(name);
   }
 }
 
@@ -423,20 +423,20 @@ std::string Scenario::agentctl(const test::Command& command) {
   const auto name = [&] { return "/v1/resources/" + command.words.at(1); };
   if (subcommand == "apply") {
     const auto before = declared_specs();
-    const Simulator::Reply reply = site_->apply(at, manifest(command.words.at(1)));
+    const Simulator::Reply reply = cluster_->apply(at, manifest(command.words.at(1)));
     std::string text = answer_of(reply, subcommand);
     expect_starts(before);
     return text;
   }
   if (subcommand == "stop" || subcommand == "start") {
-    return answer_of(site_->request(at, "POST", name() + "/" + subcommand), subcommand);
+    return answer_of(cluster_->request(at, "POST", name() + "/" + subcommand), subcommand);
   }
   if (subcommand == "scale") {
     api::ScaleRequest scaled;
     for (const auto& [role, number] : command.options) {
       if (role != "at") (*scaled.mutable_roles())[role] = std::stoi(number);
     }
-    return answer_of(site_->scale(at, command.words.at(1), scaled), subcommand);
+    return answer_of(cluster_->scale(at, command.words.at(1), scaled), subcommand);
   }
   if (subcommand == "drain" || subcommand == "undrain") {
     api::DrainRequest wanted;
@@ -444,16 +444,16 @@ std::string Scenario::agentctl(const test::Command& command) {
     wanted.set_undo(subcommand == "undrain");
     wanted.set_keep_disks(command.option("keep-disks") == "yes");
     wanted.set_dry_run(command.option("dry-run") == "yes");
-    for (const auto& [running, copy] : site_->hypervisor(host(command.words.at(1))).vms()) {
-      if (!wanted.undo() && !wanted.dry_run()) site_->checker().may_be_replaced(running);
+    for (const auto& [running, copy] : cluster_->hypervisor(host(command.words.at(1))).vms()) {
+      if (!wanted.undo() && !wanted.dry_run()) cluster_->checker().may_be_replaced(running);
     }
-    return answer_of(site_->request(at, "POST", "/v1/hosts/drain", api::to_json(wanted)), "drain");
+    return answer_of(cluster_->request(at, "POST", "/v1/hosts/drain", api::to_json(wanted)), "drain");
   }
   if (subcommand == "rebalance") {
     api::RebalanceRequest wanted;
     wanted.set_instance(command.option("begin"));
-    if (!wanted.begin().empty()) site_->checker().may_be_replaced({wanted.begin()});
-    return answer_of(site_->request(at, "POST", "/v1/rebalance", api::to_json(wanted)), subcommand);
+    if (!wanted.begin().empty()) cluster_->checker().may_be_replaced({wanted.begin()});
+    return answer_of(cluster_->request(at, "POST", "/v1/rebalance", api::to_json(wanted)), subcommand);
   }
   if (subcommand == "maintenance") {
     api::MaintenanceRequest wanted;
@@ -462,13 +462,13 @@ std::string Scenario::agentctl(const test::Command& command) {
     const Duration time = length(command.option("for", "0s"));
     wanted.set_seconds(
         static_cast<double>(std::chrono::duration_cast<std::chrono::seconds>(time).count()));
-    return answer_of(site_->request(at, "POST", "/v1/maintenance", api::to_json(wanted)),
+    return answer_of(cluster_->request(at, "POST", "/v1/maintenance", api::to_json(wanted)),
                      subcommand);
   }
   if (subcommand == "leader") {  // leader handover [HOST]
     api::HandOverRequest wanted;
     if (command.words.size() > 2) wanted.set_host(command.words.at(2));
-    return answer_of(site_->request(at, "POST", "/v1/leader/handover", api::to_json(wanted)),
+    return answer_of(cluster_->request(at, "POST", "/v1/leader/handover", api::to_json(wanted)),
                      subcommand);
   }
   if (subcommand == "retry") {
@@ -477,24 +477,24 @@ std::string Scenario::agentctl(const test::Command& command) {
     api::RetryRequest reset;
     if (slash != what.npos) reset.set_instance(what.substr(slash + 1));
     const std::string target = "/v1/resources/" + what.substr(0, slash) + "/retry";
-    return answer_of(site_->request(at, "POST", target, api::to_json(reset)), subcommand);
+    return answer_of(cluster_->request(at, "POST", target, api::to_json(reset)), subcommand);
   }
-  if (subcommand == "delete") return answer_of(site_->request(at, "DELETE", name()), subcommand);
+  if (subcommand == "delete") return answer_of(cluster_->request(at, "DELETE", name()), subcommand);
   if (subcommand == "plan" && command.words.size() > 1) {
-    return answer_of(site_->apply(at, manifest(command.words.at(1)), "/v1/plan"), subcommand);
+    return answer_of(cluster_->apply(at, manifest(command.words.at(1)), "/v1/plan"), subcommand);
   }
   if (subcommand == "plan") {
-    return answer_of(site_->request(at, "POST", "/v1/plan", api::to_json(api::ApplyRequest{})),
+    return answer_of(cluster_->request(at, "POST", "/v1/plan", api::to_json(api::ApplyRequest{})),
                      subcommand);
   }
   if (subcommand == "status" || subcommand == "hosts" || subcommand == "images") {
-    return answer_of(site_->request(at, "GET", "/v1/" + subcommand), subcommand);
+    return answer_of(cluster_->request(at, "GET", "/v1/" + subcommand), subcommand);
   }
   if (subcommand == "confirm-lost") {
     const std::vector<std::string> hosts(command.words.begin() + 1, command.words.end());
     api::ConfirmRequest confirmed;
     api::append(*confirmed.mutable_hosts(), hosts);
-    return answer_of(site_->request(at, "POST", "/v1/confirm-lost", api::to_json(confirmed)),
+    return answer_of(cluster_->request(at, "POST", "/v1/confirm-lost", api::to_json(confirmed)),
                      subcommand);
   }
   if (subcommand == "host") return host_change(command);
@@ -507,14 +507,14 @@ std::string Scenario::agentctl(const test::Command& command) {
       setting.set_key(key);
       setting.set_value(value);
     }
-    return answer_of(site_->request(at, "POST", "/v1/site/timing", api::to_json(wanted)),
+    return answer_of(cluster_->request(at, "POST", "/v1/site/timing", api::to_json(wanted)),
                      subcommand);
   }
   if (subcommand == "recover") {
     api::RecoverRequest request;
     std::istringstream lost(command.option("lost"));
     for (std::string one; std::getline(lost, one, ',');) request.add_lost(one);
-    return answer_of(site_->request(at, "POST", "/v1/site/recover", api::to_json(request)),
+    return answer_of(cluster_->request(at, "POST", "/v1/cluster/recover", api::to_json(request)),
                      subcommand);
   }
   throw std::runtime_error("unknown command: " + command.text);
@@ -523,9 +523,9 @@ std::string Scenario::agentctl(const test::Command& command) {
 // agentctl disk list, disk restore|purge|abandon INSTANCE: of its newest retained disk
 std::string Scenario::disk(const test::Command& command) {
   const std::string& what = command.words.at(1);
-  const Simulator::Reply listed = site_->request(asked(command), "GET", "/v1/disks");
+  const Simulator::Reply listed = cluster_->request(asked(command), "GET", "/v1/disks");
   if (what == "list") return answer_of(listed, "disk list");
-  site_->run_until([&] { return listed->has_value(); }, answer_limit);
+  cluster_->run_until([&] { return listed->has_value(); }, answer_limit);
   const auto view = std::get<api::DisksView>(api::from_json<api::DisksView>(listed->value().body));
   api::DiskRequest request;
   request.set_instance(command.words.at(2));
@@ -533,7 +533,7 @@ std::string Scenario::disk(const test::Command& command) {
     if (row.instance() == request.instance() && request.id().empty()) request.set_id(row.id());
   }
   return answer_of(
-      site_->request(asked(command), "POST", "/v1/disks/" + what, api::to_json(request)),
+      cluster_->request(asked(command), "POST", "/v1/disks/" + what, api::to_json(request)),
       "disk " + what);
 }
 
@@ -544,7 +544,7 @@ std::string Scenario::host_change(const test::Command& command) {
   change.set_name(command.words.at(2));
   change.set_voter(command.option("voter"));
   change.set_witness(command.option("witness") == "yes");
-  return answer_of(site_->request(asked(command), "POST", "/v1/hosts/change", api::to_json(change)),
+  return answer_of(cluster_->request(asked(command), "POST", "/v1/hosts/change", api::to_json(change)),
                    "host");
 }
 

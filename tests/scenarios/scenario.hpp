@@ -1,4 +1,4 @@
-// One scenario: a simulated site of production agents, told as commands and what the site says.
+// One scenario: a simulated cluster of production agents, told as commands and what the cluster says.
 // README.md of this folder has the commands.
 #pragma once
 #include <map>
@@ -13,12 +13,12 @@ namespace cierzo::simulation {
 
 class Scenario {
  public:
-  // What the command prints: first what the site said meanwhile. Throws std::runtime_error where
+  // What the command prints: first what the cluster said meanwhile. Throws std::runtime_error where
   // the command is not understood.
   std::string operator()(const test::Command& command);
 
   // The invariants that were broken, S1 to S4 among them; null before the first command.
-  [[nodiscard]] Simulator* site() { return site_.get(); }
+  [[nodiscard]] Simulator* cluster() { return cluster_.get(); }
 
  private:
   std::string begin(const test::Command& command);
@@ -44,7 +44,7 @@ class Scenario {
   [[nodiscard]] HostId host(const std::string& name) const;
   [[nodiscard]] HostId asked(const test::Command& command) const;
 
-  std::unique_ptr<Simulator> site_;
+  std::unique_ptr<Simulator> cluster_;
   bool stateful_ = true;
   Time began_{};
   std::string log_;         // Since it was printed last.

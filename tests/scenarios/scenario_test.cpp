@@ -1,4 +1,4 @@
-// The stories of tests/scenarios, each a test: what the site says is compared line by line, and the
+// The stories of tests/scenarios, each a test: what the cluster says is compared line by line, and the
 // checkers of the simulation look on.
 #include <gtest/gtest.h>
 
@@ -16,9 +16,9 @@ class Scenarios : public testing::TestWithParam<std::filesystem::path> {
 TEST_P(Scenarios, ReadAsWritten) {
   Scenario scenario;
   test::run_transcript(GetParam(), [&](const test::Command& command) { return scenario(command); });
-  ASSERT_NE(scenario.site(), nullptr);
-  EXPECT_EQ(scenario.site()->checker().failures(), std::vector<std::string>{});
-  EXPECT_EQ(scenario.site()->checker().started_too_often(), "");
+  ASSERT_NE(scenario.cluster(), nullptr);
+  EXPECT_EQ(scenario.cluster()->checker().failures(), std::vector<std::string>{});
+  EXPECT_EQ(scenario.cluster()->checker().started_too_often(), "");
 }
 
 INSTANTIATE_TEST_SUITE_P(Simulator, Scenarios,

@@ -1,7 +1,7 @@
 """The thesis' acceptance run, the same for each of its types (test_thesis_*.py): the five scenarios
 that it has for all of them, and every daemon killed, and what watches it.
 
-Numbers are the thesis' own. One site lives through them in this order: the manifest as it stands,
+Numbers are the thesis' own. One cluster lives through them in this order: the manifest as it stands,
 applied outside its pool (4), machines powered off (1, 2); then with all hosts in its pool, applied
 at one of them (5), on two of which and more each daemon is killed; the leader's host without power
 (3); and what watches the daemons is killed.
@@ -58,7 +58,7 @@ class Table:
 
 
 class Deployment:
-    """A site and the one resource of it that a scenario is about.
+    """A cluster and the one resource of it that a scenario is about.
 
     `serves(day)` is true when the whole service answers as its users see it. `victims` are two of
     its machines whose loss a user notices. `daemons`: (machine, daemon) as `pids` takes them.

@@ -11,7 +11,7 @@ SECONDS = 600  # An emulated guest that was reset was seen to boot for 232 s, on
 
 
 class Deployment:
-    """The resource `name` of a site whose agents run. `rows` are figures, shown at the end."""
+    """The resource `name` of a cluster whose agents run. `rows` are figures, shown at the end."""
 
     def __init__(self, cluster, directory, name):
         self.cluster, self.directory, self.name, self.rows = cluster, directory, name, []

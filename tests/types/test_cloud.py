@@ -1,6 +1,6 @@
 """An ordinary cloud image as a guest: `network: cloud-init` with a real cloud-init, run by agents.
 
-The image has no guest agent and no trace of the site in it. All is told by the seed.
+The image has no guest agent and no trace of the cluster in it. All is told by the seed.
 """
 
 import json

@@ -1,6 +1,6 @@
-"""The web type with nginx and MariaDB, run by agents: what visitors of the site see.
+"""The web type with nginx and MariaDB, run by agents: what visitors of the cluster see.
 
-One site lives through the tests in their order. Visitors are there all the time that something is
+One cluster lives through the tests in their order. Visitors are there all the time that something is
 killed, and every visit that failed is counted. The figures are printed at the end.
 """
 
@@ -47,7 +47,7 @@ def visit(lines):
 
 
 class Shop(Deployment):
-    """The site `shop`."""
+    """The cluster `shop`."""
 
     def declare(self, servers):
         self.apply(MANIFEST.format(servers=servers))
@@ -59,7 +59,7 @@ class Shop(Deployment):
 
 @pytest.fixture(scope="module")
 def shop(cluster, tmp_path_factory, request):
-    """The site, applied and served; its figures are shown at the end."""
+    """The cluster, applied and served; its figures are shown at the end."""
     created = Shop(cluster, tmp_path_factory.mktemp("shop"), "shop")
     cluster.start_agents()
     since = time.monotonic()

@@ -22,14 +22,14 @@
 namespace cierzo {
 namespace {
 
-// Addresses that no guest of this site can have, each with its place.
-void check_addresses(const Resource& resource, const Places& places, const ClusterAddresses& site,
+// Addresses that no guest of this cluster can have, each with its place.
+void check_addresses(const Resource& resource, const Places& places, const ClusterAddresses& cluster_addresses,
                      std::vector<std::string>& errors) {
   if (resource.ensure == Ensure::absent) return;
   for (const auto& [role, slots] : resource.slots) {
     std::string said;  // of a range, or of one entry of a file, one address is enough
     for (const Slot& slot : slots) {
-      const std::string why = address_error(site, slot.address);
+      const std::string why = address_error(cluster_addresses, slot.address);
       const auto found = places.addresses.find(slot.address);
       const std::string place = found == places.addresses.end() ? "" : found->second + ": ";
       if (why.empty() || (!place.empty() && place == said)) continue;
@@ -40,7 +40,7 @@ void check_addresses(const Resource& resource, const Places& places, const Clust
   }
 }
 
-// Pool entries that are no host of this site. No mistake: the host may be added later; but a typing
+// Pool entries that are no host of this cluster. No mistake: the host may be added later; but a typing
 // error would show only when nothing else has room.
 void pool_warnings(const Resource& resource, const std::vector<HostView>& hosts,
                    std::vector<std::string>& warnings) {
@@ -53,12 +53,12 @@ void pool_warnings(const Resource& resource, const std::vector<HostView>& hosts,
     if (known) continue;
     const auto nearest = manifests::nearest(entry, names);
     warnings.push_back(resource.type + "." + resource.name.value + ".pool: '" + entry +
-                       "' is no host of this site" +
+                       "' is no host of this cluster" +
                        (nearest ? "; did you mean '" + *nearest + "'?" : ""));
   }
 }
 
-// Names in `anti_affinity` that are nothing of this site: no mistake either, and nobody is kept away.
+// Names in `anti_affinity` that are nothing of this cluster: no mistake either, and nobody is kept away.
 void rule_warnings(const DesiredResource& desired, const std::map<ResourceName, ConflictCandidate>& all,
                    std::vector<std::string>& warnings) {
   std::vector<std::string> names;
@@ -75,7 +75,7 @@ void rule_warnings(const DesiredResource& desired, const std::map<ResourceName, 
       const auto nearest = manifests::nearest(name, names);
       warnings.push_back(desired.type->name + "." + desired.resource->name.value + "." +
                          role.value + ".anti_affinity: '" + name +
-                         "' is no role of it and no resource of this site" +
+                         "' is no role of it and no resource of this cluster" +
                          (nearest ? "; did you mean '" + *nearest + "'?" : ""));
     }
   }
@@ -202,7 +202,7 @@ std::vector<std::string> storage_to_probe(const Declarations& request, const Des
   return sources_to_identify(all, true);
 }
 
-Declared declared(const Declarations& request, const Desired& desired, const ClusterAddresses& site,
+Declared declared(const Declarations& request, const Desired& desired, const ClusterAddresses& cluster_addresses,
                   const ClusterState& cluster, const std::function<std::string()>& fresh_secret) {
   Declared made;
   std::map<std::string, std::shared_ptr<const Type>> types;
@@ -270,7 +270,7 @@ Declared declared(const Declarations& request, const Desired& desired, const Clu
                                    : "; delete it first: agentctl delete ") +
                               changed.name.value);
     }
-    check_addresses(changed, *places, site, made.errors);
+    check_addresses(changed, *places, cluster_addresses, made.errors);
     all[changed.name] = {&changed, places};
   }
   // What is deleted has its addresses as long as it may run: on a host that is held, perhaps for

@@ -29,7 +29,7 @@ Confirmed to_confirm(const std::set<std::string>& names, const std::vector<HostF
     const auto host = std::ranges::find(hosts, name, &HostFacts::name);
     if (host == hosts.end()) {
       const auto near = manifests::nearest(name, known);
-      made.errors.push_back(name + ": is no host of this site" +
+      made.errors.push_back(name + ": is no host of this cluster" +
                               (near ? "; did you mean '" + *near + "'?" : "; see: agentctl hosts"));
       continue;
     }

@@ -73,11 +73,11 @@ void rebalance_cluster(const Call& call, Leader& leader, const RebalanceRequest&
   RebalanceView view = rebalance_view(cluster, now, better);
   if (wanted.empty() || !view.current().empty()) return call.reply(view);
   if (cluster.maintenance) {
-    return call.answer(refused("the site is in maintenance: nothing is moved", {},
+    return call.answer(refused("the cluster is in maintenance: nothing is moved", {},
                                "end it first: agentctl maintenance off"));
   }
   if (better.empty() || better.front().move.instance.value != wanted) {
-    return call.answer(refused(wanted + " is not the next to move: the site has changed", {},
+    return call.answer(refused(wanted + " is not the next to move: the cluster has changed", {},
                                "see what would move now: agentctl rebalance --dry-run"));
   }
   cluster.move = better.front().move;
@@ -106,13 +106,13 @@ void set_maintenance(const Call& call, Leader& leader, const MaintenanceRequest&
   const auto& under = leader.desired().maintenance().maintenance;
   const auto known = under.find(id);
   ApplyAnswer accepted =
-      accepted_answer(host ? host->name : "the site",
+      accepted_answer(host ? host->name : "the cluster",
                       request.on() ? ChangeKind::in_maintenance : ChangeKind::maintenance_ended);
   if (!request.on()) {
     if (known == under.end()) accepted.mutable_changes(0)->set_change(ChangeKind::unchanged);
     for (const auto& [other, record] : under) {
       if (other == id) continue;
-      const std::string name = other == HostId{} ? "the site" : leader.host_name(other);
+      const std::string name = other == HostId{} ? "the cluster" : leader.host_name(other);
       accepted.add_warnings(name + " is in maintenance still");
     }
     if (known == under.end()) return call.reply(accepted);

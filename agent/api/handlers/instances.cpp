@@ -55,7 +55,7 @@ std::optional<InstanceHost> locate(const Call& call, const Leader& leader, bool 
   for (const HostFacts& host : call.cluster.hosts()) {
     if (host.id == *where) return InstanceHost{name, host};
   }
-  return refuse(refused("the host of " + name + " is none of this site's any more", {}));
+  return refuse(refused("the host of " + name + " is none of this cluster's any more", {}));
 }
 
 }  // namespace

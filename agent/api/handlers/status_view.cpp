@@ -40,7 +40,7 @@ void explain_absence(api::HostRow& row, const HostFacts& host, const Report* rep
   if (host.unjoined) {
     return add_reason(
         row, api::HostReason::not_joined,
-        "not heard since the site was recovered, so what it ran may run on, and is not started "
+        "not heard since the cluster was recovered, so what it ran may run on, and is not started "
         "elsewhere: start its agent, or if it is off for good: agentctl confirm-lost " +
             host.name);
   }
@@ -106,7 +106,7 @@ api::DesiredState::Value desired_state(Ensure ensure) {
 }
 
 std::string rival_cluster(const std::string& host) {
-  return host + " has made another site out of this one: there stop its agent, and " +
+  return host + " has made another cluster out of this one: there stop its agent, and " +
          "rm /var/lib/cierzo/state.db* (in the folder that its configuration calls state); see " +
          "docs/safety.md";
 }
@@ -183,7 +183,7 @@ std::string describe_kept_vms(HostId host, const std::set<Kept>& all) {
     if (kept.host == host) names += (names.empty() ? "" : ", ") + kept.instance.value;
   }
   if (names.empty()) return {};
-  return "keeps " + names + ", not declared since the site was recovered: see agentctl plan";
+  return "keeps " + names + ", not declared since the cluster was recovered: see agentctl plan";
 }
 
 std::vector<api::ResourceRow> resource_rows(const std::vector<ResourceStatus>& status,

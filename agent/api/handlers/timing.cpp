@@ -24,8 +24,8 @@ void set_timing(const Call& call, const TimingView& request) {
   const election::Timing before = call.cluster.timing();
   TimingChange judged = validate_timing(request, before);
   if (!judged.errors.empty()) {
-    return call.answer(refused("the site's timing was not changed", std::move(judged.errors),
-                               "see what is in force: agentctl site timing"));
+    return call.answer(refused("the cluster's timing was not changed", std::move(judged.errors),
+                               "see what is in force: agentctl cluster timing"));
   }
   ApplyAnswer accepted = accepted_answer();
   const auto old = timing_rows(before), wanted = timing_rows(judged.timing);
@@ -52,14 +52,14 @@ void set_timing(const Call& call, const TimingView& request) {
       {{election::timing_key, encode(before)}},
       [call, asked = call.executor.now(), lease = judged.timing.leader_lease, change = std::move(change),
        accepted = std::move(accepted)](WriteOutcome outcome, const std::string& why) {
-        constexpr const char* as_before = "the site's timing was not changed";
+        constexpr const char* as_before = "the cluster's timing was not changed";
         if (outcome != WriteOutcome::committed) {
           return call.answer(refused(as_before, {why}, "try again"));
         }
         const Duration took = call.executor.now() - asked;
         if (took * stores_in_a_lease <= lease) return write_changes(call, change, accepted);
         call.answer(refused(as_before,
-                            {"leader_lease: this site needs " + config::length(took) +
+                            {"leader_lease: this cluster needs " + config::length(took) +
                              " to store a change, and a lease must be " +
                              std::to_string(stores_in_a_lease) + " times as long"},
                             "put the agents' state on faster disks, or choose a longer lease"));

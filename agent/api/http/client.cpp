@@ -18,7 +18,7 @@ namespace beast = boost::beast;
 namespace http = boost::beast::http;
 using boost::system::error_code;
 
-constexpr std::size_t answer_max = 64 * 1024 * 1024;  // bytes: the status of the largest site
+constexpr std::size_t answer_max = 64 * 1024 * 1024;  // bytes: the status of the largest cluster
 
 // Where the socket is its owner's alone there is no group to join.
 std::string who_may(const std::string& path) {

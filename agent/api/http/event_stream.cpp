@@ -16,7 +16,7 @@ constexpr Duration look_at_news = 100ms;
 constexpr Duration listen_again = 200ms;  // What happens meanwhile comes together.
 constexpr Duration beat_every = 2s;
 constexpr Duration after_failure = 1s;
-constexpr std::size_t bytes_per_second = 256 * 1024;  // Of the pictures of a large site.
+constexpr std::size_t bytes_per_second = 256 * 1024;  // Of the pictures of a large cluster.
 
 EventStream::Text frame(const std::string& event, const std::string& json) {
   return std::make_shared<const std::string>("event: " + event + "\ndata: " + json + "\n\n");

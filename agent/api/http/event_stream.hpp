@@ -1,5 +1,5 @@
 // The live view: what GET /v1/status and GET /v1/events say, again and again while somebody
-// watches, as server-sent events. Any number of pages costs the site one question at a time.
+// watches, as server-sent events. Any number of pages costs the cluster one question at a time.
 //
 //     event: agent      VersionView: whose agent this is
 //     event: status     StatusView, when it has changed

@@ -18,7 +18,7 @@ using namespace std::chrono_literals;
 
 constexpr auto try_again = 10s;
 // The leader may have made an answer, and nobody here knows how long that took: as long as so many
-// bytes take. All events of a busy site are some MiB.
+// bytes take. All events of a busy cluster are some MiB.
 constexpr std::size_t bytes_per_ms = 25'000;
 
 Time steady_now() { return std::chrono::steady_clock::now().time_since_epoch(); }

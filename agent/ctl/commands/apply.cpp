@@ -60,7 +60,7 @@ std::vector<Option> declare_apply(ApplyOptions& options) {
 }
 
 const Registration apply_subcommand({10, "apply",
-                                     "make the site as the manifests say, and wait until it is",
+                                     "make the cluster as the manifests say, and wait until it is",
                                      "agentctl apply --timeout 5m web.yaml"},
                                     declare_apply, run_apply);
 

@@ -33,7 +33,7 @@ void report_hosts(Context& context, const api::CatalogExport& view, const api::S
   for (const api::HostRow& host : now.hosts()) known.insert(host.name());
   for (const api::HostChange& host : view.hosts()) {
     if (known.contains(host.name())) continue;
-    context.err << host.name() << ": was a host of that site and is none of this one; to add it: "
+    context.err << host.name() << ": was a host of that cluster and is none of this one; to add it: "
                 << "agentctl host add " << quote_argument(host.name()) << " --id " << host.id()
                 << " --address " << quote_argument(host.address()) << " --key "
                 << quote_argument(host.key()) << "\n";
@@ -157,7 +157,7 @@ const Registration catalog_group({210, "catalog", "export or import the catalog"
 
 const Registration backup_subcommand(
     {10, "catalog export", "as root: save all that is declared, secrets included, in a file",
-     "agentctl catalog export /root/site.backup"},
+     "agentctl catalog export /root/cluster.backup"},
     declare_backup, run_backup);
 
 std::vector<Option> declare_restore(BackupOptions& options) {
@@ -167,7 +167,7 @@ std::vector<Option> declare_restore(BackupOptions& options) {
 
 const Registration restore_subcommand({20, "catalog import",
                                        "declare again what a backup has; other resources stay",
-                                       "agentctl catalog import /root/site.backup"},
+                                       "agentctl catalog import /root/cluster.backup"},
                                       declare_restore, run_restore);
 
 }  // namespace

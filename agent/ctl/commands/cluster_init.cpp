@@ -1,4 +1,4 @@
-// agentctl site init: creates a cluster that consists of this host. It detects and prints the
+// agentctl cluster init: creates a cluster that consists of this host. It detects and prints the
 // settings that are not given. Running it again changes nothing.
 #include "agent/config/config.hpp"
 #include "agent/ctl/host_detection.hpp"
@@ -88,7 +88,7 @@ ConfigFile filled(const InitOptions& options, Warnings& warnings) {
   if (file.address.empty()) {
     throw Refusal{exit_failed,
                   "where other hosts reach this one is not clear: it has no default route",
-                  "say it: agentctl site init --address ADDRESS"};
+                  "say it: agentctl cluster init --address ADDRESS"};
   }
   api::NetworkRow network;
   network.set_name("guests");
@@ -103,12 +103,12 @@ ConfigFile filled(const InitOptions& options, Warnings& warnings) {
     }
   } else if (!options.bridge.empty() || !options.network.empty()) {
     throw Refusal{exit_failed, "guests need a bridge and its network",
-                  "say both: agentctl site init --bridge br0 --network 10.77.0.0/16"};
+                  "say both: agentctl cluster init --bridge br0 --network 10.77.0.0/16"};
   } else {
     warnings.Add(
         "no bridge that guests could use was found: VMs have no network before networks: in " +
         options.config +
-        " names one and agentd is restarted. For a site of one host libvirt's own will do: "
+        " names one and agentd is restarted. For a cluster of one host libvirt's own will do: "
         "/usr/share/doc/cierzo/docs/howto.md, \"On one machine\"");
   }
   return file;
@@ -143,9 +143,9 @@ int run_cluster_init(Context& context, const InitOptions& options) {
   return exit_done;
 }
 
-const Registration cluster_group({140, "site",
-                                  "make a site, or make it anew where its voters are lost",
-                                  "agentctl site init"});
+const Registration cluster_group({140, "cluster",
+                                  "make a cluster, or make it anew where its voters are lost",
+                                  "agentctl cluster init"});
 
 std::vector<Option> declare_cluster_init(InitOptions& options) {
   std::vector<Option> all = declare_setup_options(options);
@@ -159,8 +159,8 @@ std::vector<Option> declare_cluster_init(InitOptions& options) {
 }
 
 const Registration cluster_init_subcommand(
-    {10, "site init", "as root: make a site of this host, which others then join",
-     "agentctl site init --bridge br0 --network 10.77.0.0/16"},
+    {10, "cluster init", "as root: make a cluster of this host, which others then join",
+     "agentctl cluster init --bridge br0 --network 10.77.0.0/16"},
     declare_cluster_init, run_cluster_init);
 
 }  // namespace

@@ -1,4 +1,4 @@
-// agentctl site recover: rebuilds the cluster from the state of this host after quorum is lost
+// agentctl cluster recover: rebuilds the cluster from the state of this host after quorum is lost
 // permanently (rule 22). If a host that is declared lost still runs, its VMs run twice. The
 // subcommand therefore shows the effect on every host and asks the user to type the name of this
 // one. Without a terminal it needs --yes.
@@ -21,7 +21,7 @@ constexpr const char* recover_warning =
     "If one of the lost hosts still runs, its VMs run twice and may destroy their data; before it "
     "is switched on again rm /var/lib/cierzo/state.db* on it (in the folder that its configuration "
     "calls state), while its agent is stopped. Changes that only the others had stored are gone. "
-    "Recover on one host only: two recoveries make two sites that run the same.";
+    "Recover on one host only: two recoveries make two clusters that run the same.";
 
 constexpr const char* compare_advice =
     "This was a dry run: nothing was changed. Try it on every voter that is left, and recover on "
@@ -49,11 +49,11 @@ std::string next_steps(const api::RecoverView& view) {
 
 Refusal needs_yes(const Context& context, const RecoverOptions& options,
                   const api::RecoverView& view) {
-  std::string command = command_hint(context, "site recover --yes");
+  std::string command = command_hint(context, "cluster recover --yes");
   for (const std::string& host : options.lost) command += " --lost " + quote_argument(host);
   for (const std::string& text : options.addresses) command += " --address " + quote_argument(text);
   return {exit_failed,
-          "it makes the site anew, and there is no terminal to ask on",
+          "it makes the cluster anew, and there is no terminal to ask on",
           std::string(recover_warning) + " To do it without a question: " + command,
           {show_recovery(view)}};
 }
@@ -70,13 +70,13 @@ int run_cluster_recover(Context& context, const RecoverOptions& options) {
   api::append(*request.mutable_lost(), options.lost);
   api::append(*request.mutable_addresses(), options.addresses);
   request.set_dry_run(options.dry_run || !options.yes);
-  auto view = api_post<api::RecoverView>(context, "/v1/site/recover", request);
+  auto view = api_post<api::RecoverView>(context, "/v1/cluster/recover", request);
   if (!options.dry_run && !options.yes) {
     if (!context.interactive) throw needs_yes(context, options, view);
     context.err << show_recovery(view) << recover_warning << "\n";
     require_typed(context, view.host());
     request.set_dry_run(false);
-    view = api_post<api::RecoverView>(context, "/v1/site/recover", request);
+    view = api_post<api::RecoverView>(context, "/v1/cluster/recover", request);
   }
   print(context, view, show_recovery(view) + (options.dry_run ? compare_advice : next_steps(view)));
   return exit_done;
@@ -93,14 +93,14 @@ std::vector<Option> declare_cluster_recover(RecoverOptions& options) {
 
 const Registration cluster_recover_subcommand(
     {.position = 30,
-     .name = "site recover",
+     .name = "cluster recover",
      .help = "as root, on a voter that has its state, where no majority is left: it votes alone "
              "from then on. Not while the others may come back, not where somebody still leads, "
              "not on two hosts, not where a newer host was added: then VMs run twice",
-     .example = "agentctl site recover --lost node2 --lost node3 --dry-run\n"
-                "  agentctl site recover --lost node2 --lost node3\n"
-                "  agentctl site recover --address node2=192.0.2.12",
-     .failure_name = "site"},
+     .example = "agentctl cluster recover --lost node2 --lost node3 --dry-run\n"
+                "  agentctl cluster recover --lost node2 --lost node3\n"
+                "  agentctl cluster recover --address node2=192.0.2.12",
+     .failure_name = "cluster"},
     declare_cluster_recover, run_cluster_recover);
 
 }  // namespace

@@ -1,4 +1,4 @@
-// agentctl site timing [KEY=VALUE...]: shows or changes the timing of the cluster. The keys are
+// agentctl cluster timing [KEY=VALUE...]: shows or changes the timing of the cluster. The keys are
 // described in agentd.yaml(5).
 #include "agent/ctl/api_client.hpp"
 #include "agent/ctl/output/format.hpp"
@@ -38,10 +38,10 @@ std::vector<Option> declare_cluster_timing(std::vector<std::string>& settings) {
 }
 
 const Registration cluster_timing_subcommand(
-    {20, "site timing", "show how long is waited for whom, or change it while the site runs",
-     "agentctl site timing\n"
-     "  agentctl site timing host_lease=4s leader_lease=1s\n"
-     "  agentctl site timing profile=fast"},
+    {20, "cluster timing", "show how long is waited for whom, or change it while the cluster runs",
+     "agentctl cluster timing\n"
+     "  agentctl cluster timing host_lease=4s leader_lease=1s\n"
+     "  agentctl cluster timing profile=fast"},
     declare_cluster_timing, run_cluster_timing);
 
 }  // namespace

@@ -20,7 +20,7 @@ int run_host_change(Context& context, const HostOptions& options) {
   if (takes_out && !options.yes && context.interactive) {
     require_confirmation(context,
                          options.action == "remove"
-                             ? "Take " + options.name + " out of the site?"
+                             ? "Take " + options.name + " out of the cluster?"
                              : "Take " + options.name + " out and put a new machine there?");
   }
   api::HostChange change;
@@ -47,7 +47,7 @@ Option force_removal_option(HostOptions& options) {
           "until `disk abandon`"};
 }
 
-const Registration host_group({70, "host", "add, change, replace or remove a host of the site",
+const Registration host_group({70, "host", "add, change, replace or remove a host of the cluster",
                                "agentctl host add node4 --id 4 --address 10.77.0.14 --key 'KEY'"});
 
 std::vector<Option> declare_host_add(HostOptions& options) {
@@ -107,7 +107,7 @@ std::vector<Option> declare_host_remove(HostOptions& options) {
 const Registration host_remove_subcommand(
     {.position = 40,
      .name = "host remove",
-     .help = "take a host out of the site: one that runs nothing, or is lost",
+     .help = "take a host out of the cluster: one that runs nothing, or is lost",
      .example = "agentctl host remove node4",
      .failure_name = "host"},
     declare_host_remove, run_host_change);

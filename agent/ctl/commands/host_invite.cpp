@@ -19,7 +19,7 @@ int revoke_tokens(Context& context, const InviteOptions& options) {
   api::InviteRequest request;
   request.set_name(options.name);
   request.set_revoke(true);
-  const auto view = api_post<api::InviteView>(context, "/v1/site/invite", request);
+  const auto view = api_post<api::InviteView>(context, "/v1/cluster/invite", request);
   std::string text;
   for (const std::string& one : view.revoked()) text += "taken back: a token " + one + "\n";
   print(context, view, text.empty() ? "no token was open\n" : text);
@@ -33,7 +33,7 @@ int run_host_invite(Context& context, const InviteOptions& options) {
   request.set_key(keys.public_key);
   request.set_name(options.name);
   request.set_seconds(static_cast<std::uint32_t>(options.validity.count()));
-  const auto view = api_post<api::InviteView>(context, "/v1/site/invite", request);
+  const auto view = api_post<api::InviteView>(context, "/v1/cluster/invite", request);
   api::JoinToken token;
   token.set_secret_key(keys.secret_key);
   token.set_name(options.name);
@@ -58,7 +58,7 @@ std::vector<Option> declare_host_invite(InviteOptions& options) {
 }
 
 const Registration host_invite_subcommand({50, "host invite",
-                                           "print a token with which one machine can join the site",
+                                           "print a token with which one machine can join the cluster",
                                            "agentctl host invite node2 --ttl 15m"},
                                           declare_host_invite, run_host_invite);
 

@@ -63,7 +63,7 @@ std::string read_token(Context& context, const JoinOptions& options) {
   return line;
 }
 
-// Returns the advice for a host that already belongs to a cluster, usually because `site init` was
+// Returns the advice for a host that already belongs to a cluster, usually because `cluster init` was
 // run on every host. The disks of its VMs must be moved away, or the new cluster would delete them
 // as orphans.
 std::string way_out(const std::string& config) {
@@ -82,7 +82,7 @@ api::JoinView read_join_response(const api::ApiResponse& response) {
     return view;
   if (api::ErrorView error; response.status != 200 && !api::parse_json(response.body, error))
     throw to_refusal(exit, error);
-  throw Refusal{exit, "the site's answer is not understood", "are all of one version?"};
+  throw Refusal{exit, "the cluster's answer is not understood", "are all of one version?"};
 }
 
 // Adapts the cluster's networks to the bridge of this host.
@@ -108,7 +108,7 @@ void wait_until_online(Context& context, api::SetupView& view) {
     }
   } while (waiting.again());
   view.add_warnings(
-      "the site has not heard the agent of this host yet; see: agentctl hosts; "
+      "the cluster has not heard the agent of this host yet; see: agentctl hosts; "
       "journalctl -u agentd");
 }
 
@@ -125,7 +125,7 @@ int run_host_join(Context& context, const JoinOptions& options) {
   view.set_file(options.config);
   if (path_exists(options.config)) {
     throw Refusal{exit_failed,
-                  options.config + " exists: this host belongs to a site; nothing was changed",
+                  options.config + " exists: this host belongs to a cluster; nothing was changed",
                   way_out(options.config)};
   }
   api::JoinView cluster;
@@ -186,7 +186,7 @@ std::vector<Option> declare_host_join(JoinOptions& options) {
 }
 
 const Registration host_join_subcommand(
-    {60, "host join", "as root, on a new machine: make it a host of the site of the token",
+    {60, "host join", "as root, on a new machine: make it a host of the cluster of the token",
      "agentctl host join\n"
      "  ssh node1 agentctl host invite | agentctl host join -"},
     declare_host_join, run_host_join);

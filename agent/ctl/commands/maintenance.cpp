@@ -27,13 +27,13 @@ int run_maintenance(Context& context, const MaintenanceOptions& options) {
 
 std::vector<Option> declare_maintenance(MaintenanceOptions& options) {
   return {Option("on|off", &options.mode, "begin or end it").accept({"on", "off"}).require(),
-          Option("HOST", &options.host, "its name; none: the whole site"),
+          Option("HOST", &options.host, "its name; none: the whole cluster"),
           Option("--for TIME", &options.seconds, "then it ends, with s, m, h or d")
               .accept_time("smhd")};
 }
 
 const Registration maintenance_subcommand({110, "maintenance",
-                                           "watch a host, or the whole site, and do nothing there",
+                                           "watch a host, or the whole cluster, and do nothing there",
                                            "agentctl maintenance on node2 --for 2h\n"
                                            "  agentctl maintenance off node2"},
                                           declare_maintenance, run_maintenance);

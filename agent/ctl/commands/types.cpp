@@ -36,7 +36,7 @@ int run_types(Context& context) {
 }
 
 const Registration types_subcommand(
-    {320, "types", "show the types that the site knows; without an agent those of this machine",
+    {320, "types", "show the types that the cluster knows; without an agent those of this machine",
      "agentctl types"},
     run_types);
 

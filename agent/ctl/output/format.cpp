@@ -237,7 +237,7 @@ std::string show_rebalance(const api::RebalanceView& view) {
   for (const std::string& line : view.pinned()) out += line + "\n";
   if (view.moves().empty() && !view.current().empty()) return out;
   if (view.moves().empty()) {
-    return out + (out.empty() ? "nothing to move: the site is balanced\n" : "nothing to move\n");
+    return out + (out.empty() ? "nothing to move: the cluster is balanced\n" : "nothing to move\n");
   }
   bool loses = false, stops = false;
   for (const api::MoveRow& row : view.moves()) {

@@ -32,7 +32,7 @@ std::string host_advice(const api::HostRow& host) {
   }
   if (host.state() != api::HostState::lost) return {};
   if (host.fencing_status() == api::Fencing::confirmed || host.fencing_status() == api::Fencing::fenced) {
-    return "mend it, or take it out of the site: agentctl host remove " + host.name();
+    return "mend it, or take it out of the cluster: agentctl host remove " + host.name();
   }
   return "look at the machine; if it is off for good: agentctl confirm-lost " + host.name();
 }

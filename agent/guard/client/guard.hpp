@@ -1,5 +1,5 @@
 // The agent's side of the guard (rules 12 to 17): the seam. client.hpp is the one of a real host,
-// where the guard is a process of its own; the simulated site has another.
+// where the guard is a process of its own; the simulated cluster has another.
 #pragma once
 #include <cstdint>
 #include <string>

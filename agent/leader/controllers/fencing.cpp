@@ -78,7 +78,7 @@ void FencingController::clear_records() {
     if (entries.contains(unjoined) && (self || status.seen)) {
       changes.push_back({unjoined, std::nullopt});
       context_.events.add("host", host.name,
-                          "host " + host.name + ": has joined the recovered site");
+                          "host " + host.name + ": has joined the recovered cluster");
     }
     if (!changes.empty()) catalog.write(std::move(changes), {});
   }

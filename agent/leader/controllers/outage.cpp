@@ -52,7 +52,7 @@ class OutageController final : public Controller {
       const std::string name = context_.node.members().name(host);
       context_.events.add("host", name,
                           "host " + name +
-                              ": not heard since the site was down, and may still be booting: " +
+                              ": not heard since the cluster was down, and may still be booting: " +
                               "what may have its disk there waits for it");
     }
     context_.catalog.write({{boots_key, encode_boots(current.record)}}, {});

@@ -62,7 +62,7 @@ std::string evacuation_reason(const Context& ctx, const Subject& s, const Observ
   const auto& move = ctx.cluster.move;
   const bool is_moved = move && move->instance == s.name && move->from == there.host &&
                         (there.presence != Presence::present || there.incarnation == move->copy);
-  return is_moved ? "the site is balanced" : "";
+  return is_moved ? "the cluster is balanced" : "";
 }
 
 std::string why_disk_binds(const Context& ctx, const Subject& s, const Observed& there) {

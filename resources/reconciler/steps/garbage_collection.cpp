@@ -88,7 +88,7 @@ void collect_garbage(Context& ctx) {
 namespace cierzo {
 
 std::string why_kept(const Kept& kept) {
-  const std::string text = "is not declared since the site was recovered, and is kept";
+  const std::string text = "is not declared since the cluster was recovered, and is kept";
   if (kept.resource.value.empty()) {
     return text +
            ": nothing says whose disk it is; apply the manifest of its resource, or remove " +

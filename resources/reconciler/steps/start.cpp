@@ -227,7 +227,7 @@ Decision try_start(Context& ctx, ImageDistribution& images, const Subject& s) {
     return ctx.wait(
         s.name, ReasonCode::boot_grace_period,
         "host " + late->name +
-            " has not been heard since the site was down, and may have its disk: " + "waits " +
+            " has not been heard since the cluster was down, and may have its disk: " + "waits " +
             format_duration(until - ctx.cluster.now) +
             " for it to boot (if it will not: agentctl confirm-lost " + late->name + ")");
   }

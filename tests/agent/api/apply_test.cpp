@@ -47,14 +47,14 @@ class ChangeTest : public test::RouterTest {
     return change("POST", "/v1/apply", test::json(request));
   }
   std::vector<api::RevisionRow> history() {
-    const auto all = view<api::HistoryView>(change("GET", "/v1/resources/site/history"));
+    const auto all = view<api::HistoryView>(change("GET", "/v1/resources/shop/history"));
     return {all.revisions().begin(), all.revisions().end()};
   }
 };
 
 TEST_F(ChangeTest, ANewImageRemovesNoDisk) {
   const auto with = [](const std::string& image) {
-    Declarations request = plain("site", "10.0.0.11");
+    Declarations request = plain("shop", "10.0.0.11");
     for (auto& [role, slots] : request.resources.at(0).slots) {
       for (Slot& slot : slots) slot.image = image;
     }
@@ -63,11 +63,11 @@ TEST_F(ChangeTest, ANewImageRemovesNoDisk) {
   for (const char* image : {"a", "b"}) apply(with(image));
   const api::ChangeRow row = plan(with("c")).changes().at(0);
   EXPECT_FALSE(row.removes_disks());
-  EXPECT_NE(row.effects().at(0).find("the former retained: site-app-1"), std::string::npos);
+  EXPECT_NE(row.effects().at(0).find("the former retained: cluster-app-1"), std::string::npos);
 }
 
 TEST_F(ChangeTest, APlanSaysWhatChangesAndApplyTheSame) {
-  Declarations request = plain("site", "10.0.0.11");
+  Declarations request = plain("shop", "10.0.0.11");
   const auto created = plan(request).changes();
   ASSERT_EQ(created.size(), 1);
   EXPECT_EQ(created[0].change(), api::ChangeKind::created);
@@ -82,34 +82,34 @@ TEST_F(ChangeTest, APlanSaysWhatChangesAndApplyTheSame) {
       test::texts(row.details()),
       (std::vector<std::string>{"app: 1 address -> 2, new: 10.0.0.12", "vm_mem: 1 GiB -> 2 GiB"}));
   EXPECT_EQ(test::texts(row.effects()),
-            std::vector<std::string>{"started anew on their disks, one at a time: site-app-1"});
+            std::vector<std::string>{"started anew on their disks, one at a time: cluster-app-1"});
   EXPECT_EQ(test::texts(view<api::ApplyAnswer>(apply(request)).changes().at(0).details()),
             test::texts(row.details()));
 }
 
 // Somebody else has changed it since: what was planned is not what would be done.
 TEST_F(ChangeTest, WhatWasPlannedIsRefusedOnceTheResourceIsAnother) {
-  apply(plain("site", "10.0.0.11"));
-  Declarations planned = plain("site", "10.0.0.12");
-  planned.planned["site"] = plan(planned).changes().at(0).before();
-  change("POST", "/v1/resources/site/stop");
+  apply(plain("shop", "10.0.0.11"));
+  Declarations planned = plain("shop", "10.0.0.12");
+  planned.planned["shop"] = plan(planned).changes().at(0).before();
+  change("POST", "/v1/resources/shop/stop");
   const auto refused = apply(planned);
   EXPECT_EQ(refused.status, 409);
-  EXPECT_NE(refused.body.find("site: has changed since this was planned"), std::string::npos);
-  planned.planned["site"] = plan(plain("site", "10.0.0.12")).changes().at(0).before();
+  EXPECT_NE(refused.body.find("shop: has changed since this was planned"), std::string::npos);
+  planned.planned["shop"] = plan(plain("shop", "10.0.0.12")).changes().at(0).before();
   EXPECT_EQ(apply(planned).status, 200);
   // Planned as new, and there by now; or the other way round.
-  planned.planned["site"] = "";
+  planned.planned["shop"] = "";
   EXPECT_EQ(apply(planned).status, 409);
 }
 
 TEST_F(ChangeTest, HistorySaysWhoWhatAndHowAndNoSecret) {
-  Declarations request = plain("site", "10.0.0.11");
+  Declarations request = plain("shop", "10.0.0.11");
   request.resources[0].secrets["password"] = "first-word";
   apply(request);
   request.resources[0].secrets["password"] = "other-word";
   apply(request);
-  change("POST", "/v1/resources/site/stop", "", "bob");
+  change("POST", "/v1/resources/shop/stop", "", "bob");
   const auto rows = history();
   ASSERT_EQ(rows.size(), 3U);
   EXPECT_EQ(rows[0].user(), "bob on node1");
@@ -127,31 +127,31 @@ TEST_F(ChangeTest, HistorySaysWhoWhatAndHowAndNoSecret) {
 }
 
 TEST_F(ChangeTest, RollbackHasItAsItWasWithTheSecretsOfToday) {
-  Declarations request = plain("site", "10.0.0.11");
+  Declarations request = plain("shop", "10.0.0.11");
   request.resources[0].secrets["password"] = "old";
   apply(request);
   request.resources[0].memory_kib = 2097152;
   request.resources[0].secrets["password"] = "new";
   apply(request);
   Declarations back;
-  back.rollback["site"] = 0;
+  back.rollback["shop"] = 0;
   EXPECT_EQ(test::texts(plan(back).changes().at(0).details()),
             std::vector<std::string>{"vm_mem: 2 GiB -> 1 GiB"});
   EXPECT_EQ(apply(back).status, 200);
-  const Resource& now = *leader_->desired().resources().at(ResourceName{"site"}).resource;
+  const Resource& now = *leader_->desired().resources().at(ResourceName{"shop"}).resource;
   EXPECT_EQ(now.memory_kib, 1048576U);
   EXPECT_EQ(now.secrets.at("password"), "new");
   EXPECT_EQ(history().at(0).change(), "rolled back to 1");
-  back.rollback["site"] = 9;
+  back.rollback["shop"] = 9;
   const auto refused = apply(back);
   EXPECT_EQ(refused.status, 409);
-  EXPECT_NE(refused.body.find("site: revision 9 is not kept; see: agentctl history site"),
+  EXPECT_NE(refused.body.find("shop: revision 9 is not kept; see: agentctl history cluster"),
             std::string::npos);
 }
 
 // A key for ssh is as secret as the others, and a machine without it could not be got into.
 TEST_F(ChangeTest, RollbackBringsNoSshBackWithoutItsKey) {
-  Declarations request = plain("site", "10.0.0.11");
+  Declarations request = plain("shop", "10.0.0.11");
   Resource& resource = request.resources[0];
   resource.network = NetworkBy::image;
   resource.ssh = {"root", "a key"};
@@ -159,20 +159,20 @@ TEST_F(ChangeTest, RollbackBringsNoSshBackWithoutItsKey) {
   resource.memory_kib = 2097152;
   apply(request);
   Declarations back;
-  back.rollback["site"] = 1;
+  back.rollback["shop"] = 1;
   EXPECT_EQ(apply(back).status, 200) << "today's is used";
   resource.network = NetworkBy::agent;
   resource.ssh = {};
   apply(request);
   const auto refused = apply(back);
   EXPECT_EQ(refused.status, 409) << refused.body;
-  EXPECT_NE(refused.body.find("site: its ssh_key is not kept: apply its manifest"),
+  EXPECT_NE(refused.body.find("shop: its ssh_key is not kept: apply its manifest"),
             std::string::npos)
       << refused.body;
 }
 
 TEST_F(ChangeTest, HistoryIsBoundedInNumberAndInBytes) {
-  Declarations request = plain("site", "10.0.0.11");
+  Declarations request = plain("shop", "10.0.0.11");
   for (int i = 1; i <= 15; ++i) {
     request.resources[0].memory_kib = 1048576U + 1024U * static_cast<unsigned>(i);
     apply(request);
@@ -193,11 +193,11 @@ TEST_F(ChangeTest, HistoryIsBoundedInNumberAndInBytes) {
 
 // What is declared goes before what was.
 TEST_F(ChangeTest, HistoryMakesRoomForWhatIsDeclared) {
-  apply(plain("site", "10.0.0.11"));
+  apply(plain("shop", "10.0.0.11"));
   catalog_bytes_ = catalog_bytes_max;
-  EXPECT_EQ(apply(plain("site", "10.0.0.12")).status, 409) << "too little is freed";
+  EXPECT_EQ(apply(plain("shop", "10.0.0.12")).status, 409) << "too little is freed";
   catalog_.entries[std::string(history_prefix) + "gone/1"] = std::string(4096, 'x');
-  EXPECT_EQ(apply(plain("site", "10.0.0.12")).status, 200);
+  EXPECT_EQ(apply(plain("shop", "10.0.0.12")).status, 200);
   EXPECT_EQ(history().size(), 1U);
 }
 
@@ -205,7 +205,7 @@ TEST_F(ChangeTest, HistoryMakesRoomForWhatIsDeclared) {
 TEST_F(ChangeTest, AnotherImageForADiskThatHoldsDataNeedsAnExplicitWord) {
   const std::map<std::string, std::string> files = {
       {"type.yaml", "type: store\nroles:\n  data: {count: 1, stateful: true}\n"}};
-  Declarations request = plain("site", "10.0.0.11");
+  Declarations request = plain("shop", "10.0.0.11");
   request.types = {{"store", files}};
   Resource& resource = request.resources[0];
   resource.type = "store";
@@ -216,7 +216,7 @@ TEST_F(ChangeTest, AnotherImageForADiskThatHoldsDataNeedsAnExplicitWord) {
   resource.slots[RoleName{"data"}][0].image = "two.qcow2";
   const auto refused = apply(request);
   EXPECT_EQ(refused.status, 409);
-  EXPECT_NE(refused.body.find("site-data-1: the new image or `disk` setting"), std::string::npos);
+  EXPECT_NE(refused.body.find("shop-data-1: the new image or `disk` setting"), std::string::npos);
   EXPECT_NE(refused.body.find("--new-disks"), std::string::npos);
   request.new_disks = true;
   EXPECT_EQ(apply(request).status, 200);
@@ -224,16 +224,16 @@ TEST_F(ChangeTest, AnotherImageForADiskThatHoldsDataNeedsAnExplicitWord) {
 
 // Deleted, declared again, and taken back: that must not delete it again.
 TEST_F(ChangeTest, RollbackNeverGoesBackToADeletionUnlessItIsNamed) {
-  apply(plain("site", "10.0.0.11"));
-  change("DELETE", "/v1/resources/site");
-  catalog_.entries.erase("resource/site");  // Nothing was left of it.
+  apply(plain("shop", "10.0.0.11"));
+  change("DELETE", "/v1/resources/shop");
+  catalog_.entries.erase("resource/shop");  // Nothing was left of it.
   leader_->catalog_changed(catalog_);
-  apply(plain("site", "10.0.0.12"));
+  apply(plain("shop", "10.0.0.12"));
   ASSERT_EQ(history().size(), 3U);
   Declarations back;
-  back.rollback["site"] = 0;
+  back.rollback["shop"] = 0;
   EXPECT_EQ(plan(back).changes().at(0).ensure(), api::DesiredState::running);
-  back.rollback["site"] = 2;
+  back.rollback["shop"] = 2;
   EXPECT_EQ(plan(back).changes().at(0).ensure(), api::DesiredState::absent);
 }
 
@@ -243,7 +243,7 @@ TEST(DisksPutAside, AlsoByAChangeThatWasLeftForLater) {
       {{"type.yaml", "type: store\nroles:\n  data: {count: 1, stateful: true}\n"}}, "store");
   const auto type = std::make_shared<const Type>(std::move(*read.type));
   Resource resource;
-  resource.name = ResourceName{"site"};
+  resource.name = ResourceName{"shop"};
   resource.slots = {{RoleName{"data"}, {{"10.0.0.11", "two.qcow2", 1}}}};
   const auto desired = [&](Update update) {
     resource.update = update;
@@ -257,7 +257,7 @@ TEST(DisksPutAside, AlsoByAChangeThatWasLeftForLater) {
   Instance older = after.instances[0];
   older.image = "one.qcow2";
   seen.spec_digest = spec_digest(older);
-  EXPECT_EQ(instances_losing_disks(before, after, cluster), std::vector<std::string>{"site-data-1"});
+  EXPECT_EQ(instances_losing_disks(before, after, cluster), std::vector<std::string>{"shop-data-1"});
   EXPECT_TRUE(instances_losing_disks(before, before, cluster).empty()) << "it is left as it runs still";
   seen.spec_digest = after.instances[0].spec_digest;
   EXPECT_TRUE(instances_losing_disks(before, after, cluster).empty());
@@ -265,7 +265,7 @@ TEST(DisksPutAside, AlsoByAChangeThatWasLeftForLater) {
 
 // What a backup has can be applied as it is, here or elsewhere.
 TEST_F(ChangeTest, ABackupHasAllThatIsDeclared) {
-  Declarations request = plain("site", "10.0.0.11");
+  Declarations request = plain("shop", "10.0.0.11");
   request.resources[0].secrets["password"] = "word";
   apply(request);
   const auto saved = view<api::CatalogExport>(change("GET", "/v1/catalog"));
@@ -288,7 +288,7 @@ TEST_F(ChangeTest, ABackupHasAllThatIsDeclared) {
 // Two machines with one address would run at once, on a host that is held perhaps for hours.
 TEST_F(ChangeTest, GivesAnAddressAwayOnlyWhenNothingOfADeletedResourceRuns) {
   leader_hosts_ = hosts_;
-  Declarations going = plain("site", "10.0.0.11");
+  Declarations going = plain("shop", "10.0.0.11");
   going.resources[0].ensure = Ensure::absent;
   store(going);
   Report report;
@@ -296,7 +296,7 @@ TEST_F(ChangeTest, GivesAnAddressAwayOnlyWhenNothingOfADeletedResourceRuns) {
   report.term = test::term;
   report.lease_epoch = 1;
   Observed seen;
-  seen.name = InstanceName{"site-app-1"};
+  seen.name = InstanceName{"shop-app-1"};
   seen.presence = Presence::present;
   report.instances.push_back(seen);
   leader_->report(report);

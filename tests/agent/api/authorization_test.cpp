@@ -26,7 +26,7 @@ using test::ApiServer;
 constexpr gid_t operators = 64901, readers = 64902, others = 64903;
 constexpr uid_t somebody = 64900;  // No entry in /etc/passwd.
 
-Access site() { return {{{"ops", operators}}, {{"eyes", readers}}}; }
+Access cluster() { return {{{"ops", operators}}, {{"eyes", readers}}}; }
 
 void echo(const ApiRequest& request, const Answer& answer) {
   answer({200, "\"" + request.method + " " + request.target + "\""});
@@ -35,10 +35,10 @@ void echo(const ApiRequest& request, const Answer& answer) {
 TEST(Access, groups_give_roles_and_root_needs_none) {
   EXPECT_EQ(role_of({0, 0, {}}, {}), Role::owner);
   EXPECT_EQ(role_of({::geteuid(), others, {}}, {}), Role::owner);
-  EXPECT_EQ(role_of({somebody, others, {}}, site()), Role::none);
-  EXPECT_EQ(role_of({somebody, others, {readers}}, site()), Role::reader);
-  EXPECT_EQ(role_of({somebody, readers, {others, operators}}, site()), Role::operating);
-  EXPECT_EQ(role_of({}, site()), Role::none) << "nobody knows who it is";
+  EXPECT_EQ(role_of({somebody, others, {}}, cluster()), Role::none);
+  EXPECT_EQ(role_of({somebody, others, {readers}}, cluster()), Role::reader);
+  EXPECT_EQ(role_of({somebody, readers, {others, operators}}, cluster()), Role::operating);
+  EXPECT_EQ(role_of({}, cluster()), Role::none) << "nobody knows who it is";
 }
 
 TEST(Access, whatever_changes_something_needs_an_operator) {
@@ -55,7 +55,7 @@ TEST(Access, whatever_changes_something_needs_an_operator) {
   }
   EXPECT_EQ(role("DELETE", "/v1/resources/a"), Role::operating);
   EXPECT_EQ(role("GET", "/v1/catalog"), Role::owner);
-  EXPECT_EQ(role("POST", "/v1/site/recover"), Role::owner);
+  EXPECT_EQ(role("POST", "/v1/cluster/recover"), Role::owner);
 }
 
 // With one group the kernel keeps everybody else out. One file has one group: with more the roles
@@ -64,7 +64,7 @@ TEST(Access, the_sockets_mode_is_as_narrow_as_the_groups_allow) {
   EXPECT_EQ(socket_owner({}).mode, 0600U);
   EXPECT_EQ(socket_owner({{{"ops", operators}}, {}}).mode, 0660U);
   EXPECT_EQ(socket_owner({{{"ops", operators}}, {}}).group, operators);
-  EXPECT_EQ(socket_owner(site()).mode, 0666U);
+  EXPECT_EQ(socket_owner(cluster()).mode, 0666U);
   EXPECT_EQ(socket_owner({{{"ops", operators}, {"more", others}}, {}}).mode, 0666U);
 }
 
@@ -122,7 +122,7 @@ class Roles : public testing::Test {
 };
 
 TEST_F(Roles, a_reader_looks_and_an_operator_acts) {
-  ApiServer server(echo, site());
+  ApiServer server(echo, cluster());
   open_folder(server);
   const std::string& path = server.socket();
   EXPECT_EQ(asked_by({readers}, path, "GET", "/v1/status"), "200 \"GET /v1/status\"");
@@ -142,7 +142,7 @@ TEST_F(Roles, a_reader_looks_and_an_operator_acts) {
 }
 
 TEST_F(Roles, a_stranger_learns_nothing) {
-  ApiServer server(echo, site());
+  ApiServer server(echo, cluster());
   open_folder(server);
   for (const char* target : {"/v1/status", "/v1/version", "/no/such/path"}) {
     const std::string refused = asked_by({others}, server.socket(), "GET", target);
@@ -170,7 +170,7 @@ TEST_F(Roles, without_readers_the_kernel_keeps_strangers_out_and_the_client_says
 
 // One user who connects and says nothing must not keep the others out.
 TEST_F(Roles, one_user_cannot_use_up_the_connections_of_others) {
-  ApiServer server(echo, site());
+  ApiServer server(echo, cluster());
   open_folder(server);
   int ready[2], done[2];
   ASSERT_EQ(::pipe(ready), 0);
@@ -204,7 +204,7 @@ TEST_F(Roles, one_user_cannot_use_up_the_connections_of_others) {
 
 // Strangers who connect and say nothing must not keep root out.
 TEST_F(Roles, others_cannot_use_up_the_connections) {
-  ApiServer server(echo, site());
+  ApiServer server(echo, cluster());
   open_folder(server);
   int ready[2], done[2];
   ASSERT_EQ(::pipe(ready), 0);

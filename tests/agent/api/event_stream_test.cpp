@@ -15,7 +15,7 @@ using namespace std::chrono_literals;
 
 class FeedTest : public testing::Test {
  protected:
-  // A site that answers at once, and events when there is one, or when the wait is over.
+  // A cluster that answers at once, and events when there is one, or when the wait is over.
   void ask(const ApiRequest& request, const Answer& answer) {
     asked_.push_back(request.target);
     const auto target = std::get<Target>(parse_target(request.method, request.target));

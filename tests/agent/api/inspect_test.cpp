@@ -1,4 +1,4 @@
-// Requests that look into the site, and their way to the host that has an instance.
+// Requests that look into the cluster, and their way to the host that has an instance.
 #include <gtest/gtest.h>
 
 #include "agent/proto/json.hpp"
@@ -11,20 +11,20 @@ using namespace std::chrono_literals;
 using test::RouterTest;
 using test::term;
 
-// site-app-1 runs on node2, and the leader is node1.
+// cluster-app-1 runs on node2, and the leader is node1.
 class LookTest : public RouterTest {
  protected:
   LookTest() {
     hosts_ = {{HostId{1}, "node1", "", HostState::online, {}},
               {HostId{2}, "node2", "", HostState::online, {}}};
     leader_hosts_ = hosts_;
-    store(plain("site", "10.0.0.11"));
+    store(plain("shop", "10.0.0.11"));
     leader_->report(report(1));
     Report busy = report(2);
     Observed seen;
-    seen.name = InstanceName{"site-app-1"};
+    seen.name = InstanceName{"shop-app-1"};
     seen.host = HostId{2};
-    seen.resource = ResourceName{"site"};
+    seen.resource = ResourceName{"shop"};
     seen.presence = Presence::present;
     seen.incarnation = {term, 1};
     seen.overlay = true;
@@ -52,7 +52,7 @@ class LookTest : public RouterTest {
 TEST_F(LookTest, AnExecGoesToTheHostOfItsInstanceAndBack) {
   std::optional<api::ApiResponse> got;
   const std::string body = test::json<api::ExecRequest>(test::Texts{"id"}, "input");
-  router_.handle({"POST", "/v1/instances/site-app-1/exec?wait=60", body, 0, 0},
+  router_.handle({"POST", "/v1/instances/shop-app-1/exec?wait=60", body, 0, 0},
                  [&](const api::ApiResponse& response) { got = response; });
   ASSERT_EQ(forwards().size(), 1U);
   EXPECT_EQ(sent_[0].first, HostId{2});
@@ -65,19 +65,19 @@ TEST_F(LookTest, AnExecGoesToTheHostOfItsInstanceAndBack) {
 }
 
 TEST_F(LookTest, AHostThatDoesNotAnswerIsToldWithWhatMayHaveHappened) {
-  const auto got = ask("POST", "/v1/instances/site-app-1/exec?wait=5", "{}", 30s);
+  const auto got = ask("POST", "/v1/instances/shop-app-1/exec?wait=5", "{}", 30s);
   EXPECT_TRUE(error(got).starts_with("504")) << error(got);
-  EXPECT_NE(error(got).find("site-app-1 is on node2, which has not answered"), std::string::npos)
+  EXPECT_NE(error(got).find("shop-app-1 is on node2, which has not answered"), std::string::npos)
       << error(got);
   hosts_[1].state = HostState::lost;
-  EXPECT_NE(error(ask("POST", "/v1/instances/site-app-1/logs")).find("node2, which is lost"),
+  EXPECT_NE(error(ask("POST", "/v1/instances/shop-app-1/logs")).find("node2, which is lost"),
             std::string::npos);
 }
 
 TEST_F(LookTest, AnInstanceThatIsNoneIsRefusedWithWhatMayBeMeant) {
-  const auto got = ask("POST", "/v1/instances/site-ap-1/exec");
+  const auto got = ask("POST", "/v1/instances/shop-ap-1/exec");
   EXPECT_TRUE(error(got).starts_with("404")) << error(got);
-  EXPECT_NE(error(got).find("did you mean 'site-app-1'?"), std::string::npos) << error(got);
+  EXPECT_NE(error(got).find("did you mean 'shop-app-1'?"), std::string::npos) << error(got);
 }
 
 // A host lets nobody but its leader into its guests, and nobody twice by one request.
@@ -95,8 +95,8 @@ TEST_F(LookTest, AHostLetsItsLeaderIntoItsGuestsAlone) {
 }
 
 TEST_F(LookTest, DescribeSaysWhatIsKnownOfAnything) {
-  events_.add("instance", "site-app-1", "site-app-1: booting => running (node2, 3 s)");
-  const auto instance = ask("GET", "/v1/describe/site-app-1");
+  events_.add("instance", "shop-app-1", "shop-app-1: booting => running (node2, 3 s)");
+  const auto instance = ask("GET", "/v1/describe/shop-app-1");
   ASSERT_TRUE(instance);
   const auto read = api::from_json<api::DescribeView>(instance->body);
   const auto* view = std::get_if<api::DescribeView>(&read);
@@ -110,12 +110,12 @@ TEST_F(LookTest, DescribeSaysWhatIsKnownOfAnything) {
   }
   EXPECT_NE(facts.find("on node2|incarnation|5.1.1\n"), std::string::npos) << facts;
   EXPECT_NE(facts.find("on node2|disk|here\n"), std::string::npos) << facts;
-  EXPECT_NE(error(ask("GET", "/v1/describe/site")).find("\"kind\":\"resource\""),
+  EXPECT_NE(error(ask("GET", "/v1/describe/shop")).find("\"kind\":\"resource\""),
             std::string::npos);
   const std::string host = error(ask("GET", "/v1/describe/node2"));
   EXPECT_NE(host.find("\"kind\":\"host\""), std::string::npos) << host;
   EXPECT_NE(host.find("\"name\":\"hypervisor\",\"value\":\"answers\""), std::string::npos) << host;
-  EXPECT_NE(error(ask("GET", "/v1/describe/site-ap-1")).find("did you mean 'site-app-1'?"),
+  EXPECT_NE(error(ask("GET", "/v1/describe/shop-ap-1")).find("did you mean 'shop-app-1'?"),
             std::string::npos);
 }
 
@@ -130,7 +130,7 @@ TEST_F(LookTest, EventsAreAskedForByNameAndTime) {
   EXPECT_TRUE(error(ask("GET", "/v1/events?subject=%zz")).starts_with("400"));
 }
 
-TEST_F(RouterTest, TimingIsChangedByItsKeysAndKeptByTheSite) {
+TEST_F(RouterTest, TimingIsChangedByItsKeysAndKeptByTheCluster) {
   const auto set = [this](const std::string& key, const std::string& value) {
     return *ask("POST", "/v1/site/timing", test::timing_json(key, value));
   };

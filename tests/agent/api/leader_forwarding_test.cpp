@@ -73,7 +73,7 @@ TEST_F(RouterTest, DoNotKnowWhatALostLeaderDid) {
   leads_ = false;
   elsewhere_ = HostId{2};
   std::optional<api::ApiResponse> answer;
-  router_.handle({"POST", "/v1/resources/site/stop", "", 0, 0},
+  router_.handle({"POST", "/v1/resources/shop/stop", "", 0, 0},
                  [&answer](const api::ApiResponse& response) { answer = response; });
   elsewhere_ = HostId{3};
   elsewhere_term_ = 10;
@@ -90,7 +90,7 @@ TEST_F(RouterTest, DoNotSayUnknownWhileItMayStillBeBegun) {
   std::optional<api::ApiResponse> answer;
   const auto stop = [&] {
     answer.reset();
-    router_.handle({"POST", "/v1/resources/site/stop", "", 0, 0},
+    router_.handle({"POST", "/v1/resources/shop/stop", "", 0, 0},
                    [&answer](const api::ApiResponse& response) { answer = response; });
   };
   stop();
@@ -121,7 +121,7 @@ TEST_F(RouterTest, DoNotSayUnknownWhileItMayStillBeBegun) {
 TEST_F(RouterTest, NameTheLeadersNewestHeartbeatBesideARequest) {
   leads_ = false;
   elsewhere_ = HostId{2};
-  EXPECT_FALSE(ask("POST", "/v1/resources/site/stop", "", 100ms));
+  EXPECT_FALSE(ask("POST", "/v1/resources/shop/stop", "", 100ms));
   ASSERT_EQ(forwards().size(), 1U);
   EXPECT_EQ(forwards()[0].term, (Term{9, HostId{2}}));
   EXPECT_EQ(forwards()[0].heard, Time(77s));
@@ -130,10 +130,10 @@ TEST_F(RouterTest, NameTheLeadersNewestHeartbeatBesideARequest) {
 
 // What has been on its way for too long is refused, and nothing is begun; its sender asks anew.
 TEST_F(RouterTest, RefuseWhatIsLate) {
-  store(plain("site", "10.0.0.11"));
+  store(plain("shop", "10.0.0.11"));
   in_time_ = false;
   for (const std::string method : {"POST", "HOLD"}) {
-    router_.forwarded(HostId{2}, {method, method, "/v1/resources/site/stop", "", term});
+    router_.forwarded(HostId{2}, {method, method, "/v1/resources/shop/stop", "", term});
     const auto* refused = std::get_if<ForwardAnswer>(&sent_.back().second);
     ASSERT_NE(refused, nullptr);
     EXPECT_EQ(refused->status, 503);
@@ -148,9 +148,9 @@ TEST_F(RouterTest, RefuseWhatIsLate) {
 
 // It may become too late while another change is being stored.
 TEST_F(RouterTest, RefuseWhatBecomesLateWhileItWaits) {
-  store(plain("site", "10.0.0.11"));
+  store(plain("shop", "10.0.0.11"));
   writing_ = true;
-  router_.forwarded(HostId{2}, {"one", "POST", "/v1/resources/site/stop", ""});
+  router_.forwarded(HostId{2}, {"one", "POST", "/v1/resources/shop/stop", ""});
   executor_.run_for(1s);
   EXPECT_TRUE(sent_.empty());
   in_time_ = false;
@@ -163,9 +163,9 @@ TEST_F(RouterTest, RefuseWhatBecomesLateWhileItWaits) {
 
 // Its sender told its client what it knew when another began to lead: nobody may take it there.
 TEST_F(RouterTest, SendNothingOnToTheNextLeader) {
-  store(plain("site", "10.0.0.11"));
+  store(plain("shop", "10.0.0.11"));
   writing_ = true;
-  router_.forwarded(HostId{2}, {"one", "POST", "/v1/resources/site/stop", ""});
+  router_.forwarded(HostId{2}, {"one", "POST", "/v1/resources/shop/stop", ""});
   leads_ = false;
   elsewhere_ = HostId{3};
   executor_.run_for(5s);
@@ -179,7 +179,7 @@ TEST_F(RouterTest, AskAnewWhatWasTooLate) {
   leads_ = false;
   elsewhere_ = HostId{2};
   std::optional<api::ApiResponse> answer;
-  router_.handle({"POST", "/v1/resources/site/stop", "", 0, 0},
+  router_.handle({"POST", "/v1/resources/shop/stop", "", 0, 0},
                  [&answer](const api::ApiResponse& response) { answer = response; });
   router_.forward_answered(HostId{2}, {forwards().at(0).id, 503, "late"});
   executor_.run_for(1s);
@@ -203,27 +203,27 @@ TEST_F(RouterTest, HoldOnlyTheRunThatAsked) {
 
 // A network may deliver a message twice: a repeated delete must not end what was applied since.
 TEST_F(RouterTest, TakeAForwardedChangeOnce) {
-  store(plain("site", "10.0.0.11"));
-  router_.forwarded(HostId{2}, {"one", "POST", "/v1/resources/site/stop", ""});
+  store(plain("shop", "10.0.0.11"));
+  router_.forwarded(HostId{2}, {"one", "POST", "/v1/resources/shop/stop", ""});
   ASSERT_EQ(written_.size(), 1U);
-  router_.forwarded(HostId{2}, {"one", "POST", "/v1/resources/site/stop", ""});
+  router_.forwarded(HostId{2}, {"one", "POST", "/v1/resources/shop/stop", ""});
   EXPECT_EQ(written_.size(), 1U);
-  router_.forwarded(HostId{3}, {"one", "POST", "/v1/resources/site/stop", ""});
+  router_.forwarded(HostId{3}, {"one", "POST", "/v1/resources/shop/stop", ""});
   EXPECT_EQ(written_.size(), 2U) << "another host's, though it calls it the same";
-  router_.forwarded(HostId{2}, {"two", "POST", "/v1/resources/site/stop", ""});
+  router_.forwarded(HostId{2}, {"two", "POST", "/v1/resources/shop/stop", ""});
   EXPECT_EQ(written_.size(), 3U) << "asked anew";
 }
 
 // Who did not lead has refused it, and its sender may have asked anew: a copy of it that comes
 // later is not taken any more.
 TEST_F(RouterTest, TakeNothingThatWasRefusedBefore) {
-  store(plain("site", "10.0.0.11"));
+  store(plain("shop", "10.0.0.11"));
   leads_ = false;
-  router_.forwarded(HostId{2}, {"one", "POST", "/v1/resources/site/stop", ""});
+  router_.forwarded(HostId{2}, {"one", "POST", "/v1/resources/shop/stop", ""});
   leads_ = true;
-  router_.forwarded(HostId{2}, {"one", "POST", "/v1/resources/site/stop", ""});
+  router_.forwarded(HostId{2}, {"one", "POST", "/v1/resources/shop/stop", ""});
   EXPECT_TRUE(written_.empty());
-  router_.forwarded(HostId{2}, {"two", "POST", "/v1/resources/site/stop", ""});
+  router_.forwarded(HostId{2}, {"two", "POST", "/v1/resources/shop/stop", ""});
   EXPECT_EQ(written_.size(), 1U);
 }
 

@@ -21,7 +21,7 @@ using test::term;
 // Rule 21: without a leader changes are refused, with who is missing, and reads are labelled.
 TEST_F(RouterTest, RefuseChangesWithoutALeaderAndLabelReads) {
   leads_ = false;
-  const auto stop = ask("POST", "/v1/resources/site/stop");
+  const auto stop = ask("POST", "/v1/resources/shop/stop");
   ASSERT_TRUE(stop);
   EXPECT_EQ(stop->status, 503);
   EXPECT_NE(stop->body.find("1 of 3 voters reachable, 2 needed"), std::string::npos);
@@ -42,26 +42,26 @@ TEST_F(RouterTest, WaitAMomentForALeader) {
 }
 
 TEST_F(RouterTest, StoreWhatIsAppliedWithItsType) {
-  const auto applied = ask("POST", "/v1/apply", test::json(plain("site", "10.0.0.11")));
+  const auto applied = ask("POST", "/v1/apply", test::json(plain("shop", "10.0.0.11")));
   ASSERT_TRUE(applied);
   EXPECT_EQ(applied->status, 200) << applied->body;
   ASSERT_EQ(written_.size(), 1U);
   ASSERT_EQ(written_[0].size(), 3U);
-  EXPECT_EQ(written_[0][0].key, "history/site/1");
-  EXPECT_EQ(written_[0][1].key, "resource/site");
+  EXPECT_EQ(written_[0][0].key, "history/shop/1");
+  EXPECT_EQ(written_[0][1].key, "resource/shop");
   EXPECT_TRUE(written_[0][2].key.starts_with("type/"));
 }
 
 TEST_F(RouterTest, StoreNothingWhereNothingChanges) {
-  store(plain("site", "10.0.0.11"));
-  const auto again = ask("POST", "/v1/apply", test::json(plain("site", "10.0.0.11")));
+  store(plain("shop", "10.0.0.11"));
+  const auto again = ask("POST", "/v1/apply", test::json(plain("shop", "10.0.0.11")));
   ASSERT_TRUE(again);
   EXPECT_NE(again->body.find("unchanged"), std::string::npos);
   EXPECT_TRUE(written_.empty());
 }
 
 TEST_F(RouterTest, RefuseAnAddressThatAnotherResourceHas) {
-  store(plain("site", "10.0.0.11"));
+  store(plain("shop", "10.0.0.11"));
   const auto other = ask("POST", "/v1/apply", test::json(plain("other", "10.0.0.11")));
   ASSERT_TRUE(other);
   EXPECT_EQ(other->status, 409);
@@ -70,9 +70,9 @@ TEST_F(RouterTest, RefuseAnAddressThatAnotherResourceHas) {
 }
 
 TEST_F(RouterTest, DecideChangesOnWhatIsStoredNotOnWhatWas) {
-  store(plain("site", "10.0.0.11"));
+  store(plain("shop", "10.0.0.11"));
   writing_ = true;
-  EXPECT_FALSE(ask("POST", "/v1/resources/site/stop", "", 500ms));
+  EXPECT_FALSE(ask("POST", "/v1/resources/shop/stop", "", 500ms));
   EXPECT_TRUE(written_.empty());
   writing_ = false;
   executor_.run_for(200ms);
@@ -82,42 +82,42 @@ TEST_F(RouterTest, DecideChangesOnWhatIsStoredNotOnWhatWas) {
 // Each of them writes the whole resource: made from what is about to change, the later of two that
 // come at once would undo the earlier one.
 TEST_F(RouterTest, MakeEveryChangeOfAResourceOnWhatIsStored) {
-  store(plain("site", "10.0.0.11"));
+  store(plain("shop", "10.0.0.11"));
   writing_ = true;
   const std::vector<std::pair<std::string, std::string>> changes = {
-      {"/v1/apply", test::json(plain("site", "10.0.0.12"))},
-      {"/v1/resources/site/stop", ""},
-      {"/v1/resources/site/start", ""},
-      {"/v1/resources/site/scale", R"({"roles":{"app":0}})"},
-      {"/v1/resources/site/retry", R"({"instance":""})"}};
+      {"/v1/apply", test::json(plain("shop", "10.0.0.12"))},
+      {"/v1/resources/shop/stop", ""},
+      {"/v1/resources/shop/start", ""},
+      {"/v1/resources/shop/scale", R"({"roles":{"app":0}})"},
+      {"/v1/resources/shop/retry", R"({"instance":""})"}};
   for (const auto& [path, body] : changes) EXPECT_FALSE(ask("POST", path, body, 100ms)) << path;
-  EXPECT_FALSE(ask("DELETE", "/v1/resources/site", "", 100ms));
+  EXPECT_FALSE(ask("DELETE", "/v1/resources/shop", "", 100ms));
   EXPECT_TRUE(written_.empty());
 }
 
 TEST_F(RouterTest, KeepTheCatalogSmallEnoughToBeFetched) {
   catalog_bytes_ = catalog_bytes_max - 10;
-  const auto applied = ask("POST", "/v1/apply", test::json(plain("site", "10.0.0.11")));
+  const auto applied = ask("POST", "/v1/apply", test::json(plain("shop", "10.0.0.11")));
   ASSERT_TRUE(applied);
   EXPECT_EQ(applied->status, 409);
   EXPECT_TRUE(written_.empty());
 }
 
 TEST_F(RouterTest, StopTwiceIsNoMistakeAndAnUnknownNameIs) {
-  store(plain("site", "10.0.0.11"));
-  EXPECT_EQ(ask("POST", "/v1/resources/site/stop")->status, 200);
-  Declarations stopped = plain("site", "10.0.0.11");
+  store(plain("shop", "10.0.0.11"));
+  EXPECT_EQ(ask("POST", "/v1/resources/shop/stop")->status, 200);
+  Declarations stopped = plain("shop", "10.0.0.11");
   stopped.resources[0].ensure = Ensure::stopped;
   store(stopped);
-  EXPECT_EQ(ask("POST", "/v1/resources/site/stop")->status, 200);
+  EXPECT_EQ(ask("POST", "/v1/resources/shop/stop")->status, 200);
   EXPECT_EQ(written_.size(), 1U);
   const auto unknown = ask("POST", "/v1/resources/other/stop");
   EXPECT_EQ(unknown->status, 404);
-  EXPECT_NE(unknown->body.find("site"), std::string::npos) << "it names what there is";
+  EXPECT_NE(unknown->body.find("shop"), std::string::npos) << "it names what there is";
 }
 
 TEST_F(RouterTest, ScaleKeepsTheNumberBesideTheManifests) {
-  Declarations request = plain("site", "10.0.0.11");
+  Declarations request = plain("shop", "10.0.0.11");
   auto& slots = request.resources[0].slots[RoleName{"app"}];
   slots.push_back({"10.0.0.12", "app.qcow2", 2});
   slots.push_back({"10.0.0.13", "app.qcow2", 3});
@@ -128,11 +128,11 @@ TEST_F(RouterTest, ScaleKeepsTheNumberBesideTheManifests) {
     return ask("POST", "/v1/resources/" + name + "/scale", api::to_json(wanted));
   };
   EXPECT_EQ(scale("nothing", "app", 1)->status, 404);
-  EXPECT_EQ(scale("site", "app", 4)->status, 409);
-  EXPECT_EQ(scale("site", "ap", 1)->status, 409);
-  EXPECT_EQ(scale("site", "app", 3)->status, 200) << "as it is";
+  EXPECT_EQ(scale("shop", "app", 4)->status, 409);
+  EXPECT_EQ(scale("shop", "ap", 1)->status, 409);
+  EXPECT_EQ(scale("shop", "app", 3)->status, 200) << "as it is";
   EXPECT_TRUE(written_.empty());
-  ASSERT_EQ(scale("site", "app", 0)->status, 200);
+  ASSERT_EQ(scale("shop", "app", 0)->status, 200);
   ASSERT_EQ(written_.size(), 1U);
   std::string error;
   const auto stored = decode_resource(written_[0].at(0).value.value(), error);
@@ -156,7 +156,7 @@ TEST_F(RouterTest, ScaleKeepsTheNumberBesideTheManifests) {
   ASSERT_EQ(ask("POST", "/v1/apply", test::json(other))->status, 200);
   ASSERT_EQ(written_.size(), 2U);
   for (const election::CatalogChange& change : written_[1]) {
-    if (change.key == resource_key(ResourceName{"site"})) {
+    if (change.key == resource_key(ResourceName{"shop"})) {
       EXPECT_TRUE(decode_resource(change.value.value(), error)->scaled.empty());
     }
   }
@@ -171,7 +171,7 @@ const std::map<std::string, std::string> telling_files = {
 Declarations telling(const std::string& address) {
   Declarations request;
   Resource resource;
-  resource.name = ResourceName{"site"};
+  resource.name = ResourceName{"shop"};
   resource.type = "telling";
   resource.type_digest = read_type(telling_files, "telling").type->digest;
   resource.slots[RoleName{"app"}] = {{address, "app.qcow2", 1}};
@@ -187,7 +187,7 @@ TEST_F(RouterTest, ASecretIsMadeUpOnceAndNeverShown) {
       catalog_.entries[change.key] = change.value.value();
     }
     leader_->catalog_changed(catalog_);
-    const auto& stored = leader_->desired().resources().at(ResourceName{"site"});
+    const auto& stored = leader_->desired().resources().at(ResourceName{"shop"});
     return stored.resource->secrets.at("key");
   };
   EXPECT_EQ(apply(telling("10.0.0.11")), "secret-1");
@@ -200,15 +200,15 @@ TEST_F(RouterTest, ASecretIsMadeUpOnceAndNeverShown) {
 }
 
 TEST_F(RouterTest, OutputsAreShownButForSecrets) {
-  EXPECT_EQ(ask("GET", "/v1/resources/site/outputs")->status, 404);
+  EXPECT_EQ(ask("GET", "/v1/resources/shop/outputs")->status, 404);
   const Declarations request = telling("10.0.0.11");
   const RoleOutputs said{
-      {"site"}, {{"site-app-1"}, {"app"}}, {{"port", "80"}, {"token", "hush"}, {"old", "hush"}}};
-  catalog_.entries[resource_key(ResourceName{"site"})] = encode_resource(request.resources[0]);
+      {"shop"}, {{"shop-app-1"}, {"app"}}, {{"port", "80"}, {"token", "hush"}, {"old", "hush"}}};
+  catalog_.entries[resource_key(ResourceName{"shop"})] = encode_resource(request.resources[0]);
   catalog_.entries[type_key(request.resources[0].type_digest)] = encode_type_files(telling_files);
   catalog_.entries[outputs_key(said.key)] = encode_outputs(said);
   leader_->catalog_changed(catalog_);
-  const auto answer = ask("GET", "/v1/resources/site/outputs");
+  const auto answer = ask("GET", "/v1/resources/shop/outputs");
   ASSERT_EQ(answer->status, 200);
   EXPECT_EQ(answer->body.find("hush"), std::string::npos);
   const auto parsed = api::from_json<api::OutputsView>(answer->body);
@@ -231,13 +231,13 @@ TEST_F(RouterTest, WhatReadersAskForHasNoSecret) {
       catalog_.entries[change.key] = change.value.value_or("");
     }
     const RoleOutputs said{
-        {"site"}, {{"site-app-1"}, {"app"}}, {{"token", secret}, {"old", secret}}};
+        {"shop"}, {{"shop-app-1"}, {"app"}}, {{"token", secret}, {"old", secret}}};
     catalog_.entries[outputs_key(said.key)] = encode_outputs(said);
     leader_->catalog_changed(catalog_);
   }
   for (const char* path :
-       {"/v1/status", "/v1/hosts", "/v1/events", "/v1/types", "/v1/images", "/v1/describe/site",
-        "/v1/describe/site-app-1", "/v1/resources/site/history"}) {
+       {"/v1/status", "/v1/hosts", "/v1/events", "/v1/types", "/v1/images", "/v1/describe/shop",
+        "/v1/describe/shop-app-1", "/v1/resources/shop/history"}) {
     ASSERT_EQ(std::get<api::Target>(api::parse_target("GET", path)).route->role, api::Role::reader);
     const auto answer = ask("GET", path);
     ASSERT_EQ(answer->status, 200) << path;
@@ -246,20 +246,20 @@ TEST_F(RouterTest, WhatReadersAskForHasNoSecret) {
 }
 
 TEST_F(RouterTest, ResetMarksWhatIsOpen) {
-  store(plain("site", "10.0.0.11"));
+  store(plain("shop", "10.0.0.11"));
   const auto reset = [this](const std::string& name, const std::string& instance) {
     return ask("POST", "/v1/resources/" + name + "/retry", test::json<api::RetryRequest>(instance));
   };
   EXPECT_EQ(reset("nothing", "")->status, 404);
-  EXPECT_EQ(reset("site", "site-app-2")->status, 404);
-  EXPECT_EQ(reset("site", "")->status, 200);
+  EXPECT_EQ(reset("shop", "shop-app-2")->status, 404);
+  EXPECT_EQ(reset("shop", "")->status, 200);
   EXPECT_TRUE(written_.empty()) << "nothing has failed";
   const CircuitBreaker open{
-      InstanceName{"site-app-1"}, RoleName{"app"}, {}, "inputs", "it failed", false};
+      InstanceName{"shop-app-1"}, RoleName{"app"}, {}, "inputs", "it failed", false};
   const CircuitBreakerKey key{open.instance, open.role};
   catalog_.entries[breaker_key(key)] = encode_breaker(open);
   leader_->catalog_changed(catalog_);
-  ASSERT_EQ(reset("site", "site-app-1")->status, 200);
+  ASSERT_EQ(reset("shop", "shop-app-1")->status, 200);
   ASSERT_EQ(written_.size(), 1U);
   EXPECT_EQ(written_[0].at(0).key, breaker_key(key));
   std::string error;
@@ -269,9 +269,9 @@ TEST_F(RouterTest, ResetMarksWhatIsOpen) {
 }
 
 TEST_F(RouterTest, SayUnknownWhereTheOutcomeIs) {
-  store(plain("site", "10.0.0.11"));
+  store(plain("shop", "10.0.0.11"));
   done_ = WriteOutcome::unknown;
-  EXPECT_EQ(ask("POST", "/v1/resources/site/stop")->status, 504);
+  EXPECT_EQ(ask("POST", "/v1/resources/shop/stop")->status, 504);
 }
 
 // Rule 14: the mark names the run, and the record lists what may run there, starts under way
@@ -282,16 +282,16 @@ TEST_F(RouterTest, HoldAHostWithAllThatItMayRun) {
   report.term = term;
   report.lease_epoch = 1;
   Observed seen;
-  seen.name = InstanceName{"site-app-1"};
+  seen.name = InstanceName{"shop-app-1"};
   seen.presence = Presence::present;
   report.instances.push_back(seen);
   Observed disk;
-  disk.name = InstanceName{"site-app-2"};
+  disk.name = InstanceName{"shop-app-2"};
   disk.presence = Presence::absent;
   disk.overlay = true;
   report.instances.push_back(disk);
   Unfinished starting;
-  starting.action.instance = InstanceName{"site-app-3"};
+  starting.action.instance = InstanceName{"shop-app-3"};
   starting.action.work = StartVm{};
   report.unfinished.push_back(starting);
   leader_->report(report);
@@ -318,49 +318,49 @@ TEST_F(RouterTest, FollowersOfEventsWaitAndAreForgotten) {
   ASSERT_TRUE(nothing) << "the wait is over";
 }
 
-// What only the site knows is refused by the leader with the places that came with the request.
-TEST_F(RouterTest, RefuseAddressesThatGuestsOfThisSiteCannotHave) {
+// What only the cluster knows is refused by the leader with the places that came with the request.
+TEST_F(RouterTest, RefuseAddressesThatGuestsOfThisClusterCannotHave) {
   addresses_.networks = {{"lab", "10.0.0.0/24", "br0", "10.0.0.254", {}}};
   addresses_.hosts = {{"10.0.0.2", "node2"}};
-  Declarations request = plain("site", "10.0.0.1");
+  Declarations request = plain("shop", "10.0.0.1");
   auto& slots = request.resources.at(0).slots.at(RoleName{"app"});
   for (const char* address : {"10.0.0.0", "10.0.0.2", "10.0.0.254", "10.0.0.255", "10.0.1.1"}) {
     slots.push_back({address, "app.qcow2", static_cast<int>(slots.size()) + 1});
   }
-  request.places["site"].addresses = {{"10.0.0.2", "m.yaml:4:9"}};
+  request.places["shop"].addresses = {{"10.0.0.2", "m.yaml:4:9"}};
   const auto refused = ask("POST", "/v1/apply", test::json(request));
   ASSERT_TRUE(refused);
   EXPECT_EQ(refused->status, 409);
   const auto view = api::from_json<api::ErrorView>(refused->body);
   const std::vector<std::string> expected = {
-      "plain.site.app: 10.0.0.0 is the address of the network lab itself",
-      "m.yaml:4:9: plain.site.app: 10.0.0.2 is the address of host node2",
-      "plain.site.app: 10.0.0.254 is the gateway of the network lab",
-      "plain.site.app: 10.0.0.255 is the broadcast address of the network lab",
-      "plain.site.app: 10.0.1.1 is in no network of this site (lab 10.0.0.0/24)"};
+      "plain.shop.app: 10.0.0.0 is the address of the network lab itself",
+      "m.yaml:4:9: plain.shop.app: 10.0.0.2 is the address of host node2",
+      "plain.shop.app: 10.0.0.254 is the gateway of the network lab",
+      "plain.shop.app: 10.0.0.255 is the broadcast address of the network lab",
+      "plain.shop.app: 10.0.1.1 is in no network of this cluster (lab 10.0.0.0/24)"};
   EXPECT_EQ(test::texts(std::get<api::ErrorView>(view).errors()), expected);
   EXPECT_TRUE(written_.empty());
   EXPECT_EQ(ask("POST", "/v1/plan", test::json(request))->status, 409);
-  EXPECT_EQ(ask("POST", "/v1/apply", test::json(plain("site", "10.0.0.1")))->status, 200);
+  EXPECT_EQ(ask("POST", "/v1/apply", test::json(plain("shop", "10.0.0.1")))->status, 200);
 }
 
-TEST_F(RouterTest, WarnOfAPoolHostThatTheSiteDoesNotHave) {
+TEST_F(RouterTest, WarnOfAPoolHostThatTheClusterDoesNotHave) {
   leader_hosts_ = hosts_;
-  Declarations request = plain("site", "10.0.0.1");
+  Declarations request = plain("shop", "10.0.0.1");
   request.resources.at(0).pool = {"node1", "nodde1"};
   const auto accepted = ask("POST", "/v1/apply", test::json(request));
   ASSERT_TRUE(accepted);
   EXPECT_EQ(accepted->status, 200);
   const auto view = api::from_json<api::ApplyAnswer>(accepted->body);
   const std::vector<std::string> expected = {
-      "plain.site.pool: 'nodde1' is no host of this site; did you mean 'node1'?"};
+      "plain.shop.pool: 'nodde1' is no host of this cluster; did you mean 'node1'?"};
   EXPECT_EQ(test::texts(std::get<api::ApplyAnswer>(view).warnings()), expected);
 }
 
 // Said where it is certain: of every host that may run it, and none has it.
 TEST_F(RouterTest, WarnOfAnImageThatNobodyHas) {
   const auto warnings = [this](const std::string& image, const std::string& pool = "") {
-    Declarations request = plain("site", "10.0.0.1");
+    Declarations request = plain("shop", "10.0.0.1");
     request.resources.at(0).slots.begin()->second.at(0).image = image;
     if (!pool.empty()) request.resources.at(0).pool = {pool};
     const auto accepted = ask("POST", "/v1/apply", test::json(request));
@@ -381,7 +381,7 @@ TEST_F(RouterTest, WarnOfAnImageThatNobodyHas) {
   leader_->report(report);
   EXPECT_EQ(warnings("wbe.qcow2"), none) << "node2 has not said: it may have it";
   EXPECT_EQ(warnings("wbe.qcow2", "node1"),
-            std::vector<std::string>{"plain.site.app: no host that may run it has the image "
+            std::vector<std::string>{"plain.shop.app: no host that may run it has the image "
                                      "'wbe.qcow2'; did you mean 'web.qcow2'?"});
   report.host = HostId{2};
   report.images = {{"db.qcow2", "1"}};
@@ -393,7 +393,7 @@ TEST_F(RouterTest, WarnOfAnImageThatNobodyHas) {
   EXPECT_EQ(warnings("/srv/other.img"), none) << "nobody was asked for it yet";
 }
 
-TEST_F(RouterTest, NameWhatTheSiteHasAlready) {
+TEST_F(RouterTest, NameWhatTheClusterHasAlready) {
   store(plain("old", "10.0.0.1"));
   Declarations request = plain("new", "10.0.0.1");
   request.places["new"].addresses = {{"10.0.0.1", "m.yaml:4:9"}};
@@ -401,7 +401,7 @@ TEST_F(RouterTest, NameWhatTheSiteHasAlready) {
   ASSERT_TRUE(refused);
   const auto view = api::from_json<api::ErrorView>(refused->body);
   EXPECT_EQ(test::texts(std::get<api::ErrorView>(view).errors()),
-            (std::vector<std::string>{"m.yaml:4:9: 10.0.0.1: used by old-app-1, which the site has "
+            (std::vector<std::string>{"m.yaml:4:9: 10.0.0.1: used by old-app-1, which the cluster has "
                                       "already, and by new-app-1"}));
 }
 
@@ -487,7 +487,7 @@ TEST_F(RouterTest, WarnOfALossThatWouldFindNoRoom) {
   hosts_.push_back({HostId{2}, "node2", "", HostState::online, {}});
   hosts_.push_back({HostId{3}, "node3", "", HostState::online, {}});
   leader_hosts_ = hosts_;
-  const Declarations declared = plain("site", "10.0.0.5");
+  const Declarations declared = plain("shop", "10.0.0.5");
   store(declared);
   for (const HostFacts& host : hosts_) {
     Report report;
@@ -500,16 +500,16 @@ TEST_F(RouterTest, WarnOfALossThatWouldFindNoRoom) {
     report.images["app.qcow2"] = "d";
     if (host.id == HostId{1}) {
       Observed seen;
-      seen.name = InstanceName{"site-app-1"};
+      seen.name = InstanceName{"shop-app-1"};
       seen.host = host.id;
-      seen.resource = ResourceName{"site"};
+      seen.resource = ResourceName{"shop"};
       seen.presence = Presence::present;
       report.instances.push_back(seen);
     }
     leader_->report(report);
   }
   const std::string warning =
-      "no room for the loss of node1: 1 instance (site-app-1) would not fit elsewhere; it needs "
+      "no room for the loss of node1: 1 instance (shop-app-1) would not fit elsewhere; it needs "
       "1 GiB of memory and 1 CPU";
   const auto status = ask("GET", "/v1/status");
   EXPECT_EQ(std::get<api::StatusView>(api::from_json<api::StatusView>(status->body)).failover_capacity(),

@@ -122,7 +122,7 @@ TEST(TcpListener, StreamsTheLiveViewUntilSomebodyGoes) {
   }
 }
 
-// Else every page that was ever open would have the site asked for ever.
+// Else every page that was ever open would have the cluster asked for ever.
 TEST(TcpListener, AsksNothingForWhoHasGone) {
   WebServer server;
   {

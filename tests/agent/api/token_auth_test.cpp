@@ -12,7 +12,7 @@
 namespace cierzo::api {
 namespace {
 
-const std::string reader = "reads-and-changes-nothing", admin = "operates-the-whole-site";
+const std::string reader = "reads-and-changes-nothing", admin = "operates-the-whole-cluster";
 
 int status(const WebAccess& access, const WebRequest& request) {
   const auto refused = refusal(access, request);
@@ -79,7 +79,7 @@ TEST(WebAccess, KnowsWhoeverHasAToken) {
   EXPECT_EQ(with(get("10.0.0.1"), reader), 200);
   EXPECT_EQ(with(change, reader), 403);
   EXPECT_EQ(with(change, admin), 200);
-  change.target = "/v1/site/recover";
+  change.target = "/v1/cluster/recover";
   EXPECT_EQ(with(change, admin), 403) << "root's alone, on the host itself";
 }
 

@@ -1,4 +1,4 @@
-// The site's history: what one agent tells, every voter knows, also after a restart and under the
+// The cluster's history: what one agent tells, every voter knows, also after a restart and under the
 // next leader; once, and in the order of time.
 #include "agent/cluster/event_replication.hpp"
 
@@ -77,14 +77,14 @@ class ReplicatedLogs : public ::testing::Test, public MemberSource {
 
 TEST_F(ReplicatedLogs, EveryVoterKnowsWhatWasToldOnce) {
   hosts_[1].events->add("host", "node3", "host node3: lost");
-  hosts_[2].events->add("start", "node2", "node2 has the site's state now");
-  hosts_[4].events->add("start", "node4", "node4 has the site's state now");
+  hosts_[2].events->add("start", "node2", "node2 has the cluster's state now");
+  hosts_[4].events->add("start", "node4", "node4 has the cluster's state now");
   executor_.run_for(1s);
   const std::string all =
-      "node1: host node3: lost\nnode2: node2 has the site's state now\n"
-      "node4: node4 has the site's state now\n";
+      "node1: host node3: lost\nnode2: node2 has the cluster's state now\n"
+      "node4: node4 has the cluster's state now\n";
   for (const std::uint32_t id : {1U, 2U, 3U}) EXPECT_EQ(history(id), all) << id;
-  EXPECT_EQ(history(4), "node4: node4 has the site's state now\n") << "it never leads";
+  EXPECT_EQ(history(4), "node4: node4 has the cluster's state now\n") << "it never leads";
   const int sent = sent_;
   executor_.run_for(60s);
   EXPECT_EQ(sent_, sent) << "and nothing is repeated";

@@ -16,7 +16,7 @@ using namespace std::chrono_literals;
 
 constexpr std::int64_t today = 1'800'000'000;
 
-Members site(std::size_t hosts, std::size_t voters) {
+Members cluster(std::size_t hosts, std::size_t voters) {
   std::vector<Member> all;
   for (std::uint32_t id = 1; id <= hosts; ++id) {
     const std::string number = std::to_string(id);
@@ -31,7 +31,7 @@ Members site(std::size_t hosts, std::size_t voters) {
 class Joining : public test::RouterTest {
  protected:
   Joining() {
-    members_ = site(1, 1);
+    members_ = cluster(1, 1);
     wall_seconds_ = today;
     config_.networks = {{"guests", "10.77.0.0/16", "br0", "10.77.0.1", {}}};
   }
@@ -59,14 +59,14 @@ class Joining : public test::RouterTest {
   // The public half of a new invitation.
   std::string invite(const std::string& name = "", std::uint32_t seconds = 3600) {
     const std::string key = generate_keys().public_key;
-    const auto answer = post("/v1/site/invite", test::json<api::InviteRequest>(key, name, seconds));
+    const auto answer = post("/v1/cluster/invite", test::json<api::InviteRequest>(key, name, seconds));
     EXPECT_EQ(answer.status, 200) << answer.body;
     return key;
   }
 
   api::ApiResponse join(const std::string& invitation, const std::string& name,
                         const std::string& key, const std::string& address = "10.0.0.9") {
-    return post("/v1/site/join", test::json<api::JoinRequest>(invitation, name, address, key));
+    return post("/v1/cluster/join", test::json<api::JoinRequest>(invitation, name, address, key));
   }
 
   void expect_refused(const api::ApiResponse& answer, const std::string& why) {
@@ -131,7 +131,7 @@ TEST_F(Joining, what_nobody_has_used_is_taken_back) {
   const std::string used = invite(), named = invite("node7"), open = invite();
   ASSERT_EQ(join(used, "node2", machine_).status, 200);
   const auto take_back = [this](const std::string& name) {
-    const auto answer = post("/v1/site/invite", test::json<api::InviteRequest>("", name, 0, true));
+    const auto answer = post("/v1/cluster/invite", test::json<api::InviteRequest>("", name, 0, true));
     return std::get<api::InviteView>(api::from_json<api::InviteView>(answer.body)).revoked();
   };
   const auto of_node7 = take_back("node7");
@@ -159,15 +159,15 @@ TEST_F(Joining, a_token_for_one_name_lets_in_no_other) {
 TEST_F(Joining, a_host_that_was_taken_out_does_not_come_back_by_its_old_token) {
   const std::string invitation = invite();
   ASSERT_EQ(join(invitation, "node2", machine_).status, 200);
-  members_ = site(1, 1);
-  expect_refused(join(invitation, "node2", machine_), "taken out of the site since");
+  members_ = cluster(1, 1);
+  expect_refused(join(invitation, "node2", machine_), "taken out of the cluster since");
 }
 
 // Whoever lost only his configuration gets it back.
 TEST_F(Joining, a_member_may_ask_with_a_new_token_under_its_own_name) {
   ASSERT_EQ(join(invite(), "node2", machine_).status, 200);
   EXPECT_EQ(join(invite(), "node2", machine_).status, 200);
-  expect_refused(join(invite(), "node3", machine_), "is node2 in the site already");
+  expect_refused(join(invite(), "node3", machine_), "is node2 in the cluster already");
   EXPECT_EQ(changes_of_members_, 1);
 }
 
@@ -181,7 +181,7 @@ TEST_F(Joining, what_is_not_stored_is_not_done) {
 TEST_F(Joining, invitations_are_bounded_and_the_old_ones_go) {
   for (std::size_t i = 0; i < invitations_max; ++i) invite("", 60);
   const auto request = test::make<api::InviteRequest>(machine_, "", 60);
-  expect_refused(post("/v1/site/invite", api::to_json(request)), "invitations are open");
+  expect_refused(post("/v1/cluster/invite", api::to_json(request)), "invitations are open");
   wall_seconds_ += 61;
   invite();
   EXPECT_EQ(catalog_.entries.size(), 1U);
@@ -189,29 +189,29 @@ TEST_F(Joining, invitations_are_bounded_and_the_old_ones_go) {
 
 TEST_F(Joining, an_invitation_is_judged) {
   const auto request = test::make<api::InviteRequest>("short", "node1", 0);
-  const auto answer = post("/v1/site/invite", api::to_json(request));
+  const auto answer = post("/v1/cluster/invite", api::to_json(request));
   for (const char* why : {"40 characters", "node1 already", "7 days"}) expect_refused(answer, why);
 }
 
 // ---- Votes
 
-TEST(Votes, grow_with_the_site_and_stay_an_odd_number) {
+TEST(Votes, grow_with_the_cluster_and_stay_an_odd_number) {
   const std::size_t wanted[] = {0, 1, 1, 3, 3, 5, 5, 7, 7, 7};
   for (std::size_t hosts = 0; hosts < 10; ++hosts) EXPECT_EQ(recommended_voters(hosts), wanted[hosts]);
 }
 
 TEST(Votes, are_given_in_pairs) {
   const HostId two{2}, three{3}, four{4};
-  EXPECT_EQ(next_vote(site(2, 1), {two}), std::nullopt) << "two voters survive less than one";
-  EXPECT_EQ(next_vote(site(3, 1), {three}), std::nullopt) << "node2 does not answer";
-  EXPECT_EQ(next_vote(site(3, 1), {two, three}), two);
-  EXPECT_EQ(next_vote(site(3, 2), {three}), three);
-  EXPECT_EQ(next_vote(site(4, 3), {four}), std::nullopt);
-  EXPECT_EQ(next_vote(site(9, 7), {HostId{8}, HostId{9}}), std::nullopt) << "seven are enough";
+  EXPECT_EQ(next_vote(cluster(2, 1), {two}), std::nullopt) << "two voters survive less than one";
+  EXPECT_EQ(next_vote(cluster(3, 1), {three}), std::nullopt) << "node2 does not answer";
+  EXPECT_EQ(next_vote(cluster(3, 1), {two, three}), two);
+  EXPECT_EQ(next_vote(cluster(3, 2), {three}), three);
+  EXPECT_EQ(next_vote(cluster(4, 3), {four}), std::nullopt);
+  EXPECT_EQ(next_vote(cluster(9, 7), {HostId{8}, HostId{9}}), std::nullopt) << "seven are enough";
 }
 
 TEST(Votes, wait_while_the_voters_change) {
-  const Members changing(site(3, 1).all(), {HostId{1}}, Stamp{});
+  const Members changing(cluster(3, 1).all(), {HostId{1}}, Stamp{});
   EXPECT_EQ(next_vote(changing, {HostId{2}, HostId{3}}), std::nullopt);
 }
 

@@ -178,7 +178,7 @@ TEST_F(MembershipTest, AnotherMachineTakesTheNumberOfALostOne) {
   EXPECT_TRUE(judged.members.back().voter);
 }
 
-TEST_F(MembershipTest, ARecoveryNamesHostsOfTheSiteAndNotItself) {
+TEST_F(MembershipTest, ARecoveryNamesHostsOfTheClusterAndNotItself) {
   auto request = test::make<api::RecoverRequest>(test::Texts{"node2", "node9", "node1"},
                                                  test::Texts{"node3=10.0.0.33", "x", "node8=a"});
   RecoveryMembers judged = validate_recovery(request, members_, "node1");
@@ -203,7 +203,7 @@ TEST_F(MembershipTest, OneChangeAtATime) {
 }
 
 TEST_F(MembershipTest, ANameThatIsNoneIsAnsweredByThoseThatAre) {
-  EXPECT_EQ(judge(on("remove", "nodex")).next, "the site has: node1, node2, node3");
+  EXPECT_EQ(judge(on("remove", "nodex")).next, "the cluster has: node1, node2, node3");
   EXPECT_TRUE(judge(on("set", "node1")).unchanged);
 }
 

@@ -26,7 +26,7 @@ std::string host_line(int id, const std::string& more = {}) {
 }
 
 // Lines 1 to 6; the tests add to it.
-std::string site() {
+std::string cluster() {
   return "host: {id: 1, name: node1}\n"
          "secret_key_file: /etc/cierzo/secret.key\n"
          "hosts:\n" +
@@ -48,27 +48,27 @@ std::string errors_of(const std::string& text) { return errors_of(read(text)); }
 // Found by fuzzing: the first wrote to the last of no networks.
 TEST(Config, a_key_as_the_table_writes_it_is_unknown) {
   for (const std::string key : {"networks[].bridge", "hosts[].id", "host.id"}) {
-    const std::string why = errors_of(site() + key + ": 1\n");
+    const std::string why = errors_of(cluster() + key + ": 1\n");
     EXPECT_NE(why.find(key + ": unknown key"), std::string::npos) << why;
   }
 }
 
 TEST(Config, who_may_use_the_control_socket) {
-  const ConfigRead least = read(site());
+  const ConfigRead least = read(cluster());
   ASSERT_TRUE(least.config) << errors_of(least);
   EXPECT_EQ(least.config->operators, std::vector<std::string>{"cierzo"});
   EXPECT_FALSE(least.config->operators_given) << "so that the group need not exist";
   EXPECT_TRUE(least.config->readers.empty());
-  const ConfigRead given = read(site() + "control: {operators: [ops, admins], readers: staff}\n");
+  const ConfigRead given = read(cluster() + "control: {operators: [ops, admins], readers: staff}\n");
   ASSERT_TRUE(given.config) << errors_of(given);
   EXPECT_EQ(given.config->operators, (std::vector<std::string>{"ops", "admins"}));
   EXPECT_TRUE(given.config->operators_given);
   EXPECT_EQ(given.config->readers, std::vector<std::string>{"staff"});
-  EXPECT_EQ(errors_of(site() + "control: {writers: staff}\n").find("agentd.yaml:7:11: "), 0U);
+  EXPECT_EQ(errors_of(cluster() + "control: {writers: staff}\n").find("agentd.yaml:7:11: "), 0U);
 }
 
 TEST(Config, the_least_file_has_defaults_for_everything_else) {
-  const ConfigRead got = read(site());
+  const ConfigRead got = read(cluster());
   ASSERT_TRUE(got.config) << errors_of(got);
   EXPECT_EQ(errors_of(got), "");
   EXPECT_EQ(got.config->self, HostId{1});
@@ -90,7 +90,7 @@ TEST(Config, the_least_file_has_defaults_for_everything_else) {
 
 TEST(Config, fence_programs_get_their_options_and_no_secrets) {
   const auto with = [](const std::string& fence) {
-    std::string text = site();
+    std::string text = cluster();
     const std::size_t at = text.rfind("}");
     return text.insert(at, ", fence: " + fence);
   };
@@ -116,18 +116,18 @@ TEST(Config, fence_programs_get_their_options_and_no_secrets) {
 }
 
 TEST(Config, recovery_has_defaults_and_bounds) {
-  const ConfigRead got = read(site());
+  const ConfigRead got = read(cluster());
   ASSERT_TRUE(got.config) << errors_of(got);
   EXPECT_EQ(got.config->mass_failure_share, 0.5);
   EXPECT_EQ(got.config->starts_max, 0);
   EXPECT_FALSE(got.config->reserve) << "by the number of hosts";
-  const ConfigRead set = read(site() + "recovery: {mass_failure_threshold: 40%, max_concurrent_starts: 8, failover_capacity: 0}\n");
+  const ConfigRead set = read(cluster() + "recovery: {mass_failure_threshold: 40%, max_concurrent_starts: 8, failover_capacity: 0}\n");
   ASSERT_TRUE(set.config) << errors_of(set);
   EXPECT_EQ(set.config->mass_failure_share, 0.4);
   EXPECT_EQ(set.config->starts_max, 8);
   EXPECT_EQ(set.config->reserve, 0);
-  EXPECT_TRUE(read(site() + "recovery: {mass_failure_threshold: 100%}\n").config) << "never";
-  EXPECT_NE(errors_of(read(site() + "recovery: {mass_failure_threshold: 150%}\n")).find("recovery.mass_failure_threshold: must be"),
+  EXPECT_TRUE(read(cluster() + "recovery: {mass_failure_threshold: 100%}\n").config) << "never";
+  EXPECT_NE(errors_of(read(cluster() + "recovery: {mass_failure_threshold: 150%}\n")).find("recovery.mass_failure_threshold: must be"),
             std::string::npos);
 }
 
@@ -146,7 +146,7 @@ TEST(Config, what_this_host_lacks_is_told) {
 
 TEST(Config, every_key_is_read) {
   const ConfigRead got =
-      read(site() +
+      read(cluster() +
            "listen: '[::1]:7401'\n"
            "hypervisor: test:///default\n"
            "images: /srv/images\n"
@@ -187,8 +187,8 @@ TEST(Config, every_key_is_read) {
 }
 
 TEST(Config, the_page_is_for_this_host_unless_others_must_prove_who_they_are) {
-  const auto http = [](const std::string& keys) { return read(site() + "http: {" + keys + "}\n"); };
-  const ConfigRead least = read(site());
+  const auto http = [](const std::string& keys) { return read(cluster() + "http: {" + keys + "}\n"); };
+  const ConfigRead least = read(cluster());
   ASSERT_TRUE(least.config);
   EXPECT_EQ(least.config->http.address, "127.0.0.1");
   EXPECT_EQ(least.config->http.port, 7480);
@@ -215,11 +215,11 @@ TEST(Config, the_page_is_for_this_host_unless_others_must_prove_who_they_are) {
 
 TEST(Config, what_the_host_keeps_is_a_part_or_all_is_given) {
   const Capacity kept =
-      read(site() + "capacity: {reserved_memory: 0, reserved_cpus: 1}\n").config.value().capacity;
+      read(cluster() + "capacity: {reserved_memory: 0, reserved_cpus: 1}\n").config.value().capacity;
   EXPECT_EQ(kept.reserved_memory_kib, 0U);
   EXPECT_EQ(kept.reserved_cpus, 1);
   EXPECT_EQ(
-      errors_of(site() + "capacity: {memory: 2 GiB, reserved_memory: 1 GiB, reserved_cpus: 1}\n"),
+      errors_of(cluster() + "capacity: {memory: 2 GiB, reserved_memory: 1 GiB, reserved_cpus: 1}\n"),
       "agentd.yaml:7:27: capacity.reserved_memory: counts only without capacity.memory, which says "
       "what VMs may have in all\n");
 }
@@ -256,7 +256,7 @@ TEST(Config, what_is_missing_is_named) {
 }
 
 TEST(Config, hosts_share_nothing) {
-  const std::string told = errors_of(site() + host_line(3));
+  const std::string told = errors_of(cluster() + host_line(3));
   EXPECT_NE(told.find("agentd.yaml:7:6: hosts[3].id: 3 is that of hosts[2], too"),
             std::string::npos)
       << told;
@@ -266,7 +266,7 @@ TEST(Config, hosts_share_nothing) {
 }
 
 TEST(Config, this_host_is_in_the_list_under_its_name) {
-  const std::string text = site();
+  const std::string text = cluster();
   std::string other = text;
   EXPECT_NE(
       errors_of(other.replace(text.find("id: 1"), 5, "id: 9")).find("host.id: 9 is not in hosts[]"),
@@ -279,7 +279,7 @@ TEST(Config, this_host_is_in_the_list_under_its_name) {
 
 TEST(Config, the_own_key_belongs_to_the_secret_one) {
   const ConfigRead got =
-      read_config(site(), "agentd.yaml", [](const std::string&) { return keys(2).secret_key; });
+      read_config(cluster(), "agentd.yaml", [](const std::string&) { return keys(2).secret_key; });
   EXPECT_FALSE(got.config);
   EXPECT_NE(errors_of(got).find(
                 "hosts[0].key: is not the public key of /etc/cierzo/secret.key, which is " +
@@ -290,14 +290,14 @@ TEST(Config, the_own_key_belongs_to_the_secret_one) {
 
 TEST(Config, a_secret_key_that_cannot_be_read_is_a_mistake_with_a_place) {
   const ConfigRead got = read_config(
-      site(), "agentd.yaml",
+      cluster(), "agentd.yaml",
       [](const std::string& path) -> std::string { throw KeyError(path + ": cannot be opened"); });
   EXPECT_EQ(errors_of(got),
             "agentd.yaml:2:1: secret_key_file: /etc/cierzo/secret.key: cannot be opened\n");
 }
 
 TEST(Config, a_key_of_the_manual_page_is_refused) {
-  std::string text = site();
+  std::string text = cluster();
   text.replace(text.find(keys(2).public_key), key_characters,
                "Yne@$w-vo<fVvi]a<NY6T1ed:M$fCG*[IaLV{hID");
   EXPECT_NE(errors_of(text).find("hosts[1].key: is the example of a manual page"),
@@ -305,7 +305,7 @@ TEST(Config, a_key_of_the_manual_page_is_refused) {
 }
 
 TEST(Config, an_even_number_of_voters_is_worth_a_warning_not_more) {
-  std::string text = site();
+  std::string text = cluster();
   text.replace(text.find(host_line(3)), host_line(3).size(), host_line(3, ", voter: false"));
   const ConfigRead got = read(text);
   ASSERT_TRUE(got.config);
@@ -316,7 +316,7 @@ TEST(Config, an_even_number_of_voters_is_worth_a_warning_not_more) {
 }
 
 TEST(Config, timing_that_promises_too_much_is_refused) {
-  const std::string told = errors_of(site() + "timing: {host_lease: 1s, resync_interval: 100ms}\n");
+  const std::string told = errors_of(cluster() + "timing: {host_lease: 1s, resync_interval: 100ms}\n");
   EXPECT_NE(told.find("agentd.yaml:7:10: timing.host_lease: must be at least 3 leases"),
             std::string::npos)
       << told;
@@ -325,7 +325,7 @@ TEST(Config, timing_that_promises_too_much_is_refused) {
 
 TEST(Config, networks_are_networks) {
   const std::string told =
-      errors_of(site() +
+      errors_of(cluster() +
                "networks:\n"
                "  - {name: a, cidr: 10.78.0.0, bridge: br0}\n"
                "  - {name: a, cidr: 10.79.0.0/16, bridge: br0, gateway: 10.80.0.1}\n"

@@ -52,7 +52,7 @@ class CtlChanging : public Ctl {
     api::CatalogExport saved;
     saved.set_format(api::catalog_export_format);
     *saved.mutable_declared() = to_request(declared);
-    return file("site.backup", api::to_json(saved));
+    return file("cluster.backup", api::to_json(saved));
   }
   // A file of more than one request holds: two resources and one.
   std::string large_backup() {
@@ -181,7 +181,7 @@ TEST_F(CtlChanging, ABackupIsPrivateAndIsRestoredAsAWhole) {
   apply("", false);
   *saved.mutable_declared() = to_request(sent());
   script("GET /v1/catalog", saved);
-  const std::string kept = folder_.path + "/site.backup";
+  const std::string kept = folder_.path + "/cluster.backup";
   EXPECT_EQ(run({"catalog", "export", kept}), exit_done);
   EXPECT_NE(err_.find("1 resource with secrets, 1 type, 1 host"), std::string::npos) << err_;
   struct stat status {};
@@ -220,7 +220,7 @@ TEST_F(CtlChanging, ALargeBackupIsRestoredInParts) {
   EXPECT_TRUE(requests().substr(before).starts_with(
       "GET /v1/status\nPOST /v1/apply\nPOST /v1/apply\nGET /v1/status\n"))
       << requests();
-  EXPECT_NE(err_.find("it is stored, and the site goes on trying"), std::string::npos) << err_;
+  EXPECT_NE(err_.find("it is stored, and the cluster goes on trying"), std::string::npos) << err_;
 }
 
 TEST_F(CtlChanging, ARefusedPartOfABackupIsNamed) {
@@ -233,7 +233,7 @@ TEST_F(CtlChanging, ARefusedPartOfABackupIsNamed) {
       << err_;
 }
 
-// Most resources of a site share a few types, which travel once.
+// Most resources of a cluster share a few types, which travel once.
 TEST_F(CtlChanging, ATypeCountsOnceInABackup) {
   Declarations declared = three_resources();
   declared.types.begin()->second["large"] = std::string(api::body_max * 3 / 10, 'x');

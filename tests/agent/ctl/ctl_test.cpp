@@ -11,7 +11,7 @@
 namespace cierzo::ctl {
 namespace {
 
-api::StatusView site(const std::string& state, const std::string& one, const std::string& other,
+api::StatusView cluster(const std::string& state, const std::string& one, const std::string& other,
                      const std::string& reason = {}) {
   api::StatusView view;
   merge(view, R"pb(leader { id: 1 name: "node1" term: 3 })pb");
@@ -56,7 +56,7 @@ constexpr const char* manifest =
 
 TEST_F(Ctl, StatusShowsWhatIsWrongAndWhy) {
   script("GET /v1/status",
-         site("degraded", "running", "absent", "no host can take it: node1 full"));
+         cluster("degraded", "running", "absent", "no host can take it: node1 full"));
   EXPECT_EQ(run({"status"}), exit_done);
   EXPECT_EQ(out_,
             "leader: node1 (id 1, term 3)\n"
@@ -76,7 +76,7 @@ TEST_F(Ctl, StatusShowsWhatIsWrongAndWhy) {
 }
 
 TEST_F(Ctl, ColourTakesNoWidthAndNoColourMeansNone) {
-  script("GET /v1/status", site("running", "running", "running"));
+  script("GET /v1/status", cluster("running", "running", "running"));
   run({"status"});
   const std::string plain = out_;
   EXPECT_EQ(plain.find('\x1b'), std::string::npos);
@@ -95,9 +95,9 @@ TEST_F(Ctl, ColourTakesNoWidthAndNoColourMeansNone) {
 }
 
 TEST_F(Ctl, StatusOfOneAndInOtherForms) {
-  script("GET /v1/status", site("running", "running", "running"));
+  script("GET /v1/status", cluster("running", "running", "running"));
   EXPECT_EQ(run({"status", "mine", "--output", "json"}), exit_done);
-  EXPECT_EQ(out_, api::to_json(site("running", "running", "running")) + "\n");
+  EXPECT_EQ(out_, api::to_json(cluster("running", "running", "running")) + "\n");
   EXPECT_EQ(run({"--output", "yaml", "status"}), exit_done);
   EXPECT_EQ(out_.rfind("leader: {id: 1, name: node1, term: 3}\nhosts:\n", 0), 0u) << out_;
   EXPECT_EQ(run({"status", "mien"}), exit_failed);
@@ -105,7 +105,7 @@ TEST_F(Ctl, StatusOfOneAndInOtherForms) {
 }
 
 TEST_F(Ctl, WithoutALeaderShowsTheLocalViewAndSaysSo) {
-  api::StatusView view = site("converging", "running", "unknown");
+  api::StatusView view = cluster("converging", "running", "unknown");
   view.clear_leader();
   view.set_local_view(true);
   view.set_no_leader("1 of 2 voters reachable, 2 needed; missing: node2");
@@ -118,7 +118,7 @@ TEST_F(Ctl, WithoutALeaderShowsTheLocalViewAndSaysSo) {
 }
 
 TEST_F(Ctl, HostsShowsPartsAndWhatIsFree) {
-  script("GET /v1/hosts", site("running", "running", "running"));
+  script("GET /v1/hosts", cluster("running", "running", "running"));
   EXPECT_EQ(run({"hosts"}), exit_done);
   EXPECT_EQ(out_,
             "ID  HOST   STATE  PART    ADDRESS     MEMORY FREE         CPUS FREE\n"
@@ -128,7 +128,7 @@ TEST_F(Ctl, HostsShowsPartsAndWhatIsFree) {
 }
 
 TEST_F(Ctl, HostsShowsVersionsWhileTheyDiffer) {
-  api::StatusView view = site("running", "running", "running");
+  api::StatusView view = cluster("running", "running", "running");
   for (api::HostRow& host : *view.mutable_hosts()) host.set_version("0.2.0");
   script("GET /v1/hosts", view);
   EXPECT_EQ(run({"hosts"}), exit_done);
@@ -153,9 +153,9 @@ TEST_F(Ctl, ApplySendsEverythingAndWaitsThroughALeaderChange) {
   headless.set_no_leader("missing: node2");
   const auto ok = [](const api::StatusView& view) { return ApiResponse{200, api::to_json(view)}; };
   script("GET /v1/status",
-         {ok(site("converging", "booting", "absent", "waits for one")), ok(headless), ok(headless),
-          api::outcome_unknown("the leader changed"), ok(site("converging", "running", "starting")),
-          ok(site("running", "running", "running"))});
+         {ok(cluster("converging", "booting", "absent", "waits for one")), ok(headless), ok(headless),
+          api::outcome_unknown("the leader changed"), ok(cluster("converging", "running", "starting")),
+          ok(cluster("running", "running", "running"))});
   EXPECT_EQ(run({"apply", file("m.yaml", manifest), "--types", types()}), exit_done) << err_;
   EXPECT_EQ(out_,
             "mine: created\n"
@@ -235,12 +235,12 @@ TEST_F(Ctl, RefusalsCarryTheirReasonsAndCodes) {
 
 TEST_F(Ctl, ApplyGivesUpInTime) {
   script("POST /v1/apply", api::ApplyAnswer{});
-  script("GET /v1/status", site("converging", "running", "absent", "no host can take it"));
+  script("GET /v1/status", cluster("converging", "running", "absent", "no host can take it"));
   EXPECT_EQ(run({"apply", "--timeout", "1s", "--types", types(), "--output", "json",
                  file("m.yaml", manifest)}),
             exit_failed);
   EXPECT_NE(err_.find("mine-other-1: absent: no host can take it\n"
-                      "apply failed: not reached within 1 s; it is stored, and the site goes on "
+                      "apply failed: not reached within 1 s; it is stored, and the cluster goes on "
                       "trying, but for what an open breaker has ended\n"),
             std::string::npos)
       << err_;
@@ -281,7 +281,7 @@ TEST_F(Ctl, DeleteAsksOrRefuses) {
   EXPECT_EQ(run({"delete", "mine"}, "n\n", true), exit_failed);
   EXPECT_EQ(run({"delete", "mine"}, "", true), exit_failed);
   EXPECT_EQ(requests(), "");
-  script("GET /v1/status", {{200, api::to_json(site("stopped", "stopping", "absent"))},
+  script("GET /v1/status", {{200, api::to_json(cluster("stopped", "stopping", "absent"))},
                             {200, api::to_json(api::StatusView{})}});
   EXPECT_EQ(run({"delete", "mine"}, "y\n", true), exit_done);
   EXPECT_EQ(out_,
@@ -295,7 +295,7 @@ TEST_F(Ctl, DeleteSaysWhomItWaitsFor) {
          message<api::ApplyAnswer>(R"pb(changes { name: "mine" change: removed }
                                         outcome: accepted)pb"));
   script("GET /v1/status",
-         {{200, api::to_json(site("stopped", "absent", "absent", "waits for node3"))},
+         {{200, api::to_json(cluster("stopped", "absent", "absent", "waits for node3"))},
           {200, api::to_json(api::StatusView{})}});
   EXPECT_EQ(run({"delete", "--yes", "mine"}), exit_done);
   EXPECT_NE(out_.find("mine-other-1: absent: waits for node3\n"), out_.npos) << out_;
@@ -328,12 +328,12 @@ TEST_F(Ctl, StopAndStartWaitForTheirOwnEnd) {
   script("POST /v1/resources/mine/stop", api::ApplyAnswer{});
   script("POST /v1/resources/mine/start", api::ApplyAnswer{});
   // At first the old state is seen; it must not pass for the new one.
-  script("GET /v1/status", {{200, api::to_json(site("running", "running", "running"))},
-                            {200, api::to_json(site("stopped", "absent", "absent"))}});
+  script("GET /v1/status", {{200, api::to_json(cluster("running", "running", "running"))},
+                            {200, api::to_json(cluster("stopped", "absent", "absent"))}});
   EXPECT_EQ(run({"stop", "mine"}), exit_done);
   EXPECT_NE(out_.find("mine-one-1: running => absent"), std::string::npos) << out_;
-  script("GET /v1/status", {{200, api::to_json(site("stopped", "absent", "absent"))},
-                            {200, api::to_json(site("running", "running", "running"))}});
+  script("GET /v1/status", {{200, api::to_json(cluster("stopped", "absent", "absent"))},
+                            {200, api::to_json(cluster("running", "running", "running"))}});
   EXPECT_EQ(run({"start", "mine"}), exit_done);
   EXPECT_NE(out_.find("mine-one-1: absent => running"), std::string::npos) << out_;
   EXPECT_EQ(run({"stop", "my web"}), exit_failed);
@@ -365,7 +365,7 @@ TEST_F(Ctl, OutputsAreATable) {
 }
 
 TEST_F(Ctl, StatusShowsWhatIsScaled) {
-  api::StatusView view = site("running", "running", "running");
+  api::StatusView view = cluster("running", "running", "running");
   merge(*view.mutable_resources(0),
         R"pb(scale { role: "other" desired: 1 declared: 3 addresses: 4 }
              scale { role: "spare" desired: 2 declared: 2 addresses: 3 }
@@ -421,7 +421,7 @@ TEST_F(Ctl, TypesAndVersion) {
   api::TypesView view;
   merge(view, R"pb(types {
                      name: "web"
-                     summary: "A site"
+                     summary: "A cluster"
                      digest: "abc"
                      roles { name: "database" count: "1" }
                      roles { name: "server" count: "1.." after: "database" }
@@ -430,7 +430,7 @@ TEST_F(Ctl, TypesAndVersion) {
   script("GET /v1/types", view);
   EXPECT_EQ(run({"types"}), exit_done);
   EXPECT_EQ(out_,
-            "TYPE  SUMMARY\nweb   A site\n  roles: database 1, server 1..\n  attributes: port\n");
+            "TYPE  SUMMARY\nweb   A cluster\n  roles: database 1, server 1..\n  attributes: port\n");
   script("GET /v1/version", message<api::VersionView>(R"pb(software: "0.9" host: "node1")pb"));
   EXPECT_EQ(run({"version"}), exit_done);
   EXPECT_NE(out_.find("agent 0.9 on node1\n"), std::string::npos);

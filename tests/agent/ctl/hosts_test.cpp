@@ -1,4 +1,4 @@
-// agentctl where a wrong word costs data: confirm-lost, site recover and host remove say what will
+// agentctl where a wrong word costs data: confirm-lost, cluster recover and host remove say what will
 // happen, ask on a terminal, and without one name the command that does not ask.
 #include "agent/ctl/output/format.hpp"
 #include "tests/agent/ctl/fixture.hpp"
@@ -45,8 +45,8 @@ TEST_F(Ctl, ConfirmLostAsksOrRefuses) {
 }
 
 // It says what becomes of every host, and wants the name of this one typed.
-TEST_F(Ctl, SiteRecoverAsksForTheNameOrRefuses) {
-  script("POST /v1/site/recover",
+TEST_F(Ctl, ClusterRecoverAsksForTheNameOrRefuses) {
+  script("POST /v1/cluster/recover",
          message<api::RecoverView>(R"pb(host: "node1"
                                         catalog: "change 7 of term 3 by node2"
                                         lost: "node2"
@@ -54,31 +54,31 @@ TEST_F(Ctl, SiteRecoverAsksForTheNameOrRefuses) {
   const auto sent = [this] {
     return std::get<api::RecoverRequest>(api::from_json<api::RecoverRequest>(last_request().body));
   };
-  EXPECT_EQ(run({"site", "recover", "--lost", "node2"}), exit_failed);
-  EXPECT_NE(err_.find("site recover --yes --lost node2\n"), std::string::npos) << err_;
+  EXPECT_EQ(run({"cluster", "recover", "--lost", "node2"}), exit_failed);
+  EXPECT_NE(err_.find("cluster recover --yes --lost node2\n"), std::string::npos) << err_;
   EXPECT_NE(err_.find("run twice"), std::string::npos) << err_;
   EXPECT_TRUE(sent().dry_run());
-  EXPECT_EQ(run({"site", "recover", "--lost", "node2"}, "yes\n", true), exit_failed);
+  EXPECT_EQ(run({"cluster", "recover", "--lost", "node2"}, "yes\n", true), exit_failed);
   EXPECT_TRUE(sent().dry_run());
   EXPECT_NE(err_.find("what was changed after that is gone"), std::string::npos) << err_;
   EXPECT_EQ(
-      run({"site", "recover", "--lost", "node2", "--lost", "node4", "--address", "node3=10.0.0.3"},
+      run({"cluster", "recover", "--lost", "node2", "--lost", "node4", "--address", "node3=10.0.0.3"},
           "node1\n", true),
       exit_done);
   EXPECT_FALSE(sent().dry_run());
   EXPECT_EQ(join(sent().lost(), " "), "node2 node4");
   EXPECT_EQ(join(sent().addresses(), " "), "node3=10.0.0.3");
   EXPECT_NE(out_.find("Next:\n  agentctl hosts "), std::string::npos) << out_;
-  EXPECT_EQ(run({"site", "recover", "--yes"}), exit_done);
+  EXPECT_EQ(run({"cluster", "recover", "--yes"}), exit_done);
   EXPECT_FALSE(sent().dry_run());
-  EXPECT_EQ(run({"site", "recover", "--yes", "--dry-run"}), exit_done) << "needs no terminal";
+  EXPECT_EQ(run({"cluster", "recover", "--yes", "--dry-run"}), exit_done) << "needs no terminal";
   EXPECT_TRUE(sent().dry_run());
   EXPECT_NE(out_.find("kept: what node1 has stored, change 7 of term 3"), std::string::npos);
   EXPECT_NE(out_.find("nothing was changed"), std::string::npos) << out_;
   EXPECT_EQ(out_.find("Next:"), std::string::npos) << out_;
-  EXPECT_EQ(run({"site", "recover", "--help"}), exit_done);
+  EXPECT_EQ(run({"cluster", "recover", "--help"}), exit_done);
   EXPECT_NE(out_.find("then VMs run twice"), std::string::npos) << out_;
-  EXPECT_EQ(run({"site"}), exit_usage);
+  EXPECT_EQ(run({"cluster"}), exit_usage);
 }
 
 TEST_F(Ctl, HostRemoveAsksOnATerminal) {
@@ -181,16 +181,16 @@ TEST_F(Ctl, TimingIsShownAndChanged) {
   script("GET /v1/site/timing",
          message<api::TimingView>(R"pb(settings { key: "host_lease" value: "2s" }
                                        settings { key: "leader_lease" value: "500ms" })pb"));
-  EXPECT_EQ(run({"site", "timing"}), exit_done) << err_;
+  EXPECT_EQ(run({"cluster", "timing"}), exit_done) << err_;
   EXPECT_EQ(out_, "KEY     VALUE\npermit  2s\nlease   500ms\n");
   script("POST /v1/site/timing",
          message<api::ApplyAnswer>(
              R"pb(changes { name: "host_lease" change: updated details: "2s => 4s" })pb"));
-  EXPECT_EQ(run({"site", "timing", "host_lease=4s"}), exit_done) << err_;
+  EXPECT_EQ(run({"cluster", "timing", "host_lease=4s"}), exit_done) << err_;
   EXPECT_EQ(
       last_request().body,
       api::to_json(message<api::TimingView>(R"pb(settings { key: "host_lease" value: "4s" })pb")));
-  EXPECT_EQ(run({"site", "timing", "host_lease"}), exit_usage);
+  EXPECT_EQ(run({"cluster", "timing", "host_lease"}), exit_usage);
 }
 
 }  // namespace

@@ -1,4 +1,4 @@
-// What agentctl shows of a site: at a glance, in full, as it goes on.
+// What agentctl shows of a cluster: at a glance, in full, as it goes on.
 #include <gtest/gtest.h>
 
 #include "agent/ctl/output/graph.hpp"
@@ -59,7 +59,7 @@ api::StatusView large() {
   return view;
 }
 
-TEST(Status, AnswersAtAGlanceHoweverLargeTheSite) {
+TEST(Status, AnswersAtAGlanceHoweverLargeTheCluster) {
   const std::string text = show_status(large(), {false, 80, false});
   EXPECT_EQ(text.substr(0, text.find("\nweb myweb")),
             "leader: node1 (id 1, term 12)\n"
@@ -101,7 +101,7 @@ TEST(Status, WhatIsUnderWayIsNotWrong) {
   EXPECT_EQ(find_problems(view)[0].next,
             "put it into /var/lib/cierzo/images on one host: others fetch it from there");
   unplaced.set_reason(
-      "no host can take it: node9 is in its pool but no host of this site; node1 is not in its "
+      "no host can take it: node9 is in its pool but no host of this cluster; node1 is not in its "
       "pool");
   unplaced.set_reason_code("unknown_pool_host");
   EXPECT_NE(find_problems(view)[0].next.find("correct its pool"), std::string::npos);
@@ -111,12 +111,12 @@ TEST(Status, WhatIsUnderWayIsNotWrong) {
   EXPECT_TRUE(find_problems(view).empty()) << "the code decides, not the text";
 }
 
-// It is silent here because it leads a site of its own: confirmed lost, its VMs would run twice.
+// It is silent here because it leads a cluster of its own: confirmed lost, its VMs would run twice.
 TEST(Status, NobodyIsAdvisedToConfirmARivalLost) {
   api::StatusView view;
   *view.add_hosts() =
       host("node2", "lost",
-           "not heard for 9 s; node2 has made another site out of this one: there stop "
+           "not heard for 9 s; node2 has made another cluster out of this one: there stop "
            "its agent, and rm /var/lib/cierzo/state.db*");
   view.mutable_hosts(0)->set_reason_code(api::HostReason::rival_cluster);
   ASSERT_EQ(find_problems(view).size(), 1U);

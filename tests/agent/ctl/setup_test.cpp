@@ -57,7 +57,7 @@ class CtlSetup : public Ctl {
  protected:
   std::vector<std::string> init(std::vector<std::string> more = {}) {
     std::vector<std::string> words = {
-        "site",  "init",     "--config", config_,     "--key-file",   key_,        "--name",
+        "cluster",  "init",     "--config", config_,     "--key-file",   key_,        "--name",
         "node1", "--bridge", "lo",       "--network", "10.77.0.0/16", "--address", "192.0.2.11"};
     words.insert(words.end(), more.begin(), more.end());
     return words;
@@ -65,7 +65,7 @@ class CtlSetup : public Ctl {
   const std::string config_ = folder_.path + "/etc/agentd.yaml", key_ = folder_.path + "/etc/key";
 };
 
-TEST_F(CtlSetup, a_site_is_made_of_one_host_and_not_made_twice) {
+TEST_F(CtlSetup, a_cluster_is_made_of_one_host_and_not_made_twice) {
   ASSERT_EQ(run(init()), exit_done) << err_;
   const ConfigRead read = load_config(config_);
   ASSERT_TRUE(read.config);
@@ -77,11 +77,11 @@ TEST_F(CtlSetup, a_site_is_made_of_one_host_and_not_made_twice) {
   EXPECT_EQ(status.st_mode & 0777, 0600U);
   EXPECT_EQ(run(init()), exit_done) << "once more it changes nothing";
   EXPECT_NE(out_.find("unchanged"), std::string::npos);
-  EXPECT_EQ(run({"site", "init", "--config", config_, "--name", "other"}), exit_failed);
+  EXPECT_EQ(run({"cluster", "init", "--config", config_, "--name", "other"}), exit_failed);
   EXPECT_NE(err_.find("name is 'node1' there, not 'other'"), std::string::npos) << err_;
 }
 
-TEST_F(CtlSetup, a_site_begins_with_the_timing_that_was_asked_for) {
+TEST_F(CtlSetup, a_cluster_begins_with_the_timing_that_was_asked_for) {
   ASSERT_EQ(run(init({"--timing", "fast"})), exit_done) << err_;
   EXPECT_EQ(load_config(config_).config->timing, election::fast_timing());
   EXPECT_EQ(run(init({"--timing", "fast"})), exit_done) << err_;
@@ -94,7 +94,7 @@ TEST_F(CtlSetup, nothing_is_half_made) {
   EXPECT_FALSE(std::filesystem::exists(config_));
 }
 
-TEST_F(CtlSetup, what_a_site_says_becomes_a_good_configuration) {
+TEST_F(CtlSetup, what_a_cluster_says_becomes_a_good_configuration) {
   const KeyPair keys = load_or_create_keys(key_);
   const std::string other = generate_keys().public_key;
   ConfigFile file{2, "node2", "192.0.2.12:7500", key_, {}, {}, {}};
@@ -126,7 +126,7 @@ TEST_F(CtlSetup, a_token_is_printed_and_its_secret_told_to_nobody) {
       R"pb(expires: "2030-01-01T00:00:00.000Z"
            members { id: 1 name: "node1" address: "192.0.2.11" voter: true })pb");
   view.mutable_members(0)->set_key(generate_keys().public_key);
-  script("POST /v1/site/invite", view);
+  script("POST /v1/cluster/invite", view);
   ASSERT_EQ(run({"host", "invite", "node2", "--ttl", "15m"}), exit_done) << err_;
   std::string error;
   const auto token = decode_token(out_, error);
@@ -146,10 +146,10 @@ TEST_F(CtlSetup, a_token_is_not_asked_for_where_nobody_can_answer) {
   EXPECT_EQ(err_.find("rubbish"), std::string::npos) << "what is typed may be a secret";
 }
 
-TEST_F(CtlSetup, a_host_of_a_site_does_not_join_another) {
+TEST_F(CtlSetup, a_host_of_a_cluster_does_not_join_another) {
   file("etc/agentd.yaml", "host: {}\n");
   EXPECT_EQ(run({"host", "join", "-", "--config", config_}, "x\n"), exit_failed);
-  EXPECT_NE(err_.find("belongs to a site"), std::string::npos) << err_;
+  EXPECT_NE(err_.find("belongs to a cluster"), std::string::npos) << err_;
   EXPECT_NE(err_.find("systemctl stop agentd && rm "), std::string::npos) << err_;
 }
 

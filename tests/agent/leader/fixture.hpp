@@ -15,7 +15,7 @@ namespace cierzo::leader_test {
 using namespace std::chrono_literals;
 
 inline const Term term{5, HostId{1}};
-inline const InstanceName app1{"site-app-1"};
+inline const InstanceName app1{"shop-app-1"};
 
 inline const std::map<std::string, std::string> type_files = {
     {"type.yaml",
@@ -27,7 +27,7 @@ class LeaderTest : public ::testing::Test, public test::FakeCluster {
     auto read = read_type(type_files, "plain");
     if (!read.type) throw std::runtime_error(to_string(read.diagnostics.at(0)));
     Resource resource;
-    resource.name = ResourceName{"site"};
+    resource.name = ResourceName{"shop"};
     resource.type = "plain";
     resource.type_digest = read.type->digest;
     resource.slots[RoleName{"app"}] = {{"10.0.0.11", "app.qcow2", 1}};
@@ -59,7 +59,7 @@ class LeaderTest : public ::testing::Test, public test::FakeCluster {
     Report report = empty_report(host);
     Observed seen;
     seen.name = app1;
-    seen.resource = ResourceName{"site"};
+    seen.resource = ResourceName{"shop"};
     seen.presence = Presence::present;
     seen.incarnation = incarnation;
     seen.overlay = true;

@@ -48,10 +48,10 @@ class Recorder : public NoGuard {
 class HandOver : public ::testing::Test, protected test::FakeAgent {
  protected:
   HandOver() : provider_({}, [this] { return executor_.now(); }) {
-    for (const char* name : {"site-app-1", "site-app-2"}) {
+    for (const char* name : {"shop-app-1", "shop-app-2"}) {
       StartVm start;
       start.instance.name = InstanceName{name};
-      start.instance.resource = ResourceName{"site"};
+      start.instance.resource = ResourceName{"shop"};
       start.instance.image = "mini.qcow2";
       start.incarnation = {term, 1};
       EXPECT_TRUE(provider_.create(start).ok());
@@ -78,9 +78,9 @@ TEST_F(HandOver, IsCompleteOnceEveryProcessIsHeld) {
 
 // A process that nobody can name may run all the same: unknown is not absent. (rule 18)
 TEST_F(HandOver, IsNotCompleteWhileAProcessCannotBeTold) {
-  provider_.unreadable = {InstanceName{"site-app-2"}};
+  provider_.unreadable = {InstanceName{"shop-app-2"}};
   start();
-  EXPECT_EQ(guard_.held, std::set<InstanceName>{InstanceName{"site-app-1"}});
+  EXPECT_EQ(guard_.held, std::set<InstanceName>{InstanceName{"shop-app-1"}});
   executor_.run_for(1min);
   EXPECT_FALSE(guard_.complete());
   provider_.unreadable.clear();
@@ -90,7 +90,7 @@ TEST_F(HandOver, IsNotCompleteWhileAProcessCannotBeTold) {
 
 // libvirt's test driver invents its domains: there is nothing that could run on.
 TEST_F(HandOver, IsCompleteWhereDomainsHaveNoProcesses) {
-  provider_.unreadable = {InstanceName{"site-app-1"}, InstanceName{"site-app-2"}};
+  provider_.unreadable = {InstanceName{"shop-app-1"}, InstanceName{"shop-app-2"}};
   provider_.has_processes = false;
   start();
   EXPECT_TRUE(guard_.complete());

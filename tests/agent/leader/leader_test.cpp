@@ -16,7 +16,7 @@ namespace {
 TEST_F(LeaderTest, WaitsAMomentForEveryHostToSayWhetherItHasAnImage) {
   const std::string image = "/srv/app.qcow2";
   std::string error;
-  auto& entry = catalog_.entries.at(resource_key(ResourceName{"site"}));
+  auto& entry = catalog_.entries.at(resource_key(ResourceName{"shop"}));
   Resource resource = decode_resource(entry, error).value();
   resource.slots[RoleName{"app"}] = {{"10.0.0.11", image, 1}, {"10.0.0.12", image, 2}};
   entry = encode_resource(resource);
@@ -194,10 +194,10 @@ TEST_F(LeaderTest, EndsTheOlderOfTwoCopies) {
 
 TEST_F(LeaderTest, ForgetsADeletedResourceOnlyWhenNothingOfItIsLeft) {
   std::string error;
-  auto resource = decode_resource(catalog_.entries.at("resource/site"), error);
+  auto resource = decode_resource(catalog_.entries.at("resource/shop"), error);
   ASSERT_TRUE(resource) << error;
   resource->ensure = Ensure::absent;
-  catalog_.entries["resource/site"] = encode_resource(*resource);
+  catalog_.entries["resource/shop"] = encode_resource(*resource);
   leader_->catalog_changed(catalog_);
   leader_->report(empty_report(1));
   leader_->report(empty_report(2));
@@ -211,7 +211,7 @@ TEST_F(LeaderTest, ForgetsADeletedResourceOnlyWhenNothingOfItIsLeft) {
   leader_->report(gone);
   executor_.run_for(1s);
   ASSERT_FALSE(written_.empty());
-  EXPECT_EQ(written_[0].key, "resource/site");
+  EXPECT_EQ(written_[0].key, "resource/shop");
   EXPECT_FALSE(written_[0].value);
 }
 
@@ -228,10 +228,10 @@ TEST_F(LeaderTest, CountsNobodyInMaintenanceForTheBrake) {
 // Decided only on what is committed: an apply under way may want it again.
 TEST_F(LeaderTest, ForgetsNothingWhileSomethingIsStored) {
   std::string error;
-  auto resource = decode_resource(catalog_.entries.at("resource/site"), error);
+  auto resource = decode_resource(catalog_.entries.at("resource/shop"), error);
   ASSERT_TRUE(resource) << error;
   resource->ensure = Ensure::absent;
-  catalog_.entries["resource/site"] = encode_resource(*resource);
+  catalog_.entries["resource/shop"] = encode_resource(*resource);
   leader_->catalog_changed(catalog_);
   writing_ = true;
   all_report_nothing();
@@ -273,11 +273,11 @@ TEST_F(LeaderTest, BelievesNothingOfAnEarlierBoot) {
 
 // What this version cannot read is declared all the same.
 TEST_F(LeaderTest, LeavesAloneWhatItCannotRead) {
-  catalog_.entries["resource/site"] = "of another version";
+  catalog_.entries["resource/shop"] = "of another version";
   leader_->catalog_changed(catalog_);
   Report report = report_with(1, {{4, HostId{3}}, 1});
   Observed disk;
-  disk.name = InstanceName{"site-app-2"};
+  disk.name = InstanceName{"shop-app-2"};
   disk.presence = Presence::absent;
   disk.overlay = true;
   report.instances.push_back(disk);
@@ -343,7 +343,7 @@ TEST_F(LeaderTest, PullsTheBrakeForHostsItNeverHeard) {
 // A leader that follows must know where data may have been written, also if that host is lost.
 TEST_F(LeaderTest, StoresWhereAStatefulVmStartsBeforeItSendsTheStart) {
   std::string error;
-  auto& entry = catalog_.entries.at(resource_key(ResourceName{"site"}));
+  auto& entry = catalog_.entries.at(resource_key(ResourceName{"shop"}));
   Resource resource = decode_resource(entry, error).value();
   resource.attributes["app.stateful"] = "true";
   entry = encode_resource(resource);
@@ -360,7 +360,7 @@ TEST_F(LeaderTest, StoresWhereAStatefulVmStartsBeforeItSendsTheStart) {
 // Rule 14: a shared disk is free by time alone, and nothing but the plan itself looks again then.
 TEST_F(LeaderTest, StartsWhatHasASharedDiskWhenTheTimeHasCome) {
   std::string error;
-  auto& entry = catalog_.entries.at(resource_key(ResourceName{"site"}));
+  auto& entry = catalog_.entries.at(resource_key(ResourceName{"shop"}));
   Resource resource = decode_resource(entry, error).value();
   resource.disk = Disk::shared;
   entry = encode_resource(resource);
@@ -407,7 +407,7 @@ TEST_F(LeaderTest, TakesAnotherBootForProofAtOnce) {
   after.boot = "boot of later";
   Observed disk;
   disk.name = app1;
-  disk.resource = ResourceName{"site"};
+  disk.resource = ResourceName{"shop"};
   disk.presence = Presence::absent;
   disk.overlay = true;
   after.instances.push_back(disk);
@@ -449,7 +449,7 @@ TEST_F(LeaderTest, IsNotMovedByLateAndRepeatedResults) {
 
 class DesiredTest : public LeaderTest {
  protected:
-  const std::set<ResourceName> site_ = {ResourceName{"site"}};
+  const std::set<ResourceName> cluster_ = {ResourceName{"shop"}};
   Desired desired_;
 };
 
@@ -457,19 +457,19 @@ TEST_F(DesiredTest, NamesAResourceThatCannotBeDecoded) {
   desired_.update(catalog_);
   EXPECT_TRUE(desired_.unreadable().empty());
   EXPECT_EQ(desired_.resources().size(), 1U);
-  const std::string good = catalog_.entries["resource/site"];
-  catalog_.entries["resource/site"] = "of another version";
+  const std::string good = catalog_.entries["resource/shop"];
+  catalog_.entries["resource/shop"] = "of another version";
   for (int again = 0; again < 2; ++again) {
     desired_.update(catalog_);
-    EXPECT_EQ(desired_.unreadable(), site_);
+    EXPECT_EQ(desired_.unreadable(), cluster_);
     EXPECT_EQ(desired_.errors().size(), 1U);
     EXPECT_TRUE(desired_.resources().empty());
   }
-  catalog_.entries["resource/site"] = good;
+  catalog_.entries["resource/shop"] = good;
   desired_.update(catalog_);
   EXPECT_TRUE(desired_.unreadable().empty());
   EXPECT_EQ(desired_.resources().size(), 1U);
-  catalog_.entries.erase("resource/site");
+  catalog_.entries.erase("resource/shop");
   desired_.update(catalog_);
   EXPECT_TRUE(desired_.unreadable().empty()) << "deleted is not unreadable";
 }
@@ -479,18 +479,18 @@ TEST_F(DesiredTest, NamesAResourceWhoseTypeIsMissingOrRefused) {
   std::erase_if(missing.entries,
                 [](const auto& entry) { return entry.first.starts_with("type/"); });
   desired_.update(missing);
-  EXPECT_EQ(desired_.unreadable(), site_);
+  EXPECT_EQ(desired_.unreadable(), cluster_);
   election::Catalog refused = catalog_;
   for (auto& [key, bytes] : refused.entries) {
     if (key.starts_with("type/")) bytes = encode_type_files({{"type.yaml", "type: [\n"}});
   }
   desired_.update(refused);
-  EXPECT_EQ(desired_.unreadable(), site_);
+  EXPECT_EQ(desired_.unreadable(), cluster_);
 }
 
 // Its instances would be named after another resource than the one that is deleted with the entry.
 TEST_F(DesiredTest, RefusesAnEntryUnderAnotherName) {
-  catalog_.entries["resource/other"] = catalog_.entries["resource/site"];
+  catalog_.entries["resource/other"] = catalog_.entries["resource/shop"];
   desired_.update(catalog_);
   EXPECT_EQ(desired_.unreadable(), std::set<ResourceName>{ResourceName{"other"}});
   EXPECT_EQ(desired_.resources().size(), 1U);
@@ -520,7 +520,7 @@ TEST_F(LeaderTest, TellsEveryTransitionOnce) {
   all_report_nothing();
   executor_.run_for(3s);
   const auto told = std::count_if(events_.begin(), events_.end(), [](const std::string& text) {
-    return text.starts_with("site-app-1: ");
+    return text.starts_with("shop-app-1: ");
   });
   EXPECT_GE(told, 1);
   EXPECT_LE(told, 3);

@@ -1,7 +1,7 @@
 // Peers who mean harm, over real sockets: strangers who connect and never finish, garbage, lengths
 // that are lies, what was recorded and is played back; and hosts with a valid key that send rubbish
 // or far too much. Whatever they do, another host's messages arrive, and descriptors and memory
-// stay bounded. tests/system/membership/test_hostile_peers.py does the same to a whole site.
+// stay bounded. tests/system/membership/test_hostile_peers.py does the same to a whole cluster.
 #include <dirent.h>
 #include <sys/resource.h>
 

@@ -92,7 +92,7 @@ TEST_F(GuestsTest, without_an_open_invitation_nobody_is_heard) {
   EXPECT_TRUE(asked_.empty());
 }
 
-// Its own agent could not be reached either: so nothing is asked of the site.
+// Its own agent could not be reached either: so nothing is asked of the cluster.
 TEST_F(GuestsTest, a_host_that_is_not_where_it_says_is_not_let_in) {
   const auto answer = ask(machine_, where(17401));
   EXPECT_EQ(answer.status, 503);
@@ -117,7 +117,7 @@ TEST_F(GuestsTest, an_invited_key_says_nothing_else) {
 }
 
 // Only a host that the token names can answer: anybody may connect to a port that listens.
-TEST_F(GuestsTest, a_stranger_cannot_answer_in_the_sites_place) {
+TEST_F(GuestsTest, a_stranger_cannot_answer_in_the_clusters_place) {
   token_.mutable_members(0)->set_key(generate_keys().public_key);
   const auto answer = ask(machine_);
   EXPECT_EQ(answer.status, 503) << answer.body;

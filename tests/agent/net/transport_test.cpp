@@ -239,14 +239,14 @@ TEST(CatalogLimit, a_full_catalog_fits_into_one_message) {
     EXPECT_GT(bytes + size, catalog_bytes_max);
     election::FetchReply reply;
     reply.catalog = full;
-    const std::string bytes_sent = encode(election::Message{"site", reply});
+    const std::string bytes_sent = encode(election::Message{"cluster", reply});
     EXPECT_LE(bytes_sent.size(), message_bytes_max) << size;
     std::string error;
     EXPECT_TRUE(decode(bytes_sent, error)) << size << " " << error;
     election::Store store;
     store.delta.whole = true;
     for (const auto& [key, value] : full.entries) store.delta.changes.push_back({key, value});
-    EXPECT_LE(encode(election::Message{"site", store}).size(), message_bytes_max) << size;
+    EXPECT_LE(encode(election::Message{"cluster", store}).size(), message_bytes_max) << size;
   }
 }
 

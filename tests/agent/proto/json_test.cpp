@@ -11,7 +11,7 @@ namespace {
 
 using test::make;
 
-StatusView site() {
+StatusView cluster() {
   const auto host = make<HostRow>(1, "node1", HostState::online, true, "10.77.0.11", "", 4194304,
                                   3145728, 4, -1, Fencing::none, true);
   const auto instance = make<InstanceRow>(
@@ -26,7 +26,7 @@ StatusView site() {
 
 TEST(CodecApi, KeepsTheNamesAndKindsOfStatus) {
   EXPECT_EQ(
-      to_json(site()),
+      to_json(cluster()),
       R"({"leader":{"id":1,"name":"node1","term":3},)"
       R"("hosts":[{"id":1,"name":"node1","state":"online","voter":true,)"
       R"("address":"10.77.0.11","reason":"","memory_total_kib":4194304,)"
@@ -59,9 +59,9 @@ TEST(CodecApi, SaysThatThereIsNoLeader) {
 }
 
 TEST(CodecApi, ReadsWhatItWrites) {
-  const auto back = from_json<StatusView>(to_json(site()));
+  const auto back = from_json<StatusView>(to_json(cluster()));
   ASSERT_TRUE(std::holds_alternative<StatusView>(back));
-  EXPECT_EQ(to_json(std::get<StatusView>(back)), to_json(site()));
+  EXPECT_EQ(to_json(std::get<StatusView>(back)), to_json(cluster()));
 }
 
 TEST(CodecApi, HasTheSameFieldsInYaml) {
@@ -78,7 +78,7 @@ TEST(CodecApi, HasTheSameFieldsInYaml) {
   EXPECT_EQ(action.find("instance")->text, "myweb-server-1");
   EXPECT_EQ(action.entries.back().key, "text");
 
-  const manifests::YamlTree status = manifests::parse_yaml_tree(to_yaml(site()), "yaml");
+  const manifests::YamlTree status = manifests::parse_yaml_tree(to_yaml(cluster()), "yaml");
   ASSERT_TRUE(status.ok());
   EXPECT_EQ(status.root.find("leader")->find("term")->text, "3");
   EXPECT_FALSE(status.root.find("leader")->find("term")->quoted) << "numbers are numbers";

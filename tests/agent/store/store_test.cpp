@@ -38,7 +38,7 @@ Command command(std::uint64_t number) {
 Batch record(std::uint64_t counter) {
   Batch batch;
   batch.persist.record.emplace();
-  batch.persist.record->site = "site";
+  batch.persist.record->cluster = "cluster";
   batch.persist.record->promised = {counter, HostId{2}};
   return batch;
 }
@@ -117,7 +117,7 @@ TEST_F(StoreTest, what_was_committed_is_there_again) {
   const StoredState& loaded = store->loaded();
   EXPECT_FALSE(loaded.created);
   EXPECT_EQ(loaded.last_boot, "boot-1");
-  EXPECT_EQ(loaded.durable.record.site, "site");
+  EXPECT_EQ(loaded.durable.record.cluster, "cluster");
   EXPECT_EQ(loaded.durable.record.promised, (Term{5, HostId{2}}));
   EXPECT_EQ(loaded.durable.catalog.stamp, (Stamp{term, 5}));
   const std::map<std::string, std::string> entries = {{"resource/b", std::string("\0\xff", 2)},

@@ -10,7 +10,7 @@ namespace cierzo::test {
 
 using namespace std::chrono_literals;
 
-inline const InstanceName app1{"site-app-1"};
+inline const InstanceName app1{"shop-app-1"};
 inline const Term worker_term{3, HostId{1}};
 
 class WorkerTest : public ::testing::Test, protected FakeAgent {
@@ -28,7 +28,7 @@ class WorkerTest : public ::testing::Test, protected FakeAgent {
     config.boot = "boot";
     config.state_id = "state";
     config.process = "process";
-    config.networks = {{"site", "10.0.0.0/8", "br0", "", {}}};
+    config.networks = {{"shop", "10.0.0.0/8", "br0", "", {}}};
     config.unfinished = std::move(unfinished);
     config.fresh_boot = fresh_boot_;
     config.tunnel = tunnel_;
@@ -56,7 +56,7 @@ class WorkerTest : public ::testing::Test, protected FakeAgent {
   static StartVm start_vm(std::uint64_t sequence) {
     StartVm start;
     start.instance.name = app1;
-    start.instance.resource = ResourceName{"site"};
+    start.instance.resource = ResourceName{"shop"};
     start.instance.roles = {RoleName{"app"}};
     start.instance.positions = {1};
     start.instance.address = "10.0.0.11";

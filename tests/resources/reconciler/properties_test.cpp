@@ -1,4 +1,4 @@
-// What holds for every plan, on sites that random events have happened to. The toy site knows the
+// What holds for every plan, on clusters that random events have happened to. The toy cluster knows the
 // truth, also about hosts that the plan cannot see: that is what starts are checked against.
 #include <gtest/gtest.h>
 #include <rapidcheck.h>
@@ -58,13 +58,13 @@ std::string printed(const ClusterState& cluster, const Plan& plan) {
 class Chaos {
  public:
   Chaos() {
-    for (const char* name : host_names) site.add_host(name, 16384, 16);
+    for (const char* name : host_names) fake.add_host(name, 16384, 16);
     declare(0, 0);
   }
 
   // One thing that happens; the number says which, and to whom.
   void happen(std::uint32_t what) {
-    HostView& host = site.host(host_names[what / 16 % host_count]);
+    HostView& host = fake.host(host_names[what / 16 % host_count]);
     const std::uint32_t which = what / 64;
     switch (what % 16) {
       case 0:
@@ -95,13 +95,13 @@ class Chaos {
         reboot(host, which);
         break;
       case 9:
-        toggle(site.sick, {"shop-server-1", "server"});
+        toggle(fake.sick, {"shop-server-1", "server"});
         break;
       case 10:
-        toggle(site.broken_starts, {"shop-database-1", host.name});
+        toggle(fake.broken_starts, {"shop-database-1", host.name});
         break;
       case 11:
-        site.now += std::chrono::seconds(which % 30);
+        fake.now += std::chrono::seconds(which % 30);
         break;
       case 12:
         declare(which, what / 16);
@@ -120,7 +120,7 @@ class Chaos {
 
   // Safe whatever was seen. (rules 14, 15, 18)
   void check_plan() const {
-    const ClusterState cluster = site.cluster();
+    const ClusterState cluster = fake.cluster();
     const Plan made = plan(cluster);
     std::set<InstanceName> once;
     std::map<std::uint32_t, int> commands;
@@ -140,7 +140,7 @@ class Chaos {
       }
       // Nothing new is placed on a drained host: only what has its disk there.
       const auto* start = std::get_if<StartVm>(&action.work);
-      const Observed* disk = site.find(action.instance.value, host.id);
+      const Observed* disk = fake.find(action.instance.value, host.id);
       RC_ASSERT(!start || host.drain == HostDrain::no || (disk && disk->overlay));
     }
     // The same bytes, whatever the order in which hosts were heard.
@@ -154,24 +154,24 @@ class Chaos {
   // Once everything is well, the plan comes to an end and what is declared is there, once.
   void check_end() {
     for (const char* name : host_names) {
-      HostView& host = site.host(name);
+      HostView& host = fake.host(name);
       set_state(host, HostState::online, false);
       host.hypervisor_answers = host.inventory_known = true;
     }
-    site.sick.clear();
-    site.broken_starts.clear();
-    site.heal();
+    fake.sick.clear();
+    fake.broken_starts.clear();
+    fake.heal();
     arrive();
     Plan made;
     for (int round = 0; round < 100; ++round) {
       check_plan();
-      made = plan(site.cluster());
+      made = plan(fake.cluster());
       if (made.actions.empty() && !made.requeue_at) break;
-      for (const Action& action : made.actions) site.perform(action);
-      site.store(made);
-      site.now += std::chrono::minutes(6);  // longer than any back-off
+      for (const Action& action : made.actions) fake.perform(action);
+      fake.store(made);
+      fake.now += std::chrono::minutes(6);  // longer than any back-off
     }
-    const ClusterState cluster = site.cluster();
+    const ClusterState cluster = fake.cluster();
     RC_ASSERT(printed(cluster, made).find("failed") == std::string::npos);
     RC_ASSERT(made.actions.empty());
     for (const DesiredResource& desired : cluster.desired) {
@@ -209,7 +209,7 @@ class Chaos {
   // No other copy may run: hidden ones count, those of a lost host only where they run on.
   void check_alone(const Action& action, const ClusterState& cluster) const {
     for (const HostView& host : cluster.hosts) {
-      const Observed* copy = site.find(action.instance.value, host.id);
+      const Observed* copy = fake.find(action.instance.value, host.id);
       if (!copy) continue;
       RC_ASSERT(host.state != HostState::stopped || !copy->overlay);  // its disk will be back
       if (copy->presence != Presence::present) continue;
@@ -231,7 +231,7 @@ class Chaos {
     host.instances_at_stop.clear();
     if (state != HostState::stopped) return;
     for (const char* name : instance_names) {
-      const Observed* copy = site.find(name, host.id);
+      const Observed* copy = fake.find(name, host.id);
       if (copy && (copy->presence == Presence::present || copy->overlay)) {
         host.instances_at_stop.insert(copy->name);
       }
@@ -241,14 +241,14 @@ class Chaos {
   std::vector<Observed*> on(const HostView& host) {
     std::vector<Observed*> all;
     for (const char* name : instance_names) {
-      const Observed* found = site.find(name, host.id);
-      if (found && found->presence == Presence::present) all.push_back(&site.copy(name, host.name));
+      const Observed* found = fake.find(name, host.id);
+      if (found && found->presence == Presence::present) all.push_back(&fake.copy(name, host.name));
     }
     return all;
   }
 
   void drop_commands(const HostView& host) {
-    std::erase_if(site.in_flight, [&](const InFlight& c) { return c.action.on == host.id; });
+    std::erase_if(fake.in_flight, [&](const InFlight& c) { return c.action.on == host.id; });
   }
 
   void die(HostView& host, std::uint32_t which, bool listed) {
@@ -263,12 +263,12 @@ class Chaos {
 
   void reboot(HostView& host, std::uint32_t which) {
     const auto all = on(host);
-    if (!all.empty()) site.reboot_guest(*all[which % all.size()]);
+    if (!all.empty()) fake.reboot_guest(*all[which % all.size()]);
   }
 
   // One host at a time, or none.
   void drain(HostView& host, std::uint32_t which) {
-    for (const char* name : host_names) site.host(name).drain = HostDrain::no;
+    for (const char* name : host_names) fake.host(name).drain = HostDrain::no;
     if (which % 3 != 0) host.drain = which % 3 == 1 ? HostDrain::all : HostDrain::keep_disks;
   }
 
@@ -279,35 +279,35 @@ class Chaos {
 
   void declare(std::uint32_t which, std::uint32_t other) {
     const Ensure ensures[] = {Ensure::running, Ensure::running, Ensure::stopped, Ensure::absent};
-    site.declare(
+    fake.declare(
         make(*shop_type(), "shop", ensures[which % 4],
              {{"database", 1}, {"server", 1 + static_cast<int>(which / 4 % 3)}, {"balancer", 1}}, 1,
              OnIsolation::pause),
         shop_type());
     if (other % 3 == 2) {
-      site.forget("vms");
+      fake.forget("vms");
     } else {
-      site.declare(make(*plain_type(), "vms", Ensure::running,
+      fake.declare(make(*plain_type(), "vms", Ensure::running,
                         {{"vm", 1 + static_cast<int>(other % 2)}}, 2, OnIsolation::ignore),
                    plain_type());
     }
   }
 
   void send() {
-    const Plan made = plan(site.cluster());
-    site.store(made);
+    const Plan made = plan(fake.cluster());
+    fake.store(made);
     for (const Action& action : made.actions) {
-      site.in_flight.push_back({action, {{1, HostId{1}}, ++commands_}});
+      fake.in_flight.push_back({action, {{1, HostId{1}}, ++commands_}});
     }
   }
 
   // Performed in the order sent; a suspect host performs late what it was sent.
   void arrive() {
-    for (const InFlight& command : site.in_flight) site.perform(command.action);
-    site.in_flight.clear();
+    for (const InFlight& command : fake.in_flight) fake.perform(command.action);
+    fake.in_flight.clear();
   }
 
-  FakeCluster site;
+  FakeCluster fake;
   std::uint64_t commands_ = 0;
 };
 
@@ -322,21 +322,21 @@ TEST(PlanProperties, HoldWhateverHappens) {
   }));
 }
 
-// A site that is full, and on which others wait for room: one of each kind has three VMs, of which
+// A cluster that is full, and on which others wait for room: one of each kind has three VMs, of which
 // not all fit. Its hosts keep more memory for themselves by now than when these were started.
-class FullSite {
+class FullCluster {
  public:
-  FullSite() {
-    for (const char* name : {"host1", "host2"}) site_.add_host(name, 4096, 32);
+  FullCluster() {
+    for (const char* name : {"host1", "host2"}) cluster_.add_host(name, 4096, 32);
     for (int i = 0; i < 4; ++i) {
       Resource resource = *make(*plain_type(), "kind" + std::to_string(i), Ensure::running,
                                 {{"vm", 3}}, i, OnIsolation::pause);
       if (i % 2 == 1) resource.disk = Disk::shared;
-      site_.declare(std::make_shared<const Resource>(std::move(resource)), plain_type());
+      cluster_.declare(std::make_shared<const Resource>(std::move(resource)), plain_type());
     }
     converge();
     for (const char* name : {"host1", "host2"}) {
-      HostView& host = site_.host(name);
+      HostView& host = cluster_.host(name);
       host.capacity.memory_reserved_kib = 1024 * 1024;
       host.capacity.memory_total_kib = host.capacity.memory_free_kib =
           3 * host.capacity.memory_reserved_kib;
@@ -345,7 +345,7 @@ class FullSite {
 
   std::set<std::string> running() {
     std::set<std::string> all;
-    for (const Observed& seen : site_.cluster().observed) {
+    for (const Observed& seen : cluster_.cluster().observed) {
       if (seen.presence == Presence::present) all.insert(seen.name.value);
     }
     return all;
@@ -356,45 +356,45 @@ class FullSite {
     if (what % 4 == 0 && !all.empty()) {
       const std::string name = *std::next(all.begin(), what / 4 % all.size());
       for (const char* host : {"host1", "host2"}) {
-        Observed& copy = site_.copy(name, host);
+        Observed& copy = cluster_.copy(name, host);
         if (copy.presence == Presence::present) copy.presence = Presence::absent;
       }
-    } else if (what % 4 == 1 && site_.in_flight.empty()) {
-      for (const Action& action : plan(site_.cluster()).actions) {
-        site_.in_flight.push_back({action, {{1, HostId{1}}, ++commands_}});
+    } else if (what % 4 == 1 && cluster_.in_flight.empty()) {
+      for (const Action& action : plan(cluster_.cluster()).actions) {
+        cluster_.in_flight.push_back({action, {{1, HostId{1}}, ++commands_}});
       }
     } else if (what % 4 == 2) {
       arrive();
     } else {
-      site_.now += std::chrono::seconds(what / 4 % 30);
+      cluster_.now += std::chrono::seconds(what / 4 % 30);
     }
   }
 
   void converge() {
     arrive();
     for (int round = 0; round < 50; ++round) {
-      for (const Action& action : plan(site_.cluster()).actions) site_.perform(action);
+      for (const Action& action : plan(cluster_.cluster()).actions) cluster_.perform(action);
     }
   }
 
  private:
   void arrive() {
-    for (const InFlight& command : site_.in_flight) site_.perform(command.action);
-    site_.in_flight.clear();
+    for (const InFlight& command : cluster_.in_flight) cluster_.perform(command.action);
+    cluster_.in_flight.clear();
   }
 
-  FakeCluster site_;
+  FakeCluster cluster_;
   std::uint64_t commands_ = 0;
 };
 
-TEST(PlanProperties, WhoRanOnAFullSiteComesBack) {
+TEST(PlanProperties, WhoRanOnAFullClusterComesBack) {
   EXPECT_TRUE(rc::check([](const std::vector<std::uint32_t>& events) {
-    FullSite site;
-    const std::set<std::string> before = site.running();
+    FullCluster fake;
+    const std::set<std::string> before = fake.running();
     RC_ASSERT(before.size() == 8U);
-    for (const std::uint32_t event : events) site.happen(event);
-    site.converge();
-    RC_ASSERT(site.running() == before);
+    for (const std::uint32_t event : events) fake.happen(event);
+    fake.converge();
+    RC_ASSERT(fake.running() == before);
   }));
 }
 

@@ -40,15 +40,15 @@ class Story {
     if (verb == "host") return add_host(command);
     if (verb == "resource") return declare(command);
     if (verb == "delete")
-      site_.forget(command.words.at(0));
+      cluster_.forget(command.words.at(0));
     else if (verb == "garble")
       garble(command.words.at(0));
     else if (verb == "recover")
       recover();
     else if (verb == "settle")
-      site_.recovered.value().settled.insert(ResourceName{command.words.at(0)});
+      cluster_.recovered.value().settled.insert(ResourceName{command.words.at(0)});
     else if (verb == "plan")
-      return print(plan(site_.cluster()), true);
+      return print(plan(cluster_.cluster()), true);
     else if (verb == "apply")
       return apply();
     else if (verb == "converge")
@@ -76,7 +76,7 @@ class Story {
     else if (verb == "reboot")
       reboot(command);
     else if (verb == "erase")
-      site_.erase(command.words.at(0), command.option("on"));
+      cluster_.erase(command.words.at(0), command.option("on"));
     else if (verb == "break")
       set_broken(command, true);
     else if (verb == "mend")
@@ -86,21 +86,21 @@ class Story {
     else if (verb == "abandon")
       return abandon({command.words.at(0)});
     else if (verb == "scale")
-      return site_.scale(command.words.at(0), {command.options.begin(), command.options.end()});
+      return cluster_.scale(command.words.at(0), {command.options.begin(), command.options.end()});
     else if (verb == "retype")  // retype RESOURCE start=TEXT | check=TEXT: that script of its type
-      site_.retype(command.words.at(0), {command.options.begin(), command.options.end()});
+      cluster_.retype(command.words.at(0), {command.options.begin(), command.options.end()});
     else if (verb == "forget-counts")  // As an agent that is restarted does.
-      site_.forget_counts(command.words.at(0), command.option("on"));
+      cluster_.forget_counts(command.words.at(0), command.option("on"));
     else if (verb == "says") {  // says INSTANCE ROLE KEY=VALUE ...: its start does, from now on
-      site_.says[{{command.words.at(0)}, {command.words.at(1)}}] = {command.options.begin(),
+      cluster_.says[{{command.words.at(0)}, {command.words.at(1)}}] = {command.options.begin(),
                                                                     command.options.end()};
     } else if (verb == "await")
-      site_.images_awaited[command.words.at(0)] =
-          site_.now + std::chrono::seconds(std::stoi(command.words.at(1)));
-    else if (verb == "maintenance")  // of the whole site
-      site_.maintenance = command.words.at(0) == "on";
+      cluster_.images_awaited[command.words.at(0)] =
+          cluster_.now + std::chrono::seconds(std::stoi(command.words.at(1)));
+    else if (verb == "maintenance")  // of the whole cluster
+      cluster_.maintenance = command.words.at(0) == "on";
     else if (verb == "pass")
-      site_.now += std::chrono::seconds(std::stoi(command.words.at(0)));
+      cluster_.now += std::chrono::seconds(std::stoi(command.words.at(0)));
     else
       ADD_FAILURE() << "unknown command: " << command.text;
     return {};
@@ -108,7 +108,7 @@ class Story {
 
   // Holds after every command. A minute later, no step is too recent to need an explanation.
   void expect_reasons(const Command& command) const {
-    ClusterState cluster = site_.cluster();
+    ClusterState cluster = cluster_.cluster();
     cluster.now += std::chrono::minutes(1);
     for (const ResourceStatus& resource : status(cluster, plan(cluster))) {
       EXPECT_FALSE(converges_without_reason(resource))
@@ -118,13 +118,13 @@ class Story {
 
  private:
   std::string abandon(const InstanceName& instance) {
-    const DiskDecision decision = abandon_disk(site_.cluster(), instance);
-    if (decision.outcome == DiskDecision::Outcome::changed) site_.store(decision.record);
+    const DiskDecision decision = abandon_disk(cluster_.cluster(), instance);
+    if (decision.outcome == DiskDecision::Outcome::changed) cluster_.store(decision.record);
     return decision.text + "\n";
   }
 
   std::string add_host(const Command& c) {
-    HostView& host = site_.add_host(c.words.at(0), std::stoull(c.option("memory", "8192")),
+    HostView& host = cluster_.add_host(c.words.at(0), std::stoull(c.option("memory", "8192")),
                                     std::stoi(c.option("cpus", "8")));
     if (!c.option("images").empty()) host.images.clear();
     for (const std::string& image : split(c.option("images"))) host.images[image] = "1";
@@ -173,8 +173,8 @@ class Story {
     std::string text;
     for (const auto& diagnostic : read.diagnostics) text += to_string(diagnostic) + "\n";
     if (read.resource) {
-      site_.unreadable.erase(read.resource->name);
-      site_.declare(std::make_shared<const Resource>(std::move(*read.resource)), type);
+      cluster_.unreadable.erase(read.resource->name);
+      cluster_.declare(std::make_shared<const Resource>(std::move(*read.resource)), type);
     }
     return text;
   }
@@ -205,20 +205,20 @@ class Story {
 
   // Its entry of the catalog is there, but cannot be read; `declare` mends it.
   void garble(const std::string& resource) {
-    site_.forget(resource);
-    site_.unreadable.insert(ResourceName{resource});
+    cluster_.forget(resource);
+    cluster_.unreadable.insert(ResourceName{resource});
   }
 
-  // What was made until now is of the former site. (rule 22)
+  // What was made until now is of the former cluster. (rule 22)
   void recover() {
-    ++site_.term;
-    site_.recovered = Recovered{{site_.term, HostId{1}}, {}};
+    ++cluster_.term;
+    cluster_.recovered = Recovered{{cluster_.term, HostId{1}}, {}};
   }
 
   std::string print(const Plan& plan, bool with_blocked) {
     std::string text;
     for (const Action& action : plan.actions) {
-      text += to_string(action, site_.host_name(action.on)) + "\n";
+      text += to_string(action, cluster_.host_name(action.on)) + "\n";
     }
     for (const CircuitBreaker& breaker : plan.opened) {
       text += (breaker.reset ? "reset" : "open") + std::string(" the breaker of ") +
@@ -245,31 +245,31 @@ class Story {
       if (one.state == Leaving::State::in_progress) continue;
       const bool stays = one.state == Leaving::State::blocked;
       text += one.instance.value + (stays ? " stays on " : " waits on ") +
-              site_.host_name(one.host) + (one.loses_disk && !stays ? ", to lose its disk" : "") +
+              cluster_.host_name(one.host) + (one.loses_disk && !stays ? ", to lose its disk" : "") +
               ": " + one.reason + "\n";
     }
     for (const HostId host : plan.hosts_to_fence) {
-      text += "prove the loss of " + site_.host_name(host) + "\n";
+      text += "prove the loss of " + cluster_.host_name(host) + "\n";
     }
     if (plan.requeue_at) {
       const auto wait =
-          std::chrono::duration_cast<std::chrono::seconds>(*plan.requeue_at - site_.now);
+          std::chrono::duration_cast<std::chrono::seconds>(*plan.requeue_at - cluster_.now);
       text += "look again in " + std::to_string(wait.count()) + "s\n";
     }
     return text.empty() ? "nothing to do\n" : text;
   }
 
   std::string reserve() {
-    const std::string lacking = missing_failover_capacity(site_.cluster()).text;
+    const std::string lacking = missing_failover_capacity(cluster_.cluster()).text;
     return (lacking.empty() ? "nothing to warn of" : lacking) + "\n";
   }
 
   std::string rebalance() {
     std::string text;
-    for (const std::string& broken : affinity_violations(site_.cluster())) text += broken + "\n";
-    for (const RebalanceMove& one : cierzo::rebalance(site_.cluster())) {
-      text += one.move.instance.value + " from " + site_.host_name(one.move.from) + " to " +
-              site_.host_name(one.move.to) + (one.loses_disk ? ", on a fresh disk: " : ": ") +
+    for (const std::string& broken : affinity_violations(cluster_.cluster())) text += broken + "\n";
+    for (const RebalanceMove& one : cierzo::rebalance(cluster_.cluster())) {
+      text += one.move.instance.value + " from " + cluster_.host_name(one.move.from) + " to " +
+              cluster_.host_name(one.move.to) + (one.loses_disk ? ", on a fresh disk: " : ": ") +
               one.reason + "\n";
     }
     return text.empty() ? "nothing to move\n" : text;
@@ -277,16 +277,16 @@ class Story {
 
   // The next one of these begins to move.
   std::string move() {
-    const std::vector<RebalanceMove> better = cierzo::rebalance(site_.cluster());
+    const std::vector<RebalanceMove> better = cierzo::rebalance(cluster_.cluster());
     if (better.empty()) return "nothing to move\n";
-    site_.move = better.front().move;
+    cluster_.move = better.front().move;
     return better.front().move.instance.value + "\n";
   }
 
   std::string apply() {
-    const Plan made = plan(site_.cluster());
-    for (const Action& action : made.actions) site_.perform(action);
-    site_.store(made);
+    const Plan made = plan(cluster_.cluster());
+    for (const Action& action : made.actions) cluster_.perform(action);
+    cluster_.store(made);
     return print(made, false);
   }
 
@@ -301,27 +301,27 @@ class Story {
   }
 
   std::string send() {
-    const Plan made = plan(site_.cluster());
-    for (const DiskRecord& record : made.disk_records) site_.store(record);
+    const Plan made = plan(cluster_.cluster());
+    for (const DiskRecord& record : made.disk_records) cluster_.store(record);
     for (const Action& action : made.actions) {
-      site_.in_flight.push_back({action, {{1, HostId{1}}, site_.in_flight.size() + 1}});
+      cluster_.in_flight.push_back({action, {{1, HostId{1}}, cluster_.in_flight.size() + 1}});
     }
     return print(made, false);
   }
 
   void arrive() {
-    for (const InFlight& command : site_.in_flight) site_.perform(command.action);
-    site_.in_flight.clear();
+    for (const InFlight& command : cluster_.in_flight) cluster_.perform(command.action);
+    cluster_.in_flight.clear();
   }
 
   std::string print_status() {
-    const ClusterState cluster = site_.cluster();
+    const ClusterState cluster = cluster_.cluster();
     std::string text;
     for (const ResourceStatus& resource : status(cluster, plan(cluster))) {
       text += resource.type + " " + resource.name.value + " " + to_string(resource.state) + "\n";
       for (const InstanceStatus& i : resource.instances) {
         text += "  " + i.name.value + " " + to_string(i.state) + " " + to_string(i.health) +
-                (i.host ? " on " + site_.host_name(*i.host) : "") +
+                (i.host ? " on " + cluster_.host_name(*i.host) : "") +
                 (i.load.empty() ? "" : " " + i.load);
         for (const CircuitBreaker& open : i.breakers) text += " breaker=" + open.role.value;
         text += (i.reason.empty() ? "" : " # " + i.reason.text) + "\n";
@@ -331,7 +331,7 @@ class Story {
   }
 
   void set_host(const Command& c) {
-    HostView& host = site_.host(c.words.at(0));
+    HostView& host = cluster_.host(c.words.at(0));
     const std::map<std::string, HostState> states = {{"online", HostState::online},
                                                      {"unreachable", HostState::unreachable},
                                                      {"lost", HostState::lost},
@@ -347,9 +347,9 @@ class Story {
       else if (name == "confirmed")  // by an administrator, which proves everything
         host.confirmed_lost = set_fenced(host, value == "yes");
       else if (name == "released")  // so many seconds from now
-        host.disks_released_at = site_.now + std::chrono::seconds(std::stoi(value));
+        host.disks_released_at = cluster_.now + std::chrono::seconds(std::stoi(value));
       else if (name == "unguarded")  // and silent: proof is due so many seconds from now
-        host.fencing_due = site_.now + std::chrono::seconds(std::stoi(value));
+        host.fencing_due = cluster_.now + std::chrono::seconds(std::stoi(value));
       else if (name == "drain")
         host.drain = value == "no"           ? HostDrain::no
                      : value == "keep-disks" ? HostDrain::keep_disks
@@ -397,7 +397,7 @@ class Story {
     ImageCopy copy = known ? *known : ImageCopy{image, HostId{1}, 1ULL << 30, 0, true, {}};
     copy.under_way = what == "copying";
     if (copy.under_way) copy.done = copy.bytes * std::stoull(rest) / 100 + 1;
-    if (!copy.under_way) copy.failure = {copy.failure.count + 1, site_.now, "node1 sends nothing"};
+    if (!copy.under_way) copy.failure = {copy.failure.count + 1, cluster_.now, "node1 sends nothing"};
     std::erase_if(host.copies, [&](const ImageCopy& one) { return one.image == image; });
     host.copies.push_back(copy);
   }
@@ -409,23 +409,23 @@ class Story {
 
   // blackout missing=HOST declared=RESOURCE,...: just now
   void black_out(const Command& c) {
-    site_.outage = FullOutage{{site_.host(c.option("missing")).id}, {}, site_.now + boot_grace_period};
+    cluster_.outage = FullOutage{{cluster_.host(c.option("missing")).id}, {}, cluster_.now + boot_grace_period};
     for (const std::string& name : split(c.option("declared"))) {
-      site_.outage->declared.insert(ResourceName{name});
+      cluster_.outage->declared.insert(ResourceName{name});
     }
   }
 
   // limit brake=SHARE starts=N reserve=HOSTS copies=slow: of images; they take time
   void set_limits(const Command& c) {
-    site_.mass_failure_share = std::stod(c.option("brake", "0.5"));
-    site_.starts_max = std::stoi(c.option("starts", "0"));
+    cluster_.mass_failure_share = std::stod(c.option("brake", "0.5"));
+    cluster_.starts_max = std::stoi(c.option("starts", "0"));
     const std::string hosts = c.option("reserve");
-    site_.reserve = hosts.empty() ? std::nullopt : std::optional(std::stoi(hosts));
-    site_.copies_take_time = c.option("copies") == "slow";
+    cluster_.reserve = hosts.empty() ? std::nullopt : std::optional(std::stoi(hosts));
+    cluster_.copies_take_time = c.option("copies") == "slow";
   }
 
   void set_copy(const Command& c) {
-    Observed& copy = site_.copy(c.words.at(0), c.option("on"));
+    Observed& copy = cluster_.copy(c.words.at(0), c.option("on"));
     const std::map<std::string, RunState> runs = {{"running", RunState::running},
                                                   {"paused", RunState::paused},
                                                   {"stopping", RunState::stopping},
@@ -456,11 +456,11 @@ class Story {
         copy.roles[RoleName{value}].health = Health::unknown;
       } else if (name == "answers") {
         copy.guest_answers = value == "yes";
-        copy.since = site_.now;
+        copy.since = cluster_.now;
       } else if (name == "refuses") {  // Who answers lets nobody in.
         copy.guest_error = value == "yes" ? "ssh to 10.0.0.10: root is not let in" : "";
       } else if (name == "unconfigured") {  // So often in vain; the guest may know better.
-        copy.configure = {std::stoi(value), site_.now, "exit status 1: no space left"};
+        copy.configure = {std::stoi(value), cluster_.now, "exit status 1: no space left"};
       } else if (name.starts_with("load.")) {  // load.ROLE=N
         copy.roles[RoleName{name.substr(5)}].load = std::stoi(value);
       } else if (name == "unknown") {
@@ -469,12 +469,12 @@ class Story {
         copy.arrival = value == "whole" ? Arrival::whole : Arrival::coming;
       } else if (name == "leaves") {  // leaves=HOST:PERCENT; 100: it has left
         const std::string host = value.substr(0, value.find(':'));
-        copy.leave.to = site_.host(host).id;
+        copy.leave.to = cluster_.host(host).id;
         copy.leave.bytes = 1000;
         copy.leave.done = 10 * std::stoull(value.substr(host.size() + 1));
         copy.leave.state = copy.leave.done == 1000 ? Leave::State::left : Leave::State::under_way;
         copy.leave.copy = copy.incarnation;
-        copy.since = site_.now;
+        copy.since = cluster_.now;
       } else if (name != "on") {
         ADD_FAILURE() << c.text;
       }
@@ -486,16 +486,16 @@ class Story {
     const InstanceName only{c.words.size() > 1 ? c.words.at(1) : ""};
     std::string text;
     for (const CircuitBreaker& breaker :
-         breakers_to_reset(site_.cluster(), ResourceName{c.words.at(0)}, only)) {
-      site_.breakers[{breaker.instance, breaker.role}] = breaker;
+         breakers_to_reset(cluster_.cluster(), ResourceName{c.words.at(0)}, only)) {
+      cluster_.breakers[{breaker.instance, breaker.role}] = breaker;
       text += breaker.instance.value + " " + breaker.role.value + "\n";
     }
     return text.empty() ? "nothing to reset\n" : text;
   }
 
   void reboot(const Command& c) {
-    site_.guests_boot_at_once = c.option("boots") != "slowly";
-    site_.reboot_guest(site_.copy(c.words.at(0), c.option("on")));
+    cluster_.guests_boot_at_once = c.option("boots") != "slowly";
+    cluster_.reboot_guest(cluster_.copy(c.words.at(0), c.option("on")));
   }
 
   // break INSTANCE start=HOST | script=ROLE (or join, leave) | check=ROLE | flap=ROLE
@@ -505,9 +505,9 @@ class Story {
         set_health(c.words.at(0), where, broken ? Health::flapping : Health::passing);
         continue;
       }
-      auto& set = what == "start"    ? site_.broken_starts
-                  : what == "script" ? site_.broken_scripts
-                                     : site_.sick;
+      auto& set = what == "start"    ? cluster_.broken_starts
+                  : what == "script" ? cluster_.broken_scripts
+                                     : cluster_.sick;
       const std::pair key{c.words.at(0), where};
       if (broken)
         set.insert(key);
@@ -520,16 +520,16 @@ class Story {
   }
 
   void set_health(const std::string& instance, const std::string& role, Health health) {
-    for (const Observed& seen : site_.cluster().observed) {
+    for (const Observed& seen : cluster_.cluster().observed) {
       if (seen.name.value != instance || seen.presence != Presence::present) continue;
-      RoleObserved& state = site_.copy(instance, site_.host_name(seen.host)).roles[RoleName{role}];
+      RoleObserved& state = cluster_.copy(instance, cluster_.host_name(seen.host)).roles[RoleName{role}];
       state.health = health;
       state.failures = health == Health::failing ? 3 : 0;
       state.error = health == Health::passing ? "" : "connection refused";
     }
   }
 
-  FakeCluster site_;
+  FakeCluster cluster_;
 };
 
 class PlanStory : public ::testing::TestWithParam<std::filesystem::path> {};

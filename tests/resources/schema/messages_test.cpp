@@ -98,7 +98,7 @@ std::string all_golden() {
       if (entry.path().extension() == ".expected") text += text_of(entry.path());
     }
   }
-  // What needs a site, a folder or a text of a megabyte.
+  // What needs a cluster, a folder or a text of a megabyte.
   for (const char* test :
        {"tests/resources/schema/resource_test.cpp", "tests/resources/schema/type_test.cpp",
         "tests/resources/schema/cloud_init_test.cpp", "tests/manifests/parse_test.cpp",

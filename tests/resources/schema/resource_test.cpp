@@ -160,8 +160,8 @@ TEST(Resource, BothSyntaxesGiveTheSame) {
   }
 }
 
-// These need nothing but images: no file of anybody's machines, and addresses of README's site.
-TEST(Resource, ExamplesForAnySiteAreGoodAndTheirAddressesDoNotClash) {
+// These need nothing but images: no file of anybody's machines, and addresses of README's cluster.
+TEST(Resource, ExamplesForAnyClusterAreGoodAndTheirAddressesDoNotClash) {
   std::vector<Resource> resources;
   for (const char* name : {"web.yaml", "cluster.yaml", "platform.yaml"}) {
     const Read read = read_manifest(example(name), name, {});
@@ -520,10 +520,10 @@ TEST(Resource, ConflictsNameBoth) {
                    "10.0.0.11: used by w-server-1 and by v-server-1",
                    "10.0.0.3: used by w-balancer-1 (a.yaml:5:5) and by v-balancer-1"}));
   EXPECT_EQ(conflicts({{&one, nullptr}, {&other, &in_b}}).front(),
-            "b.yaml:8:5: 10.0.0.1: used by w-database-1, which the site has already, and by "
+            "b.yaml:8:5: 10.0.0.1: used by w-database-1, which the cluster has already, and by "
             "v-database-1");
   EXPECT_EQ(conflicts({{&one, &in_a}, {&other, nullptr}}).front(),
-            "a.yaml:4:5: 10.0.0.1: used by v-database-1, which the site has already, and by "
+            "a.yaml:4:5: 10.0.0.1: used by v-database-1, which the cluster has already, and by "
             "w-database-1");
   EXPECT_EQ(conflicts({{&one, nullptr}, {&other, nullptr}}), Lines{}) << "not caused by this";
   Resource going = one;
@@ -545,22 +545,22 @@ TEST(Resource, ConflictsNameBoth) {
 }
 
 TEST(ClusterAddresses, AreForGuestsOnly) {
-  ClusterAddresses site;
-  EXPECT_EQ(address_error(site, "10.0.0.0"), "") << "a site without networks";
-  site.networks = {{"lab", "10.0.0.0/16", "br0", "10.0.0.254", {}},
+  ClusterAddresses cluster;
+  EXPECT_EQ(address_error(cluster, "10.0.0.0"), "") << "a cluster without networks";
+  cluster.networks = {{"lab", "10.0.0.0/16", "br0", "10.0.0.254", {}},
                    {"link", "10.1.0.0/31", "br1", "", {}}};
-  site.hosts = {{"10.0.0.7", "node7"}};
-  EXPECT_EQ(address_error(site, "10.0.0.1"), "");
-  EXPECT_EQ(address_error(site, "10.0.0.7"), "is the address of host node7");
-  EXPECT_EQ(address_error(site, "10.0.0.254"), "is the gateway of the network lab");
-  EXPECT_EQ(address_error(site, "10.0.0.0"), "is the address of the network lab itself");
-  EXPECT_EQ(address_error(site, "10.0.255.255"), "is the broadcast address of the network lab");
-  EXPECT_EQ(address_error(site, "10.0.0.255"), "");
-  EXPECT_EQ(address_error(site, "10.1.0.1"), "") << "a /31 has no broadcast address";
-  EXPECT_EQ(address_error(site, "10.2.0.1"),
-            "is in no network of this site (lab 10.0.0.0/16, link 10.1.0.0/31)");
-  site.cidrs = {"10.2.0.0/24"};  // which another host reports
-  EXPECT_EQ(address_error(site, "10.2.0.1"), "");
+  cluster.hosts = {{"10.0.0.7", "node7"}};
+  EXPECT_EQ(address_error(cluster, "10.0.0.1"), "");
+  EXPECT_EQ(address_error(cluster, "10.0.0.7"), "is the address of host node7");
+  EXPECT_EQ(address_error(cluster, "10.0.0.254"), "is the gateway of the network lab");
+  EXPECT_EQ(address_error(cluster, "10.0.0.0"), "is the address of the network lab itself");
+  EXPECT_EQ(address_error(cluster, "10.0.255.255"), "is the broadcast address of the network lab");
+  EXPECT_EQ(address_error(cluster, "10.0.0.255"), "");
+  EXPECT_EQ(address_error(cluster, "10.1.0.1"), "") << "a /31 has no broadcast address";
+  EXPECT_EQ(address_error(cluster, "10.2.0.1"),
+            "is in no network of this cluster (lab 10.0.0.0/16, link 10.1.0.0/31)");
+  cluster.cidrs = {"10.2.0.0/24"};  // which another host reports
+  EXPECT_EQ(address_error(cluster, "10.2.0.1"), "");
 }
 
 }  // namespace

@@ -16,7 +16,7 @@ struct Applied {
   std::vector<std::string> errors;
 };
 
-// Made once for each text: many sites are told the same.
+// Made once for each text: many clusters are told the same.
 [[nodiscard]] const Applied& applied(const std::string& manifest);
 
 }  // namespace cierzo::simulation

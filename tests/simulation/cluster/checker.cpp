@@ -27,9 +27,9 @@ void ClusterChecker::after(Time now, const Sight& sight) {
     }
   }
   if (host.leader_lease_until == Time{} || !has_leader_lease(sight.host)) return;
-  if (sight.site != nullptr && host.site != *sight.site) host.site = *sight.site;
+  if (sight.cluster != nullptr && host.cluster != *sight.cluster) host.cluster = *sight.cluster;
   for (const HostIndex other : claims_) {
-    if (other == sight.host || !has_leader_lease(other) || hosts_[other].site != host.site)
+    if (other == sight.host || !has_leader_lease(other) || hosts_[other].cluster != host.cluster)
       continue;
     fail(now, "S1: hosts " + std::to_string(sight.host + 1) + " and " + std::to_string(other + 1) +
                   " both have authority");

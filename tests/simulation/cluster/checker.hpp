@@ -1,7 +1,7 @@
-// What must hold at every instant of a simulated site, judged from outside: by the hypervisors
+// What must hold at every instant of a simulated cluster, judged from outside: by the hypervisors
 // themselves and by true time, never by what agents say of them.
 //
-// S1  At most one agent of a site has authority. One that was recovered is another site. (rule 22)
+// S1  At most one agent of a cluster has authority. One that was recovered is another cluster. (rule 22)
 // S2  No instance runs (unpaused) twice; and of those with a shared disk none runs while a process
 //     elsewhere, paused or not, still has that disk open.
 //
@@ -31,7 +31,7 @@ class ClusterChecker {
     HostIndex host = 0;
     const FakeProvider* hypervisor = nullptr;
     Time leader_lease_until{};          // On the host's clock; zero: none.
-    const std::string* site = nullptr;  // In which; null: no agent.
+    const std::string* cluster = nullptr;  // In which; null: no agent.
   };
   void after(Time now, const Sight& sight);
 
@@ -54,7 +54,7 @@ class ClusterChecker {
   struct Host {
     std::uint64_t changes = 0;  // Of its hypervisor, when it was looked at.
     Time leader_lease_until{};
-    std::string site;
+    std::string cluster;
     bool counts = true;  // What runs on it does, for S2.
     std::map<InstanceName, Incarnation> running;
     // Domains whose disk is shared, paused or not; but for what has yet to arrive: until it is let

@@ -18,16 +18,16 @@ constexpr unsigned first_note = 100;    // Numbers of the resources that are wri
 
 class Day {
  public:
-  explicit Day(const RandomRun& cluster)
-      : cluster_(cluster), site_(counting(cluster.site)), operator_(site_) {}
+  explicit Day(const RandomRun& random_run)
+      : random_run_(random_run), cluster_(counting(random_run.cluster)), operator_(cluster_) {}
 
   ClusterEnd live() {
     begin();
     if (good()) worsen();
     if (good()) heal_and_look();
-    const auto& failures = site_.checker().failures();
+    const auto& failures = cluster_.checker().failures();
     end_.failures.insert(end_.failures.end(), failures.begin(), failures.end());
-    end_.events = site_.events();
+    end_.events = cluster_.events();
     return std::move(end_);
   }
 
@@ -42,33 +42,33 @@ class Day {
     };
     return options;
   }
-  [[nodiscard]] bool good() { return end_.failures.empty() && site_.checker().failures().empty(); }
+  [[nodiscard]] bool good() { return end_.failures.empty() && cluster_.checker().failures().empty(); }
   void fail(const std::string& what) {
-    const auto ms = std::chrono::duration_cast<std::chrono::milliseconds>(site_.now()).count();
+    const auto ms = std::chrono::duration_cast<std::chrono::milliseconds>(cluster_.now()).count();
     end_.failures.push_back(std::to_string(ms) + " ms: " + what);
   }
 
   void begin() {
-    if (!site_.run_until([this] { return site_.leader().has_value(); }, lead_limit)) {
-      return fail("L1: nobody leads a site that starts");
+    if (!cluster_.run_until([this] { return cluster_.leader().has_value(); }, lead_limit)) {
+      return fail("L1: nobody leads a cluster that starts");
     }
-    for (const Declared& resource : cluster_.resources) {
+    for (const Declared& resource : random_run_.resources) {
       want(resource, true);
       apply(resource, true);
     }
-    if (!site_.run_until([this] { return as_declared(); }, converge_limit)) not_as_declared();
+    if (!cluster_.run_until([this] { return as_declared(); }, converge_limit)) not_as_declared();
   }
 
   void worsen() {
-    const Time began = site_.now();
-    for (const PlannedFault& fault : cluster_.faults) site_.plan_fault(fault);
-    for (const Change& change : cluster_.changes) {
-      site_.run_for(change.before);
+    const Time began = cluster_.now();
+    for (const PlannedFault& fault : random_run_.faults) cluster_.plan_fault(fault);
+    for (const Change& change : random_run_.changes) {
+      cluster_.run_for(change.before);
       make(change);
       if (!good()) return;
       if (nobody_stores_) break;
     }
-    site_.run_for(std::max(began + bad_day + 12s - site_.now(), Duration::zero()));
+    cluster_.run_for(std::max(began + bad_day + 12s - cluster_.now(), Duration::zero()));
   }
 
   void make(const Change& change) {
@@ -87,7 +87,7 @@ class Day {
         want(known->second.first, start);
         ask({{name_of(change.resource)}, start ? Ensure::running : Ensure::stopped, {}},
             [&](HostId at) {
-              return site_.request(at, "POST", path + (start ? "/start" : "/stop"));
+              return cluster_.request(at, "POST", path + (start ? "/start" : "/stop"));
             });
         return;
       }
@@ -121,34 +121,34 @@ class Day {
 
   // What may be started anew because of that has a reason to be.
   void want(const Declared& resource, bool running) {
-    for (const InstanceName& name : instances_of(resource)) site_.checker().may_be_replaced(name);
+    for (const InstanceName& name : instances_of(resource)) cluster_.checker().may_be_replaced(name);
     wanted_[resource.number] = {resource, running};
   }
 
   void apply(const Declared& resource, bool running) {
     ask({{name_of(resource)}, running ? Ensure::running : Ensure::stopped, resource.instances},
-        [&](HostId at) { return site_.apply(at, manifest(resource, running)); });
+        [&](HostId at) { return cluster_.apply(at, manifest(resource, running)); });
   }
 
   void remove(const Declared& resource) {
     ask({{name_of(resource)}, Ensure::absent, {}}, [&](HostId at) {
-      return site_.request(at, "DELETE", "/v1/resources/" + name_of(resource));
+      return cluster_.request(at, "DELETE", "/v1/resources/" + name_of(resource));
     });
   }
 
   // Again and again until it is stored, at any host.
   void ask(const Promises::Write& write, const Operator::Ask& how) {
     const auto noted = [&](HostId at) {
-      if (site_.agent(at) != nullptr) site_.promises().asked(write);
+      if (cluster_.agent(at) != nullptr) cluster_.promises().asked(write);
       return how(at);
     };
     const auto answer = operator_.ask(noted, store_limit);
     // Without a majority for so long, when no fault is left that ends: what was asked is asked
-    // again when the site has healed.
+    // again when the cluster has healed.
     if (!answer) nobody_stores_ = true;
     if (!answer) return;
     const bool stored = answer->status == 200;
-    site_.promises().answered(write, stored);
+    cluster_.promises().answered(write, stored);
     if (stored) ++end_.acknowledged;
     if (stored || answer->status == 404) return;  // Or removed, by a try before.
     // What would begin on fresh disks is refused, and it is said what to do first.
@@ -166,19 +166,19 @@ class Day {
     for (const auto& [number, want] : wanted_) {
       (want.second ? running : stopped).merge(instances_of(want.first));
     }
-    return site_.difference(running, stopped);
+    return cluster_.difference(running, stopped);
   }
   [[nodiscard]] bool as_declared() const {
-    return site_.leader() && difference().empty() && site_.open_plan().empty();
+    return cluster_.leader() && difference().empty() && cluster_.open_plan().empty();
   }
   void not_as_declared() {
-    fail("not as declared: " + difference() + "plan: " + site_.open_plan());
+    fail("not as declared: " + difference() + "plan: " + cluster_.open_plan());
   }
 
   void heal_and_look() {
-    site_.heal();
-    const Time healed = site_.now();
-    if (!site_.run_until([this] { return site_.leader().has_value(); }, lead_limit)) {
+    cluster_.heal();
+    const Time healed = cluster_.now();
+    if (!cluster_.run_until([this] { return cluster_.leader().has_value(); }, lead_limit)) {
       return fail("L1: nobody leads after everything has healed");
     }
     if (!operator_.finish())
@@ -186,35 +186,35 @@ class Day {
     // Some of what was tried in vain may have arrived late: the last word counts.
     operator_.drain_again();
     for (const auto& [number, want] : wanted_) apply(want.first, want.second);
-    for (const Declared& resource : cluster_.resources) {
+    for (const Declared& resource : random_run_.resources) {
       if (!wanted_.contains(resource.number)) remove(resource);
     }
     if (!good()) return;
-    const Time give_up = site_.now() + converge_limit;
-    while (!site_.run_until([this] { return as_declared(); }, 10s)) {
-      if (site_.now() >= give_up) return not_as_declared();
+    const Time give_up = cluster_.now() + converge_limit;
+    while (!cluster_.run_until([this] { return as_declared(); }, 10s)) {
+      if (cluster_.now() >= give_up) return not_as_declared();
       operator_.abandon_destroyed_disks();
     }
-    end_.healed_after = site_.now() - healed;
+    end_.healed_after = cluster_.now() - healed;
     // And so it stays, but for what a guest that has just booted is told.
-    site_.run_for(3s);
-    if (!site_.run_until([this] { return as_declared(); }, lead_limit)) return not_as_declared();
+    cluster_.run_for(3s);
+    if (!cluster_.run_until([this] { return as_declared(); }, lead_limit)) return not_as_declared();
     const std::string left = operator_.could_leave();
     if (!left.empty()) fail("still on a drained host: " + left);
-    const std::string repeated = site_.checker().started_too_often();
+    const std::string repeated = cluster_.checker().started_too_often();
     if (!repeated.empty()) fail(repeated);
   }
 
-  const RandomRun& cluster_;
+  const RandomRun& random_run_;
   ClusterEnd end_;
-  Simulator site_;
+  Simulator cluster_;
   Operator operator_;
   std::map<unsigned, std::pair<Declared, bool>> wanted_;  // By number; whether it is to run.
   unsigned notes_ = 0;
   bool nobody_stores_ = false;
 };
 
-// By the seed's number, so that any 500 in a row hold a large one: most sites are small, and
+// By the seed's number, so that any 500 in a row hold a large one: most clusters are small, and
 // quickly simulated. Seed 12500 is the first of the largest.
 enum class Size { small, medium, large, largest };
 Size size_of(std::uint64_t seed) {
@@ -223,35 +223,35 @@ Size size_of(std::uint64_t seed) {
   return seed % 20 == 0 ? Size::medium : Size::small;
 }
 
-void draw_site(Random& random, RandomRun& cluster) {
-  ClusterOptions& site = cluster.site;
-  site.guard_or_agent = true;
+void draw_cluster(Random& random, RandomRun& random_run) {
+  ClusterOptions& cluster = random_run.cluster;
+  cluster.guard_or_agent = true;
   const auto pick = [&](unsigned low, unsigned high) {
     return low + static_cast<unsigned>(random.below(high - low + 1));
   };
   unsigned resources = 2, least = 4, most = 8;
-  switch (size_of(cluster.seed)) {
+  switch (size_of(random_run.seed)) {
     case Size::small:
-      site.hosts = pick(1, random.chance(0.2) ? 12 : 6);
-      site.voters = pick(1, std::min(site.hosts, 9U));
+      cluster.hosts = pick(1, random.chance(0.2) ? 12 : 6);
+      cluster.voters = pick(1, std::min(cluster.hosts, 9U));
       break;
     case Size::medium:
-      site.hosts = pick(13, 50);
-      site.voters = pick(3, 9);
+      cluster.hosts = pick(13, 50);
+      cluster.voters = pick(3, 9);
       resources = 3;
       least = 10;
       most = 50;
       break;
     case Size::large:
-      site.hosts = pick(100, 300);
-      site.voters = pick(5, 9);
+      cluster.hosts = pick(100, 300);
+      cluster.voters = pick(5, 9);
       resources = 3;
       least = 100;
       most = 150;
       break;
     case Size::largest:
-      site.hosts = 1000;
-      site.voters = pick(5, 9);
+      cluster.hosts = 1000;
+      cluster.voters = pick(5, 9);
       resources = 3;
       least = 100;
       most = 200;
@@ -259,29 +259,29 @@ void draw_site(Random& random, RandomRun& cluster) {
   }
   unsigned instances = 0;
   for (unsigned number = 1; number <= resources; ++number) {
-    cluster.resources.push_back({number, pick(least, most)});
+    random_run.resources.push_back({number, pick(least, most)});
     instances += most + 8;  // Grown, even.
   }
   // So that everything fits on half of the hosts.
-  const unsigned each = 4 + 2 * instances / std::max(1U, site.hosts);
-  site.hypervisor.memory_total_kib = each * 1024ULL * 1024;
-  site.hypervisor.cpus_total = static_cast<int>(each);
-  if (random.chance(0.3)) site.timing = election::fast_timing();
-  site.hypervisor.boot = random.between(500ms, 4s);
-  site.hypervisor_call.max = random.between(2ms, 300ms);
-  site.sync.max = random.between(1ms, 40ms);
-  if (random.chance(0.3)) site.loss = 0.02;
-  if (random.chance(0.3)) site.duplication = 0.05;
-  if (random.chance(0.3)) site.straggling = 0.02;
+  const unsigned each = 4 + 2 * instances / std::max(1U, cluster.hosts);
+  cluster.hypervisor.memory_total_kib = each * 1024ULL * 1024;
+  cluster.hypervisor.cpus_total = static_cast<int>(each);
+  if (random.chance(0.3)) cluster.timing = election::fast_timing();
+  cluster.hypervisor.boot = random.between(500ms, 4s);
+  cluster.hypervisor_call.max = random.between(2ms, 300ms);
+  cluster.sync.max = random.between(1ms, 40ms);
+  if (random.chance(0.3)) cluster.loss = 0.02;
+  if (random.chance(0.3)) cluster.duplication = 0.05;
+  if (random.chance(0.3)) cluster.straggling = 0.02;
 }
 
-void draw_changes(Random& random, RandomRun& cluster) {
+void draw_changes(Random& random, RandomRun& random_run) {
   using What = Change::What;
   const std::uint64_t count = 4 + random.below(8);
   for (std::uint64_t i = 0; i < count; ++i) {
     Change change;
     change.before = random.between(0ms, 5s);
-    change.resource = cluster.resources[random.below(cluster.resources.size())];
+    change.resource = random_run.resources[random.below(random_run.resources.size())];
     const std::uint64_t which = random.below(10);
     if (which == 6) change.what = What::stop;
     if (which == 7) change.what = What::start;
@@ -292,17 +292,17 @@ void draw_changes(Random& random, RandomRun& cluster) {
       change.resource.instances =
           4 + static_cast<unsigned>(random.below(change.resource.instances + 4));
     }
-    cluster.changes.push_back(change);
+    random_run.changes.push_back(change);
   }
 }
 
 // Voters are made and unmade, or one machine is gone for good: both at once could be more than is
 // promised.
-void draw_members(Random& random, RandomRun& cluster) {
+void draw_members(Random& random, RandomRun& random_run) {
   using What = Change::What;
-  const unsigned hosts = cluster.site.hosts;
-  cluster.site.spare = 1;
-  const bool loses = cluster.site.voters >= 3 && random.chance(0.6);
+  const unsigned hosts = random_run.cluster.hosts;
+  random_run.cluster.spare = 1;
+  const bool loses = random_run.cluster.voters >= 3 && random.chance(0.6);
   const auto any_host = [&] { return HostId{static_cast<std::uint32_t>(1 + random.below(hosts))}; };
   std::vector<Change> changes;
   for (std::uint64_t i = 1 + random.below(3); i > 0; --i) {
@@ -322,33 +322,33 @@ void draw_members(Random& random, RandomRun& cluster) {
     changes.insert(changes.begin() + at, Change{what, {}, any_host(), {}});
   }
   // Among the others, in this order.
-  auto at = cluster.changes.begin();
+  auto at = random_run.changes.begin();
   for (Change& change : changes) {
     change.before = random.between(0ms, 3s);
     at += static_cast<std::ptrdiff_t>(
-        random.below(static_cast<std::uint64_t>(cluster.changes.end() - at) + 1));
-    at = cluster.changes.insert(at, change) + 1;
+        random.below(static_cast<std::uint64_t>(random_run.changes.end() - at) + 1));
+    at = random_run.changes.insert(at, change) + 1;
   }
 }
 
 // One host at a time, as an administrator would.
-void draw_drains(Random& random, RandomRun& cluster) {
+void draw_drains(Random& random, RandomRun& random_run) {
   using What = Change::What;
   std::vector<Change> changes;
-  const HostId host{static_cast<std::uint32_t>(1 + random.below(cluster.site.hosts))};
+  const HostId host{static_cast<std::uint32_t>(1 + random.below(random_run.cluster.hosts))};
   changes.push_back({What::drain, {}, host, random.between(0ms, 5s)});
   if (random.chance(0.5)) changes.push_back({What::undrain, {}, host, random.between(0ms, 10s)});
-  auto at = cluster.changes.begin();
+  auto at = random_run.changes.begin();
   for (const Change& change : changes) {
     at += static_cast<std::ptrdiff_t>(
-        random.below(static_cast<std::uint64_t>(cluster.changes.end() - at) + 1));
-    at = cluster.changes.insert(at, change) + 1;
+        random.below(static_cast<std::uint64_t>(random_run.changes.end() - at) + 1));
+    at = random_run.changes.insert(at, change) + 1;
   }
 }
 
 // Longer or shorter, while permits of the one before are out; and the word of somebody who does not
 // know that a host has VMs.
-void draw_settings(Random& random, RandomRun& cluster) {
+void draw_settings(Random& random, RandomRun& random_run) {
   using What = Change::What;
   static const std::vector<std::pair<std::string, std::string>> settings = {
       {"profile", "fast"},
@@ -363,36 +363,36 @@ void draw_settings(Random& random, RandomRun& cluster) {
           {What::timing, {}, {}, random.between(0ms, 3s), settings[random.below(settings.size())]});
     }
   }
-  if (cluster.site.voters > 2 && random.chance(0.1)) {
-    const HostId host{static_cast<std::uint32_t>(1 + random.below(cluster.site.voters))};
+  if (random_run.cluster.voters > 2 && random.chance(0.1)) {
+    const HostId host{static_cast<std::uint32_t>(1 + random.below(random_run.cluster.voters))};
     changes.push_back({What::witness, {}, host, random.between(0ms, 3s), {}});
   }
   for (const Change& change : changes) {
-    const auto at = random.below(cluster.changes.size() + 1);
-    cluster.changes.insert(cluster.changes.begin() + static_cast<std::ptrdiff_t>(at), change);
+    const auto at = random.below(random_run.changes.size() + 1);
+    random_run.changes.insert(random_run.changes.begin() + static_cast<std::ptrdiff_t>(at), change);
   }
 }
 
 // Some resources have their disks where every host sees them, and keep them there.
-void draw_disks(Random& random, RandomRun& cluster) {
-  for (Declared& resource : cluster.resources) {
+void draw_disks(Random& random, RandomRun& random_run) {
+  for (Declared& resource : random_run.resources) {
     resource.shared = random.chance(0.3);
-    for (Change& change : cluster.changes) {
+    for (Change& change : random_run.changes) {
       if (change.resource.number == resource.number) change.resource.shared = resource.shared;
     }
   }
 }
 
 // VMs leave drained hosts while they run, or mean to.
-void draw_migrations(Random& random, RandomRun& cluster) {
-  cluster.site.migrates = true;
-  cluster.site.hypervisor.migration = random.between(200ms, 8s);
-  for (std::uint64_t i = 1 + random.below(2); i > 0; --i) draw_drains(random, cluster);
+void draw_migrations(Random& random, RandomRun& random_run) {
+  random_run.cluster.migrates = true;
+  random_run.cluster.hypervisor.migration = random.between(200ms, 8s);
+  for (std::uint64_t i = 1 + random.below(2); i > 0; --i) draw_drains(random, random_run);
   for (std::uint64_t i = random.below(4); i > 0; --i) {
-    const HostId host{static_cast<std::uint32_t>(1 + random.below(cluster.site.hosts))};
+    const HostId host{static_cast<std::uint32_t>(1 + random.below(random_run.cluster.hosts))};
     const fault::FailMigrations fault{host, static_cast<int>(1 + random.below(3)),
                                       random.chance(0.7)};
-    cluster.faults.push_back({random.between(0ms, bad_day), fault});
+    random_run.faults.push_back({random.between(0ms, bad_day), fault});
   }
 }
 
@@ -400,35 +400,35 @@ void draw_migrations(Random& random, RandomRun& cluster) {
 
 RandomRun cluster_of(std::uint64_t seed) {
   Random random(seed * 2 + 1);
-  RandomRun cluster;
-  cluster.seed = seed;
-  cluster.site.seed = seed;
-  draw_site(random, cluster);
-  draw_changes(random, cluster);
-  if (cluster.site.hosts > 1 && random.chance(0.35)) draw_members(random, cluster);
-  cluster.faults = draw_faults(random, cluster);
-  if (cluster.site.hosts > 2 && random.chance(0.4)) draw_drains(random, cluster);
-  draw_disks(random, cluster);
-  if (cluster.site.hosts > 2 && random.chance(0.6)) draw_migrations(random, cluster);
+  RandomRun random_run;
+  random_run.seed = seed;
+  random_run.cluster.seed = seed;
+  draw_cluster(random, random_run);
+  draw_changes(random, random_run);
+  if (random_run.cluster.hosts > 1 && random.chance(0.35)) draw_members(random, random_run);
+  random_run.faults = draw_faults(random, random_run);
+  if (random_run.cluster.hosts > 2 && random.chance(0.4)) draw_drains(random, random_run);
+  draw_disks(random, random_run);
+  if (random_run.cluster.hosts > 2 && random.chance(0.6)) draw_migrations(random, random_run);
   Random settings(seed * 2 + 0x7e57);  // Of its own: what else happens does not depend on it.
-  draw_settings(settings, cluster);
-  return cluster;
+  draw_settings(settings, random_run);
+  return random_run;
 }
 
-std::string to_string(const RandomRun& cluster) {
+std::string to_string(const RandomRun& random_run) {
   const auto ms = [](Duration time) {
     return std::to_string(std::chrono::duration_cast<std::chrono::milliseconds>(time).count()) +
            " ms";
   };
-  std::string text = "seed " + std::to_string(cluster.seed) + ": " +
-                     std::to_string(cluster.site.hosts) + " hosts, " +
-                     std::to_string(cluster.site.voters) + " voters";
-  for (const Declared& resource : cluster.resources) {
+  std::string text = "seed " + std::to_string(random_run.seed) + ": " +
+                     std::to_string(random_run.cluster.hosts) + " hosts, " +
+                     std::to_string(random_run.cluster.voters) + " voters";
+  for (const Declared& resource : random_run.resources) {
     text += ", " + name_of(resource) + " of " + std::to_string(resource.instances);
     if (resource.shared) text += " on shared disks";
   }
-  if (cluster.site.migrates) text += ", VMs move while they run";
-  std::vector<PlannedFault> faults = cluster.faults;
+  if (random_run.cluster.migrates) text += ", VMs move while they run";
+  std::vector<PlannedFault> faults = random_run.faults;
   std::stable_sort(faults.begin(), faults.end(),
                    [](const auto& a, const auto& b) { return a.after < b.after; });
   for (const PlannedFault& planned : faults) {
@@ -437,7 +437,7 @@ std::string to_string(const RandomRun& cluster) {
   constexpr const char* verbs[] = {"note",    "resize",  "stop",    "start",   "remove",
                                    "confirm", "vote of", "no vote", "add",     "replace",
                                    "scrap",   "drain",   "undrain", "witness", "timing"};
-  for (const Change& change : cluster.changes) {
+  for (const Change& change : random_run.changes) {
     text += "\n  then after " + ms(change.before) + ": " +
             verbs[static_cast<std::size_t>(change.what)] + " ";
     if (change.what == Change::What::confirm) {
@@ -453,6 +453,6 @@ std::string to_string(const RandomRun& cluster) {
   return text;
 }
 
-ClusterEnd run(const RandomRun& cluster) { return Day(cluster).live(); }
+ClusterEnd run(const RandomRun& random_run) { return Day(random_run).live(); }
 
 }  // namespace cierzo::simulation

@@ -1,6 +1,6 @@
 // A whole cluster on a bad day, from a seed: 1 to 9 voters, up to 1,000 hosts, hundreds of
 // instances, every fault that fault.hpp knows, and somebody who changes meanwhile what is declared
-// and which hosts the site has, and says of hosts that are down that they are.
+// and which hosts the cluster has, and says of hosts that are down that they are.
 //
 // Judged after every event: S1 and S2 (tests/simulation/cluster/checker.hpp), S3, S4 and the disks
 // (guarantees.hpp), the brake (mass_failure_checker.hpp). After the faults have healed: somebody
@@ -20,7 +20,7 @@ namespace cierzo::simulation {
 struct Change {
   // Of a resource: note, resize, stop, start, remove. Of the hosts that are down: confirm. Of a
   // host: vote, no_vote, drain, undrain, witness (where it has VMs: refused); add (a spare
-  // machine); replace, scrap (its machine is gone for good). Of the site: timing.
+  // machine); replace, scrap (its machine is gone for good). Of the cluster: timing.
   enum class What {
     note,
     resize,
@@ -47,7 +47,7 @@ struct Change {
 
 struct RandomRun {
   std::uint64_t seed = 1;
-  ClusterOptions site;
+  ClusterOptions cluster;
   std::vector<Declared> resources;   // From the beginning.
   std::vector<PlannedFault> faults;  // From when all of them run.
   std::vector<Change> changes;       // Likewise.
@@ -55,7 +55,7 @@ struct RandomRun {
 
 // Everything in it follows from the seed.
 [[nodiscard]] RandomRun cluster_of(std::uint64_t seed);
-[[nodiscard]] std::string to_string(const RandomRun& cluster);
+[[nodiscard]] std::string to_string(const RandomRun& random_run);
 
 struct ClusterEnd {
   std::vector<std::string> failures;
@@ -65,6 +65,6 @@ struct ClusterEnd {
   std::uint64_t braked = 0, confirmed = 0, members_changed = 0, drained = 0;
   Duration healed_after{};  // From the healing to everything as declared and the plan empty.
 };
-[[nodiscard]] ClusterEnd run(const RandomRun& cluster);
+[[nodiscard]] ClusterEnd run(const RandomRun& random_run);
 
 }  // namespace cierzo::simulation

@@ -10,14 +10,14 @@ using namespace std::chrono_literals;
 
 class Draw {
  public:
-  Draw(Random& random, const RandomRun& cluster) : random_(random), cluster_(cluster) {
-    for (const Declared& resource : cluster.resources) names_.merge(instances_of(resource));
-    disks_to_lose_ = (cluster.site.voters - 1) / 2;
-    keeps_disks_ = cluster.site.spare > 0;
+  Draw(Random& random, const RandomRun& random_run) : random_(random), random_run_(random_run) {
+    for (const Declared& resource : random_run.resources) names_.merge(instances_of(resource));
+    disks_to_lose_ = (random_run.cluster.voters - 1) / 2;
+    keeps_disks_ = random_run.cluster.spare > 0;
   }
 
   std::vector<PlannedFault> all() {
-    const std::uint64_t count = 3 + random_.below(9 + cluster_.site.hosts / 5);
+    const std::uint64_t count = 3 + random_.below(9 + random_run_.cluster.hosts / 5);
     for (std::uint64_t i = 0; i < count; ++i) {
       at_ = random_.between(0ms, bad_day);
       // Long enough for a host to be lost, or too short for that.
@@ -33,7 +33,7 @@ class Draw {
     return named_host();
   }
   HostId named_host() {
-    return HostId{static_cast<std::uint32_t>(1 + random_.below(cluster_.site.hosts))};
+    return HostId{static_cast<std::uint32_t>(1 + random_.below(random_run_.cluster.hosts))};
   }
   InstanceName any_instance() {
     const auto steps = static_cast<std::ptrdiff_t>(random_.below(names_.size()));
@@ -91,7 +91,7 @@ class Draw {
         return then(fault::ThawHost{host});
       case 3:
         if (keeps_disks_) return now(fault::PowerCut{host});
-        if (host.value <= cluster_.site.voters && !lost_.contains(host)) {
+        if (host.value <= random_run_.cluster.voters && !lost_.contains(host)) {
           if (disks_to_lose_ == 0) return;
           --disks_to_lose_;
         }
@@ -108,7 +108,7 @@ class Draw {
 
   // So many that the brake must hold, unless somebody knows better. Some stay away.
   void hit_many() {
-    const std::uint64_t many = cluster_.site.hosts / 2 + 1;
+    const std::uint64_t many = random_run_.cluster.hosts / 2 + 1;
     std::set<HostId> hosts;
     while (hosts.size() < many) hosts.insert(named_host());
     for (const HostId host : hosts) {
@@ -144,7 +144,7 @@ class Draw {
   // Into two halves, as where a cable between two rooms breaks.
   void part_voters() {
     std::vector<HostId> here, there;
-    for (std::uint32_t id = 1; id <= cluster_.site.voters; ++id) {
+    for (std::uint32_t id = 1; id <= random_run_.cluster.voters; ++id) {
       (random_.chance(0.5) ? here : there).push_back(HostId{id});
     }
     for (const HostId one : here) {
@@ -191,7 +191,7 @@ class Draw {
   }
 
   Random& random_;
-  const RandomRun& cluster_;
+  const RandomRun& random_run_;
   std::set<InstanceName> names_;
   std::vector<PlannedFault> faults_;
   unsigned disks_to_lose_ = 0;
@@ -203,8 +203,8 @@ class Draw {
 
 }  // namespace
 
-std::vector<PlannedFault> draw_faults(Random& random, const RandomRun& cluster) {
-  return Draw(random, cluster).all();
+std::vector<PlannedFault> draw_faults(Random& random, const RandomRun& random_run) {
+  return Draw(random, random_run).all();
 }
 
 }  // namespace cierzo::simulation

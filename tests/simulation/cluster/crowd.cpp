@@ -26,21 +26,21 @@ ClusterOptions crowd_options(const Crowd& crowd) {
 
 class CrowdRun {
  public:
-  explicit CrowdRun(const Crowd& crowd) : crowd_(crowd), site_(crowd_options(crowd)) {}
+  explicit CrowdRun(const Crowd& crowd) : crowd_(crowd), cluster_(crowd_options(crowd)) {}
 
   CrowdEnd live() {
-    chapter("the site starts, somebody leads", [] {});
+    chapter("the cluster starts, somebody leads", [] {});
     chapter("apply, until all instances serve", [this] { apply(); });
     chapter("a tenth of the hosts lose power", [this] { lose_hosts(crowd_.hosts / 10); });
     chapter("the leader's host loses power",
-            [this] { site_.befall(fault::PowerCut{whoever_leads}); });
+            [this] { cluster_.befall(fault::PowerCut{whoever_leads}); });
     chapter("every tenth guest crashes", [this] { crash_guests(); });
-    chapter("all hosts are back", [this] { site_.heal(); });
-    end_.failures.insert(end_.failures.end(), site_.checker().failures().begin(),
-                         site_.checker().failures().end());
-    const std::string repeated = site_.checker().started_too_often();
+    chapter("all hosts are back", [this] { cluster_.heal(); });
+    end_.failures.insert(end_.failures.end(), cluster_.checker().failures().begin(),
+                         cluster_.checker().failures().end());
+    const std::string repeated = cluster_.checker().started_too_often();
     if (!repeated.empty()) end_.failures.push_back(repeated);
-    end_.events = site_.events();
+    end_.events = cluster_.events();
     return std::move(end_);
   }
 
@@ -48,26 +48,26 @@ class CrowdRun {
   void chapter(const std::string& what, const std::function<void()>& happens) {
     if (!end_.failures.empty()) return;
     const auto wall = std::chrono::steady_clock::now();
-    const Time began = site_.now();
+    const Time began = cluster_.now();
     happens();
-    site_.run_for(100ms);  // Nothing is known of it yet: the plan is empty for that reason.
+    cluster_.run_for(100ms);  // Nothing is known of it yet: the plan is empty for that reason.
     const auto well = [this] {
-      return site_.leader() && site_.difference(names_, {}).empty() && site_.open_plan().empty();
+      return cluster_.leader() && cluster_.difference(names_, {}).empty() && cluster_.open_plan().empty();
     };
-    if (!site_.run_until(well, crowd_converge_limit)) {
-      end_.failures.push_back(what + ": not as declared: " + site_.difference(names_, {}) +
-                              "plan: " + site_.open_plan());
+    if (!cluster_.run_until(well, crowd_converge_limit)) {
+      end_.failures.push_back(what + ": not as declared: " + cluster_.difference(names_, {}) +
+                              "plan: " + cluster_.open_plan());
     }
     const std::chrono::duration<double> took = std::chrono::steady_clock::now() - wall;
-    end_.chapters.push_back({what, site_.now() - began, took.count()});
+    end_.chapters.push_back({what, cluster_.now() - began, took.count()});
   }
 
   void apply() {
     for (unsigned number = 1; number <= crowd_.resources; ++number) {
       const Declared resource{number, crowd_.each, false, true};
       names_.merge(instances_of(resource));
-      const auto reply = site_.apply(HostId{crowd_.hosts}, manifest(resource));
-      const bool answered = site_.run_until([&] { return reply->has_value(); }, 5s);
+      const auto reply = cluster_.apply(HostId{crowd_.hosts}, manifest(resource));
+      const bool answered = cluster_.run_until([&] { return reply->has_value(); }, 5s);
       if (!answered || (**reply).status != 200) {
         end_.failures.push_back("apply: " + (answered ? (**reply).body : std::string("no answer")));
       }
@@ -77,22 +77,22 @@ class CrowdRun {
   void lose_hosts(unsigned count) {
     for (unsigned i = 0; i < count; ++i) {
       const unsigned spread = (crowd_.hosts - crowd_.voters) / count;
-      site_.befall(fault::PowerCut{HostId{crowd_.voters + 1 + i * spread}});
+      cluster_.befall(fault::PowerCut{HostId{crowd_.voters + 1 + i * spread}});
     }
   }
 
   void crash_guests() {
     unsigned number = 0;
     for (std::uint32_t id = 1; id <= crowd_.hosts; ++id) {
-      if (!site_.is_up(HostId{id})) continue;
-      for (const auto& [name, domain] : site_.hypervisor(HostId{id}).vms()) {
-        if (number++ % 10 == 0) site_.befall(fault::CrashGuest{name});
+      if (!cluster_.is_up(HostId{id})) continue;
+      for (const auto& [name, domain] : cluster_.hypervisor(HostId{id}).vms()) {
+        if (number++ % 10 == 0) cluster_.befall(fault::CrashGuest{name});
       }
     }
   }
 
   const Crowd crowd_;
-  Simulator site_;
+  Simulator cluster_;
   std::set<InstanceName> names_;
   CrowdEnd end_;
 };

@@ -1,4 +1,4 @@
-// What a simulated site is told to have: resources of the built-in types by turns, of any size.
+// What a simulated cluster is told to have: resources of the built-in types by turns, of any size.
 #pragma once
 #include <set>
 #include <string>

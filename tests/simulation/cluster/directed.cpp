@@ -24,10 +24,10 @@ struct Calm {
   explicit Calm(const RulesOff& off) : Calm(options(off), manifest(shop)) {}
   // `full`: a host that has no room for VMs.
   Calm(const ClusterOptions& options, const std::string& declared, HostId full = {})
-      : site(options) {
-    if (full != HostId{}) site.provider(full).add_foreign_vm(1ULL << 40, 1 << 20);
-    await([this] { return site.leader().has_value(); }, "a leader");
-    if (site.leader()) (void)site.apply(*site.leader(), declared);
+      : cluster(options) {
+    if (full != HostId{}) cluster.provider(full).add_foreign_vm(1ULL << 40, 1 << 20);
+    await([this] { return cluster.leader().has_value(); }, "a leader");
+    if (cluster.leader()) (void)cluster.apply(*cluster.leader(), declared);
     await([this] { return serves(); }, "everything declared");
   }
 
@@ -42,33 +42,33 @@ struct Calm {
   }
   [[nodiscard]] bool serves() {
     std::size_t running = 0;
-    for (std::uint32_t id = 1; id <= site.hosts(); ++id) {
-      for (const auto& [name, copy] : site.hypervisor(HostId{id}).vms()) running += copy.runs;
+    for (std::uint32_t id = 1; id <= cluster.hosts(); ++id) {
+      for (const auto& [name, copy] : cluster.hypervisor(HostId{id}).vms()) running += copy.runs;
     }
-    return running == instances_of(shop).size() && site.open_plan().empty();
+    return running == instances_of(shop).size() && cluster.open_plan().empty();
   }
   void await(const std::function<bool()>& condition, const std::string& what) {
-    if (!site.run_until(condition, 60s)) site.checker().fail(site.now(), "setup: not " + what);
+    if (!cluster.run_until(condition, 60s)) cluster.checker().fail(cluster.now(), "setup: not " + what);
   }
   // What node3's hypervisor has now; its incarnation tells whether it was resumed.
   [[nodiscard]] std::map<InstanceName, FakeProvider::VmSnapshot> copies() const {
-    return site.hypervisor(node3).vms();
+    return cluster.hypervisor(node3).vms();
   }
 
-  Simulator site;
+  Simulator cluster;
 };
 
-void part(Simulator& site, HostId one, HostId other) {
-  site.befall(fault::Cut{one, other});
-  site.befall(fault::Cut{other, one});
+void part(Simulator& cluster, HostId one, HostId other) {
+  cluster.befall(fault::Cut{one, other});
+  cluster.befall(fault::Cut{other, one});
 }
 
 // Node 3 is cut off, and lives.
 Failures host_is_cut_off(const RulesOff& off) {
   Calm calm(off);
-  calm.site.befall(fault::Isolate{node3});
-  calm.site.run_for(10s);
-  return calm.site.checker().failures();
+  calm.cluster.befall(fault::Isolate{node3});
+  calm.cluster.run_for(10s);
+  return calm.cluster.checker().failures();
 }
 
 // Node 3 stands still as a whole for longer than its permit, and goes on; its agent hears the next
@@ -77,13 +77,13 @@ Failures host_is_cut_off(const RulesOff& off) {
 Failures host_thaws(const RulesOff& off) {
   for (Duration after = 8s; after < 8s + election::default_timing().heartbeat; after += 10ms) {
     Calm calm(off);
-    calm.site.befall(fault::FreezeHost{node3});
-    calm.site.run_for(after);
+    calm.cluster.befall(fault::FreezeHost{node3});
+    calm.cluster.run_for(after);
     // libvirtd is slow to come back: the leader cannot have the old copies destroyed meanwhile.
-    calm.site.befall(fault::HangHypervisor{node3, 5s});
-    calm.site.befall(fault::ThawHost{node3});
-    calm.site.run_for(10s);
-    if (!calm.site.checker().failures().empty()) return calm.site.checker().failures();
+    calm.cluster.befall(fault::HangHypervisor{node3, 5s});
+    calm.cluster.befall(fault::ThawHost{node3});
+    calm.cluster.run_for(10s);
+    if (!calm.cluster.checker().failures().empty()) return calm.cluster.checker().failures();
   }
   return {};
 }
@@ -93,35 +93,35 @@ Failures host_thaws(const RulesOff& off) {
 // to continue arrives at the guard: it was made under the pause before the last.
 Failures late_request_to_continue(const RulesOff& off) {
   Calm calm(off);
-  calm.site.befall(fault::Switch{});
-  calm.site.run_for(4s);
+  calm.cluster.befall(fault::Switch{});
+  calm.cluster.run_for(4s);
   const auto paused = calm.copies();
-  calm.site.befall(fault::Heal{});
+  calm.cluster.befall(fault::Heal{});
   const auto renewed = [&] {
     for (const auto& [name, copy] : calm.copies()) {
       if (copy.incarnation != paused.at(name).incarnation) return true;
     }
     return false;
   };
-  for (int ms = 0; ms < 5000 && !renewed(); ++ms) calm.site.run_for(1ms);
-  if (!renewed()) calm.site.checker().fail(calm.site.now(), "setup: not resumed");
-  calm.site.befall(fault::HangHypervisor{node3, 15s});
-  calm.site.befall(fault::Isolate{node3});
-  calm.site.run_for(8s);
-  calm.site.befall(fault::Heal{});
-  calm.site.run_for(15s);
-  return calm.site.checker().failures();
+  for (int ms = 0; ms < 5000 && !renewed(); ++ms) calm.cluster.run_for(1ms);
+  if (!renewed()) calm.cluster.checker().fail(calm.cluster.now(), "setup: not resumed");
+  calm.cluster.befall(fault::HangHypervisor{node3, 15s});
+  calm.cluster.befall(fault::Isolate{node3});
+  calm.cluster.run_for(8s);
+  calm.cluster.befall(fault::Heal{});
+  calm.cluster.run_for(15s);
+  return calm.cluster.checker().failures();
 }
 
 // Node 3's agent goes wrong: it writes a deadline that no heartbeat will have to renew for long,
 // and hangs.
 Failures deadline_far_ahead(const RulesOff& off) {
   Calm calm(off);
-  calm.site.befall(fault::Freeze{node3});
-  SimulatedGuard& guard = calm.site.guard(node3);
+  calm.cluster.befall(fault::Freeze{node3});
+  SimulatedGuard& guard = calm.cluster.guard(node3);
   guard.set_deadline(guard.deadline() + 1min, Time{});
-  calm.site.run_for(15s);
-  return calm.site.checker().failures();
+  calm.cluster.run_for(15s);
+  return calm.cluster.checker().failures();
 }
 
 // Node 3's agent goes wrong in the middle of a start: the guard does not believe the deadline that
@@ -132,36 +132,36 @@ Failures started_under_a_deadline_far_ahead(const RulesOff& off) {
   options.hypervisor_call = {20ms, 20ms};
   Calm calm(options, manifest(shop));
   const std::size_t before = calm.copies().size();
-  (void)calm.site.apply(node1, manifest({2, 6, false, true}));
-  for (int ms = 0; ms < 5000 && calm.copies().size() == before; ++ms) calm.site.run_for(1ms);
-  if (calm.copies().size() == before) calm.site.checker().fail(calm.site.now(), "setup: no start");
-  part(calm.site, node1, node3);  // No heartbeat sets the deadline right.
-  SimulatedGuard& guard = calm.site.guard(node3);
+  (void)calm.cluster.apply(node1, manifest({2, 6, false, true}));
+  for (int ms = 0; ms < 5000 && calm.copies().size() == before; ++ms) calm.cluster.run_for(1ms);
+  if (calm.copies().size() == before) calm.cluster.checker().fail(calm.cluster.now(), "setup: no start");
+  part(calm.cluster, node1, node3);  // No heartbeat sets the deadline right.
+  SimulatedGuard& guard = calm.cluster.guard(node3);
   guard.set_deadline(guard.deadline() + 1min, Time{});
-  calm.site.run_for(70ms);
-  calm.site.befall(fault::Freeze{node3});
-  calm.site.run_for(15s);
-  return calm.site.checker().failures();
+  calm.cluster.run_for(70ms);
+  calm.cluster.befall(fault::Freeze{node3});
+  calm.cluster.run_for(15s);
+  return calm.cluster.checker().failures();
 }
 
 // Node 3 is cut off until all that it ran runs elsewhere, and has a permit again. Its libvirtd is
 // slow to come back: the leader cannot have the old copies destroyed at once.
 Failures replaced_host_comes_back(const RulesOff& off) {
   Calm calm(off);
-  calm.site.befall(fault::Isolate{node3});
-  calm.site.run_for(8s);
-  calm.site.befall(fault::HangHypervisor{node3, 5s});
-  calm.site.befall(fault::Heal{});
-  calm.site.run_for(10s);
-  return calm.site.checker().failures();
+  calm.cluster.befall(fault::Isolate{node3});
+  calm.cluster.run_for(8s);
+  calm.cluster.befall(fault::HangHypervisor{node3, 5s});
+  calm.cluster.befall(fault::Heal{});
+  calm.cluster.run_for(10s);
+  return calm.cluster.checker().failures();
 }
 
 // Node 3 is cut off, and its machines have their disks on storage that all hosts see.
 Failures shared_disks_are_cut_off(const RulesOff& off) {
   Calm calm(Calm::options(off), manifest(shared_shop));
-  calm.site.befall(fault::Isolate{node3});
-  calm.site.run_for(25s);
-  return calm.site.checker().failures();
+  calm.cluster.befall(fault::Isolate{node3});
+  calm.cluster.run_for(25s);
+  return calm.cluster.checker().failures();
 }
 
 // The whole of node 3 stands still until others have its shared disks, and goes on; its agent has a
@@ -171,12 +171,12 @@ Failures host_with_shared_disks_thaws(const RulesOff& off) {
   options.timing = election::fast_timing();
   options.guard = {45ms, 49ms};
   Calm calm(options, manifest(shared_shop));
-  calm.site.befall(fault::FreezeHost{node3});
-  calm.site.run_for(20s);
-  calm.site.befall(fault::HangHypervisor{node3, 5s});
-  calm.site.befall(fault::ThawHost{node3});
-  calm.site.run_for(10s);
-  return calm.site.checker().failures();
+  calm.cluster.befall(fault::FreezeHost{node3});
+  calm.cluster.run_for(20s);
+  calm.cluster.befall(fault::HangHypervisor{node3, 5s});
+  calm.cluster.befall(fault::ThawHost{node3});
+  calm.cluster.run_for(10s);
+  return calm.cluster.checker().failures();
 }
 
 // Every command arrives twice, the second time up to three seconds later. Two starts fail on node 3
@@ -184,12 +184,12 @@ Failures host_with_shared_disks_thaws(const RulesOff& off) {
 Failures commands_arrive_twice(const RulesOff& off) {
   ClusterOptions options = Calm::options(off);
   options.duplication = 1;
-  Simulator site(options);
-  (void)site.run_until([&] { return site.leader().has_value(); }, 60s);
-  site.befall(fault::FailStarts{node3, 2});
-  if (site.leader()) (void)site.apply(*site.leader(), manifest(shop));
-  site.run_for(20s);
-  return site.checker().failures();
+  Simulator cluster(options);
+  (void)cluster.run_until([&] { return cluster.leader().has_value(); }, 60s);
+  cluster.befall(fault::FailStarts{node3, 2});
+  if (cluster.leader()) (void)cluster.apply(*cluster.leader(), manifest(shop));
+  cluster.run_for(20s);
+  return cluster.checker().failures();
 }
 
 // Of five hosts three lose their power at once; the voters that are left have a majority.
@@ -197,9 +197,9 @@ Failures most_hosts_lose_power(const RulesOff& off) {
   ClusterOptions options = Calm::options(off);
   options.hosts = 5;
   Calm calm(options, manifest(shop));
-  for (const std::uint32_t id : {3U, 4U, 5U}) calm.site.befall(fault::PowerCut{HostId{id}});
-  calm.site.run_for(10s);
-  return calm.site.checker().failures();
+  for (const std::uint32_t id : {3U, 4U, 5U}) calm.cluster.befall(fault::PowerCut{HostId{id}});
+  calm.cluster.run_for(10s);
+  return calm.cluster.checker().failures();
 }
 
 // Node 3 is drained. The first of its VMs has arrived elsewhere, and the connection ends before
@@ -208,13 +208,13 @@ Failures arrival_is_not_heard(const RulesOff& off, const Declared& declared) {
   ClusterOptions options = Calm::options(off);
   options.migrates = true;
   Calm calm(options, manifest(declared));
-  calm.site.befall(fault::FailMigrations{node3, 1, true});
+  calm.cluster.befall(fault::FailMigrations{node3, 1, true});
   api::DrainRequest drain;
   drain.set_host("node3");
-  const auto reply = calm.site.request(node1, "POST", "/v1/hosts/drain", api::to_json(drain));
+  const auto reply = calm.cluster.request(node1, "POST", "/v1/hosts/drain", api::to_json(drain));
   calm.await([&] { return reply->has_value() && (*reply)->status == 200; }, "drained");
   calm.await([&] { return calm.copies().empty(); }, "empty");
-  return calm.site.checker().failures();
+  return calm.cluster.checker().failures();
 }
 
 // A delete is asked for on node 2, and is twenty seconds on its way to node 1, which leads. Its
@@ -226,39 +226,39 @@ Failures forwarded_request_is_late(const RulesOff& off) {
     return std::holds_alternative<Forward>(message) ? Duration(20s) : Duration::zero();
   };
   Calm calm(options, manifest(shop));
-  const auto removed = calm.site.request(node2, "DELETE", "/v1/resources/" + name_of(shop));
+  const auto removed = calm.cluster.request(node2, "DELETE", "/v1/resources/" + name_of(shop));
   const auto answered = [](const Simulator::Reply& reply, int status) {
     return reply->has_value() && (*reply)->status == status;
   };
   calm.await([&] { return answered(removed, 504); }, "told that nobody knows");
-  const auto applied = calm.site.apply(node1, manifest(shop));
+  const auto applied = calm.cluster.apply(node1, manifest(shop));
   calm.await([&] { return answered(applied, 200); }, "stored");
-  calm.site.promises().acknowledged(resource_key({name_of(shop)}));
-  calm.site.run_for(20s);
-  return calm.site.checker().failures();
+  calm.cluster.promises().acknowledged(resource_key({name_of(shop)}));
+  calm.cluster.run_for(20s);
+  return calm.cluster.checker().failures();
 }
 
-// ---- A site that is recovered. (rule 22)
+// ---- A cluster that is recovered. (rule 22)
 
 // Node 1 led. Now it is cut off, and node 2, which has no room for VMs, leads all the others,
 // whatever is said of it on node 1. What node 1 ran runs elsewhere.
 void part_from_node1(Calm& calm) {
-  for (std::uint32_t id = 2; id <= calm.site.hosts(); ++id) part(calm.site, node1, HostId{id});
-  calm.await([&] { return calm.site.leader() == node2; }, "node 2 leads");
-  calm.site.run_for(10s);
+  for (std::uint32_t id = 2; id <= calm.cluster.hosts(); ++id) part(calm.cluster, node1, HostId{id});
+  calm.await([&] { return calm.cluster.leader() == node2; }, "node 2 leads");
+  calm.cluster.run_for(10s);
 }
 
 // On node 1. The answer's status; 0: none.
 int recover(Calm& calm, const std::vector<std::string>& lost) {
   api::RecoverRequest request;
   api::append(*request.mutable_lost(), lost);
-  const auto reply = calm.site.request(node1, "POST", "/v1/site/recover", api::to_json(request));
-  (void)calm.site.run_until([&] { return reply->has_value(); }, 10s);
+  const auto reply = calm.cluster.request(node1, "POST", "/v1/cluster/recover", api::to_json(request));
+  (void)calm.cluster.run_until([&] { return reply->has_value(); }, 10s);
   return reply->has_value() ? (*reply)->status : 0;
 }
 
 void must_recover(Calm& calm, const std::vector<std::string>& lost) {
-  if (recover(calm, lost) != 200) calm.site.checker().fail(calm.site.now(), "setup: not recovered");
+  if (recover(calm, lost) != 200) calm.cluster.checker().fail(calm.cluster.now(), "setup: not recovered");
 }
 
 // Of node 3, which node 2 leads, nobody says that it is lost.
@@ -266,8 +266,8 @@ Failures recovered_beside_a_leader(const RulesOff& off) {
   Calm calm(Calm::options(off), manifest(shop), node2);
   part_from_node1(calm);
   must_recover(calm, {"node2"});
-  calm.site.run_for(20s);
-  return calm.site.checker().failures();
+  calm.cluster.run_for(20s);
+  return calm.cluster.checker().failures();
 }
 
 // The same with five hosts. Node 5, which has no vote, does not hear node 2 for longer than a lease
@@ -278,13 +278,13 @@ Failures called_while_it_is_led(const RulesOff& off) {
   Calm calm(options, manifest(shop), node2);
   part_from_node1(calm);
   must_recover(calm, {"node2"});
-  part(calm.site, node2, node5);
-  calm.site.run_for(800ms);
-  calm.site.befall(fault::Heal{});
-  for (const HostId host : {node2, node3, node4}) part(calm.site, node1, host);
-  part(calm.site, node2, node5);
-  calm.site.run_for(20s);
-  return calm.site.checker().failures();
+  part(calm.cluster, node2, node5);
+  calm.cluster.run_for(800ms);
+  calm.cluster.befall(fault::Heal{});
+  for (const HostId host : {node2, node3, node4}) part(calm.cluster, node1, host);
+  part(calm.cluster, node2, node5);
+  calm.cluster.run_for(20s);
+  return calm.cluster.checker().failures();
 }
 
 // Node 1 hears the others again, and calls. A change is stored; then node 2, which leads, restarts,
@@ -293,14 +293,14 @@ Failures leader_restarts_while_called(const RulesOff& off) {
   Calm calm(Calm::options(off), manifest(shop), node2);
   part_from_node1(calm);
   must_recover(calm, {"node2"});
-  calm.site.befall(fault::Heal{});
-  calm.site.run_for(5s);
+  calm.cluster.befall(fault::Heal{});
+  calm.cluster.run_for(5s);
   const Declared more{2, 4};
-  const auto reply = calm.site.apply(node2, manifest(more));
+  const auto reply = calm.cluster.apply(node2, manifest(more));
   calm.await([&] { return reply->has_value() && (*reply)->status == 200; }, "stored");
-  calm.site.befall(fault::RestartAgent{node2, 5ms});
-  calm.site.run_for(20s);
-  const auto status = calm.site.request(node3, "GET", "/v1/status", "");
+  calm.cluster.befall(fault::RestartAgent{node2, 5ms});
+  calm.cluster.run_for(20s);
+  const auto status = calm.cluster.request(node3, "GET", "/v1/status", "");
   calm.await([&] { return status->has_value(); }, "answered");
   const auto view = api::from_json<api::StatusView>(status->value_or(api::ApiResponse{}).body);
   const auto* seen = std::get_if<api::StatusView>(&view);
@@ -308,8 +308,8 @@ Failures leader_restarts_while_called(const RulesOff& off) {
       seen != nullptr &&
       std::any_of(seen->resources().begin(), seen->resources().end(),
                   [&](const api::ResourceRow& row) { return row.name() == name_of(more); });
-  if (!is_there) calm.site.checker().fail(calm.site.now(), "S3: node 3 knows nothing of it");
-  return calm.site.checker().failures();
+  if (!is_there) calm.cluster.checker().fail(calm.cluster.now(), "S3: node 3 knows nothing of it");
+  return calm.cluster.checker().failures();
 }
 
 // Nodes 2 and 3 lead and store a change; nobody says of either that it is lost.
@@ -317,24 +317,24 @@ Failures recovered_without_need(const RulesOff& off) {
   Calm calm(off);
   part_from_node1(calm);
   const Declared more{2, 4};
-  const auto reply = calm.site.apply(node2, manifest(more));
+  const auto reply = calm.cluster.apply(node2, manifest(more));
   calm.await([&] { return reply->has_value() && (*reply)->status == 200; }, "stored");
-  calm.site.promises().acknowledged(resource_key({name_of(more)}));
+  calm.cluster.promises().acknowledged(resource_key({name_of(more)}));
   (void)recover(calm, {});
-  calm.site.run_for(5s);
-  return calm.site.checker().failures();
+  calm.cluster.run_for(5s);
+  return calm.cluster.checker().failures();
 }
 
 // Nodes 2 and 3 lose their power, are called lost, and are switched on together, with their state.
 Failures lost_hosts_come_back_together(const RulesOff& off) {
   Calm calm(off);
-  for (const HostId host : {node2, node3}) calm.site.befall(fault::PowerCut{host});
-  calm.site.run_for(10s);
+  for (const HostId host : {node2, node3}) calm.cluster.befall(fault::PowerCut{host});
+  calm.cluster.run_for(10s);
   must_recover(calm, {"node2", "node3"});
-  calm.site.run_for(20s);
-  for (const HostId host : {node2, node3}) calm.site.befall(fault::Boot{host});
-  calm.site.run_for(20s);
-  return calm.site.checker().failures();
+  calm.cluster.run_for(20s);
+  for (const HostId host : {node2, node3}) calm.cluster.befall(fault::Boot{host});
+  calm.cluster.run_for(20s);
+  return calm.cluster.checker().failures();
 }
 
 }  // namespace
@@ -353,8 +353,8 @@ RulesOff without_rule(const std::string& rule) {
   return off;
 }
 
-const std::vector<DirectedSite>& directed_sites() {
-  static const std::vector<DirectedSite> all = {
+const std::vector<DirectedCluster>& directed_clusters() {
+  static const std::vector<DirectedCluster> all = {
       {"10-late", "a forwarded request is late", "S3", forwarded_request_is_late},
       {"13-pause", "a host is cut off, and lives", "S2", host_is_cut_off},
       {"13-thaw", "a whole host stands still and goes on", "S2", host_thaws},
@@ -382,10 +382,10 @@ const std::vector<DirectedSite>& directed_sites() {
   return all;
 }
 
-bool show_site_mutations() {
+bool show_cluster_mutations() {
   bool good = true;
   std::printf("%-14s %-46s %s\n", "rule off", "schedule", "what breaks");
-  for (const DirectedSite& directed : directed_sites()) {
+  for (const DirectedCluster& directed : directed_clusters()) {
     const auto with = directed.run({}), without = directed.run(without_rule(directed.rule));
     const bool noticed =
         !without.empty() && without.front().find(directed.breaks) != std::string::npos;

@@ -1,4 +1,4 @@
-// Schedules of whole sites made by hand: each breaks an invariant when its rule is switched off,
+// Schedules of whole clusters made by hand: each breaks an invariant when its rule is switched off,
 // and none when it is on. (The same for the election alone: directed.hpp)
 #pragma once
 #include <functional>
@@ -21,7 +21,7 @@ struct RulesOff {
 // "13-thaw", "17", "19": the brake, "24". Only for rules that there are.
 [[nodiscard]] RulesOff without_rule(const std::string& rule);
 
-struct DirectedSite {
+struct DirectedCluster {
   std::string rule;    // "13-thaw"
   std::string story;   // What happens, in a sentence.
   std::string breaks;  // What is said first when the rule is off begins with this: "S2".
@@ -29,10 +29,10 @@ struct DirectedSite {
   std::function<std::vector<std::string>(const RulesOff&)> run;
 };
 
-[[nodiscard]] const std::vector<DirectedSite>& directed_sites();
+[[nodiscard]] const std::vector<DirectedCluster>& directed_clusters();
 
 // Prints a table: rule, schedule, what breaks without the rule. False: something broke with a rule
 // on, or nothing noticed that it was off.
-[[nodiscard]] bool show_site_mutations();
+[[nodiscard]] bool show_cluster_mutations();
 
 }  // namespace cierzo::simulation

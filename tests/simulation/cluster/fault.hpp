@@ -1,4 +1,4 @@
-// What can befall a simulated site, as values: a schedule is a list of them with their times, so
+// What can befall a simulated cluster, as values: a schedule is a list of them with their times, so
 // that it can be made from a seed, printed, shortened and replayed.
 #pragma once
 #include <string>

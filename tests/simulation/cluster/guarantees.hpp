@@ -1,4 +1,4 @@
-// What else must hold on a simulated site, judged from outside like site_checker's S1 and S2: by
+// What else must hold on a simulated cluster, judged from outside like cluster_checker's S1 and S2: by
 // what clients were told, what crossed the network, what reaches disks and what hypervisors have.
 //
 // S3     A write that was acknowledged is in the catalog of whoever may act from then on: a

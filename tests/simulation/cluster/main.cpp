@@ -1,4 +1,4 @@
-// cluster_simulation: whole sites of production agents in virtual time; a failing seed replays
+// cluster_simulation: whole clusters of production agents in virtual time; a failing seed replays
 // exactly.
 #include <algorithm>
 #include <chrono>
@@ -25,8 +25,8 @@ constexpr const char* usage =
     "  --jobs N           processes (default: one per processor)\n"
     "  --mutate RULE      switch a rule of the election, the guard, the brake (19) or\n"
     "                     migration (24) off: some must fail\n"
-    "  --hit-leaders 1    instead: small sites whose leader is hit in the middle of something\n"
-    "  --recoveries 1     instead: small sites that lose most voters and are recovered\n"
+    "  --hit-leaders 1    instead: small clusters whose leader is hit in the middle of something\n"
+    "  --recoveries 1     instead: small clusters that lose most voters and are recovered\n"
     "  --mutations 1      instead: rules switched off, one at a time, and the schedule that "
     "notices\n"
     "  --crowd INSTANCES  instead: so many instances, ten to a host, on a bad day\n";
@@ -34,18 +34,18 @@ constexpr const char* usage =
 constexpr const char* mass_failure_rule = "19";
 constexpr const char* arrival_rule = "24";
 
-void configure(ClusterOptions& site, const Arguments& arguments) {
-  site.mutations = arguments.mutations;
+void configure(ClusterOptions& cluster, const Arguments& arguments) {
+  cluster.mutations = arguments.mutations;
   for (const std::string& rule : arguments.other_rules) {
     if (rule == mass_failure_rule) {
-      site.mass_failure_share = 1;
+      cluster.mass_failure_share = 1;
     } else if (rule == arrival_rule) {
-      site.arrivals_wait = false;
+      cluster.arrivals_wait = false;
     } else {
-      site.guard_mutations.set(static_cast<std::size_t>(*guard::mutation_named(rule)));
+      cluster.guard_mutations.set(static_cast<std::size_t>(*guard::mutation_named(rule)));
     }
   }
-  site.trace = arguments.single;
+  cluster.trace = arguments.single;
 }
 
 // Says what failed, and how to see it again.
@@ -65,24 +65,24 @@ Tally judge(const Schedule& schedule, const End& end, bool single) {
 }
 
 Tally live(std::uint64_t seed, const Arguments& arguments) {
-  RandomRun cluster = cluster_of(seed);
-  configure(cluster.site, arguments);
-  const ClusterEnd end = run(cluster);
-  Tally tally = judge(cluster, end, arguments.single);
-  tally.counts = {cluster.site.hosts, end.acknowledged, cluster.faults.size(),
+  RandomRun random_run = cluster_of(seed);
+  configure(random_run.cluster, arguments);
+  const ClusterEnd end = run(random_run);
+  Tally tally = judge(random_run, end, arguments.single);
+  tally.counts = {random_run.cluster.hosts, end.acknowledged, random_run.faults.size(),
                   end.braked,         end.confirmed,    end.members_changed};
   return tally;
 }
 
 Tally hit_leader(std::uint64_t seed, const Arguments& arguments) {
   Story story = story_of(seed);
-  configure(story.site, arguments);
+  configure(story.cluster, arguments);
   return judge(story, run(story), arguments.single);
 }
 
 Tally recover(std::uint64_t seed, const Arguments& arguments) {
   Recovery recovery = recovery_of(seed);
-  configure(recovery.site, arguments);
+  configure(recovery.cluster, arguments);
   return judge(recovery, run(recovery), arguments.single);
 }
 
@@ -108,9 +108,9 @@ int main(int argc, char** argv) {
         return rule == mass_failure_rule || rule == arrival_rule ||
                guard::mutation_named(rule).has_value();
       });
-  log::start(log::Level::error);  // What agents tell is in the trace, with the time of the site.
+  log::start(log::Level::error);  // What agents tell is in the trace, with the time of the cluster.
   if (arguments.numbers.contains("--crowd")) return live_a_day(arguments);
-  if (arguments.numbers.contains("--mutations")) return show_site_mutations() ? 0 : 2;
+  if (arguments.numbers.contains("--mutations")) return show_cluster_mutations() ? 0 : 2;
   const bool leaders = arguments.numbers.contains("--hit-leaders");
   const bool recoveries = arguments.numbers.contains("--recoveries");
   const auto began = std::chrono::steady_clock::now();

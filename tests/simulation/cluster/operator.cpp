@@ -18,14 +18,14 @@ constexpr Duration finish_limit = 60s;
 }  // namespace
 
 std::optional<api::ApiResponse> Operator::ask(const Ask& how, Duration limit) {
-  const Time give_up = site_.now() + limit;
-  while (site_.now() < give_up) {
-    const auto leads = site_.leader();
-    const auto someone = static_cast<std::uint32_t>(1 + site_.random.below(site_.hosts()));
-    const auto reply = how(leads && site_.random.chance(0.5) ? *leads : HostId{someone});
-    const bool answered = site_.run_until([&] { return reply->has_value(); }, answer_limit);
+  const Time give_up = cluster_.now() + limit;
+  while (cluster_.now() < give_up) {
+    const auto leads = cluster_.leader();
+    const auto someone = static_cast<std::uint32_t>(1 + cluster_.random.below(cluster_.hosts()));
+    const auto reply = how(leads && cluster_.random.chance(0.5) ? *leads : HostId{someone});
+    const bool answered = cluster_.run_until([&] { return reply->has_value(); }, answer_limit);
     if (answered && (**reply).status < 500) return **reply;
-    site_.run_for(pause);
+    cluster_.run_for(pause);
   }
   return std::nullopt;
 }
@@ -34,21 +34,21 @@ void Operator::confirm_lost() {
   (void)ask(
       [this](HostId at) {
         api::ConfirmRequest request;
-        for (std::uint32_t id = 1; id <= site_.hosts(); ++id) {
-          const auto leads = site_.leader();
-          const bool member = leads && site_.agent(*leads)->node().members().is_member(HostId{id});
-          if (!member || site_.is_up(HostId{id})) continue;
+        for (std::uint32_t id = 1; id <= cluster_.hosts(); ++id) {
+          const auto leads = cluster_.leader();
+          const bool member = leads && cluster_.agent(*leads)->node().members().is_member(HostId{id});
+          if (!member || cluster_.is_up(HostId{id})) continue;
           request.add_hosts(node_name(HostId{id}));
         }
-        return site_.request(at, "POST", "/v1/confirm-lost", api::to_json(request));
+        return cluster_.request(at, "POST", "/v1/confirm-lost", api::to_json(request));
       },
       change_limit);
 }
 
 bool Operator::is_so(const api::HostChange& change) const {
-  const auto leads = site_.leader();
+  const auto leads = cluster_.leader();
   if (!leads) return false;
-  for (const election::Member& member : site_.agent(*leads)->node().members().all()) {
+  for (const election::Member& member : cluster_.agent(*leads)->node().members().all()) {
     if (member.name == change.name())
       return change.action() == "replace" && member.key == change.key();
   }
@@ -56,17 +56,17 @@ bool Operator::is_so(const api::HostChange& change) const {
 }
 
 bool Operator::change(const api::HostChange& change, Duration limit) {
-  const Time give_up = site_.now() + limit;
-  while (site_.now() < give_up) {
+  const Time give_up = cluster_.now() + limit;
+  while (cluster_.now() < give_up) {
     if (is_so(change)) return true;  // By a try before, whose answer did not come.
     const auto answer = ask(
         [&](HostId at) {
-          return site_.request(at, "POST", "/v1/hosts/change", api::to_json(change));
+          return cluster_.request(at, "POST", "/v1/hosts/change", api::to_json(change));
         },
         limit);
     if (answer && (answer->status == 200 || answer->status == 404)) return true;
     refusal_ = answer ? answer->body : "no answer";
-    site_.run_for(
+    cluster_.run_for(
         1s);  // "another change is not finished yet", "does not answer, and may still run"
   }
   return false;
@@ -88,7 +88,7 @@ void Operator::make_witness(HostId host) {
   wanted.set_witness(true);
   (void)ask(
       [&](HostId at) {
-        return site_.request(at, "POST", "/v1/hosts/change", api::to_json(wanted));
+        return cluster_.request(at, "POST", "/v1/hosts/change", api::to_json(wanted));
       },
       change_limit);
 }
@@ -96,20 +96,20 @@ void Operator::make_witness(HostId host) {
 void Operator::set_timing(const std::pair<std::string, std::string>& setting) {
   (void)ask(
       [&](HostId at) {
-        return site_.request(at, "POST", "/v1/site/timing",
+        return cluster_.request(at, "POST", "/v1/site/timing",
                              test::timing_json(setting.first, setting.second));
       },
       change_limit);
 }
 
 void Operator::add(HostId spare) {
-  site_.befall(fault::Boot{spare});
+  cluster_.befall(fault::Boot{spare});
   api::HostChange wanted;
   wanted.set_action("add");
   wanted.set_name(node_name(spare));
   wanted.set_address(wanted.name());
   wanted.set_id(spare.value);
-  wanted.set_key(site_.key(spare));
+  wanted.set_key(cluster_.key(spare));
   (void)change(wanted, change_limit);
 }
 
@@ -117,30 +117,30 @@ void Operator::drain(HostId host, bool drained) {
   drained_[host] = drained;
   const auto wanted = test::make<api::DrainRequest>(node_name(host), !drained, false, false);
   (void)ask(
-      [&](HostId at) { return site_.request(at, "POST", "/v1/hosts/drain", api::to_json(wanted)); },
+      [&](HostId at) { return cluster_.request(at, "POST", "/v1/hosts/drain", api::to_json(wanted)); },
       change_limit);
 }
 
 void Operator::drain_again() {
-  const auto leads = site_.leader();
+  const auto leads = cluster_.leader();
   std::size_t in_use = 0;
-  for (std::uint32_t id = 1; leads && id <= site_.hosts(); ++id) {
+  for (std::uint32_t id = 1; leads && id <= cluster_.hosts(); ++id) {
     const HostId host{id};
     const auto said = drained_.find(host);
     const bool drained = said != drained_.end() && said->second;
-    if (!drained && site_.agent(*leads)->node().members().is_member(host)) ++in_use;
+    if (!drained && cluster_.agent(*leads)->node().members().is_member(host)) ++in_use;
   }
   const auto wanted = drained_;
   for (const auto& [host, drained] : wanted) {
-    const bool needed = drained && 2 * in_use < site_.hosts();
+    const bool needed = drained && 2 * in_use < cluster_.hosts();
     if (needed) ++in_use;
     drain(host, drained && !needed);
   }
 }
 
 std::string Operator::could_leave() const {
-  const auto leads = site_.leader();
-  const Leader* leader = leads ? site_.agent(*leads)->leader() : nullptr;
+  const auto leads = cluster_.leader();
+  const Leader* leader = leads ? cluster_.agent(*leads)->leader() : nullptr;
   if (leader == nullptr) return "nobody leads";
   std::string names;
   for (const Leaving& one : plan(leader->cluster()).leaving) {
@@ -150,32 +150,32 @@ std::string Operator::could_leave() const {
 }
 
 void Operator::replace(HostId host) {
-  site_.befall(fault::NewMachine{host});
+  cluster_.befall(fault::NewMachine{host});
   const Gone gone{host, true};
   if (!give_up(gone, change_limit)) open_.push_back(gone);
-  site_.befall(fault::Boot{host});
+  cluster_.befall(fault::Boot{host});
 }
 
 void Operator::scrap(HostId host) {
-  site_.befall(fault::NewMachine{host});
-  site_.scrap(host);
+  cluster_.befall(fault::NewMachine{host});
+  cluster_.scrap(host);
   const Gone gone{host, false};
   if (!give_up(gone, change_limit)) open_.push_back(gone);
 }
 
 void Operator::abandon_destroyed_disks() {
-  const auto leads = site_.leader();
-  const Leader* leader = leads ? site_.agent(*leads)->leader() : nullptr;
+  const auto leads = cluster_.leader();
+  const Leader* leader = leads ? cluster_.agent(*leads)->leader() : nullptr;
   if (leader == nullptr) return;
   for (const Blocked& blocked : plan(leader->cluster()).blocked) {
     const auto says = [&](const char* text) {
       return blocked.reason.text.find(text) != std::string::npos;
     };
     const bool in_vain =
-        site_.data().is_destroyed(blocked.instance) || says("was removed") || says("which is lost");
+        cluster_.data().is_destroyed(blocked.instance) || says("was removed") || says("which is lost");
     if (!says("agentctl disk abandon") || !in_vain) continue;
     const std::string body = test::json<api::DiskRequest>(blocked.instance.value);
-    (void)ask([&](HostId at) { return site_.request(at, "POST", "/v1/disks/abandon", body); },
+    (void)ask([&](HostId at) { return cluster_.request(at, "POST", "/v1/disks/abandon", body); },
               change_limit);
   }
 }
@@ -185,16 +185,16 @@ bool Operator::finish() {
                      [this](const Gone& gone) { return give_up(gone, finish_limit); });
 }
 
-// Once the site knows that nothing of it runs any more.
+// Once the cluster knows that nothing of it runs any more.
 bool Operator::give_up(const Gone& gone, Duration limit) {
   api::HostChange wanted;
   wanted.set_action(gone.replaced ? "replace" : "remove");
   wanted.set_name(node_name(gone.host));
-  if (gone.replaced) wanted.set_key(site_.key(gone.host));
+  if (gone.replaced) wanted.set_key(cluster_.key(gone.host));
   wanted.set_force(true);
   (void)ask(
       [&](HostId at) {
-        return site_.request(at, "POST", "/v1/confirm-lost",
+        return cluster_.request(at, "POST", "/v1/confirm-lost",
                              test::json<api::ConfirmRequest>(test::Texts{wanted.name()}, false));
       },
       limit);

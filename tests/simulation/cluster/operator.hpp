@@ -1,5 +1,5 @@
-// Who operates a simulated site: asks its agents for something, as agentctl does, until it is so.
-// Changes which hosts the site has, and says of hosts that are down that they are. Never lies: a
+// Who operates a simulated cluster: asks its agents for something, as agentctl does, until it is so.
+// Changes which hosts the cluster has, and says of hosts that are down that they are. Never lies: a
 // host is said to be down only while it has no power, and only a machine that is gone for good is
 // given up.
 #pragma once
@@ -15,7 +15,7 @@ namespace cierzo::simulation {
 
 class Operator {
  public:
-  explicit Operator(Simulator& site) : site_(site) {}
+  explicit Operator(Simulator& cluster) : cluster_(cluster) {}
 
   // Asks any host, again and again for so long. The first answer that is no "try again": 200, 404
   // (removed by a try before), or a refusal. None: nobody would.
@@ -36,14 +36,14 @@ class Operator {
   void drain_again();
   // After the healing: what is on drained hosts and could leave; empty: nothing.
   [[nodiscard]] std::string could_leave() const;
-  // The machine is gone for good. Until the site knows, finish() asks again.
+  // The machine is gone for good. Until the cluster knows, finish() asks again.
   void replace(HostId host);
   void scrap(HostId host);
   // After the healing. Gives up the disks that instances wait for in vain: destroyed ones, and
   // those on hosts that are gone for good. Any other instance that waits for a disk is left
   // waiting.
   void abandon_destroyed_disks();
-  // After the healing. False: the site still has not what was asked.
+  // After the healing. False: the cluster still has not what was asked.
   bool finish();
   [[nodiscard]] const std::string& refusal() const { return refusal_; }  // The last one.
 
@@ -56,10 +56,10 @@ class Operator {
   bool change(const api::HostChange& change, Duration limit);
   [[nodiscard]] bool is_so(const api::HostChange& change) const;
 
-  Simulator& site_;
+  Simulator& cluster_;
   std::string refusal_;
   std::map<HostId, bool> drained_;
-  std::vector<Gone> open_;  // That the site does not know yet.
+  std::vector<Gone> open_;  // That the cluster does not know yet.
 };
 
 }  // namespace cierzo::simulation

@@ -1,10 +1,10 @@
-// One seed, one site that loses most of its voters and is recovered from one that is left (rule
+// One seed, one cluster that loses most of its voters and is recovered from one that is left (rule
 // 22), under faults of the others before, during and after that.
 //
 // Whoever recovers it tells the truth and does as docs/safety.md says: he names the hosts that have
 // no power, recovers on one voter only, and switches those that come back with their state on one
-// at a time, while somebody leads. Judged like every site (simulator.hpp); in the end all hosts are
-// one site, and everything is as declared.
+// at a time, while somebody leads. Judged like every cluster (simulator.hpp); in the end all hosts are
+// one cluster, and everything is as declared.
 #pragma once
 #include <cstdint>
 #include <string>
@@ -23,7 +23,7 @@ struct LostVoter {
 
 struct Recovery {
   std::uint64_t seed = 1;
-  ClusterOptions site;
+  ClusterOptions cluster;
   Declared old;   // Runs from the beginning.
   Declared late;  // Declared `late_by` before the loss: the voter that is left may not know it.
   Duration late_by{};

@@ -47,63 +47,63 @@ std::set<InstanceName> batch() {
 
 class ScenarioRun {
  public:
-  explicit ScenarioRun(const Story& story) : story_(story), site_(story.site) {}
+  explicit ScenarioRun(const Story& story) : story_(story), cluster_(story.cluster) {}
 
   StoryEnd tell() {
     begin();
     if (good()) do_it();
     if (good()) heal_and_look();
-    end_.failures.insert(end_.failures.end(), site_.checker().failures().begin(),
-                         site_.checker().failures().end());
-    end_.events = site_.events();
+    end_.failures.insert(end_.failures.end(), cluster_.checker().failures().begin(),
+                         cluster_.checker().failures().end());
+    end_.events = cluster_.events();
     return std::move(end_);
   }
 
  private:
   [[nodiscard]] bool good() const { return end_.failures.empty(); }
   void fail(const std::string& what) {
-    const auto ms = std::chrono::duration_cast<std::chrono::milliseconds>(site_.now()).count();
+    const auto ms = std::chrono::duration_cast<std::chrono::milliseconds>(cluster_.now()).count();
     end_.failures.push_back(std::to_string(ms) + " ms: " + what);
   }
 
-  // Asks until it is said to be stored: whoever asks a site whose leader was just hit asks again.
+  // Asks until it is said to be stored: whoever asks a cluster whose leader was just hit asks again.
   void ask(const std::string& method, const std::string& target, const std::string& manifest) {
-    const Time give_up = site_.now() + scenario_converge_limit;
-    while (site_.now() < give_up) {
-      const auto leads = site_.leader();
-      const HostId at = leads && site_.random.chance(0.5) ? *leads : someone();
+    const Time give_up = cluster_.now() + scenario_converge_limit;
+    while (cluster_.now() < give_up) {
+      const auto leads = cluster_.leader();
+      const HostId at = leads && cluster_.random.chance(0.5) ? *leads : someone();
       const auto reply =
-          manifest.empty() ? site_.request(at, method, target) : site_.apply(at, manifest);
-      const bool answered = site_.run_until([&] { return reply->has_value(); }, 3s);
+          manifest.empty() ? cluster_.request(at, method, target) : cluster_.apply(at, manifest);
+      const bool answered = cluster_.run_until([&] { return reply->has_value(); }, 3s);
       if (answered && (**reply).status == 200) return;
       if (answered && (**reply).status < 500) return fail("refused: " + (**reply).body);
-      site_.run_for(200ms);
+      cluster_.run_for(200ms);
     }
     fail("nobody accepts " + method + " " + target);
   }
   void apply(const char* manifest) { ask("POST", "/v1/apply", manifest); }
 
   HostId someone() {
-    return HostId{static_cast<std::uint32_t>(1 + site_.random.below(site_.hosts()))};
+    return HostId{static_cast<std::uint32_t>(1 + cluster_.random.below(cluster_.hosts()))};
   }
 
   [[nodiscard]] bool as_declared() const {
-    return site_.difference(running_, stopped_).empty() && site_.open_plan().empty();
+    return cluster_.difference(running_, stopped_).empty() && cluster_.open_plan().empty();
   }
 
   void begin() {
-    if (!site_.run_until([&] { return site_.leader().has_value(); }, lead_limit)) {
+    if (!cluster_.run_until([&] { return cluster_.leader().has_value(); }, lead_limit)) {
       return fail("nobody leads");
     }
     if (story_.doing == Doing::starting) return;
     apply(before_growing);
     running_ = shop_instances(2);
     running_.merge(batch());
-    if (!site_.run_until([&] { return as_declared(); }, scenario_converge_limit)) not_as_declared();
+    if (!cluster_.run_until([&] { return as_declared(); }, scenario_converge_limit)) not_as_declared();
   }
 
   void do_it() {
-    for (const PlannedFault& fault : story_.faults) site_.plan_fault(fault);
+    for (const PlannedFault& fault : story_.faults) cluster_.plan_fault(fault);
     switch (story_.doing) {
       case Doing::starting:
         apply(before_growing);
@@ -128,27 +128,27 @@ class ScenarioRun {
       case Doing::count:
         break;
     }
-    site_.run_for(window + 8s);
+    cluster_.run_for(window + 8s);
   }
 
   void heal_and_look() {
-    site_.heal();
-    const Time healed = site_.now();
-    if (!site_.run_until([&] { return as_declared(); }, scenario_converge_limit))
+    cluster_.heal();
+    const Time healed = cluster_.now();
+    if (!cluster_.run_until([&] { return as_declared(); }, scenario_converge_limit))
       return not_as_declared();
-    end_.healed_after = site_.now() - healed;
-    site_.run_for(3s);  // And so it stays.
+    end_.healed_after = cluster_.now() - healed;
+    cluster_.run_for(3s);  // And so it stays.
     if (!as_declared()) return not_as_declared();
-    const std::string repeated = site_.checker().started_too_often();
+    const std::string repeated = cluster_.checker().started_too_often();
     if (!repeated.empty()) fail(repeated);
   }
 
   void not_as_declared() {
-    fail("not as declared: " + site_.difference(running_, stopped_) + "plan: " + site_.open_plan());
+    fail("not as declared: " + cluster_.difference(running_, stopped_) + "plan: " + cluster_.open_plan());
   }
 
   const Story& story_;
-  Simulator site_;
+  Simulator cluster_;
   std::set<InstanceName> running_, stopped_;
   StoryEnd end_;
 };
@@ -200,19 +200,19 @@ Story story_of(std::uint64_t seed) {
   Random random(seed * 2 + 1);
   Story story;
   story.seed = seed;
-  story.site.seed = seed;
-  story.site.hosts = static_cast<unsigned>(3 + random.below(3));
-  story.site.voters = 3;
-  if (random.chance(0.3)) story.site.timing = election::fast_timing();
-  story.site.hypervisor.boot = random.between(500ms, 4s);
-  story.site.hypervisor_call.max = random.between(2ms, 300ms);
-  story.site.sync.max = random.between(1ms, 40ms);
-  if (random.chance(0.3)) story.site.loss = 0.02;
-  if (random.chance(0.3)) story.site.duplication = 0.05;
-  if (random.chance(0.3)) story.site.straggling = 0.02;
+  story.cluster.seed = seed;
+  story.cluster.hosts = static_cast<unsigned>(3 + random.below(3));
+  story.cluster.voters = 3;
+  if (random.chance(0.3)) story.cluster.timing = election::fast_timing();
+  story.cluster.hypervisor.boot = random.between(500ms, 4s);
+  story.cluster.hypervisor_call.max = random.between(2ms, 300ms);
+  story.cluster.sync.max = random.between(1ms, 40ms);
+  if (random.chance(0.3)) story.cluster.loss = 0.02;
+  if (random.chance(0.3)) story.cluster.duplication = 0.05;
+  if (random.chance(0.3)) story.cluster.straggling = 0.02;
   story.doing = static_cast<Doing>(random.below(static_cast<std::uint64_t>(Doing::count)));
   const auto any_host = [&] {
-    return HostId{static_cast<std::uint32_t>(1 + random.below(story.site.hosts))};
+    return HostId{static_cast<std::uint32_t>(1 + random.below(story.cluster.hosts))};
   };
   if (story.doing == Doing::replacing) story.faults.push_back({0ms, fault::PowerCut{any_host()}});
   if (story.doing == Doing::healing) {
@@ -236,7 +236,7 @@ Story story_of(std::uint64_t seed) {
 
 std::string to_string(const Story& story) {
   std::string text = "seed " + std::to_string(story.seed) + ": " +
-                     std::to_string(story.site.hosts) + " hosts, " + to_string(story.doing);
+                     std::to_string(story.cluster.hosts) + " hosts, " + to_string(story.doing);
   for (const PlannedFault& planned : story.faults) {
     const auto ms = std::chrono::duration_cast<std::chrono::milliseconds>(planned.after).count();
     text += "\n  " + std::to_string(ms) + " ms  " + to_string(planned.fault);

@@ -1,4 +1,4 @@
-// One seed, one story: a small site is in the middle of something when its leader is hit at a
+// One seed, one story: a small cluster is in the middle of something when its leader is hit at a
 // random moment; in the end everything is as declared, and nothing was done twice on the way.
 #pragma once
 #include <cstdint>
@@ -9,13 +9,13 @@
 
 namespace cierzo::simulation {
 
-// What the site is in the middle of.
+// What the cluster is in the middle of.
 enum class Doing { starting, stopping, removing, growing, replacing, healing, count };
 [[nodiscard]] std::string to_string(Doing doing);
 
 struct Story {
   std::uint64_t seed = 1;
-  ClusterOptions site;
+  ClusterOptions cluster;
   Doing doing = Doing::starting;
   std::vector<PlannedFault> faults;  // From the moment at which it begins to do that.
 };

@@ -107,7 +107,7 @@ Config Simulator::config(const Host& host) const {
   Config made;
   made.self = host.id;
   made.name = host.name;
-  // Files are not changed with the site: they name the first machines. Each names its own.
+  // Files are not changed with the cluster: they name the first machines. Each names its own.
   for (const auto& other : hosts_) {
     if (other->id.value > options_.hosts && other->id != host.id) continue;
     made.hosts.push_back({other->id, other->name, other->name,
@@ -117,7 +117,7 @@ Config Simulator::config(const Host& host) const {
       made.hosts.back().fence = FenceDevice{"fence_toy", {{"plug", other->name}}};
     }
   }
-  made.networks = {{"site", "10.0.0.0/8", "br0", "", {}}};
+  made.networks = {{"lan", "10.0.0.0/8", "br0", "", {}}};
   made.timing = options_.timing;
   made.resync_interval = resync_interval;
   made.mass_failure_share = options_.mass_failure_share;
@@ -162,7 +162,7 @@ void Simulator::look(Host& host) {
   if (host.agent) {
     const election::Node& node = host.agent->node();
     sight.leader_lease_until = node.leader_lease_until();
-    sight.site = &node.record().site;
+    sight.cluster = &node.record().cluster;
     const Time clock = host.machine.clock.read(now());
     promises_.host_lease(now(), host.index, now() + (node.deadline() - clock));
     if (node.ready(clock)) promises_.acts(host.index, node.committed());
@@ -271,9 +271,9 @@ void Simulator::deliver(HostId from, HostId to, const PeerMessage& message, Dura
                  const auto receive = [this, &receiver, from, message] {
                    ++receiver.traffic.received;
                    const auto* said = std::get_if<election::Message>(message.get());
-                   // What another site's leader says is nothing to it. (rule 22)
+                   // What another cluster's leader says is nothing to it. (rule 22)
                    if (said != nullptr && std::holds_alternative<election::Heartbeat>(said->body) &&
-                       said->site == receiver.agent->node().record().site) {
+                       said->cluster == receiver.agent->node().record().cluster) {
                      promises_.heard(receiver.index,
                                      std::get<election::Heartbeat>(said->body).term);
                    }
@@ -314,7 +314,7 @@ Simulator::Reply Simulator::request(HostId at, const std::string& method, const 
         const auto* request = std::get_if<api::ConfirmRequest>(&said))
       note_confirmed(test::texts(request->hosts()));
   }
-  if (target == "/v1/site/recover") {
+  if (target == "/v1/cluster/recover") {
     if (const auto said = api::from_json<api::RecoverRequest>(body);
         const auto* request = std::get_if<api::RecoverRequest>(&said))
       note_confirmed(test::texts(request->lost()));

@@ -1,4 +1,4 @@
-// A whole simulated site: on every host the agent that agentd runs (leader, worker, monitor, plan,
+// A whole simulated cluster: on every host the agent that agentd runs (leader, worker, monitor, plan,
 // election and their wiring), in virtual time, on one thread. Simulated are only what the agent
 // stands on: network, clocks, disks, and resources/providers/fake as hypervisor and guests.
 //
@@ -39,7 +39,7 @@ struct ClusterOptions {
   std::uint64_t seed = 1;
   unsigned hosts = 3;
   unsigned voters = 3;  // The first ones.
-  unsigned spare = 0;   // Further machines, switched off, that the site does not know.
+  unsigned spare = 0;   // Further machines, switched off, that the cluster does not know.
   // Of guard and agent one is always there: where the other one is killed, hangs or ends by itself,
   // it is started again first. Nothing is promised where both are gone. (docs/safety.md)
   bool guard_or_agent = false;
@@ -58,7 +58,7 @@ struct ClusterOptions {
   Latency guard{std::chrono::microseconds(10), {}};  // How late it looks; max 0: guard_delay.
   election::Mutations mutations{};
   guard::Mutations guard_mutations{};
-  bool trace = false;  // Faults and events of the site, to stderr.
+  bool trace = false;  // Faults and events of the cluster, to stderr.
   // What the agents tell, as it is told.
   std::function<void(Time now, const Event& event)> on_event{};
   // Every message when it is sent.

@@ -1,4 +1,4 @@
-// What befalls the hosts of a simulated site.
+// What befalls the hosts of a simulated cluster.
 #include <cstdio>
 #include <utility>
 
@@ -193,59 +193,59 @@ void Simulator::befall(const Fault& ordered) {
   }
   trace("-- " + to_string(fault));
   struct Happen {
-    Simulator& site;
+    Simulator& cluster;
     void operator()(const fault::KillAgent& it) const {
-      site.keep_one(site.host_of(it.host));
-      site.kill_agent(site.host_of(it.host));
-      site.break_connections(it.host);
+      cluster.keep_one(cluster.host_of(it.host));
+      cluster.kill_agent(cluster.host_of(it.host));
+      cluster.break_connections(it.host);
     }
-    void operator()(const fault::StartAgent& it) const { site.start_agent(site.host_of(it.host)); }
+    void operator()(const fault::StartAgent& it) const { cluster.start_agent(cluster.host_of(it.host)); }
     void operator()(const fault::RestartAgent& it) const {
       (*this)(fault::KillAgent{it.host});
-      Host& host = site.host_of(it.host);
-      site.timeline_.at(site.now() + it.after, host.index,
-                        [&site = site, &host] { site.start_agent(host); });
+      Host& host = cluster.host_of(it.host);
+      cluster.timeline_.at(cluster.now() + it.after, host.index,
+                        [&cluster = cluster, &host] { cluster.start_agent(host); });
     }
     void operator()(const fault::StopAgent& it) const {
-      Host& host = site.host_of(it.host);
+      Host& host = cluster.host_of(it.host);
       if (!host.agent || host.process->frozen) return;
-      site.mass_failure_watch_.is_stopped(host.index);
+      cluster.mass_failure_watch_.is_stopped(host.index);
       host.agent->stop();
     }
-    void operator()(const fault::LoseDisks& it) const { site.lose_disks(site.host_of(it.host)); }
+    void operator()(const fault::LoseDisks& it) const { cluster.lose_disks(cluster.host_of(it.host)); }
     void operator()(const fault::NewMachine& it) const {
-      site.lose_disks(site.host_of(it.host));
-      ++site.host_of(it.host).machines;
+      cluster.lose_disks(cluster.host_of(it.host));
+      ++cluster.host_of(it.host).machines;
     }
-    void operator()(const fault::FreezeHost& it) const { site.freeze_host(site.host_of(it.host)); }
-    void operator()(const fault::ThawHost& it) const { site.thaw_host(site.host_of(it.host)); }
+    void operator()(const fault::FreezeHost& it) const { cluster.freeze_host(cluster.host_of(it.host)); }
+    void operator()(const fault::ThawHost& it) const { cluster.thaw_host(cluster.host_of(it.host)); }
     void operator()(const fault::Switch&) const {
-      for (const auto& host : site.hosts_) (*this)(fault::Isolate{host->id});
+      for (const auto& host : cluster.hosts_) (*this)(fault::Isolate{host->id});
     }
-    void operator()(const fault::PowerCut& it) const { site.power_cut(site.host_of(it.host)); }
-    void operator()(const fault::Boot& it) const { site.boot(site.host_of(it.host)); }
+    void operator()(const fault::PowerCut& it) const { cluster.power_cut(cluster.host_of(it.host)); }
+    void operator()(const fault::Boot& it) const { cluster.boot(cluster.host_of(it.host)); }
     void operator()(const fault::Freeze& it) const {
-      site.keep_one(site.host_of(it.host));
-      site.freeze(site.host_of(it.host));
+      cluster.keep_one(cluster.host_of(it.host));
+      cluster.freeze(cluster.host_of(it.host));
     }
-    void operator()(const fault::Thaw& it) const { site.thaw(site.host_of(it.host)); }
+    void operator()(const fault::Thaw& it) const { cluster.thaw(cluster.host_of(it.host)); }
     void operator()(const fault::Isolate& it) const {
-      for (const auto& other : site.hosts_) {
+      for (const auto& other : cluster.hosts_) {
         if (other->id == it.host) continue;
-        site.cut_.insert({it.host, other->id});
-        site.cut_.insert({other->id, it.host});
+        cluster.cut_.insert({it.host, other->id});
+        cluster.cut_.insert({other->id, it.host});
       }
     }
-    void operator()(const fault::Cut& it) const { site.cut_.insert({it.from, it.to}); }
-    void operator()(const fault::Heal&) const { site.cut_.clear(); }
-    void operator()(const fault::Lose& it) const { site.options_.loss = it.share; }
+    void operator()(const fault::Cut& it) const { cluster.cut_.insert({it.from, it.to}); }
+    void operator()(const fault::Heal&) const { cluster.cut_.clear(); }
+    void operator()(const fault::Lose& it) const { cluster.options_.loss = it.share; }
     void operator()(const fault::KillGuard& it) const {
-      Host& host = site.host_of(it.host);
+      Host& host = cluster.host_of(it.host);
       const bool alone = !host.agent || host.process->frozen;
-      if (!alone || !site.options_.guard_or_agent) host.guard->kill();
+      if (!alone || !cluster.options_.guard_or_agent) host.guard->kill();
     }
     void operator()(const fault::StartGuard& it) const {
-      Host& host = site.host_of(it.host);
+      Host& host = cluster.host_of(it.host);
       if (host.machine.frozen)
         return host.machine.waiting.push_back([&host] { start_guard(host); });
       start_guard(host);
@@ -254,20 +254,20 @@ void Simulator::befall(const Fault& ordered) {
       if (host.up && !host.guard->alive(Time{})) host.guard->start();
     }
     void operator()(const fault::HangHypervisor& it) const {
-      site.host_of(it.host).machine.hangs_until = site.now() + it.length;
+      cluster.host_of(it.host).machine.hangs_until = cluster.now() + it.length;
     }
     void operator()(const fault::StopHypervisor& it) const {
-      site.host_of(it.host).hypervisor->set_hypervisor_answers(false);
+      cluster.host_of(it.host).hypervisor->set_hypervisor_answers(false);
     }
     void operator()(const fault::StartHypervisor& it) const {
-      site.host_of(it.host).hypervisor->set_hypervisor_answers(true);
+      cluster.host_of(it.host).hypervisor->set_hypervisor_answers(true);
     }
     void operator()(const fault::FailStarts& it) const {
-      site.host_of(it.host).hypervisor->fail_next(
+      cluster.host_of(it.host).hypervisor->fail_next(
           "create", {FailureKind::other, "cannot set up its cgroup"}, it.times);
     }
     void operator()(const fault::FailMigrations& it) const {
-      site.host_of(it.host).hypervisor->fail_next(
+      cluster.host_of(it.host).hypervisor->fail_next(
           it.unheard ? "hand_over" : "migrate",
           {FailureKind::other, it.unheard ? "the connection was lost" : "unsupported device"},
           it.times);
@@ -275,29 +275,29 @@ void Simulator::befall(const Fault& ordered) {
     void operator()(const fault::FillDisk& it) const { fill(it.host, true); }
     void operator()(const fault::FreeDisk& it) const { fill(it.host, false); }
     void fill(HostId id, bool full) const {
-      Host& host = site.host_of(id);
+      Host& host = cluster.host_of(id);
       host.machine.disk_full = full;
       host.hypervisor->set_disk_full(full);
     }
     void operator()(const fault::SlowDisk& it) const {
       const bool healed = it.takes == Duration::zero();
-      site.host_of(it.host).machine.sync =
-          healed ? site.options_.sync : Latency{it.takes, it.takes};
+      cluster.host_of(it.host).machine.sync =
+          healed ? cluster.options_.sync : Latency{it.takes, it.takes};
     }
     void operator()(const fault::CrashGuest& it) const {
-      for (const auto& host : site.hosts_) {
+      for (const auto& host : cluster.hosts_) {
         if (!host->hypervisor->vms().contains(it.instance)) continue;
-        site.checker_.fault_ends(host->index, it.instance);
+        cluster.checker_.fault_ends(host->index, it.instance);
         host->hypervisor->crash(it.instance);
-        site.look(*host);
+        cluster.look(*host);
       }
     }
     void operator()(const fault::RebootGuest& it) const {
-      for (const auto& host : site.hosts_) host->hypervisor->reboot_guest(it.instance);
+      for (const auto& host : cluster.hosts_) host->hypervisor->reboot_guest(it.instance);
     }
     void operator()(const fault::SilenceGuest& it) const {
-      if (it.silent) site.silenced_.insert(it.instance);
-      for (const auto& host : site.hosts_)
+      if (it.silent) cluster.silenced_.insert(it.instance);
+      for (const auto& host : cluster.hosts_)
         host->hypervisor->set_guest_silent(it.instance, it.silent);
     }
   };

@@ -1,4 +1,4 @@
-// True time of a simulated site: what happens next, and to which host. Nothing waits; of two things
+// True time of a simulated cluster: what happens next, and to which host. Nothing waits; of two things
 // at the same instant the one that was ordered first comes first.
 #pragma once
 #include <algorithm>

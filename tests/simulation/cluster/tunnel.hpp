@@ -15,7 +15,7 @@
 
 namespace cierzo::simulation {
 
-// All ways of a site.
+// All ways of a cluster.
 class Ways {
  public:
   // Do two hosts hear one another, and do the agents of both live?

@@ -110,13 +110,13 @@ struct DescribeFact {
     for (const HostId id : f.members.before()) line += " " + std::to_string(id.value);
     return line;
   }
-  std::string operator()(const ClusterFounded&) const { return "starts the site"; }
+  std::string operator()(const ClusterFounded&) const { return "starts the cluster"; }
   std::string operator()(const StateJoined&) const { return "got its state"; }
   std::string operator()(const ClusterRecovered& f) const {
-    return f.here ? "recovers the site" : "joins the recovered site";
+    return f.here ? "recovers the cluster" : "joins the recovered cluster";
   }
   std::string operator()(const RivalCluster& f) const {
-    return "hears that " + name(f.by) + " has made another site";
+    return "hears that " + name(f.by) + " has made another cluster";
   }
 };
 

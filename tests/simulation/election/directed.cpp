@@ -8,135 +8,135 @@ namespace {
 
 // After a restart of all, host 1 is accepted by host 3; then host 2's Coordinator reaches host 3.
 Failures two_candidates(const Mutations& mutations) {
-  DirectedCluster site(mutations, 3);
-  for (const HostId id : {n1, n2, n3}) site.world.kill_agent(id);
-  site.world.cut_both(n1, n2);
-  site.world.run_for(1s);
-  for (const HostId id : {n1, n2, n3}) site.world.start_agent(id);
-  site.world.run_for(1s);
-  return site.done();
+  DirectedCluster cluster(mutations, 3);
+  for (const HostId id : {n1, n2, n3}) cluster.world.kill_agent(id);
+  cluster.world.cut_both(n1, n2);
+  cluster.world.run_for(1s);
+  for (const HostId id : {n1, n2, n3}) cluster.world.start_agent(id);
+  cluster.world.run_for(1s);
+  return cluster.done();
 }
 
 // A heartbeat of the leader lands at host 2 after it has begun to ask, before it has its majority.
 Failures heartbeat_lands_in_the_round(const Mutations& mutations) {
-  DirectedCluster site(mutations, 5);
-  site.heartbeat_time(n1);
-  site.world.cut(n1, n2);
-  site.world.cut(n1, n3);
-  site.world.run_for(350ms);
-  site.world.cut(n1, n4);
-  site.await([&] { return site.world.node(n2).role() == Role::candidate; }, 1s, "host 2 asks");
-  site.world.heal(n1, n2);
-  site.world.run_for(1s);
-  return site.done();
+  DirectedCluster cluster(mutations, 5);
+  cluster.heartbeat_time(n1);
+  cluster.world.cut(n1, n2);
+  cluster.world.cut(n1, n3);
+  cluster.world.run_for(350ms);
+  cluster.world.cut(n1, n4);
+  cluster.await([&] { return cluster.world.node(n2).role() == Role::candidate; }, 1s, "host 2 asks");
+  cluster.world.heal(n1, n2);
+  cluster.world.run_for(1s);
+  return cluster.done();
 }
 
 // Host 2 missed a write that hosts 1 and 3 have; then it leads with host 3.
 Failures next_leader_missed_a_write(const Mutations& mutations) {
-  DirectedCluster site(mutations, 3);
-  site.world.isolate(n2);
-  site.world.write(n1, "k");
-  site.world.run_for(100ms);
-  site.world.power_off(n1);
-  site.world.heal_all();
-  site.await([&] { return site.leads(n2); }, 3s, "host 2 leads");
-  return site.done();
+  DirectedCluster cluster(mutations, 3);
+  cluster.world.isolate(n2);
+  cluster.world.write(n1, "k");
+  cluster.world.run_for(100ms);
+  cluster.world.power_off(n1);
+  cluster.world.heal_all();
+  cluster.await([&] { return cluster.leads(n2); }, 3s, "host 2 leads");
+  return cluster.done();
 }
 
 // Host 2, on whose grant host 1's authority rests, restarts within 5 ms and is asked by host 3.
 Failures voter_restarts_within_a_lease(const Mutations& mutations) {
-  DirectedCluster site(mutations, 3);
-  site.world.cut_both(n1, n3);
-  site.world.run_for(1s);
-  site.world.kill_agent(n2);
-  site.world.run_for(5ms);
-  site.world.start_agent(n2);
-  site.world.run_for(1s);
-  return site.done();
+  DirectedCluster cluster(mutations, 3);
+  cluster.world.cut_both(n1, n3);
+  cluster.world.run_for(1s);
+  cluster.world.kill_agent(n2);
+  cluster.world.run_for(5ms);
+  cluster.world.start_agent(n2);
+  cluster.world.run_for(1s);
+  return cluster.done();
 }
 
 // A Release of host 1's first term arrives when it leads a later one.
 Failures old_release_arrives(const Mutations& mutations) {
-  DirectedCluster site(mutations, 3);
-  const Term first = site.world.node(n1).term();
-  const std::string name = site.world.node(n1).record().site;
-  site.world.kill_agent(n1);
-  site.await([&] { return site.leads(n2); }, 2s, "host 2 leads");
-  site.world.start_agent(n1);
-  site.world.run_for(1s);
-  site.world.kill_agent(n2);
-  site.await([&] { return site.leads(n1); }, 2s, "host 1 leads again");
-  site.world.start_agent(n2);
-  site.world.run_for(1s);
-  site.world.kill_agent(n2);  // So that it knows of no dead term.
-  site.world.start_agent(n2);
-  site.world.run_for(1s);
-  site.world.cut_both(n1, n3);
-  site.world.run_for(1s);
-  site.world.inject(n1, n2, {name, Release{first}}, 1ms);
-  site.world.run_for(300ms);
-  return site.done();
+  DirectedCluster cluster(mutations, 3);
+  const Term first = cluster.world.node(n1).term();
+  const std::string name = cluster.world.node(n1).record().cluster;
+  cluster.world.kill_agent(n1);
+  cluster.await([&] { return cluster.leads(n2); }, 2s, "host 2 leads");
+  cluster.world.start_agent(n1);
+  cluster.world.run_for(1s);
+  cluster.world.kill_agent(n2);
+  cluster.await([&] { return cluster.leads(n1); }, 2s, "host 1 leads again");
+  cluster.world.start_agent(n2);
+  cluster.world.run_for(1s);
+  cluster.world.kill_agent(n2);  // So that it knows of no dead term.
+  cluster.world.start_agent(n2);
+  cluster.world.run_for(1s);
+  cluster.world.cut_both(n1, n3);
+  cluster.world.run_for(1s);
+  cluster.world.inject(n1, n2, {name, Release{first}}, 1ms);
+  cluster.world.run_for(300ms);
+  return cluster.done();
 }
 
 // The leader's agent restarts and releases; its host falls silent with its VM's deadline in the
 // guard's page.
 Failures released_and_silent(const Mutations& mutations) {
-  DirectedCluster site(mutations, 3);
-  site.heartbeat_time(n1);
-  site.world.run_for(1ms);
-  site.world.kill_agent(n1);
-  site.world.run_for(5ms);
-  site.world.start_agent(n1);
-  site.world.isolate(n1);  // The Release is on its way.
-  site.world.kill_agent(n1);
-  site.world.run_for(3s);
-  return site.done();
+  DirectedCluster cluster(mutations, 3);
+  cluster.heartbeat_time(n1);
+  cluster.world.run_for(1ms);
+  cluster.world.kill_agent(n1);
+  cluster.world.run_for(5ms);
+  cluster.world.start_agent(n1);
+  cluster.world.isolate(n1);  // The Release is on its way.
+  cluster.world.kill_agent(n1);
+  cluster.world.run_for(3s);
+  return cluster.done();
 }
 
 // Host 1 leads, meets a higher promise and stands again; that fails, and host 2, which had
 // accepted, is let go by its Release while host 1's older authority rests on host 2's grant.
 Failures candidacy_of_a_leader_fails(const Mutations& mutations) {
-  DirectedCluster site(mutations, 5);
-  const std::string name = site.world.node(n1).record().site;
-  const Term first = site.world.node(n1).term();
-  site.world.cut_both(n1, n4);
-  site.world.cut_both(n1, n5);
-  site.world.run_for(1s);
-  site.heartbeat_time(n1);
-  site.world.run_for(5ms);
-  site.world.meddle = [](HostId from, HostId to, const Message& message) {
+  DirectedCluster cluster(mutations, 5);
+  const std::string name = cluster.world.node(n1).record().cluster;
+  const Term first = cluster.world.node(n1).term();
+  cluster.world.cut_both(n1, n4);
+  cluster.world.cut_both(n1, n5);
+  cluster.world.run_for(1s);
+  cluster.heartbeat_time(n1);
+  cluster.world.run_for(5ms);
+  cluster.world.meddle = [](HostId from, HostId to, const Message& message) {
     const bool lost =
         (from == n1 && to == n3 && is<Coordinator>(message)) || (to == n1 && is<Accept>(message));
     return Fate{lost, {}};
   };
   const Term higher{first.counter + 9, n4};
-  site.world.inject(n3, n1, {name, Refuse{first, higher, HostId{}, Duration{0}}}, 1ms);
-  site.world.run_for(3ms);
-  const Term again = site.world.node(n1).record().promised;
+  cluster.world.inject(n3, n1, {name, Refuse{first, higher, HostId{}, Duration{0}}}, 1ms);
+  cluster.world.run_for(3ms);
+  const Term again = cluster.world.node(n1).record().promised;
   for (const HostId id : {n3, n4, n5})
-    site.world.inject(id, n1, {name, Refuse{again, higher, HostId{}, Duration{0}}}, 1ms);
-  site.world.run_for(400ms);
-  return site.done();
+    cluster.world.inject(id, n1, {name, Refuse{again, higher, HostId{}, Duration{0}}}, 1ms);
+  cluster.world.run_for(400ms);
+  return cluster.done();
 }
 
 // Host 2 hears host 1's heartbeats but never its Coordinator: it acknowledges as a host, grants
 // nothing, and stands itself when host 3's grant has ended.
 Failures acknowledged_but_not_granted(const Mutations& mutations) {
-  DirectedCluster site(mutations, 3);
-  site.world.kill_agent(n1);
-  site.await([&] { return site.leads(n2); }, 2s, "host 2 leads");
-  site.world.start_agent(n1);
-  site.world.run_for(1s);
-  site.world.meddle = [](HostId from, HostId to, const Message& message) {
+  DirectedCluster cluster(mutations, 3);
+  cluster.world.kill_agent(n1);
+  cluster.await([&] { return cluster.leads(n2); }, 2s, "host 2 leads");
+  cluster.world.start_agent(n1);
+  cluster.world.run_for(1s);
+  cluster.world.meddle = [](HostId from, HostId to, const Message& message) {
     return Fate{from == n1 && to == n2 && (is<Coordinator>(message) || is<Store>(message)), {}};
   };
-  site.world.kill_agent(n2);
-  site.await([&] { return site.leads(n1); }, 2s, "host 1 leads again");
-  site.world.start_agent(n2);
-  site.world.run_for(1s);
-  site.world.cut_both(n1, n3);
-  site.world.run_for(2s);
-  return site.done();
+  cluster.world.kill_agent(n2);
+  cluster.await([&] { return cluster.leads(n1); }, 2s, "host 1 leads again");
+  cluster.world.start_agent(n2);
+  cluster.world.run_for(1s);
+  cluster.world.cut_both(n1, n3);
+  cluster.world.run_for(2s);
+  return cluster.done();
 }
 
 // Host 3 accepts host 2's Coordinator with what it has, then a Store of the older leader arrives,
@@ -146,9 +146,9 @@ Failures acknowledged_but_not_granted(const Mutations& mutations) {
 // reaches it at 605; host 2's Coordinator reaches host 4 only after that grant too has ended, at
 // 1090.
 Failures store_below_the_promise(const Mutations& mutations) {
-  DirectedCluster site(mutations, 5);
-  SimulatedNetwork& world = site.world;
-  const Time zero = site.heartbeat_time(n1) + 200ms;
+  DirectedCluster cluster(mutations, 5);
+  SimulatedNetwork& world = cluster.world;
+  const Time zero = cluster.heartbeat_time(n1) + 200ms;
   const auto heartbeat_fate = [&](HostId to, Duration at) -> Fate {
     if (to == n2) return at < -50ms ? Fate{false, 50ms} : Fate{true, {}};
     if (to == n3) return Fate{at > 150ms, {}};
@@ -174,37 +174,37 @@ Failures store_below_the_promise(const Mutations& mutations) {
   world.power_off(n1);
   world.power_off(n5);
   world.run_for(2s);
-  return site.done();
+  return cluster.done();
 }
 
 // Host 2 missed one write, gets the next, and leads.
 Failures store_does_not_follow(const Mutations& mutations) {
-  DirectedCluster site(mutations, 3);
-  site.heartbeat_time(n1);
-  site.world.isolate(n2);
-  site.world.write(n1, "k");
-  site.world.run_for(20ms);
-  site.world.heal_all();
-  site.world.write(n1, "l");
-  site.world.run_for(1ms);
-  site.world.power_off(n1);
-  site.await([&] { return site.leads(n2); }, 3s, "host 2 leads");
-  return site.done();
+  DirectedCluster cluster(mutations, 3);
+  cluster.heartbeat_time(n1);
+  cluster.world.isolate(n2);
+  cluster.world.write(n1, "k");
+  cluster.world.run_for(20ms);
+  cluster.world.heal_all();
+  cluster.world.write(n1, "l");
+  cluster.world.run_for(1ms);
+  cluster.world.power_off(n1);
+  cluster.await([&] { return cluster.leads(n2); }, 3s, "host 2 leads");
+  return cluster.done();
 }
 
 // Hosts 1 and 3 have a write; host 3 loses its disk, host 1 its power; host 2 never had it.
 Failures voter_loses_its_disk(const Mutations& mutations) {
-  DirectedCluster site(mutations, 3);
-  site.world.isolate(n2);
-  site.world.write(n1, "k");
-  site.world.run_for(100ms);
-  site.world.power_off(n1);
-  site.world.kill_agent(n3);
-  site.world.lose_disk(n3);
-  site.world.heal_all();
-  site.world.start_agent(n3);
-  site.world.run_for(3s);
-  return site.done();
+  DirectedCluster cluster(mutations, 3);
+  cluster.world.isolate(n2);
+  cluster.world.write(n1, "k");
+  cluster.world.run_for(100ms);
+  cluster.world.power_off(n1);
+  cluster.world.kill_agent(n3);
+  cluster.world.lose_disk(n3);
+  cluster.world.heal_all();
+  cluster.world.start_agent(n3);
+  cluster.world.run_for(3s);
+  return cluster.done();
 }
 
 }  // namespace

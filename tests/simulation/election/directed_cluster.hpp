@@ -1,4 +1,4 @@
-// A calm site to begin a directed schedule with. For the directed_*.cpp files only.
+// A calm cluster to begin a directed schedule with. For the directed_*.cpp files only.
 #pragma once
 #include "tests/simulation/election/network.hpp"
 

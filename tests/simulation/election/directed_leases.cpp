@@ -7,89 +7,89 @@ namespace cierzo::simulation {
 
 // A heartbeat with an old stamp is under way for 1.5 s, then host 4 hears nothing more.
 Failures heartbeat_is_late(const Mutations& mutations) {
-  DirectedCluster site(mutations, 3, 1);
-  site.heartbeat_time(n1);
-  const Time first = site.world.now();
-  site.world.meddle = [&site, first](HostId, HostId to, const Message& message) {
+  DirectedCluster cluster(mutations, 3, 1);
+  cluster.heartbeat_time(n1);
+  const Time first = cluster.world.now();
+  cluster.world.meddle = [&cluster, first](HostId, HostId to, const Message& message) {
     if (to != n4 || !is<Heartbeat>(message)) return Fate{};
-    if (site.world.now() < first + 150ms) return Fate{false, Duration{1500ms}};
+    if (cluster.world.now() < first + 150ms) return Fate{false, Duration{1500ms}};
     return Fate{true, {}};
   };
-  site.world.run_for(200ms);
-  site.world.cut(n4, n1);
-  site.world.run_for(4s);
-  return site.done();
+  cluster.world.run_for(200ms);
+  cluster.world.cut(n4, n1);
+  cluster.world.run_for(4s);
+  return cluster.done();
 }
 
 // A heartbeat that echoes the stamp of host 4's last boot arrives in the next one.
 Failures echo_of_another_boot(const Mutations& mutations) {
-  DirectedCluster site(mutations, 3, 1);
-  site.world.power_off(n4);
-  site.world.boot(n4);
-  site.world.run_for(2100ms);
-  site.world.meddle = [](HostId, HostId to, const Message& message) {
+  DirectedCluster cluster(mutations, 3, 1);
+  cluster.world.power_off(n4);
+  cluster.world.boot(n4);
+  cluster.world.run_for(2100ms);
+  cluster.world.meddle = [](HostId, HostId to, const Message& message) {
     if (to != n4 || !is<Heartbeat>(message)) return Fate{};
     return Fate{false, Duration{2600ms}};
   };
-  site.world.run_for(120ms);
-  site.world.meddle = nullptr;
-  site.world.power_off(n4);
-  site.world.boot(n4);
-  site.world.run_for(900ms);
-  site.world.isolate(n4);
-  site.world.run_for(4s);
-  return site.done();
+  cluster.world.run_for(120ms);
+  cluster.world.meddle = nullptr;
+  cluster.world.power_off(n4);
+  cluster.world.boot(n4);
+  cluster.world.run_for(900ms);
+  cluster.world.isolate(n4);
+  cluster.world.run_for(4s);
+  return cluster.done();
 }
 
 // Host 4 is cut off: silent, with a valid permit.
 Failures host_falls_silent(const Mutations& mutations) {
-  DirectedCluster site(mutations, 3, 1);
-  site.world.isolate(n4);
-  site.world.run_for(5s);
-  return site.done();
+  DirectedCluster cluster(mutations, 3, 1);
+  cluster.world.isolate(n4);
+  cluster.world.run_for(5s);
+  return cluster.done();
 }
 
 // Host 4 is stopped cleanly: its VM runs on without a guard.
 Failures host_is_held(const Mutations& mutations) {
-  DirectedCluster site(mutations, 3, 1);
-  site.world.stop_cleanly(n4);
-  site.await([&] { return !site.world.running(n4); }, 1s, "host 4 stopped");
-  site.world.run_for(10s);
-  site.world.kill_agent(n1);  // Nor by the next leader.
-  site.world.run_for(10s);
-  return site.done();
+  DirectedCluster cluster(mutations, 3, 1);
+  cluster.world.stop_cleanly(n4);
+  cluster.await([&] { return !cluster.world.running(n4); }, 1s, "host 4 stopped");
+  cluster.world.run_for(10s);
+  cluster.world.kill_agent(n1);  // Nor by the next leader.
+  cluster.world.run_for(10s);
+  return cluster.done();
 }
 
 // The leader dies and host 4 falls silent at the same time, with a permit of the old leader.
 Failures host_lease_of_the_former_leader(const Mutations& mutations) {
-  DirectedCluster site(mutations, 3, 1);
-  site.heartbeat_time(n1);
-  site.world.run_for(5ms);
-  site.world.isolate(n4);
-  site.world.power_off(n1);
-  site.world.run_for(5s);
-  return site.done();
+  DirectedCluster cluster(mutations, 3, 1);
+  cluster.heartbeat_time(n1);
+  cluster.world.run_for(5ms);
+  cluster.world.isolate(n4);
+  cluster.world.power_off(n1);
+  cluster.world.run_for(5s);
+  return cluster.done();
 }
 
 // Host 3 once promised to host 2, which was never heard to lead; host 1 leads on, gives host 2 a
 // full permit and releases; host 2 falls silent.
 Failures promised_but_not_heard(const Mutations& mutations) {
-  DirectedCluster site(mutations, 5);
-  const std::string name = site.world.node(n1).record().site;
-  const Term first = site.world.node(n1).term();
+  DirectedCluster cluster(mutations, 5);
+  const std::string name = cluster.world.node(n1).record().cluster;
+  const Term first = cluster.world.node(n1).term();
   const Term failed{first.counter + 1, n2};
-  site.world.cut_both(n1, n3);
-  site.world.run_for(600ms);
-  site.world.inject(n2, n3, {name, Coordinator{failed, default_timing()}}, 1ms);
-  site.world.inject(n2, n3, {name, Release{failed}}, 3ms);
-  site.world.run_for(20ms);
-  site.heartbeat_time(n1);
-  site.world.run_for(1ms);
-  site.world.isolate(n2);
-  site.world.release(n1);
-  site.world.isolate(n1);  // The Release is on its way.
-  site.world.run_for(3s);
-  return site.done();
+  cluster.world.cut_both(n1, n3);
+  cluster.world.run_for(600ms);
+  cluster.world.inject(n2, n3, {name, Coordinator{failed, default_timing()}}, 1ms);
+  cluster.world.inject(n2, n3, {name, Release{failed}}, 3ms);
+  cluster.world.run_for(20ms);
+  cluster.heartbeat_time(n1);
+  cluster.world.run_for(1ms);
+  cluster.world.isolate(n2);
+  cluster.world.release(n1);
+  cluster.world.isolate(n1);  // The Release is on its way.
+  cluster.world.run_for(3s);
+  return cluster.done();
 }
 
 // A host comes back with a copy that was replaced meanwhile, under a newer leader.
@@ -126,51 +126,51 @@ Failures heard_after_it_was_confirmed_lost(const Mutations& mutations) {
 
 // Every message arrives twice, commands too.
 Failures everything_twice(const Mutations& mutations) {
-  DirectedCluster site(mutations, 3, 1, 1.0);
-  site.world.power_off(n4);
-  site.world.boot(n4);
-  site.world.run_for(3s);
-  return site.done();
+  DirectedCluster cluster(mutations, 3, 1, 1.0);
+  cluster.world.power_off(n4);
+  cluster.world.boot(n4);
+  cluster.world.run_for(3s);
+  return cluster.done();
 }
 
 // Host 4 loses its disk while a command for it is under way.
 Failures command_for_another_state(const Mutations& mutations) {
-  DirectedCluster site(mutations, 3, 1);
-  site.world.power_off(n4);
+  DirectedCluster cluster(mutations, 3, 1);
+  cluster.world.power_off(n4);
   bool first = true;
-  site.world.meddle_command = [&first](HostId to, const VmCommand&) {
+  cluster.world.meddle_command = [&first](HostId to, const VmCommand&) {
     if (to != n4) return Fate{};
     const bool late = std::exchange(first, false);
     return Fate{!late, Duration{1s}};
   };
-  site.world.lose_disk(n4);
-  site.world.boot(n4);
-  site.await([&] { return !first; }, 1s, "a command is sent");
-  site.world.kill_agent(n4);
-  site.world.lose_disk(n4);
-  site.world.start_agent(n4);
-  site.world.run_for(3s);
-  return site.done();
+  cluster.world.lose_disk(n4);
+  cluster.world.boot(n4);
+  cluster.await([&] { return !first; }, 1s, "a command is sent");
+  cluster.world.kill_agent(n4);
+  cluster.world.lose_disk(n4);
+  cluster.world.start_agent(n4);
+  cluster.world.run_for(3s);
+  return cluster.done();
 }
 
 // Host 4 comes back in the same term after it was regarded as lost; a command from before arrives
 // then.
 Failures command_from_before_the_loss(const Mutations& mutations) {
-  DirectedCluster site(mutations, 3, 1);
-  site.world.power_off(n4);
+  DirectedCluster cluster(mutations, 3, 1);
+  cluster.world.power_off(n4);
   bool first = true;
-  site.world.meddle_command = [&first](HostId to, const VmCommand&) {
+  cluster.world.meddle_command = [&first](HostId to, const VmCommand&) {
     if (to != n4) return Fate{};
     const bool late = std::exchange(first, false);
     return Fate{!late, Duration{6s}};
   };
-  site.world.boot(n4);
-  site.await([&] { return !first; }, 1s, "a command is sent");
-  site.world.isolate(n4);
-  site.world.run_for(4s);
-  site.world.heal_all();
-  site.world.run_for(5s);
-  return site.done();
+  cluster.world.boot(n4);
+  cluster.await([&] { return !first; }, 1s, "a command is sent");
+  cluster.world.isolate(n4);
+  cluster.world.run_for(4s);
+  cluster.world.heal_all();
+  cluster.world.run_for(5s);
+  return cluster.done();
 }
 
 }  // namespace cierzo::simulation

@@ -1,4 +1,4 @@
-// How long nobody leads after the power cut of a leader, and how fast a site starts. Printed.
+// How long nobody leads after the power cut of a leader, and how fast a cluster starts. Printed.
 #pragma once
 #include <cstdint>
 

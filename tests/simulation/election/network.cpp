@@ -157,7 +157,7 @@ void SimulatedNetwork::start_agent(HostId id) {
   config.key = h.key;
   config.timing = options_.timing;
   config.boot = h.boot;
-  config.fresh_site_id = "s" + std::to_string(++ids_);
+  config.fresh_cluster_id = "s" + std::to_string(++ids_);
   config.fresh_state_id = "d" + std::to_string(++ids_);
   config.run = h.run;
   config.guard_deadline = h.disarmed ? Time{} : h.guard_deadline;
@@ -169,17 +169,17 @@ void SimulatedNetwork::start_agent(HostId id) {
   handle(h, h.node->tick(h.clock(now_)));
 }
 
-// As its administrator has just written it: with the keys of today, and once there is a site with
-// all its machines as voters, so that none starts a site of its own.
+// As its administrator has just written it: with the keys of today, and once there is a cluster with
+// all its machines as voters, so that none starts a cluster of its own.
 std::vector<Member> SimulatedNetwork::members_of_file(HostId id) const {
-  const bool site_exists =
+  const bool cluster_exists =
       std::any_of(hosts_.begin(), hosts_.end(), [](const auto& h) { return h->disk.record.votes; });
   std::vector<Member> members;
   for (const Member& member : options_.members) {
     const bool spare = options_.spares.count(member.id) > 0;
-    if (member.id != id && spare && !site_exists) continue;
+    if (member.id != id && spare && !cluster_exists) continue;
     members.push_back(member);
-    if (spare || (site_exists && !has_disk(id))) members.back().voter = true;
+    if (spare || (cluster_exists && !has_disk(id))) members.back().voter = true;
     members.back().key = host(member.id).key;
   }
   return members;

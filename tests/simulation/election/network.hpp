@@ -1,4 +1,4 @@
-// A simulated site: real election Nodes on simulated hosts, disks, clocks and network.
+// A simulated cluster: real election Nodes on simulated hosts, disks, clocks and network.
 //
 // Everything follows from the options and the calls made; nothing reads a clock or a random device.
 // True time is nanoseconds since the world began; each host's clock starts at its boot and runs at
@@ -25,7 +25,7 @@ namespace cierzo::simulation {
 struct Options {
   std::uint64_t seed = 1;
   std::vector<election::Member> members;
-  // Of these, machines that the site's file does not name: each has a file of its own, with itself
+  // Of these, machines that the cluster's file does not name: each has a file of its own, with itself
   // as one more voter. (rule 23)
   std::set<HostId> spares{};
   election::Timing timing;
@@ -100,7 +100,7 @@ class SimulatedNetwork {
   // Writes: value is the number of the write. False: nobody to ask, or the agent is not there.
   std::uint64_t write(HostId at, const std::string& key);
   bool is_acknowledged(std::uint64_t value) const { return acknowledged_writes_.count(value) > 0; }
-  // Asks that host to make this the site's timing.
+  // Asks that host to make this the cluster's timing.
   void change_timing(HostId at, const election::Timing& timing);
   // Asks that host to make these the members; as write. (rule 23)
   std::uint64_t change_members(HostId at, std::vector<election::Member> members);

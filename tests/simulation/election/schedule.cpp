@@ -35,7 +35,7 @@ Options random_options(std::uint64_t seed, const Mutations& mutations) {
       member.voter = false;
       break;
     }
-  // Half of the sites change their members, and have machines that are none at first.
+  // Half of the clusters change their members, and have machines that are none at first.
   const std::uint64_t spares = random.chance(0.5) ? 1 + random.below(3) : 0;
   for (std::uint64_t i = 0; i < spares; ++i) {
     HostId id{static_cast<std::uint32_t>(options.members.size() + 1)};
@@ -227,7 +227,7 @@ class Schedule {
     other.voter = false;
   }
 
-  // The site falls into halves, again and again, while whoever leads exchanges voters for hosts of
+  // The cluster falls into halves, again and again, while whoever leads exchanges voters for hosts of
   // its own half: what rule 23 is there for.
   void part_and_exchange() {
     world_.heal_all();

@@ -9,7 +9,7 @@ from harness.cluster import BUILD
 
 from . import report, run, schedule
 
-SLICE = 40  # Faults on one site; then another seed, and a new site.
+SLICE = 40  # Faults on one cluster; then another seed, and a new cluster.
 
 
 def main():
@@ -18,7 +18,7 @@ def main():
                                      "libvirtds and QEMU under random faults.")
     parser.add_argument("--faults", type=int, default=8, help="how many (8)")
     parser.add_argument("--seed", type=int, default=1, help="which (1); every 40 faults begin a "
-                        "new site, with the next seed")
+                        "new cluster, with the next seed")
     parser.add_argument("--kinds", help="only these, such as power,freeze: "
                         + ", ".join(schedule.KINDS))
     parser.add_argument("--programs", type=pathlib.Path, default=BUILD / "bin", metavar="DIRECTORY",

@@ -1,4 +1,4 @@
-"""The site under faults: hosts with clocks of their own, and how each fault is done and healed."""
+"""The cluster under faults: hosts with clocks of their own, and how each fault is done and healed."""
 
 import os
 import signal
@@ -9,7 +9,7 @@ from harness.cluster import BUILD, Cluster
 from .history import Freeze
 
 class SkewedCluster(Cluster):
-    """A site whose hosts have clocks that go at rates of their own (host_clock.cpp).
+    """A cluster whose hosts have clocks that go at rates of their own (host_clock.cpp).
 
     `rates`: number of the host -> rate. A host keeps its rate from boot to power cut: agent, guard
     and whoever restarts them share one clock, as processes of a real host do.

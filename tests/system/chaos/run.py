@@ -1,4 +1,4 @@
-"""A run: the site, its load, the writer, the watch; round after round of faults; then the judgement.
+"""A run: the cluster, its load, the writer, the watch; round after round of faults; then the judgement.
 
 Prints what it does, round by round, on stderr.
 """
@@ -79,7 +79,7 @@ class RoundResult:
 
 
 class Run:
-    """`count` faults from `seed` on a site."""
+    """`count` faults from `seed` on a cluster."""
 
     def __init__(self, cluster, seed, kinds=None):
         self.cluster = cluster
@@ -98,7 +98,7 @@ class Run:
         text = "\n".join(samples.manifest(kind, name, {role: addresses})
                          for name, (kind, role, addresses) in LOAD.items())
         samples.apply(self.cluster, leader, text, "--no-wait", name="load.yaml")
-        self.cluster.wait_until(self.converged, 120, "the site runs")
+        self.cluster.wait_until(self.converged, 120, "the cluster runs")
 
     def converged(self):
         """As declared, and the processes say the same: one of each, where status has it, running."""
@@ -189,7 +189,7 @@ class Run:
 
 
 def run(count, seed, kinds=None, programs=BUILD / "bin"):
-    """A whole run on a fresh site; the report. On a failure the logs are under build/logs."""
+    """A whole run on a fresh cluster; the report. On a failure the logs are under build/logs."""
     rng = random.Random(f"clocks {seed}")
     rates = {number: schedule.clock_rate(rng) for number in range(1, HOSTS + 1)}
     with SkewedCluster(rates, hosts=HOSTS, types=[TYPES], programs=programs) as cluster:

@@ -1,7 +1,7 @@
 """Which faults a run has: a pure function of the seed, so that a run can be had again.
 
 Faults come in rounds: one or two at a time, on different hosts, so that of five voters a majority is
-always left; then all is healed and the site must converge. What is not in the seed is time itself:
+always left; then all is healed and the cluster must converge. What is not in the seed is time itself:
 what the agents are doing at the moment of a fault is another every time.
 """
 

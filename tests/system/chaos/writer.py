@@ -1,9 +1,9 @@
 """Writes while faults happen, and the question in the end: is what was acknowledged there?
 
 Small resources are declared, changed and deleted, one after the other, at one host after the other.
-None has a machine that runs, so the site's work is the catalog's alone. What is declared has a number
+None has a machine that runs, so the cluster's work is the catalog's alone. What is declared has a number
 in its address, so an older version of it is told from a newer one. A write that is lost would be hidden
-by the next one; but the site numbers the revisions of a resource, across deletions too, so the last
+by the next one; but the cluster numbers the revisions of a resource, across deletions too, so the last
 number says how many have happened.
 
 A write that was not acknowledged may have happened or not, now or later (its request may lie in a
@@ -109,7 +109,7 @@ class Writer(threading.Thread):
         return True
 
     def found(self):
-        """Name -> version of what the site has now."""
+        """Name -> version of what the cluster has now."""
         return {row["name"]: int(row["instances"][0]["address"].rsplit(".", 1)[1]) - 1
                 for row in self._cluster.status()["resources"] if row["name"].startswith("note")}
 

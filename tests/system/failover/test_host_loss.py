@@ -1,7 +1,7 @@
 """Hosts that are lost: what time proves, what an administrator's word proves, and the brake.
 
 Two voters of three outlive everything here, so that somebody always leads. Of four hosts one is less
-than the site's brake allows, and two are more.
+than the cluster's brake allows, and two are more.
 """
 
 import json

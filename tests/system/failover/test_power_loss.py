@@ -76,7 +76,7 @@ def host_of_vm(cluster, name):
     return next(host.name for host in cluster.hosts if name in qemu_pids_on(host))
 
 
-def test_after_all_hosts_lost_power_the_site_comes_back_as_the_catalog_says(running):
+def test_after_all_hosts_lost_power_the_cluster_comes_back_as_the_catalog_says(running):
     # One host's libvirtd comes long after its agent, which so cannot tell what there is. One
     # machine there has a disk that must not be lost; the others could be made anew elsewhere.
     slow = running.host(instances(running, "tiers")["tiers-first-1"]["host"])

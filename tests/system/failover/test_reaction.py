@@ -1,4 +1,4 @@
-"""What happens to a machine, or to an agent, and how the site answers it: a hypervisor process that
+"""What happens to a machine, or to an agent, and how the cluster answers it: a hypervisor process that
 dies, an agent that is killed or stopped. How fast is measured in tests/bench/reaction; here the
 deadlines are generous, and what counts is what is done.
 """
@@ -27,7 +27,7 @@ def instances(cluster, host=None):
 
 
 def host_state(cluster, name):
-    """What the site says of a host: alive, suspect, lost or held."""
+    """What the cluster says of a host: alive, suspect, lost or held."""
     return {row["name"]: row["state"] for row in cluster.status()["hosts"]}[name]
 
 
@@ -53,7 +53,7 @@ def plain(cluster):
 
 @pytest.fixture(autouse=True)
 def before(plain):
-    """Every test begins with a site at rest; returns what runs then."""
+    """Every test begins with a cluster at rest; returns what runs then."""
     all_run(plain)
     return {"pids": qemu_pids(), "incarnations": incarnations(plain)}
 

@@ -55,7 +55,7 @@ def running(cluster, victim):
 
 @pytest.fixture(autouse=True)
 def pids(running, victim):
-    """Every test begins with a site at rest: the three run, once each."""
+    """Every test begins with a cluster at rest: the three run, once each."""
     wait_until_online(running)
     for name in ("stay", "move", "island"):
         wait_for_state(running, name, "running")

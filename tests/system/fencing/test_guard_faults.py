@@ -52,7 +52,7 @@ def running(cluster, victim):
 
 @pytest.fixture(autouse=True)
 def pids(running, victim):
-    """Every test begins with a site at rest: the three run, once each."""
+    """Every test begins with a cluster at rest: the three run, once each."""
     running.wait_until(lambda: {row["state"] for row in running.status()["hosts"]} == {"online"},
                        TIMEOUT, "all hosts are alive")
     names = {"stay-node-1", "island-node-1", "common-box-1"}

@@ -62,7 +62,7 @@ def make_image(cluster):
 
 @pytest.fixture(scope="module", name="cluster")
 def one_host():
-    """The site, with the resource applied and well."""
+    """The cluster, with the resource applied and well."""
     with Cluster(hosts=1) as created:
         text = MANIFEST.format(image=make_image(created))
         created.start_agents()

@@ -57,7 +57,7 @@ def write_type(directory):
 
 
 class UnhealthyCluster(Cluster):
-    """A site of one host that knows the type `ward` and has the image `dumb`, which has no guest agent."""
+    """A cluster of one host that knows the type `ward` and has the image `dumb`, which has no guest agent."""
 
     def configuration(self, host):
         text = super().configuration(host)

@@ -1,4 +1,4 @@
-"""Who attacks a site: programs of their own, so that they neither share our Python nor our limits.
+"""Who attacks a cluster: programs of their own, so that they neither share our Python nor our limits.
 
     with attack("idle", host, 10000): ...
 
@@ -6,7 +6,7 @@ idle       connections that say nothing, as many as asked, opened again as they 
 garbage    random bytes before, in and after the greeting of the handshake
 announce   frames of a gigabyte, announced and then sent as far as they are taken
 rubbish    with a host's key: messages that are none
-flood      with a host's key: messages as they could be, of other hosts and other sites
+flood      with a host's key: messages as they could be, of other hosts and other clusters
 large      with a host's key: one message of 1 GiB, then such as are just within the limit
 
 Each is polite to the machine, not to the host: lowest priority, so that what is measured is not

@@ -1,8 +1,8 @@
-"""A site: hosts on a switch, each with its libvirtd and its agent, keys and configuration made.
+"""A cluster: hosts on a switch, each with its libvirtd and its agent, keys and configuration made.
 
-    with Cluster(hosts=3) as site:
-        site.start_agents()
-        site.agentctl(site.host(1), "apply", "manifests/examples/web.yaml")
+    with Cluster(hosts=3) as cluster:
+        cluster.start_agents()
+        cluster.agentctl(cluster.host(1), "apply", "manifests/examples/web.yaml")
 
 Must run inside an enclosure. Everything it writes is under the enclosure's scratch directory; images,
 QEMU's capabilities and the answer about KVM are kept under build/ for the next run.
@@ -138,7 +138,7 @@ hypervisor: qemu:///system
 virtualization: {self.virtualization}
 images: {self.images}
 networks:
-  - {{name: site, cidr: {self.network.cidr}, bridge: br0,
+  - {{name: cluster, cidr: {self.network.cidr}, bridge: br0,
      gateway: {self.network.control}}}
 capacity: {{memory: {self.memory}, cpus: 8}}
 state: {host.directory}/cierzo/state

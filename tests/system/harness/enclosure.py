@@ -21,7 +21,7 @@ import tempfile
 
 REPOSITORY = pathlib.Path(__file__).resolve().parents[3]
 # Several who run at once may each have a directory of their own.
-SCRATCH_BASE = REPOSITORY / os.environ.get("CIERZO_SITES", "build/sites")
+SCRATCH_BASE = REPOSITORY / os.environ.get("CIERZO_CLUSTERS", "build/clusters")
 PYTHON = "/usr/bin/python3"
 PR_SET_PDEATHSIG = 1
 
@@ -46,7 +46,7 @@ def scratch():
 
 def _remove_abandoned():
     """Removes scratch directories whose owner was killed: nobody holds their lock any more."""
-    for directory in SCRATCH_BASE.glob("site-*"):
+    for directory in SCRATCH_BASE.glob("cluster-*"):
         try:
             with open(directory / "lock", "a", encoding="utf-8") as lock:
                 fcntl.flock(lock, fcntl.LOCK_EX | fcntl.LOCK_NB)
@@ -62,7 +62,7 @@ def run(command, environment=None):
     """
     SCRATCH_BASE.mkdir(parents=True, exist_ok=True)
     _remove_abandoned()
-    directory = pathlib.Path(tempfile.mkdtemp(prefix="site-", dir=SCRATCH_BASE))
+    directory = pathlib.Path(tempfile.mkdtemp(prefix="cluster-", dir=SCRATCH_BASE))
     child = None
 
     def end(number, _frame):

@@ -18,18 +18,18 @@ def pytest_configure():
 
 @pytest.hookimpl(hookwrapper=True)
 def pytest_runtest_makereport(item, call):
-    """On a failure keeps the logs of the module's site under build/logs."""
+    """On a failure keeps the logs of the module's cluster under build/logs."""
     report = (yield).get_result()
     cluster = item.funcargs.get("cluster") if hasattr(item, "funcargs") else None
     if call.when == "call" and report.failed and cluster is not None:
         directory = LOGS / item.name
         cluster.save_logs(directory)
-        report.sections.append(("site", f"the hosts' logs are in {directory}"))
+        report.sections.append(("cluster", f"the hosts' logs are in {directory}"))
 
 
 @pytest.fixture(scope="module", name="cluster")
 def cluster_fixture(request):
-    """The module's site: as many hosts as its constant HOSTS says, agents not started; with the types
+    """The module's cluster: as many hosts as its constant HOSTS says, agents not started; with the types
     of tests/system/types beside the built-in ones.
     """
     with harness_cluster.Cluster(hosts=getattr(request.module, "HOSTS", 3), types=[TYPES]) as created:

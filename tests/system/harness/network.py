@@ -1,6 +1,6 @@
 """The switch: a bridge in the enclosure's network namespace, one port per host.
 
-The enclosure itself is the machine beside the site: it has the network's `control` address on the
+The enclosure itself is the machine beside the cluster: it has the network's `control` address on the
 switch, so a plain HTTP request from a test is a request from the network.
 
 Cuts are firewall rules at the switch, so the host's own interface stays up, as with a real broken
@@ -16,10 +16,10 @@ SWITCH = "switch"
 
 @dataclasses.dataclass(frozen=True)
 class Network:
-    """The addresses of a site: one IPv4 network for hosts and guests alike."""
+    """The addresses of a cluster: one IPv4 network for hosts and guests alike."""
 
     cidr: str = "10.77.0.0/16"
-    control: str = "10.77.0.1"  # The machine beside the site, and the guests' gateway.
+    control: str = "10.77.0.1"  # The machine beside the cluster, and the guests' gateway.
     first_host: str = "10.77.0.11"  # Of host 1; host 2 has the next.
 
     def host(self, number):

@@ -36,7 +36,7 @@ def manifest(type_name, title, roles, **attributes):
 
 
 def shared_image(cluster):
-    """A disk of its own for an instance with `disk: shared`, where every host of the site sees it."""
+    """A disk of its own for an instance with `disk: shared`, where every host of the cluster sees it."""
     shared = cluster.directory / "shared.qcow2"
     shutil.copy(cluster.images / "mini.qcow2", shared)
     sidecar = (cluster.images / "mini.qcow2.yaml").read_text(encoding="utf-8")

@@ -161,7 +161,7 @@ def type_with_fast_checks(kind, directory):
 
 
 def thesis_cluster(kind, directory, hosts=3):
-    """A site of the thesis' machines, prepared in the empty directory `directory` for one type."""
+    """A cluster of the thesis' machines, prepared in the empty directory `directory` for one type."""
     modules = directory / "puppet" / "modules"
     for path, text in FILES.items():
         file = modules / path

@@ -1,4 +1,4 @@
-"""The machines of a site as the kernel shows them: hypervisor processes, and a watcher of them.
+"""The machines of a cluster as the kernel shows them: hypervisor processes, and a watcher of them.
 
 Nothing here asks an agent or a libvirtd, so it says what is true while these are dead or wrong.
 """

@@ -1,4 +1,4 @@
-"""Whatever way a site ends, nothing of it is left: no process, interface, mount or directory."""
+"""Whatever way a cluster ends, nothing of it is left: no process, interface, mount or directory."""
 
 import os
 import pathlib
@@ -11,13 +11,13 @@ from harness import enclosure
 from harness.host import children_of
 from harness.waiting import wait_until
 
-# A site with a guest, as the quickstart has it, that then waits for the end.
+# A cluster with a guest, as the quickstart has it, that then waits for the end.
 HOLD = """
 import signal
 from harness.guest import UnmanagedVm
 from harness.cluster import Cluster
-with Cluster(hosts=2) as site:
-    UnmanagedVm(site, site.host(1), "held")
+with Cluster(hosts=2) as cluster:
+    UnmanagedVm(cluster, cluster.host(1), "held")
     print("up", flush=True)
     signal.pause()
 """
@@ -29,7 +29,7 @@ def processes():
 
 
 def traces():
-    """What a site could leave behind, beside processes."""
+    """What a cluster could leave behind, beside processes."""
     return {
         "interfaces": os.listdir("/sys/class/net"),
         "mounts": pathlib.Path("/proc/self/mounts").read_text(encoding="utf-8").splitlines(),
@@ -57,7 +57,7 @@ def test_nothing_is_left_behind_after(name):
         env={**os.environ, "PYTHONPATH": str(pathlib.Path(__file__).parents[1])})
     try:
         assert program.stdout.readline() == "up\n"
-        assert len(processes() - processes_before) > 5, "the site should run now"
+        assert len(processes() - processes_before) > 5, "the cluster should run now"
         ENDS[name](program)
         program.wait(timeout=30)
         # Orphans go to our enclosure's first process, which reaps them: also none remains a zombie.

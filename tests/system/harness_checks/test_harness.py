@@ -101,7 +101,7 @@ def test_the_guest_agent_comes_back_when_it_dies(cluster):
     cluster.host(1).virsh("destroy", "phoenix")
 
 
-def test_a_guest_is_reached_over_the_network_from_other_hosts_and_from_beside_the_site(cluster):
+def test_a_guest_is_reached_over_the_network_from_other_hosts_and_from_beside_the_cluster(cluster):
     guest = UnmanagedVm(cluster, cluster.host(2), "web", image="web.qcow2")
     cluster.wait_until(guest.answers, 60, "the guest agent answers")
     status, output = guest.shell(

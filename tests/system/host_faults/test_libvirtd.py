@@ -1,7 +1,7 @@
 """libvirtd killed, hung and absent, under machines that run.
 
 Whatever becomes of the daemon, no machine is touched: what runs there is unknown meanwhile, with
-the reason, and known again when the daemon answers. The rest of the site goes on.
+the reason, and known again when the daemon answers. The rest of the cluster goes on.
 """
 
 import os
@@ -122,7 +122,7 @@ def check_until(cluster, host, before, end):
         time.sleep(0.5)  # Between two looks; `end` is how long libvirtd hangs.
 
 
-def test_libvirtd_hangs_for_half_a_minute_and_the_rest_of_the_site_goes_on(plain, victim):
+def test_libvirtd_hangs_for_half_a_minute_and_the_rest_of_the_cluster_goes_on(plain, victim):
     before = snapshot(plain)
     mine = [name for name in NODES if before[name][2] == victim.name]
     others = ", ".join(host.name for host in plain.hosts if host is not victim)

@@ -1,7 +1,7 @@
 """Bad days of a host: a full or read-only disk, no descriptors left, a wall clock that jumps.
 
 Each time: a clear line in the log, the safe side (no promise is made that cannot be kept), the rest
-of the site goes on, and all is well again when the day is over.
+of the cluster goes on, and all is well again when the day is over.
 """
 
 import contextlib

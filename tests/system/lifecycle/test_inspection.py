@@ -1,4 +1,4 @@
-"""Looking into a machine from a host where it does not run: exec, logs, console, describe; and the site's history
+"""Looking into a machine from a host where it does not run: exec, logs, console, describe; and the cluster's history
 after every agent was restarted.
 
 Two machines, with the real guest agent, console and scripts. The tests live on it in this order.

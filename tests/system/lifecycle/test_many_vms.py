@@ -27,7 +27,7 @@ box:
 
 
 class TestDriverCluster(Cluster):
-    """A site whose agents use the test driver of their host's libvirtd."""
+    """A cluster whose agents use the test driver of their host's libvirtd."""
 
     __test__ = False  # No test case, whatever its name.
 

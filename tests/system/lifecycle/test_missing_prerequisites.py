@@ -1,4 +1,4 @@
-"""What a site lacks is said for each instance, harms nothing else, and heals when it is mended."""
+"""What a cluster lacks is said for each instance, harms nothing else, and heals when it is mended."""
 
 import pathlib
 import re
@@ -66,7 +66,7 @@ def test_each_lack_is_said_and_everything_else_converges(lacking):
     for host in ("node1", "node2", "node3"):
         assert f"{host} has no image {NOWHERE}" in reason(lacking, "noimage")
         assert f"{host} has no image {ABSOLUTE}" in reason(lacking, "nowhere")
-    assert "node9 is in its pool but no host of this site" in reason(lacking, "nohost")
+    assert "node9 is in its pool but no host of this cluster" in reason(lacking, "nohost")
     assert "node1 has" in reason(lacking, "nomemory")
     assert "of memory free, not 1024 MiB" in reason(lacking, "nomemory")
     for name in ("noimage", "nohost", "nomemory", "nowhere"):

@@ -1,7 +1,7 @@
 """Machines that come and go, on three real hosts: a head is told of its nodes, one that is scaled away drains, leaves
 and stops, in this order and under another leader too.
 
-One site; the tests live on it in this order. What was done is read from the guests' disks and consoles.
+One cluster; the tests live on it in this order. What was done is read from the guests' disks and consoles.
 """
 
 import json

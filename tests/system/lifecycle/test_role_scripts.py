@@ -1,7 +1,7 @@
 """What a role needs of the engine, on three real hosts: commands straight in the manifest, a breaker that opens and
 is reset, scaling while it runs. All is looked at from outside: domains, and files on the guests' disks.
 
-One site, one `generic` resource; the tests live on it in this order.
+One cluster, one `generic` resource; the tests live on it in this order.
 """
 
 import signal

@@ -1,5 +1,5 @@
 """The common days of a web site: applied, left alone, its agents restarted, a VM lost, hosts
-without power, stopped, started, deleted. One site lives through all of it, in this order.
+without power, stopped, started, deleted. One cluster lives through all of it, in this order.
 """
 
 import json
@@ -31,7 +31,7 @@ def instances(cluster, host=None):
 def running(cluster):
     return cluster.wait_until(
         lambda: [r["state"] for r in cluster.status()["resources"]] == ["running"], BOOT_SECONDS,
-        "the site runs")
+        "the cluster runs")
 
 
 def page():
@@ -56,7 +56,7 @@ def web(cluster):
     return cluster
 
 
-def test_apply_waits_until_the_site_runs(web):
+def test_apply_waits_until_the_cluster_runs(web):
     assert {row["state"] for row in instances(web).values()} == {"running"}
     assert {row["health"] for row in instances(web).values()} == {"passing"}
 
@@ -132,7 +132,7 @@ def test_a_host_that_lost_power_comes_back_empty_and_is_used_again(web):
     served(web)
 
 
-def test_after_all_hosts_lost_power_the_site_comes_back(web):
+def test_after_all_hosts_lost_power_the_cluster_comes_back(web):
     for host in web.hosts:
         host.power_cut()
     for host in web.hosts:

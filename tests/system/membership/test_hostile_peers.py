@@ -1,4 +1,4 @@
-"""A site under attack: the leader leads on, no VM is touched, and the agent stays small.
+"""A cluster under attack: the leader leads on, no VM is touched, and the agent stays small.
 
 The attackers reach the port of the agent that leads, some of them with the key of a host. Before
 and after each: who leads in which term, the hypervisors' processes, and what the kernel says of the

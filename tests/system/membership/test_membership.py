@@ -1,6 +1,6 @@
-"""The members of a site change while it runs: hosts come, vote, go and are replaced by others.
+"""The members of a cluster change while it runs: hosts come, vote, go and are replaced by others.
 
-One site for all: three hosts and a witness in its files, of which the witness has no libvirtd; and a
+One cluster for all: three hosts and a witness in its files, of which the witness has no libvirtd; and a
 fifth machine that the files do not name.
 """
 
@@ -89,11 +89,11 @@ def test_a_witness_votes_and_runs_nothing(cluster):
 
 def test_the_timing_is_changed_while_vms_run_and_every_host_goes_by_it(cluster):
     def in_force(host):
-        rows = json.loads(cluster.agentctl(host, "--output", "json", "site", "timing"))["settings"]
+        rows = json.loads(cluster.agentctl(host, "--output", "json", "cluster", "timing"))["settings"]
         return {row["key"]: row["value"] for row in rows}
     before, vms = in_force(cluster.leader()), [qemu_pids_on(host) for host in cluster.hosts]
     for host_lease in ("9s", before["host_lease"]):
-        cluster.agentctl(cluster.host(2), "site", "timing", f"host_lease={host_lease}")
+        cluster.agentctl(cluster.host(2), "cluster", "timing", f"host_lease={host_lease}")
         cluster.wait_until(lambda wanted=host_lease: all(in_force(host)["host_lease"] == wanted
                                                   for host in cluster.hosts), 30, "all know it")
     assert in_force(cluster.leader()) == before
@@ -142,7 +142,7 @@ def test_a_dead_machine_is_replaced_under_its_id(cluster):
 
 def test_two_hosts_and_a_witness_survive_the_loss_of_a_host(cluster):
     log = cluster.host(2).directory / "log" / "agentd.log"
-    cluster.wait_until(lambda: "node2 has the site's state now" in log.read_text(encoding="utf-8"),
+    cluster.wait_until(lambda: "node2 has the cluster's state now" in log.read_text(encoding="utf-8"),
                     30, "node2 votes again")
     apply(cluster, cluster.leader(),
           manifest("bare", "one", {"node": "10.77.8.1"}, pool=["node1", "node2"]))
@@ -155,11 +155,11 @@ def test_two_hosts_and_a_witness_survive_the_loss_of_a_host(cluster):
 
 
 def recover(cluster, host, *words):
-    """agentctl site recover on that host, without a question."""
-    return json.loads(cluster.agentctl(host, "--output", "json", "site", "recover", "--yes", *words))
+    """agentctl cluster recover on that host, without a question."""
+    return json.loads(cluster.agentctl(host, "--output", "json", "cluster", "recover", "--yes", *words))
 
 
-def test_a_wrong_address_ends_the_leader_and_the_site_is_recovered(cluster):
+def test_a_wrong_address_ends_the_leader_and_the_cluster_is_recovered(cluster):
     """The second voter of two cannot reach the first any more: no leader, and no way to say so."""
     left = next(host for host in cluster.hosts if host.powered and qemu_pids_on(host))
     lost = cluster.host(3 - left.number)
@@ -190,6 +190,6 @@ def test_a_wrong_address_ends_the_leader_and_the_site_is_recovered(cluster):
     change(cluster, "set", "node3", "--witness")
     cluster.wait_until(lambda: rows(cluster)["node3"]["voter"], 30, "node3 votes again")
     assert rows(cluster)["node3"]["witness"]
-    cluster.boot(lost)  # With the state of the former site.
+    cluster.boot(lost)  # With the state of the former cluster.
     wait_until_online(cluster, lost.name)
     assert qemu_pids_on(left)["one-node-1"] == before and not qemu_pids_on(lost)

@@ -87,7 +87,7 @@ def test_what_has_left_comes_back_when_it_is_asked_to(running):
     with VmWatcher() as watch:
         output = rebalance("--yes")
         assert watch.duplicates == []
-    assert "to node1" in output and "the site is balanced" in output
+    assert "to node1" in output and "the cluster is balanced" in output
     assert {row["host"] for row in instances(running, "idle").values()} == \
         {"node1", "node2", "node3"}
     before = qemu_pids()

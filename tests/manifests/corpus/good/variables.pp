@@ -4,7 +4,7 @@ $base  = '/srv/images'
 $_on   = true
 $nothing = undef
 $role  = { 'ip' => '10.0.0.1', image => "${base}/a.img" }
-web { "site-${n}":
+web { "shop-${n}":
   ensure   => running,
   pool     => $hosts,
   balancer => ['10.0.0.2', "$base/lb.img"],

@@ -1,4 +1,4 @@
-// Whole simulated sites: a leader that is hit in the middle of something, and a large site on a bad
+// Whole simulated clusters: a leader that is hit in the middle of something, and a large cluster on a bad
 // day.
 #include <gtest/gtest.h>
 
@@ -14,7 +14,7 @@ namespace {
 
 using namespace std::chrono_literals;
 
-class Sites : public testing::Test {
+class Clusters : public testing::Test {
  protected:
   static void SetUpTestSuite() { log::start(log::Level::error); }
 
@@ -25,7 +25,7 @@ class Sites : public testing::Test {
   }
 };
 
-TEST_F(Sites, a_leader_hit_in_the_middle_of_something_costs_nothing_but_time) {
+TEST_F(Clusters, a_leader_hit_in_the_middle_of_something_costs_nothing_but_time) {
   for (std::uint64_t seed = 1; seed <= 50; ++seed) {
     const Story story = story_of(seed);
     EXPECT_EQ(joined(run(story).failures), "")
@@ -34,20 +34,20 @@ TEST_F(Sites, a_leader_hit_in_the_middle_of_something_costs_nothing_but_time) {
 }
 
 // The judge of S3 can fail: it is told of writes that no agent has seen.
-TEST_F(Sites, an_acknowledged_change_that_is_lost_is_noticed) {
+TEST_F(Clusters, an_acknowledged_change_that_is_lost_is_noticed) {
   const Declared shop{1, 4};
   const auto judged = [&](const Promises::Write& lost, bool answered) {
-    Simulator site({});
-    EXPECT_TRUE(site.run_until([&] { return site.leader().has_value(); }, 20s));
+    Simulator cluster({});
+    EXPECT_TRUE(cluster.run_until([&] { return cluster.leader().has_value(); }, 20s));
     const Promises::Write first{{"r1"}, Ensure::stopped, shop.instances};
-    site.promises().asked(first);
-    const auto reply = site.apply(site.leader().value(), manifest(shop, false));
-    EXPECT_TRUE(site.run_until([&] { return reply->has_value(); }, 5s));
-    site.promises().answered(first, true);
-    site.promises().asked(lost);
-    if (answered) site.promises().answered(lost, true);
-    site.run_for(1s);
-    return joined(site.checker().failures());
+    cluster.promises().asked(first);
+    const auto reply = cluster.apply(cluster.leader().value(), manifest(shop, false));
+    EXPECT_TRUE(cluster.run_until([&] { return reply->has_value(); }, 5s));
+    cluster.promises().answered(first, true);
+    cluster.promises().asked(lost);
+    if (answered) cluster.promises().answered(lost, true);
+    cluster.run_for(1s);
+    return joined(cluster.checker().failures());
   };
   for (const Promises::Write& lost :
        {Promises::Write{{"r1"}, Ensure::running, {}}, Promises::Write{{"r1"}, Ensure::absent, {}},
@@ -59,10 +59,10 @@ TEST_F(Sites, an_acknowledged_change_that_is_lost_is_noticed) {
 
 // A switch reboots: nobody hears anybody for longer than a permit is long. Every guard pauses what
 // its host runs, nobody replaces anything, and when the switch is back everything is resumed.
-TEST_F(Sites, a_false_alarm_costs_a_pause_and_not_a_vm) {
-  Simulator site({});
-  ASSERT_TRUE(site.run_until([&] { return site.leader().has_value(); }, 20s));
-  const auto reply = site.apply(*site.leader(), R"(
+TEST_F(Clusters, a_false_alarm_costs_a_pause_and_not_a_vm) {
+  Simulator cluster({});
+  ASSERT_TRUE(cluster.run_until([&] { return cluster.leader().has_value(); }, 20s));
+  const auto reply = cluster.apply(*cluster.leader(), R"(
 web:
   shop:
     ensure: running
@@ -72,12 +72,12 @@ web:
 )");
   const std::set<InstanceName> all{
       {"shop-balancer-1"}, {"shop-server-1"}, {"shop-server-2"}, {"shop-database-1"}};
-  const auto runs = [&] { return site.difference(all, {}).empty() && site.open_plan().empty(); };
-  ASSERT_TRUE(site.run_until(runs, 60s)) << site.difference(all, {});
+  const auto runs = [&] { return cluster.difference(all, {}).empty() && cluster.open_plan().empty(); };
+  ASSERT_TRUE(cluster.run_until(runs, 60s)) << cluster.difference(all, {});
   const auto count = [&](const std::string& call) {
     std::size_t number = 0;
-    for (std::uint32_t host = 1; host <= site.hosts(); ++host) {
-      for (const std::string& line : site.hypervisor(HostId{host}).calls()) {
+    for (std::uint32_t host = 1; host <= cluster.hosts(); ++host) {
+      for (const std::string& line : cluster.hypervisor(HostId{host}).calls()) {
         number += line.starts_with(call) ? 1U : 0U;
       }
     }
@@ -85,47 +85,47 @@ web:
   };
   const std::size_t running_copies = all.size(), created = count("create");
 
-  for (std::uint32_t host = 1; host <= site.hosts(); ++host) {
-    site.befall(fault::Isolate{HostId{host}});
+  for (std::uint32_t host = 1; host <= cluster.hosts(); ++host) {
+    cluster.befall(fault::Isolate{HostId{host}});
   }
-  site.run_for(10s);
-  for (std::uint32_t host = 1; host <= site.hosts(); ++host) {
-    for (const auto& [name, copy] : site.hypervisor(HostId{host}).vms()) {
+  cluster.run_for(10s);
+  for (std::uint32_t host = 1; host <= cluster.hosts(); ++host) {
+    for (const auto& [name, copy] : cluster.hypervisor(HostId{host}).vms()) {
       EXPECT_FALSE(copy.runs) << name.value << " runs without a permit";
     }
   }
-  site.befall(fault::Heal{});
-  EXPECT_TRUE(site.run_until(runs, 30s)) << site.difference(all, {}) << site.open_plan();
+  cluster.befall(fault::Heal{});
+  EXPECT_TRUE(cluster.run_until(runs, 30s)) << cluster.difference(all, {}) << cluster.open_plan();
   EXPECT_EQ(count("create"), created);
   EXPECT_EQ(count("renew"), running_copies) << "each is resumed once, under a new incarnation";
   EXPECT_GE(count("set_clock"), running_copies);
-  EXPECT_EQ(joined(site.checker().failures()), "");
+  EXPECT_EQ(joined(cluster.checker().failures()), "");
 }
 
 // A host without a live guard sends no stamps: its permit ends, and nothing more is started there.
-TEST_F(Sites, a_host_without_a_guard_runs_nothing) {
-  Simulator site({});
-  site.run_for(1s);
-  for (std::uint32_t host = 1; host <= site.hosts(); ++host) {
-    site.befall(fault::KillGuard{HostId{host}});
+TEST_F(Clusters, a_host_without_a_guard_runs_nothing) {
+  Simulator cluster({});
+  cluster.run_for(1s);
+  for (std::uint32_t host = 1; host <= cluster.hosts(); ++host) {
+    cluster.befall(fault::KillGuard{HostId{host}});
   }
-  ASSERT_TRUE(site.run_until([&] { return site.leader().has_value(); }, 20s))
+  ASSERT_TRUE(cluster.run_until([&] { return cluster.leader().has_value(); }, 20s))
       << "an election needs no guard";
-  const auto reply = site.apply(*site.leader(),
+  const auto reply = cluster.apply(*cluster.leader(),
                                 "web: {shop: {ensure: running, balancer: {ip: 10.1.0.10, image: "
                                 "mini.qcow2}, server: {ip: 10.1.0.11, image: mini.qcow2}, "
                                 "database: {ip: 10.1.0.20, image: mini.qcow2}}}");
-  site.run_for(20s);
-  for (std::uint32_t host = 1; host <= site.hosts(); ++host) {
-    EXPECT_TRUE(site.hypervisor(HostId{host}).vms().empty());
+  cluster.run_for(20s);
+  for (std::uint32_t host = 1; host <= cluster.hosts(); ++host) {
+    EXPECT_TRUE(cluster.hypervisor(HostId{host}).vms().empty());
   }
-  EXPECT_NE(site.open_plan().find("is not guarded"), std::string::npos) << site.open_plan();
-  for (std::uint32_t host = 1; host <= site.hosts(); ++host) {
-    site.befall(fault::StartGuard{HostId{host}});
+  EXPECT_NE(cluster.open_plan().find("is not guarded"), std::string::npos) << cluster.open_plan();
+  for (std::uint32_t host = 1; host <= cluster.hosts(); ++host) {
+    cluster.befall(fault::StartGuard{HostId{host}});
   }
-  EXPECT_TRUE(site.run_until(
+  EXPECT_TRUE(cluster.run_until(
       [&] {
-        return site.difference({{"shop-balancer-1"}, {"shop-server-1"}, {"shop-database-1"}}, {})
+        return cluster.difference({{"shop-balancer-1"}, {"shop-server-1"}, {"shop-database-1"}}, {})
             .empty();
       },
       60s));
@@ -133,54 +133,54 @@ TEST_F(Sites, a_host_without_a_guard_runs_nothing) {
 
 // The guard of a host dies at the very moment at which the host is cut off: the leader cannot know,
 // and replaces what ran there. The agent pauses it in the guard's place.
-TEST_F(Sites, an_agent_pauses_where_its_guard_died_unnoticed) {
-  Simulator site({});
+TEST_F(Clusters, an_agent_pauses_where_its_guard_died_unnoticed) {
+  Simulator cluster({});
   const Declared shop{1, 6};
-  ASSERT_TRUE(site.run_until([&] { return site.leader().has_value(); }, 20s));
-  const auto reply = site.apply(*site.leader(), manifest(shop));
+  ASSERT_TRUE(cluster.run_until([&] { return cluster.leader().has_value(); }, 20s));
+  const auto reply = cluster.apply(*cluster.leader(), manifest(shop));
   const auto runs = [&] {
-    return site.difference(instances_of(shop), {}).empty() && site.open_plan().empty();
+    return cluster.difference(instances_of(shop), {}).empty() && cluster.open_plan().empty();
   };
-  ASSERT_TRUE(site.run_until(runs, 60s)) << site.difference(instances_of(shop), {});
-  const HostId away{site.leader() == HostId{3} ? 2U : 3U};
-  site.befall(fault::Isolate{away});
-  site.befall(fault::KillGuard{away});
-  site.run_for(15s);
+  ASSERT_TRUE(cluster.run_until(runs, 60s)) << cluster.difference(instances_of(shop), {});
+  const HostId away{cluster.leader() == HostId{3} ? 2U : 3U};
+  cluster.befall(fault::Isolate{away});
+  cluster.befall(fault::KillGuard{away});
+  cluster.run_for(15s);
   std::size_t elsewhere = 0;
-  for (std::uint32_t id = 1; id <= site.hosts(); ++id) {
-    for (const auto& [name, copy] : site.hypervisor(HostId{id}).vms()) {
+  for (std::uint32_t id = 1; id <= cluster.hosts(); ++id) {
+    for (const auto& [name, copy] : cluster.hypervisor(HostId{id}).vms()) {
       EXPECT_TRUE(HostId{id} != away || !copy.runs) << name.value << " runs without a permit";
       elsewhere += HostId{id} != away ? 1U : 0U;
     }
   }
   EXPECT_EQ(elsewhere, instances_of(shop).size()) << "it was not replaced";
-  EXPECT_EQ(joined(site.checker().failures()), "");
+  EXPECT_EQ(joined(cluster.checker().failures()), "");
 }
 
-// Without its pauses the guard's site breaks what the checkers look at.
-TEST_F(Sites, a_guard_that_does_not_pause_is_noticed) {
+// Without its pauses the guard's cluster breaks what the checkers look at.
+TEST_F(Clusters, a_guard_that_does_not_pause_is_noticed) {
   std::string failures;
   for (std::uint64_t seed = 1; seed <= 60 && failures.empty(); ++seed) {
     Story story = story_of(seed);
-    story.site.guard_mutations.set(static_cast<std::size_t>(guard::Mutation::pause));
+    story.cluster.guard_mutations.set(static_cast<std::size_t>(guard::Mutation::pause));
     failures = joined(run(story).failures);
   }
   EXPECT_NE(failures.find("S2"), std::string::npos) << failures;
 }
 
-TEST_F(Sites, every_rule_of_a_recovery_has_a_schedule) {
+TEST_F(Clusters, every_rule_of_a_recovery_has_a_schedule) {
   for (const election::Mutation mutation : election::all_mutations()) {
     const std::string rule = election::to_string(mutation);
     if (!rule.starts_with("22-")) continue;
-    const auto& all = directed_sites();
+    const auto& all = directed_clusters();
     EXPECT_TRUE(std::any_of(all.begin(), all.end(), [&](const auto& one) {
       return one.rule == rule;
     })) << rule;
   }
 }
 
-TEST_F(Sites, every_rule_with_a_schedule_is_missed_by_it) {
-  for (const DirectedSite& directed : directed_sites()) {
+TEST_F(Clusters, every_rule_with_a_schedule_is_missed_by_it) {
+  for (const DirectedCluster& directed : directed_clusters()) {
     EXPECT_EQ(joined(directed.run({})), "") << directed.story;
     const std::string failures = joined(directed.run(without_rule(directed.rule)));
     EXPECT_NE(failures.find(directed.breaks), std::string::npos)
@@ -188,15 +188,15 @@ TEST_F(Sites, every_rule_with_a_schedule_is_missed_by_it) {
   }
 }
 
-TEST_F(Sites, a_bad_day_of_a_whole_cluster_ends_well) {
+TEST_F(Clusters, a_bad_day_of_a_whole_cluster_ends_well) {
   for (std::uint64_t seed = 1; seed <= 25; ++seed) {
-    const RandomRun cluster = cluster_of(seed);
-    EXPECT_EQ(joined(run(cluster).failures), "")
-        << to_string(cluster) << "\nreplay: bin/cluster_simulation --seed " << seed;
+    const RandomRun random_run = cluster_of(seed);
+    EXPECT_EQ(joined(run(random_run).failures), "")
+        << to_string(random_run) << "\nreplay: bin/cluster_simulation --seed " << seed;
   }
 }
 
-TEST_F(Sites, a_site_that_has_lost_most_voters_is_recovered_and_whole_again) {
+TEST_F(Clusters, a_cluster_that_has_lost_most_voters_is_recovered_and_whole_again) {
   for (std::uint64_t seed = 1; seed <= 25; ++seed) {
     const Recovery recovery = recovery_of(seed);
     EXPECT_EQ(joined(run(recovery).failures), "")
@@ -204,12 +204,12 @@ TEST_F(Sites, a_site_that_has_lost_most_voters_is_recovered_and_whole_again) {
   }
 }
 
-TEST_F(Sites, a_seed_replays_exactly) {
+TEST_F(Clusters, a_seed_replays_exactly) {
   EXPECT_EQ(run(story_of(7)).events, run(story_of(7)).events);
   EXPECT_EQ(run(cluster_of(7)).events, run(cluster_of(7)).events);
 }
 
-TEST_F(Sites, a_thousand_instances_on_a_hundred_hosts_converge_and_heal) {
+TEST_F(Clusters, a_thousand_instances_on_a_hundred_hosts_converge_and_heal) {
   const CrowdEnd end = run(Crowd{});
   EXPECT_EQ(joined(end.failures), "") << to_string(end);
 }

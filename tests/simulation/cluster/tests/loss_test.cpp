@@ -1,4 +1,4 @@
-// Lost hosts on whole simulated sites: the brake, an administrator's word, and what becomes of both
+// Lost hosts on whole simulated clusters: the brake, an administrator's word, and what becomes of both
 // when leaders change and hosts return. (rules 14, 15, 19)
 #include <gtest/gtest.h>
 
@@ -62,23 +62,23 @@ class Loss : public testing::Test {
   }
 
   void begin(const char* manifest) {
-    ASSERT_TRUE(site.run_until([this] { return site.leader().has_value(); }, 20s));
-    const auto reply = site.apply(*site.leader(), manifest);
-    ASSERT_TRUE(site.run_until([&] { return reply->has_value(); }, 5s));
+    ASSERT_TRUE(cluster.run_until([this] { return cluster.leader().has_value(); }, 20s));
+    const auto reply = cluster.apply(*cluster.leader(), manifest);
+    ASSERT_TRUE(cluster.run_until([&] { return reply->has_value(); }, 5s));
     ASSERT_EQ((*reply)->status, 200) << (*reply)->body;
-    ASSERT_TRUE(settles()) << site.difference(names(), {}) << site.open_plan();
+    ASSERT_TRUE(settles()) << cluster.difference(names(), {}) << cluster.open_plan();
   }
   bool settles() {
-    return site.run_until(
+    return cluster.run_until(
         [this] {
-          return site.leader() && site.difference(names(), {}).empty() && site.open_plan().empty();
+          return cluster.leader() && cluster.difference(names(), {}).empty() && cluster.open_plan().empty();
         },
         120s);
   }
   api::ApiResponse ask(const std::string& method, const std::string& target,
                        const std::string& body = {}) {
-    const auto reply = site.request(site.leader().value_or(n1), method, target, body);
-    if (!site.run_until([&] { return reply->has_value(); }, 15s)) return {0, "no answer"};
+    const auto reply = cluster.request(cluster.leader().value_or(n1), method, target, body);
+    if (!cluster.run_until([&] { return reply->has_value(); }, 15s)) return {0, "no answer"};
     return **reply;
   }
   api::ApiResponse confirm(const std::vector<std::string>& hosts) {
@@ -95,19 +95,19 @@ class Loss : public testing::Test {
     return status != nullptr ? status->hosts(static_cast<int>(host.value) - 1) : api::HostRow{};
   }
   bool marked(HostId host) {
-    const auto leader = site.leader();
+    const auto leader = cluster.leader();
     return leader &&
-           site.agent(*leader)->node().committed().entries.contains(election::lost_key(host));
+           cluster.agent(*leader)->node().committed().entries.contains(election::lost_key(host));
   }
   bool held(HostId host) {
-    const auto leader = site.leader();
+    const auto leader = cluster.leader();
     return leader &&
-           site.agent(*leader)->node().committed().entries.contains(election::stopped_key(host));
+           cluster.agent(*leader)->node().committed().entries.contains(election::stopped_key(host));
   }
   void hand_over(HostId to) {
     const auto request = test::make<api::HandOverRequest>("node" + std::to_string(to.value));
     const api::ApiResponse answer = ask("POST", "/v1/leader/handover", api::to_json(request));
-    ASSERT_TRUE(site.run_until([&] { return site.leader() == to; }, 10s)) << answer.body;
+    ASSERT_TRUE(cluster.run_until([&] { return cluster.leader() == to; }, 10s)) << answer.body;
   }
   api::ApiResponse remove(const std::string& host, bool force) {
     api::HostChange change;
@@ -121,18 +121,18 @@ class Loss : public testing::Test {
   }
   // How many machines run there.
   std::size_t domains(HostId host) {
-    return site.is_up(host) ? site.hypervisor(host).vms().size() : 0;
+    return cluster.is_up(host) ? cluster.hypervisor(host).vms().size() : 0;
   }
   void lose(std::initializer_list<HostId> hosts) {
-    for (const HostId host : hosts) site.befall(fault::PowerCut{host});
+    for (const HostId host : hosts) cluster.befall(fault::PowerCut{host});
   }
   void TearDown() override {
     std::string text;
-    for (const std::string& line : site.checker().failures()) text += line + "\n";
+    for (const std::string& line : cluster.checker().failures()) text += line + "\n";
     EXPECT_EQ(text, "");
   }
 
-  Simulator site{options()};
+  Simulator cluster{options()};
 };
 
 TEST_F(Loss, more_than_half_are_replaced_only_when_confirmed) {
@@ -140,20 +140,20 @@ TEST_F(Loss, more_than_half_are_replaced_only_when_confirmed) {
   const std::size_t before = domains(n1) + domains(n2);
   ASSERT_LT(before, names().size()) << "the three run most of it";
   lose({n3, n4, n5});
-  site.run_for(60s);
+  cluster.run_for(60s);
   EXPECT_EQ(domains(n1) + domains(n2), before);
   EXPECT_NE(brake().find("3 of 5 hosts lost or suspect"), std::string::npos) << brake();
   // The next leader comes to the same answer.
-  const HostId first = site.leader().value_or(n1);
-  site.befall(fault::KillAgent{first});
-  site.befall(fault::StartAgent{first});
-  site.run_for(60s);
+  const HostId first = cluster.leader().value_or(n1);
+  cluster.befall(fault::KillAgent{first});
+  cluster.befall(fault::StartAgent{first});
+  cluster.run_for(60s);
   EXPECT_EQ(domains(n1) + domains(n2), before);
   EXPECT_NE(brake().find("3 of 5 hosts lost or suspect"), std::string::npos) << brake();
   EXPECT_EQ(confirm({"node3", "node1"}).status, 409) << "node1 is alive";
   const auto done = confirm({"node3", "node4", "node5"});
   EXPECT_EQ(done.status, 200) << done.body;
-  EXPECT_TRUE(settles()) << site.difference(names(), {}) << site.open_plan();
+  EXPECT_TRUE(settles()) << cluster.difference(names(), {}) << cluster.open_plan();
   EXPECT_EQ(brake(), "");
 }
 
@@ -161,21 +161,21 @@ TEST_F(Loss, more_than_half_are_replaced_only_when_confirmed) {
 TEST_F(Loss, a_word_about_one_host_does_not_release_the_others) {
   begin(shop);
   lose({n3, n4, n5});
-  site.run_for(20s);
+  cluster.run_for(20s);
   const std::size_t before = domains(n1) + domains(n2);
   ASSERT_EQ(confirm({"node3"}).status, 200);
-  site.run_for(60s);
+  cluster.run_for(60s);
   EXPECT_NE(brake().find("3 of 5 hosts lost or suspect; agentctl confirm-lost node4 node5"),
             std::string::npos)
       << brake();
   // Only what ran on node3 has moved.
   EXPECT_LT(domains(n1) + domains(n2), names().size());
   EXPECT_GE(domains(n1) + domains(n2), before);
-  for (const HostId host : {n4, n5}) site.befall(fault::Boot{host});
-  EXPECT_TRUE(settles()) << site.difference(names(), {}) << site.open_plan();
+  for (const HostId host : {n4, n5}) cluster.befall(fault::Boot{host});
+  EXPECT_TRUE(settles()) << cluster.difference(names(), {}) << cluster.open_plan();
   // Now it is one that has been dead for long, and counts no more: of the others one may be lost.
   lose({n5});
-  EXPECT_TRUE(settles()) << site.difference(names(), {}) << site.open_plan();
+  EXPECT_TRUE(settles()) << cluster.difference(names(), {}) << cluster.open_plan();
   EXPECT_EQ(brake(), "");
 }
 
@@ -197,35 +197,35 @@ TEST_F(NewHost, gets_no_command_before_it_is_stored_that_nothing_is_there) {
     ++sent;
     if (!stored) ++early;
   };
-  Simulator site(options);
-  ASSERT_TRUE(site.run_until([&] { return site.leader().has_value(); }, 20s));
-  (void)site.apply(*site.leader(), shop);
-  site.befall(fault::Boot{n4});
-  site.run_for(20s);
-  ASSERT_NE(site.open_plan(), "") << "the shop has room without it";
-  for (const HostId host : {n2, n3}) site.befall(fault::SlowDisk{host, 200ms});
+  Simulator cluster(options);
+  ASSERT_TRUE(cluster.run_until([&] { return cluster.leader().has_value(); }, 20s));
+  (void)cluster.apply(*cluster.leader(), shop);
+  cluster.befall(fault::Boot{n4});
+  cluster.run_for(20s);
+  ASSERT_NE(cluster.open_plan(), "") << "the shop has room without it";
+  for (const HostId host : {n2, n3}) cluster.befall(fault::SlowDisk{host, 200ms});
   api::HostChange add;
   add.set_action("add");
   add.set_name("node4");
   add.set_address("node4");
   add.set_id(4);
-  add.set_key(site.key(n4));
-  const auto reply = site.request(*site.leader(), "POST", "/v1/hosts/change", api::to_json(add));
-  for (int ms = 0; ms < 10'000 && !reply->has_value(); ++ms) site.run_for(1ms);
+  add.set_key(cluster.key(n4));
+  const auto reply = cluster.request(*cluster.leader(), "POST", "/v1/hosts/change", api::to_json(add));
+  for (int ms = 0; ms < 10'000 && !reply->has_value(); ++ms) cluster.run_for(1ms);
   ASSERT_TRUE(reply->has_value());
   ASSERT_EQ((*reply)->status, 200) << (*reply)->body;
   stored = true;
-  EXPECT_TRUE(site.run_until([&] { return sent > 0; }, 30s)) << "it is not used at all";
+  EXPECT_TRUE(cluster.run_until([&] { return sent > 0; }, 30s)) << "it is not used at all";
   EXPECT_EQ(early, 0U);
 }
 
 TEST_F(Loss, hosts_that_come_back_release_the_brake) {
   begin(shop);
   lose({n3, n4, n5});
-  site.run_for(20s);
+  cluster.run_for(20s);
   EXPECT_NE(brake(), "");
-  for (const HostId host : {n3, n4, n5}) site.befall(fault::Boot{host});
-  EXPECT_TRUE(settles()) << site.difference(names(), {}) << site.open_plan();
+  for (const HostId host : {n3, n4, n5}) cluster.befall(fault::Boot{host});
+  EXPECT_TRUE(settles()) << cluster.difference(names(), {}) << cluster.open_plan();
   EXPECT_EQ(brake(), "");
 }
 
@@ -234,23 +234,23 @@ TEST_F(Loss, what_runs_on_when_isolated_waits_for_a_word_that_the_next_leader_kn
   const std::size_t before = domains(n1);
   ASSERT_GT(domains(n5), 0U);
   lose({n5});
-  site.run_for(60s);
+  cluster.run_for(60s);
   EXPECT_EQ(domains(n1), before);
   EXPECT_EQ(row(n5).fencing_status(), api::Fencing::disks_released);
   EXPECT_EQ(confirm({"node5"}).status, 200);
-  EXPECT_TRUE(settles()) << site.difference(names(), {}) << site.open_plan();
+  EXPECT_TRUE(settles()) << cluster.difference(names(), {}) << cluster.open_plan();
   EXPECT_GT(domains(n1), before);
-  const HostId first = site.leader().value_or(n1);
-  site.befall(fault::KillAgent{first});
-  site.run_for(10s);
+  const HostId first = cluster.leader().value_or(n1);
+  cluster.befall(fault::KillAgent{first});
+  cluster.run_for(10s);
   EXPECT_EQ(row(n5).fencing_status(), api::Fencing::confirmed);
-  site.befall(fault::StartAgent{first});
+  cluster.befall(fault::StartAgent{first});
   // Back, it is taken back; and lost again it is as unproved as any other.
-  site.befall(fault::Boot{n5});
-  EXPECT_TRUE(site.run_until([this] { return site.leader() && !marked(n5); }, 20s));
-  EXPECT_TRUE(settles()) << site.difference(names(), {}) << site.open_plan();
+  cluster.befall(fault::Boot{n5});
+  EXPECT_TRUE(cluster.run_until([this] { return cluster.leader() && !marked(n5); }, 20s));
+  EXPECT_TRUE(settles()) << cluster.difference(names(), {}) << cluster.open_plan();
   lose({n5});
-  site.run_for(20s);
+  cluster.run_for(20s);
   EXPECT_EQ(row(n5).fencing_status(), api::Fencing::disks_released);
 }
 
@@ -259,18 +259,18 @@ TEST_F(Loss, what_runs_on_when_isolated_waits_for_a_word_that_the_next_leader_kn
 TEST_F(Loss, a_confirmed_host_gets_no_command_before_its_mark_is_gone) {
   begin(stubborn);
   lose({n5});
-  site.run_for(10s);
+  cluster.run_for(10s);
   ASSERT_EQ(confirm({"node5"}).status, 200);
-  ASSERT_TRUE(settles()) << site.difference(names(), {}) << site.open_plan();
+  ASSERT_TRUE(settles()) << cluster.difference(names(), {}) << cluster.open_plan();
   ASSERT_TRUE(marked(n5));
   // Its first report comes long before a majority has stored that the mark is gone.
-  for (const HostId voter : {n2, n3}) site.befall(fault::SlowDisk{voter, 300ms});
-  site.befall(fault::Boot{n5});
+  for (const HostId voter : {n2, n3}) cluster.befall(fault::SlowDisk{voter, 300ms});
+  cluster.befall(fault::Boot{n5});
   bool commanded = false;
   for (int ms = 0; ms < 20'000 && !commanded; ++ms) {
-    site.run_for(1ms);
-    const auto leader = site.leader();
-    const Leader* duties = leader ? site.agent(*leader)->leader() : nullptr;
+    cluster.run_for(1ms);
+    const auto leader = cluster.leader();
+    const Leader* duties = leader ? cluster.agent(*leader)->leader() : nullptr;
     if (duties == nullptr) continue;
     for (const InFlight& command : duties->cluster().in_flight) {
       if (command.action.on != n5) continue;
@@ -286,115 +286,115 @@ TEST_F(Loss, a_host_that_is_refused_for_its_version_is_lost_and_the_reason_is_sh
   begin(shop);
   ASSERT_GT(domains(n4), 0U);
   const std::string reason = "the agent on node4 is refused";
-  site.befall(fault::Isolate{n4});
-  site.agent(*site.leader())->peer_refused(n4, reason);
-  site.run_for(60s);
+  cluster.befall(fault::Isolate{n4});
+  cluster.agent(*cluster.leader())->peer_refused(n4, reason);
+  cluster.run_for(60s);
   EXPECT_EQ(row(n4).state(), api::HostState::lost);
   EXPECT_NE(row(n4).reason().find(reason), std::string::npos) << row(n4).reason();
   EXPECT_NE(ask("GET", "/v1/events").body.find(reason), std::string::npos);
-  site.agent(*site.leader())->peer_refused(n4, "");
+  cluster.agent(*cluster.leader())->peer_refused(n4, "");
   EXPECT_EQ(row(n4).reason().find(reason), std::string::npos);
-  site.heal();
-  EXPECT_TRUE(settles()) << site.difference(names(), {}) << site.open_plan();
+  cluster.heal();
+  EXPECT_TRUE(settles()) << cluster.difference(names(), {}) << cluster.open_plan();
 }
 
 // An upgrade after which its guard does not start: nothing would pause its VMs.
 TEST_F(Loss, a_held_host_without_a_guard_stays_held_when_it_leads) {
   begin(shop);
   ASSERT_GT(domains(n3), 0U);
-  site.befall(fault::StopAgent{n3});
-  site.run_for(5s);
-  site.befall(fault::KillGuard{n3});
-  site.befall(fault::StartAgent{n3});
-  site.run_for(5s);
+  cluster.befall(fault::StopAgent{n3});
+  cluster.run_for(5s);
+  cluster.befall(fault::KillGuard{n3});
+  cluster.befall(fault::StartAgent{n3});
+  cluster.run_for(5s);
   hand_over(n3);
-  site.run_for(5s);
+  cluster.run_for(5s);
   EXPECT_TRUE(held(n3));
-  site.befall(fault::Isolate{n3});
-  site.run_for(20s);
-  site.heal();
-  EXPECT_TRUE(site.run_until([this] { return site.leader() && !held(n3); }, 20s));
+  cluster.befall(fault::Isolate{n3});
+  cluster.run_for(20s);
+  cluster.heal();
+  EXPECT_TRUE(cluster.run_until([this] { return cluster.leader() && !held(n3); }, 20s));
 }
 
 // The next leader takes the list that came with the mark for all that runs there.
 TEST_F(Loss, nothing_is_started_on_a_host_that_is_back_before_it_is_held_no_more) {
   begin(shop);
-  site.befall(fault::StopAgent{n5});
-  site.run_for(5s);
+  cluster.befall(fault::StopAgent{n5});
+  cluster.run_for(5s);
   lose({n5});
   ASSERT_TRUE(held(n5));
-  for (const HostId voter : {n2, n3}) site.befall(fault::SlowDisk{voter, 300ms});
-  site.befall(fault::Boot{n5});
-  for (int ms = 0; ms < 20'000 && domains(n5) == 0; ++ms) site.run_for(1ms);
+  for (const HostId voter : {n2, n3}) cluster.befall(fault::SlowDisk{voter, 300ms});
+  cluster.befall(fault::Boot{n5});
+  for (int ms = 0; ms < 20'000 && domains(n5) == 0; ++ms) cluster.run_for(1ms);
   EXPECT_GT(domains(n5), 0U);
   EXPECT_FALSE(held(n5));
 }
 
 TEST_F(Loss, removing_a_host_does_not_give_up_the_disk_that_a_vm_waits_for) {
-  ASSERT_TRUE(site.run_until([this] { return site.leader().has_value(); }, 20s));
-  site.run_for(2s);
-  site.apply(n1, archive);
-  site.run_for(10s);
+  ASSERT_TRUE(cluster.run_until([this] { return cluster.leader().has_value(); }, 20s));
+  cluster.run_for(2s);
+  cluster.apply(n1, archive);
+  cluster.run_for(10s);
   ASSERT_EQ(domains(n5), 1U);
   lose({n5});
-  site.run_for(10s);
+  cluster.run_for(10s);
   const std::string refusal = " may have the only disks of stateful VMs: archive-store-1";
   EXPECT_NE(remove("node5", false).body.find(refusal), std::string::npos);
   hand_over(n2);
-  site.run_for(10s);
+  cluster.run_for(10s);
   EXPECT_NE(remove("node5", false).body.find(refusal), std::string::npos) << "it never heard it";
   EXPECT_EQ(domains(n4), 0U);
   const std::string command = "agentctl disk abandon archive-store-1";
   EXPECT_NE(remove("node5", true).body.find(command), std::string::npos);
-  site.run_for(20s);
+  cluster.run_for(20s);
   EXPECT_EQ(domains(n4), 0U);
-  EXPECT_NE(site.open_plan().find(command), std::string::npos) << site.open_plan();
+  EXPECT_NE(cluster.open_plan().find(command), std::string::npos) << cluster.open_plan();
   const auto abandon = test::make<api::DiskRequest>("archive-store-1");
   EXPECT_EQ(ask("POST", "/v1/disks/abandon", api::to_json(abandon)).status, 200);
-  EXPECT_TRUE(site.run_until([this] { return domains(n4) == 1; }, 20s));
+  EXPECT_TRUE(cluster.run_until([this] { return domains(n4) == 1; }, 20s));
 }
 
 // The start arrives, and the report of it never does.
 TEST_F(Loss, a_host_is_not_removed_while_a_start_that_it_was_sent_may_run_on) {
-  ASSERT_TRUE(site.run_until([this] { return site.leader() == n1; }, 20s));
-  site.run_for(2s);
-  site.befall(fault::Cut{n5, n1});
-  site.apply(n1, stubborn);
-  site.run_for(10s);
+  ASSERT_TRUE(cluster.run_until([this] { return cluster.leader() == n1; }, 20s));
+  cluster.run_for(2s);
+  cluster.befall(fault::Cut{n5, n1});
+  cluster.apply(n1, stubborn);
+  cluster.run_for(10s);
   ASSERT_GT(domains(n5), 0U);
   const api::ApiResponse answer = remove("node5", false);
   EXPECT_NE(answer.status, 200);
-  EXPECT_NE(answer.body.find(site.hypervisor(n5).vms().begin()->first.value), std::string::npos)
+  EXPECT_NE(answer.body.find(cluster.hypervisor(n5).vms().begin()->first.value), std::string::npos)
       << answer.body;
-  site.run_for(10s);
+  cluster.run_for(10s);
 }
 
 TEST_F(Loss, a_deletion_waits_for_no_command_to_a_host_that_was_removed) {
-  ASSERT_TRUE(site.run_until([this] { return site.leader() == n1; }, 20s));
-  site.run_for(2s);
+  ASSERT_TRUE(cluster.run_until([this] { return cluster.leader() == n1; }, 20s));
+  cluster.run_for(2s);
   lose({n5});
-  site.apply(n1, archive);
-  site.run_for(10s);
-  ASSERT_EQ(site.agent(n1)->leader()->possible_instances(n5).size(), 1U) << "its start was sent there";
+  cluster.apply(n1, archive);
+  cluster.run_for(10s);
+  ASSERT_EQ(cluster.agent(n1)->leader()->possible_instances(n5).size(), 1U) << "its start was sent there";
   ASSERT_EQ(remove("node5", true).status, 200);
   ASSERT_EQ(ask("DELETE", "/v1/resources/archive").status, 200);
   const auto forgotten = [this] {
-    return !site.agent(n1)->node().committed().entries.contains(resource_key({"archive"}));
+    return !cluster.agent(n1)->node().committed().entries.contains(resource_key({"archive"}));
   };
-  EXPECT_TRUE(site.run_until(forgotten, 60s));
+  EXPECT_TRUE(cluster.run_until(forgotten, 60s));
 }
 
 // By it a guard measures how long its agent may hang: by the longer one its host would be lost.
 TEST_F(Loss, guards_go_by_a_shorter_permit_once_the_longer_ones_have_ended) {
   begin(shop);
   ASSERT_EQ(set_timing("host_lease", "10s"), 200);
-  site.run_for(2s);
-  EXPECT_EQ(site.guard(n5).lease_state().host_lease, 10s);
+  cluster.run_for(2s);
+  EXPECT_EQ(cluster.guard(n5).lease_state().host_lease, 10s);
   ASSERT_EQ(set_timing("host_lease", "2s"), 200);
-  site.run_for(12s);
+  cluster.run_for(12s);
   for (const HostId host : {n1, n5}) {
-    EXPECT_EQ(site.guard(host).lease_state().host_lease, 2s);
-    EXPECT_EQ(site.guard(host).changes(), 0U) << "nothing was paused";
+    EXPECT_EQ(cluster.guard(host).lease_state().host_lease, 2s);
+    EXPECT_EQ(cluster.guard(host).changes(), 0U) << "nothing was paused";
   }
 }
 

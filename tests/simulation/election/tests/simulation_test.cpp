@@ -41,14 +41,14 @@ TEST_P(DirectedSchedule, BreaksWithoutTheRule) {
 INSTANTIATE_TEST_SUITE_P(Every, DirectedSchedule, testing::ValuesIn(directed_schedules()),
                          test_name);
 
-// Those of the site's recovery have theirs on whole sites. (cluster/directed.hpp)
+// Those of the cluster's recovery have theirs on whole clusters. (cluster/directed.hpp)
 TEST(DirectedSchedules, CoverEveryMutation) {
   const auto all = election::all_mutations();
-  const auto on_sites = std::count_if(all.begin(), all.end(), [](election::Mutation mutation) {
+  const auto on_clusters = std::count_if(all.begin(), all.end(), [](election::Mutation mutation) {
     const std::string rule = election::to_string(mutation);
     return rule.starts_with("22-") || rule == "10-late";
   });
-  EXPECT_EQ(directed_schedules().size() + static_cast<std::size_t>(on_sites), all.size());
+  EXPECT_EQ(directed_schedules().size() + static_cast<std::size_t>(on_clusters), all.size());
 }
 
 TEST(RandomSchedules, Hold) {

@@ -1,5 +1,5 @@
-"""Three machines with nothing but the package become a site. systemd is not there: the test runs
-what the units run. What the site then does is typed by test_getting_started.py.
+"""Three machines with nothing but the package become a cluster. systemd is not there: the test runs
+what the units run. What the cluster then does is typed by test_getting_started.py.
 """
 
 import json
@@ -51,7 +51,7 @@ def rows(host):
 
 def test_systemd_is_told_that_it_runs(hosts):
     first = hosts[0]
-    agentctl(first, "site", "init")
+    agentctl(first, "cluster", "init")
     set_virtualization(first)
     path = enclosure.scratch() / "notify"
     with socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM) as notify_socket:
