@@ -275,7 +275,8 @@ void Agent::handle(const election::StateJoined&) {
 void Agent::handle(const election::ClusterRecovered& fact) {
   const char* what = fact.here ? " has made the cluster anew, and votes alone: cluster "
                                : " has joined the recovered cluster ";
-  events_.add("members", config_.name, config_.name + what + fact.cluster + ", before " + fact.former);
+  events_.add("members", config_.name,
+              config_.name + what + fact.cluster + ", before " + fact.former);
 }
 
 void Agent::handle(const election::RivalCluster& fact) {

@@ -42,7 +42,9 @@ class ApiBackend final : public api::ClusterView, public api::LocalHost {
 
   Leader* active_leader() const override { return parts_.leadership.active_leader(); }
   std::optional<Term> leader_term() const override { return node_.leader(); }
-  std::optional<election::HeartbeatStamp> last_heartbeat() const override { return node_.last_heartbeat(); }
+  std::optional<election::HeartbeatStamp> last_heartbeat() const override {
+    return node_.last_heartbeat();
+  }
   bool is_in_time(const Forward& forward) const override;
   std::string explain_no_leader() const override;
   const election::Catalog& committed() const override { return node_.committed(); }

@@ -176,7 +176,9 @@ class Daemon::Impl final : private PeerNetwork, private AgentProcess, private Tu
   }
 
   bool send_part(HostId to, const TunnelPart& part) override { return transport_.send(to, part); }
-  void set_tunnel_open(HostId other, bool is_open) override { transport_.set_tunnel_open(other, is_open); }
+  void set_tunnel_open(HostId other, bool is_open) override {
+    transport_.set_tunnel_open(other, is_open);
+  }
 
   asio::io_context& io_;
   const std::string boot_;

@@ -16,8 +16,8 @@ namespace cierzo::election {
 
 struct Record {
   std::string cluster;  // Empty: this host does not know yet where it belongs. (rule 22)
-  // Nothing that this host promised or stored is forgotten: it started the cluster, or was let in. A
-  // voter without that has lost its state, or never had one, and does not vote. (rule 22)
+  // Nothing that this host promised or stored is forgotten: it started the cluster, or was let in.
+  // A voter without that has lost its state, or never had one, and does not vote. (rule 22)
   bool votes = false;
   std::string state_id;  // Random, made with the state directory. (rules 17, 22)
   Term promised;         // The highest term promised; its owner is to whom. (rule 4)
@@ -30,8 +30,8 @@ struct Record {
   // The members heard of from others, while they are newer than those of the catalog stored here:
   // a host without a vote stores none. (rule 23)
   Configuration members;
-  // Clusters that were made out of this one while somebody led this host in it: calls from there are
-  // nothing to it, also when its leader has gone since. (rule 22)
+  // Clusters that were made out of this one while somebody led this host in it: calls from there
+  // are nothing to it, also when its leader has gone since. (rule 22)
   std::vector<std::string> rivals;
   bool operator==(const Record&) const = default;
 };

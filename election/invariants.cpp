@@ -24,7 +24,8 @@ static std::vector<std::string> broken_invariants(const Node& node, Time now) {
           "the catalog is of a term above the promise (rule 20)");
   require(!s.grant.held(now) || s.grant.term <= record.promised,
           "a grant in a term that is not promised (rule 4)");
-  require(s.host_lease.term() <= record.last_led, "a permit of a leader that was not heard (rule 12)");
+  require(s.host_lease.term() <= record.last_led,
+          "a permit of a leader that was not heard (rule 12)");
   require(s.host_lease.deadline() <= now + record.longest.host_lease + s.timing.leader_lease ||
               s.host_lease.deadline() <= s.config.guard_deadline,
           "a deadline further away than the longest permit (rule 12)");
@@ -51,7 +52,8 @@ void check_invariants(const Node& node, Time now) {
   if (broken.empty()) return;
   const auto& s = Inspection::of(node);
   for (const std::string& message_text : broken)
-    std::fprintf(stderr, "host %u: invariant broken: %s\n", s.config.self.value, message_text.c_str());
+    std::fprintf(stderr, "host %u: invariant broken: %s\n", s.config.self.value,
+                 message_text.c_str());
   std::fprintf(stderr, "  promised (%llu,%u), last led (%llu,%u), now %lld ns\n",
                static_cast<unsigned long long>(s.record.promised.counter),
                s.record.promised.owner.value,

@@ -75,18 +75,18 @@ struct Heartbeat {
 struct HeartbeatAck {
   Term term;
   std::uint64_t seq = 0;
-  bool granted = false;            // Only these count for authority. (rule 9)
-  BootTime stamp;                  // The sender's clock at sending; zero: it asks for no permit,
-                                   // since no guard would end it. (rules 12, 13)
-  Term promised;                   // Lets a leader meet a higher promise. (rule 12)
-  Stamp catalog;                   // Lets the leader bring a voter up to date.
-  Term host_lease_term;                // From which term the sender holds a valid permit; zero: none.
+  bool granted = false;           // Only these count for authority. (rule 9)
+  BootTime stamp;                 // The sender's clock at sending; zero: it asks for no permit,
+                                  // since no guard would end it. (rules 12, 13)
+  Term promised;                  // Lets a leader meet a higher promise. (rule 12)
+  Stamp catalog;                  // Lets the leader bring a voter up to date.
+  Term host_lease_term;           // From which term the sender holds a valid permit; zero: none.
   std::uint64_t lease_epoch = 0;  // Which unbroken stretch of permits; 0: none. (rule 17)
-  bool has_state = false;          // False: it cannot vote; as a voter it must be let in. (rule 22)
-  std::string state_id;            // Random, made with the sender's state directory. (rules 17, 22)
-  std::string run;                 // Random, made at the start of the sender's agent. (rule 14)
-  std::string inventory_digest;    // Opaque here.
-  Stamp members;                   // Members::version() of what the sender goes by. (rule 23)
+  bool has_state = false;         // False: it cannot vote; as a voter it must be let in. (rule 22)
+  std::string state_id;           // Random, made with the sender's state directory. (rules 17, 22)
+  std::string run;                // Random, made at the start of the sender's agent. (rule 14)
+  std::string inventory_digest;   // Opaque here.
+  Stamp members;                  // Members::version() of what the sender goes by. (rule 23)
 };
 
 // A write, or the re-stamping of a new leader. (rules 5, 20)
@@ -154,7 +154,8 @@ using Body =
     std::variant<Election, Answer, Coordinator, Accept, Refuse, Heartbeat, HeartbeatAck, Store,
                  Stored, Release, Fetch, FetchReply, StateQuery, StateAnswer, Found, MembersNews>;
 
-// A message of another cluster is dropped; one without a cluster comes from a host that has no state yet.
+// A message of another cluster is dropped; one without a cluster comes from a host that has no
+// state yet.
 struct Message {
   std::string cluster;
   Body body;

@@ -27,7 +27,8 @@ bool has_any_host_record(const Catalog& catalog) {
     const auto first = catalog.entries.lower_bound(prefix);
     return first != catalog.entries.end() && first->first.starts_with(prefix);
   };
-  return has_prefix_of(stopped_key({})) || has_prefix_of(lost_key({})) || has_prefix_of(unjoined_key({}));
+  return has_prefix_of(stopped_key({})) || has_prefix_of(lost_key({})) ||
+         has_prefix_of(unjoined_key({}));
 }
 
 template <class... Kinds>
@@ -44,7 +45,8 @@ Node::State::State(Config given, Durable durable, Time now)
       record(std::move(durable.record)),
       catalog(std::move(durable.catalog)),
       timing(record.timing.value_or(config.timing)),
-      host_lease(config.boot, config.guard_deadline, record.last_led, record.host_lease_interruptions),
+      host_lease(config.boot, config.guard_deadline, record.last_led,
+                 record.host_lease_interruptions),
       next(now) {
   if (record.state_id.empty()) {
     record.state_id = config.fresh_state_id;
@@ -69,9 +71,10 @@ bool Node::State::accepts_message(HostId from, const Message& message) {
   // Where it does not know yet where it belongs, only what can tell is understood. (rule 22)
   if (record.cluster.empty())
     return is_one_of<StateQuery, StateAnswer, Found, Heartbeat, Store, MembersNews>(message.body);
-  const bool here = message.cluster == record.cluster ||
-                    (message.cluster.empty() && is_one_of<StateQuery, HeartbeatAck>(message.body)) ||
-                    is_from_recovered_cluster(message);
+  const bool here =
+      message.cluster == record.cluster ||
+      (message.cluster.empty() && is_one_of<StateQuery, HeartbeatAck>(message.body)) ||
+      is_from_recovered_cluster(message);
   // A leader may be one of whom this host has not heard: what says so is a majority, not this
   // host's list. Who may speak at all is the transport's to know. (rule 23)
   return here && (members.is_member(from) ||
@@ -89,7 +92,8 @@ void Node::State::step(Time now, HostId from, const Message& message) {
     if (released != released_terms.end() && term->counter <= released->second) return;
     // Not of another cluster: terms of the former one must stay below those of the recovered. (rule
     // 22)
-    if (message.cluster == record.cluster || record.cluster.empty() || message.cluster.empty()) observe_term(*term);
+    if (message.cluster == record.cluster || record.cluster.empty() || message.cluster.empty())
+      observe_term(*term);
   }
   if (has_state() && !record.founding.empty() && !message.cluster.empty() &&
       record.founding.erase(from) > 0)
@@ -223,8 +227,9 @@ QuorumStatus Node::State::quorum_status(Time now) const {
 }
 
 std::string to_string(const QuorumStatus& quorum_status, const Members& members) {
-  std::string text = std::to_string(quorum_status.reachable) + " of " + std::to_string(quorum_status.voters) +
-                     " voters reachable, " + std::to_string(quorum_status.needed) + " needed";
+  std::string text = std::to_string(quorum_status.reachable) + " of " +
+                     std::to_string(quorum_status.voters) + " voters reachable, " +
+                     std::to_string(quorum_status.needed) + " needed";
   for (std::size_t i = 0; i < quorum_status.missing.size(); ++i)
     text += (i == 0 ? "; missing: " : ", ") + members.name(quorum_status.missing[i]);
   return text;
@@ -273,7 +278,8 @@ Output Node::recover(Time now, const Recovery& recovery) {
 
 bool Node::is_rival(HostId host, Time now) const {
   const auto heard = state_->rivals_seen.find(host);
-  return heard != state_->rivals_seen.end() && now < heard->second + 2 * state_->timing.leader_lease;
+  return heard != state_->rivals_seen.end() &&
+         now < heard->second + 2 * state_->timing.leader_lease;
 }
 
 Output Node::release(Time now) {
@@ -344,8 +350,8 @@ std::vector<HostStatus> Node::hosts(Time now) const {
   all.reserve(state_->members.all().size());
   for (const Member& member : state_->members.all()) {
     if (member.id == state_->config.self) continue;
-    all.push_back(
-        state_->host_status(now, member.id, no_records ? no_records : state_->host_records(member.id)));
+    all.push_back(state_->host_status(now, member.id,
+                                      no_records ? no_records : state_->host_records(member.id)));
   }
   return all;
 }

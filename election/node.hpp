@@ -56,8 +56,8 @@ struct Config {
   std::string key;   // This host's own public key: Member::key.
   Timing timing;     // For the first start: later the catalog's is in force.
   std::string boot;  // This boot's id.
-  // Random, made by the caller at each start. The first is used if this host starts the cluster, the
-  // second if it has no state yet, the third names this start of the agent. (rules 14, 17, 22)
+  // Random, made by the caller at each start. The first is used if this host starts the cluster,
+  // the second if it has no state yet, the third names this start of the agent. (rules 14, 17, 22)
   std::string fresh_cluster_id;
   std::string fresh_state_id;
   std::string run;
@@ -109,10 +109,10 @@ enum class RefusalReason {
   not_leader,
   recovering,
   too_many,
-  changing,      // Another change of the members is not finished. (rule 23)
-  invalid,       // errors_of_change(), or a write of members_key by propose().
+  changing,           // Another change of the members is not finished. (rule 23)
+  invalid,            // errors_of_change(), or a write of members_key by propose().
   voter_unreachable,  // The host that is to vote does not answer, or cannot be given the catalog.
-  no_quorum,   // Too few of the voters that would be needed answer.
+  no_quorum,          // Too few of the voters that would be needed answer.
 };
 struct WriteRefused {
   WriteId write;
@@ -172,23 +172,25 @@ enum class Role { stateless, waiting, follower, candidate, leader };
 // What a host without its state knows of the others. (rule 22)
 struct StateStatus {
   bool has_state = true;
-  std::vector<HostId> silent;  // Voters that have not answered lately: all must, to start a cluster.
-  std::vector<HostId> with_state;  // So the cluster exists: wait for its leader to let this host in.
-  std::vector<HostId> disagree;    // Their file lists other voters.
+  std::vector<HostId>
+      silent;  // Voters that have not answered lately: all must, to start a cluster.
+  std::vector<HostId>
+      with_state;                // So the cluster exists: wait for its leader to let this host in.
+  std::vector<HostId> disagree;  // Their file lists other voters.
 };
 
 // The cluster is made anew from what one voter has stored. (rule 22)
 struct Recovery {
-  std::string cluster;             // The new id, random.
+  std::string cluster;          // The new id, random.
   std::vector<Member> members;  // The present ones; only their addresses may be others.
   std::set<HostId> lost;        // Gone for good, or without their state: an administrator's word.
 };
 
 enum class RecoveryRefusal {
-  no_vote,         // It has no vote, or has lost its state: another voter has more than it.
-  has_leader,             // There is a leader.
-  had_leader_recently,      // There was one, or this agent started, less than a permit ago.
-  others_have_quorum,  // Those that are not lost could elect a leader without this host.
+  no_vote,              // It has no vote, or has lost its state: another voter has more than it.
+  has_leader,           // There is a leader.
+  had_leader_recently,  // There was one, or this agent started, less than a permit ago.
+  others_have_quorum,   // Those that are not lost could elect a leader without this host.
 };
 
 // A heartbeat that was heard: of which term, and the leader's clock when it was sent. Whoever asks
@@ -224,7 +226,8 @@ class Node {
   // `lost` count as confirmed lost, all others as unknown until they have joined.
   [[nodiscard]] Output recover(Time now, const Recovery& recovery);
 
-  // That host leads a cluster that was made out of this one, which lives, and called lately. (rule 22)
+  // That host leads a cluster that was made out of this one, which lives, and called lately. (rule
+  // 22)
   bool is_rival(HostId host, Time now) const;
 
   // Gives up leading or standing, so that the others elect without waiting; after it this host only
@@ -257,12 +260,12 @@ class Node {
   // Since that one was sent, as the leader in its term; none: it is not of this leadership.
   std::optional<Duration> age_of(const HeartbeatStamp& beat, Time now) const;
   QuorumStatus quorum_status(Time now) const;  // Who can be heard, of how many needed. (rule 21)
-  const Members& members() const;     // In force here; maybe not committed yet. (rule 23)
-  const Timing& timing() const;       // In force.
+  const Members& members() const;              // In force here; maybe not committed yet. (rule 23)
+  const Timing& timing() const;                // In force.
 
   // This host's permit
   bool host_lease_valid(
-      Time now) const;       // Of the highest term heard, by a fresh clock. (rules 12, 17)
+      Time now) const;           // Of the highest term heard, by a fresh clock. (rules 12, 17)
   Term host_lease_term() const;  // The highest term a heartbeat was heard from. (rule 12)
   std::uint64_t lease_epoch(Time now) const;  // Which unbroken stretch; 0: none. (rule 17)
   Time deadline() const;  // Until when its VMs may run: for the guard. (rules 12, 13)

@@ -64,7 +64,7 @@ struct Leadership {
 
   Term term;
   LeaderLease leader_lease;
-  Time elected_at{};     // When the majority was complete. (rule 15)
+  Time elected_at{};          // When the majority was complete. (rule 15)
   std::set<HostId> accepted;  // The others get the Coordinator again.
   std::uint64_t seq = 0;
   Time next_heartbeat{};
@@ -89,11 +89,11 @@ struct Leadership {
   Catalog committed;
 
   std::optional<PendingChange> change;
-  Stamp members_version;         // Of the committed members, once no change is under way.
+  Stamp members_version;              // Of the committed members, once no change is under way.
   std::vector<HostId> removed_hosts;  // Removed by the change that is being finished.
-  Time leave_at = Time::max();   // Its own vote was removed: hands over then. (rule 23)
-  Time next_call{};              // Of the hosts that have not joined the recovered cluster, (rule 22)
-  unsigned calls = 0;            // and how often that was done.
+  Time leave_at = Time::max();        // Its own vote was removed: hands over then. (rule 23)
+  Time next_call{};    // Of the hosts that have not joined the recovered cluster, (rule 22)
+  unsigned calls = 0;  // and how often that was done.
 };
 
 // What the others said about their state, for a host without one. (rule 22)
@@ -114,7 +114,9 @@ struct Node::State {
   void schedule(Time now);
   Output finish();
   bool is_disabled(Mutation mutation) const { return has(config.mutations, mutation); }
-  void send(HostId to, Body body) { out.messages.push_back({to, {record.cluster, std::move(body)}}); }
+  void send(HostId to, Body body) {
+    out.messages.push_back({to, {record.cluster, std::move(body)}});
+  }
   template <class B>
   void send_to_voters(const B& body) {
     for (const HostId id : members.voters())
@@ -235,7 +237,7 @@ struct Node::State {
   Stamp members_as_of;  // Of the catalog that they are in. Zero: they are the file's.
   bool voter = false;   // Of either set. (rule 23)
   Time started{};
-  Time wait_until{};                    // A restarted voter has forgotten its grants. (rule 7)
+  Time wait_until{};                   // A restarted voter has forgotten its grants. (rule 7)
   std::map<HostId, Time> rivals_seen;  // Leaders of record.rivals.
   Time suspended_until{};  // Called into a recovered cluster: neither stands nor votes. (rule 22)
 
@@ -265,9 +267,9 @@ struct Node::State {
   std::optional<Candidacy> candidacy;
   int failures = 0;  // Candidacies since the last leader.
   std::optional<Leadership> lead;
-  Time yield_until{};    // Another was named to lead next: until then it does not stand.
+  Time yield_until{};     // Another was named to lead next: until then it does not stand.
   bool stopping = false;  // Released for a clean stop: stands no more. (rule 8)
-  Time next_release{};   // A restarted leader's Release is repeated while it waits. (rule 8)
+  Time next_release{};    // A restarted leader's Release is repeated while it waits. (rule 8)
   StateRound state_round;
   Time members_asked{};  // (rule 23)
   Time next_found{};

@@ -46,7 +46,7 @@ Diagnostic warning(Position at, std::string what, std::string expected) {
 
 Diagnostic name_too_long(Position at, std::string_view kind, std::string_view name) {
   return error_at(std::move(at), fmt::format("a {} of {} bytes", kind, name.size()),
-                 fmt::format("at most {}", name_max));
+                  fmt::format("at most {}", name_max));
 }
 
 Diagnostic unknown_name(Position at, std::string what, std::string_view name,

@@ -54,7 +54,7 @@ Position Source::at(std::size_t offset) const {
 std::optional<Diagnostic> Source::defect() const {
   if (text_.size() > text_max) {
     return error_at(whole_file(), "too long",
-                   fmt::format("at most {} bytes, got {}", text_max, text_.size()));
+                    fmt::format("at most {} bytes, got {}", text_max, text_.size()));
   }
   const std::size_t invalid = find_invalid_utf8(text_), nul = text_.find('\0');
   if (nul < invalid) return error_at(at(nul), "a NUL byte", "only text can be read");

@@ -276,7 +276,8 @@ std::optional<Diagnostic> unprintable(const Source& source) {
   const std::string_view text = source.text();
   for (std::size_t i = 0; i < text.size(); ++i) {
     if (is_control(text[i]) && text[i] != '\t' && text[i] != '\n' && text[i] != '\r') {
-      return error_at(source.at(i), "a control character", "write it as an escape in double quotes");
+      return error_at(source.at(i), "a control character",
+                      "write it as an escape in double quotes");
     }
   }
   return std::nullopt;
@@ -295,7 +296,7 @@ Diagnostic syntax_error(const Source& source, Position at, const YAML::Exception
     }
   }
   return error_at(std::move(at), "YAML syntax",
-                 error.msg + "; look at the indentation, brackets and quotes up to here");
+                  error.msg + "; look at the indentation, brackets and quotes up to here");
 }
 
 }  // namespace

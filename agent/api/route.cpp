@@ -49,7 +49,8 @@ std::optional<ApiResponse> read_query(std::string_view query, Target& target) {
     if (!known) return usage("unknown parameter '" + std::string(key) + "'");
     if (key == "subject") {
       const auto about = decode_percent(text);
-      if (!about) return usage("parameter 'subject': a percent sign without two hexadecimal digits");
+      if (!about)
+        return usage("parameter 'subject': a percent sign without two hexadecimal digits");
       target.subject = *about;
       continue;
     }

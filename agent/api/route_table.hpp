@@ -150,7 +150,8 @@ inline constexpr Route route_table[] = {
     {"POST", "/v1/site/timing", Role::operating, ServedBy::leader, Mutates::yes, adapt<set_timing>},
     {"POST", "/v1/cluster/invite", Role::operating, ServedBy::leader, Mutates::yes,
      adapt<invite_host>},
-    {"POST", "/v1/cluster/join", Role::operating, ServedBy::leader, Mutates::yes, adapt<admit_host>},
+    {"POST", "/v1/cluster/join", Role::operating, ServedBy::leader, Mutates::yes,
+     adapt<admit_host>},
     {"POST", "/v1/cluster/recover", Role::owner, ServedBy::any_host, Mutates::yes,
      adapt<recover_from_this_host>},
 };

@@ -120,7 +120,7 @@ void Desired::update_types(const election::Catalog& catalog) {
     auto read = files ? read_type(*files, entry.key) : TypeRead{};
     if (!read.type) {
       errors_.push_back("catalog entry " + entry.key + ": " +
-                          (files ? "it is no type that this version can use" : error));
+                        (files ? "it is no type that this version can use" : error));
       continue;
     }
     types.emplace(digest, std::make_shared<const Type>(std::move(*read.type)));

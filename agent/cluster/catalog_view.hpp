@@ -81,7 +81,8 @@ class Desired {
   [[nodiscard]] const std::optional<Recovered>& recovered() const { return recovered_; }
   // What is stored with an administrator's word on that resource, so that what it does not declare
   // counts as not wanted. Nothing where that is so already. (rule 22)
-  [[nodiscard]] std::vector<election::CatalogChange> settlement_changes(const ResourceName& name) const;
+  [[nodiscard]] std::vector<election::CatalogChange> settlement_changes(
+      const ResourceName& name) const;
 
   [[nodiscard]] const HostMaintenance& maintenance() const { return maintenance_; }
 
@@ -116,6 +117,7 @@ class Desired {
 };
 
 // Of a host that is held: what it ran. Empty where nothing was written down.
-[[nodiscard]] std::set<InstanceName> instances_at_stop(const election::Catalog& catalog, HostId host);
+[[nodiscard]] std::set<InstanceName> instances_at_stop(const election::Catalog& catalog,
+                                                       HostId host);
 
 }  // namespace cierzo

@@ -24,7 +24,7 @@ JoinDecision refuse(const std::string& why, const std::string& next) {
 
 // What no host may be let in with, whoever asks. None: it is fine.
 std::optional<JoinDecision> unfit(const api::JoinRequest& request, const Invitation& invitation,
-                                const election::Members& members) {
+                                  const election::Members& members) {
   if (!is_name(request.name())) {
     return refuse("name: must be letters, digits, '.', '-' and '_', 63 at most",
                   "give it one: agentctl host join --name NAME");
@@ -71,7 +71,7 @@ Invitations invitations(const election::Catalog& catalog, std::int64_t now) {
 }
 
 JoinDecision decide_join(const api::JoinRequest& request, const election::Catalog& catalog,
-                      const election::Members& members, std::int64_t now) {
+                         const election::Members& members, std::int64_t now) {
   const auto entry = catalog.entries.find(invitation_key(request.invitation()));
   const auto stored =
       entry == catalog.entries.end() ? std::nullopt : decode_invitation(entry->second);

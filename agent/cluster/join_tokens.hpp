@@ -1,5 +1,5 @@
-// How hosts come into the cluster by a token (agentctl host invite, agentctl host join), judged by the
-// leader. Pure.
+// How hosts come into the cluster by a token (agentctl host invite, agentctl host join), judged by
+// the leader. Pure.
 //
 // A token holds the secret half of a key pair; the public half is in the catalog, as an invitation.
 // Whoever has the secret may say one thing to any voter: let this host in (join_listener.hpp). The
@@ -47,14 +47,14 @@ struct JoinDecision {
     answer
   };
   Step step = Step::refuse;
-  Invitation invitation;              // As it is to be stored: take, finish.
-  HostId id;                          // Of the host: add, finish, answer.
+  Invitation invitation;            // As it is to be stored: take, finish.
+  HostId id;                        // Of the host: add, finish, answer.
   std::vector<std::string> errors;  // refuse
-  std::string next;                   // What to do about them.
+  std::string next;                 // What to do about them.
 };
 [[nodiscard]] JoinDecision decide_join(const api::JoinRequest& request,
-                                    const election::Catalog& catalog,
-                                    const election::Members& members, std::int64_t now);
+                                       const election::Catalog& catalog,
+                                       const election::Members& members, std::int64_t now);
 
 // A host that was let in by a token gets a vote when the number of voters can grow: "vote/ID", with
 // its key. An administrator who takes its vote ends that.

@@ -72,7 +72,7 @@ void check_ties(const election::Member& member, const HostUsage& ties, bool forc
   }
   if (!ties.disks.empty()) {
     judged.errors.push_back(member.name + " may have the only disks of stateful VMs: " +
-                              manifests::join(ties.disks, ", "));
+                            manifests::join(ties.disks, ", "));
     judged.next =
         "bring it back, or give up their data first: agentctl disk abandon " + *ties.disks.begin();
   }
@@ -155,8 +155,8 @@ void warn(MemberChange& judged) {
 
 }  // namespace
 
-RecoveryMembers validate_recovery(const api::RecoverRequest& request, const election::Members& members,
-                              const std::string& self) {
+RecoveryMembers validate_recovery(const api::RecoverRequest& request,
+                                  const election::Members& members, const std::string& self) {
   RecoveryMembers judged;
   judged.members = members.all();
   const auto unknown = [&](const std::string& name) {
@@ -197,7 +197,7 @@ RecoveryMembers validate_recovery(const api::RecoverRequest& request, const elec
 }
 
 MemberChange validate_member_change(const api::HostChange& change, const election::Members& members,
-                           const std::function<HostUsage(HostId)>& ties) {
+                                    const std::function<HostUsage(HostId)>& ties) {
   MemberChange judged;
   if (members.changing()) {
     judged.errors.emplace_back("another change of the voters is not finished yet");

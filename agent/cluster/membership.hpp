@@ -1,5 +1,5 @@
-// What an administrator may change about the members of the cluster, judged before it is asked of the
-// election: who they would be then, or what is against it and what to do. Pure. (rule 23)
+// What an administrator may change about the members of the cluster, judged before it is asked of
+// the election: who they would be then, or what is against it and what to do. Pure. (rule 23)
 #pragma once
 #include <functional>
 #include <set>
@@ -33,7 +33,7 @@ struct HostUsage {
 
 struct MemberChange {
   std::vector<election::Member> members;  // Where there are no mistakes.
-  HostId leaving;                          // Must be given nothing to run from now on; 0: nobody.
+  HostId leaving;                         // Must be given nothing to run from now on; 0: nobody.
   bool unchanged = false;                 // There is nothing to store.
   std::vector<std::string> errors;
   std::string next;  // What to do about them.
@@ -50,11 +50,11 @@ struct RecoveryMembers {
 // What a recovery on the host named `self` makes of the members, or what is wrong with what was
 // asked. (rule 22)
 [[nodiscard]] RecoveryMembers validate_recovery(const api::RecoverRequest& request,
-                                            const election::Members& members,
-                                            const std::string& self);
+                                                const election::Members& members,
+                                                const std::string& self);
 
 [[nodiscard]] MemberChange validate_member_change(const api::HostChange& change,
-                                         const election::Members& members,
-                                         const std::function<HostUsage(HostId)>& ties);
+                                                  const election::Members& members,
+                                                  const std::function<HostUsage(HostId)>& ties);
 
 }  // namespace cierzo

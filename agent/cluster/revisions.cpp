@@ -113,7 +113,7 @@ std::vector<election::CatalogChange> revise(const election::Catalog& catalog,
 }
 
 std::size_t drop_history(const election::Catalog& catalog,
-                           std::vector<election::CatalogChange>& changes) {
+                         std::vector<election::CatalogChange>& changes) {
   std::map<std::string, bool> touched;  // Is it deleted?
   for (const election::CatalogChange& change : changes) touched[change.key] = !change.value;
   std::size_t bytes = 0;

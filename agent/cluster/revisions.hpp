@@ -40,6 +40,6 @@ inline constexpr std::size_t history_bytes_max = 1024 * 1024;  // of all, of the
 // Has all of it deleted with `changes`, but for what these write: where there is no room for both.
 // Returns how many bytes that frees.
 std::size_t drop_history(const election::Catalog& catalog,
-                           std::vector<election::CatalogChange>& changes);
+                         std::vector<election::CatalogChange>& changes);
 
 }  // namespace cierzo

@@ -10,8 +10,8 @@ namespace {
 
 constexpr std::string_view section = "timing.";
 constexpr std::string_view not_of_the_cluster = "resync_interval";  // Each host's own.
-constexpr Duration plausible = std::chrono::minutes(1);   // Beyond it a length grows at once
-constexpr int growth_most = 10;                           // by this factor at most.
+constexpr Duration plausible = std::chrono::minutes(1);  // Beyond it a length grows at once
+constexpr int growth_most = 10;                          // by this factor at most.
 
 // Every key of `timing:` that is the cluster's.
 std::vector<const config::Key*> cluster_keys() {

@@ -1,6 +1,6 @@
 // The cluster's timing (election/membership/members.hpp) as administrators see and change it:
-// `agentctl cluster timing`. The catalog owns it; `timing:` in the configuration is what a new cluster
-// begins with. Pure.
+// `agentctl cluster timing`. The catalog owns it; `timing:` in the configuration is what a new
+// cluster begins with. Pure.
 #pragma once
 #include <string>
 #include <vector>
@@ -29,6 +29,6 @@ struct TimingChange {
 // shorter `destroy_after`, by which the leader would give its shared disks away too early (rule
 // 14); and what is so short that perhaps nobody could be elected.
 [[nodiscard]] TimingChange validate_timing(const api::TimingView& request,
-                                        const election::Timing& in_force);
+                                           const election::Timing& in_force);
 
 }  // namespace cierzo

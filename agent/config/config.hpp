@@ -64,7 +64,7 @@ struct Config {
   std::vector<std::string> operators, readers;
   bool operators_given = false;  // Else `operators` is the default, which need not exist.
   election::Timing timing;
-  double mass_failure_share = 0.5;    // With more of the hosts away nothing is replaced. (rule 19)
+  double mass_failure_share = 0.5;  // With more of the hosts away nothing is replaced. (rule 19)
   int starts_max = 0;          // VMs of the cluster that may be starting at once; 0: any number.
   std::optional<int> reserve;  // Hosts whose loss the others have room for; none: by their number.
   // After the cluster had no majority: for so long what only a silent host may have waits for it.

@@ -130,7 +130,9 @@ const std::vector<Key>& keys() {
        [](Draft& d, const Field& f) { d.config.capacity.reserved_memory_kib = f.memory_kib(0); }},
       {"capacity.reserved_cpus", "0",
        "processors that the host keeps for itself: they do not count for VMs",
-       [](Draft& d, const Field& f) { keep(count(f, 0, cpus_most), d.config.capacity.reserved_cpus); }},
+       [](Draft& d, const Field& f) {
+         keep(count(f, 0, cpus_most), d.config.capacity.reserved_cpus);
+       }},
       {"state", default_state, "folder of this host's state; what it promised is in it",
        [](Draft& d, const Field& f) { keep(f.absolute_path(), d.config.state); }},
       {"socket", default_socket, "the control socket, for agentctl",
@@ -164,7 +166,8 @@ const std::vector<Key>& keys() {
        "folder of programs that run when this host leads or leads no more, a host is lost, an "
        "instance replaced, a breaker opens",
        [](Draft& d, const Field& f) { keep(f.absolute_path(), d.config.hooks); }},
-      {"guard.shared_memory", default_guard_page, "file that it shares with its guard: cierzo-guard --shared-memory",
+      {"guard.shared_memory", default_guard_page,
+       "file that it shares with its guard: cierzo-guard --shared-memory",
        [](Draft& d, const Field& f) { keep(f.absolute_path(), d.config.guard.shared_memory); }},
       {"guard.program", "none: systemd starts it",
        "path of cierzo-guard, for the agent to start where nothing else does",
@@ -173,7 +176,8 @@ const std::vector<Key>& keys() {
        "whether VMs run here only under a live guard; false: two copies of a VM may run at once",
        [](Draft& d, const Field& f) { keep(f.boolean(), d.config.guard.require); }},
       {"timing.profile", "default",
-       "what a new cluster begins with, later: agentctl cluster timing. default, or fast for a quiet "
+       "what a new cluster begins with, later: agentctl cluster timing. default, or fast for a "
+       "quiet "
        "network: replaces a lost host's VMs sooner",
        [](Draft& d, const Field& f) {
          d.fast = f.one_of({"default", "fast"}) == "fast";
@@ -187,14 +191,16 @@ const std::vector<Key>& keys() {
        [](Draft& d, const Field& f) { d.host_lease = f.duration(); }},
       {"timing.answer_timeout", "25ms (fast: 5ms)", "how long a candidate waits for a better one",
        [](Draft& d, const Field& f) { d.answer = f.duration(); }},
-      {"timing.clock_drift", "1%", "bound on how much faster one host's clock may run than another's",
+      {"timing.clock_drift", "1%",
+       "bound on how much faster one host's clock may run than another's",
        [](Draft& d, const Field& f) { d.drift = f.share(); }},
       {"timing.guard_delay", "50ms", "bound on how late the guard pauses VMs",
        [](Draft& d, const Field& f) { d.guard_delay = f.duration(); }},
       {"timing.destroy_after", "5s (fast: 2s)",
        "how long after its permit a host kills paused VMs on shared disks",
        [](Draft& d, const Field& f) { d.destroy_after = f.duration(); }},
-      {"timing.resync_interval", "30s", "how often the leader looks at everything again, as a safety net",
+      {"timing.resync_interval", "30s",
+       "how often the leader looks at everything again, as a safety net",
        [](Draft& d, const Field& f) { keep(f.duration(), d.config.resync_interval); }},
       {"recovery.mass_failure_threshold", "50%",
        "with more than this share of the hosts lost or suspect nothing is replaced; the same on "

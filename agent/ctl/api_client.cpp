@@ -42,7 +42,8 @@ std::variant<std::string, Refusal> ask_text(const Context& context, const std::s
     std::string next = silent->next;
     if (!silent->sent && has_no_cluster(context)) {
       next =
-          "this host belongs to no cluster yet; make one: agentctl cluster init, or join one: agentctl "
+          "this host belongs to no cluster yet; make one: agentctl cluster init, or join one: "
+          "agentctl "
           "host join";
     }
     return Refusal{exit_unreachable, error, next};

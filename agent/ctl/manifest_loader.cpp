@@ -72,7 +72,7 @@ void read_one(const Declaration& declaration, const TypesRead& types, const File
   if (type == types.types.end()) {
     if (types.unusable.contains(declaration.type)) {
       sort_into({manifests::error_at(declaration.at, declaration.type,
-                                    "this type cannot be used: see its own mistakes")},
+                                     "this type cannot be used: see its own mistakes")},
                 out);
       return;
     }

@@ -23,7 +23,8 @@ constexpr const char* usage =
     "\n"
     "Pauses this host's VMs when the agent's permit to run them ends.\n"
     "\n"
-    "  --shared-memory FILE  what it shares with the agent (guard.shared_memory of its configuration);\n"
+    "  --shared-memory FILE  what it shares with the agent (guard.shared_memory of its "
+    "configuration);\n"
     "               default: /run/cierzo/guard.shm\n"
     "  -- AGENT...  start the agent again by this command when it has died or hangs; without it\n"
     "               somebody else does (systemd)\n";
@@ -35,21 +36,21 @@ volatile std::sig_atomic_t stop_wanted = 0;
 void claim_resources(const cierzo::guard::StderrLog& logger) {
   if (mlockall(MCL_CURRENT | MCL_FUTURE) != 0) {
     logger.write_line("its memory is not locked: ", std::strerror(errno),
-              "; allow it: CAP_IPC_LOCK, or LimitMEMLOCK=infinity");
+                      "; allow it: CAP_IPC_LOCK, or LimitMEMLOCK=infinity");
   }
   sched_param wanted{};
   wanted.sched_priority = priority;
   // What it starts (the agent) is an ordinary process again.
   if (sched_setscheduler(0, SCHED_FIFO | SCHED_RESET_ON_FORK, &wanted) != 0) {
     logger.write_line("it has no real-time priority, so a busy host may pause its VMs late: ",
-              std::strerror(errno), "; allow it: CAP_SYS_NICE, or LimitRTPRIO=10");
+                      std::strerror(errno), "; allow it: CAP_SYS_NICE, or LimitRTPRIO=10");
     setpriority(PRIO_PROCESS, 0, -20);
   }
   if (FILE* const score = std::fopen("/proc/self/oom_score_adj", "we")) {
     std::fputs("-1000", score);
     if (std::fclose(score) != 0) {
       logger.write_line("it may be killed when memory runs out: ", std::strerror(errno),
-                "; allow it: OOMScoreAdjust=-1000");
+                        "; allow it: OOMScoreAdjust=-1000");
     }
   }
 }

@@ -30,18 +30,20 @@ bool is_expired(const LeaseState& lease_state, Time now, const Mutations& mutati
   if (lease_state.deadline <= now) return true;
   // Nobody gives a permit of that length: whoever wrote it is wrong, and what it stands for is
   // unknown. The safe side is a pause.
-  return lease_state.deadline > now + lease_state.host_lease + max_clock_skew && !off(mutations, Mutation::beyond);
+  return lease_state.deadline > now + lease_state.host_lease + max_clock_skew &&
+         !off(mutations, Mutation::beyond);
 }
 
-Evaluation evaluate(const LeaseState& lease_state, Time now, PauseState& memory, std::span<Process> processes,
-          const Mutations& mutations) {
+Evaluation evaluate(const LeaseState& lease_state, Time now, PauseState& memory,
+                    std::span<Process> processes, const Mutations& mutations) {
   Evaluation result;
   const bool over = is_expired(lease_state, now, mutations) && !off(mutations, Mutation::pause);
   // Extensions that came after their deadline had passed. The one that ends the pause which this
   // guard is in begins no other; every further one means that a deadline passed unseen (the whole
   // host was frozen): what ran then may have been replaced elsewhere, so it stops all the same, and
   // what was commanded then must not count any more.
-  const std::uint64_t late = off(mutations, Mutation::thaw) ? 0 : lease_state.late - memory.late_seen;
+  const std::uint64_t late =
+      off(mutations, Mutation::thaw) ? 0 : lease_state.late - memory.late_seen;
   memory.late_seen = lease_state.late;
   // Others have the shared disks of a host that was silent for so long, whatever it is permitted
   // since. (rule 14)
@@ -49,7 +51,8 @@ Evaluation evaluate(const LeaseState& lease_state, Time now, PauseState& memory,
   const bool ends_this_one = memory.pausing && !over && late == 1;
   if ((late > 0 && !ends_this_one) || (over && !memory.pausing)) {
     ++memory.generation;
-    memory.paused_at = lease_state.deadline > Time{} && lease_state.deadline <= now ? lease_state.deadline : now;
+    memory.paused_at =
+        lease_state.deadline > Time{} && lease_state.deadline <= now ? lease_state.deadline : now;
     result.paused = true;
   }
   // The next look may find only that this one has passed.
@@ -79,7 +82,8 @@ Evaluation evaluate(const LeaseState& lease_state, Time now, PauseState& memory,
       result.next = std::min(result.next, destroy_at);
     }
   }
-  if (!over && lease_state.deadline != disarmed) result.next = std::min(result.next, lease_state.deadline);
+  if (!over && lease_state.deadline != disarmed)
+    result.next = std::min(result.next, lease_state.deadline);
   return result;
 }
 

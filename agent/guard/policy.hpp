@@ -5,8 +5,8 @@
 // The guard lets this host's hypervisor processes run until a deadline, and stops them there. It
 // trusts nobody for that: neither the agent nor libvirtd has to answer. It continues one only on a
 // command that names the pause it is about. It reads no clock, allocates nothing and keeps
-// everything it must remember in `PauseState` and `Process`, which lie in the page: a guard that was
-// killed goes on where it was.
+// everything it must remember in `PauseState` and `Process`, which lie in the page: a guard that
+// was killed goes on where it was.
 #pragma once
 #include <bitset>
 #include <cstdint>
@@ -34,7 +34,7 @@ inline constexpr Duration max_clock_skew = std::chrono::milliseconds(5);
 struct LeaseState {
   Time deadline{};         // Of the permit; `disarmed`; zero: there never was a permit.
   std::uint64_t late = 0;  // How many extensions were written after the deadline had passed.
-  Duration host_lease{};       // The longest length of a permit. No deadline lies further ahead.
+  Duration host_lease{};   // The longest length of a permit. No deadline lies further ahead.
   Duration destroy_after{};
 };
 
@@ -79,13 +79,14 @@ using Mutations = std::bitset<static_cast<std::size_t>(Mutation::count)>;
 [[nodiscard]] std::optional<Mutation> mutation_named(std::string_view name);
 
 // Is the permit over?
-[[nodiscard]] bool is_expired(const LeaseState& lease_state, Time now, const Mutations& mutations = {});
+[[nodiscard]] bool is_expired(const LeaseState& lease_state, Time now,
+                              const Mutations& mutations = {});
 
 // Looks once. Sets the order of every process, and what follows from it in `memory` and in the
 // processes: these changes must be where the next guard finds them before the orders are carried
 // out, so that a guard that dies in between leaves nothing running that is thought stopped.
 [[nodiscard]] Evaluation evaluate(const LeaseState& lease_state, Time now, PauseState& memory,
-                        std::span<Process> processes, const Mutations& mutations = {});
+                                  std::span<Process> processes, const Mutations& mutations = {});
 
 // The guard is about to end for good (its unit is stopped, the host shuts down): others may
 // continue what is stopped then, so it is killed first, unless the guard stands down. (rule 13)

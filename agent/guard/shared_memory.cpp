@@ -211,8 +211,8 @@ void MappedMemory::create(const std::string& path, const std::string& boot) {
       return take_over(path, boot, fd);
     case Verdict::Is::invalid:
       ::close(fd);
-      refuse(path,
-             verdict.why + "; where no VM of the cluster runs, remove it and start the guard again");
+      refuse(path, verdict.why +
+                       "; where no VM of the cluster runs, remove it and start the guard again");
   }
 }
 

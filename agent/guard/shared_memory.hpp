@@ -91,7 +91,8 @@ struct SharedMemory {
 static_assert(std::atomic<std::uint64_t>::is_always_lock_free, "shared between processes");
 // What all versions have in common: these are sizes of version 2, and stay.
 inline constexpr std::size_t common_header_size = 224, common_slot_size = 304;
-static_assert(offsetof(SharedMemory, slots) == common_header_size && sizeof(Slot) == common_slot_size);
+static_assert(offsetof(SharedMemory, slots) == common_header_size &&
+              sizeof(Slot) == common_slot_size);
 
 // A slot of a page of whatever version: of what all have in common.
 [[nodiscard]] const Slot& slot_of(const SharedMemory& shm, std::size_t which);

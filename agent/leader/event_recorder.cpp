@@ -83,9 +83,9 @@ void EventRecorder::record_maintenance() {
   }
   for (const auto& [host, record] : now.maintenance) {
     if (before.maintenance.contains(host)) continue;
-    emit(host,
-         "in maintenance" +
-             (record.left == Duration::zero() ? std::string() : " for " + format_duration(record.left)));
+    emit(host, "in maintenance" + (record.left == Duration::zero()
+                                       ? std::string()
+                                       : " for " + format_duration(record.left)));
   }
   for (const auto& [host, record] : before.maintenance) {
     if (!now.maintenance.contains(host)) emit(host, "maintenance has ended");
@@ -97,7 +97,8 @@ void EventRecorder::record_mass_failure(const Plan& plan) {
   if (plan.mass_failure.empty()) {
     deps_.events.add("mass-failure", "", "brake: released; what lost hosts ran is replaced again");
   } else {
-    deps_.events.add("mass-failure", "", plan.mass_failure + "; until then nothing of them is replaced");
+    deps_.events.add("mass-failure", "",
+                     plan.mass_failure + "; until then nothing of them is replaced");
   }
   mass_failure_ = plan.mass_failure;
 }

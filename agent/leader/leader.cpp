@@ -203,7 +203,8 @@ std::vector<ResourceStatus> Leader::status() const {
 
 Plan Leader::plan_without(const std::vector<HostId>& hosts) const {
   ClusterState assumed = cluster();
-  const bool mass_failure = cierzo::assess_mass_failure(assumed.hosts, assumed.mass_failure_share).on;
+  const bool mass_failure =
+      cierzo::assess_mass_failure(assumed.hosts, assumed.mass_failure_share).on;
   for (HostView& host : assumed.hosts) {
     if (std::find(hosts.begin(), hosts.end(), host.id) == hosts.end()) continue;
     host.state = HostState::lost;

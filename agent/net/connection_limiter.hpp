@@ -22,9 +22,9 @@ class ConnectionLimiter {
  public:
   using Instant = std::chrono::steady_clock::time_point;
 
-  // Connections over which nobody has proven who he is, beside one for each host of the cluster, since
-  // all of them may connect at once. Each of these may hold one message that is coming in, so they
-  // bound what strangers can make the agent allocate: 32 times message_bytes_max.
+  // Connections over which nobody has proven who he is, beside one for each host of the cluster,
+  // since all of them may connect at once. Each of these may hold one message that is coming in, so
+  // they bound what strangers can make the agent allocate: 32 times message_bytes_max.
   static constexpr std::size_t unauthenticated_max = 32;
   // An agent says who it is within some round trips, or, where only the connection was made anew,
   // with its next Hello.

@@ -109,7 +109,8 @@ class JoinClient {
       if (answer_) return Outcome::answered;
       if (refused_ && !reached_) return Outcome::refused;
       if (!sent && now - began > connected_within) return Outcome::unreachable;
-      if (sent && !reached_ && now - *sent > reply_connection_timeout) return Outcome::no_reply_connection;
+      if (sent && !reached_ && now - *sent > reply_connection_timeout)
+        return Outcome::no_reply_connection;
       if (sent && now - *sent > answered_within) return Outcome::silent;
       if (!again || now >= *again) {
         const bool went = try_send(socket, text);

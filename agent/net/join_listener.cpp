@@ -39,7 +39,7 @@ bool JoinListener::on_request(const std::string& key, const Endpoint::Frames& fr
                                           shared_.config.link_timeout);
     socket.connect(*endpoint);
     joiners_.emplace(key,
-                    Joiner{std::make_shared<api::JoinRequest>(*request), std::move(socket), now});
+                     Joiner{std::make_shared<api::JoinRequest>(*request), std::move(socket), now});
   } catch (const zmq::error_t& error) {
     shared_.log("warning: cannot connect to a new host: " + std::string(error.what()));
   }
@@ -54,7 +54,7 @@ void JoinListener::tick(Instant now) {
       joiner.asked = true;
       joiner.since = now;
       asked_(*joiner.request, [this, alive = std::weak_ptr<bool>(alive_), key = entry->first](
-                                 int status, const std::string& body) {
+                                  int status, const std::string& body) {
         if (alive.lock()) answer(key, status, body);
       });
     } else if (!joiner.asked && age > reached_within) {

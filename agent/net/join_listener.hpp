@@ -1,8 +1,8 @@
-// Those who are no hosts of the cluster and have an open invitation (agent/cluster/join_tokens.hpp).
-// Each may say one thing, a JoinRequest, and is answered over a connection of our own, to the
-// address and under the key that it named: so whoever is let in listens there and has that key, and
-// nobody else can read the answer. Nothing is asked of the leader before that connection stands.
-// Gate file: libzmq's types stay in this folder.
+// Those who are no hosts of the cluster and have an open invitation
+// (agent/cluster/join_tokens.hpp). Each may say one thing, a JoinRequest, and is answered over a
+// connection of our own, to the address and under the key that it named: so whoever is let in
+// listens there and has that key, and nobody else can read the answer. Nothing is asked of the
+// leader before that connection stands. Gate file: libzmq's types stay in this folder.
 #pragma once
 #include <functional>
 #include <map>
@@ -19,7 +19,7 @@ class JoinListener {
   using Asked = std::function<void(const api::JoinRequest&, const JoinReply&)>;
 
   static constexpr std::size_t bytes_max = 4096;  // Of what a guest says.
-  static constexpr std::size_t joiners_max = 8;    // That are being answered at once.
+  static constexpr std::size_t joiners_max = 8;   // That are being answered at once.
   // Said when the connection to the guest stands: the rest may take a while. (102 Processing)
   static constexpr int status_processing = 102;
 
@@ -28,7 +28,8 @@ class JoinListener {
       : shared_(shared), asked_(std::move(asked)) {}
 
   // `key` is what the guest has proven. False: it is nothing that a guest may say.
-  [[nodiscard]] bool on_request(const std::string& key, const Endpoint::Frames& frames, Instant now);
+  [[nodiscard]] bool on_request(const std::string& key, const Endpoint::Frames& frames,
+                                Instant now);
   // To be called every PeerConnection::tick_every while not calm.
   void tick(Instant now);
   [[nodiscard]] bool is_idle() const { return joiners_.empty(); }

@@ -28,7 +28,7 @@ constexpr std::uint64_t malformed_in_a_row_max = 64;
 constexpr std::uint64_t unread_log_interval = 100'000;
 constexpr int bulk_queued_max =
     4;  // The next is asked for when one has come: more are repetitions.
-constexpr milliseconds tunnel_linger{1000};  // For the last words to leave.
+constexpr milliseconds tunnel_linger{1000};        // For the last words to leave.
 constexpr milliseconds bulk_idle_timeout{10'000};  // Then its connection is closed.
 
 // Querying the events also makes libzmq update the queue's fill level, which send() does only
@@ -305,9 +305,9 @@ bool PeerConnection::received(std::size_t bytes, bool admitted, Instant now) {
 bool PeerConnection::malformed(const std::string& why) {
   ++link_.malformed;
   if (link_.malformed % malformed_log_interval == 1) {
-    shared_.log(
-        "dropped a message of " + peer_.name + ": " + why +
-        (link_.malformed > 1 ? " (" + std::to_string(link_.malformed) + " so far)" : std::string()));
+    shared_.log("dropped a message of " + peer_.name + ": " + why +
+                (link_.malformed > 1 ? " (" + std::to_string(link_.malformed) + " so far)"
+                                     : std::string()));
   }
   return ++malformed_in_a_row_ % malformed_in_a_row_max == 0;
 }

@@ -32,9 +32,9 @@ class PeerConnection {
     std::function<void(const std::string&)> log;
     std::function<void(HostId, bool up)> changed;
     std::function<void(HostId, const std::string& reason)> refused;
-    std::function<void()> request_tick;   // A link is not calm any more: tick soon.
-    std::uint64_t monitors = 0;   // Made so far.
-    bool monitor_error_logged = false;  // That libzmq cannot watch a connection.
+    std::function<void()> request_tick;  // A link is not calm any more: tick soon.
+    std::uint64_t monitors = 0;          // Made so far.
+    bool monitor_error_logged = false;   // That libzmq cannot watch a connection.
   };
 
   PeerConnection(Shared& shared, Peer peer, Instant now);
@@ -46,8 +46,8 @@ class PeerConnection {
   // Over a connection of its own, which is made when it is needed and closed when it has rested:
   // what is sent by send() does not wait behind it.
   bool send_bulk(const std::string& bytes, Instant now);
-  // Between set_tunnel_open(true) and set_tunnel_open(false), over a third one, in order. False: there is
-  // no room now. What is lost with the connection is lost.
+  // Between set_tunnel_open(true) and set_tunnel_open(false), over a third one, in order. False:
+  // there is no room now. What is lost with the connection is lost.
   bool send_tunnel(const std::string& bytes);
   // A domain moves between the two hosts: far more is read of the peer, until it is over.
   void set_tunnel_open(bool is, Instant now);
@@ -90,17 +90,17 @@ class PeerConnection {
   std::optional<zmq::socket_t> bulk_;    // None: nothing went over it lately.
   Instant bulk_used_{};
   std::optional<zmq::socket_t> tunnel_;
-  std::optional<Instant> tunnel_closed_at_;      // Since when nothing passes any more.
-  std::shared_ptr<Endpoint> monitor_;  // What libzmq tells of the socket.
-  bool broken_ = false;                // Its connection broke since the last tick.
-  Instant connected_at_{};             // When the socket was made.
+  std::optional<Instant> tunnel_closed_at_;  // Since when nothing passes any more.
+  std::shared_ptr<Endpoint> monitor_;        // What libzmq tells of the socket.
+  bool broken_ = false;                      // Its connection broke since the last tick.
+  Instant connected_at_{};                   // When the socket was made.
   Instant next_hello_{};
   Instant next_connect_{};             // While not up.
   std::optional<Instant> asked_;       // The first Hello since the last answer.
   std::chrono::milliseconds pause_{};  // Before the next attempt; doubles.
   int ticks_unconnected_ = 0;
   bool owes_answer_ = false;
-  bool refusal_logged_ = false;    // Since it was last up.
+  bool refusal_logged_ = false;  // Since it was last up.
   std::string version_refusal_;  // Why the peer's protocol version is refused; empty: it is not.
   Instant version_refused_at_{};
   bool oversized_logged_ = false;

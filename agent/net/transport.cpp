@@ -121,9 +121,9 @@ Transport::Impl::Impl(asio::io_context& io, TransportConfig config, Events event
              log("refused " + address + ": its key " + key + "... is no host's");
            }),
       joiners_(shared_,
-              [this](const api::JoinRequest& request, const JoinReply& answer) {
-                if (events_.join_request) events_.join_request(request, answer);
-              }),
+               [this](const api::JoinRequest& request, const JoinReply& answer) {
+                 if (events_.join_request) events_.join_request(request, answer);
+               }),
       tick_(io) {
   shared_.public_key = public_key_of(shared_.config.secret_key);
   shared_.log = [this](const std::string& text) { log(text); };
@@ -189,7 +189,7 @@ void Transport::Impl::tick() {
 void Transport::Impl::schedule_tick() {
   const bool is_idle =
       joiners_.is_idle() && std::all_of(links_.begin(), links_.end(),
-                                    [](const auto& entry) { return entry.second.is_idle(); });
+                                        [](const auto& entry) { return entry.second.is_idle(); });
   const Instant next =
       instant_now() + (is_idle ? PeerConnection::tick_every_idle : PeerConnection::tick_every);
   if (next >= tick_at_) return;  // It comes sooner anyway.
@@ -242,7 +242,7 @@ void Transport::Impl::on_frames(Endpoint::Frames frames) {
 
 // Its connection stays one of a stranger: it is hung up on after some seconds. (ConnectionLimiter)
 void Transport::Impl::on_join_request(const std::string& key, int connection,
-                               const Endpoint::Frames& frames) {
+                                      const Endpoint::Frames& frames) {
   const bool valid = joiners_.on_request(key, frames, instant_now());
   if (!valid || limiter_.unread(connection)) drop(connection);
   schedule_tick();
@@ -323,8 +323,7 @@ bool Transport::Impl::send(HostId to, const PeerMessage& message) {
   }
   const auto link = links_.find(to);
   if (link == links_.end()) return false;
-  if (std::holds_alternative<TunnelPart>(message))
-    return link->second.send_tunnel(encode(message));
+  if (std::holds_alternative<TunnelPart>(message)) return link->second.send_tunnel(encode(message));
   const bool bulk = std::holds_alternative<ImageBytes>(message);
   return bulk ? link->second.send_bulk(encode(message), instant_now())
               : link->second.send(encode(message), instant_now());

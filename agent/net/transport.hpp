@@ -74,7 +74,7 @@ struct Link {
   std::string software, process;  // Of its last Hello.
   std::uint64_t sent = 0, unsent = 0;  // Unsent: not connected, its queue was full, or too long.
   std::uint64_t received = 0, malformed = 0;  // Rubbish: decode() refused it.
-  std::uint64_t unread = 0;                 // Beyond its RateLimit.
+  std::uint64_t unread = 0;                   // Beyond its RateLimit.
 };
 
 class Transport {

@@ -48,8 +48,8 @@ void Zap::answer(Endpoint::Frames request) {
   // libzmq itself asks, over inproc: what is not a proper question about CURVE is denied like an
   // unknown key.
   const bool valid = request.size() == frame_count && request[version].to_string_view() == "1.0" &&
-                      request[domain].to_string_view() == zap_domain &&
-                      request[mechanism].to_string_view() == "CURVE";
+                     request[domain].to_string_view() == zap_domain &&
+                     request[mechanism].to_string_view() == "CURVE";
   const std::string key = valid ? z85(request[credentials]) : std::string();
   const bool allowed = !key.empty() && allowed_.contains(key);
   if (!allowed && valid && refused_.size() < refused_logged_max && refused_.insert(key).second) {

@@ -49,7 +49,8 @@ struct StoppedHostRecord {
   bool operator==(const StoppedHostRecord&) const = default;
 };
 [[nodiscard]] std::string encode_stopped_host(const StoppedHostRecord& held);
-[[nodiscard]] std::optional<StoppedHostRecord> decode_stopped_host(std::string_view bytes, std::string& error);
+[[nodiscard]] std::optional<StoppedHostRecord> decode_stopped_host(std::string_view bytes,
+                                                                   std::string& error);
 
 // What an administrator has said of a host: that it is to be empty.
 [[nodiscard]] std::string encode_drain(HostDrain drain);

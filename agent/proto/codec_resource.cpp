@@ -263,14 +263,15 @@ std::string encode_stopped_host(const StoppedHostRecord& held) {
 }
 
 std::optional<StoppedHostRecord> decode_stopped_host(std::string_view bytes, std::string& error) {
-  return codec::decode_as<wire::StoppedHostRecord>(bytes, error, [](const auto& from, Checker& check) {
-    StoppedHostRecord to;
-    for (std::string& name : codec::get_names(from.instances(), check, "held: name too long")) {
-      check.require(!name.empty(), "held: an instance without a name");
-      to.instances.push_back(InstanceName{std::move(name)});
-    }
-    return to;
-  });
+  return codec::decode_as<wire::StoppedHostRecord>(
+      bytes, error, [](const auto& from, Checker& check) {
+        StoppedHostRecord to;
+        for (std::string& name : codec::get_names(from.instances(), check, "held: name too long")) {
+          check.require(!name.empty(), "held: an instance without a name");
+          to.instances.push_back(InstanceName{std::move(name)});
+        }
+        return to;
+      });
 }
 
 std::string encode_move(const Move& move) {

@@ -91,7 +91,8 @@ wire::LongestLeases put(const election::LongestLeases& longest) {
 
 election::LongestLeases get(const wire::LongestLeases& from, Checker& check) {
   constexpr const char* negative = "longest: an impossible length";
-  return {get_length(from.leader_lease(), check, negative), get_length(from.host_lease(), check, negative),
+  return {get_length(from.leader_lease(), check, negative),
+          get_length(from.host_lease(), check, negative),
           get_length(from.host_minus_leader_lease(), check, negative)};
 }
 

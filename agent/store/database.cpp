@@ -230,7 +230,8 @@ void Database::write(const Batch& batch) {
     insert.bind(4, bytes.data(), static_cast<int>(bytes.size()));
     insert.exec();
     // The mark only rises, whatever order the caller has. (rule 17)
-    if (stamp_of(get(key_command_high_water)) < command.id) set(key_command_high_water, text_of(command.id));
+    if (stamp_of(get(key_command_high_water)) < command.id)
+      set(key_command_high_water, text_of(command.id));
   }
   for (const Stamp& id : batch.finished) {
     SQLite::Statement remove(database_,

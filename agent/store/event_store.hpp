@@ -1,7 +1,7 @@
-// The events of the cluster on this host's disk: events.db, beside the state and apart from it. What
-// an agent promised must survive everything, and others wait for it; this is a history for people.
-// So it has a file and a writer of its own, syncs seldom, and whatever is wrong with it costs the
-// history and nothing else.
+// The events of the cluster on this host's disk: events.db, beside the state and apart from it.
+// What an agent promised must survive everything, and others wait for it; this is a history for
+// people. So it has a file and a writer of its own, syncs seldom, and whatever is wrong with it
+// costs the history and nothing else.
 //
 // An administrator may open it: sqlite3 events.db 'SELECT * FROM events'.
 #pragma once

@@ -24,7 +24,7 @@ struct StoredState {
   bool created = false;   // There was none: this host has no state. (rule 22)
   std::string last_boot;  // Boot id of the run before this one; empty: none.
   election::Durable durable;
-  Stamp command_high_water;               // Commands up to here were accepted or will never be. (rule 17)
+  Stamp command_high_water;         // Commands up to here were accepted or will never be. (rule 17)
   std::vector<Command> unfinished;  // By id.
 };
 

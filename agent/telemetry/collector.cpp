@@ -12,10 +12,11 @@ namespace {
 
 double seconds(Duration duration) { return std::chrono::duration<double>(duration).count(); }
 
-constexpr std::pair<HostState, const char*> host_state_labels[] = {{HostState::online, "online"},
-                                                                   {HostState::unreachable, "unreachable"},
-                                                                   {HostState::lost, "lost"},
-                                                                   {HostState::stopped, "stopped"}};
+constexpr std::pair<HostState, const char*> host_state_labels[] = {
+    {HostState::online, "online"},
+    {HostState::unreachable, "unreachable"},
+    {HostState::lost, "lost"},
+    {HostState::stopped, "stopped"}};
 
 }  // namespace
 
@@ -56,9 +57,10 @@ std::string TelemetryCollector::render_metrics(const Leader* leader, std::size_t
   out.counter("leader_changes_total", "How often this host saw the leader change, or go.",
               registry_.leader_changes);
   out.counter("elections_won_total", "How often this host began to lead.", registry_.elections_won);
-  out.gauge("host_lease_remaining_seconds", "How long this host's VMs may run on without a new permit.",
-            slack);
-  out.gauge("host_lease_remaining_min_seconds", "The least of it within the last one to two minutes.",
+  out.gauge("host_lease_remaining_seconds",
+            "How long this host's VMs may run on without a new permit.", slack);
+  out.gauge("host_lease_remaining_min_seconds",
+            "The least of it within the last one to two minutes.",
             std::min(registry_.host_lease_remaining.value(), slack));
   out.gauge("guard_up", "1 where a guard looks after this host's VMs.", guard_alive ? 1 : 0);
   out.histogram("loop_delay_seconds", "How late the agent's main loop did what was due.",
@@ -76,10 +78,12 @@ std::string TelemetryCollector::render_metrics(const Leader* leader, std::size_t
   for (const HostFacts& host : hosts_.all_hosts()) ++hosts[host.state];
   out.family("hosts", "gauge", "Hosts of the cluster by state.");
   for (const auto& [state, label] : host_state_labels) out.sample(hosts[state], {{"state", label}});
-  out.gauge("mass_failure_protection", "1 where too many hosts are away for anything to be replaced.",
+  out.gauge("mass_failure_protection",
+            "1 where too many hosts are away for anything to be replaced.",
             leader->mass_failure().on ? 1 : 0);
   const auto& breakers = leader->desired().breakers();
-  out.gauge("circuit_breakers_open", "Roles of instances that are left alone until somebody resets them.",
+  out.gauge("circuit_breakers_open",
+            "Roles of instances that are left alone until somebody resets them.",
             static_cast<double>(std::count_if(breakers.begin(), breakers.end(),
                                               [](const auto& it) { return !it.second.reset; })));
   add_resources(out, registry_.status());

@@ -58,7 +58,8 @@ class HookDirectory final : public HookPrograms {
   }
   void stop() override {
     itimerspec once{};
-    once.it_value.tv_sec = std::chrono::duration_cast<std::chrono::seconds>(hook_stop_grace).count();
+    once.it_value.tv_sec =
+        std::chrono::duration_cast<std::chrono::seconds>(hook_stop_grace).count();
     ::timerfd_settime(stop_timer_, 0, &once, nullptr);
   }
 
@@ -146,7 +147,8 @@ void EventHooks::begin(const std::string& program, const HookEvent& what) {
   offload<HookResult>(
       executor_, "hook " + program, hook_queue_timeout,
       [hooks = programs_, program, what] { return hooks->run(program, what); },
-      [this, program, what, weak = std::weak_ptr<bool>(alive_)](const std::optional<HookResult>& end) {
+      [this, program, what,
+       weak = std::weak_ptr<bool>(alive_)](const std::optional<HookResult>& end) {
         if (!weak.lock()) return;
         ended();
         tell(program, what, end ? *end : HookResult{false, "it did not get its turn in time"});

@@ -1,6 +1,6 @@
 // Programs of the administrator that run when something happens on this host or, while it leads, in
-// its cluster: every executable of one folder (/etc/cierzo/hooks.d), each time. docs/monitoring.md is
-// their manual.
+// its cluster: every executable of one folder (/etc/cierzo/hooks.d), each time. docs/monitoring.md
+// is their manual.
 //
 // Nothing they do can hold the agent up: they run on threads of their own, a few at once, each in a
 // process group of its own that is killed when its time is over. Main loop only.
@@ -14,9 +14,9 @@
 
 namespace cierzo {
 
-inline constexpr Duration hook_limit = std::chrono::seconds(30);     // For one program, one event.
+inline constexpr Duration hook_limit = std::chrono::seconds(30);  // For one program, one event.
 inline constexpr Duration hook_queue_timeout = std::chrono::minutes(10);  // Then it does not begin.
-inline constexpr Duration hook_stop_grace = std::chrono::seconds(3);   // When the agent stops.
+inline constexpr Duration hook_stop_grace = std::chrono::seconds(3);      // When the agent stops.
 inline constexpr std::size_t hooks_waiting_max = 1000;  // Beyond: not run, and that is logged.
 
 // What a hook learns from its environment and its standard input. See HookView in api.proto.

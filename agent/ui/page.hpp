@@ -1,5 +1,5 @@
-// The page that shows the cluster in a browser: one document with its style and script inside, which
-// loads nothing but the agent's live view (event_stream.hpp).
+// The page that shows the cluster in a browser: one document with its style and script inside,
+// which loads nothing but the agent's live view (event_stream.hpp).
 #pragma once
 #include <string>
 

@@ -14,8 +14,8 @@ using namespace std::chrono_literals;
 constexpr Duration create_deadline = 120s;  // Copying nothing: an overlay, libvirt, QEMU's start.
 constexpr Duration call_deadline = 20s;     // Of any other call to the hypervisor.
 constexpr Duration destroy_deadline = 60s;
-constexpr Duration gone_every = 250ms;   // How often a guest that shuts down is looked at.
-constexpr Duration press_every = 3s;     // A guest that still boots does not hear the power button.
+constexpr Duration gone_every = 250ms;  // How often a guest that shuts down is looked at.
+constexpr Duration press_every = 3s;    // A guest that still boots does not hear the power button.
 constexpr Duration set_clock_timeout = 5s;  // For a guest agent that has just woken up.
 constexpr Duration clock_again = 500ms;
 constexpr Duration configure_timeout = 30s;
@@ -33,7 +33,8 @@ Outcome how_it_failed(const GuestProgress& progress, Duration limit) {
   const std::string printed = brief(progress.last_lines);
   const std::string output = printed.empty() ? "it printed nothing" : printed;
   if (was_killed(progress)) {
-    return {FailureKind::timeout, "killed (its time limit is " + format_duration(limit) + "): " + output};
+    return {FailureKind::timeout,
+            "killed (its time limit is " + format_duration(limit) + "): " + output};
   }
   return {FailureKind::other, "exit status " + std::to_string(progress.exit_code) + ": " + output};
 }

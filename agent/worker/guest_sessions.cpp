@@ -160,7 +160,8 @@ void GuestSessions::script_logs(const api::LogsRequest& request, api::LogsView v
   LogQuery wanted;
   wanted.role.value = request.role();
   wanted.lines = std::clamp<int>(request.lines(), 0, lines_max);
-  for (const auto& [source, mark] : request.offsets()) wanted.offsets[source] = api::to_integer(mark);
+  for (const auto& [source, mark] : request.offsets())
+    wanted.offsets[source] = api::to_integer(mark);
   wanted.continues = !request.offsets().empty();
   const std::string token = random_id_();
   GuestCommand command;

@@ -85,7 +85,8 @@ void ImageCopier::ask() {
   executor_.after(ask_again, lifetime_.bind([this, turn] {
     if (turn != turns_ || !copy_ || copy_->writing) return;
     if (executor_.now() - copy_->heard >= silence_timeout) {
-      return fail(copy_->order.from_name + " has sent nothing for " + format_duration(silence_timeout));
+      return fail(copy_->order.from_name + " has sent nothing for " +
+                  format_duration(silence_timeout));
     }
     ask();
   }));

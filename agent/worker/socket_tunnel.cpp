@@ -24,7 +24,7 @@ constexpr std::chrono::seconds speak_every{1};
 constexpr std::chrono::milliseconds try_again{2};
 constexpr std::size_t acknowledge_every = SocketTunnel::window / 8;
 constexpr std::array endpoints{TunnelEndpoint::hypervisor, TunnelEndpoint::memory,
-                           TunnelEndpoint::disks};
+                               TunnelEndpoint::disks};
 
 const std::string& socket_of(const MigrationSockets& way, TunnelEndpoint endpoint) {
   switch (endpoint) {

@@ -15,7 +15,8 @@ void ElectionTimeouts::measured(Duration round_trip, const Timing& timing) {
 }
 
 Duration ElectionTimeouts::answer(const Timing& timing) const {
-  return std::clamp(4 * round_trip_, timing.answer, std::max(timing.answer, timing.leader_lease / 4));
+  return std::clamp(4 * round_trip_, timing.answer,
+                    std::max(timing.answer, timing.leader_lease / 4));
 }
 
 Duration ElectionTimeouts::standing(const Timing& timing, int failures) const {

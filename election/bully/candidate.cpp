@@ -157,7 +157,8 @@ void Node::State::elected(Time now) {
   grant = {won.term, lead->leader_lease.until()};
   // Before the first heartbeat leaves, and never raising it thereby. (rule 15)
   host_lease.on_heartbeat(won.term, std::nullopt, Duration{0}, now, config.mutations);
-  host_lease.lower(lead->leader_lease.until() + timing.at_least(timing.host_lease - timing.leader_lease));
+  host_lease.lower(lead->leader_lease.until() +
+                   timing.at_least(timing.host_lease - timing.leader_lease));
   set_leader(won.term, lead->leader_lease.until());
   emit(LeaderLeaseBegan{won.term});
   recover(now, won);
@@ -180,8 +181,8 @@ void Node::State::assume_host_leases(Time now, const Candidacy& won) {
 
   for (const Member& member : members.all()) {
     if (member.id == config.self) continue;
-    const Duration reach =
-        member.id == former_leader ? record.longest.host_minus_leader_lease : record.longest.host_lease;
+    const Duration reach = member.id == former_leader ? record.longest.host_minus_leader_lease
+                                                      : record.longest.host_lease;
     const Time bound = is_disabled(Mutation::rule_15) ? now : now + timing.at_most(reach);
     lead->host_leases.begin(member.id, bound);
   }

@@ -65,10 +65,12 @@ void Node::State::leader_lease_moved() {
   if (moved && grant.term == lead->term) grant.until = until;
   // No later than a permit from now, since it may have begun under a longer lease: until that has
   // ended authority does not move, and the deadline does.
-  const Time deadline = std::min(known_until + timing.at_least(timing.host_lease - timing.leader_lease),
-                                 last_now + timing.at_least(timing.host_lease));
+  const Time deadline =
+      std::min(known_until + timing.at_least(timing.host_lease - timing.leader_lease),
+               last_now + timing.at_least(timing.host_lease));
   if (guarded) {
-    if (moved || deadline > host_lease.deadline()) host_lease.follow(lead->term, deadline, last_now);
+    if (moved || deadline > host_lease.deadline())
+      host_lease.follow(lead->term, deadline, last_now);
   } else if (moved) {
     host_lease.lower(deadline);
   }
@@ -119,7 +121,8 @@ void Node::State::on(Time now, HostId from, const HeartbeatAck& message) {
   status.has_state = message.has_state;
   status.inventory_digest = message.inventory_digest;
   const HostStatus before = host_status(now, from, std::nullopt);
-  if (!lead->host_leases.record_ack(now, message.seq, status)) return;  // Older than one already here.
+  if (!lead->host_leases.record_ack(now, message.seq, status))
+    return;  // Older than one already here.
 
   const auto reported = lead->reported.find(from);
   const bool known = reported != lead->reported.end() && reported->second == Liveness::online;
@@ -143,7 +146,8 @@ void Node::State::on(Time now, HostId from, const HeartbeatAck& message) {
       // Let in only by a leader that a majority without it grants authority: then nothing that it
       // may have promised and forgotten can be under way. (rule 22)
       const auto sent = lead->whole_sent.find(from);
-      const bool again = sent == lead->whole_sent.end() || now >= sent->second + timing.leader_lease;
+      const bool again =
+          sent == lead->whole_sent.end() || now >= sent->second + timing.leader_lease;
       if (again && lead->phase == Phase::ready && lead->leader_lease.until_without(from) > now)
         send_whole(now, from, message.state_id);
     }
@@ -167,7 +171,7 @@ std::optional<HostRecords> Node::State::host_records(HostId host) const {
   if (lead->phase != Phase::ready) return std::nullopt;
   const auto& entries = lead->committed.entries;
   HostRecords found{lead->term, entries.count(stopped_key(host)) > 0, std::nullopt,
-                       entries.count(unjoined_key(host)) > 0};
+                    entries.count(unjoined_key(host)) > 0};
   if (const auto lost = entries.find(lost_key(host)); lost != entries.end())
     found.lost = lost->second;
   return found;
@@ -217,8 +221,8 @@ void Node::State::review_hosts(Time now) {
   for (const Member& member : members.all()) {
     if (member.id == config.self) continue;
     review_host(now, member.id);
-    lead->liveness_due = std::min(lead->liveness_due,
-                                  lead->host_leases.next_change(member.id, now, liveness_timing(now)));
+    lead->liveness_due = std::min(
+        lead->liveness_due, lead->host_leases.next_change(member.id, now, liveness_timing(now)));
   }
 }
 

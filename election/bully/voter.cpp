@@ -89,7 +89,8 @@ void Node::State::on(Time now, HostId from, const Heartbeat& message) {
   use_timing(message.timing);
   if (last_heartbeat.term != message.term || last_heartbeat.at < message.at)
     last_heartbeat = {message.term, message.at};
-  host_lease.on_heartbeat(message.term, message.echo, message.timing.host_lease, now, config.mutations);
+  host_lease.on_heartbeat(message.term, message.echo, message.timing.host_lease, now,
+                          config.mutations);
 
   // A grant comes from the promise to exactly this term; during rule 7's wait too: a heartbeat of
   // the promised term takes nothing from anybody else. (rules 7, 9)

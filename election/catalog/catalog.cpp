@@ -62,9 +62,12 @@ std::string settled_key(const std::string& resource) { return settled_prefix + r
 
 std::string encode(const FencingRecord& fencing_record) {
   std::ostringstream out;
-  const char* kind = fencing_record.added ? "added" : fencing_record.fenced ? "fenced" : "confirmed";
+  const char* kind = fencing_record.added    ? "added"
+                     : fencing_record.fenced ? "fenced"
+                                             : "confirmed";
   out << kind << " term=" << fencing_record.term.counter << "." << fencing_record.term.owner.value
-      << " seq=" << fencing_record.seq << " boot=" << fencing_record.boot << " state=" << fencing_record.state_id
+      << " seq=" << fencing_record.seq << " boot=" << fencing_record.boot
+      << " state=" << fencing_record.state_id
       << (fencing_record.in_mass_failure ? " in-brake" : "");
   return out.str();
 }

@@ -1,8 +1,9 @@
-// The catalog: the cluster's desired state as opaque bytes by key, with the stamp of its last write.
+// The catalog: the cluster's desired state as opaque bytes by key, with the stamp of its last
+// write.
 //
 // election/ knows these keys: timing_key and members_key (members.hpp), the marks of rule 14 (held
-// and lost), and what a recovered cluster leaves (rule 22): former_key, first_term_key, unjoined and
-// settled.
+// and lost), and what a recovered cluster leaves (rule 22): former_key, first_term_key, unjoined
+// and settled.
 #pragma once
 #include <cstdint>
 #include <map>
@@ -40,7 +41,8 @@ void apply(Catalog& catalog, const CatalogDelta& delta);
 CatalogDelta whole_of(const Catalog& catalog);
 
 // The held mark of rule 14: the host was stopped cleanly with its VMs running; it is never lost by
-// time. The value is the `run` of the agent that stopped (Config::run), see Node::may_clear_stopped.
+// time. The value is the `run` of the agent that stopped (Config::run), see
+// Node::may_clear_stopped.
 std::string stopped_key(HostId host);
 
 // Rule 14: proof that a host is off. It is about the host as it was last heard: one that is heard
@@ -59,8 +61,8 @@ struct FencingRecord {
   bool operator==(const FencingRecord&) const = default;
 };
 std::string lost_key(HostId host);
-std::string encode(
-    const FencingRecord& fencing_record);  // "confirmed|fenced|added term=3.1 seq=17 boot=... state=..."
+std::string encode(const FencingRecord& fencing_record);  // "confirmed|fenced|added term=3.1 seq=17
+                                                          // boot=... state=..."
 std::optional<FencingRecord> decode_fencing_record(const std::string& text);
 
 // The ids of the clusters that this one was recovered from, oldest first. (rule 22)
@@ -68,8 +70,8 @@ inline constexpr const char* former_key = "site/former";
 std::string encode_former(const std::vector<std::string>& clusters);
 std::vector<std::string> former_clusters(const Catalog& catalog);
 
-// The recovered cluster's first term. What was made under an older one may have been declared in the
-// former cluster by a change that this catalog never had. (rule 22)
+// The recovered cluster's first term. What was made under an older one may have been declared in
+// the former cluster by a change that this catalog never had. (rule 22)
 inline constexpr const char* first_term_key = "site/first-term";
 std::string encode(const Term& term);                    // "1000003.1"
 std::optional<Term> first_term(const Catalog& catalog);  // None: it was never recovered.
@@ -79,8 +81,9 @@ std::optional<Term> first_term(const Catalog& catalog);  // None: it was never r
 std::string settled_key(const std::string& resource);
 inline constexpr const char* settled_prefix = "settled/";
 
-// A member of the cluster before its recovery of which nobody said that it is gone. Until it is heard
-// in this cluster it may run anything, under whomever: never lost by time, only by proof. (rule 22)
+// A member of the cluster before its recovery of which nobody said that it is gone. Until it is
+// heard in this cluster it may run anything, under whomever: never lost by time, only by proof.
+// (rule 22)
 std::string unjoined_key(HostId host);
 
 }  // namespace cierzo::election

@@ -29,7 +29,8 @@ CommandVerdict check_at_begin(const CommandHeader& header, const CommandContext&
   if (header.term < context.leader_term || header.term < context.high_water.term)
     return CommandVerdict::old_term;
   // Also when the command's term is above the heard one: its permit has not arrived yet.
-  if (header.term != context.leader_term || !context.host_lease_valid) return CommandVerdict::no_host_lease;
+  if (header.term != context.leader_term || !context.host_lease_valid)
+    return CommandVerdict::no_host_lease;
   if (header.lease_epoch != context.lease_epoch && !has(mutations, Mutation::rule_17_epoch))
     return CommandVerdict::no_host_lease;
   return CommandVerdict::accepted;

@@ -32,8 +32,8 @@ struct CommandHeader {
 struct CommandContext {
   std::string boot;
   std::string state_id;
-  Term leader_term;                      // Node::host_lease_term()
-  bool host_lease_valid = false;   // Node::host_lease_valid(now), read now.
+  Term leader_term;               // Node::host_lease_term()
+  bool host_lease_valid = false;  // Node::host_lease_valid(now), read now.
   std::uint64_t lease_epoch = 0;  // Node::lease_epoch(now)
   Stamp high_water;
 };

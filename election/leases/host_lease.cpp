@@ -13,8 +13,8 @@ void HostLease::observe_term(Term term) {
   held_ = false;
 }
 
-void HostLease::on_heartbeat(Term term, const std::optional<BootTime>& echo, Duration host_lease, Time now,
-                     const Mutations& mutations) {
+void HostLease::on_heartbeat(Term term, const std::optional<BootTime>& echo, Duration host_lease,
+                             Time now, const Mutations& mutations) {
   observe_term(term);
   if (!echo || echo->at > now) return;
   if (echo->boot != boot_ && !has(mutations, Mutation::rule_12_boot)) return;
@@ -88,8 +88,10 @@ HostStatus HostLeaseLedger::status(HostId host, Time now, const Timing& timing,
     const auto fencing_record = decode_fencing_record(*host_records->lost);
     // Heard since: whoever said that it is off was wrong, or it is on again. (rule 14)
     const bool stands =
-        fencing_record && (!status.seen || (fencing_record->term == host_records->term && status.seq <= fencing_record->seq) ||
-                 has(mutations, Mutation::rule_14_seen_since));
+        fencing_record &&
+        (!status.seen ||
+         (fencing_record->term == host_records->term && status.seq <= fencing_record->seq) ||
+         has(mutations, Mutation::rule_14_seen_since));
     if (stands) status.fencing_record = fencing_record;
   }
   if (status.seen && now < status.last_seen + timing.leader_lease) {
@@ -102,7 +104,8 @@ HostStatus HostLeaseLedger::status(HostId host, Time now, const Timing& timing,
   status.unjoined = host_records->unjoined && !status.seen && !status.fencing_record &&
                     !has(mutations, Mutation::rule_22_unjoined);
   if (status.unjoined) return status;
-  if (host_records->stopped && !status.fencing_record && !has(mutations, Mutation::rule_14_stopped)) {
+  if (host_records->stopped && !status.fencing_record &&
+      !has(mutations, Mutation::rule_14_stopped)) {
     status.liveness = Liveness::stopped;
     return status;
   }

@@ -26,7 +26,7 @@ class HostLease {
 
   // A heartbeat of `term` at least as high as any heard was received.
   void on_heartbeat(Term term, const std::optional<BootTime>& echo, Duration host_lease, Time now,
-            const Mutations& mutations);
+                    const Mutations& mutations);
   // The leader's own host follows its authority. (rule 15)
   void follow(Term term, Time deadline, Time now);
   // The term was released: it commands here no more; the deadline already given stands. (rule 8)
@@ -45,7 +45,7 @@ class HostLease {
   void observe_term(Term term);
 
   std::string boot_;
-  Term term_;            // The highest term a heartbeat was heard from.
+  Term term_;             // The highest term a heartbeat was heard from.
   Time until_in_term_{};  // How far the permits given in that term reach.
   Time deadline_{};       // How far any permit reaches.
   std::uint64_t interruptions_ = 0;
@@ -53,24 +53,24 @@ class HostLease {
 };
 
 enum class Liveness {
-  online,    // Acknowledged within the last lease.
+  online,       // Acknowledged within the last lease.
   unreachable,  // Silent, but its permit may still be valid: unknown is not down. (rule 18)
   lost,     // Its permit has certainly ended and the guard has paused: start elsewhere. (rule 14)
-  stopped,     // Stopped cleanly with its VMs running: never lost by time. (rule 14)
+  stopped,  // Stopped cleanly with its VMs running: never lost by time. (rule 14)
 };
 
 // What the leader knows of one host in its term.
 struct HostStatus {
   HostId id;
   Liveness liveness = Liveness::unreachable;
-  Time bound{};        // The latest instant at which one of its permits can be valid.
+  Time bound{};       // The latest instant at which one of its permits can be valid.
   bool seen = false;  // In this term; the rest is empty otherwise.
   Time last_seen{};
   BootTime stamp;  // A new boot id proves that the old one's VMs are gone. (rule 14)
   std::string state_id;
   std::string run;
-  Term
-      host_lease_term;  // Commands need it to be the leader's, and the spell in their header. (rule 17)
+  Term host_lease_term;  // Commands need it to be the leader's, and the spell in their header.
+                         // (rule 17)
   std::uint64_t lease_epoch = 0;
   bool has_state = false;
   std::string inventory_digest;
@@ -89,7 +89,7 @@ struct HostStatus {
 // What the committed catalog says of a host. (rule 14)
 struct HostRecords {
   Term term;                        // The leader's.
-  bool stopped = false;                // Stopped cleanly: not lost by time,
+  bool stopped = false;             // Stopped cleanly: not lost by time,
   std::optional<std::string> lost;  // but by proof: the text of its lost mark.
   bool unjoined = false;            // It has not been heard since the cluster's recovery. (rule 22)
 };
@@ -106,9 +106,11 @@ class HostLeaseLedger {
   // The echo for the host's next heartbeat; notes the bound that it creates. (rule 12)
   std::optional<BootTime> echo(HostId host, const Timing& timing);
 
-  // `host_records` are the committed ones; none while the catalog is not recovered: then nobody is lost.
+  // `host_records` are the committed ones; none while the catalog is not recovered: then nobody is
+  // lost.
   HostStatus status(HostId host, Time now, const Timing& timing,
-                    const std::optional<HostRecords>& host_records, const Mutations& mutations) const;
+                    const std::optional<HostRecords>& host_records,
+                    const Mutations& mutations) const;
   // When `status` may next change by time alone.
   Time next_change(HostId host, Time now, const Timing& timing) const;
 

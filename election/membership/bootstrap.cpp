@@ -1,9 +1,10 @@
 // Starting a cluster, and a voter that lost its state. (rule 22)
 //
 // A voter without state asks all the others. The file's `hosts:` start a cluster only when every
-// listed voter answers, in one round, that it has no state: then the lowest id makes the cluster and
-// tells the others. Found names the state id of its receiver, so that it never reaches a disk that
-// came later; the founder keeps on disk whom it still owes it, so that its restart strands nobody.
+// listed voter answers, in one round, that it has no state: then the lowest id makes the cluster
+// and tells the others. Found names the state id of its receiver, so that it never reaches a disk
+// that came later; the founder keeps on disk whom it still owes it, so that its restart strands
+// nobody.
 //
 // A voter that has no state while others do is let in by a leader's whole Store that names its
 // state id.
@@ -83,11 +84,13 @@ void Node::State::on(Time, HostId from, const Found& message) {
   emit(StateJoined{record.cluster, catalog.stamp});
 }
 
-void Node::State::handle_admission(Time now, HostId from, const std::string& cluster, const Store& store) {
+void Node::State::handle_admission(Time now, HostId from, const std::string& cluster,
+                                   const Store& store) {
   // What it granted before it lost its state has ended by then: also under the lease in force,
   // which its file may not have, and a heartbeat has told. (rule 7)
   const Time forgotten = started + timing.at_most(record.longest.leader_lease);
-  if (now < wait_until || (now < forgotten && !is_disabled(Mutation::rule_7)) || cluster.empty()) return;
+  if (now < wait_until || (now < forgotten && !is_disabled(Mutation::rule_7)) || cluster.empty())
+    return;
   if (store.admits != record.state_id || !store.delta.whole) return;
   record.cluster = cluster;
   record.votes = true;

@@ -42,7 +42,8 @@ std::vector<std::string> validate(const Timing& timing) {
   require(timing.destroy_after >= Duration{0}, "destroy_after: must not be negative");
   require(timing.leader_lease >= 3 * timing.heartbeat,
           "leader_lease: must be at least 3 heartbeats, so that one lost message costs no leader");
-  require(timing.answer * 4 <= timing.leader_lease, "answer_timeout: must be at most a quarter of lease");
+  require(timing.answer * 4 <= timing.leader_lease,
+          "answer_timeout: must be at most a quarter of lease");
   require(timing.host_lease >= 3 * timing.leader_lease,
           "host_lease: must be at least 3 leases, so that a change of leader pauses no VM");
   return found;
@@ -94,7 +95,8 @@ std::optional<Timing> decode_timing(const std::string& text) {
 }
 
 bool LongestLeases::include(const Timing& timing) {
-  return include(LongestLeases{timing.leader_lease, timing.host_lease, timing.host_lease - timing.leader_lease});
+  return include(LongestLeases{timing.leader_lease, timing.host_lease,
+                               timing.host_lease - timing.leader_lease});
 }
 
 bool LongestLeases::include(const LongestLeases& other) {

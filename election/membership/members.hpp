@@ -1,4 +1,5 @@
-// Who belongs to the cluster, what a majority is, and the cluster's timing parameters. Plain values.
+// Who belongs to the cluster, what a majority is, and the cluster's timing parameters. Plain
+// values.
 //
 // LEADERSHIP.md, "Words" and "Parameters", and rule 23.
 #pragma once
@@ -96,8 +97,8 @@ std::vector<std::string> validate(const std::vector<Member>& members);
 // message that gives it.
 struct Timing {
   Duration heartbeat{};      // Leader to every host.
-  Duration leader_lease{};          // Length of a grant, so of authority.
-  Duration host_lease{};         // Length of a permit; at least 3 leases, so that a change of leader
+  Duration leader_lease{};   // Length of a grant, so of authority.
+  Duration host_lease{};     // Length of a permit; at least 3 leases, so that a change of leader
                              // pauses nobody's VMs.
   Duration answer{};         // How long a candidate waits for a better one; adapts upwards.
   double drift = 0.01;       // Bound on the ratio of two clocks' rates, minus 1.
@@ -135,8 +136,8 @@ std::optional<Timing> decode_timing(const std::string& text);
 struct LongestLeases {
   Duration leader_lease{};
   Duration host_lease{};
-  Duration
-      host_minus_leader_lease{};  // One value: the maxima of its parts may never have met. (rule 15)
+  Duration host_minus_leader_lease{};  // One value: the maxima of its parts may never have met.
+                                       // (rule 15)
   bool operator==(const LongestLeases&) const = default;
 
   // True when something grew.

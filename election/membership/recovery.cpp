@@ -1,17 +1,17 @@
 // A cluster made anew from one voter, where no majority with state is left. (rule 22)
 //
 // An administrator says which hosts are gone for good. Recovered is only where the others could
-// not elect a leader without this host: then nobody leads the former cluster again, if he is right. If
-// he is not, his word counts for the hosts that he named and for no other: of each of those nothing
-// is known until it is heard in the new cluster (unjoined_key), so nothing that it may run is started
-// elsewhere, whoever leads it.
+// not elect a leader without this host: then nobody leads the former cluster again, if he is right.
+// If he is not, his word counts for the hosts that he named and for no other: of each of those
+// nothing is known until it is heard in the new cluster (unjoined_key), so nothing that it may run
+// is started elsewhere, whoever leads it.
 //
 // The new cluster has another id, so its messages and those of the former one are nothing to one
-// another. A host of the former cluster joins when it is called by a leader of the new one and nobody
-// has led it for as long as a permit. One that is called while it is led knows better than he: it
-// hears no call of that cluster any more, so that no restart of a leader ends a cluster that works. It
-// brings neither its vote nor what it stored: a vote it gets like any host, one at a time. (rule
-// 23)
+// another. A host of the former cluster joins when it is called by a leader of the new one and
+// nobody has led it for as long as a permit. One that is called while it is led knows better than
+// he: it hears no call of that cluster any more, so that no restart of a leader ends a cluster that
+// works. It brings neither its vote nor what it stored: a vote it gets like any host, one at a
+// time. (rule 23)
 #include <algorithm>
 
 #include "election/state.hpp"
@@ -57,7 +57,8 @@ std::optional<RecoveryRefusal> Node::State::recovery_refused(Time now,
     return !voters.empty() && static_cast<std::size_t>(others) >= quorum_of(voters.size());
   };
   const bool others_have_quorum = suffice(members.present()) || suffice(members.before());
-  if (others_have_quorum && !is_disabled(Mutation::rule_22_suffice)) return RecoveryRefusal::others_have_quorum;
+  if (others_have_quorum && !is_disabled(Mutation::rule_22_suffice))
+    return RecoveryRefusal::others_have_quorum;
   return std::nullopt;
 }
 
@@ -132,8 +133,8 @@ bool Node::State::ignores_call(Time now, HostId from) {
 }
 
 // Called while it is not led, or is led no more: until it may join it stays still. Of hosts that
-// were called lost and are switched on together a majority of the former cluster would otherwise elect
-// a leader, before any of them has been left alone for long enough to join.
+// were called lost and are switched on together a majority of the former cluster would otherwise
+// elect a leader, before any of them has been left alone for long enough to join.
 void Node::State::suspend_voting(Time now) {
   const bool led = lead || known_leader;  // Then it ignores the call, but where 22-led is off.
   if (led || is_disabled(Mutation::rule_22_called)) return;

@@ -83,7 +83,7 @@ void PuppetModel::close_hash() {
     // Keys of ours are strings; Puppet's numbers and booleans as keys become their text.
     if (key.is_collection() || key.is_null()) {
       report(error_at(key.at, shown(key),
-                     "a key must be a string, got " + std::string(kind_name(key))));
+                      "a key must be a string, got " + std::string(kind_name(key))));
       continue;
     }
     std::string text = interpolate(key);
@@ -132,7 +132,7 @@ void PuppetModel::push_variable(std::string_view name, std::size_t offset) {
   const int depth = static_cast<int>(collections_.size()) + variable->depth;
   if (depth > value_nesting_max) {
     report(error_at(at, "$" + std::string(name),
-                   fmt::format("nested too deep: at most {} levels", value_nesting_max)));
+                    fmt::format("nested too deep: at most {} levels", value_nesting_max)));
     push(Value{{}, at});
     return;
   }
@@ -156,7 +156,7 @@ bool PuppetModel::charge(std::size_t weight, const Position& at) {
   if (copied_ <= copied_max) return true;
   copied_too_much_ = true;
   report(error_at(at, "variables, defaults and lists of titles",
-                 fmt::format("together they expand to more than {} bytes", copied_max)));
+                  fmt::format("together they expand to more than {} bytes", copied_max)));
   return false;
 }
 
@@ -168,7 +168,7 @@ void PuppetModel::begin_assignment(std::string_view name, std::size_t offset) {
   const bool begins_well = name[0] == '_' || is_lower(name[0]);
   if (!begins_well || name.find(':') != std::string_view::npos) {
     report(error_at(variable_at_, "$" + variable_,
-                   "a variable's name is a lower-case letter or _, then letters, digits and _"));
+                    "a variable's name is a lower-case letter or _, then letters, digits and _"));
   }
 }
 
@@ -180,7 +180,7 @@ void PuppetModel::end_assignment() {
       std::exchange(variable_, {}), Variable{std::move(value), weight, depth, variable_at_.line});
   if (!added) {
     report(error_at(variable_at_, "$" + existing->first,
-                   "assigned twice, " + in_line(existing->second.line)));
+                    "assigned twice, " + in_line(existing->second.line)));
   }
 }
 
@@ -211,7 +211,7 @@ void PuppetModel::add_title(const Value& title) {
   const auto* text = title.get<std::string>();
   if (text == nullptr) {
     report(error_at(title.at, shown(title),
-                   "a title must be a string, got " + std::string(kind_name(title))));
+                    "a title must be a string, got " + std::string(kind_name(title))));
   } else if (text->empty()) {
     report(error_at(title.at, type_, "a title must not be empty"));
   } else if (text->size() > name_max) {

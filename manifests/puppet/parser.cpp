@@ -329,7 +329,7 @@ void on_code_point(std::string_view text, std::size_t offset, Reader& reader) {
   const std::optional<std::int64_t> code_point = parse_integer(digits, 16, false);
   if (!append_utf8(character, static_cast<unsigned long>(code_point.value_or(0)))) {
     reader.model.report(error_at(reader.source.at(offset), "'" + std::string(text) + "'",
-                                "is no character that a text can hold"));
+                                 "is no character that a text can hold"));
   }
   reader.model.append_text(character);
 }
@@ -342,7 +342,7 @@ void on_text_variable(std::string_view text, std::size_t offset, Reader& reader)
 
 void on_braced_expression(std::string_view text, std::size_t offset, Reader& reader) {
   reader.model.report(error_at(reader.source.at(offset), quoted_text(text.substr(0, 40), reader),
-                              "expected a variable's name in ${}, nothing is computed there"));
+                               "expected a variable's name in ${}, nothing is computed there"));
 }
 
 void on_variable(std::string_view text, std::size_t offset, Reader& reader) {

@@ -1,5 +1,6 @@
-// What an agent counts and measures of itself and, while it leads, of the cluster: the figures behind
-// /metrics. Plain numbers; counting costs nothing that grows with the cluster. Main loop only.
+// What an agent counts and measures of itself and, while it leads, of the cluster: the figures
+// behind /metrics. Plain numbers; counting costs nothing that grows with the cluster. Main loop
+// only.
 #pragma once
 #include <cstdint>
 #include <map>

@@ -139,7 +139,8 @@ bool Rehearsal::settle() {
 Reason Rehearsal::first_without_capacity(std::size_t number) {
   std::vector<std::pair<std::uint64_t, HostView*>> fullest;
   for (HostView& host : cluster_.hosts) {
-    if (host.state != HostState::online || host.maintenance || !tenants_.contains(host.id)) continue;
+    if (host.state != HostState::online || host.maintenance || !tenants_.contains(host.id))
+      continue;
     std::uint64_t memory = 0;
     for (const Tenant& tenant : tenants_.at(host.id)) memory += tenant.instance->memory_kib;
     fullest.emplace_back(memory, &host);
@@ -238,7 +239,8 @@ Reason missing_failover_capacity(ClusterState cluster) {
   if (number <= 0 || assess_mass_failure(cluster.hosts, cluster.mass_failure_share).on) return {};
   for (HostView& host : cluster.hosts) {
     // A silence that may end in a moment takes no room away; what runs there is not known.
-    if (host.state == HostState::unreachable && host.inventory_known) host.state = HostState::online;
+    if (host.state == HostState::unreachable && host.inventory_known)
+      host.state = HostState::online;
     if (host.state == HostState::online && !host.inventory_known) return {};
   }
   Rehearsal rehearsal(cluster);

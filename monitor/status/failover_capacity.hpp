@@ -2,7 +2,8 @@
 //
 // The losses are rehearsed with the planner's own placement (placement.hpp): memory, processors,
 // pools, images and networks count, and priorities, as they would that day. Work for a person who
-// asks, not for every plan: the fullest hosts come first, and of a large cluster only these are tried.
+// asks, not for every plan: the fullest hosts come first, and of a large cluster only these are
+// tried.
 #pragma once
 
 #include "resources/model/cluster_state.hpp"
@@ -11,8 +12,9 @@
 namespace cierzo {
 
 // "no room for the loss of node2: 3 instances (web-server-1, ...) would not fit elsewhere; they
-// need 3 GiB of memory and 3 CPUs". Empty: there is room for the loss of any ClusterState::failover_hosts
-// hosts, or it cannot be told now: hosts have yet to report, or the brake holds.
+// need 3 GiB of memory and 3 CPUs". Empty: there is room for the loss of any
+// ClusterState::failover_hosts hosts, or it cannot be told now: hosts have yet to report, or the
+// brake holds.
 //
 // The code is insufficient_capacity, or the placement failure if they lack more than capacity.
 //

@@ -113,7 +113,8 @@ class Reporter {
       status.host = copy->host;
       status.incarnation = copy->incarnation;
       const auto leaves = leaving_.find(instance.name.value);
-      const bool goes = leaves != leaving_.end() && leaves->second->state == Leaving::State::in_progress &&
+      const bool goes = leaves != leaving_.end() &&
+                        leaves->second->state == Leaving::State::in_progress &&
                         !leaves->second->live;  // That one serves on.
       status.state = goes ? InstanceState::draining : state_of(desired, which, *copy);
       status.health = status.state == InstanceState::unknown ? Health::unknown

@@ -23,8 +23,9 @@ struct Id {
   auto operator<=>(const Id&) const = default;
 };
 
-using HostId = Id<struct HostTag,
-                  std::uint32_t>;  // Unique in the cluster, 1 or more; the lowest wins. 0 is nobody.
+using HostId =
+    Id<struct HostTag,
+       std::uint32_t>;  // Unique in the cluster, 1 or more; the lowest wins. 0 is nobody.
 using ResourceName = Id<struct ResourceTag>;  // The title in the manifest: "myweb".
 using RoleName = Id<struct RoleTag>;          // "server"
 using InstanceName = Id<struct InstanceTag>;  // "myweb-server-1"

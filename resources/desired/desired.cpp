@@ -158,8 +158,8 @@ SetHealthChecks make_set_health_checks(const DesiredResource& desired, std::size
   return attend;
 }
 
-RunScript make_run_script(const DesiredResource& desired, const Instance& instance, const RoleName& role,
-                   ScriptKind kind, const Incarnation& copy) {
+RunScript make_run_script(const DesiredResource& desired, const Instance& instance,
+                          const RoleName& role, ScriptKind kind, const Incarnation& copy) {
   const RoleType& type = *desired.type->role(role);
   RunScript run;
   run.incarnation = copy;
@@ -179,8 +179,8 @@ RunScript make_run_script(const DesiredResource& desired, const Instance& instan
 }
 
 RunScript make_member_hook(const DesiredResource& desired, const Instance& told, const RoleName& on,
-                    ScriptKind kind, const Member& member, const Incarnation& copy,
-                    std::string digest) {
+                           ScriptKind kind, const Member& member, const Incarnation& copy,
+                           std::string digest) {
   RunScript run;
   run.incarnation = copy;
   run.role = on;

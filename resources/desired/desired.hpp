@@ -23,12 +23,13 @@ namespace cierzo {
                                                      std::size_t which, const Incarnation& copy);
 // start, stop or drain, in an instance that is wanted or idle. Precondition: the role has it.
 [[nodiscard]] RunScript make_run_script(const DesiredResource& desired, const Instance& instance,
-                                 const RoleName& role, ScriptKind kind, const Incarnation& copy);
+                                        const RoleName& role, ScriptKind kind,
+                                        const Incarnation& copy);
 // join or leave, in an instance that is told of a member. A type that has no such program any more
 // gives one that does nothing but have the guest forget the member.
 [[nodiscard]] RunScript make_member_hook(const DesiredResource& desired, const Instance& told,
-                                  const RoleName& on, ScriptKind kind, const Member& member,
-                                  const Incarnation& copy, std::string digest);
+                                         const RoleName& on, ScriptKind kind, const Member& member,
+                                         const Incarnation& copy, std::string digest);
 
 // The instances of a role, by their position in it.
 [[nodiscard]] std::vector<const Instance*> members(const std::vector<Instance>& all,

@@ -130,7 +130,8 @@ std::vector<std::string> scale(Resource& resource, const Type& type,
   return errors;
 }
 
-std::vector<std::string> carry_over_scaling(const Resource& before, Resource& declared, const Type& type) {
+std::vector<std::string> carry_over_scaling(const Resource& before, Resource& declared,
+                                            const Type& type) {
   std::vector<std::string> said;
   declared.scaled.clear();
   declared.spared.clear();
@@ -167,7 +168,7 @@ std::vector<std::string> carry_over_scaling(const Resource& before, Resource& de
 }
 
 void carry_over_leaving_slots(const Resource& before, Resource& declared, const Type& type,
-                  const std::set<std::string>& taken) {
+                              const std::set<std::string>& taken) {
   declared.leaving.clear();
   for (const auto* from : {&before.slots, &before.leaving}) {
     for (const auto& [role, slots] : *from) {
@@ -181,7 +182,7 @@ void carry_over_leaving_slots(const Resource& before, Resource& declared, const 
 }
 
 bool prune_leaving_slots(Resource& resource, const std::map<InstanceName, Instance>& idle,
-                 const std::set<InstanceName>& left) {
+                         const std::set<InstanceName>& left) {
   std::set<std::string> addresses;  // of which something is left
   for (const auto& [name, instance] : idle) {
     if (left.contains(name)) addresses.insert(instance.address);

@@ -37,18 +37,19 @@ inline constexpr int load_of_absent = -1;
 // `declared` is about to take the place of `before`: it takes over what was scaled, where it says
 // the same of that role as `before` did, and which addresses are spared. One text for every role
 // that was scaled: what becomes of its number, and how to have it otherwise.
-[[nodiscard]] std::vector<std::string> carry_over_scaling(const Resource& before, Resource& declared,
-                                                   const Type& type);
+[[nodiscard]] std::vector<std::string> carry_over_scaling(const Resource& before,
+                                                          Resource& declared, const Type& type);
 
 // `declared` takes over what `before` declared beyond it, and what was leaving already: an address
 // that nobody has from now on (`taken` are those that somebody has), at a position that its role
 // does not have either, since names go by these. Only of roles that its type still has: of others
 // nobody knows any more how they drain and stop.
 void carry_over_leaving_slots(const Resource& before, Resource& declared, const Type& type,
-                  const std::set<std::string>& taken);
+                              const std::set<std::string>& taken);
 
 // Takes out of `leaving` those of whose instances nothing is left. False: there is none.
-[[nodiscard]] bool prune_leaving_slots(Resource& resource, const std::map<InstanceName, Instance>& idle,
-                               const std::set<InstanceName>& left);
+[[nodiscard]] bool prune_leaving_slots(Resource& resource,
+                                       const std::map<InstanceName, Instance>& idle,
+                                       const std::set<InstanceName>& left);
 
 }  // namespace cierzo

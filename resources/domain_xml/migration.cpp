@@ -72,7 +72,7 @@ void take_console(xml_node devices, xml_node there) {
 }  // namespace
 
 std::string migrated_xml(const std::string& running, const std::string& there,
-                      const std::string& disk_id) {
+                         const std::string& disk_id) {
   const pugi::xml_document document = load(running), other = load(there);
   xml_node domain = document.document_element();
   const xml_node domain_there = other.document_element();

@@ -10,7 +10,7 @@ namespace cierzo {
 // the console, and our metadata, which gets the name of the disk here. Throws std::invalid_argument
 // where the two do not belong together.
 [[nodiscard]] std::string migrated_xml(const std::string& running, const std::string& there,
-                                    const std::string& disk_id);
+                                       const std::string& disk_id);
 // From the metadata of one that has arrived.
 [[nodiscard]] std::string migrated_disk_id(const std::string& metadata);
 

@@ -111,7 +111,7 @@ std::vector<manifests::Diagnostic> template_errors(const std::string& text, cons
   }
   if (!parsed) {
     found.push_back(manifests::error_at(source.at(static_cast<std::size_t>(parsed.offset)), where,
-                                       std::string("is no XML: ") + parsed.description()));
+                                        std::string("is no XML: ") + parsed.description()));
     return found;
   }
   const pugi::xml_node domain = document.document_element();
@@ -120,9 +120,9 @@ std::vector<manifests::Diagnostic> template_errors(const std::string& text, cons
                      1);
   };
   if (std::string_view(domain.name()) != "domain") {
-    found.push_back(
-        manifests::error_at(place(domain), where,
-                           "must be a libvirt <domain>, got <" + std::string(domain.name()) + ">"));
+    found.push_back(manifests::error_at(
+        place(domain), where,
+        "must be a libvirt <domain>, got <" + std::string(domain.name()) + ">"));
   }
   for (pugi::xml_node other = domain.next_sibling(); other; other = other.next_sibling()) {
     if (other.type() != pugi::node_element) continue;

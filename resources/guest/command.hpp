@@ -27,7 +27,7 @@ struct GuestHandle {  // A command that runs in a guest.
   std::int64_t pid = 0;
   std::string token{};  // What the command prints first: a rebooted guest gives pids again.
   bool whole = false;   // All that it prints is wanted: nothing keeps it in the guest.
-  bool separate_streams = false;   // GuestCommand::separate_streams
+  bool separate_streams = false;  // GuestCommand::separate_streams
 };
 
 struct GuestProgress {

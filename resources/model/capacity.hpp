@@ -9,8 +9,8 @@ namespace cierzo {
 
 // As the host's configuration has it; what is not given depends on the machine.
 struct Capacity {
-  std::optional<std::uint64_t> memory_kib;       // In all; then nothing is kept beside it.
-  std::optional<int> cpus;                       // Virtual ones, in all.
+  std::optional<std::uint64_t> memory_kib;           // In all; then nothing is kept beside it.
+  std::optional<int> cpus;                           // Virtual ones, in all.
   std::optional<std::uint64_t> reserved_memory_kib;  // Kept for the host itself.
   int reserved_cpus = 0;                             // Likewise, of its own processors.
 };
@@ -18,7 +18,8 @@ struct Capacity {
 // The memory and the virtual CPUs of a host. They travel unchanged from its report to the planner.
 struct HostCapacity {
   std::uint64_t memory_total_kib = 0, memory_free_kib = 0;  // For VMs.
-  std::uint64_t memory_reserved_kib = 0;  // Reserved for the host itself, and not part of the total.
+  std::uint64_t memory_reserved_kib =
+      0;  // Reserved for the host itself, and not part of the total.
   // Free for VMs that return to their disks on this host. They may use the host's reserve.
   std::uint64_t memory_returning_kib = 0;
   int cpus_total = 0;
@@ -50,7 +51,8 @@ struct Share {
     share.memory_kib = *capacity.memory_kib;
     return share;
   }
-  const std::uint64_t kept = capacity.reserved_memory_kib.value_or(memory_kept_by_default(machine_kib));
+  const std::uint64_t kept =
+      capacity.reserved_memory_kib.value_or(memory_kept_by_default(machine_kib));
   share.memory_reserved_kib = std::min(kept, machine_kib);
   share.memory_kib = machine_kib - share.memory_reserved_kib;
   return share;

@@ -103,7 +103,7 @@ struct Observed {
   RunState run = RunState::running;
   std::uint64_t paused_under = 0;  // The pause in which its host's guard holds it; 0: in none.
   bool overlay = false;            // A disk of it is on that host (also where it is absent).
-  bool new_disk = false;         // It was started on a new disk.
+  bool new_disk = false;           // It was started on a new disk.
   bool guest_answers = false;      // The guest agent, or sshd, answered lately.
   bool disk_unused = false;        // DiskUse::unused, of one without a domain.
   std::string guest_error;         // Why nobody is let in who answers; empty: not for that.
@@ -143,7 +143,7 @@ enum class HostState { online, unreachable, lost, stopped };
 
 // What a lost host certainly runs no more. (rule 14)
 enum class FencingStatus {
-  lease_expired,    // VMs on their own disk: its guard has paused them.
+  lease_expired,   // VMs on their own disk: its guard has paused them.
   disks_released,  // Also those on shared disks: they are killed by now.
   proven,  // Everything, `on_isolation: ignore` included: a fence program, a new boot id or an
            // administrator's confirm-lost says so.
@@ -252,8 +252,8 @@ struct Recovered {
   std::set<ResourceName> settled;  // Of these somebody has said since what they are to be.
 };
 
-// One VM that is to leave a host which is not drained: the cluster is balanced (rebalance.hpp). Only
-// that copy of it: where it has to come back to its host, it stays there.
+// One VM that is to leave a host which is not drained: the cluster is balanced (rebalance.hpp).
+// Only that copy of it: where it has to come back to its host, it stays there.
 struct Move {
   InstanceName instance;
   Incarnation copy;
@@ -261,8 +261,8 @@ struct Move {
   bool operator==(const Move&) const = default;
 };
 
-// The cluster had no majority, as after a power cut of all hosts. These have not been heard since, and
-// may still be booting with the disks that they had.
+// The cluster had no majority, as after a power cut of all hosts. These have not been heard since,
+// and may still be booting with the disks that they had.
 struct FullOutage {
   std::set<HostId> missing;
   std::set<ResourceName> declared;  // Then: of others they have nothing.
@@ -286,10 +286,11 @@ struct ClusterState {
   std::map<std::string, Time> images_awaited;
   // The sources of external disks, and until when placement waits for every host to report on them.
   std::map<std::string, Time> storage_awaited;
-  double mass_failure_share = 0.5;  // Of the hosts: with more of them away nothing is replaced. (rule 19)
-  int starts_max = 0;        // VMs of the cluster that may be starting or booting at once; 0: any.
-  // Hosts whose loss the others are to have room for (failover_capacity.hpp); none: as large a cluster
-  // wants.
+  double mass_failure_share =
+      0.5;             // Of the hosts: with more of them away nothing is replaced. (rule 19)
+  int starts_max = 0;  // VMs of the cluster that may be starting or booting at once; 0: any.
+  // Hosts whose loss the others are to have room for (failover_capacity.hpp); none: as large a
+  // cluster wants.
   std::optional<int> failover_hosts;
   std::optional<Move> move;
   std::optional<FullOutage> outage;

@@ -42,7 +42,7 @@ struct ImageContent {
 // Of all that a VM gets to see: where it is the same, the image is.
 [[nodiscard]] std::string digest_of(const ImageContent& content);
 
-[[nodiscard]] std::string format_bytes(std::uint64_t bytes);                 // "1.2 GiB"
+[[nodiscard]] std::string format_bytes(std::uint64_t bytes);                  // "1.2 GiB"
 [[nodiscard]] std::string progress(std::uint64_t done, std::uint64_t bytes);  // "45 % of 1.2 GiB"
 
 }  // namespace cierzo

@@ -61,7 +61,7 @@ struct RoleOutputs {
 struct ScriptInput {
   std::map<std::string, std::string> environment;
   std::string json;    // Written to /run/cierzo/resource.json in the guest.
-  std::string digest;  // Of the script's text, the attributes and what the role `subscribe`: start runs
-                       // again on change.
+  std::string digest;  // Of the script's text, the attributes and what the role `subscribe`: start
+                       // runs again on change.
 };
 }  // namespace cierzo

@@ -43,8 +43,8 @@ struct ClusterAddresses {
   std::map<std::string, std::string> hosts;  // IPv4 addresses to names
 };
 
-// Why no guest of this cluster may have the address: "is the address of host node1"; empty: it may. A
-// cluster without networks leaves addresses to its templates.
+// Why no guest of this cluster may have the address: "is the address of host node1"; empty: it may.
+// A cluster without networks leaves addresses to its templates.
 [[nodiscard]] std::string address_error(const ClusterAddresses& cluster, std::string_view address);
 
 // What to say where network_of() found none: "no network of this host holds 10.0.0.1; ...".

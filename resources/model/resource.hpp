@@ -58,9 +58,10 @@ struct Slot {
 // Who may share a host with the machines of a role (affinity.hpp). Without any rule they are
 // spread over the hosts as well as it goes.
 struct RoleRules {
-  bool one_per_host = false;                // No two of the role on one host.
-  std::set<std::string> anti_affinity;  // On no host with one of these: ROLE, RESOURCE, RESOURCE.ROLE.
-  std::set<RoleName> affinity;           // Only on hosts with one of each of these roles.
+  bool one_per_host = false;  // No two of the role on one host.
+  std::set<std::string>
+      anti_affinity;            // On no host with one of these: ROLE, RESOURCE, RESOURCE.ROLE.
+  std::set<RoleName> affinity;  // Only on hosts with one of each of these roles.
   bool operator==(const RoleRules&) const = default;
 };
 

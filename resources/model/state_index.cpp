@@ -55,7 +55,8 @@ std::string why_unreachable(const HostView& host) {
   if (host.unjoined) {
     return "host " + host.name + " has not joined the recovered cluster (see agentctl hosts)";
   }
-  if (host.state == HostState::unreachable) return "host " + host.name + " is suspect, not yet lost";
+  if (host.state == HostState::unreachable)
+    return "host " + host.name + " is suspect, not yet lost";
   const std::string why = host.hypervisor_error.empty() ? "" : ": " + host.hypervisor_error;
   if (!host.hypervisor_answers || !why.empty()) {
     return "the hypervisor of host " + host.name + " does not answer" + why;
@@ -226,8 +227,8 @@ void StateIndex::add_copy(const Observed& seen, const Instance& instance, Copies
     if (seen.presence == Presence::absent && !seen.overlay && seen.arrival == Arrival::no) return;
     copies.unknown = why_unreachable(*on);
     if (on->fencing_due != Time{}) copies.unfenced = on;
-    copies.suspect = copies.suspect ||
-                     (on->state == HostState::unreachable && on->fencing_due == Time{} && !on->unjoined);
+    copies.suspect = copies.suspect || (on->state == HostState::unreachable &&
+                                        on->fencing_due == Time{} && !on->unjoined);
   } else if (seen.presence == Presence::unknown) {
     copies.unknown = "host " + on->name + " does not know whether it runs";
   } else {

@@ -37,8 +37,8 @@ struct Copies {
   [[nodiscard]] const Observed* right() const { return newest_is_live ? live.front() : nullptr; }
 };
 
-// Which is the first Observed of a name. One array without pointers: what a plan for a large cluster
-// waits for is memory.
+// Which is the first Observed of a name. One array without pointers: what a plan for a large
+// cluster waits for is memory.
 class ObservedByName {
  public:
   explicit ObservedByName(const std::vector<Observed>& observed);
@@ -102,7 +102,8 @@ class StateIndex {
                                                                          : nullptr;
   }
   [[nodiscard]] const HostView* host(HostId id) const;
-  [[nodiscard]] std::string host_name(HostId id) const;  // "host 7" where it is not one of the cluster
+  [[nodiscard]] std::string host_name(
+      HostId id) const;  // "host 7" where it is not one of the cluster
 
   // Alive, its hypervisor answers and it has reported: what it does not report is not there, and it
   // can be given commands.

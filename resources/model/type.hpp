@@ -20,7 +20,8 @@ struct AttributeType {
   AttributeKind kind = AttributeKind::string;
   std::optional<std::int64_t> least, most;  // Of an integer; none: any.
   std::vector<std::string> choices;         // Of a string; empty: any.
-  std::optional<RoleName> max_from_role;  // Of an integer: no more than this role has machines in use.
+  std::optional<RoleName>
+      max_from_role;  // Of an integer: no more than this role has machines in use.
   std::optional<std::string> fallback;  // As text, in the form of its kind.
   bool required = false;
   // Kept in the state database and on the wire only; redacted everywhere else.
@@ -73,9 +74,9 @@ struct RoleType {
   // Instances that must always be wanted, however it is scaled. `least` is how many addresses must
   // be declared, at most that many of which may be idle.
   int min_instances = 0;
-  std::set<RoleName> after;  // Started once every instance of these roles is ready.
+  std::set<RoleName> after;      // Started once every instance of these roles is ready.
   std::set<RoleName> subscribe;  // `start` runs again when the addresses of these roles change.
-  std::vector<RoleName> composed_of;            // "controller" is {shadow, load_balancer, ...}
+  std::vector<RoleName> composed_of;      // "controller" is {shadow, load_balancer, ...}
   std::optional<RoleName> fallback_role;  // "login" is taken by "master"
   std::map<std::string, AttributeType> attributes;
   std::optional<Program> start, stop;
@@ -86,8 +87,8 @@ struct RoleType {
   // What its `start` says about itself, by key: true for a secret, which nobody is shown. It is not
   // ready before all of them are known.
   std::map<std::string, bool> outputs;
-  int max_attempts = 10;  // Failed starts, or restarts in vain at the ladder's end, before its breaker
-                   // opens: with ten, after 20 minutes of trying ever more rarely.
+  int max_attempts = 10;  // Failed starts, or restarts in vain at the ladder's end, before its
+                          // breaker opens: with ten, after 20 minutes of trying ever more rarely.
   // Its disk holds data that exists nowhere else, so its VM is never restarted on an empty disk
   // unless an administrator asks for it. A manifest can override this (Instance::stateful).
   bool stateful = false;

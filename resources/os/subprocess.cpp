@@ -38,7 +38,8 @@ bool is_over(int cancel_fd) {
 // that.
 bool follow(int process, int output_end, Time until, int cancel_fd, std::string& output) {
   std::array<char, 1024> buffer{};
-  std::array<pollfd, 3> waiting{{{output_end, POLLIN, 0}, {process, POLLIN, 0}, {cancel_fd, POLLIN, 0}}};
+  std::array<pollfd, 3> waiting{
+      {{output_end, POLLIN, 0}, {process, POLLIN, 0}, {cancel_fd, POLLIN, 0}}};
   for (;;) {
     const auto left = std::chrono::ceil<std::chrono::milliseconds>(until - now()).count();
     if (left <= 0) return false;
@@ -108,7 +109,7 @@ void let_yield(pid_t pid) {
 }  // namespace
 
 ProgramResult run_program(const std::vector<std::string>& words, Duration limit,
-                       const std::string& input, const ProgramOptions& options) {
+                          const std::string& input, const ProgramOptions& options) {
   if (is_over(options.cancel_fd)) return {false, true, -1, "it was not begun: the agent stops"};
   const UniqueFd in = input_of(input);
   std::array<int, 2> ends{};

@@ -28,7 +28,7 @@ struct ProgramOptions {
 // `words` are the program, searched in PATH, and its arguments; `input` is what it can read. It is
 // killed when `limit` has passed; what it has started in its group goes with it in any case.
 [[nodiscard]] ProgramResult run_program(const std::vector<std::string>& words, Duration limit,
-                                     const std::string& input = {},
-                                     const ProgramOptions& options = {});
+                                        const std::string& input = {},
+                                        const ProgramOptions& options = {});
 
 }  // namespace cierzo

@@ -18,8 +18,8 @@ int lowest_priority_of(const ClusterState& cluster) {
 }
 
 std::string describe_failure(const std::string& what, const Failure& failure, Duration delay) {
-  return what + " failed " + times(failure.count) + ", next try in " + format_duration(delay) + ": " +
-         brief(failure.error);
+  return what + " failed " + times(failure.count) + ", next try in " + format_duration(delay) +
+         ": " + brief(failure.error);
 }
 
 }  // namespace

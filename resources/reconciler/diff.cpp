@@ -151,14 +151,17 @@ std::vector<std::string> details_of(const DesiredResource& from, const DesiredRe
       return found == one.rules.end() ? RoleRules{} : found->second;
     };
     const RoleRules old = rules(before), now = rules(after);
-    const auto apart = [](const RoleRules& one) { return one.one_per_host ? "required" : "preferred"; };
+    const auto apart = [](const RoleRules& one) {
+      return one.one_per_host ? "required" : "preferred";
+    };
     details.compare(role.value + ".anti_affinity", apart(old), apart(now));
     const auto with = [](const RoleRules& one) {
       std::set<std::string> names;
       for (const RoleName& other : one.affinity) names.insert(other.value);
       return listed(names);
     };
-    details.compare(role.value + ".anti_affinity", listed(old.anti_affinity), listed(now.anti_affinity));
+    details.compare(role.value + ".anti_affinity", listed(old.anti_affinity),
+                    listed(now.anti_affinity));
     details.compare(role.value + ".affinity", with(old), with(now));
   }
   for (const BuiltInAttribute& attribute : built_in_attributes()) {
@@ -247,8 +250,8 @@ Difference difference(const DesiredResource* before, const DesiredResource& afte
 }
 
 std::vector<std::string> instances_losing_disks(const DesiredResource& before,
-                                         const DesiredResource& after,
-                                         const ClusterState& cluster) {
+                                                const DesiredResource& after,
+                                                const ClusterState& cluster) {
   std::vector<std::string> names;
   if (after.resource->ensure == Ensure::absent) return names;
   // Of what did not answer yet nothing is known.

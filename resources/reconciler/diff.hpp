@@ -22,8 +22,8 @@ struct Difference {
 // The instances that the change would start on a new disk although their disk holds data: they are
 // stateful or on a shared disk, and get another image or another kind of disk.
 [[nodiscard]] std::vector<std::string> instances_losing_disks(const DesiredResource& before,
-                                                       const DesiredResource& after,
-                                                       const ClusterState& cluster);
+                                                              const DesiredResource& after,
+                                                              const ClusterState& cluster);
 
 // One error for each stateful VM whose address the change gives to an instance of another name. A
 // disk belongs to a name, so that address would be served without its data.

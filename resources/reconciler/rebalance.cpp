@@ -251,7 +251,9 @@ class Balance {
 
 }  // namespace
 
-std::vector<RebalanceMove> rebalance(const ClusterState& cluster) { return Balance(cluster).make(); }
+std::vector<RebalanceMove> rebalance(const ClusterState& cluster) {
+  return Balance(cluster).make();
+}
 
 std::vector<std::string> bound_by_storage(const ClusterState& cluster) {
   return Balance(cluster).bound_by_storage();

@@ -1,5 +1,5 @@
-// Which VMs should move so that the cluster is balanced, as if it were placed anew. Pure. Work for a
-// person who asks (agentctl rebalance): by itself nothing that runs is moved for this, since each
+// Which VMs should move so that the cluster is balanced, as if it were placed anew. Pure. Work for
+// a person who asks (agentctl rebalance): by itself nothing that runs is moved for this, since each
 // move costs something, at worst a stop and a start.
 //
 // A VM moves only for something that is better for certain, in this order: a rule of its role holds

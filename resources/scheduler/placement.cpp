@@ -377,7 +377,8 @@ Placement place(const PlacementRequest& wish, const CapacityLedger& rooms) {
   Refusals refusals;
   for (const std::string& name : instance.pool) {
     if (is_of_cluster(name, rooms)) continue;
-    refusals.add(name, {ReasonCode::unknown_pool_host, "is in its pool but no host of this cluster"});
+    refusals.add(name,
+                 {ReasonCode::unknown_pool_host, "is in its pool but no host of this cluster"});
   }
   const auto key_of = [&](const FreeCapacity& room, std::size_t rank) -> std::optional<Preference> {
     const Reason why = refusal(wish, rooms, room);

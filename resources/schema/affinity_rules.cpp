@@ -59,8 +59,8 @@ void read_rule(const manifests::Entry& entry, const RoleName& role, const std::s
   const bool is_list = entry.value.get<manifests::Array>() != nullptr;
   for (const Value& name : as_list(entry.value)) {
     const auto refuse = [&](const std::string& expected) {
-      diagnostics.push_back(manifests::error_at(name.at, where + "." + entry.key,
-                                                expected + ", got " + shown(name)));
+      diagnostics.push_back(
+          manifests::error_at(name.at, where + "." + entry.key, expected + ", got " + shown(name)));
     };
     const auto* text = name.get<std::string>();
     if (!text || text->empty()) {
@@ -94,9 +94,9 @@ void check_rules(const ResourceContext& context) {
       if (!type.role(other)) {
         std::vector<std::string> known;
         for (const RoleType& one : type.roles) known.push_back(one.name.value);
-        diagnostics.push_back(
-            manifests::unknown_name(role_at.at(role), prefix + role.value + ".affinity", other.value,
-                                    std::move(known), "no role '" + other.value + "'"));
+        diagnostics.push_back(manifests::unknown_name(
+            role_at.at(role), prefix + role.value + ".affinity", other.value, std::move(known),
+            "no role '" + other.value + "'"));
       } else if (is_apart(resource, role, other) || is_apart(resource, other, role)) {
         context.error(role, "",
                       "is to be with " + other.value + " and apart from it: say one of the two");

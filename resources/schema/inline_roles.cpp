@@ -258,8 +258,9 @@ class Opener {
     return make_entry(field.key, text.value_or(""));
   }
 
-  // What read_type() says of "roles.store.health_check.interval" stands in the manifest, as far as it can be
-  // followed there. Of what it says of the files of the type nothing is the manifest's fault.
+  // What read_type() says of "roles.store.health_check.interval" stands in the manifest, as far as
+  // it can be followed there. Of what it says of the files of the type nothing is the manifest's
+  // fault.
   void take(const Diagnostic& said) {
     constexpr std::string_view roles = "roles.";
     Diagnostic mine = said;

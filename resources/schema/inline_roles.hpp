@@ -1,8 +1,9 @@
 // Types whose roles are written in the manifest itself (resources/types/generic): what needs no
 // folder of scripts. Used by resource.cpp alone.
 //
-//   store: {ip: 10.0.0.5, image: web.qcow2, start: redis-server --daemonize yes, health_check: redis-cli
-//   ping} front: {ips: 10.0.0.6-7, image: web.qcow2, after: store, subscribe: store, start: ..., stop:
+//   store: {ip: 10.0.0.5, image: web.qcow2, start: redis-server --daemonize yes, health_check:
+//   redis-cli ping} front: {ips: 10.0.0.6-7, image: web.qcow2, after: store, subscribe: store,
+//   start: ..., stop:
 //   ...}
 //
 // Such a resource gets a type of its own: the files of its type, one more with its roles

@@ -46,7 +46,7 @@ manifests::Diagnostic unknown_field(const manifests::Position& at, const std::st
                               std::find(known.begin(), known.end(), "stateful") != known.end();
   if (!means_stateful) return manifests::unknown_name(at, what, key, known, "unknown field");
   return manifests::error_at(at, what,
-                            "unknown field; to protect the role's data, write stateful: true");
+                             "unknown field; to protect the role's data, write stateful: true");
 }
 
 void TypeFields::known_keys(const YamlNode& node, const std::string& where,

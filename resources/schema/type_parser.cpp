@@ -80,8 +80,8 @@ std::map<std::string, AttributeType> read_attributes(const YamlNode& node, const
       fields.error(entry.at, at, "is not a free attribute name");
     }
     fields.known_keys(entry.value, at,
-                      {"kind", "min", "max", "max_from_role", "choices", "default", "required", "secret",
-                       "generate", "summary"});
+                      {"kind", "min", "max", "max_from_role", "choices", "default", "required",
+                       "secret", "generate", "summary"});
     if (const YamlNode* kind = entry.value.find("kind")) {
       read_kind(*kind, at, attribute, fields);
     }
@@ -180,7 +180,7 @@ void read_count(const YamlNode& node, const std::string& where, RoleType& role,
 }
 
 void read_min_instances(const YamlNode& node, const std::string& where, RoleType& role,
-                      TypeFields& fields) {
+                        TypeFields& fields) {
   const auto number = small_number(node.text);
   if (!number || *number > role.least) {
     fields.error(
@@ -213,10 +213,10 @@ RoleType read_role(const YamlEntry& entry, TypeFields& fields) {
   if (!manifests::is_attribute_name(entry.key) || is_reserved(entry.key)) {
     fields.error(entry.at, where, "is not a free role name");
   }
-  fields.known_keys(
-      node, where,
-      {"count", "min_instances", "after", "subscribe", "attributes", "start", "stop", "drain", "metrics",
-       "health_check", "max_attempts", "member_of", "outputs", "stateful", "allow_partial"});
+  fields.known_keys(node, where,
+                    {"count", "min_instances", "after", "subscribe", "attributes", "start", "stop",
+                     "drain", "metrics", "health_check", "max_attempts", "member_of", "outputs",
+                     "stateful", "allow_partial"});
   if (const YamlNode* count = node.find("count")) read_count(*count, where, role, fields);
   // What there is one of, always, is not scaled away.
   if (role.least == 1 && role.most == 1) role.min_instances = 1;
@@ -269,7 +269,8 @@ std::vector<std::set<RoleName>> read_role_sets(const YamlNode& root, const char*
   return sets;
 }
 
-// What is said about several roles at once: layouts, exclusive_roles, composites, fallback_roles, and max_from_role.
+// What is said about several roles at once: layouts, exclusive_roles, composites, fallback_roles,
+// and max_from_role.
 void read_relations(const YamlNode& root, Type& type, TypeFields& fields) {
   type.layouts = read_role_sets(root, "layouts", fields);
   type.exclusive_roles = read_role_sets(root, "exclusive_roles", fields);
@@ -292,7 +293,8 @@ void read_relations(const YamlNode& root, Type& type, TypeFields& fields) {
   if (const YamlNode* taken = root.find("fallback_roles")) {
     for (const YamlEntry& entry : fields.entries(*taken, "fallback_roles")) {
       RoleType* role = find_role(type, fields.role(entry.key, entry.at, "fallback_roles"));
-      const RoleName by = fields.role(entry.value.text, entry.value.at, "fallback_roles." + entry.key);
+      const RoleName by =
+          fields.role(entry.value.text, entry.value.at, "fallback_roles." + entry.key);
       if (role) role->fallback_role = by;
     }
   }
@@ -358,8 +360,8 @@ TypeRead read_type(const std::map<std::string, std::string>& files, const std::s
   type.scripts.erase("type.yaml");
   type.digest = digest_of(files);
   fields.known_keys(root, "",
-                    {"type", "summary", "attributes", "roles", "layouts", "exclusive_roles", "composites",
-                     "fallback_roles", "shared_vms", "roles_in_manifest"});
+                    {"type", "summary", "attributes", "roles", "layouts", "exclusive_roles",
+                     "composites", "fallback_roles", "shared_vms", "roles_in_manifest"});
   if (const YamlNode* name = root.find("type")) type.name = name->text;
   if (!manifests::is_type_name(type.name)) {
     fields.error(root.at, "type", "required: the name of the type, in lower case");

@@ -20,7 +20,7 @@ struct ImageInventory {
   // Maps the name and the path of each image to a text that changes when the image does.
   std::map<std::string, std::string> digests;
   std::map<std::string, ImageContent> contents;  // By name, for the images that have been read.
-  bool needs_hashing = false;                           // ImageStore::hash_next() has work to do.
+  bool needs_hashing = false;                    // ImageStore::hash_next() has work to do.
 };
 
 class ImageStore {

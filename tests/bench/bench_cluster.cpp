@@ -1,5 +1,5 @@
-// What leading a large cluster costs: messages and CPU of the leader per second, on a simulated cluster
-// whose agents are those of agentd. The CPU is that of everything the leader's agent does
+// What leading a large cluster costs: messages and CPU of the leader per second, on a simulated
+// cluster whose agents are those of agentd. The CPU is that of everything the leader's agent does
 // (election, permits, reports, plan) and of the wire format; sockets and encryption are not in it.
 //
 //     build/bin/bench_cluster [--hosts 1000] [--voters 5] [--instances 1000] [--output json]

@@ -1,10 +1,10 @@
-// What the leader pays to look at a cluster that is as it should be: make_desired once for each change
-// of a resource, plan and status again and again.
+// What the leader pays to look at a cluster that is as it should be: make_desired once for each
+// change of a resource, plan and status again and again.
 //
 //     build/bin/bench_plan [--benchmark_filter=plan]
 //
-// The cluster: 1,000 hosts, resources of 100 instances each, all running and healthy. A converged cluster
-// is the one that a leader looks at for most of its life.
+// The cluster: 1,000 hosts, resources of 100 instances each, all running and healthy. A converged
+// cluster is the one that a leader looks at for most of its life.
 #include <benchmark/benchmark.h>
 
 #include <cstdio>
@@ -118,8 +118,8 @@ ClusterState converged_cluster(int instance_count) {
   const Plan nothing = plan(cluster);
   if (cluster.observed.size() != static_cast<std::size_t>(instance_count) ||
       !nothing.actions.empty() || !nothing.blocked.empty()) {
-    give_up("the cluster is not converged: " + std::to_string(nothing.actions.size()) + " actions, " +
-            std::to_string(nothing.blocked.size()) + " blocked");
+    give_up("the cluster is not converged: " + std::to_string(nothing.actions.size()) +
+            " actions, " + std::to_string(nothing.blocked.size()) + " blocked");
   }
   return cluster;
 }

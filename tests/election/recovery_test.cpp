@@ -1,5 +1,5 @@
-// Recovering a cluster from one voter: when it is refused, what it leaves in the catalog, and what a
-// host does that is called into it. (rule 22) Whole clusters:
+// Recovering a cluster from one voter: when it is refused, what it leaves in the catalog, and what
+// a host does that is called into it. (rule 22) Whole clusters:
 // tests/simulation/cluster/directed.cpp.
 #include <gtest/gtest.h>
 
@@ -67,7 +67,8 @@ TEST(RecoveryTest, IsRefusedWhereTheySufficeBeforeOrAfterAChangeOfVoters) {
   const Members both = joint(Members(voters({1, 2, 3})), to, Stamp{{7, n1}, 2});
   ASSERT_TRUE(both.changing());
   EXPECT_EQ(refused(both, {}), RecoveryRefusal::others_have_quorum);
-  EXPECT_EQ(refused(both, {n3}), RecoveryRefusal::others_have_quorum) << "2 and 4 of the present ones";
+  EXPECT_EQ(refused(both, {n3}), RecoveryRefusal::others_have_quorum)
+      << "2 and 4 of the present ones";
   EXPECT_EQ(refused(both, {n4}), RecoveryRefusal::others_have_quorum) << "2 and 3 of those before";
   EXPECT_EQ(refused(both, {n2}), std::nullopt);
 }
@@ -75,7 +76,8 @@ TEST(RecoveryTest, IsRefusedWhereTheySufficeBeforeOrAfterAChangeOfVoters) {
 TEST(RecoveryTest, KeepsWitnessesAsSuchAndForgetsWhatWasSettledBefore) {
   std::vector<Member> members = voters({1, 2, 3});
   members[2].witness = true;
-  const auto one = node(n1, Members(members), {{settled_key("shop"), ""}, {stopped_key(n2), "run"}});
+  const auto one =
+      node(n1, Members(members), {{settled_key("shop"), ""}, {stopped_key(n2), "run"}});
   ASSERT_EQ(one->recovery_refused(later, {n2}), std::nullopt);
   (void)one->recover(later, Recovery{"new", members, {n2}});
   EXPECT_TRUE(one->has_leader_lease(later)) << "it votes alone";
@@ -93,8 +95,8 @@ TEST(RecoveryTest, KeepsWitnessesAsSuchAndForgetsWhatWasSettledBefore) {
   EXPECT_LE(*first_term(one->local_view()), one->term());
 }
 
-// What is not in the recovered catalog may have been a host of the former cluster, and run anything;
-// elsewhere nothing can be on a host that is new. (rules 14, 22)
+// What is not in the recovered catalog may have been a host of the former cluster, and run
+// anything; elsewhere nothing can be on a host that is new. (rules 14, 22)
 TEST(RecoveryTest, AHostThatIsAddedAfterwardsIsUnknownAndElsewhereEmpty) {
   const auto records_of_added = [](Node& leads, Time now, std::vector<Member> members) {
     members.push_back(voters({4}).front());

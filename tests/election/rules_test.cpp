@@ -218,7 +218,8 @@ TEST_F(HostLeaseLedgerTest, AHostThatHasNotJoinedTheRecoveredClusterIsUnknownHow
   EXPECT_EQ(status(500s, host_records).liveness, Liveness::unreachable);
   EXPECT_TRUE(status(500s, host_records).unjoined);
   host_records.lost = encode(FencingRecord{});
-  EXPECT_EQ(status(500s, host_records).liveness, Liveness::lost) << "an administrator's word ends it";
+  EXPECT_EQ(status(500s, host_records).liveness, Liveness::lost)
+      << "an administrator's word ends it";
   host_records.lost.reset();
   host_records.stopped = false;
   EXPECT_TRUE(hear(510s, 7, "b"));

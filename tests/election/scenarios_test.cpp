@@ -1,8 +1,10 @@
 // The stories of tests/election/scenarios: simulated clusters, told as commands and what the hosts
 // log.
 //
-//   cluster voters=3 [others=1] [spares=1] [timing=fast]   all hosts are started; node1, node2, ...;
-//                                            spares are machines that the cluster's file does not name
+//   cluster voters=3 [others=1] [spares=1] [timing=fast]   all hosts are started; node1, node2,
+//   ...;
+//                                            spares are machines that the cluster's file does not
+//                                            name
 //   run 5s                                   prints what happens meanwhile, with the time since the
 //   start kill|start|power-off|boot|pause|resume|release|lose-disk|hold|isolate|deaf|mute NODE
 //   restart NODE after=5ms                   of the agent
@@ -101,8 +103,8 @@ class Story {
       text += node.role() == Role::stateless        ? "no state"
               : world_->has_leader_lease(member.id) ? "leads"
               : leader ? "follows node" + std::to_string(leader->owner.value)
-                       : "no leader: " +
-                             to_string(node.quorum_status(world_->clock(member.id)), node.members());
+                       : "no leader: " + to_string(node.quorum_status(world_->clock(member.id)),
+                                                   node.members());
       text += node.host_lease_valid(world_->clock(member.id)) ? ", has a permit\n"
                                                               : ", has no permit\n";
     }

@@ -55,8 +55,10 @@ void check_relations(const Type& type) {
     }
   }
   for (const auto& [name, attribute] : type.attributes) {
-    check(!attribute.max_from_role || type.role(*attribute.max_from_role) != nullptr, "machines of a role");
-    check(!attribute.max_from_role || attribute.kind == AttributeKind::integer, "a number of machines");
+    check(!attribute.max_from_role || type.role(*attribute.max_from_role) != nullptr,
+          "machines of a role");
+    check(!attribute.max_from_role || attribute.kind == AttributeKind::integer,
+          "a number of machines");
   }
 }
 

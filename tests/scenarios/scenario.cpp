@@ -207,7 +207,8 @@ std::string Scenario::begin(const test::Command& command) {
 std::string Scenario::settle(Duration limit) {
   const Time began = cluster_->now();
   cluster_->run_for(notice);
-  const bool well = cluster_->run_until([this] { return cluster_->open_plan().empty(); }, limit - notice);
+  const bool well =
+      cluster_->run_until([this] { return cluster_->open_plan().empty(); }, limit - notice);
   const std::string took = in_seconds(cluster_->now() - began);
   return taken() + (well ? "settled after " + took + "\n"
                          : "not settled after " + took + ": " + cluster_->open_plan() + "\n");
@@ -447,13 +448,15 @@ std::string Scenario::agentctl(const test::Command& command) {
     for (const auto& [running, copy] : cluster_->hypervisor(host(command.words.at(1))).vms()) {
       if (!wanted.undo() && !wanted.dry_run()) cluster_->checker().may_be_replaced(running);
     }
-    return answer_of(cluster_->request(at, "POST", "/v1/hosts/drain", api::to_json(wanted)), "drain");
+    return answer_of(cluster_->request(at, "POST", "/v1/hosts/drain", api::to_json(wanted)),
+                     "drain");
   }
   if (subcommand == "rebalance") {
     api::RebalanceRequest wanted;
     wanted.set_instance(command.option("begin"));
     if (!wanted.begin().empty()) cluster_->checker().may_be_replaced({wanted.begin()});
-    return answer_of(cluster_->request(at, "POST", "/v1/rebalance", api::to_json(wanted)), subcommand);
+    return answer_of(cluster_->request(at, "POST", "/v1/rebalance", api::to_json(wanted)),
+                     subcommand);
   }
   if (subcommand == "maintenance") {
     api::MaintenanceRequest wanted;
@@ -544,8 +547,8 @@ std::string Scenario::host_change(const test::Command& command) {
   change.set_name(command.words.at(2));
   change.set_voter(command.option("voter"));
   change.set_witness(command.option("witness") == "yes");
-  return answer_of(cluster_->request(asked(command), "POST", "/v1/hosts/change", api::to_json(change)),
-                   "host");
+  return answer_of(
+      cluster_->request(asked(command), "POST", "/v1/hosts/change", api::to_json(change)), "host");
 }
 
 }  // namespace cierzo::simulation

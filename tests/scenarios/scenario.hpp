@@ -1,5 +1,5 @@
-// One scenario: a simulated cluster of production agents, told as commands and what the cluster says.
-// README.md of this folder has the commands.
+// One scenario: a simulated cluster of production agents, told as commands and what the cluster
+// says. README.md of this folder has the commands.
 #pragma once
 #include <map>
 #include <memory>

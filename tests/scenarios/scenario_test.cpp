@@ -1,5 +1,5 @@
-// The stories of tests/scenarios, each a test: what the cluster says is compared line by line, and the
-// checkers of the simulation look on.
+// The stories of tests/scenarios, each a test: what the cluster says is compared line by line, and
+// the checkers of the simulation look on.
 #include <gtest/gtest.h>
 
 #include "agent/runtime/log.hpp"

@@ -23,8 +23,8 @@ namespace cierzo {
 namespace {
 
 // Addresses that no guest of this cluster can have, each with its place.
-void check_addresses(const Resource& resource, const Places& places, const ClusterAddresses& cluster_addresses,
-                     std::vector<std::string>& errors) {
+void check_addresses(const Resource& resource, const Places& places,
+                     const ClusterAddresses& cluster_addresses, std::vector<std::string>& errors) {
   if (resource.ensure == Ensure::absent) return;
   for (const auto& [role, slots] : resource.slots) {
     std::string said;  // of a range, or of one entry of a file, one address is enough
@@ -34,14 +34,14 @@ void check_addresses(const Resource& resource, const Places& places, const Clust
       const std::string place = found == places.addresses.end() ? "" : found->second + ": ";
       if (why.empty() || (!place.empty() && place == said)) continue;
       said = place;
-      errors.push_back(place + resource.type + "." + resource.name.value + "." + role.value +
-                         ": " + slot.address + " " + why);
+      errors.push_back(place + resource.type + "." + resource.name.value + "." + role.value + ": " +
+                       slot.address + " " + why);
     }
   }
 }
 
-// Pool entries that are no host of this cluster. No mistake: the host may be added later; but a typing
-// error would show only when nothing else has room.
+// Pool entries that are no host of this cluster. No mistake: the host may be added later; but a
+// typing error would show only when nothing else has room.
 void pool_warnings(const Resource& resource, const std::vector<HostView>& hosts,
                    std::vector<std::string>& warnings) {
   std::vector<std::string> names;
@@ -58,8 +58,10 @@ void pool_warnings(const Resource& resource, const std::vector<HostView>& hosts,
   }
 }
 
-// Names in `anti_affinity` that are nothing of this cluster: no mistake either, and nobody is kept away.
-void rule_warnings(const DesiredResource& desired, const std::map<ResourceName, ConflictCandidate>& all,
+// Names in `anti_affinity` that are nothing of this cluster: no mistake either, and nobody is kept
+// away.
+void rule_warnings(const DesiredResource& desired,
+                   const std::map<ResourceName, ConflictCandidate>& all,
                    std::vector<std::string>& warnings) {
   std::vector<std::string> names;
   for (const RoleType& role : desired.type->roles) names.push_back(role.name.value);
@@ -146,15 +148,14 @@ void check_disks(const DesiredResource* before, const DesiredResource& after,
                  const ClusterState& cluster, std::vector<std::string>& errors) {
   if (!before) return;
   for (const std::string& error : find_renamed_stateful(*before, after, cluster)) {
-    errors.push_back(error +
-                       ". Keep the names and the order of roles and addresses; or if that " +
-                       "is intended, add --new-disks");
+    errors.push_back(error + ". Keep the names and the order of roles and addresses; or if that " +
+                     "is intended, add --new-disks");
   }
   for (const std::string& name : instances_losing_disks(*before, after, cluster)) {
     errors.push_back(name +
-                       ": the new image or `disk` setting would start it on another disk, without "
-                       "its data. The old disk would be kept, but not used. If that is intended, "
-                       "add --new-disks");
+                     ": the new image or `disk` setting would start it on another disk, without "
+                     "its data. The old disk would be kept, but not used. If that is intended, "
+                     "add --new-disks");
   }
 }
 
@@ -163,7 +164,7 @@ void check_planned(const Declarations& request, const api::ChangeRow& row,
   const auto planned = request.planned.find(row.name());
   if (planned == request.planned.end() || planned->second == row.before()) return;
   errors.push_back(row.name() + ": has changed since this was planned: see agentctl history " +
-                     row.name() + ", and plan again");
+                   row.name() + ", and plan again");
 }
 
 // False for most resources, which then need not be expanded twice.
@@ -202,8 +203,9 @@ std::vector<std::string> storage_to_probe(const Declarations& request, const Des
   return sources_to_identify(all, true);
 }
 
-Declared declared(const Declarations& request, const Desired& desired, const ClusterAddresses& cluster_addresses,
-                  const ClusterState& cluster, const std::function<std::string()>& fresh_secret) {
+Declared declared(const Declarations& request, const Desired& desired,
+                  const ClusterAddresses& cluster_addresses, const ClusterState& cluster,
+                  const std::function<std::string()>& fresh_secret) {
   Declared made;
   std::map<std::string, std::shared_ptr<const Type>> types;
   for (const auto& [name, files] : request.types) {
@@ -230,7 +232,7 @@ Declared declared(const Declarations& request, const Desired& desired, const Clu
     }
     if (!type) {
       made.errors.push_back(resource.name.value + ": its type " + resource.type +
-                              " did not come with it");
+                            " did not come with it");
       continue;
     }
     Resource merged = resource;
@@ -239,7 +241,8 @@ Declared declared(const Declarations& request, const Desired& desired, const Clu
     merged.revision = stored ? stored->revision : 0;
     fill_secrets(merged, *type, stored, fresh_secret);
     if (stored != nullptr) {
-      std::ranges::move(carry_over_scaling(*stored, merged, *type), std::back_inserter(made.warnings));
+      std::ranges::move(carry_over_scaling(*stored, merged, *type),
+                        std::back_inserter(made.warnings));
       carry_over_leaving_slots(*stored, merged, *type, taken);
     }
     made.resources.push_back(make_desired(
@@ -263,12 +266,12 @@ Declared declared(const Declarations& request, const Desired& desired, const Clu
     const auto before = known.find(changed.name);
     if (before != known.end() && before->second.resource->type != changed.type) {
       made.errors.push_back((places->title.empty() ? "" : places->title + ": ") +
-                              changed.name.value + ": there is a " + before->second.resource->type +
-                              " of this name" +
-                              (before->second.resource->ensure == Ensure::absent
-                                   ? ", which is being deleted; see how far it is: agentctl status "
-                                   : "; delete it first: agentctl delete ") +
-                              changed.name.value);
+                            changed.name.value + ": there is a " + before->second.resource->type +
+                            " of this name" +
+                            (before->second.resource->ensure == Ensure::absent
+                                 ? ", which is being deleted; see how far it is: agentctl status "
+                                 : "; delete it first: agentctl delete ") +
+                            changed.name.value);
     }
     check_addresses(changed, *places, cluster_addresses, made.errors);
     all[changed.name] = {&changed, places};

@@ -24,10 +24,11 @@ struct Declared {
 };
 
 // With what stays of the resources that the catalog has: scaled numbers, secrets, what has been
-// said, what leaves. `world` is the cluster as it is now: what it lacks is warned of. A mistake, too:
-// what was planned when a resource was another, and disks that must not be put aside unasked.
+// said, what leaves. `world` is the cluster as it is now: what it lacks is warned of. A mistake,
+// too: what was planned when a resource was another, and disks that must not be put aside unasked.
 [[nodiscard]] Declared declared(const Declarations& request, const Desired& desired,
-                                const ClusterAddresses& cluster_addresses, const ClusterState& cluster,
+                                const ClusterAddresses& cluster_addresses,
+                                const ClusterState& cluster,
                                 const std::function<std::string()>& fresh_secret);
 
 // The sources of the request's external disks and base images that hosts must identify before

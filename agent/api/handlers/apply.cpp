@@ -46,9 +46,9 @@ std::vector<std::string> add_rollbacks(Declarations& request, const election::Ca
     });
     if (found == all.end()) {
       errors.push_back(name + ": " +
-                         (number == 0 ? "there is nothing before what it is now"
-                                      : "revision " + std::to_string(number) + " is not kept") +
-                         "; see: agentctl history " + name);
+                       (number == 0 ? "there is nothing before what it is now"
+                                    : "revision " + std::to_string(number) + " is not kept") +
+                       "; see: agentctl history " + name);
       continue;
     }
     number = found->number;

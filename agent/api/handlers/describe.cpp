@@ -21,7 +21,9 @@ constexpr int events_described = 10;  // The latest ones.
 
 std::string mib(std::uint64_t kib) { return std::to_string(kib / 1024) + " MiB"; }
 
-std::string ago(Time then, Time now) { return format_duration(std::max(now - then, Duration{})) + " ago"; }
+std::string ago(Time then, Time now) {
+  return format_duration(std::max(now - then, Duration{})) + " ago";
+}
 
 const char* word(RunState run) {
   switch (run) {
@@ -124,7 +126,7 @@ class Describer {
       if (breaker.reset || breaker.reason.empty() || !wanted(key.first)) continue;
       fact(key.first.value + " " + key.second.value, "breaker", "open: " + breaker.reason);
       view_.add_hints("when the cause is mended: agentctl retry " + of.value + "/" +
-                     key.first.value);
+                      key.first.value);
     }
   }
 
@@ -212,7 +214,7 @@ class Describer {
     fact(on, "disk",
          !storage_traits(seen.disk).managed ? std::string(storage_traits(seen.disk).name)
          : !seen.overlay                    ? ""
-         : seen.new_disk                  ? "here, made for this copy"
+         : seen.new_disk                    ? "here, made for this copy"
                                             : "here");
     if (there) {
       fact(on, "incarnation", to_string(seen.incarnation));

@@ -30,12 +30,12 @@ Confirmed to_confirm(const std::set<std::string>& names, const std::vector<HostF
     if (host == hosts.end()) {
       const auto near = manifests::nearest(name, known);
       made.errors.push_back(name + ": is no host of this cluster" +
-                              (near ? "; did you mean '" + *near + "'?" : "; see: agentctl hosts"));
+                            (near ? "; did you mean '" + *near + "'?" : "; see: agentctl hosts"));
       continue;
     }
     if (host->state == cierzo::HostState::online || host->returning) {
       made.errors.push_back(name + ": is alive: it answers. To take it out of service stop its " +
-                              "agent (systemctl stop agentd), which holds it");
+                            "agent (systemctl stop agentd), which holds it");
       continue;
     }
     made.all.push_back(host->id);

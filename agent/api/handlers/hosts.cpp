@@ -69,7 +69,8 @@ void rebalance_cluster(const Call& call, Leader& leader, const RebalanceRequest&
   const Plan now = cierzo::plan(cluster);
   // During a move the best next move is unknown, and the waiting client polls often.
   const bool moves = cluster.move && !now.move_over;
-  const std::vector<RebalanceMove> better = moves ? std::vector<RebalanceMove>() : cierzo::rebalance(cluster);
+  const std::vector<RebalanceMove> better =
+      moves ? std::vector<RebalanceMove>() : cierzo::rebalance(cluster);
   RebalanceView view = rebalance_view(cluster, now, better);
   if (wanted.empty() || !view.current().empty()) return call.reply(view);
   if (cluster.maintenance) {
@@ -126,7 +127,8 @@ void set_maintenance(const Call& call, Leader& leader, const MaintenanceRequest&
     return call.answer(refused(host->name + " has not reported to this leader yet", {},
                                "ask again in a few seconds"));
   }
-  if (host && host->state != cierzo::HostState::lost) record.instances = leader.possible_instances(id);
+  if (host && host->state != cierzo::HostState::lost)
+    record.instances = leader.possible_instances(id);
   write_changes(call, {{maintenance_key(id), encode_maintenance(record)}}, accepted);
 }
 

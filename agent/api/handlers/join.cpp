@@ -78,16 +78,19 @@ JoinView cluster_settings(const Config& own, const election::Timing& timing) {
     *view.add_settings() = setting_row("timing." + in_force[i].key(), in_force[i].value());
   }
   if (own.mass_failure_share != Config().mass_failure_share) {
-    *view.add_settings() = setting_row("recovery.mass_failure_threshold", config::percent(own.mass_failure_share));
+    *view.add_settings() =
+        setting_row("recovery.mass_failure_threshold", config::percent(own.mass_failure_share));
   }
   if (own.starts_max != 0) {
-    *view.add_settings() = setting_row("recovery.max_concurrent_starts", std::to_string(own.starts_max));
+    *view.add_settings() =
+        setting_row("recovery.max_concurrent_starts", std::to_string(own.starts_max));
   }
   if (own.reserve) {
     *view.add_settings() = setting_row("recovery.failover_capacity", std::to_string(*own.reserve));
   }
   if (own.boot_grace_period != Config().boot_grace_period) {
-    *view.add_settings() = setting_row("recovery.boot_grace_period", config::length(own.boot_grace_period));
+    *view.add_settings() =
+        setting_row("recovery.boot_grace_period", config::length(own.boot_grace_period));
   }
   return view;
 }
@@ -114,7 +117,7 @@ void invite_host(const Call& call, const InviteRequest& request) {
   const Invitations known = invitations(call.cluster.committed(), now);
   if (known.open.size() >= invitations_max) {
     errors.push_back(std::to_string(invitations_max) +
-                       " invitations are open: wait until one has expired");
+                     " invitations are open: wait until one has expired");
   }
   if (!errors.empty()) return call.answer(refused("nobody was invited", std::move(errors)));
   InviteView view;
@@ -126,7 +129,8 @@ void invite_host(const Call& call, const InviteRequest& request) {
   }
   std::vector<election::CatalogChange> changes = {
       {invitation_key(request.key()), encode_invitation(invitation)}};
-  for (const std::string& key : known.expired) changes.push_back({invitation_key(key), std::nullopt});
+  for (const std::string& key : known.expired)
+    changes.push_back({invitation_key(key), std::nullopt});
   call.catalog.write(std::move(changes), when_committed(call, [call, view] { call.reply(view); }));
 }
 
@@ -137,7 +141,7 @@ void admit_host(const Call& call, const JoinRequest& request) {
     return call.executor.after(join_poll_interval, [call, request] { admit_host(call, request); });
   }
   JoinDecision judged = decide_join(request, call.cluster.committed(), call.cluster.members(),
-                                 call.host.wall_seconds());
+                                    call.host.wall_seconds());
   const WriteDone next = when_committed(call, [call, request] { admit_host(call, request); });
   std::vector<election::CatalogChange> changes = {
       {invitation_key(request.invitation()), encode_invitation(judged.invitation)}};

@@ -18,7 +18,8 @@ std::string explain_refusal(election::RecoveryRefusal why, const std::vector<std
   switch (why) {
     case election::RecoveryRefusal::no_vote:
       return "this host does not vote, or has lost its state: recover on a voter that has its own; "
-             "where none has, start a new cluster: stop the agents of all hosts, on each of them rm "
+             "where none has, start a new cluster: stop the agents of all hosts, on each of them "
+             "rm "
              "/var/lib/cierzo/state.db* (in the folder that its configuration calls state), and "
              "start them";
     case election::RecoveryRefusal::has_leader:

@@ -110,8 +110,8 @@ void scale_resource(const Call& call, Leader& leader, const ScaleRequest& reques
   const ApplyAnswer accepted =
       accepted_answer(resource.name.value, same ? ChangeKind::unchanged : ChangeKind::changed);
   if (same) return call.reply(accepted);
-  write_resource(call, *found, std::move(resource), "scaled", leader.desired().settlement_changes(name),
-                 accepted);
+  write_resource(call, *found, std::move(resource), "scaled",
+                 leader.desired().settlement_changes(name), accepted);
 }
 
 // Resets the circuit breakers. The request is stored and the planner acts on it, so that it

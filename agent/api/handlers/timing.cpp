@@ -50,7 +50,8 @@ void set_timing(const Call& call, const TimingView& request) {
   // change. So the current timing is stored once more, to measure how long a write takes.
   call.catalog.write(
       {{election::timing_key, encode(before)}},
-      [call, asked = call.executor.now(), lease = judged.timing.leader_lease, change = std::move(change),
+      [call, asked = call.executor.now(), lease = judged.timing.leader_lease,
+       change = std::move(change),
        accepted = std::move(accepted)](WriteOutcome outcome, const std::string& why) {
         constexpr const char* as_before = "the cluster's timing was not changed";
         if (outcome != WriteOutcome::committed) {

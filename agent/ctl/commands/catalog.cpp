@@ -1,7 +1,7 @@
 // agentctl catalog export [FILE]: exports the catalog, including secrets and the list of hosts.
 //
-// agentctl catalog import FILE: imports it into this or another cluster. The import is one atomic apply
-// unless it is too large for one request. The disks of VMs are not included.
+// agentctl catalog import FILE: imports it into this or another cluster. The import is one atomic
+// apply unless it is too large for one request. The disks of VMs are not included.
 
 #include <set>
 
@@ -33,7 +33,8 @@ void report_hosts(Context& context, const api::CatalogExport& view, const api::S
   for (const api::HostRow& host : now.hosts()) known.insert(host.name());
   for (const api::HostChange& host : view.hosts()) {
     if (known.contains(host.name())) continue;
-    context.err << host.name() << ": was a host of that cluster and is none of this one; to add it: "
+    context.err << host.name()
+                << ": was a host of that cluster and is none of this one; to add it: "
                 << "agentctl host add " << quote_argument(host.name()) << " --id " << host.id()
                 << " --address " << quote_argument(host.address()) << " --key "
                 << quote_argument(host.key()) << "\n";
@@ -131,8 +132,9 @@ int run_restore(Context& context, const BackupOptions& options) {
     }
     parts[i].new_disks = options.new_disks;
     try {
-      auto [answer, goals] = store_declarations(context, options, std::move(parts[i]),
-                                                "catalog import --yes " + quote_argument(options.file));
+      auto [answer, goals] =
+          store_declarations(context, options, std::move(parts[i]),
+                             "catalog import --yes " + quote_argument(options.file));
       api::append(*all.answer.mutable_changes(), answer.changes());
       api::append(*all.answer.mutable_warnings(), answer.warnings());
       all.goals.merge(goals);

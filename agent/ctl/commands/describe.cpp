@@ -34,7 +34,8 @@ std::string show_host(const api::HostRow& host, bool itself, const Style& style)
                           mib(host.memory_total_kib()), host.cpus_free(), host.cpus_total()),
               style);
   if (host.memory_reserved_kib() == 0) return out;
-  return out + line("kept", fmt::format("{} MiB for the host itself", mib(host.memory_reserved_kib())),
+  return out + line("kept",
+                    fmt::format("{} MiB for the host itself", mib(host.memory_reserved_kib())),
                     style);
 }
 

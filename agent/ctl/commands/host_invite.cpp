@@ -57,10 +57,10 @@ std::vector<Option> declare_host_invite(InviteOptions& options) {
                  "take back tokens that no machine has used; with NAME only those for it")};
 }
 
-const Registration host_invite_subcommand({50, "host invite",
-                                           "print a token with which one machine can join the cluster",
-                                           "agentctl host invite node2 --ttl 15m"},
-                                          declare_host_invite, run_host_invite);
+const Registration host_invite_subcommand(
+    {50, "host invite", "print a token with which one machine can join the cluster",
+     "agentctl host invite node2 --ttl 15m"},
+    declare_host_invite, run_host_invite);
 
 }  // namespace
 }  // namespace cierzo::ctl

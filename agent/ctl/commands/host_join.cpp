@@ -63,9 +63,9 @@ std::string read_token(Context& context, const JoinOptions& options) {
   return line;
 }
 
-// Returns the advice for a host that already belongs to a cluster, usually because `cluster init` was
-// run on every host. The disks of its VMs must be moved away, or the new cluster would delete them
-// as orphans.
+// Returns the advice for a host that already belongs to a cluster, usually because `cluster init`
+// was run on every host. The disks of its VMs must be moved away, or the new cluster would delete
+// them as orphans.
 std::string way_out(const std::string& config) {
   const ConfigRead read = load_config(config);
   const std::string state = read.config ? read.config->state : "/var/lib/cierzo";

@@ -12,7 +12,8 @@ int run_hosts(Context& context) {
   return view.local_view() ? exit_no_leader : exit_done;
 }
 
-const Registration hosts_subcommand({50, "hosts", "show the hosts of the cluster", "agentctl hosts"},
+const Registration hosts_subcommand({50, "hosts", "show the hosts of the cluster",
+                                     "agentctl hosts"},
                                     run_hosts);
 
 }  // namespace

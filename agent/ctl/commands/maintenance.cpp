@@ -32,11 +32,11 @@ std::vector<Option> declare_maintenance(MaintenanceOptions& options) {
               .accept_time("smhd")};
 }
 
-const Registration maintenance_subcommand({110, "maintenance",
-                                           "watch a host, or the whole cluster, and do nothing there",
-                                           "agentctl maintenance on node2 --for 2h\n"
-                                           "  agentctl maintenance off node2"},
-                                          declare_maintenance, run_maintenance);
+const Registration maintenance_subcommand(
+    {110, "maintenance", "watch a host, or the whole cluster, and do nothing there",
+     "agentctl maintenance on node2 --for 2h\n"
+     "  agentctl maintenance off node2"},
+    declare_maintenance, run_maintenance);
 
 }  // namespace
 }  // namespace cierzo::ctl

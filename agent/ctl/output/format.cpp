@@ -55,7 +55,7 @@ std::string prefixed(const std::string& prefix, const std::string& text) {
 }
 
 Cell state_cell(api::HostState::Value state) {
-  return {api::word(state), state == api::HostState::online  ? Paint::good
+  return {api::word(state), state == api::HostState::online ? Paint::good
                             : state == api::HostState::lost ? Paint::bad
                                                             : Paint::busy};
 }

@@ -31,7 +31,8 @@ std::string host_advice(const api::HostRow& host) {
            host.name();
   }
   if (host.state() != api::HostState::lost) return {};
-  if (host.fencing_status() == api::Fencing::confirmed || host.fencing_status() == api::Fencing::fenced) {
+  if (host.fencing_status() == api::Fencing::confirmed ||
+      host.fencing_status() == api::Fencing::fenced) {
     return "mend it, or take it out of the cluster: agentctl host remove " + host.name();
   }
   return "look at the machine; if it is off for good: agentctl confirm-lost " + host.name();
@@ -155,7 +156,8 @@ std::vector<Problem> find_problems(const api::StatusView& view) {
     }
   }
   if (!view.failover_capacity().empty()) {
-    found.push_back({view.failover_capacity(), failover_capacity_advice(view.failover_capacity_code())});
+    found.push_back(
+        {view.failover_capacity(), failover_capacity_advice(view.failover_capacity_code())});
   }
   return found;
 }

@@ -236,9 +236,7 @@ std::uint64_t GuardClient::mapping_id() const {
   return mapping_id_;
 }
 
-std::uint64_t GuardClient::changes() const {
-  return shm() == nullptr ? 0 : shm()->changes.load();
-}
+std::uint64_t GuardClient::changes() const { return shm() == nullptr ? 0 : shm()->changes.load(); }
 
 // ---- Any thread
 

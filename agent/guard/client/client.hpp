@@ -16,8 +16,8 @@ namespace cierzo {
 struct GuardClientConfig {
   std::string shared_memory = guard::default_shared_memory;
   std::string boot;
-  // Starts the guard where nothing else does (systemd does): this program with --shared-memory. Empty: not
-  // this agent's business.
+  // Starts the guard where nothing else does (systemd does): this program with --shared-memory.
+  // Empty: not this agent's business.
   std::string program;
   std::uint32_t version = guard::layout_version;  // See MappedMemory.
 };
@@ -64,7 +64,7 @@ class GuardClient : public Guard {
   std::shared_ptr<guard::MappedMemory>
       seen_;  // The main loop's alone. mapped_, where there is one.
   std::string why_not_open_;
-  std::uint64_t mapping_id_ = 0;                      // Of pages taken.
+  std::uint64_t mapping_id_ = 0;               // Of pages taken.
   std::map<InstanceName, std::size_t> slots_;  // By the newest process of each instance.
   std::int64_t guard_beat_ = 0;  // The one seen last, and for how long it has been that one.
   Duration guard_silent_{};

@@ -45,8 +45,8 @@ class Guard {
   // runs is known to be complete once a survey has been through, and stays so: nothing is let run
   // before the guard has it. Until then the host sends no stamps.
   [[nodiscard]] virtual bool complete() const = 0;
-  // Any thread. `mapping_id`: mapping_id() from before that survey began. It means nothing for a page that has
-  // taken the place of the one that was filled.
+  // Any thread. `mapping_id`: mapping_id() from before that survey began. It means nothing for a
+  // page that has taken the place of the one that was filled.
   virtual void set_complete(std::uint64_t mapping_id) = 0;
   // Any thread. Rises with every page that is taken.
   [[nodiscard]] virtual std::uint64_t mapping_id() const = 0;

@@ -38,7 +38,7 @@ class OutageController final : public Controller {
     Assessment current = assess(stored_record());
     if (current.record.missing.empty()) return;
     cluster.outage = FullOutage{std::move(current.record.missing),
-                                  std::move(current.record.declared), current.grace_end};
+                                std::move(current.record.declared), current.grace_end};
   }
 
   void tick() override {

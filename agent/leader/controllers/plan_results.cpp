@@ -104,7 +104,8 @@ class PlanResultsController final : public Controller {
     for (const RoleOutputs& outputs : plan.new_outputs) {
       changes.push_back({outputs_key(outputs.key), encode_outputs(outputs)});
     }
-    for (const RoleKey& key : plan.obsolete_outputs) changes.push_back({outputs_key(key), std::nullopt});
+    for (const RoleKey& key : plan.obsolete_outputs)
+      changes.push_back({outputs_key(key), std::nullopt});
     return changes;
   }
 

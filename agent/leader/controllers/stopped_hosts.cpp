@@ -31,7 +31,8 @@ class StoppedHostsController final : public Controller {
     const auto& entries = node.committed().entries;
     const auto record = entries.find(election::stopped_key(host));
     if (record == entries.end()) return false;
-    if (host != context_.config.self) return node.may_clear_stopped(host, record->second, context_.now());
+    if (host != context_.config.self)
+      return node.may_clear_stopped(host, record->second, context_.now());
     // A host can lead without a guard. It then has no host lease whose end would fence its VMs.
     return record->second != context_.process && node.host_lease_valid(context_.now());
   }

@@ -130,9 +130,9 @@ class FakeProvider : public ComputeDriver,
   struct VmSnapshot {
     Incarnation incarnation;
     HypervisorProcess process;
-    bool runs = false;        // Its CPUs do: neither they nor its process are stopped.
-    bool new_disk = false;  // It was started on a disk that the start made, and says so.
-    std::uint64_t disk = 0;   // Which one it has; 0: a shared one.
+    bool runs = false;       // Its CPUs do: neither they nor its process are stopped.
+    bool new_disk = false;   // It was started on a disk that the start made, and says so.
+    std::uint64_t disk = 0;  // Which one it has; 0: a shared one.
     Arrival arrival = Arrival::no;
     bool source_kept_running = false;  // It came from another host, where it ran on after that.
   };

@@ -44,8 +44,9 @@ Decision restore_disk(Context& ctx, const Subject& s) {
   const HostView& host = *ctx.index.host(record.restore_host);
   if (!StateIndex::answers(host) || !s.copies.unknown.empty()) {
     if (s.vm) return Decision::pass();  // It serves until the restore can be finished.
-    return ctx.wait(s.name, ReasonCode::host_unreachable,
-                    why + "; " + (s.copies.unknown.empty() ? why_unreachable(host) : s.copies.unknown));
+    return ctx.wait(
+        s.name, ReasonCode::host_unreachable,
+        why + "; " + (s.copies.unknown.empty() ? why_unreachable(host) : s.copies.unknown));
   }
   if (!s.vm) return ctx.emit(s.name, host.id, RestoreDisk{record.restore, {}}, why);
   if (s.vm->run == RunState::running) return take_down(ctx, s, why);
@@ -97,13 +98,13 @@ Decision remove_stale_disk(Context& ctx, const Subject& s) {
   // A live migration has taken every block along, so nothing is given up.
   const bool migrated =
       stale.leave.state == Leave::State::left && stale.leave.to == vm.host && !vm.new_disk;
-  const std::string what = migrated        ? "the VM was migrated to "
+  const std::string what = migrated      ? "the VM was migrated to "
                            : vm.new_disk ? "the VM continued on an empty disk on "
-                                           : std::string(switched_disks) + " on ";
-  return ctx.emit(s.name, stale.host,
-                  RemoveDisk{migrated ? Disposal::erase : retention_of(s.instance),
-                             !migrated && !vm.new_disk},
-                  what + ctx.index.host_name(vm.host));
+                                         : std::string(switched_disks) + " on ";
+  return ctx.emit(
+      s.name, stale.host,
+      RemoveDisk{migrated ? Disposal::erase : retention_of(s.instance), !migrated && !vm.new_disk},
+      what + ctx.index.host_name(vm.host));
 }
 
 }  // namespace cierzo::reconciler

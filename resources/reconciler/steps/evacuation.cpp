@@ -108,7 +108,8 @@ void note_evacuation(Context& ctx, const Subject& s, const Action& command) {
   if (!s.vm || evacuation_reason(ctx, s, *s.vm).empty()) return;
   const auto* migrate = std::get_if<MigrateVm>(&command.work);
   const bool loses_disk = !migrate && !storage_traits(s.vm->disk).survives_host_loss;
-  Leaving leaving{s.name, s.vm->host, Leaving::State::in_progress, loses_disk, {}, migrate != nullptr};
+  Leaving leaving{s.name,     s.vm->host, Leaving::State::in_progress,
+                  loses_disk, {},         migrate != nullptr};
   if (migrate) {
     leaving.reason = describe_migration(ctx, s, *migrate);
   } else if (!ends_service(command.work)) {
@@ -152,8 +153,8 @@ Decision Evacuation::evacuate(const Subject& s) {
   if (why.empty()) return Decision::pass();
   const LiveMigration::Attempt live = migrations_.migrate(s, why);
   if (live.decision) return *live.decision;
-  Leaving leaving{s.name, vm.host, Leaving::State::blocked, !storage_traits(vm.disk).survives_host_loss,
-                  why_disk_binds(ctx_, s, vm)};
+  Leaving leaving{s.name, vm.host, Leaving::State::blocked,
+                  !storage_traits(vm.disk).survives_host_loss, why_disk_binds(ctx_, s, vm)};
   Decision decision = Decision::pass();
   if (!leaving.reason.empty()) {
     if (!live.obstacle.empty())

@@ -8,7 +8,8 @@ void requeue_for_fencing(Context& ctx) {
   for (const HostView& host : ctx.cluster.hosts) {
     if (host.fencing_due > ctx.cluster.now) ctx.requeue(host.fencing_due);
     const bool later = host.disks_released_at > ctx.cluster.now;
-    if (host.state == HostState::lost && host.fencing_status == FencingStatus::lease_expired && later) {
+    if (host.state == HostState::lost && host.fencing_status == FencingStatus::lease_expired &&
+        later) {
       ctx.requeue(host.disks_released_at);
     }
   }

@@ -72,7 +72,7 @@ Decision join_members(Context& ctx, const Subject& s, const RoleName& on, const 
     const Member member{one.name, role.name, one.address, position_in(one, role.name)};
     return ctx.emit(s.name, s.vm->host,
                     make_member_hook(s.desired, s.instance, on, ScriptKind::join, member,
-                              s.vm->incarnation, std::move(*digest)),
+                                     s.vm->incarnation, std::move(*digest)),
                     std::move(reason));
   }
   return Decision::pass();
@@ -120,7 +120,7 @@ Decision run_leave(Context& ctx, const Subject& s) {
     if (ctx.requeue_retry(joined.failure)) continue;
     return ctx.emit(s.name, s.vm->host,
                     make_member_hook(s.desired, s.instance, joined.on, ScriptKind::leave, member,
-                              s.vm->incarnation, "-"),
+                                     s.vm->incarnation, "-"),
                     joined.failure.count > 0
                         ? "its last leave failed: " + brief(joined.failure.error)
                         : member.name.value + " is not wanted any more");

@@ -1,7 +1,8 @@
 // Outputs are the values that a role's `start` publishes. The catalog stores them, so that other
 // roles can start with them even while the publishing instance is down.
 //
-//   start -> the guest -> report -> Plan::new_outputs -> catalog -> DesiredResource::outputs -> inputs
+//   start -> the guest -> report -> Plan::new_outputs -> catalog -> DesiredResource::outputs ->
+//   inputs
 #pragma once
 
 #include "resources/reconciler/context.hpp"

@@ -45,9 +45,10 @@ Decision start_role(Context& ctx, Dependencies& dependencies, const Subject& s, 
   if (const Decision decision = ctx.back_off(s.name, "start of " + role.name.value, seen.start))
     return decision;
   if (const Decision decision = dependencies.await(s, role)) return decision;
-  return ctx.emit(s.name, s.vm->host,
-                  make_run_script(s.desired, s.instance, role.name, ScriptKind::start, s.vm->incarnation),
-                  role_start_reason(seen, inputs));
+  return ctx.emit(
+      s.name, s.vm->host,
+      make_run_script(s.desired, s.instance, role.name, ScriptKind::start, s.vm->incarnation),
+      role_start_reason(seen, inputs));
 }
 
 }  // namespace
@@ -76,7 +77,8 @@ Decision await_guest(Context& ctx, const Subject& s) {
                     "its guest is booting, for " + format_duration(silence));
   }
   return ctx.block(s.name, ReasonCode::guest_unresponsive,
-                   "its guest has not answered for " + format_duration(silence) + ": does it boot, and " +
+                   "its guest has not answered for " + format_duration(silence) +
+                       ": does it boot, and " +
                        (by_ssh ? "does its sshd listen at " + s.instance.address
                                : std::string("is the QEMU guest agent in its image")) +
                        "? Look with " + console);

@@ -47,7 +47,8 @@ Decision apply_restart_policy(Context& ctx, Dependencies& dependencies, const Su
                     restarted + " already" + (vm.resets > 0 ? " and reset" : "") + on_new_disk +
                         ", next try in " + format_duration(next - ctx.cluster.now));
   }
-  RunScript again = make_run_script(s.desired, s.instance, role.name, ScriptKind::start, vm.incarnation);
+  RunScript again =
+      make_run_script(s.desired, s.instance, role.name, ScriptKind::start, vm.incarnation);
   again.repairs = true;
   return ctx.emit(s.name, vm.host, std::move(again), failing);
 }

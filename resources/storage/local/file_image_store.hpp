@@ -26,7 +26,8 @@ class FileImageStore : public ImageStore {
   static constexpr std::uint64_t kept_free_share = 20;  // 1 / 20
 
   // Clears away what an earlier process was getting when it ended.
-  FileImageStore(const Disks& disks, std::string images_directory, const std::string& state_directory);
+  FileImageStore(const Disks& disks, std::string images_directory,
+                 const std::string& state_directory);
 
   [[nodiscard]] ImageInventory list() const override;
   [[nodiscard]] bool has_path(const std::string& path) const override;

@@ -27,10 +27,10 @@ namespace cierzo {
 // until it is one again.
 class Disks {
  public:
-  // Makes state_directory/disks, /console, /seeds and /nvram where they are missing, 0711: QEMU runs
-  // as a user of its own (Debian: libvirt-qemu) and must pass through. Clears away what an earlier
-  // process was making when it ended; where the folder is not mounted yet overlays() does that.
-  // Precondition: no other process uses the folder.
+  // Makes state_directory/disks, /console, /seeds and /nvram where they are missing, 0711: QEMU
+  // runs as a user of its own (Debian: libvirt-qemu) and must pass through. Clears away what an
+  // earlier process was making when it ended; where the folder is not mounted yet overlays() does
+  // that. Precondition: no other process uses the folder.
   Disks(std::string images_directory, std::string state_directory);
 
   // Every image of the folder (*.qcow2, *.raw, *.img), by name and by absolute path. The digest is

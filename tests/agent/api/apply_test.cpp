@@ -257,8 +257,10 @@ TEST(DisksPutAside, AlsoByAChangeThatWasLeftForLater) {
   Instance older = after.instances[0];
   older.image = "one.qcow2";
   seen.spec_digest = spec_digest(older);
-  EXPECT_EQ(instances_losing_disks(before, after, cluster), std::vector<std::string>{"shop-data-1"});
-  EXPECT_TRUE(instances_losing_disks(before, before, cluster).empty()) << "it is left as it runs still";
+  EXPECT_EQ(instances_losing_disks(before, after, cluster),
+            std::vector<std::string>{"shop-data-1"});
+  EXPECT_TRUE(instances_losing_disks(before, before, cluster).empty())
+      << "it is left as it runs still";
   seen.spec_digest = after.instances[0].spec_digest;
   EXPECT_TRUE(instances_losing_disks(before, after, cluster).empty());
 }

@@ -156,7 +156,8 @@ TEST_F(RouterTest, TimingIsChangedByItsKeysAndKeptByTheCluster) {
   EXPECT_EQ(fast.host_lease, election::fast_timing().host_lease);
   EXPECT_EQ(fast.destroy_after, election::default_timing().destroy_after);
   EXPECT_EQ(set("clock_drift", "3%").status, 409) << "likewise";
-  EXPECT_EQ(set("answer_timeout", "1ms").status, 409) << "nobody could be elected, nor change it back";
+  EXPECT_EQ(set("answer_timeout", "1ms").status, 409)
+      << "nobody could be elected, nor change it back";
 }
 
 TEST_F(RouterTest, TimingGetsNoShorterThanTheDisksAllow) {

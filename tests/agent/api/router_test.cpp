@@ -400,9 +400,10 @@ TEST_F(RouterTest, NameWhatTheClusterHasAlready) {
   const auto refused = ask("POST", "/v1/apply", test::json(request));
   ASSERT_TRUE(refused);
   const auto view = api::from_json<api::ErrorView>(refused->body);
-  EXPECT_EQ(test::texts(std::get<api::ErrorView>(view).errors()),
-            (std::vector<std::string>{"m.yaml:4:9: 10.0.0.1: used by old-app-1, which the cluster has "
-                                      "already, and by new-app-1"}));
+  EXPECT_EQ(
+      test::texts(std::get<api::ErrorView>(view).errors()),
+      (std::vector<std::string>{"m.yaml:4:9: 10.0.0.1: used by old-app-1, which the cluster has "
+                                "already, and by new-app-1"}));
 }
 
 // Rule 14: an administrator's word; all of the hosts that were named are noted, or none.
@@ -512,8 +513,9 @@ TEST_F(RouterTest, WarnOfALossThatWouldFindNoRoom) {
       "no room for the loss of node1: 1 instance (shop-app-1) would not fit elsewhere; it needs "
       "1 GiB of memory and 1 CPU";
   const auto status = ask("GET", "/v1/status");
-  EXPECT_EQ(std::get<api::StatusView>(api::from_json<api::StatusView>(status->body)).failover_capacity(),
-            warning);
+  EXPECT_EQ(
+      std::get<api::StatusView>(api::from_json<api::StatusView>(status->body)).failover_capacity(),
+      warning);
   const auto plan = ask("POST", "/v1/plan", test::json(declared));
   const auto planned = std::get<api::PlanView>(api::from_json<api::PlanView>(plan->body));
   EXPECT_EQ(test::texts(planned.warnings()), std::vector<std::string>{warning});

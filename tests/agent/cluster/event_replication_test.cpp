@@ -1,5 +1,5 @@
-// The cluster's history: what one agent tells, every voter knows, also after a restart and under the
-// next leader; once, and in the order of time.
+// The cluster's history: what one agent tells, every voter knows, also after a restart and under
+// the next leader; once, and in the order of time.
 #include "agent/cluster/event_replication.hpp"
 
 #include <gtest/gtest.h>

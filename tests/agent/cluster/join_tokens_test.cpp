@@ -59,7 +59,8 @@ class Joining : public test::RouterTest {
   // The public half of a new invitation.
   std::string invite(const std::string& name = "", std::uint32_t seconds = 3600) {
     const std::string key = generate_keys().public_key;
-    const auto answer = post("/v1/cluster/invite", test::json<api::InviteRequest>(key, name, seconds));
+    const auto answer =
+        post("/v1/cluster/invite", test::json<api::InviteRequest>(key, name, seconds));
     EXPECT_EQ(answer.status, 200) << answer.body;
     return key;
   }
@@ -131,7 +132,8 @@ TEST_F(Joining, what_nobody_has_used_is_taken_back) {
   const std::string used = invite(), named = invite("node7"), open = invite();
   ASSERT_EQ(join(used, "node2", machine_).status, 200);
   const auto take_back = [this](const std::string& name) {
-    const auto answer = post("/v1/cluster/invite", test::json<api::InviteRequest>("", name, 0, true));
+    const auto answer =
+        post("/v1/cluster/invite", test::json<api::InviteRequest>("", name, 0, true));
     return std::get<api::InviteView>(api::from_json<api::InviteView>(answer.body)).revoked();
   };
   const auto of_node7 = take_back("node7");
@@ -197,7 +199,8 @@ TEST_F(Joining, an_invitation_is_judged) {
 
 TEST(Votes, grow_with_the_cluster_and_stay_an_odd_number) {
   const std::size_t wanted[] = {0, 1, 1, 3, 3, 5, 5, 7, 7, 7};
-  for (std::size_t hosts = 0; hosts < 10; ++hosts) EXPECT_EQ(recommended_voters(hosts), wanted[hosts]);
+  for (std::size_t hosts = 0; hosts < 10; ++hosts)
+    EXPECT_EQ(recommended_voters(hosts), wanted[hosts]);
 }
 
 TEST(Votes, are_given_in_pairs) {

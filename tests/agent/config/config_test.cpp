@@ -59,7 +59,8 @@ TEST(Config, who_may_use_the_control_socket) {
   EXPECT_EQ(least.config->operators, std::vector<std::string>{"cierzo"});
   EXPECT_FALSE(least.config->operators_given) << "so that the group need not exist";
   EXPECT_TRUE(least.config->readers.empty());
-  const ConfigRead given = read(cluster() + "control: {operators: [ops, admins], readers: staff}\n");
+  const ConfigRead given =
+      read(cluster() + "control: {operators: [ops, admins], readers: staff}\n");
   ASSERT_TRUE(given.config) << errors_of(given);
   EXPECT_EQ(given.config->operators, (std::vector<std::string>{"ops", "admins"}));
   EXPECT_TRUE(given.config->operators_given);
@@ -121,13 +122,16 @@ TEST(Config, recovery_has_defaults_and_bounds) {
   EXPECT_EQ(got.config->mass_failure_share, 0.5);
   EXPECT_EQ(got.config->starts_max, 0);
   EXPECT_FALSE(got.config->reserve) << "by the number of hosts";
-  const ConfigRead set = read(cluster() + "recovery: {mass_failure_threshold: 40%, max_concurrent_starts: 8, failover_capacity: 0}\n");
+  const ConfigRead set = read(
+      cluster() +
+      "recovery: {mass_failure_threshold: 40%, max_concurrent_starts: 8, failover_capacity: 0}\n");
   ASSERT_TRUE(set.config) << errors_of(set);
   EXPECT_EQ(set.config->mass_failure_share, 0.4);
   EXPECT_EQ(set.config->starts_max, 8);
   EXPECT_EQ(set.config->reserve, 0);
   EXPECT_TRUE(read(cluster() + "recovery: {mass_failure_threshold: 100%}\n").config) << "never";
-  EXPECT_NE(errors_of(read(cluster() + "recovery: {mass_failure_threshold: 150%}\n")).find("recovery.mass_failure_threshold: must be"),
+  EXPECT_NE(errors_of(read(cluster() + "recovery: {mass_failure_threshold: 150%}\n"))
+                .find("recovery.mass_failure_threshold: must be"),
             std::string::npos);
 }
 
@@ -187,7 +191,9 @@ TEST(Config, every_key_is_read) {
 }
 
 TEST(Config, the_page_is_for_this_host_unless_others_must_prove_who_they_are) {
-  const auto http = [](const std::string& keys) { return read(cluster() + "http: {" + keys + "}\n"); };
+  const auto http = [](const std::string& keys) {
+    return read(cluster() + "http: {" + keys + "}\n");
+  };
   const ConfigRead least = read(cluster());
   ASSERT_TRUE(least.config);
   EXPECT_EQ(least.config->http.address, "127.0.0.1");
@@ -214,36 +220,39 @@ TEST(Config, the_page_is_for_this_host_unless_others_must_prove_who_they_are) {
 }
 
 TEST(Config, what_the_host_keeps_is_a_part_or_all_is_given) {
-  const Capacity kept =
-      read(cluster() + "capacity: {reserved_memory: 0, reserved_cpus: 1}\n").config.value().capacity;
+  const Capacity kept = read(cluster() + "capacity: {reserved_memory: 0, reserved_cpus: 1}\n")
+                            .config.value()
+                            .capacity;
   EXPECT_EQ(kept.reserved_memory_kib, 0U);
   EXPECT_EQ(kept.reserved_cpus, 1);
   EXPECT_EQ(
-      errors_of(cluster() + "capacity: {memory: 2 GiB, reserved_memory: 1 GiB, reserved_cpus: 1}\n"),
+      errors_of(cluster() +
+                "capacity: {memory: 2 GiB, reserved_memory: 1 GiB, reserved_cpus: 1}\n"),
       "agentd.yaml:7:27: capacity.reserved_memory: counts only without capacity.memory, which says "
       "what VMs may have in all\n");
 }
 
 TEST(Config, all_mistakes_are_told_at_once_where_they_are) {
-  EXPECT_EQ(errors_of("host: {id: 0, name: -x}\n"
-                     "secret_key_file: secret.key\n"
-                     "lisen: 10.77.0.11\n"
-                     "capacity: {memory: much, cpus: '2'}\n"
-                     "timing: {leader_lease: 500}\n"
-                     "virtualization: kmv\n" +
-                     std::string("hosts:\n") + host_line(1)),
-            "agentd.yaml:1:12: host.id: must be a whole number from 1 to 65535, got '0'\n"
-            "agentd.yaml:1:21: host.name: must be a name of letters, digits, '.', '-' and '_', 63 "
-            "at most, got '-x'\n"
-            "agentd.yaml:2:18: secret_key_file: must be an absolute path, got 'secret.key'\n"
-            "agentd.yaml:3:1: lisen: unknown key; did you mean 'listen'?\n"
-            "agentd.yaml:4:20: capacity.memory: must be KiB, or a size with its unit, as 2 GiB, "
-            "got 'much'\n"
-            "agentd.yaml:4:32: capacity.cpus: must be a whole number from 1 to 65535, got '2'\n"
-            "agentd.yaml:5:17: timing.leader_lease: must be a length of time with its unit, as 100ms, 2s "
-            "or 1m, got '500'\n"
-            "agentd.yaml:6:17: virtualization: unknown value 'kmv'; did you mean 'kvm'? "
-            "(accepted: auto, kvm, qemu)\n");
+  EXPECT_EQ(
+      errors_of("host: {id: 0, name: -x}\n"
+                "secret_key_file: secret.key\n"
+                "lisen: 10.77.0.11\n"
+                "capacity: {memory: much, cpus: '2'}\n"
+                "timing: {leader_lease: 500}\n"
+                "virtualization: kmv\n" +
+                std::string("hosts:\n") + host_line(1)),
+      "agentd.yaml:1:12: host.id: must be a whole number from 1 to 65535, got '0'\n"
+      "agentd.yaml:1:21: host.name: must be a name of letters, digits, '.', '-' and '_', 63 "
+      "at most, got '-x'\n"
+      "agentd.yaml:2:18: secret_key_file: must be an absolute path, got 'secret.key'\n"
+      "agentd.yaml:3:1: lisen: unknown key; did you mean 'listen'?\n"
+      "agentd.yaml:4:20: capacity.memory: must be KiB, or a size with its unit, as 2 GiB, "
+      "got 'much'\n"
+      "agentd.yaml:4:32: capacity.cpus: must be a whole number from 1 to 65535, got '2'\n"
+      "agentd.yaml:5:17: timing.leader_lease: must be a length of time with its unit, as 100ms, 2s "
+      "or 1m, got '500'\n"
+      "agentd.yaml:6:17: virtualization: unknown value 'kmv'; did you mean 'kvm'? "
+      "(accepted: auto, kvm, qemu)\n");
 }
 
 TEST(Config, what_is_missing_is_named) {
@@ -316,21 +325,23 @@ TEST(Config, an_even_number_of_voters_is_worth_a_warning_not_more) {
 }
 
 TEST(Config, timing_that_promises_too_much_is_refused) {
-  const std::string told = errors_of(cluster() + "timing: {host_lease: 1s, resync_interval: 100ms}\n");
+  const std::string told =
+      errors_of(cluster() + "timing: {host_lease: 1s, resync_interval: 100ms}\n");
   EXPECT_NE(told.find("agentd.yaml:7:10: timing.host_lease: must be at least 3 leases"),
             std::string::npos)
       << told;
-  EXPECT_NE(told.find("timing.resync_interval: must be at least the lease"), std::string::npos) << told;
+  EXPECT_NE(told.find("timing.resync_interval: must be at least the lease"), std::string::npos)
+      << told;
 }
 
 TEST(Config, networks_are_networks) {
   const std::string told =
       errors_of(cluster() +
-               "networks:\n"
-               "  - {name: a, cidr: 10.78.0.0, bridge: br0}\n"
-               "  - {name: a, cidr: 10.79.0.0/16, bridge: br0, gateway: 10.80.0.1}\n"
-               "  - {name: c, cidr: 10.81.0.1/16, bridge: br0, gateway: 10.81.0.0}\n"
-               "  - {name: d, cidr: 10.82.0.0/16, bridge: br0, gateway: 10.82.255.255}\n");
+                "networks:\n"
+                "  - {name: a, cidr: 10.78.0.0, bridge: br0}\n"
+                "  - {name: a, cidr: 10.79.0.0/16, bridge: br0, gateway: 10.80.0.1}\n"
+                "  - {name: c, cidr: 10.81.0.1/16, bridge: br0, gateway: 10.81.0.0}\n"
+                "  - {name: d, cidr: 10.82.0.0/16, bridge: br0, gateway: 10.82.255.255}\n");
   for (const char* path :
        {"networks[0].cidr: must be a network", "networks[1].name: a is that of networks[0], too",
         "networks[1].gateway: must be an address of 10.79.0.0/16, got '10.80.0.1'",
@@ -352,7 +363,8 @@ TEST(Config, the_help_names_every_key_with_its_default) {
 TEST(Config, a_file_that_is_not_there_is_a_mistake) {
   const ConfigRead got = load_config("/nonexistent/agentd.yaml");
   EXPECT_FALSE(got.config);
-  EXPECT_EQ(errors_of(got), "/nonexistent/agentd.yaml: cannot be read: No such file or directory\n");
+  EXPECT_EQ(errors_of(got),
+            "/nonexistent/agentd.yaml: cannot be read: No such file or directory\n");
   EXPECT_EQ(errors_of(load_config("/dev/null")), "/dev/null: cannot be read: it is empty\n");
 }
 

@@ -199,7 +199,8 @@ TEST_F(CtlChanging, ABackupIsPrivateAndIsRestoredAsAWhole) {
       << err_;
   EXPECT_NE(err_.find("other: is not in the backup, and stays as it is\n"), std::string::npos);
   EXPECT_EQ(sent().resources.size(), 1U);
-  EXPECT_EQ(run({"catalog", "import", file("torn", "{\"format\":\"cierzo backup 9\"}")}), exit_failed);
+  EXPECT_EQ(run({"catalog", "import", file("torn", "{\"format\":\"cierzo backup 9\"}")}),
+            exit_failed);
   EXPECT_NE(err_.find("is no backup that this version knows; nothing was changed"),
             std::string::npos)
       << err_;

@@ -12,7 +12,7 @@ namespace cierzo::ctl {
 namespace {
 
 api::StatusView cluster(const std::string& state, const std::string& one, const std::string& other,
-                     const std::string& reason = {}) {
+                        const std::string& reason = {}) {
   api::StatusView view;
   merge(view, R"pb(leader { id: 1 name: "node1" term: 3 })pb");
   merge(view, R"pb(hosts {
@@ -152,10 +152,10 @@ TEST_F(Ctl, ApplySendsEverythingAndWaitsThroughALeaderChange) {
   headless.set_local_view(true);
   headless.set_no_leader("missing: node2");
   const auto ok = [](const api::StatusView& view) { return ApiResponse{200, api::to_json(view)}; };
-  script("GET /v1/status",
-         {ok(cluster("converging", "booting", "absent", "waits for one")), ok(headless), ok(headless),
-          api::outcome_unknown("the leader changed"), ok(cluster("converging", "running", "starting")),
-          ok(cluster("running", "running", "running"))});
+  script("GET /v1/status", {ok(cluster("converging", "booting", "absent", "waits for one")),
+                            ok(headless), ok(headless), api::outcome_unknown("the leader changed"),
+                            ok(cluster("converging", "running", "starting")),
+                            ok(cluster("running", "running", "running"))});
   EXPECT_EQ(run({"apply", file("m.yaml", manifest), "--types", types()}), exit_done) << err_;
   EXPECT_EQ(out_,
             "mine: created\n"
@@ -429,8 +429,9 @@ TEST_F(Ctl, TypesAndVersion) {
                    })pb");
   script("GET /v1/types", view);
   EXPECT_EQ(run({"types"}), exit_done);
-  EXPECT_EQ(out_,
-            "TYPE  SUMMARY\nweb   A cluster\n  roles: database 1, server 1..\n  attributes: port\n");
+  EXPECT_EQ(
+      out_,
+      "TYPE  SUMMARY\nweb   A cluster\n  roles: database 1, server 1..\n  attributes: port\n");
   script("GET /v1/version", message<api::VersionView>(R"pb(software: "0.9" host: "node1")pb"));
   EXPECT_EQ(run({"version"}), exit_done);
   EXPECT_NE(out_.find("agent 0.9 on node1\n"), std::string::npos);

@@ -1,7 +1,7 @@
 // The documentation against the program: no page names a verb, an option, a section or a file that
 // there is not, no example of a manifest is wrong, and the reference lacks no verb and no option.
-// What its commands do is tried by the tests of systems; tests/debian/test_getting_started.py types all of
-// docs/getting-started.md.
+// What its commands do is tried by the tests of systems; tests/debian/test_getting_started.py types
+// all of docs/getting-started.md.
 #include <gtest/gtest.h>
 
 #include <algorithm>

@@ -1,5 +1,5 @@
-// agentctl where a wrong word costs data: confirm-lost, cluster recover and host remove say what will
-// happen, ask on a terminal, and without one name the command that does not ask.
+// agentctl where a wrong word costs data: confirm-lost, cluster recover and host remove say what
+// will happen, ask on a terminal, and without one name the command that does not ask.
 #include "agent/ctl/output/format.hpp"
 #include "tests/agent/ctl/fixture.hpp"
 
@@ -61,10 +61,10 @@ TEST_F(Ctl, ClusterRecoverAsksForTheNameOrRefuses) {
   EXPECT_EQ(run({"cluster", "recover", "--lost", "node2"}, "yes\n", true), exit_failed);
   EXPECT_TRUE(sent().dry_run());
   EXPECT_NE(err_.find("what was changed after that is gone"), std::string::npos) << err_;
-  EXPECT_EQ(
-      run({"cluster", "recover", "--lost", "node2", "--lost", "node4", "--address", "node3=10.0.0.3"},
-          "node1\n", true),
-      exit_done);
+  EXPECT_EQ(run({"cluster", "recover", "--lost", "node2", "--lost", "node4", "--address",
+                 "node3=10.0.0.3"},
+                "node1\n", true),
+            exit_done);
   EXPECT_FALSE(sent().dry_run());
   EXPECT_EQ(join(sent().lost(), " "), "node2 node4");
   EXPECT_EQ(join(sent().addresses(), " "), "node3=10.0.0.3");
@@ -130,9 +130,9 @@ TEST_F(Ctl, DrainWaitsUntilTheHostIsEmpty) {
 }
 
 TEST_F(Ctl, DrainSaysWhoseTimeWasOver) {
-  const ApiResponse first{200,
-                          api::to_json(draining({message<api::EvacuationRow>(R"pb(instance: "web-1"
-                                                                               state: in_progress)pb")}))};
+  const ApiResponse first{
+      200, api::to_json(draining({message<api::EvacuationRow>(R"pb(instance: "web-1"
+                                                                   state: in_progress)pb")}))};
   script("POST /v1/hosts/drain", {first, first, api::no_leader("missing: node3")});
   EXPECT_EQ(run({"drain", "node2", "--timeout", "1s"}), exit_failed);
   EXPECT_NE(err_.find("not empty within 1 s; node2 stays drained"), std::string::npos) << err_;

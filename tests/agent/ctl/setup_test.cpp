@@ -57,8 +57,8 @@ class CtlSetup : public Ctl {
  protected:
   std::vector<std::string> init(std::vector<std::string> more = {}) {
     std::vector<std::string> words = {
-        "cluster",  "init",     "--config", config_,     "--key-file",   key_,        "--name",
-        "node1", "--bridge", "lo",       "--network", "10.77.0.0/16", "--address", "192.0.2.11"};
+        "cluster", "init",     "--config", config_,     "--key-file",   key_,        "--name",
+        "node1",   "--bridge", "lo",       "--network", "10.77.0.0/16", "--address", "192.0.2.11"};
     words.insert(words.end(), more.begin(), more.end());
     return words;
   }
@@ -108,9 +108,10 @@ TEST_F(CtlSetup, what_a_cluster_says_becomes_a_good_configuration) {
                                                  bridge: "br0"
                                                  gateway: "10.77.0.1"
                                                  dns: "10.77.0.1")pb")};
-  file.settings = {message<api::SettingRow>(R"pb(key: "timing.leader_lease" value: "600ms")pb"),
-                   message<api::SettingRow>(R"pb(key: "timing.host_lease" value: "3000ms")pb"),
-                   message<api::SettingRow>(R"pb(key: "recovery.mass_failure_threshold" value: "40%")pb")};
+  file.settings = {
+      message<api::SettingRow>(R"pb(key: "timing.leader_lease" value: "600ms")pb"),
+      message<api::SettingRow>(R"pb(key: "timing.host_lease" value: "3000ms")pb"),
+      message<api::SettingRow>(R"pb(key: "recovery.mass_failure_threshold" value: "40%")pb")};
   write_config(config_, config_text(file));
   const ConfigRead read = load_config(config_);
   ASSERT_TRUE(read.config);

@@ -17,7 +17,8 @@ TEST(ConnectionLimiter, strangers_who_say_nothing_are_hung_up_on_in_time) {
   ConnectionLimiter limiter;
   EXPECT_EQ(limiter.accepted(5, "192.0.2.9", start), std::nullopt);
   EXPECT_TRUE(limiter.overdue(start + ConnectionLimiter::authentication_timeout).empty());
-  EXPECT_EQ(limiter.overdue(start + ConnectionLimiter::authentication_timeout + 1s), std::vector<int>{5});
+  EXPECT_EQ(limiter.overdue(start + ConnectionLimiter::authentication_timeout + 1s),
+            std::vector<int>{5});
   EXPECT_EQ(limiter.connections(), 0U);
 }
 
@@ -35,7 +36,8 @@ TEST(ConnectionLimiter, of_too_many_strangers_the_oldest_of_the_busiest_address_
   (void)limiter.accepted(1, "192.0.2.1", start);  // A host whose handshake is under way.
   (void)limiter.accepted(2, "192.0.2.2", start);
   for (std::size_t i = 2; i < most; ++i) {
-    EXPECT_EQ(limiter.accepted(static_cast<int>(i) + 100, "192.0.2.9", start + 1s * i), std::nullopt);
+    EXPECT_EQ(limiter.accepted(static_cast<int>(i) + 100, "192.0.2.9", start + 1s * i),
+              std::nullopt);
   }
   for (int i = 0; i < 10'000; ++i) {
     EXPECT_TRUE(limiter.accepted(1000 + i, "192.0.2.9", start + 1h + 1ms * i).has_value());
@@ -54,7 +56,8 @@ TEST(ConnectionLimiter, of_addresses_with_as_many_the_oldest_connection_goes) {
     const std::string first = turned ? "192.0.2.9" : "192.0.2.1";
     const std::string second = turned ? "192.0.2.1" : "192.0.2.9";
     for (int i = 0; i < static_cast<int>(ConnectionLimiter::unauthenticated_max); ++i) {
-      EXPECT_EQ(limiter.accepted(10 + i, i % 2 == 0 ? first : second, start + 1s * i), std::nullopt);
+      EXPECT_EQ(limiter.accepted(10 + i, i % 2 == 0 ? first : second, start + 1s * i),
+                std::nullopt);
     }
     EXPECT_EQ(limiter.accepted(99, "192.0.2.5", start + 1h), 10) << first;
   }
@@ -67,7 +70,8 @@ TEST(ConnectionLimiter, a_host_has_four_connections_and_the_newest_stay) {
   EXPECT_EQ(limiter.authenticated(11, one, start + 1s), std::nullopt);
   EXPECT_EQ(limiter.authenticated(10, one, start + 2s), std::nullopt) << "it said so before";
   EXPECT_EQ(limiter.authenticated(12, one, start + 3s), std::nullopt) << "one may be for images";
-  EXPECT_EQ(limiter.authenticated(13, one, start + 3s), std::nullopt) << "one for a domain that moves";
+  EXPECT_EQ(limiter.authenticated(13, one, start + 3s), std::nullopt)
+      << "one for a domain that moves";
   EXPECT_EQ(limiter.authenticated(14, one, start + 4s), 10);
   EXPECT_EQ(limiter.authenticated(10, one, start + 5s), std::nullopt) << "what it had sent before";
   EXPECT_EQ(limiter.connections(), 4U);
@@ -78,7 +82,8 @@ TEST(ConnectionLimiter, of_a_host_that_has_too_many_whoever_floods_goes) {
   for (int i = 0; i < 6; ++i) (void)limiter.accepted(10 + i, "192.0.2.1", start);
   EXPECT_EQ(limiter.authenticated(10, one, start), std::nullopt) << "its own agent's";
   EXPECT_EQ(limiter.authenticated(14, one, start), std::nullopt) << "its own, for images";
-  EXPECT_EQ(limiter.authenticated(15, one, start), std::nullopt) << "its own, for a domain that moves";
+  EXPECT_EQ(limiter.authenticated(15, one, start), std::nullopt)
+      << "its own, for a domain that moves";
   EXPECT_EQ(limiter.authenticated(11, one, start + 1s), std::nullopt);
   EXPECT_FALSE(limiter.unread(11));
   EXPECT_EQ(limiter.authenticated(12, one, start + 2s), 11);

@@ -49,10 +49,11 @@ TEST(CodecApi, SaysThatThereIsNoLeader) {
   view.set_local_view(true);
   view.set_no_leader("1 of 3 voters reachable, 2 needed; missing: node2, node3");
   const std::string json = to_json(view);
-  EXPECT_EQ(json,
-            R"({"leader":null,"hosts":[],"resources":[],"local_view":true,)"
-            R"("no_leader":"1 of 3 voters reachable, 2 needed; missing: node2, node3","mass_failure":"",)"
-            R"("maintenance":"","failover_capacity":"","failover_capacity_code":""})");
+  EXPECT_EQ(
+      json,
+      R"({"leader":null,"hosts":[],"resources":[],"local_view":true,)"
+      R"("no_leader":"1 of 3 voters reachable, 2 needed; missing: node2, node3","mass_failure":"",)"
+      R"("maintenance":"","failover_capacity":"","failover_capacity_code":""})");
   const auto back = from_json<StatusView>(json);
   ASSERT_TRUE(std::holds_alternative<StatusView>(back));
   EXPECT_FALSE(std::get<StatusView>(back).has_leader());

@@ -97,12 +97,12 @@ TEST(HookPrograms, GetWhatHappenedAsVariablesAndAsJson) {
   const std::string program =
       folder.put("show", "env | grep CIERZO | sort | head -n 3; cat; ls /proc/self/fd | wc -l");
   const HookResult end = run_hook(program, {.event = "instance-replaced",
-                                         .time = "now",
-                                         .agent = "node2",
-                                         .term = 4,
-                                         .host = "node3",
-                                         .instance = "myweb-server-1",
-                                         .message = "host \"node1\" lost\n$(reboot)"});
+                                            .time = "now",
+                                            .agent = "node2",
+                                            .term = 4,
+                                            .host = "node3",
+                                            .instance = "myweb-server-1",
+                                            .message = "host \"node1\" lost\n$(reboot)"});
   EXPECT_TRUE(end.ok);
   EXPECT_EQ(end.output,
             "CIERZO_AGENT=node2\nCIERZO_EVENT=instance-replaced\nCIERZO_HOST=node3\n"
@@ -128,7 +128,8 @@ TEST(HookPrograms, EndWithAllThatTheyHaveStarted) {
       {"sleep " + mark + " >/dev/null 2>&1 & echo quiet", true},  // who holds nothing of it.
   };
   for (const auto& [script, ok] : cases) {
-    const ProgramResult end = run_program({folder.put("bad", script)}, 1s, {}, {.low_priority = true});
+    const ProgramResult end =
+        run_program({folder.put("bad", script)}, 1s, {}, {.low_priority = true});
     EXPECT_EQ(end.ok, ok) << script;
     EXPECT_EQ(end.timed_out, !ok) << script;
     // Killed is not yet gone.

@@ -243,7 +243,8 @@ TEST_F(SocketTunnelTest, silence_ends_it_also_where_nobody_waits_for_bytes) {
   EXPECT_FALSE(user->over || inside_.front()->over) << "both ends speak, if only that they live";
   cut_ = true;
   EXPECT_TRUE(eventually(
-      io_, [&] { return user->over && inside_.front()->over; }, SocketTunnel::silence_timeout + 3s));
+      io_, [&] { return user->over && inside_.front()->over; },
+      SocketTunnel::silence_timeout + 3s));
 }
 
 TEST_F(SocketTunnelTest, nobody_comes_in_who_is_not_expected) {
@@ -306,7 +307,7 @@ TEST_F(SocketTunnelTest, what_a_killed_agent_has_left_is_in_nobodys_way) {
 TEST_F(SocketTunnelTest, a_name_that_is_too_long_for_a_socket_is_said) {
   Outcome outcome;
   source_.tunnel->open(there_host, {std::string(150, 'x')},
-                        [&](Outcome said, const MigrationSockets&) { outcome = std::move(said); });
+                       [&](Outcome said, const MigrationSockets&) { outcome = std::move(said); });
   EXPECT_FALSE(outcome.ok());
   EXPECT_NE(outcome.text.find("no way to the other host"), std::string::npos) << outcome.text;
 }

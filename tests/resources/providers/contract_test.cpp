@@ -234,7 +234,8 @@ TEST_P(Contract, what_runs_takes_room) {
   EXPECT_EQ(after.cpus_used, before.cpus_used + 2);
   // Who comes back may have of what the host keeps for itself. Of a real one other programs have
   // some, too.
-  const std::uint64_t machine = after.capacity.memory_total_kib + after.capacity.memory_reserved_kib;
+  const std::uint64_t machine =
+      after.capacity.memory_total_kib + after.capacity.memory_reserved_kib;
   const std::uint64_t left = machine - std::min(machine, after.memory_used_kib);
   if (GetParam() != BedKind::qemu) {
     EXPECT_EQ(after.capacity.memory_returning_kib, left);

@@ -419,7 +419,8 @@ void FakeCluster::store(const Plan& plan) {
     breakers[{breaker.instance, breaker.role}] = breaker;
   for (const CircuitBreakerKey& key : plan.closed) breakers.erase(key);
   std::map<std::string, std::map<RoleKey, Outputs>> kept;
-  for (const RoleOutputs& said : plan.new_outputs) kept[said.resource.value][said.key] = said.outputs;
+  for (const RoleOutputs& said : plan.new_outputs)
+    kept[said.resource.value][said.key] = said.outputs;
   for (auto& [resource, now_said] : kept) {
     DesiredResource& desired = desired_.at(resource);
     now_said.insert(desired.outputs.begin(), desired.outputs.end());

@@ -1,5 +1,5 @@
-// A cluster small enough to hold in the hand: performs the plan's actions at once, on values, the way
-// hosts would. The stories and the properties of plan() run on it.
+// A cluster small enough to hold in the hand: performs the plan's actions at once, on values, the
+// way hosts would. The stories and the properties of plan() run on it.
 #pragma once
 
 #include <map>

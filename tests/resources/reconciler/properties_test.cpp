@@ -1,5 +1,5 @@
-// What holds for every plan, on clusters that random events have happened to. The toy cluster knows the
-// truth, also about hosts that the plan cannot see: that is what starts are checked against.
+// What holds for every plan, on clusters that random events have happened to. The toy cluster knows
+// the truth, also about hosts that the plan cannot see: that is what starts are checked against.
 #include <gtest/gtest.h>
 #include <rapidcheck.h>
 
@@ -322,8 +322,8 @@ TEST(PlanProperties, HoldWhateverHappens) {
   }));
 }
 
-// A cluster that is full, and on which others wait for room: one of each kind has three VMs, of which
-// not all fit. Its hosts keep more memory for themselves by now than when these were started.
+// A cluster that is full, and on which others wait for room: one of each kind has three VMs, of
+// which not all fit. Its hosts keep more memory for themselves by now than when these were started.
 class FullCluster {
  public:
   FullCluster() {

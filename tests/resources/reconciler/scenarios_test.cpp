@@ -93,7 +93,7 @@ class Story {
       cluster_.forget_counts(command.words.at(0), command.option("on"));
     else if (verb == "says") {  // says INSTANCE ROLE KEY=VALUE ...: its start does, from now on
       cluster_.says[{{command.words.at(0)}, {command.words.at(1)}}] = {command.options.begin(),
-                                                                    command.options.end()};
+                                                                       command.options.end()};
     } else if (verb == "await")
       cluster_.images_awaited[command.words.at(0)] =
           cluster_.now + std::chrono::seconds(std::stoi(command.words.at(1)));
@@ -125,7 +125,7 @@ class Story {
 
   std::string add_host(const Command& c) {
     HostView& host = cluster_.add_host(c.words.at(0), std::stoull(c.option("memory", "8192")),
-                                    std::stoi(c.option("cpus", "8")));
+                                       std::stoi(c.option("cpus", "8")));
     if (!c.option("images").empty()) host.images.clear();
     for (const std::string& image : split(c.option("images"))) host.images[image] = "1";
     host.networks = split(c.option("networks"));
@@ -179,7 +179,8 @@ class Story {
     return text;
   }
 
-  // ROLE.anti_affinity=required, ROLE.anti_affinity=NAME,..., ROLE.affinity=ROLE,...: with what ROLE= has.
+  // ROLE.anti_affinity=required, ROLE.anti_affinity=NAME,..., ROLE.affinity=ROLE,...: with what
+  // ROLE= has.
   static void add_rules(const Command& c, manifests::Declaration& declaration) {
     for (manifests::Entry& entry : declaration.attributes) {
       manifests::Hash rules;
@@ -245,8 +246,8 @@ class Story {
       if (one.state == Leaving::State::in_progress) continue;
       const bool stays = one.state == Leaving::State::blocked;
       text += one.instance.value + (stays ? " stays on " : " waits on ") +
-              cluster_.host_name(one.host) + (one.loses_disk && !stays ? ", to lose its disk" : "") +
-              ": " + one.reason + "\n";
+              cluster_.host_name(one.host) +
+              (one.loses_disk && !stays ? ", to lose its disk" : "") + ": " + one.reason + "\n";
     }
     for (const HostId host : plan.hosts_to_fence) {
       text += "prove the loss of " + cluster_.host_name(host) + "\n";
@@ -336,9 +337,10 @@ class Story {
                                                      {"unreachable", HostState::unreachable},
                                                      {"lost", HostState::lost},
                                                      {"stopped", HostState::stopped}};
-    const std::map<std::string, FencingStatus> fencing_statuses = {{"permit", FencingStatus::lease_expired},
-                                                         {"disks", FencingStatus::disks_released},
-                                                         {"proven", FencingStatus::proven}};
+    const std::map<std::string, FencingStatus> fencing_statuses = {
+        {"permit", FencingStatus::lease_expired},
+        {"disks", FencingStatus::disks_released},
+        {"proven", FencingStatus::proven}};
     for (const auto& [name, value] : c.options) {
       if (name == "state")
         host.state = states.at(value);
@@ -374,7 +376,8 @@ class Story {
         host.hypervisor_answers = value == "yes";
       else if (name == "holds") {
         host.instances_at_stop.clear();
-        for (const std::string& one : split(value)) host.instances_at_stop.insert(InstanceName{one});
+        for (const std::string& one : split(value))
+          host.instances_at_stop.insert(InstanceName{one});
       } else {
         ADD_FAILURE() << c.text;
       }
@@ -397,7 +400,8 @@ class Story {
     ImageCopy copy = known ? *known : ImageCopy{image, HostId{1}, 1ULL << 30, 0, true, {}};
     copy.under_way = what == "copying";
     if (copy.under_way) copy.done = copy.bytes * std::stoull(rest) / 100 + 1;
-    if (!copy.under_way) copy.failure = {copy.failure.count + 1, cluster_.now, "node1 sends nothing"};
+    if (!copy.under_way)
+      copy.failure = {copy.failure.count + 1, cluster_.now, "node1 sends nothing"};
     std::erase_if(host.copies, [&](const ImageCopy& one) { return one.image == image; });
     host.copies.push_back(copy);
   }
@@ -409,7 +413,8 @@ class Story {
 
   // blackout missing=HOST declared=RESOURCE,...: just now
   void black_out(const Command& c) {
-    cluster_.outage = FullOutage{{cluster_.host(c.option("missing")).id}, {}, cluster_.now + boot_grace_period};
+    cluster_.outage =
+        FullOutage{{cluster_.host(c.option("missing")).id}, {}, cluster_.now + boot_grace_period};
     for (const std::string& name : split(c.option("declared"))) {
       cluster_.outage->declared.insert(ResourceName{name});
     }
@@ -522,7 +527,8 @@ class Story {
   void set_health(const std::string& instance, const std::string& role, Health health) {
     for (const Observed& seen : cluster_.cluster().observed) {
       if (seen.name.value != instance || seen.presence != Presence::present) continue;
-      RoleObserved& state = cluster_.copy(instance, cluster_.host_name(seen.host)).roles[RoleName{role}];
+      RoleObserved& state =
+          cluster_.copy(instance, cluster_.host_name(seen.host)).roles[RoleName{role}];
       state.health = health;
       state.failures = health == Health::failing ? 3 : 0;
       state.error = health == Health::passing ? "" : "connection refused";

@@ -548,7 +548,7 @@ TEST(ClusterAddresses, AreForGuestsOnly) {
   ClusterAddresses cluster;
   EXPECT_EQ(address_error(cluster, "10.0.0.0"), "") << "a cluster without networks";
   cluster.networks = {{"lab", "10.0.0.0/16", "br0", "10.0.0.254", {}},
-                   {"link", "10.1.0.0/31", "br1", "", {}}};
+                      {"link", "10.1.0.0/31", "br1", "", {}}};
   cluster.hosts = {{"10.0.0.7", "node7"}};
   EXPECT_EQ(address_error(cluster, "10.0.0.1"), "");
   EXPECT_EQ(address_error(cluster, "10.0.0.7"), "is the address of host node7");

@@ -53,11 +53,13 @@ TEST(Type, EveryMistakeIsReportedAtOnce) {
       "t/type.yaml:4:14: roles.a.count: must be a number, '0..1' or '1..', got 'many'\n"
       "t/type.yaml:4:28: roles.a.after: unknown role 'b'; did you mean 'a'? (accepted: a, c)\n"
       "t/type.yaml:4:39: roles.a.start: there is no script 'go'\n"
-      "t/type.yaml:5:7: roles.c.helth_check: unknown field; did you mean 'check'? (accepted: count, "
+      "t/type.yaml:5:7: roles.c.helth_check: unknown field; did you mean 'check'? (accepted: "
+      "count, "
       "min_instances, after, reads, attributes, start, stop, drain, metrics, check, tries, edges, "
       "outputs, stateful, allow_partial)\n"
       "t/type.yaml:5:23: roles.c.check: there is no script 'go'\n"
-      "t/type.yaml:5:40: roles.c.health_check.interval: must be a duration such as 500ms, 5s or 2m, got "
+      "t/type.yaml:5:40: roles.c.health_check.interval: must be a duration such as 500ms, 5s or "
+      "2m, got "
       "'5'\n"
       "t/type.yaml:6:15: layouts: unknown role 'd'; did you mean 'a'? (accepted: a, c)\n");
 }

@@ -1,8 +1,9 @@
 // What must hold at every instant of a simulated cluster, judged from outside: by the hypervisors
 // themselves and by true time, never by what agents say of them.
 //
-// S1  At most one agent of a cluster has authority. One that was recovered is another cluster. (rule 22)
-// S2  No instance runs (unpaused) twice; and of those with a shared disk none runs while a process
+// S1  At most one agent of a cluster has authority. One that was recovered is another cluster.
+// (rule 22) S2  No instance runs (unpaused) twice; and of those with a shared disk none runs while
+// a process
 //     elsewhere, paused or not, still has that disk open.
 //
 // And, over all of the time: nothing is started twice. A copy of an instance is let run once, and
@@ -30,7 +31,7 @@ class ClusterChecker {
   struct Sight {
     HostIndex host = 0;
     const FakeProvider* hypervisor = nullptr;
-    Time leader_lease_until{};          // On the host's clock; zero: none.
+    Time leader_lease_until{};             // On the host's clock; zero: none.
     const std::string* cluster = nullptr;  // In which; null: no agent.
   };
   void after(Time now, const Sight& sight);

@@ -42,7 +42,9 @@ class Day {
     };
     return options;
   }
-  [[nodiscard]] bool good() { return end_.failures.empty() && cluster_.checker().failures().empty(); }
+  [[nodiscard]] bool good() {
+    return end_.failures.empty() && cluster_.checker().failures().empty();
+  }
   void fail(const std::string& what) {
     const auto ms = std::chrono::duration_cast<std::chrono::milliseconds>(cluster_.now()).count();
     end_.failures.push_back(std::to_string(ms) + " ms: " + what);
@@ -121,7 +123,8 @@ class Day {
 
   // What may be started anew because of that has a reason to be.
   void want(const Declared& resource, bool running) {
-    for (const InstanceName& name : instances_of(resource)) cluster_.checker().may_be_replaced(name);
+    for (const InstanceName& name : instances_of(resource))
+      cluster_.checker().may_be_replaced(name);
     wanted_[resource.number] = {resource, running};
   }
 

@@ -52,7 +52,8 @@ class CrowdRun {
     happens();
     cluster_.run_for(100ms);  // Nothing is known of it yet: the plan is empty for that reason.
     const auto well = [this] {
-      return cluster_.leader() && cluster_.difference(names_, {}).empty() && cluster_.open_plan().empty();
+      return cluster_.leader() && cluster_.difference(names_, {}).empty() &&
+             cluster_.open_plan().empty();
     };
     if (!cluster_.run_until(well, crowd_converge_limit)) {
       end_.failures.push_back(what + ": not as declared: " + cluster_.difference(names_, {}) +

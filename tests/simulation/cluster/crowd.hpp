@@ -1,6 +1,6 @@
-// A large cluster: many instances on many hosts, declared, converged, and healed after the faults of a
-// bad day. Shows that the product does at that size what it does at three hosts, and how long it
-// takes.
+// A large cluster: many instances on many hosts, declared, converged, and healed after the faults
+// of a bad day. Shows that the product does at that size what it does at three hosts, and how long
+// it takes.
 #pragma once
 #include <cstdint>
 #include <string>

@@ -48,7 +48,8 @@ struct Calm {
     return running == instances_of(shop).size() && cluster.open_plan().empty();
   }
   void await(const std::function<bool()>& condition, const std::string& what) {
-    if (!cluster.run_until(condition, 60s)) cluster.checker().fail(cluster.now(), "setup: not " + what);
+    if (!cluster.run_until(condition, 60s))
+      cluster.checker().fail(cluster.now(), "setup: not " + what);
   }
   // What node3's hypervisor has now; its incarnation tells whether it was resumed.
   [[nodiscard]] std::map<InstanceName, FakeProvider::VmSnapshot> copies() const {
@@ -134,7 +135,8 @@ Failures started_under_a_deadline_far_ahead(const RulesOff& off) {
   const std::size_t before = calm.copies().size();
   (void)calm.cluster.apply(node1, manifest({2, 6, false, true}));
   for (int ms = 0; ms < 5000 && calm.copies().size() == before; ++ms) calm.cluster.run_for(1ms);
-  if (calm.copies().size() == before) calm.cluster.checker().fail(calm.cluster.now(), "setup: no start");
+  if (calm.copies().size() == before)
+    calm.cluster.checker().fail(calm.cluster.now(), "setup: no start");
   part(calm.cluster, node1, node3);  // No heartbeat sets the deadline right.
   SimulatedGuard& guard = calm.cluster.guard(node3);
   guard.set_deadline(guard.deadline() + 1min, Time{});
@@ -243,7 +245,8 @@ Failures forwarded_request_is_late(const RulesOff& off) {
 // Node 1 led. Now it is cut off, and node 2, which has no room for VMs, leads all the others,
 // whatever is said of it on node 1. What node 1 ran runs elsewhere.
 void part_from_node1(Calm& calm) {
-  for (std::uint32_t id = 2; id <= calm.cluster.hosts(); ++id) part(calm.cluster, node1, HostId{id});
+  for (std::uint32_t id = 2; id <= calm.cluster.hosts(); ++id)
+    part(calm.cluster, node1, HostId{id});
   calm.await([&] { return calm.cluster.leader() == node2; }, "node 2 leads");
   calm.cluster.run_for(10s);
 }
@@ -252,13 +255,15 @@ void part_from_node1(Calm& calm) {
 int recover(Calm& calm, const std::vector<std::string>& lost) {
   api::RecoverRequest request;
   api::append(*request.mutable_lost(), lost);
-  const auto reply = calm.cluster.request(node1, "POST", "/v1/cluster/recover", api::to_json(request));
+  const auto reply =
+      calm.cluster.request(node1, "POST", "/v1/cluster/recover", api::to_json(request));
   (void)calm.cluster.run_until([&] { return reply->has_value(); }, 10s);
   return reply->has_value() ? (*reply)->status : 0;
 }
 
 void must_recover(Calm& calm, const std::vector<std::string>& lost) {
-  if (recover(calm, lost) != 200) calm.cluster.checker().fail(calm.cluster.now(), "setup: not recovered");
+  if (recover(calm, lost) != 200)
+    calm.cluster.checker().fail(calm.cluster.now(), "setup: not recovered");
 }
 
 // Of node 3, which node 2 leads, nobody says that it is lost.

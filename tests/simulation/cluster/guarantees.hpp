@@ -1,5 +1,6 @@
-// What else must hold on a simulated cluster, judged from outside like cluster_checker's S1 and S2: by
-// what clients were told, what crossed the network, what reaches disks and what hypervisors have.
+// What else must hold on a simulated cluster, judged from outside like cluster_checker's S1 and S2:
+// by what clients were told, what crossed the network, what reaches disks and what hypervisors
+// have.
 //
 // S3     A write that was acknowledged is in the catalog of whoever may act from then on: a
 //        resource is as the last such write left it, or as one says that was never answered.
@@ -83,7 +84,8 @@ class Promises {
     std::vector<Write> unanswered;
   };
   void compare(HostIndex host, const election::Catalog& committed, const Writes& writes) const;
-  void has(Time now, const InstanceName& name, const FakeProvider::VmSnapshot& copy, HostIndex host);
+  void has(Time now, const InstanceName& name, const FakeProvider::VmSnapshot& copy,
+           HostIndex host);
 
   const Fail fail_;
   std::set<std::string> acknowledged_;

@@ -138,8 +138,8 @@ void SimulatedGuard::look() {
   if (!running_) return;
   guard::Evaluation seen;
   do {
-    seen =
-        guard::evaluate(lease_state_, machine_.clock.read(timeline_.now()), memory_, processes_, mutations_);
+    seen = guard::evaluate(lease_state_, machine_.clock.read(timeline_.now()), memory_, processes_,
+                           mutations_);
     for (std::size_t i = 0; i < slots_.size(); ++i) {
       using Order = guard::Process::Order;
       const Order order = processes_[i].order;

@@ -31,7 +31,9 @@ class SimulatedGuard : public Guard {
   void kill();   // The process; the page stays.
   void start();  // Again.
 
-  [[nodiscard]] const guard::LeaseState& lease_state() const { return lease_state_; }  // What it was told last.
+  [[nodiscard]] const guard::LeaseState& lease_state() const {
+    return lease_state_;
+  }  // What it was told last.
 
   // ---- The seam
   void beat(Time now) override;  // Of the agent: without a guard it pauses what has no permit.
@@ -42,7 +44,9 @@ class SimulatedGuard : public Guard {
   void set_durations(Duration host_lease, Duration destroy_after) override;
   void disarm() override;
   [[nodiscard]] bool complete() const override { return complete_; }
-  void set_complete(std::uint64_t mapping_id) override { complete_ = complete_ || mapping_id == mapping_id_; }
+  void set_complete(std::uint64_t mapping_id) override {
+    complete_ = complete_ || mapping_id == mapping_id_;
+  }
   [[nodiscard]] std::uint64_t mapping_id() const override { return mapping_id_; }
   [[nodiscard]] std::uint64_t changes() const override { return changes_; }
   [[nodiscard]] guard::Generation stopped_under(const InstanceName& name) const override;

@@ -69,8 +69,12 @@ Tally live(std::uint64_t seed, const Arguments& arguments) {
   configure(random_run.cluster, arguments);
   const ClusterEnd end = run(random_run);
   Tally tally = judge(random_run, end, arguments.single);
-  tally.counts = {random_run.cluster.hosts, end.acknowledged, random_run.faults.size(),
-                  end.braked,         end.confirmed,    end.members_changed};
+  tally.counts = {random_run.cluster.hosts,
+                  end.acknowledged,
+                  random_run.faults.size(),
+                  end.braked,
+                  end.confirmed,
+                  end.members_changed};
   return tally;
 }
 

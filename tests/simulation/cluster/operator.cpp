@@ -36,7 +36,8 @@ void Operator::confirm_lost() {
         api::ConfirmRequest request;
         for (std::uint32_t id = 1; id <= cluster_.hosts(); ++id) {
           const auto leads = cluster_.leader();
-          const bool member = leads && cluster_.agent(*leads)->node().members().is_member(HostId{id});
+          const bool member =
+              leads && cluster_.agent(*leads)->node().members().is_member(HostId{id});
           if (!member || cluster_.is_up(HostId{id})) continue;
           request.add_hosts(node_name(HostId{id}));
         }
@@ -97,7 +98,7 @@ void Operator::set_timing(const std::pair<std::string, std::string>& setting) {
   (void)ask(
       [&](HostId at) {
         return cluster_.request(at, "POST", "/v1/site/timing",
-                             test::timing_json(setting.first, setting.second));
+                                test::timing_json(setting.first, setting.second));
       },
       change_limit);
 }
@@ -117,7 +118,9 @@ void Operator::drain(HostId host, bool drained) {
   drained_[host] = drained;
   const auto wanted = test::make<api::DrainRequest>(node_name(host), !drained, false, false);
   (void)ask(
-      [&](HostId at) { return cluster_.request(at, "POST", "/v1/hosts/drain", api::to_json(wanted)); },
+      [&](HostId at) {
+        return cluster_.request(at, "POST", "/v1/hosts/drain", api::to_json(wanted));
+      },
       change_limit);
 }
 
@@ -144,7 +147,8 @@ std::string Operator::could_leave() const {
   if (leader == nullptr) return "nobody leads";
   std::string names;
   for (const Leaving& one : plan(leader->cluster()).leaving) {
-    if (one.state != Leaving::State::blocked) names += one.instance.value + " (" + one.reason + ") ";
+    if (one.state != Leaving::State::blocked)
+      names += one.instance.value + " (" + one.reason + ") ";
   }
   return names;
 }
@@ -171,8 +175,8 @@ void Operator::abandon_destroyed_disks() {
     const auto says = [&](const char* text) {
       return blocked.reason.text.find(text) != std::string::npos;
     };
-    const bool in_vain =
-        cluster_.data().is_destroyed(blocked.instance) || says("was removed") || says("which is lost");
+    const bool in_vain = cluster_.data().is_destroyed(blocked.instance) || says("was removed") ||
+                         says("which is lost");
     if (!says("agentctl disk abandon") || !in_vain) continue;
     const std::string body = test::json<api::DiskRequest>(blocked.instance.value);
     (void)ask([&](HostId at) { return cluster_.request(at, "POST", "/v1/disks/abandon", body); },
@@ -195,7 +199,7 @@ bool Operator::give_up(const Gone& gone, Duration limit) {
   (void)ask(
       [&](HostId at) {
         return cluster_.request(at, "POST", "/v1/confirm-lost",
-                             test::json<api::ConfirmRequest>(test::Texts{wanted.name()}, false));
+                                test::json<api::ConfirmRequest>(test::Texts{wanted.name()}, false));
       },
       limit);
   return change(wanted, limit);

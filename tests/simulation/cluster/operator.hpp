@@ -1,7 +1,7 @@
-// Who operates a simulated cluster: asks its agents for something, as agentctl does, until it is so.
-// Changes which hosts the cluster has, and says of hosts that are down that they are. Never lies: a
-// host is said to be down only while it has no power, and only a machine that is gone for good is
-// given up.
+// Who operates a simulated cluster: asks its agents for something, as agentctl does, until it is
+// so. Changes which hosts the cluster has, and says of hosts that are down that they are. Never
+// lies: a host is said to be down only while it has no power, and only a machine that is gone for
+// good is given up.
 #pragma once
 #include <functional>
 #include <map>

@@ -35,7 +35,9 @@ class RecoveryRun {
   }
 
  private:
-  [[nodiscard]] bool good() { return end_.failures.empty() && cluster_.checker().failures().empty(); }
+  [[nodiscard]] bool good() {
+    return end_.failures.empty() && cluster_.checker().failures().empty();
+  }
   void fail(const std::string& what) {
     const auto ms = std::chrono::duration_cast<std::chrono::milliseconds>(cluster_.now()).count();
     end_.failures.push_back(std::to_string(ms) + " ms: " + what);
@@ -52,7 +54,8 @@ class RecoveryRun {
   }
   void must_be_as_declared(const std::set<InstanceName>& running) {
     const auto is_so = [&] {
-      return cluster_.leader() && cluster_.difference(running, {}).empty() && cluster_.open_plan().empty();
+      return cluster_.leader() && cluster_.difference(running, {}).empty() &&
+             cluster_.open_plan().empty();
     };
     for (const Time give_up = cluster_.now() + converge_limit; cluster_.now() < give_up;) {
       if (cluster_.run_until(is_so, 10s)) return;
@@ -89,7 +92,8 @@ class RecoveryRun {
     const Time give_up = cluster_.now() + recover_limit;
     std::string said = "no answer";
     while (cluster_.now() < give_up) {
-      cluster_.befall(fault::StartAgent{recovery_.keeper});  // As its unit does, where it was killed.
+      cluster_.befall(
+          fault::StartAgent{recovery_.keeper});  // As its unit does, where it was killed.
       const auto reply =
           cluster_.request(recovery_.keeper, "POST", "/v1/cluster/recover", api::to_json(request));
       (void)cluster_.run_until([&] { return reply->has_value(); }, 3s);
@@ -196,14 +200,16 @@ Recovery recovery_of(std::uint64_t seed) {
   std::vector<HostId> voters;
   for (std::uint32_t id = 1; id <= cluster.voters; ++id) voters.push_back(HostId{id});
   for (std::size_t i = voters.size(); i > 1; --i) std::swap(voters[i - 1], voters[random.below(i)]);
-  const unsigned fewest = cluster.voters - static_cast<unsigned>(election::quorum_of(cluster.voters)) + 1;
+  const unsigned fewest =
+      cluster.voters - static_cast<unsigned>(election::quorum_of(cluster.voters)) + 1;
   for (unsigned left = pick(fewest, cluster.voters - 1); left > 0; --left) {
     recovery.lost.push_back({voters.back(), static_cast<LostVoter::Back>(random.below(3))});
     voters.pop_back();
   }
   recovery.keeper = voters.front();
   std::vector<HostId> others = voters;
-  for (std::uint32_t id = cluster.voters + 1; id <= cluster.hosts; ++id) others.push_back(HostId{id});
+  for (std::uint32_t id = cluster.voters + 1; id <= cluster.hosts; ++id)
+    others.push_back(HostId{id});
   for (std::uint64_t i = random.below(7); i > 0; --i) {
     add_fault(random, others[random.below(others.size())], recovery.faults);
   }

@@ -3,8 +3,8 @@
 //
 // Whoever recovers it tells the truth and does as docs/safety.md says: he names the hosts that have
 // no power, recovers on one voter only, and switches those that come back with their state on one
-// at a time, while somebody leads. Judged like every cluster (simulator.hpp); in the end all hosts are
-// one cluster, and everything is as declared.
+// at a time, while somebody leads. Judged like every cluster (simulator.hpp); in the end all hosts
+// are one cluster, and everything is as declared.
 #pragma once
 #include <cstdint>
 #include <string>

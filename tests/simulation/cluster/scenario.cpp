@@ -66,7 +66,8 @@ class ScenarioRun {
     end_.failures.push_back(std::to_string(ms) + " ms: " + what);
   }
 
-  // Asks until it is said to be stored: whoever asks a cluster whose leader was just hit asks again.
+  // Asks until it is said to be stored: whoever asks a cluster whose leader was just hit asks
+  // again.
   void ask(const std::string& method, const std::string& target, const std::string& manifest) {
     const Time give_up = cluster_.now() + scenario_converge_limit;
     while (cluster_.now() < give_up) {
@@ -99,7 +100,8 @@ class ScenarioRun {
     apply(before_growing);
     running_ = shop_instances(2);
     running_.merge(batch());
-    if (!cluster_.run_until([&] { return as_declared(); }, scenario_converge_limit)) not_as_declared();
+    if (!cluster_.run_until([&] { return as_declared(); }, scenario_converge_limit))
+      not_as_declared();
   }
 
   void do_it() {
@@ -144,7 +146,8 @@ class ScenarioRun {
   }
 
   void not_as_declared() {
-    fail("not as declared: " + cluster_.difference(running_, stopped_) + "plan: " + cluster_.open_plan());
+    fail("not as declared: " + cluster_.difference(running_, stopped_) +
+         "plan: " + cluster_.open_plan());
   }
 
   const Story& story_;

@@ -66,7 +66,7 @@ Simulator::Simulator(ClusterOptions options)
       promises_(options_.hosts + options_.spare,
                 [this](const std::string& what) { checker_.fail(now(), what); }),
       mass_failure_watch_(options_.hosts + options_.spare, surely_away_after(options_),
-                   [this](const std::string& what) { checker_.fail(now(), what); }),
+                          [this](const std::string& what) { checker_.fail(now(), what); }),
       data_([this](const std::string& what) { checker_.fail(now(), what); }) {
   if (options_.migrates) {
     options_.hypervisor.reach = [this](const std::string& way) {

@@ -1,6 +1,6 @@
-// A whole simulated cluster: on every host the agent that agentd runs (leader, worker, monitor, plan,
-// election and their wiring), in virtual time, on one thread. Simulated are only what the agent
-// stands on: network, clocks, disks, and resources/providers/fake as hypervisor and guests.
+// A whole simulated cluster: on every host the agent that agentd runs (leader, worker, monitor,
+// plan, election and their wiring), in virtual time, on one thread. Simulated are only what the
+// agent stands on: network, clocks, disks, and resources/providers/fake as hypervisor and guests.
 //
 // Everything follows from the options and the calls made; nothing reads a clock or a random device.
 #pragma once

@@ -199,12 +199,14 @@ void Simulator::befall(const Fault& ordered) {
       cluster.kill_agent(cluster.host_of(it.host));
       cluster.break_connections(it.host);
     }
-    void operator()(const fault::StartAgent& it) const { cluster.start_agent(cluster.host_of(it.host)); }
+    void operator()(const fault::StartAgent& it) const {
+      cluster.start_agent(cluster.host_of(it.host));
+    }
     void operator()(const fault::RestartAgent& it) const {
       (*this)(fault::KillAgent{it.host});
       Host& host = cluster.host_of(it.host);
       cluster.timeline_.at(cluster.now() + it.after, host.index,
-                        [&cluster = cluster, &host] { cluster.start_agent(host); });
+                           [&cluster = cluster, &host] { cluster.start_agent(host); });
     }
     void operator()(const fault::StopAgent& it) const {
       Host& host = cluster.host_of(it.host);
@@ -212,17 +214,25 @@ void Simulator::befall(const Fault& ordered) {
       cluster.mass_failure_watch_.is_stopped(host.index);
       host.agent->stop();
     }
-    void operator()(const fault::LoseDisks& it) const { cluster.lose_disks(cluster.host_of(it.host)); }
+    void operator()(const fault::LoseDisks& it) const {
+      cluster.lose_disks(cluster.host_of(it.host));
+    }
     void operator()(const fault::NewMachine& it) const {
       cluster.lose_disks(cluster.host_of(it.host));
       ++cluster.host_of(it.host).machines;
     }
-    void operator()(const fault::FreezeHost& it) const { cluster.freeze_host(cluster.host_of(it.host)); }
-    void operator()(const fault::ThawHost& it) const { cluster.thaw_host(cluster.host_of(it.host)); }
+    void operator()(const fault::FreezeHost& it) const {
+      cluster.freeze_host(cluster.host_of(it.host));
+    }
+    void operator()(const fault::ThawHost& it) const {
+      cluster.thaw_host(cluster.host_of(it.host));
+    }
     void operator()(const fault::Switch&) const {
       for (const auto& host : cluster.hosts_) (*this)(fault::Isolate{host->id});
     }
-    void operator()(const fault::PowerCut& it) const { cluster.power_cut(cluster.host_of(it.host)); }
+    void operator()(const fault::PowerCut& it) const {
+      cluster.power_cut(cluster.host_of(it.host));
+    }
     void operator()(const fault::Boot& it) const { cluster.boot(cluster.host_of(it.host)); }
     void operator()(const fault::Freeze& it) const {
       cluster.keep_one(cluster.host_of(it.host));

@@ -1,5 +1,5 @@
-// True time of a simulated cluster: what happens next, and to which host. Nothing waits; of two things
-// at the same instant the one that was ordered first comes first.
+// True time of a simulated cluster: what happens next, and to which host. Nothing waits; of two
+// things at the same instant the one that was ordered first comes first.
 #pragma once
 #include <algorithm>
 #include <cstdint>

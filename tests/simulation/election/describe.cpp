@@ -92,9 +92,10 @@ struct DescribeFact {
                             : f.reason == RefusalReason::recovering ? "recovering: "
                             : f.reason == RefusalReason::changing ? "another change is under way: "
                             : f.reason == RefusalReason::invalid  ? "not allowed: "
-                            : f.reason == RefusalReason::voter_unreachable ? "the new voter is silent: "
+                            : f.reason == RefusalReason::voter_unreachable
+                                ? "the new voter is silent: "
                             : f.reason == RefusalReason::no_quorum ? "no majority would be left: "
-                                                                     : "too many writes: ";
+                                                                   : "too many writes: ";
     return "write " + std::to_string(f.write.value) + " refused: " + why +
            to_string(f.quorum_status, members);
   }

@@ -25,7 +25,8 @@ Failures heartbeat_lands_in_the_round(const Mutations& mutations) {
   cluster.world.cut(n1, n3);
   cluster.world.run_for(350ms);
   cluster.world.cut(n1, n4);
-  cluster.await([&] { return cluster.world.node(n2).role() == Role::candidate; }, 1s, "host 2 asks");
+  cluster.await([&] { return cluster.world.node(n2).role() == Role::candidate; }, 1s,
+                "host 2 asks");
   cluster.world.heal(n1, n2);
   cluster.world.run_for(1s);
   return cluster.done();
@@ -235,8 +236,7 @@ const std::vector<Directed>& directed_schedules() {
       {M::rule_20, "a Store below the promise", store_below_the_promise},
       {M::rule_20_follows, "a Store that does not follow", store_does_not_follow},
       {M::rule_22, "a voter loses its disk", voter_loses_its_disk},
-      {M::rule_23_both_quorums, "a new voter on the leader's side",
-       new_voter_on_the_leaders_side},
+      {M::rule_23_both_quorums, "a new voter on the leader's side", new_voter_on_the_leaders_side},
       {M::rule_23_one_at_a_time, "the next change before the first is committed",
        next_change_before_the_first_is_committed},
       {M::rule_23_committed_first, "a change finished by a new leader",

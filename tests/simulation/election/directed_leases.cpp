@@ -100,8 +100,9 @@ Failures two_copies(const Mutations& mutations) {
   };
   const Copy old_one{{Term{1, n1}, 7}, true};
   const Copy new_one{{Term{2, n2}, 1}, false};
-  const Copy& kept =
-      compare_incarnations(old_one.incarnation, new_one.incarnation, mutations) > 0 ? old_one : new_one;
+  const Copy& kept = compare_incarnations(old_one.incarnation, new_one.incarnation, mutations) > 0
+                         ? old_one
+                         : new_one;
   if (kept.replaced) return {"S2: the copy that was replaced is kept"};
   return {};
 }

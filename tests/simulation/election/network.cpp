@@ -169,8 +169,8 @@ void SimulatedNetwork::start_agent(HostId id) {
   handle(h, h.node->tick(h.clock(now_)));
 }
 
-// As its administrator has just written it: with the keys of today, and once there is a cluster with
-// all its machines as voters, so that none starts a cluster of its own.
+// As its administrator has just written it: with the keys of today, and once there is a cluster
+// with all its machines as voters, so that none starts a cluster of its own.
 std::vector<Member> SimulatedNetwork::members_of_file(HostId id) const {
   const bool cluster_exists =
       std::any_of(hosts_.begin(), hosts_.end(), [](const auto& h) { return h->disk.record.votes; });

@@ -25,8 +25,8 @@ namespace cierzo::simulation {
 struct Options {
   std::uint64_t seed = 1;
   std::vector<election::Member> members;
-  // Of these, machines that the cluster's file does not name: each has a file of its own, with itself
-  // as one more voter. (rule 23)
+  // Of these, machines that the cluster's file does not name: each has a file of its own, with
+  // itself as one more voter. (rule 23)
   std::set<HostId> spares{};
   election::Timing timing;
   election::Mutations mutations;

@@ -227,8 +227,8 @@ class Schedule {
     other.voter = false;
   }
 
-  // The cluster falls into halves, again and again, while whoever leads exchanges voters for hosts of
-  // its own half: what rule 23 is there for.
+  // The cluster falls into halves, again and again, while whoever leads exchanges voters for hosts
+  // of its own half: what rule 23 is there for.
   void part_and_exchange() {
     world_.heal_all();
     world_.run_for(random_.between(100ms, 600ms));  // Until the others have the state.
@@ -360,8 +360,9 @@ class Schedule {
     std::string text = node.members().changing() ? "; the members are changing" : "";
     for (const HostStatus& status : node.hosts(world_.clock(*leader)))
       if (status.liveness != Liveness::online || !status.has_state)
-        text += "; " + node.members().name(status.id) +
-                (status.liveness == Liveness::online ? " is alive without a vote" : " is not alive");
+        text +=
+            "; " + node.members().name(status.id) +
+            (status.liveness == Liveness::online ? " is alive without a vote" : " is not alive");
     return text;
   }
 

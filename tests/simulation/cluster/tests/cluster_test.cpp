@@ -1,5 +1,5 @@
-// Whole simulated clusters: a leader that is hit in the middle of something, and a large cluster on a bad
-// day.
+// Whole simulated clusters: a leader that is hit in the middle of something, and a large cluster on
+// a bad day.
 #include <gtest/gtest.h>
 
 #include "agent/runtime/log.hpp"
@@ -72,7 +72,9 @@ web:
 )");
   const std::set<InstanceName> all{
       {"shop-balancer-1"}, {"shop-server-1"}, {"shop-server-2"}, {"shop-database-1"}};
-  const auto runs = [&] { return cluster.difference(all, {}).empty() && cluster.open_plan().empty(); };
+  const auto runs = [&] {
+    return cluster.difference(all, {}).empty() && cluster.open_plan().empty();
+  };
   ASSERT_TRUE(cluster.run_until(runs, 60s)) << cluster.difference(all, {});
   const auto count = [&](const std::string& call) {
     std::size_t number = 0;
@@ -112,9 +114,9 @@ TEST_F(Clusters, a_host_without_a_guard_runs_nothing) {
   ASSERT_TRUE(cluster.run_until([&] { return cluster.leader().has_value(); }, 20s))
       << "an election needs no guard";
   const auto reply = cluster.apply(*cluster.leader(),
-                                "web: {shop: {ensure: running, balancer: {ip: 10.1.0.10, image: "
-                                "mini.qcow2}, server: {ip: 10.1.0.11, image: mini.qcow2}, "
-                                "database: {ip: 10.1.0.20, image: mini.qcow2}}}");
+                                   "web: {shop: {ensure: running, balancer: {ip: 10.1.0.10, image: "
+                                   "mini.qcow2}, server: {ip: 10.1.0.11, image: mini.qcow2}, "
+                                   "database: {ip: 10.1.0.20, image: mini.qcow2}}}");
   cluster.run_for(20s);
   for (std::uint32_t host = 1; host <= cluster.hosts(); ++host) {
     EXPECT_TRUE(cluster.hypervisor(HostId{host}).vms().empty());

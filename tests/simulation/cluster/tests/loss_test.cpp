@@ -1,5 +1,5 @@
-// Lost hosts on whole simulated clusters: the brake, an administrator's word, and what becomes of both
-// when leaders change and hosts return. (rules 14, 15, 19)
+// Lost hosts on whole simulated clusters: the brake, an administrator's word, and what becomes of
+// both when leaders change and hosts return. (rules 14, 15, 19)
 #include <gtest/gtest.h>
 
 #include "agent/cluster/catalog_view.hpp"
@@ -71,7 +71,8 @@ class Loss : public testing::Test {
   bool settles() {
     return cluster.run_until(
         [this] {
-          return cluster.leader() && cluster.difference(names(), {}).empty() && cluster.open_plan().empty();
+          return cluster.leader() && cluster.difference(names(), {}).empty() &&
+                 cluster.open_plan().empty();
         },
         120s);
   }
@@ -210,7 +211,8 @@ TEST_F(NewHost, gets_no_command_before_it_is_stored_that_nothing_is_there) {
   add.set_address("node4");
   add.set_id(4);
   add.set_key(cluster.key(n4));
-  const auto reply = cluster.request(*cluster.leader(), "POST", "/v1/hosts/change", api::to_json(add));
+  const auto reply =
+      cluster.request(*cluster.leader(), "POST", "/v1/hosts/change", api::to_json(add));
   for (int ms = 0; ms < 10'000 && !reply->has_value(); ++ms) cluster.run_for(1ms);
   ASSERT_TRUE(reply->has_value());
   ASSERT_EQ((*reply)->status, 200) << (*reply)->body;
@@ -375,7 +377,8 @@ TEST_F(Loss, a_deletion_waits_for_no_command_to_a_host_that_was_removed) {
   lose({n5});
   cluster.apply(n1, archive);
   cluster.run_for(10s);
-  ASSERT_EQ(cluster.agent(n1)->leader()->possible_instances(n5).size(), 1U) << "its start was sent there";
+  ASSERT_EQ(cluster.agent(n1)->leader()->possible_instances(n5).size(), 1U)
+      << "its start was sent there";
   ASSERT_EQ(remove("node5", true).status, 200);
   ASSERT_EQ(ask("DELETE", "/v1/resources/archive").status, 200);
   const auto forgotten = [this] {
