@@ -97,7 +97,9 @@ void set_seed(xml_node devices, const std::string& path) {
     const std::string_view name = disk.child("target").attribute("dev").value();
     if (name.size() == 3 && name.starts_with(prefix)) last = std::max(last, name[2]);
   }
-  if (prefix.size() != 2 || last >= 'z') throw std::invalid_argument("no place for another disk");
+  if (prefix.size() != 2 || last >= 'z')
+    throw std::invalid_argument(
+        "the domain template has no free disk target for the cloud-init seed");
   const bool can_be_disk = bus == "virtio" || bus == "scsi" || (bus.empty() && prefix != "hd");
   xml_node disk = devices.append_child("disk");
   set_attribute(disk, "type", "file");
@@ -227,7 +229,8 @@ std::string domain_xml(const DomainInput& input) {
   const pugi::xml_parse_result parsed = document.load_buffer(xml.data(), xml.size());
   if (!parsed) throw std::invalid_argument(parsed.description());
   xml_node domain = document.document_element();
-  if (std::string_view(domain.name()) != "domain") throw std::invalid_argument("no <domain>");
+  if (std::string_view(domain.name()) != "domain")
+    throw std::invalid_argument("the root element of the template is not <domain>");
   forget_vm(domain);
   set_text(domain, "name", input.instance.name.value);
   set_text(domain, "uuid", uuid);

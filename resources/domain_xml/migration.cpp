@@ -16,7 +16,7 @@ using pugi::xml_node;
 pugi::xml_document load(const std::string& xml) {
   pugi::xml_document document;
   if (document.load_buffer(xml.data(), xml.size())) return document;
-  throw std::invalid_argument("the text of a domain cannot be read");
+  throw std::invalid_argument("cannot parse the XML from libvirt");
 }
 
 std::string_view target_of(xml_node disk) { return disk.child("target").attribute("dev").value(); }
@@ -37,8 +37,8 @@ void take_disks(xml_node devices, xml_node there) {
   for (xml_node disk : devices.children("disk")) {
     const xml_node other = disk_of(there, target_of(disk));
     if (!other) {
-      throw std::invalid_argument("it has a disk " + std::string(target_of(disk)) +
-                                  " that it would not have there");
+      throw std::invalid_argument("the VM's disk " + std::string(target_of(disk)) +
+                                  " is missing from its definition on the destination");
     }
     take(disk, other, "source");
     set_attribute(disk, "type", other.attribute("type").value());
@@ -49,7 +49,9 @@ void take_disks(xml_node devices, xml_node there) {
 void take_interfaces(xml_node devices, xml_node there) {
   xml_node other = there.child("interface");
   for (xml_node interface : devices.children("interface")) {
-    if (!other) throw std::invalid_argument("it has an interface that it would not have there");
+    if (!other)
+      throw std::invalid_argument(
+          "the VM has more network interfaces than its definition on the destination");
     take(interface, other, "source");
     set_attribute(interface, "type", other.attribute("type").value());
     interface.remove_child("target");  // The host's end of it: it gets a new name.

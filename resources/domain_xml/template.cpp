@@ -100,18 +100,18 @@ std::vector<manifests::Diagnostic> template_errors(const std::string& text, cons
         body.substr(each.begin, std::min<std::size_t>(each.end - each.begin, 60)));
     found.push_back(manifests::unknown_name(
         at, where, each.key, names,
-        "unknown placeholder '" + shown + "', of which '<%= vm[:name] %>' is the form"));
+        "unknown placeholder '" + shown + "'; placeholders have the form '<%= vm[:name] %>'"));
   }
   const std::string xml = without_placeholders(body, placeholders);
   pugi::xml_document document;
   const pugi::xml_parse_result parsed = document.load_buffer(xml.data(), xml.size());
   if (parsed.status == pugi::status_no_document_element) {
-    found.push_back(manifests::error_at(source.at(0), where, "holds no XML element"));
+    found.push_back(manifests::error_at(source.at(0), where, "contains no XML element"));
     return found;
   }
   if (!parsed) {
     found.push_back(manifests::error_at(source.at(static_cast<std::size_t>(parsed.offset)), where,
-                                        std::string("is no XML: ") + parsed.description()));
+                                        std::string("is not valid XML: ") + parsed.description()));
     return found;
   }
   const pugi::xml_node domain = document.document_element();
@@ -127,7 +127,7 @@ std::vector<manifests::Diagnostic> template_errors(const std::string& text, cons
   for (pugi::xml_node other = domain.next_sibling(); other; other = other.next_sibling()) {
     if (other.type() != pugi::node_element) continue;
     found.push_back(manifests::error_at(
-        place(other), where, "has <" + std::string(other.name()) + "> behind its first element"));
+        place(other), where, "has a second root element, <" + std::string(other.name()) + ">"));
     break;
   }
   return found;

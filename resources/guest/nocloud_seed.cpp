@@ -13,7 +13,7 @@ constexpr const char* no_user_data = "#cloud-config\n{}\n";
 // Run once for each disk, in the last stage of its first boot and before what user-data runs there.
 // A mirror may be out of reach for a moment, and nobody would run this again.
 constexpr const char* agent_script = R"sh(#!/bin/sh
-# Cierzo configures this machine, and watches it, through the QEMU guest agent.
+# Cierzo configures and monitors this VM through the QEMU guest agent.
 there() {
   command -v "$1" >/dev/null 2>&1
 }
@@ -36,7 +36,7 @@ for try in 1 2 3 4 5 6; do
   add_agent
 done
 if ! there qemu-ga; then
-  echo "the QEMU guest agent could not be installed: have it in the image" >&2
+  echo "cannot install the QEMU guest agent; add it to the image" >&2
   exit 1
 fi
 if there systemctl; then
@@ -57,7 +57,7 @@ if [ -n "$home" ]; then
   mkdir -p "$home/.ssh"
   keys=$home/.ssh/authorized_keys
   if ! grep -qxF "$key" "$keys" 2>/dev/null; then
-    # Behind a last line without its end it would be part of that one, and neither key would count.
+    # End an unterminated last line first, or the two keys would merge into an invalid one.
     [ -z "$(tail -c 1 "$keys" 2>/dev/null)" ] || echo >>"$keys"
     echo "$key" >>"$keys"
   fi
@@ -69,7 +69,7 @@ fi
 
 std::string vendor_data(const Instance& instance, const std::string& ssh_key) {
   if (instance.ssh.user.empty()) return agent_script;
-  return "#cloud-boothook\n#!/bin/sh\n# Cierzo configures this machine, and watches it, by ssh.\n"
+  return "#cloud-boothook\n#!/bin/sh\n# Cierzo configures and monitors this VM over SSH.\n"
          "user=" +
          shell_quote(instance.ssh.user) + "\nkey=" + shell_quote(ssh_key) + "\n" + key_script;
 }

@@ -49,7 +49,7 @@ empty_log() {
   echo >"$log" && : >"$log"
 }
 if ! empty_log 2>/dev/null; then
-  echo "no output is kept, since $log cannot be written: $(empty_log 2>&1)"
+  echo "cannot write $log, so the output is discarded: $(empty_log 2>&1)"
   log=/dev/null
 fi
 exec 3>&1 >>"$log" 2>&1 </dev/null
@@ -145,7 +145,7 @@ std::optional<std::string> command_error(const GuestCommand& command) {
   };
   if (command.log.size() > 100 || command.log.starts_with('.') ||
       !std::all_of(command.log.begin(), command.log.end(), plain)) {
-    return "'" + readable(command.log) + "' cannot name a log file in the guest";
+    return "'" + readable(command.log) + "' is not a valid name for a log file in the guest";
   }
   const auto good = [](const std::string& text) {
     return manifests::is_utf8(text) && text.find('\0') == std::string::npos;
@@ -154,16 +154,17 @@ std::optional<std::string> command_error(const GuestCommand& command) {
   for (const auto& [name, value] : command.environment) {
     text = text && good(name) && good(value);
     if (name.empty() || name.find('=') != std::string::npos) {
-      return "'" + readable(name) + "' cannot name a variable of the environment";
+      return "'" + readable(name) + "' is not a valid name for an environment variable";
     }
-    if (value.size() > part_size) return name + " is longer than 112 KiB";
+    if (value.size() > part_size)
+      return "the environment variable " + name + " is longer than 112 KiB";
   }
-  if (!text) return "the script or its environment is not UTF-8 text without NUL";
+  if (!text) return "the script or its environment contains a NUL byte or is not UTF-8";
   // Most are far shorter: no byte becomes more than six in JSON, and a sixth is left for the rest.
   std::size_t bytes = command.script.size() + command.input.size() * 4 / 3;
   for (const auto& [name, value] : command.environment) bytes += name.size() + value.size() + 8;
   if (6 * bytes > request_max / 6 * 5 && exec_request(command, {}).size() > request_max) {
-    return "the script and its environment are longer than a guest takes at once (192 KiB)";
+    return "the script and its environment exceed the limit of 192 KiB";
   }
   return std::nullopt;
 }
@@ -273,8 +274,7 @@ GuestProgress progress_of(const ExecStatus& status, const GuestHandle& handle) {
   if (!status.exited) return progress;
   const auto output = output_of(status, handle.token);
   if (!output) {
-    progress.outcome = {FailureKind::not_found,
-                        "the guest runs another command under this number: it has rebooted"};
+    progress.outcome = {FailureKind::not_found, "the guest rebooted while the command was running"};
     return progress;
   }
   progress.finished = true;

@@ -92,7 +92,7 @@ waited=no
 tries=0
 until take_lock; do
   if lives; then
-    [ $waited = yes ] || echo "waits for an earlier run of a script of this role"
+    [ $waited = yes ] || echo "waiting for an earlier script of this role to finish"
     waited=yes
     sleep 1
   elif [ $tries -lt 100 ]; then
@@ -105,7 +105,7 @@ until take_lock; do
 done
 if [ $waited = yes ] && [ -f "$fact" ] && read -r kind when digest <"$fact" &&
   [ "$kind $when $digest" = "$doing $cierzo_boot $inputs" ]; then
-  echo "which did the work"
+  echo "the earlier script has already done the work"
   exit 0
 fi
 )sh";
@@ -161,12 +161,12 @@ while IFS= read -r line; do
   lines=$((lines + 1))
   case $key in
     "$line" | '' | [!a-zA-Z]* | *[!a-zA-Z0-9_]*)
-      echo "an output must be KEY=VALUE, not: $line"
+      echo "invalid output line, expected KEY=VALUE: $line"
       exit 1
       ;;
   esac
   if [ ${#line} -gt 1024 ] || [ $lines -gt 32 ]; then
-    echo "outputs are at most 32 lines of 1024 characters: $key"
+    echo "outputs exceed the limit of 32 lines of 1024 characters at $key"
     exit 1
   fi
 done <"$said.new"
@@ -247,7 +247,7 @@ if [ -z "$dev" ] && { [ -z "$mac" ] || [ $count = 1 ]; }; then
   for dev in $devices; do break; done
 fi
 if [ -z "$dev" ]; then
-  echo "no network interface has the MAC '$mac'; the devices are:$devices"
+  echo "no network interface has the MAC address '$mac'; found:$devices"
   exit 1
 fi
 case "$(ip -4 addr show dev "$dev")" in
@@ -256,7 +256,7 @@ case "$(ip -4 addr show dev "$dev")" in
     ip -4 addr flush dev "$dev"
     ip link set dev "$dev" up || exit 1
     ip addr add "$address/$prefix" brd + dev "$dev" || exit 1
-    # Switches may still know this MAC behind the host it ran on before.
+    # Switches may still map this MAC address to the VM's previous host.
     command -v arping >/dev/null && arping -q -A -c 1 -I "$dev" "$address" >/dev/null 2>&1 &
     ;;
 esac
@@ -270,27 +270,27 @@ fi
 // meanwhile.
 constexpr std::string_view cloud_init_part = R"sh(
 if ! command -v cloud-init >/dev/null; then
-  echo "there is no cloud-init in this image: it needs \`network: agent\` in its manifest"
+  echo "cloud-init is not installed in this image; set \`network: agent\` in the manifest"
   exit 1
 fi
 if [ ! -e /run/cloud-init/result.json ]; then
   timeout 60 cloud-init status --wait >/dev/null
   if [ $? = 124 ]; then
-    echo "cloud-init is still at work"
+    echo "cloud-init is still running"
     exit 1
   fi
 fi
 case "$(ip -4 addr show)" in
   *" $address/"*) ;;
   *)
-    echo "cloud-init has not set the address $address; it may say why: cloud-init status --long"
+    echo "cloud-init did not set the address $address; check in the guest: cloud-init status --long"
     exit 1
     ;;
 esac
 )sh";
 
 constexpr std::string_view hosts_part = R"sh(
-# Readers see the old file or the new one, never half of one.
+# Replaces a file atomically.
 put() {
   rm -f "$1.cierzo" && printf %s "$2" >"$1.cierzo" && mv -f "$1.cierzo" "$1"
 }

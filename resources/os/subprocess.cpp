@@ -110,7 +110,8 @@ void let_yield(pid_t pid) {
 
 ProgramResult run_program(const std::vector<std::string>& words, Duration limit,
                           const std::string& input, const ProgramOptions& options) {
-  if (is_over(options.cancel_fd)) return {false, true, -1, "it was not begun: the agent stops"};
+  if (is_over(options.cancel_fd))
+    return {false, true, -1, "not started because the agent is stopping"};
   const UniqueFd in = input_of(input);
   std::array<int, 2> ends{};
   if (!in || pipe2(ends.data(), O_CLOEXEC) != 0) return {false, false, -1, std::strerror(errno)};
@@ -124,7 +125,7 @@ ProgramResult run_program(const std::vector<std::string>& words, Duration limit,
   const UniqueFd process(static_cast<int>(syscall(SYS_pidfd_open, pid, 0)));
   if (!follow(process.get(), output.get(), now() + limit, options.cancel_fd, end.output)) {
     end.timed_out = true;
-    end.output = is_over(options.cancel_fd) ? "the agent stops" : "it took too long";
+    end.output = is_over(options.cancel_fd) ? "killed because the agent is stopping" : "timed out";
   }
   // Before it is reaped: its number is nobody else's yet. What it has left behind goes as well.
   kill(-pid, SIGKILL);

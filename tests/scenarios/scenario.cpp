@@ -28,7 +28,7 @@ Duration length(const std::string& text) {
   if (unit == "ms") return std::chrono::milliseconds(count);
   if (unit == "s") return std::chrono::seconds(count);
   if (unit == "min") return std::chrono::minutes(count);
-  throw std::runtime_error("a time is 20ms, 5s or 3min, not " + text);
+  throw std::runtime_error("expected a duration such as 20ms, 5s or 3min, got " + text);
 }
 
 std::string in_seconds(Duration time) {
@@ -44,7 +44,7 @@ unsigned number(const test::Command& command, const std::string& name,
 
 std::string file(const std::string& name) {
   std::ifstream in(CIERZO_SOURCE_DIR "/tests/scenarios/manifests/" + name);
-  if (!in) throw std::runtime_error("there is no tests/scenarios/manifests/" + name);
+  if (!in) throw std::runtime_error("cannot read tests/scenarios/manifests/" + name);
   std::ostringstream text;
   text << in.rdbuf();
   return text.str();
@@ -96,7 +96,7 @@ ClusterOptions options_of(const test::Command& command) {
 
 std::string Scenario::operator()(const test::Command& command) {
   if (command.verb == "cluster") return begin(command);
-  if (!cluster_) throw std::runtime_error("the first command is cluster");
+  if (!cluster_) throw std::runtime_error("the first command must be `cluster`");
   std::string printed = do_command(command);
   everything_ += printed;
   return printed;
@@ -157,7 +157,7 @@ std::string Scenario::do_command(const test::Command& command) {
   }
   if (command.verb == "fail-calls") {
     cluster_->provider(host(command.words.at(0)))
-        .fail_next(command.words.at(1), {FailureKind::not_found, "it fails"},
+        .fail_next(command.words.at(1), {FailureKind::not_found, "injected failure"},
                    static_cast<int>(number(command, "times", "1")));
     return taken();
   }
@@ -182,7 +182,7 @@ std::string Scenario::begin(const test::Command& command) {
     cluster_->provider(host(small)).add_foreign_vm(1ULL << 40, 0);
   }
   if (!cluster_->run_until([this] { return cluster_->leader().has_value(); }, 20s)) {
-    return "nobody leads\n";
+    return "no leader\n";
   }
   // What heads of the type `farm` say of themselves.
   for (std::uint32_t id = 1; id <= cluster_->hosts(); ++id) {
@@ -201,7 +201,7 @@ std::string Scenario::begin(const test::Command& command) {
   began_ = cluster_->now();
   const std::string leads = "node" + std::to_string(cluster_->leader().value_or(HostId{}).value);
   if (settled.find("settled") == settled.npos) return settled;
-  return leads + " leads\n" + (resources.str().empty() ? "" : look());
+  return "leader: " + leads + "\n" + (resources.str().empty() ? "" : look());
 }
 
 std::string Scenario::settle(Duration limit) {
@@ -329,7 +329,7 @@ std::string Scenario::look() const {
   std::string text;
   for (std::uint32_t id = 1; id <= cluster_->hosts(); ++id) {
     std::string line = "  node" + std::to_string(id) + ":";
-    if (!cluster_->is_up(HostId{id})) line += " has no power;";
+    if (!cluster_->is_up(HostId{id})) line += " powered off;";
     auto disks = cluster_->hypervisor(HostId{id}).overlays();
     for (const auto& [name, copy] : cluster_->hypervisor(HostId{id}).vms()) {
       line += " " + name.value + (copy.runs ? "" : " (paused)");
@@ -345,7 +345,7 @@ std::string Scenario::look() const {
 
 std::string Scenario::never_says(const std::string& text) const {
   const bool said = everything_.find(text) != everything_.npos;
-  return said ? "it was said: " + text + "\n" : "never said\n";
+  return said ? "was printed: " + text + "\n" : "never printed\n";
 }
 
 // ---- Requests
@@ -355,7 +355,7 @@ HostId Scenario::asked(const test::Command& command) const {
   for (std::uint32_t id = 1; id <= cluster_->hosts(); ++id) {
     if (cluster_->agent(HostId{id}) != nullptr) return HostId{id};
   }
-  throw std::runtime_error("no agent runs");
+  throw std::runtime_error("no agent is running");
 }
 
 std::string Scenario::answer_of(const Simulator::Reply& reply, const std::string& subcommand) {

@@ -6,7 +6,7 @@ namespace cierzo {
 
 std::string SshChannel::require_uuid(const InstanceName& name) const {
   const auto uuid = find_uuid_(name);
-  if (!uuid) refuse(FailureKind::not_found, "there is no domain " + name.value + " of ours");
+  if (!uuid) refuse(FailureKind::not_found, "VM " + name.value + " does not exist on this host");
   return *uuid;
 }
 
@@ -38,7 +38,7 @@ Outcome SshChannel::set_clock(const InstanceName& name) {
   if (!guests_.has(name)) return others_.set_clock(name);
   return guarded([&] {
     if (const auto uuid = find_uuid_(name)) return guests_.set_clock(name, *uuid);
-    refuse(FailureKind::unreachable, "the guest agent of " + name.value + " did not set it");
+    refuse(FailureKind::unreachable, "the guest of " + name.value + " did not set its clock");
   });
 }
 

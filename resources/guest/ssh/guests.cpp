@@ -142,7 +142,7 @@ void SshGuests::connect(const InstanceName& name, Guest& guest, const std::strin
   if (guest.is_proven) return;
   if (steady_clock::now() - guest.begun > connect_limit) guest.link.reset();
   refuse(FailureKind::no_capacity,
-         "ssh to " + guest.address + ": its sshd is slow to answer; can this host reach it?");
+         "ssh to " + guest.address + ": no response yet; check that this host can reach the VM");
 }
 
 // Its host key is kept once it has proven to be the machine that is meant.
@@ -156,12 +156,12 @@ void SshGuests::prove(const InstanceName& name, Guest& guest, Until until) {
   if (!said.ended) return;
   const std::string where = "ssh to " + guest.address + ": ";
   if (said.exit_code != 0) {
-    refuse(where + guest.user + " is let in, but cannot find out as root " +
-           "which machine it is: " + brief(last_lines(said.errors + said.output)));
+    refuse(where + guest.user + " can log in, but cannot read the VM's UUID as root: " +
+           brief(last_lines(said.errors + said.output)));
   }
   if (lower(said.output) != lower(guest.machine) + "\n") {
-    refuse(where + "another machine than " + name.value +
-           " answers there: which address has it given itself?");
+    refuse(where + "the system at this address is not " + name.value +
+           "; check the VM's network configuration");
   }
   guest.is_proven = true;
   const std::string path = folder_ + "/" + name.value + ".hostkeys";
@@ -182,9 +182,9 @@ void SshGuests::prove(const InstanceName& name, Guest& guest, Until until) {
 template <class Call>
 void SshGuests::with(const InstanceName& name, const std::string& machine, Until until, Call work) {
   const auto guest = find(name);
-  if (!guest) refuse(FailureKind::not_found, name.value + " is not got into by ssh");
+  if (!guest) refuse(FailureKind::not_found, name.value + " does not use the SSH channel");
   const std::unique_lock lock(guest->mutex, until);
-  if (!lock) refuse(FailureKind::timeout, "ssh to " + guest->address + ": it is busy");
+  if (!lock) refuse(FailureKind::timeout, "ssh to " + guest->address + ": the connection is busy");
   try {
     connect(name, *guest, machine, until);
     work(*guest);
@@ -212,11 +212,11 @@ GuestHandle SshGuests::start(const InstanceName& name, const std::string& machin
 GuestProgress SshGuests::progress(const InstanceName& name, const GuestHandle& handle) {
   const auto guest = find(name);
   const Until until = steady_clock::now() + start_limit;
-  if (!guest) refuse(FailureKind::not_found, name.value + " is not got into by ssh");
+  if (!guest) refuse(FailureKind::not_found, name.value + " does not use the SSH channel");
   const std::unique_lock lock(guest->mutex, until);
-  if (!lock) refuse(FailureKind::timeout, "ssh to " + guest->address + ": it is busy");
+  if (!lock) refuse(FailureKind::timeout, "ssh to " + guest->address + ": the connection is busy");
   if (!guest->link) {
-    refuse(FailureKind::unreachable, "ssh to " + guest->address + ": the connection is lost");
+    refuse(FailureKind::unreachable, "ssh to " + guest->address + ": the connection was lost");
   }
   try {
     SshOutput said = guest->link->look(handle.pid);

@@ -46,7 +46,7 @@ using Text = std::unique_ptr<char, Free<ssh_string_free_char>>;
 std::string public_text(const ssh_key_struct* key) {
   char* text = nullptr;
   if (ssh_pki_export_pubkey_base64(const_cast<ssh_key>(key), &text) != SSH_OK) {
-    refuse("a public key cannot be read");
+    refuse("cannot read an SSH public key");
   }
   const Text held(text);
   const auto type = ssh_key_type(const_cast<ssh_key>(key));
@@ -60,7 +60,7 @@ std::string public_text(const ssh_key_struct* key) {
 Key read_key(const std::string& text) {
   ssh_key key = nullptr;
   if (ssh_pki_import_privkey_base64(text.c_str(), nullptr, nullptr, nullptr, &key) != SSH_OK) {
-    refuse("the private key for ssh cannot be read");
+    refuse("cannot read the SSH private key");
   }
   return Key(key);
 }
@@ -139,14 +139,14 @@ void SshSession::State::reach() {
   to.sin_family = AF_INET;
   to.sin_port = htons(port);
   if (inet_pton(AF_INET, target.address.c_str(), &to.sin_addr) != 1) {
-    refuse(where() + ": this is no address");
+    refuse(where() + ": not a valid IPv4 address");
   }
   file = socket(AF_INET, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
   const bool begun =
       file >= 0 && ::connect(file, reinterpret_cast<const sockaddr*>(&to), sizeof to) == 0;
   if (!begun && (file < 0 || errno != EINPROGRESS)) {
     refuse(FailureKind::unreachable,
-           where() + ": " + std::strerror(errno) + "; can this host reach it?");
+           where() + ": " + std::strerror(errno) + "; check that this host can reach the VM");
   }
 }
 
@@ -162,7 +162,7 @@ bool SshSession::State::is_reached() const {
 
 void SshSession::State::greet() {
   session.reset(ssh_new());
-  if (!session) refuse("libssh cannot be used");
+  if (!session) refuse("cannot create an SSH session");
   const auto set = [&](ssh_options_e option, const void* value) {
     if (ssh_options_set(session.get(), option, value) != SSH_OK) {
       refuse(where() + ": " + ssh_get_error(session.get()));
@@ -184,10 +184,9 @@ void SshSession::State::look_at_host_key() {
   host_key = public_text(shown);
   if (target.host_key.empty() || target.host_key == host_key) return;
   refuse(where() +
-         ": its host key is not the one that it had at its first boot, so "
-         "another machine may answer there; if it was changed on purpose, "
-         "remove " +
-         target.host_key_from + " on its host");
+         ": the host key has changed since the VM's first boot, so another system may have this "
+         "address; if you changed the key, remove " +
+         target.host_key_from + " on the VM's host");
 }
 
 SshSession::SshSession(SshTarget target) : state_(std::make_unique<State>(std::move(target))) {}
@@ -228,7 +227,7 @@ bool SshSession::connect(Until until) {
     if (answer == SSH_AUTH_SUCCESS) {
       it.stage = Stage::ready;
     } else if (answer != SSH_AUTH_AGAIN) {
-      refuse(it.where() + ": " + it.target.user + " is not let in with the key " +
+      refuse(it.where() + ": login as " + it.target.user + " was denied for the key " +
              public_text(it.key.get()));
     } else if (!it.wait(until)) {
       return false;
@@ -244,13 +243,13 @@ Channel SshSession::State::open(Until until) {
     if (!channel) lost();
     int answer = SSH_AGAIN;
     while ((answer = ssh_channel_open_session(channel.get())) == SSH_AGAIN) {
-      if (!wait(until)) refuse(FailureKind::timeout, where() + ": it does not answer");
+      if (!wait(until)) refuse(FailureKind::timeout, where() + ": no response");
     }
     if (answer == SSH_OK) return channel;
     if (ssh_is_connected(session.get()) == 0) lost();
     for (auto& [number, command] : commands) gather(command);
     if (!wait(until)) {
-      refuse(FailureKind::no_capacity, where() + ": it runs as many commands at once as it takes");
+      refuse(FailureKind::no_capacity, where() + ": sshd accepts no more concurrent sessions");
     }
   }
 }
@@ -261,11 +260,11 @@ std::int64_t SshSession::start(const std::string& command, const std::string& in
     return steady_clock::now() - one.second.looked > forgotten_after;
   });
   if (it.commands.size() >= commands_max) {
-    refuse(FailureKind::no_capacity, it.where() + ": too many commands run there");
+    refuse(FailureKind::no_capacity, it.where() + ": too many commands are running");
   }
   Channel channel = it.open(until);
   const auto await = [&] {
-    if (!it.wait(until)) refuse(FailureKind::timeout, it.where() + ": it does not answer");
+    if (!it.wait(until)) refuse(FailureKind::timeout, it.where() + ": no response");
   };
   int answer = SSH_AGAIN;
   while ((answer = ssh_channel_request_exec(channel.get(), command.c_str())) == SSH_AGAIN) await();
@@ -322,7 +321,7 @@ SshOutput SshSession::look(std::int64_t command) {
   State& it = *state_;
   const auto found = it.commands.find(command);
   if (found == it.commands.end()) {
-    refuse(FailureKind::not_found, it.where() + ": the connection it was started by is gone");
+    refuse(FailureKind::not_found, it.where() + ": the connection that ran the command was lost");
   }
   found->second.looked = steady_clock::now();
   it.gather(found->second);
@@ -342,10 +341,11 @@ SshOutput SshSession::wait(std::int64_t command, Until until) {
 SshKey make_ssh_key() {
   ssh_key key = nullptr;
   char* text = nullptr;
-  if (ssh_pki_generate(SSH_KEYTYPE_ED25519, 0, &key) != SSH_OK) refuse("libssh cannot make a key");
+  if (ssh_pki_generate(SSH_KEYTYPE_ED25519, 0, &key) != SSH_OK)
+    refuse("cannot generate an SSH key");
   const Key held(key);
   if (ssh_pki_export_privkey_base64(key, nullptr, nullptr, nullptr, &text) != SSH_OK) {
-    refuse("libssh cannot write a key");
+    refuse("cannot export an SSH key");
   }
   const Text written(text);
   return {text, public_text(key)};

@@ -10,7 +10,7 @@ namespace cierzo {
 namespace {
 
 Outcome no_such_disk(const InstanceName& name, const std::string& id) {
-  return {FailureKind::not_found, name.value + " has no retained disk " + id + " here"};
+  return {FailureKind::not_found, name.value + " has no retained disk " + id + " on this host"};
 }
 
 }  // namespace

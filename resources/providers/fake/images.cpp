@@ -36,9 +36,9 @@ Outcome FakeImageStore::read(const std::string& image, const std::string& digest
   const std::lock_guard lock(mutex_);
   const auto found = images_.find(image);
   if (found == images_.end() || digest_of(content_of(found->second)) != digest) {
-    return {FailureKind::not_found, "there is no such " + image + " here"};
+    return {FailureKind::not_found, "image " + image + " is not on this host"};
   }
-  if (offset >= bytes_) return {FailureKind::other, image + " is not as long"};
+  if (offset >= bytes_) return {FailureKind::other, "cannot read past the end of image " + image};
   const char letter = corrupt_ ? '?' : found->second.front();
   bytes.assign(std::min<std::uint64_t>(count, bytes_ - offset), letter);
   return {};
@@ -47,7 +47,8 @@ Outcome FakeImageStore::read(const std::string& image, const std::string& digest
 Outcome FakeImageStore::begin(const std::string& image, const ImageContent& content,
                               std::uint64_t& done) {
   const std::lock_guard lock(mutex_);
-  if (images_.contains(image)) return {FailureKind::already_exists, image + " is there already"};
+  if (images_.contains(image))
+    return {FailureKind::already_exists, "image " + image + " already exists"};
   Writing& writing = writing_[image];
   if (writing.content != content) writing = {content};
   done = writing.done;
@@ -67,7 +68,7 @@ Outcome FakeImageStore::append(const std::string& image, const std::string& byte
   if (right) images_[image] = digest;
   writing_.erase(found);
   if (right) return {};
-  return {FailureKind::other, "what came of " + image + " has another sha256 than it should"};
+  return {FailureKind::other, "the copy of " + image + " has the wrong SHA-256 checksum"};
 }
 
 void FakeImageStore::drop(const std::string& image) {

@@ -15,13 +15,13 @@ Outcome FakeMigration::expect(const StartVm& like, std::uint64_t disk_bytes, std
   if (call.failed()) return call.failure();
   const bool marked = host_.disks_.expected.contains(instance.name);
   if (host_.find(instance.name) != nullptr || host_.names_taken_.contains(instance.name)) {
-    return {FailureKind::already_exists, "there is a domain " + instance.name.value + " already"};
+    return {FailureKind::already_exists, "a VM named " + instance.name.value + " already exists"};
   }
   if (!marked && host_.disks_.overlays.contains(instance.name)) {
-    return {FailureKind::already_exists, "there is a disk of " + instance.name.value + " already"};
+    return {FailureKind::already_exists, "a disk of " + instance.name.value + " already exists"};
   }
   if (!host_.has(instance.image)) {
-    return {FailureKind::not_found, "there is no image " + instance.image};
+    return {FailureKind::not_found, "image " + instance.image + " not found"};
   }
   if (disk_bytes > 0) {
     if (host_.disks_.full) return {FailureKind::other, "no space is left for the disk"};
@@ -49,10 +49,11 @@ Outcome FakeMigration::migrate(const InstanceName& name, const Incarnation& copy
   const Vm* const vm = host_.find(name, copy, outcome);
   if (vm == nullptr) return outcome;
   if (const auto last = migrations_.find(name); last != migrations_.end() && *last->second.flows) {
-    return {FailureKind::already_exists, name.value + " is being migrated already"};
+    return {FailureKind::already_exists, name.value + " is already being migrated"};
   }
   FakeProvider* const there = host_.config_.reach ? host_.config_.reach(way.hypervisor) : nullptr;
-  if (there == nullptr) return {FailureKind::unreachable, "the other hypervisor does not answer"};
+  if (there == nullptr)
+    return {FailureKind::unreachable, "the destination's hypervisor does not respond"};
   Transfer migration{copy,
                      way.hypervisor,
                      host_.now_(),
@@ -69,7 +70,7 @@ MigrationProgress FakeMigration::progress(const InstanceName& name) {
   const Call call(host_, "migration", name.value);
   const auto found = migrations_.find(name);
   if (found == migrations_.end()) {
-    return {{FailureKind::not_found, "no migration of it was begun"}, false, 0, 0};
+    return {{FailureKind::not_found, "no migration of this VM was started"}, false, 0, 0};
   }
   return found->second.progress;
 }
@@ -98,12 +99,12 @@ void FakeMigration::settle() {
     if (!*migration.flows) continue;
     Vm* const vm = host_.find(name);
     if (vm == nullptr || vm->metadata.incarnation != migration.copy) {
-      fail(migration, {FailureKind::not_found, "its domain has ended"});
+      fail(migration, {FailureKind::not_found, "the VM has stopped"});
       continue;
     }
     FakeProvider* const there = host_.config_.reach(migration.way);
     if (there == nullptr) {
-      fail(migration, {FailureKind::unreachable, "the way to the other host broke"});
+      fail(migration, {FailureKind::unreachable, "the migration tunnel failed"});
       continue;
     }
     if (vm->stopped) continue;  // It sends nothing.
@@ -146,7 +147,7 @@ Outcome FakeMigration::begin_arrival(const InstanceName& name, const Vm& vm,
   const Call call(host_, "begin_arrival", name.value);
   if (call.failed()) return call.failure();
   if (host_.find(name) != nullptr || !host_.disks_.expected.contains(name)) {
-    return {FailureKind::already_exists, name.value + " is not expected there"};
+    return {FailureKind::already_exists, name.value + " is not expected on the destination"};
   }
   Vm coming;
   coming.metadata = vm.metadata;
@@ -165,7 +166,7 @@ Outcome FakeMigration::end_arrival(const InstanceName& name, const Vm& vm, Time 
   const Call call(host_);
   Vm* const here = host_.find(name);
   if (here == nullptr || here->arrival != Arrival::coming) {
-    return {FailureKind::not_found, "the other host has ended it"};
+    return {FailureKind::not_found, "the destination aborted the migration"};
   }
   if (!host_.hypervisor_answers_ || here->stopped) return {FailureKind::timeout, {}};
   const Duration shift = host_.now_() - now_there;  // Each host has a clock of its own.

@@ -136,7 +136,7 @@ FakeProvider::Vm* FakeProvider::find(const InstanceName& name, const Incarnation
                                      Outcome& outcome) {
   Vm* const vm = find(name);
   if (vm != nullptr && vm->metadata.incarnation == incarnation) return vm;
-  outcome = {FailureKind::not_found, "there is no domain " + name.value + " of that incarnation"};
+  outcome = {FailureKind::not_found, "VM " + name.value + " does not exist with that incarnation"};
   return nullptr;
 }
 
@@ -190,10 +190,10 @@ Outcome FakeProvider::create(const StartVm& start) {
   const Call call(*this, "create", instance.name.value);
   if (call.failed()) return call.failure();
   if (find(instance.name) != nullptr || names_taken_.contains(instance.name)) {
-    return {FailureKind::already_exists, "there is a domain " + instance.name.value + " already"};
+    return {FailureKind::already_exists, "a VM named " + instance.name.value + " already exists"};
   }
   if (!has(instance.image)) {
-    return {FailureKind::not_found, "there is no image " + instance.image};
+    return {FailureKind::not_found, "image " + instance.image + " not found"};
   }
   bool fresh = start.new_disk;
   if (disks_.expected.erase(instance.name) > 0) disks_.overlays.erase(instance.name);
@@ -239,7 +239,7 @@ Outcome FakeProvider::run(const InstanceName& name, const Incarnation& incarnati
     if (std::exchange(vm->paused, false)) remember(What::resumed, name);
     vm->paused = faults_[name].disk_fails;
     if (vm->paused) remember(What::paused, name);
-    if (vm->stopped) outcome = {FailureKind::timeout, "its process does not answer"};
+    if (vm->stopped) outcome = {FailureKind::timeout, "the VM's process does not respond"};
   }
   return outcome;
 }
@@ -265,7 +265,7 @@ Outcome FakeProvider::set_clock(const InstanceName& name) {
   if (call.failed()) return call.failure();
   const Vm* const vm = find(name);
   if (vm != nullptr && answers(name, *vm)) return {};
-  return {FailureKind::unreachable, "the guest agent of " + name.value + " does not answer"};
+  return {FailureKind::unreachable, "the guest agent of " + name.value + " does not respond"};
 }
 
 Outcome FakeProvider::shutdown(const InstanceName& name, const Incarnation& incarnation) {
@@ -274,7 +274,7 @@ Outcome FakeProvider::shutdown(const InstanceName& name, const Incarnation& inca
   Outcome outcome;
   Vm* const vm = find(name, incarnation, outcome);
   if (vm != nullptr && vm->stopped) {
-    return {FailureKind::timeout, "its process does not answer"};
+    return {FailureKind::timeout, "the VM's process does not respond"};
   }
   if (vm != nullptr && !vm->paused && !vm->gone_at && !faults_[name].ignores_shutdown) {
     vm->gone_at = now_() + config_.shutdown;
@@ -307,7 +307,7 @@ Outcome FakeProvider::remove_disk(const InstanceName& name, Disposal disposal,
   const Call call(*this, "remove_disk", name.value);
   if (call.failed()) return call.failure();
   if (find(name) != nullptr) {
-    return {FailureKind::already_exists, "the domain " + name.value + " still exists"};
+    return {FailureKind::already_exists, "VM " + name.value + " still exists"};
   }
   disks_.remove(name, disposal, reason);
   return {};
@@ -317,7 +317,7 @@ Outcome FakeProvider::restore_disk(const InstanceName& name, const RestoreDisk& 
   const Call call(*this, "restore_disk", name.value);
   if (call.failed()) return call.failure();
   if (find(name) != nullptr) {
-    return {FailureKind::already_exists, "the domain " + name.value + " still exists"};
+    return {FailureKind::already_exists, "VM " + name.value + " still exists"};
   }
   return disks_.restore(name, restore);
 }
@@ -381,10 +381,11 @@ Outcome FakeProvider::start_command(const InstanceName& name, const GuestCommand
   const Call call(*this, "start_command", name.value + " " + command.log);
   if (call.failed()) return call.failure();
   Vm* const vm = find(name);
-  if (vm == nullptr) return {FailureKind::not_found, "there is no domain " + name.value};
+  if (vm == nullptr)
+    return {FailureKind::not_found, "VM " + name.value + " does not exist on this host"};
   if (const auto error = command_error(command)) return {FailureKind::other, *error};
   if (!answers(name, *vm)) {
-    return {FailureKind::unreachable, "the guest agent of " + name.value + " does not answer"};
+    return {FailureKind::unreachable, "the guest agent of " + name.value + " does not respond"};
   }
   Command started{command, script_purpose(command.script), {}, {}, false};
   started.result = result_of(name, started.purpose);
@@ -405,11 +406,11 @@ GuestProgress FakeProvider::command_progress(const InstanceName& name, const Gue
   if (call.failed()) return progress;
   Vm* const vm = find(name);
   if (vm != nullptr && !answers(name, *vm)) {
-    progress.outcome = {FailureKind::unreachable, "the guest agent does not answer"};
+    progress.outcome = {FailureKind::unreachable, "the guest agent does not respond"};
     return progress;
   }
   if (vm == nullptr || vm->guest.commands.count(handle.pid) == 0) {
-    progress.outcome = {FailureKind::not_found, "the guest knows nothing of this command"};
+    progress.outcome = {FailureKind::not_found, "the guest has no record of this command"};
     return progress;
   }
   const Command& command = vm->guest.commands.at(handle.pid);
@@ -426,7 +427,7 @@ ConsoleText FakeProvider::read_log(const InstanceName& name, std::optional<std::
   const Call call(*this, "console_text", name.value);
   if (call.failed()) return {call.failure(), {}, 0};
   const Vm* const vm = find(name);
-  if (vm == nullptr) return {{FailureKind::not_found, "it has no console here"}, {}, 0};
+  if (vm == nullptr) return {{FailureKind::not_found, "the VM has no console on this host"}, {}, 0};
   const std::string text = vm->guest.boot + " of " + name.value + "\n";
   return {{}, text.substr(std::min<std::size_t>(from.value_or(0), text.size())), text.size()};
 }
@@ -434,9 +435,10 @@ ConsoleText FakeProvider::read_log(const InstanceName& name, std::optional<std::
 Outcome FakeProvider::open(const InstanceName& name, bool take) {
   const Call call(*this, "console_open", name.value);
   if (call.failed()) return call.failure();
-  if (find(name) == nullptr) return {FailureKind::not_found, "there is no domain " + name.value};
+  if (find(name) == nullptr)
+    return {FailureKind::not_found, "VM " + name.value + " does not exist on this host"};
   if (!consoles_.insert(name).second && !take) {
-    return {FailureKind::already_exists, "somebody else has the console of " + name.value};
+    return {FailureKind::already_exists, "the console of " + name.value + " is in use"};
   }
   return {};
 }

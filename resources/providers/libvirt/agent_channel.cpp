@@ -48,7 +48,7 @@ void request_power_off(const DomainFound& domain) {
 
 DomainFound AgentChannel::require_guest(const Connection& connection, const InstanceName& name) {
   auto found = hypervisor_.find_guest(connection, name);
-  if (!found) refuse(FailureKind::not_found, "there is no domain " + name.value + " of ours");
+  if (!found) refuse(FailureKind::not_found, "VM " + name.value + " does not exist on this host");
   return std::move(*found);
 }
 
@@ -71,7 +71,7 @@ Outcome AgentChannel::start_command(const InstanceName& name, const GuestCommand
     const auto answer = ask(domain, exec_request(command, token), start_seconds);
     if (!answer) hypervisor_.refuse_last(connection, "starting a command in the guest");
     const auto pid = read_exec(answer.get());
-    if (!pid) refuse("the guest agent answered something else than asked");
+    if (!pid) refuse("the guest agent sent an invalid response");
     handle = {*pid, token, command.log.empty(), command.separate_streams};
   });
 }
@@ -83,8 +83,8 @@ GuestProgress AgentChannel::command_progress(const InstanceName& name, const Gue
     const DomainFound domain = require_guest(connection, name);
     const auto answer = ask(domain, status_request(handle.pid), status_seconds);
     if (!answer) {
-      Outcome failure = outcome_of(hypervisor_.link, connection, last_error(),
-                                   "asking after a command in the guest");
+      Outcome failure =
+          outcome_of(hypervisor_.link, connection, last_error(), "polling a command in the guest");
       // An agent that answers everything else has refused this: it does not know the command,
       // because the guest has rebooted. Its words are not looked at; whether it answers is.
       if (failure.kind == FailureKind::other) {
@@ -93,7 +93,7 @@ GuestProgress AgentChannel::command_progress(const InstanceName& name, const Gue
       throw Refused{failure};
     }
     const auto status = read_status(answer.get());
-    if (!status) refuse("the guest agent answered something else than asked");
+    if (!status) refuse("the guest agent sent an invalid response");
     progress = progress_of(*status, handle);
   });
   if (!outcome.ok()) progress.outcome = outcome;
@@ -105,7 +105,7 @@ Outcome AgentChannel::set_clock(const InstanceName& name) {
     const auto connection = hypervisor_.link.get();
     const auto found = hypervisor_.find_guest(connection, name);
     if (found && set_guest_clock(*found)) return;
-    refuse(FailureKind::unreachable, "the guest agent of " + name.value + " did not set it");
+    refuse(FailureKind::unreachable, "the guest of " + name.value + " did not set its clock");
   });
 }
 

@@ -74,8 +74,8 @@ HostPoll LibvirtCompute::poll() {
       const bool arrives = std::erase(poll.unarrived, InstanceName{row.name.domain}) > 0;
       for (const BridgePort& plug : row.plugs) {
         if (!attach_to_bridge(plug)) continue;
-        poll.repairs.push_back(row.name.domain + " was on no network: its interface " +
-                               plug.interface + " is on the bridge " + plug.bridge + " again");
+        poll.repairs.push_back(row.name.domain + " had lost its network: reattached " +
+                               plug.interface + " to the bridge " + plug.bridge);
       }
       if (row.metadata) {
         poll.vms.push_back({*row.metadata, row.run, row.memory_kib, row.vcpus,
@@ -88,7 +88,7 @@ HostPoll LibvirtCompute::poll() {
     }
     hypervisor_.processes.forget_dead_except(shown);
     poll.migration_problem =
-        test_driver_ ? "libvirt's test driver cannot do it" : migration_problem(connection);
+        test_driver_ ? "libvirt's test driver does not support it" : migration_problem(connection);
     poll.migrates = poll.migration_problem.empty();
     for (const auto& domain : poll.vms) {
       // The VM may run although its use of the disk was not recorded, for example because someone
@@ -157,7 +157,7 @@ void LibvirtCompute::wait_for_name(const Connection& connection, const InstanceN
     if (is_left && undefine(found->handle.get())) continue;
     const bool ours_and_dying = found->metadata && name_is_dying(*found);
     if (!ours_and_dying || steady_clock::now() > until) {
-      refuse(FailureKind::already_exists, "there is a domain " + name.value + " already");
+      refuse(FailureKind::already_exists, "a VM named " + name.value + " already exists");
     }
     // Makes libvirt look at the process. Whatever it answers, the next look decides.
     if (steady_clock::now() > nudge_from) virDomainDestroy(found->handle.get());
@@ -193,7 +193,7 @@ Outcome LibvirtCompute::create(const StartVm& start) {
   return guarded([&] {
     const auto& name = start.instance.name;
     const auto until = steady_clock::now() + name_limit;
-    if (!is_file_name(name.value)) refuse("'" + name.value + "' cannot name a domain");
+    if (!is_file_name(name.value)) refuse("'" + name.value + "' is not a valid VM name");
     const auto connection = hypervisor_.link.get();
     wait_for_name(connection, name, until);  // Before the disk that it may still hold is touched.
     StorageDriver& storage = storage_.of(start.instance.disk);
@@ -222,8 +222,8 @@ Outcome LibvirtCompute::find_process(const InstanceName& name, const Incarnation
     hypervisor_.processes.follow(domain.name, incarnation);
     found = hypervisor_.processes.process(domain.name);
     if (found.pid != 0 || test_driver_) return;
-    refuse("the process of " + name.value + " cannot be found: is " + config_.pid_directory +
-           " where libvirt keeps pids?");
+    refuse("cannot find the QEMU process of " + name.value +
+           "; check that libvirt writes its PID files to " + config_.pid_directory);
   });
 }
 
@@ -291,7 +291,7 @@ Outcome LibvirtCompute::destroy(const InstanceName& name, const Incarnation& inc
       // Another copy under this name, or somebody else's domain, is not the one that was meant.
       if (!found || !found->metadata || found->metadata->incarnation != incarnation) return;
       if (steady_clock::now() > until) {
-        refuse(FailureKind::timeout, name.value + " is not proven stopped");
+        refuse(FailureKind::timeout, "timed out waiting for " + name.value + " to stop");
       }
       if (first) {
         hypervisor_.processes.follow(found->name, incarnation);
@@ -316,9 +316,9 @@ Outcome LibvirtCompute::reset(const InstanceName& name, const Incarnation& incar
 }
 
 void LibvirtCompute::require_no_domain(const InstanceName& name) {
-  if (!is_file_name(name.value)) refuse("'" + name.value + "' cannot name a disk");
+  if (!is_file_name(name.value)) refuse("'" + name.value + "' is not a valid disk name");
   if (hypervisor_.find(hypervisor_.link.get(), name)) {
-    refuse(FailureKind::already_exists, "the domain " + name.value + " still exists");
+    refuse(FailureKind::already_exists, "VM " + name.value + " still exists");
   }
 }
 

@@ -110,7 +110,7 @@ using State = std::shared_ptr<LinkState>;
 
 void lost(LinkState& state) {  // With the mutex held.
   state.connection.reset();
-  state.error = "the connection to libvirtd broke";
+  state.error = "the connection was lost";
   state.changed.notify_all();
 }
 
@@ -244,7 +244,7 @@ Link::~Link() {
 Connection Link::get() const {
   const auto unreachable = [this](const std::string& why) {
     return Refused{
-        {FailureKind::unreachable, "libvirtd at " + state_->uri + " cannot be reached: " + why}};
+        {FailureKind::unreachable, "cannot connect to libvirtd at " + state_->uri + ": " + why}};
   };
   std::vector<Connection> dead;  // Closed behind the mutex.
   std::unique_lock lock(state_->mutex);

@@ -18,7 +18,7 @@ ConsoleText LibvirtConsole::read_log(const InstanceName& name, std::optional<std
   ConsoleText read;
   std::ifstream file(log_path(name), std::ios::binary | std::ios::ate);
   if (!file) {
-    read.outcome = {FailureKind::not_found, "it has written nothing on its console here"};
+    read.outcome = {FailureKind::not_found, "the VM has no console log on this host"};
     return read;
   }
   const auto size = static_cast<std::uint64_t>(file.tellg());
@@ -36,12 +36,13 @@ Outcome LibvirtConsole::open(const InstanceName& name, bool take) {
   return guarded([&] {
     const auto connection = hypervisor_.link.get();
     const auto domain = hypervisor_.find_guest(connection, name);
-    if (!domain) refuse(FailureKind::not_found, name.value + " has no machine here");
+    if (!domain)
+      refuse(FailureKind::not_found, "VM " + name.value + " does not exist on this host");
     const Text xml(virDomainGetXMLDesc(domain->handle.get(), 0));
-    if (!xml) hypervisor_.refuse_last(connection, "asking for its console");
+    if (!xml) hypervisor_.refuse_last(connection, "looking up the console of " + name.value);
     const std::string device = console_device(xml.get());
     if (device.empty()) {
-      refuse("the machine of " + name.value + " was started without a console that takes keys");
+      refuse(name.value + " was started without an interactive serial console");
     }
     open_device(name, device, take);
   });
@@ -50,7 +51,7 @@ Outcome LibvirtConsole::open(const InstanceName& name, bool take) {
 void LibvirtConsole::open_device(const InstanceName& name, const std::string& device, bool take) {
   const std::lock_guard guard(mutex_);
   if (open_.contains(name) && !take) {
-    refuse(FailureKind::already_exists, "somebody else has the console of " + name.value);
+    refuse(FailureKind::already_exists, "the console of " + name.value + " is in use");
   }
   open_.erase(name);
   const int fd = ::open(device.c_str(), O_RDWR | O_NOCTTY | O_NONBLOCK | O_CLOEXEC);
@@ -58,7 +59,7 @@ void LibvirtConsole::open_device(const InstanceName& name, const std::string& de
   Device made{UniqueFd(fd)};
   // Every key as it is, and nothing echoed but by the guest.
   termios mode{};
-  if (::tcgetattr(fd, &mode) != 0) refuse_errno(device + " is no terminal");
+  if (::tcgetattr(fd, &mode) != 0) refuse_errno(device + " is not a terminal");
   ::cfmakeraw(&mode);
   if (::tcsetattr(fd, TCSANOW, &mode) != 0) refuse_errno(device);
   open_[name] = std::move(made);
@@ -87,7 +88,7 @@ Outcome LibvirtConsole::exchange(const InstanceName& name, const std::string& in
     if (got < 0 && (errno == EAGAIN || errno == EINTR)) return {};
     if (!output.empty()) return {};  // The end is told next time.
     open_.erase(found);
-    return {FailureKind::not_found, "the machine of " + name.value + " has ended"};
+    return {FailureKind::not_found, name.value + " has stopped"};
   }
   return {};
 }

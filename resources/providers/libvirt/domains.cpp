@@ -76,7 +76,7 @@ std::optional<DomainFound> find_domain(Link& link, const Connection& connection,
   // It may have gone between the two calls.
   if (error.code == VIR_ERR_NO_DOMAIN) return std::nullopt;
   if (!found.handle || error.code != VIR_ERR_OK) {
-    throw Refused{outcome_of(link, connection, error, "looking for " + name)};
+    throw Refused{outcome_of(link, connection, error, "looking up " + name)};
   }
   return found;
 }
@@ -106,7 +106,7 @@ std::vector<DomainRow> DomainList::list(Link& link, const Connection& connection
   const int count = virConnectGetAllDomainStats(
       connection.get(), VIR_DOMAIN_STATS_STATE, &records,
       VIR_CONNECT_GET_ALL_DOMAINS_STATS_ACTIVE | VIR_CONNECT_GET_ALL_DOMAINS_STATS_NOWAIT);
-  if (count < 0) throw Refused{outcome_of(link, connection, last_error(), "listing domains")};
+  if (count < 0) throw Refused{outcome_of(link, connection, last_error(), "listing VMs")};
   const std::unique_ptr<virDomainStatsRecordPtr, decltype(&virDomainStatsRecordListFree)> freed(
       records, virDomainStatsRecordListFree);
 

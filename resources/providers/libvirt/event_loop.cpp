@@ -17,7 +17,7 @@ class EventLoop {
     std::call_once(registered, [] {
       virSetErrorFunc(nullptr, [](void*, virErrorPtr) {});  // Else libvirt prints to stderr.
       if (virEventRegisterDefaultImpl() != 0 || virInitialize() != 0) {
-        std::fputs("libvirt cannot be initialised\n", stderr);
+        std::fputs("cannot initialize libvirt\n", stderr);
         std::abort();
       }
     });

@@ -28,11 +28,11 @@ std::optional<DomainFound> Hypervisor::find(const Connection& connection,
 DomainFound Hypervisor::must_find(const Connection& connection, const InstanceName& name,
                                   const Incarnation& incarnation) {
   auto found = find(connection, name);
-  if (!found) refuse(FailureKind::not_found, "there is no domain " + name.value);
+  if (!found) refuse(FailureKind::not_found, "VM " + name.value + " does not exist on this host");
   if (!found->metadata || found->metadata->incarnation != incarnation) {
     refuse(FailureKind::not_found, found->metadata
-                                       ? "the domain " + name.value + " has another incarnation"
-                                       : "the domain " + name.value + " is not ours");
+                                       ? "VM " + name.value + " has a different incarnation"
+                                       : "VM " + name.value + " is not managed by Cierzo");
   }
   return std::move(*found);
 }

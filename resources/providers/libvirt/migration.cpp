@@ -53,12 +53,12 @@ Destination read_arrival(const std::string& there) {
 void check_processor(const Processor& there) {
   const Processor here = host_processor();
   if (here.kind != there.kind) {
-    refuse("its processor is this host's own (" + here.kind +
-           "), and the other host has another (" + there.kind + ")");
+    refuse("the VM uses host-passthrough, and the destination's CPU (" + there.kind +
+           ") differs from the source's (" + here.kind + ")");
   }
   for (const std::string& flag : here.flags) {
     if (!there.flags.contains(flag)) {
-      refuse("its processor is this host's own, and the other host's lacks " + flag);
+      refuse("the VM uses host-passthrough, and the destination's CPU lacks the flag " + flag);
     }
   }
 }
@@ -72,12 +72,13 @@ bool is_gone(virDomainPtr domain) {
 
 QemuUser qemu_user_of(const Connection& connection) {
   const Text capabilities(virConnectGetCapabilities(connection.get()));
-  if (!capabilities) refuse("asking whom QEMU runs as: " + last_error().text);
+  if (!capabilities) refuse("cannot determine QEMU's user: " + last_error().text);
   return qemu_user(capabilities.get());
 }
 
 void give(const std::string& path, const QemuUser& to) {
-  if (::chown(path.c_str(), to.user, to.group) != 0) refuse(path + " cannot be given to QEMU");
+  if (::chown(path.c_str(), to.user, to.group) != 0)
+    refuse("cannot make QEMU's user the owner of " + path);
 }
 
 class Parameters {
@@ -125,12 +126,12 @@ void Migrations::begin(const Connection& connection, DomainFound copy, const Mig
   if (const auto last = runs_.find(name); last != runs_.end()) {
     const std::lock_guard its(last->second->mutex);
     if (!last->second->over) {
-      refuse(FailureKind::already_exists, name + " is on its way to another host already");
+      refuse(FailureKind::already_exists, name + " is already being migrated");
     }
   }
   const Text xml(
       virDomainGetXMLDesc(copy.handle.get(), VIR_DOMAIN_XML_MIGRATABLE | VIR_DOMAIN_XML_SECURE));
-  if (!xml) refuse("asking for its text: " + last_error().text);
+  if (!xml) refuse("cannot read the VM's XML: " + last_error().text);
   const Destination arrival = read_arrival(there);
   if (uses_host_passthrough(xml.get())) check_processor(arrival.processor);
 
@@ -143,7 +144,7 @@ void Migrations::begin(const Connection& connection, DomainFound copy, const Mig
   parameters->add(VIR_MIGRATE_PARAM_URI, "unix://" + way.memory);
   if (!disk.path.empty()) {
     const std::string target = disk_target(xml.get(), disk.path);
-    if (target.empty()) refuse("it has no disk " + disk.path);
+    if (target.empty()) refuse("the VM does not use the disk " + disk.path);
     flags |= VIR_MIGRATE_NON_SHARED_INC;
     parameters->add(VIR_MIGRATE_PARAM_MIGRATE_DISKS, target);
     parameters->add(VIR_MIGRATE_PARAM_DISKS_URI, "unix://" + way.disks);
@@ -168,7 +169,7 @@ void Migrations::begin(const Connection& connection, DomainFound copy, const Mig
     if (!left) run->progress.outcome = {FailureKind::other, error.text};
     if (left && !gone) {
       run->progress.outcome = {FailureKind::other,
-                               name + " is on the other host, and left here too"};
+                               name + " was migrated, but could not be removed from the source"};
     }
     run->changed.notify_all();
   }).detach();
@@ -180,7 +181,7 @@ MigrationProgress Migrations::progress(Link& link, const InstanceName& name) {
     const std::lock_guard lock(mutex_);
     const auto found = runs_.find(name.value);
     if (found == runs_.end()) {
-      return {{FailureKind::not_found, "no migration of it was begun"}, false, 0, 0};
+      return {{FailureKind::not_found, "no migration of this VM was started"}, false, 0, 0};
     }
     run = found->second;
   }
@@ -207,10 +208,12 @@ MigrationProgress Migrations::progress(Link& link, const InstanceName& name) {
 std::string id_of_arrived_disk(const DomainFound& domain) {
   int state = 0, reason = 0;
   const bool known = virDomainGetState(domain.handle.get(), &state, &reason, 0) == 0;
-  if (!known || is_coming(state, reason)) refuse(domain.name.domain + " has yet to arrive");
+  if (!known || is_coming(state, reason))
+    refuse(domain.name.domain + " has not finished migrating");
   const Text metadata(
       virDomainGetMetadata(domain.handle.get(), VIR_DOMAIN_METADATA_ELEMENT, metadata_uri, 0));
-  if (!metadata) refuse("reading what came with " + domain.name.domain + ": " + last_error().text);
+  if (!metadata)
+    refuse("cannot read the metadata of " + domain.name.domain + ": " + last_error().text);
   return migrated_disk_id(metadata.get());
 }
 
@@ -220,10 +223,10 @@ Outcome LibvirtMigration::expect(const StartVm& like, std::uint64_t disk_bytes,
     const Instance& instance = like.instance;
     const auto connection = hypervisor_.link.get();
     if (!is_file_name(instance.name.value) || hypervisor_.find(connection, instance.name)) {
-      refuse(FailureKind::already_exists, "there is a domain " + instance.name.value + " already");
+      refuse(FailureKind::already_exists, "a VM named " + instance.name.value + " already exists");
     }
     if (!instance.ssh.user.empty()) {
-      refuse("its guest lets only the host in that it was started on");
+      refuse("VMs with `channel: ssh` cannot be live-migrated: only the source can log in");
     }
     StorageDriver& storage = storage_.of(instance.disk);
     const auto image = storage.find_image(instance.image);
@@ -247,8 +250,10 @@ Outcome LibvirtMigration::migrate(const InstanceName& name, const Incarnation& i
     const auto connection = hypervisor_.link.get();
     auto found = hypervisor_.must_find(connection, name, incarnation);
     if (virDomainSnapshotNum(found.handle.get(), 0) > 0) {
-      refuse("it has snapshots, which cannot move; forget each with: virsh " +
-             ("snapshot-delete --metadata " + name.value) + " NAME");
+      refuse(
+          "a VM with snapshots cannot be live-migrated; remove each with: virsh snapshot-delete "
+          "--metadata " +
+          name.value + " NAME");
     }
     const StorageDriver& storage = storage_.of(found.metadata->disk);
     const bool copied = storage_traits(found.metadata->disk).copied_on_migration;
@@ -273,7 +278,7 @@ std::string migration_problem(const Connection& connection) {
   unsigned long version = 0;
   if (virConnectGetLibVersion(connection.get(), &version) == 0 && version >= sockets_since)
     return {};
-  return "its libvirt is older than 6.8";
+  return "libvirt is older than 6.8";
 }
 
 }  // namespace cierzo::libvirt

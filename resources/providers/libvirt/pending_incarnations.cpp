@@ -21,7 +21,7 @@ void PendingIncarnations::write(const ProcessName& domain, const Incarnation& in
        << " " << incarnation.sequence << "\n";
   file.close();
   if (file) fs::rename(draft, path, error);
-  if (!file || error) refuse(path + ": cannot be written");
+  if (!file || error) refuse("cannot write " + path);
 }
 
 void PendingIncarnations::apply(const ProcessName& domain, VmMetadata& metadata) const {

@@ -89,7 +89,7 @@ ProcessWatch::ProcessWatch(std::string folder, Died died)
       died_(std::move(died)),
       epoll_(epoll_create1(EPOLL_CLOEXEC)),
       wakeup_(eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK)) {
-  if (!epoll_ || !wakeup_) give_up("cannot be made");
+  if (!epoll_ || !wakeup_) give_up("cannot create descriptors");
   epoll_event event{};
   event.events = EPOLLIN;
   event.data.u64 = 0;

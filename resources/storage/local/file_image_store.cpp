@@ -144,13 +144,13 @@ UniqueFd FileImageStore::open_inside(const std::string& path) const {
   if (!file) refuse_errno(path);
   struct stat status {};
   if (::fstat(file.get(), &status) != 0 || !S_ISREG(status.st_mode)) {
-    refuse(path + " is no regular file");
+    refuse(path + " is not a regular file");
   }
   const fs::path real = fs::read_symlink("/proc/self/fd/" + std::to_string(file.get()));
   const fs::path folder = fs::canonical(folder_);
   const auto parts = std::mismatch(folder.begin(), folder.end(), real.begin(), real.end());
   if (parts.first != folder.end()) {
-    refuse(path + " lies outside of " + folder_ + ", in " + real.string());
+    refuse(path + " is outside " + folder_ + ": it resolves to " + real.string());
   }
   return file;
 }
@@ -183,9 +183,8 @@ FileImageStore::Known FileImageStore::look_at(const std::string& image) const {
     }
     const std::string below = backing_file(path);
     if (!below.empty()) {
-      refuse("it is an overlay of " + below +
-             ", and only whole images are copied; qemu-img convert -O "
-             "qcow2 makes one of both");
+      refuse("the image is an overlay of " + below +
+             ", and only standalone images are copied; flatten it with: qemu-img convert -O qcow2");
     }
   });
   if (!outcome.ok()) {
@@ -298,20 +297,21 @@ Outcome FileImageStore::read(const std::string& image, const std::string& digest
       const std::lock_guard lock(mutex_);
       const Known* known = current(image);
       if (!known)
-        refuse(FailureKind::not_found, "there is no " + image + " here, or it was not read");
+        refuse(FailureKind::not_found,
+               "image " + image + " is not on this host, or has no checksum yet");
       if (!known->content.problem.empty()) refuse(known->content.problem);
-      if (known->digest != digest) refuse(image + " is another one by now");
+      if (known->digest != digest) refuse("image " + image + " has changed on the source");
       std::size_t at = 0;
       const auto& files = known->content.files;
       while (at < files.size() && offset >= files[at].bytes) offset -= files[at++].bytes;
-      if (at == files.size()) refuse(image + " is not as long");
+      if (at == files.size()) refuse("cannot read past the end of image " + image);
       path = known->paths[at];
       count = std::min<std::uint64_t>(count, files[at].bytes - offset);
     }
     const UniqueFd file = open_inside(path);
     bytes.resize(count);
     const ssize_t got = ::pread(file.get(), bytes.data(), count, static_cast<off_t>(offset));
-    if (got <= 0) refuse(path + " cannot be read");
+    if (got <= 0) refuse("cannot read " + path);
     bytes.resize(static_cast<std::size_t>(got));
   });
 }
@@ -328,19 +328,19 @@ void FileImageStore::check_capacity(std::uint64_t bytes) const {
   const std::uint64_t free = std::uint64_t{status.f_bavail} * status.f_frsize;
   const std::uint64_t stays = std::uint64_t{status.f_blocks} * status.f_frsize / kept_free_share;
   if (free >= stays && free - stays >= bytes) return;
-  refuse(FailureKind::no_capacity, "there is no room for its " + format_bytes(bytes) + " in " +
-                                       folder_ + ": " + format_bytes(free) + " are free, and " +
-                                       format_bytes(stays) + " of them stay so");
+  refuse(FailureKind::no_capacity,
+         "not enough space for the image (" + format_bytes(bytes) + ") in " + folder_ + ": " +
+             format_bytes(free) + " free, of which " + format_bytes(stays) + " must stay free");
 }
 
 Outcome FileImageStore::begin(const std::string& image, const ImageContent& content,
                               std::uint64_t& done) {
   return guarded([&] {
     if (!is_image_name(image) || !is_whole(content)) {
-      refuse("'" + image + "' cannot be copied: it is no whole image");
+      refuse("cannot copy '" + image + "': not a complete image");
     }
     if (::access((folder_ + "/" + image).c_str(), F_OK) == 0) {
-      refuse(FailureKind::already_exists, image + " is there already");
+      refuse(FailureKind::already_exists, "image " + image + " already exists");
     }
     refuse_below_disks(image);
     const std::string digest = digest_of(content);
@@ -362,8 +362,9 @@ void FileImageStore::refuse_below_disks(const std::string& image) const {
   const std::string path = fs::absolute(folder_ + "/" + image).lexically_normal().string();
   for (const auto& [name, use] : disks_.overlays()) {
     if (backing_file(disks_.overlay_path(name)) != path) continue;
-    refuse(FailureKind::already_exists, "the disk of " + name.value + " was begun on the " + image +
-                                            " that was here: put that one back by hand");
+    refuse(FailureKind::already_exists,
+           "the disk of " + name.value + " is based on an earlier " + image +
+               " that is missing from this host; restore that file manually");
   }
 }
 
@@ -415,8 +416,8 @@ void FileImageStore::put(const std::string& image, Writing& writing, std::string
     }
     const std::string came = writing.hash.end();
     if (came != file.sha256) {
-      refuse("what came of " + image + suffix_of(file.part) + " has the sha256 " + came +
-             ", and should have " + file.sha256);
+      refuse("the copy of " + image + suffix_of(file.part) +
+             " has the wrong SHA-256 checksum: " + came + " instead of " + file.sha256);
     }
     const mode_t mode = 0600 | (writing.content.mode & 0444);
     if (::ftruncate(fd, static_cast<off_t>(file.bytes)) != 0 || ::fchmod(fd, mode) != 0 ||
@@ -425,14 +426,14 @@ void FileImageStore::put(const std::string& image, Writing& writing, std::string
     }
     if (++writing.at < files.size()) open_part(image, writing);
   }
-  if (!bytes.empty()) refuse("more came of " + image + " than it has");
+  if (!bytes.empty()) refuse("received more data than the size of " + image);
 }
 
 // The disk last: where it is, the image is.
 void FileImageStore::put_in_place(const std::string& image, const Writing& writing) const {
   const std::string path = folder_ + "/" + image, disk = part_path(image, ImagePart::disk);
   if (const std::string below = backing_file(disk); !below.empty()) {
-    refuse(image + " is an overlay of " + below + ": it is not taken");
+    refuse("rejected " + image + ": it is an overlay of " + below);
   }
   for (const ImageFile& file : writing.content.files) {
     if (file.part == ImagePart::disk) continue;

@@ -26,8 +26,7 @@ constexpr auto limit = 10s;  // Each takes 5 ms.
 void run(const std::vector<std::string>& words, const std::string& input = {}) {
   const auto ended = run_program(words, limit, input);
   if (ended.ok) return;
-  refuse(words.front() +
-         " (package mtools) could not make the seed of cloud-init: " + ended.output);
+  refuse(words.front() + " (package mtools) failed to create the cloud-init seed: " + ended.output);
 }
 
 }  // namespace
@@ -43,7 +42,7 @@ void make_seed_image(const std::string& path, const std::map<std::string, std::s
 }
 
 void rename_in_seed(const std::string& path, const std::string& from, const std::string& to) {
-  if (from.size() != to.size()) refuse(path + ": another kind of name: " + to);
+  if (from.size() != to.size()) refuse(path + ": the disk ID " + to + " has the wrong length");
   std::fstream seed(path, std::ios::binary | std::ios::in | std::ios::out);
   const std::string bytes{std::istreambuf_iterator<char>(seed), {}};
   seed.clear();
@@ -52,7 +51,7 @@ void rename_in_seed(const std::string& path, const std::string& from, const std:
     seed << to;
   }
   seed.close();
-  if (!seed) refuse(path + ": cannot be written");
+  if (!seed) refuse("cannot write " + path);
 }
 
 }  // namespace cierzo

@@ -65,7 +65,7 @@ DiskOwner read_owner(const std::string& path) {
   std::error_code error;
   if (!in && !std::filesystem::exists(path, error) && !error) return owner;
   for (std::string line; std::getline(in, line);) read_line(line, owner);
-  if (!in.eof()) refuse(path + ": cannot be read");
+  if (!in.eof()) refuse("cannot read " + path);
   return owner;
 }
 

@@ -56,7 +56,7 @@ std::optional<DirectKernel> read_sidecar(const std::string& path) {
   if (!fs::exists(path, error)) return std::nullopt;
   std::ifstream in(path, std::ios::binary);
   const std::string text{std::istreambuf_iterator<char>(in), {}};
-  if (!in) refuse(path + ": cannot be read");
+  if (!in) refuse("cannot read " + path);
   auto tree = manifests::parse_yaml_tree(text, path);
   std::map<std::string, std::string> fields{{"kernel", ""}, {"initrd", ""}, {"cmdline", ""}};
   for (const auto& entry : tree.root.entries) {
@@ -96,7 +96,7 @@ std::string sample_of(const std::string& path) {
     hash.add(std::string_view(bytes).substr(0, static_cast<std::size_t>(in.gcount())));
     if (in.eof()) in.clear();  // It is shorter than that.
   }
-  if (!in) refuse(path + ": cannot be read");
+  if (!in) refuse("cannot read " + path);
   return hash.end().substr(0, 32);
 }
 
@@ -105,9 +105,8 @@ void check_image(const InstanceName& name, const DiskOwner& owner, const std::st
                  const std::string& sample) {
   const auto created_on = owner.samples.find(image);  // None: the owner file is incomplete.
   if (created_on == owner.samples.end() || created_on->second == sample) return;
-  refuse(image + " was changed since the disk of " + name.value +
-         " was begun on it, and they do not fit together any more: " +
-         "put back the image there was, and give the new one a new name");
+  refuse(image + " has changed since the disk of " + name.value +
+         " was created on it; restore the original image, and give the new one a new name");
 }
 
 bool is_mounted(const std::string& folder, const std::string& above) {
@@ -169,8 +168,9 @@ Disks::Disks(std::string images_directory, std::string state_directory)
 void Disks::check_mounted() const {
   const std::string note = state_folder_ + std::string(mounted_note);
   if (!path_exists(note) || is_mounted(disks_folder_, state_folder_)) return;
-  refuse(disks_folder_ + " was a file system of its own, and is not mounted; " +
-         "if the disks lie in the folder itself now: rm " + note);
+  refuse(disks_folder_ +
+         " is not mounted; mount it or, if it is no longer a separate file system, run: rm " +
+         note);
 }
 
 // Cleans up after an agent that was killed. An owner file without an overlay remains when the agent
@@ -199,8 +199,9 @@ std::vector<InstanceName> Disks::named(std::string_view suffix) const {
   }
   // Made anew at once it would have blank disks for what may only be away.
   if (error == std::errc::no_such_file_or_directory) {
-    refuse(disks_folder_ +
-           " is gone: bring it back, or to begin with none: " + "systemctl restart agentd");
+    refuse(
+        disks_folder_ +
+        " is missing; restore it or, to continue without its disks, run: systemctl restart agentd");
   }
   check_error(error, disks_folder_);
   return names;
@@ -223,13 +224,13 @@ std::map<std::string, std::string> Disks::images() const {
 Image Disks::find(const std::string& name) const {
   const bool absolute = !name.empty() && name.front() == '/';
   if (!absolute && (name.empty() || name.find('/') != std::string::npos)) {
-    refuse("image '" + name + "' is neither a file's name nor a whole path");
+    refuse("image '" + name + "' must be a file name or an absolute path");
   }
   const std::string path = absolute ? name : images_folder_ + "/" + name;
   std::error_code error;
   if (!fs::is_regular_file(path, error)) {
     refuse(FailureKind::not_found,
-           "there is no image " + name + (absolute ? "" : " in " + images_folder_));
+           "image " + name + " not found" + (absolute ? "" : " in " + images_folder_));
   }
   Image image;
   image.path = fs::absolute(path).lexically_normal().string();
@@ -293,7 +294,7 @@ void Disks::make_overlay(const Image& image, std::optional<std::uint64_t> bytes,
   const auto ended = run_program(command, overlay_limit);
   if (!ended.ok)
     refuse(ended.timed_out ? FailureKind::timeout : FailureKind::other,
-           "qemu-img could not make the disk: " + ended.output);
+           "qemu-img failed to create the disk: " + ended.output);
   // What a guest writes is no business of others, and the folder lets them pass. libvirt gives the
   // file to the user that QEMU runs as (`dynamic_ownership`, its default).
   fs::permissions(path, fs::perms(0600), error);
@@ -323,8 +324,7 @@ void Disks::follow_image(const InstanceName& name, const Image& image,
       {"qemu-img", "rebase", "-u", "-f", "qcow2", "-F", image.format, "-b", image.path, path},
       overlay_limit);
   if (ended.ok) return;
-  refuse("qemu-img could not tell the disk that its image is " + image.path +
-         " now: " + ended.output);
+  refuse("qemu-img failed to rebase the disk onto " + image.path + ": " + ended.output);
 }
 
 // Returns true when the instance has an overlay of this image afterwards, and false when it needs a
@@ -342,7 +342,7 @@ bool Disks::reuse_overlay(const StartVm& start, const Image& image,
   } else if (instance.stateful && !current.unused && current.image == instance.image) {
     // Nobody has asked for another image: the disk is damaged, or the image was exchanged.
     refuse(path + " is based on " + (base.empty() ? "no image" : base) + ", not on " + image.path +
-           "; repair it, or give up its data: agentctl disk abandon " + name.value);
+           "; repair it, or give up its data with: agentctl disk abandon " + name.value);
   } else {
     const std::vector<RetainedDisk> retained = retention_.list();
     const auto earlier = std::find_if(retained.rbegin(), retained.rend(), [&](const auto& disk) {
@@ -372,7 +372,7 @@ bool Disks::prepare(const StartVm& start, const Image& image) const {
   const bool present = path_exists(path);
   if (present && !path_exists(owner_path(name))) {
     refuse(FailureKind::already_exists,
-           path + " was not made by this agent: move it away, or name the resource otherwise");
+           path + " was not created by Cierzo; move it away or rename the resource");
   }
   if (!present && start.existing_disk) refuse(FailureKind::not_found, path + " is missing");
   const std::string sample = sample_of(image.path);
@@ -461,7 +461,7 @@ void Disks::restore(const InstanceName& name, const RestoreDisk& restore) const 
   retain(name, owner.stateful, {switched_to_disk(restore.id), true});
   if (path_exists(overlay_path(name))) {
     refuse(FailureKind::already_exists,
-           overlay_path(name) + " was not made by this agent: move it away");
+           overlay_path(name) + " was not created by Cierzo; move it away");
   }
   bring_back(name, restore.id, restore.incarnation);
 }
@@ -471,9 +471,10 @@ void Disks::expect(const Instance& instance, const Image& image,
   const InstanceName& name = instance.name;
   const std::string mark = expected_path(name), path = overlay_path(name);
   if (path_exists(mark)) remove(name);
-  if (path_exists(path)) refuse(FailureKind::already_exists, "there is a disk of " + name.value);
+  if (path_exists(path))
+    refuse(FailureKind::already_exists, "a disk of " + name.value + " already exists");
   // On the disk before the overlay is: never is half a disk taken for a whole one.
-  write_whole_file(mark, name.value + " is on its way here from another host\n");
+  write_whole_file(mark, name.value + " is being migrated to this host\n");
   if (!bytes) return;
   drop_snapshots(path);
   change_owner(name, [&](DiskOwner& owner) {

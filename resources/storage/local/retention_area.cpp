@@ -188,7 +188,7 @@ std::string RetentionArea::find(const InstanceName& instance, const std::string&
   const bool is_name = is_id(id) && instance.value.find_first_of(std::string("/\0", 2)) == id.npos;
   const fs::path directory = fs::path(root_) / (instance.value + "." + id);
   if (is_name && path_exists(directory / disk_file)) return directory;
-  refuse(FailureKind::not_found, instance.value + " has no retained disk " + id + " here");
+  refuse(FailureKind::not_found, instance.value + " has no retained disk " + id + " on this host");
 }
 
 }  // namespace cierzo

@@ -47,8 +47,8 @@ void commit_snapshots(const std::string& disk) {
     if (ended.ok) fs::remove(last, error);
     if (ended.ok && !error) continue;
     refuse(ended.timed_out ? FailureKind::timeout : FailureKind::other,
-           "what was written since a snapshot is in " + last + ", and cannot be put into " + disk +
-               ": " + (error ? error.message() : ended.output));
+           "cannot commit the snapshot " + last + ", which has the VM's latest writes, into " +
+               disk + ": " + (error ? error.message() : ended.output));
   }
 }
 

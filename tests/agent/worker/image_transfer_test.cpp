@@ -115,7 +115,7 @@ TEST_F(ImageCopierTest, what_is_wrong_is_not_put_in_its_place) {
   ASSERT_TRUE(hosts_[2]->copier->begin(order(1)).ok());
   executor_.run_for(5s);
   EXPECT_FALSE(is_there());
-  EXPECT_EQ(copy().failure.error, "what came of web.qcow2 has another sha256 than it should");
+  EXPECT_EQ(copy().failure.error, "the copy of web.qcow2 has the wrong SHA-256 checksum");
 }
 
 TEST_F(ImageCopierTest, an_image_that_was_changed_meanwhile_is_another_one) {
@@ -124,7 +124,7 @@ TEST_F(ImageCopierTest, an_image_that_was_changed_meanwhile_is_another_one) {
   ASSERT_TRUE(hosts_[2]->copier->begin(before).ok());
   executor_.run_for(1s);
   EXPECT_FALSE(is_there());
-  EXPECT_EQ(copy().failure.error, "node1: there is no such web.qcow2 here");
+  EXPECT_EQ(copy().failure.error, "node1: image web.qcow2 is not on this host");
 }
 
 TEST_F(ImageCopierTest, one_at_a_time_and_nothing_that_was_not_asked_for) {

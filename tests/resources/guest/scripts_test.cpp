@@ -223,11 +223,11 @@ TEST_P(Sandbox, what_a_start_says_about_itself_is_kept_when_it_has_worked) {
   for (const char* wrong : {"80", "=80", "a b=80", "1a=80", "a-b=80"}) {
     EXPECT_EQ(run(role_script(start("echo '" + std::string(wrong) + "' >>$CIERZO_OUTPUTS", "d3"))),
               1);
-    EXPECT_EQ(printed_, "an output must be KEY=VALUE, not: " + std::string(wrong) + "\n");
+    EXPECT_EQ(printed_, "invalid output line, expected KEY=VALUE: " + std::string(wrong) + "\n");
   }
   const std::string many = "for i in $(seq 33); do echo \"k$i=v\" >>$CIERZO_OUTPUTS; done";
   EXPECT_EQ(run(role_script(start(many, "d3"))), 1);
-  EXPECT_NE(printed_.find("at most 32 lines"), std::string::npos) << printed_;
+  EXPECT_NE(printed_.find("limit of 32 lines"), std::string::npos) << printed_;
   EXPECT_EQ(run(role_script(start(says, "d1"))), 0);
   set_boot("boot-2");
   EXPECT_TRUE(probe().outputs.empty());
@@ -260,7 +260,7 @@ TEST_P(Sandbox, a_second_run_waits_for_the_first_and_finds_the_work_done) {
   write("first", script);
   EXPECT_EQ(run_beside_first(script), 0) << printed_;
   EXPECT_EQ(read("tries"), "x\n");
-  EXPECT_NE(printed_.find("waits for an earlier run"), std::string::npos) << printed_;
+  EXPECT_NE(printed_.find("waiting for an earlier script"), std::string::npos) << printed_;
   EXPECT_EQ(run(script), 0) << "asked for again, it is run again";
   EXPECT_EQ(read("tries"), "x\nx\n");
 }
@@ -281,7 +281,7 @@ TEST_P(Sandbox, a_second_run_does_the_work_where_the_first_failed) {
 TEST_P(Sandbox, a_daemon_of_an_earlier_run_holds_nothing_up) {
   write("first", role_script(start("sleep 3 >/dev/null 2>&1 & kill -KILL $$", "d1")));
   EXPECT_EQ(run_beside_first(role_script(start("echo again", "d2"))), 0);
-  EXPECT_EQ(printed_.find("waits"), std::string::npos) << printed_;
+  EXPECT_EQ(printed_.find("waiting"), std::string::npos) << printed_;
 }
 
 // Whichever of them finds what the last round left behind, and whatever it finds half done.
@@ -376,9 +376,9 @@ TEST_P(Sandbox, a_guest_with_cloud_init_gets_only_its_hosts_file) {
       "printf '#!/bin/sh\\necho \"$@\" >/run/asked\\nexit 1\\n' >/run/bin/cloud-init\n"
       "chmod +x /run/bin/cloud-init\n";
   EXPECT_EQ(run(script), 1);
-  EXPECT_NE(printed_.find("there is no cloud-init in this image"), std::string::npos) << printed_;
+  EXPECT_NE(printed_.find("cloud-init is not installed"), std::string::npos) << printed_;
   EXPECT_EQ(run(there + script), 1);
-  EXPECT_NE(printed_.find("has not set the address 10.77.1.11"), std::string::npos) << printed_;
+  EXPECT_NE(printed_.find("did not set the address 10.77.1.11"), std::string::npos) << printed_;
   EXPECT_EQ(probe().network_digest, "");
   const std::string set = there + "ip addr add 10.77.1.11/16 dev eth7\n";
   EXPECT_EQ(run(set + script), 0) << printed_;
@@ -463,7 +463,8 @@ TEST_P(Command, that_ends_leaves_its_daemons_alone) {
 TEST_P(Command, runs_where_its_log_cannot_be_written_and_says_so) {
   write("run/cierzo", "a file in the way");
   EXPECT_EQ(run_command("echo lost; exit 5", "log", 5), 5);
-  EXPECT_NE(printed_.find("/run/cierzo/log/log cannot be written: "), std::string::npos)
+  EXPECT_NE(printed_.find("cannot write /run/cierzo/log/log, so the output is discarded: "),
+            std::string::npos)
       << printed_;
   EXPECT_EQ(printed_.find("lost\n"), std::string::npos);
   fs::remove(folder_ / "run/cierzo");
@@ -471,7 +472,7 @@ TEST_P(Command, runs_where_its_log_cannot_be_written_and_says_so) {
       "mount -t tmpfs -o size=8k full /run; mkdir -p /run/cierzo/log;"
       " head -c 9000 /dev/zero >/run/data 2>/dev/null\n";
   EXPECT_EQ(run_command("echo lost; exit 6", "log", 5, full), 6);
-  EXPECT_NE(printed_.find("no output is kept"), std::string::npos) << printed_;
+  EXPECT_NE(printed_.find("the output is discarded"), std::string::npos) << printed_;
 }
 
 INSTANTIATE_TEST_SUITE_P(Shells, Command, testing::Values("dash", "bash --posix", "busybox sh"),

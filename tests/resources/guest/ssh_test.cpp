@@ -258,7 +258,7 @@ TEST_F(SshTest, a_disk_has_one_host_key_for_ever) {
   for (const char* why : {"restarted agent", "started again"}) {
     const auto refused = settled_answer();
     EXPECT_EQ(refused.kind, FailureKind::other) << why;
-    EXPECT_NE(refused.text.find("its host key is not the one that it had"), std::string::npos);
+    EXPECT_NE(refused.text.find("the host key has changed"), std::string::npos);
     EXPECT_NE(refused.text.find("web-app-1.hostkeys"), std::string::npos) << refused.text;
     guests_->prepare(instance_, "disk-1");
   }
@@ -314,7 +314,7 @@ TEST_F(SshTest, another_machine_at_its_address_is_not_taken_for_it) {
   write("uuid", "ffffffff-89ab-5def-8123-456789abcdef\n");
   const auto refused = settled_answer();
   EXPECT_EQ(refused.kind, FailureKind::other);
-  EXPECT_NE(refused.text.find("another machine than web-app-1 answers"), std::string::npos);
+  EXPECT_NE(refused.text.find("at this address is not web-app-1"), std::string::npos);
   EXPECT_FALSE(fs::exists(folder_ / "state/web-app-1.hostkeys")) << "nor is its key kept";
 }
 
@@ -325,7 +325,7 @@ TEST_F(SshTest, a_guest_that_lets_nobody_in_is_told_with_the_key_it_lacks) {
   const auto refused = settled_answer();
   EXPECT_EQ(refused.kind, FailureKind::other);
   const std::string key = guests_->public_key(instance_.ssh);
-  EXPECT_NE(refused.text.find("root is not let in with the key " + key), std::string::npos)
+  EXPECT_NE(refused.text.find("login as root was denied for the key " + key), std::string::npos)
       << refused.text;
 }
 

@@ -381,7 +381,7 @@ TEST(Resource, EveryMistakeIsReportedAtOnce) {
   EXPECT_FALSE(read.resource);
   EXPECT_EQ(
       read.said,
-      (Lines{"/bad.xml:1:8: web.w.vm_domain: is no XML: Start-end tags mismatch",
+      (Lines{"/bad.xml:1:8: web.w.vm_domain: is not valid XML: Start-end tags mismatch",
              "/ips:3:1: web.w.server: must be an IPv4 address or a range such as "
              "10.0.0.11-18, got '10.0.0.300'",
              "w.yaml:2:3: web.w.balancer: required",

@@ -108,7 +108,7 @@ def test_another_host_key_on_the_same_disk_is_refused_and_told(cluster):
     inside(cluster, "sh", "-c", "rm /data/dropbear/*; (sleep 1; reboot -f) >/dev/null 2>&1 </dev/null &")
 
     def reported():
-        return "its host key is not the one" in samples.instances(cluster, "shop")[NAME]["reason"]
+        return "the host key has changed" in samples.instances(cluster, "shop")[NAME]["reason"]
     cluster.wait_until(reported, samples.BOOT_SECONDS, "status says why nobody gets in")
     with pytest.raises(CommandFailed):
         inside(cluster, "true")

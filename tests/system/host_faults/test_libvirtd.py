@@ -196,7 +196,7 @@ def test_an_agent_that_finds_no_libvirtd_says_so_and_uses_it_when_it_comes(plain
     plain.wait_until(lambda: any(
         "the hypervisor does not answer" in line and " warning " in line
         for line in log.read_text(encoding="utf-8")[log_offset:].splitlines()), 30, "the log warns")
-    plain.wait_until(lambda: "libvirtd at qemu:///system cannot be reached" in host_reason(
+    plain.wait_until(lambda: "cannot connect to libvirtd at qemu:///system" in host_reason(
         plain, victim.name), 30, "the reason is shown")
     assert "systemctl status libvirtd" in host_reason(plain, victim.name)
     rows = instances(plain)

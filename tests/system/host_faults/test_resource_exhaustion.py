@@ -203,7 +203,7 @@ def test_a_disk_that_has_no_room_for_an_overlay_is_said(running):
                                                   pool=[host.name]), "--no-wait")
         def reason():
             rows = [row for row in running.status()["resources"] if row["name"] == "large"]
-            return "could not make the disk" in str(rows)
+            return "failed to create the disk" in str(rows)
         running.wait_until(reason, 30, "status says what is in the way")
         assert "No space left on device" in log_of(host) + log_of(running.leader())
         assert "large-node-1" not in qemu_pids()

@@ -139,7 +139,7 @@ TEST_F(ImageFilesTest, nothing_but_images_of_the_folder_is_read) {
   for (const char* name : {"link.qcow2", "outside.qcow2", "linked.qcow2"}) {
     const ImageContent content = from_.content(name);
     EXPECT_TRUE(content.files.empty()) << name;
-    EXPECT_NE(content.problem.find("lies outside of"), std::string::npos) << content.problem;
+    EXPECT_NE(content.problem.find(" is outside "), std::string::npos) << content.problem;
     std::string bytes;
     EXPECT_FALSE(from_.files->read(name, digest_of(content), 0, 100, bytes).ok());
     EXPECT_EQ(bytes, "");
@@ -205,13 +205,14 @@ TEST_F(ImageFilesTest, what_is_wrong_or_too_large_leaves_nothing) {
   const ImageContent content{{{ImagePart::disk, 4, sha256("disk")}}, {}, 0644, {}};
   ASSERT_TRUE(to_.files->begin("web.qcow2", content, done).ok());
   const Outcome wrong = to_.files->append("web.qcow2", "DISK");
-  EXPECT_NE(wrong.text.find("and should have " + sha256("disk")), std::string::npos) << wrong.text;
+  EXPECT_NE(wrong.text.find("instead of " + sha256("disk")), std::string::npos) << wrong.text;
   ASSERT_TRUE(to_.files->begin("web.qcow2", content, done).ok());
   EXPECT_FALSE(to_.files->append("web.qcow2", "disks").ok()) << "more than it has";
   const ImageContent huge{{{ImagePart::disk, 1ULL << 50, "x"}}, {}, 0644, {}};
   const Outcome room = to_.files->begin("web.qcow2", huge, done);
   EXPECT_EQ(room.kind, FailureKind::no_capacity);
-  EXPECT_NE(room.text.find("no room for its 1024 TiB"), std::string::npos) << room.text;
+  EXPECT_NE(room.text.find("not enough space for the image (1024 TiB)"), std::string::npos)
+      << room.text;
   EXPECT_EQ(to_.entries(), 0U);
 }
 
@@ -226,7 +227,8 @@ TEST_F(ImageFilesTest, an_overlay_is_refused_at_both_ends) {
   create({"-F", "qcow2", "-b", from_.images / "base.qcow2", from_.images / "over.qcow2"});
   for (const char* name : {"base.qcow2", "over.qcow2"}) from_.write(name, from_.text(name));
   EXPECT_EQ(from_.content("base.qcow2").problem, "");
-  EXPECT_NE(from_.content("over.qcow2").problem.find("it is an overlay of"), std::string::npos);
+  EXPECT_NE(from_.content("over.qcow2").problem.find("the image is an overlay of"),
+            std::string::npos);
   // Whatever the other end says: a guest must not see a file of this host through it.
   const std::string bytes = from_.text("over.qcow2");
   const ImageContent content{{{ImagePart::disk, bytes.size(), sha256(bytes)}}, {}, 0644, {}};
