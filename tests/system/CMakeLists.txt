@@ -1,4 +1,4 @@
-# What the harness loads into its agents: chaos/faults.py, host_faults/test_resource_exhaustion.py.
+# LD_PRELOAD libraries for chaos/faults.py and host_faults/test_resource_exhaustion.py.
 add_library(host_clock MODULE chaos/host_clock.cpp)
 add_library(wall_clock MODULE harness/wall_clock.cpp)
 set_target_properties(host_clock wall_clock PROPERTIES LIBRARY_OUTPUT_DIRECTORY ${CMAKE_RUNTIME_OUTPUT_DIRECTORY})

@@ -1,17 +1,20 @@
-"""The test bed: several real hosts with real virtual machines on one machine.
+"""The test harness: several real hosts with real VMs on one test machine.
 
-A host is a network, mount, UTS and PID namespace with its own libvirtd and its own agentd. All
-hosts live inside one outer enclosure (enclosure.py) that takes everything down however it ends.
+A host is a network, mount, UTS and PID namespace with its own libvirtd and agentd. All hosts run
+inside an enclosure, an outer set of namespaces that the kernel removes however the test ends.
 
-    enclosure       runs a command where nothing it starts can be left behind
-    network         the switch between the hosts: links, cuts in one direction or both
-    host            one host: power, daemons, commands; host_init is its first process
-    cluster            hosts + keys + configuration + agents: what tests and the quickstart use
-    guest           what is inside a virtual machine; machines started by hand
-    image           the mini image with other programs in it
-    thesis          the machines that the thesis' manifests expect
-    virtualization  whether a guest really boots under KVM here
-    waiting         wait for a condition with a deadline; never sleep and hope
+    enclosure       runs a command so that it cannot leave anything behind
+    network         the switch between the hosts, with link and partition faults
+    host            one host: power, daemons and commands; host_init is its first process
+    cluster         hosts with keys, configuration and agents
+    guest           commands inside a VM, and VMs that no agent manages
+    vms             QEMU processes as the kernel reports them, and the duplicate VM check
+    samples         small manifests, and helpers that wait for their state
+    image           copies of the mini image with additional programs
+    thesis          the environment that the thesis' manifests expect
+    virtualization  detects whether KVM works on the test machine
+    waiting         polls a condition with a timeout
 
-Standard library only, Debian's /usr/bin/python3: the quickstart runs it on a bare machine.
+The harness uses only the standard library of Debian's /usr/bin/python3, because the quickstart runs
+it on a minimal installation.
 """

@@ -1,16 +1,15 @@
-"""Who attacks a cluster: programs of their own, so that they neither share our Python nor our limits.
+"""Network attacks on an agent. Each runs in its own process, with its own resource limits.
 
     with attack("idle", host, 10000): ...
 
-idle       connections that say nothing, as many as asked, opened again as they are hung up on
-garbage    random bytes before, in and after the greeting of the handshake
-announce   frames of a gigabyte, announced and then sent as far as they are taken
-rubbish    with a host's key: messages that are none
-flood      with a host's key: messages as they could be, of other hosts and other clusters
-large      with a host's key: one message of 1 GiB, then such as are just within the limit
+idle       opens the given number of connections and sends nothing
+garbage    sends random bytes before, in and after the greeting of the handshake
+announce   announces frames of 1 GiB, and sends as much as the agent accepts
+rubbish    sends invalid messages, with the key of a host
+flood      sends valid messages of other hosts and clusters, with the key of a host
+large      sends one message of 1 GiB and then messages at the size limit, with the key of a host
 
-Each is polite to the machine, not to the host: lowest priority, so that what is measured is not
-that two cores are too few.
+Attackers run at the lowest priority, so that a test does not measure CPU starvation.
 """
 
 import contextlib
@@ -32,16 +31,16 @@ SEEDS = pathlib.Path(__file__).parents[2] / "agent" / "corpus" / "wire"
 
 @contextlib.contextmanager
 def attack(kind, host, *arguments, key=None, server_key=""):
-    """Attacks a host's agent until the end of the block. `key`: (public, secret) of a host."""
+    """Attacks a host's agent until the block ends. `key` is the (public, secret) pair of a host."""
     command = [sys.executable, "-m", "harness.attackers", kind, host.address, *map(str, arguments)]
     directory = pathlib.Path(__file__).parents[1]
     with subprocess.Popen(["nice", "-n", "19", *command], cwd=directory, stdin=subprocess.PIPE,
                           stdout=subprocess.PIPE, text=True) as process:
-        # Keys are no arguments: those can be read by everybody.
+        # The keys go through stdin, because every user can read a command line.
         process.stdin.write("\n".join([server_key, *(key or ("", ""))]) + "\n")
         process.stdin.flush()
         try:
-            assert process.stdout.readline() == "begun\n", f"the attacker {kind} did not begin"
+            assert process.stdout.readline() == "begun\n", f"the attacker {kind} did not start"
             yield process
         finally:
             process.kill()
@@ -65,11 +64,11 @@ def _idle(address, _keys, count):
         poll.register(fresh, select.POLLRDHUP)
         opened += 1
         if opened % 50 == 0:
-            for number, _ in poll.poll(5):  # Hung up on, or refused.
+            for number, _ in poll.poll(5):  # Closed or refused by the agent.
                 poll.unregister(number)
                 held.pop(number).close()
     print("all opened", flush=True)
-    time.sleep(1000)  # What is still open stays open.
+    time.sleep(1000)  # Keeps the remaining connections open.
 
 
 def _garbage(address, _keys):
@@ -81,8 +80,8 @@ def _garbage(address, _keys):
             one.connect((address, PORT))
             noise = rng.randbytes(rng.randrange(1, 4000))
             one.sendall(rng.choice([b"", GREETING[:11], GREETING, GREETING + b"\x04\x26\x05READY",
-                                     b"GET / HTTP/1.1\r\n\r\n"]) + noise)
-            time.sleep(0.005)  # 200 a second: the attack is not to starve the machine.
+                                    b"GET / HTTP/1.1\r\n\r\n"]) + noise)
+            time.sleep(0.005)  # 200 per second, so that the test machine is not starved.
 
 
 def _announce(address, _keys):
@@ -95,11 +94,11 @@ def _announce(address, _keys):
             one.sendall(GREETING + b"\x06" + (1 << 30).to_bytes(8, "big"))
             for _ in range(1024):
                 one.sendall(block)
-        time.sleep(0.02)  # Likewise.
+        time.sleep(0.02)  # Also limits the CPU use.
 
 
 class _Push:
-    """A PUSH socket of libzmq, by its C functions: Debian's python3-zmq is not needed for this."""
+    """A ZeroMQ PUSH socket. It calls libzmq directly, to avoid a dependency on python3-zmq."""
 
     def __init__(self, address, keys):
         server_key, public, secret = keys

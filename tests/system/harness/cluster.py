@@ -1,11 +1,11 @@
-"""A cluster: hosts on a switch, each with its libvirtd and its agent, keys and configuration made.
+"""A cluster of hosts on one switch, each with a libvirtd, an agent, keys and a configuration.
 
     with Cluster(hosts=3) as cluster:
         cluster.start_agents()
         cluster.agentctl(cluster.host(1), "apply", "manifests/examples/web.yaml")
 
-Must run inside an enclosure. Everything it writes is under the enclosure's scratch directory; images,
-QEMU's capabilities and the answer about KVM are kept under build/ for the next run.
+A cluster must run inside an enclosure, and writes to the enclosure's scratch directory. Images,
+QEMU's capabilities and the result of the KVM probe are cached in build/.
 """
 
 import json
@@ -26,16 +26,16 @@ IMAGES = BUILD / "images"
 CACHE = BUILD / "cache"
 AGENT_PORT = 7400
 SOCKET = "/run/cierzo/agent.sock"
-NO_LEADER = 4  # agentctl's exit status when nobody leads now.
+NO_LEADER = 4  # agentctl's exit status when there is no leader.
 
 
 def outcomes(rows):
-    """What `agentctl --output json` says became of each name, without the details."""
+    """Maps each name in agentctl's JSON list of changes to its outcome."""
     return {row["name"]: row["change"] for row in rows}
 
 
 class CommandFailed(RuntimeError):
-    """agentctl ended with another status than 0: `status`, `output` and `errors` say how."""
+    """agentctl exited with a nonzero `status`. `output` is its stdout and `errors` its stderr."""
 
     def __init__(self, arguments, done):
         words = " ".join(str(argument) for argument in arguments)
@@ -44,15 +44,19 @@ class CommandFailed(RuntimeError):
 
 
 class Cluster:
-    """`hosts` hosts, powered on, with libvirtd running. `programs` is the directory of agentd, `types`
-    are directories of types beside the built-in ones.
+    """A number of powered hosts whose libvirtd runs. The agents are not started.
 
-    `network`: the addresses of hosts and guests. `memory`: what each host offers its guests. `own`:
-    directories that every host has beside the machine's, as harness.host.Host takes them.
-    `timing`: the keys of the configuration's `timing`, in YAML. `voters`: the first so many hosts
-    vote; all of them unless it is given. `settings`: further lines of the configuration. `fences`:
-    the number of a host -> its `fence`, in YAML. `outside`: the numbers of hosts that the files of
-    the others do not name; `witnesses`: of those that the files call so.
+    programs    the directory with agentd, agentctl and cierzo-guard
+    types       directories with types, in addition to the built-in ones
+    network     the addresses of hosts and VMs
+    memory      the capacity of each host for VMs
+    own         additional private directories of each host; see Host
+    timing      the content of `timing` in agentd.yaml
+    voters      the number of voters, counted from node1 (default: all hosts)
+    settings    additional lines of agentd.yaml
+    fences      maps a host's number to its `fence` setting, in YAML
+    outside     the numbers of hosts that the other hosts' configurations omit
+    witnesses   the numbers of the witnesses
     """
 
     def __init__(self, hosts=3, programs=BUILD / "bin", images=IMAGES, types=(),
@@ -68,7 +72,7 @@ class Cluster:
         self.fences = fences or {}
         self.outside, self.witnesses = set(outside), set(witnesses)
         self.images = images
-        if not (images / "mini.qcow2").exists():  # No network in an enclosure: build them outside.
+        if not (images / "mini.qcow2").exists():  # An enclosure has no network to build them with.
             raise RuntimeError(f"no images: run resources/images/build {images} first")
         self.virtualization = virtualization.probe(images, CACHE / "virtualization.json")
         self.directory = enclosure.scratch() / "hosts"
@@ -94,7 +98,7 @@ class Cluster:
         self.close()
 
     def close(self):
-        """Cuts everybody's power and removes the switch and the hosts' disks."""
+        """Powers off all hosts, and removes the switch and the hosts' disks."""
         for host in self.hosts:
             if host.powered:
                 host.power_cut()
@@ -102,7 +106,7 @@ class Cluster:
         shutil.rmtree(self.directory, ignore_errors=True)
 
     def host(self, which):
-        """A host by its number or its name."""
+        """Returns the host with this number or name."""
         return next(host for host in self.hosts if which in (host.number, host.name))
 
     # Agents
@@ -150,13 +154,13 @@ types: [{", ".join(str(directory) for directory in types)}]
 """
 
     def replace_hardware(self, host):
-        """Another machine in the place of a host without an agent: no state, and a new key."""
+        """Erases the state and the key of a host, as on a new server. Its agent must be stopped."""
         shutil.rmtree(host.directory / "cierzo")
         (host.directory / "cierzo").mkdir()
         del self._keys[host.name]
 
     def key(self, host):
-        """The host's public key; makes the pair at first."""
+        """Returns the host's public key. The first call generates the key pair."""
         if host.name not in self._keys:
             secret = host.directory / "cierzo" / "secret.key"
             self._keys[host.name] = run(str(self.programs / "agentctl"), "keygen",
@@ -164,7 +168,7 @@ types: [{", ".join(str(directory) for directory in types)}]
         return self._keys[host.name]
 
     def start_agent(self, host):
-        """Starts a host's agent, which may find the state of an earlier run."""
+        """Starts a host's agent. The state of an earlier run is kept."""
         file = host.directory / "cierzo" / "agentd.yaml"
         file.write_text(self.configuration(host), encoding="utf-8")
         (host.directory / "cierzo" / "state").mkdir(exist_ok=True)
@@ -172,7 +176,8 @@ types: [{", ".join(str(directory) for directory in types)}]
         host.start("agentd", *host.clock, self.programs_of(host) / "agentd", "--config", file)
 
     def start_guard(self, host):
-        """Starts a host's guard, if it has none: as its unit does, before the agent."""
+        """Starts a host's guard unless it is running. Like systemd, callers do so before the agent.
+        """
         if "guard" not in host.daemons or host.daemons["guard"].ended():
             host.start("guard", *host.clock, self.programs_of(host) / "cierzo-guard")
 
@@ -183,26 +188,26 @@ types: [{", ".join(str(directory) for directory in types)}]
                 self.start_agent(host)
 
     def boot(self, host):
-        """Power back after a cut: the host as it comes up by itself, libvirtd and agent started."""
+        """Powers a host on, and starts its libvirtd, guard and agent."""
         host.power_on()
         host.start_libvirtd()
         self.start_agent(host)
 
     def restart_agent(self, host, number=signal.SIGTERM):
-        """Ends the agent (SIGKILL: a crash) and starts it again."""
+        """Stops the agent with a signal (SIGKILL simulates a crash) and starts it again."""
         host.stop("agentd", number)
         self.start_agent(host)
 
-    # Asking
+    # Queries
 
     def agentctl_command(self, host, *arguments):
-        """The command line of an agentctl in a host."""
+        """Returns the command line that runs agentctl on a host."""
         types = [word for directory in self.types[1:] for word in ("--types", directory)]
         return [*host.enter, str(self.programs_of(host) / "agentctl"), "--socket", SOCKET,
                 *[str(argument) for argument in (*types, *arguments)]]
 
     def agentctl(self, host, *arguments, seconds=60):
-        """Runs agentctl in a host; returns its output, raises CommandFailed with all it said."""
+        """Runs agentctl on a host and returns its stdout. Raises CommandFailed on failure."""
         command = self.agentctl_command(host, *arguments)
         done = subprocess.run(command, capture_output=True, text=True, timeout=seconds, check=False)
         if done.returncode != 0:
@@ -210,9 +215,9 @@ types: [{", ".join(str(directory) for directory in types)}]
         return done.stdout
 
     def status(self, host=None):
-        """`agentctl status` as an object, from `host` or the first that answers.
+        """Returns the JSON of `agentctl status`, from `host` or from the first host that answers.
 
-        Without a leader it is the answering host's own view (exit 4), `leader` absent.
+        Without a leader the result is that host's local view, which has no `leader`.
         """
         error = None
         for candidate in [host] if host else self.hosts:
@@ -229,11 +234,11 @@ types: [{", ".join(str(directory) for directory in types)}]
         raise RuntimeError(f"no agent answers: {error}")
 
     def leader(self):
-        """The host that leads, once one does."""
+        """Waits until there is a leader, and returns its host."""
         def named():
             leader = self.status().get("leader") or {}
             return leader.get("name") and self.host(leader["name"])
-        return self.wait_until(named, 30, "a host leads")
+        return self.wait_until(named, 30, "a leader is elected")
 
     def events(self, host):
         """`agentctl events` as a list of objects, oldest first."""
@@ -241,7 +246,7 @@ types: [{", ".join(str(directory) for directory in types)}]
         return [json.loads(line) for line in text.splitlines() if line.strip()]
 
     def wait_until(self, condition, seconds, what, poll=0.1):
-        """As waiting.wait_until; a time-out shows the logs of every host."""
+        """Calls waiting.wait_until. A timeout includes the logs of every host."""
         return wait_until(condition, seconds, what, logs=self.log_tail, poll=poll)
 
     def log_tail(self):
@@ -249,7 +254,7 @@ types: [{", ".join(str(directory) for directory in types)}]
         return "\n".join(text for text in (host.log_tail() for host in self.hosts) if text)
 
     def save_logs(self, directory):
-        """Copies every host's logs and configuration to `directory`, for the one who looks later."""
+        """Copies every host's logs and configuration to `directory`."""
         for host in self.hosts:
             target = directory / host.name
             shutil.rmtree(target, ignore_errors=True)

@@ -1,12 +1,12 @@
-"""Runs a command in namespaces of its own, so that nothing it starts is left behind.
+"""Runs a command in its own namespaces, so that it cannot leave anything behind.
 
     python3 -m harness.enclosure COMMAND [ARGUMENT...]
 
-Two links make that true even for kill -9: `unshare` dies with us, and the namespace's first process
-dies with `unshare` (both by the kernel's parent-death signal). With a PID namespace's first process
-everything in it dies, and with the last process its network, its mounts and its tmpfs go.
+This holds even after kill -9. Through the parent-death signal, `unshare` dies with this process,
+and the namespace's first process dies with `unshare`. The kernel then kills every process in the
+PID namespace, and removes the network, the mounts and the tmpfs.
 
-The first process inside is this file again: it reaps orphans and ends with COMMAND's exit status.
+The first process inside is this file again. It reaps orphans and exits with COMMAND's status.
 """
 
 import ctypes
@@ -20,7 +20,7 @@ import sys
 import tempfile
 
 REPOSITORY = pathlib.Path(__file__).resolve().parents[3]
-# Several who run at once may each have a directory of their own.
+# Parallel runs can set CIERZO_CLUSTERS to use separate directories.
 SCRATCH_BASE = REPOSITORY / os.environ.get("CIERZO_CLUSTERS", "build/clusters")
 PYTHON = "/usr/bin/python3"
 PR_SET_PDEATHSIG = 1
@@ -35,30 +35,30 @@ def die_with_parent():
 
 
 def inside():
-    """True in a process that an enclosure runs."""
+    """True if this process runs inside an enclosure."""
     return "CIERZO_SCRATCH" in os.environ
 
 
 def scratch():
-    """The enclosure's own directory on disk, removed when it ends."""
+    """Returns the enclosure's scratch directory, which is removed when the enclosure ends."""
     return pathlib.Path(os.environ["CIERZO_SCRATCH"])
 
 
 def _remove_abandoned():
-    """Removes scratch directories whose owner was killed: nobody holds their lock any more."""
+    """Removes the scratch directories of killed enclosures, whose locks are free."""
     for directory in SCRATCH_BASE.glob("cluster-*"):
         try:
             with open(directory / "lock", "a", encoding="utf-8") as lock:
                 fcntl.flock(lock, fcntl.LOCK_EX | fcntl.LOCK_NB)
                 shutil.rmtree(directory, ignore_errors=True)
-        except OSError:  # Held by a running enclosure, or gone already.
+        except OSError:  # Locked by a running enclosure, or already removed.
             continue
 
 
 def run(command, environment=None):
-    """Runs `command` enclosed, on our terminal, and returns its exit status (128 + n for signal n).
+    """Runs `command` in an enclosure and returns its exit status (128 + n for signal n).
 
-    Ctrl-C reaches the command itself, which may clean up or ask; SIGTERM and SIGHUP end it at once.
+    Ctrl-C reaches the command, which can clean up. SIGTERM and SIGHUP kill it at once.
     """
     SCRATCH_BASE.mkdir(parents=True, exist_ok=True)
     _remove_abandoned()
@@ -90,16 +90,17 @@ def run(command, environment=None):
 
 
 def _first(command):
-    """The enclosure's first process: private /run and /sys; runs the command, reaps meanwhile."""
+    """The enclosure's first process: mounts /run and /sys, runs the command and reaps orphans."""
     subprocess.run(["mount", "-t", "tmpfs", "tmpfs", "/run"], check=True)
     subprocess.run(["mount", "-t", "sysfs", "sysfs", "/sys"], check=True)
     subprocess.run(["ip", "link", "set", "lo", "up"], check=True)
-    ours = (signal.SIGINT, signal.SIGQUIT)  # The terminal sends them to the command as well.
-    for number in ours:
+    terminal_signals = (signal.SIGINT, signal.SIGQUIT)  # The terminal sends them to the command as well.
+    for number in terminal_signals:
         signal.signal(number, signal.SIG_IGN)
-    # Kept in a name: a Popen that is forgotten reaps its process, and we would wait for ever.
+    # Keep the reference: a discarded Popen reaps its process, and os.wait() would never see it.
     child = subprocess.Popen(
-        command, preexec_fn=lambda: [signal.signal(number, signal.SIG_DFL) for number in ours])
+        command,
+        preexec_fn=lambda: [signal.signal(number, signal.SIG_DFL) for number in terminal_signals])
     while True:
         pid, status = os.wait()
         if pid == child.pid:

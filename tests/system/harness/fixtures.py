@@ -1,6 +1,4 @@
-"""Fixtures of pytest for tests on a bed, and what a failed one leaves behind. They run inside an
-enclosure: `tests/run system`, `tests/run types`.
-"""
+"""The pytest fixtures and hooks of all tests that run inside an enclosure."""
 
 import pytest
 
@@ -11,14 +9,14 @@ TYPES = enclosure.REPOSITORY / "tests" / "system" / "types"
 
 
 def pytest_configure():
-    """Refuses to run outside, where hosts and networks could be left behind."""
+    """Refuses to run outside an enclosure, where hosts and networks could be left behind."""
     if not enclosure.inside():
-        pytest.exit("these tests run in an enclosure: use `tests/run`", returncode=1)
+        pytest.exit("these tests need an enclosure; start them with `tests/run`", returncode=1)
 
 
 @pytest.hookimpl(hookwrapper=True)
 def pytest_runtest_makereport(item, call):
-    """On a failure keeps the logs of the module's cluster under build/logs."""
+    """Saves the logs of the module's cluster in build/logs when a test fails."""
     report = (yield).get_result()
     cluster = item.funcargs.get("cluster") if hasattr(item, "funcargs") else None
     if call.when == "call" and report.failed and cluster is not None:
@@ -29,8 +27,10 @@ def pytest_runtest_makereport(item, call):
 
 @pytest.fixture(scope="module", name="cluster")
 def cluster_fixture(request):
-    """The module's cluster: as many hosts as its constant HOSTS says, agents not started; with the types
-    of tests/system/types beside the built-in ones.
+    """The module's cluster, with the types of tests/system/types. The agents are not started.
+
+    The module's constant HOSTS sets the number of hosts (default: 3).
     """
-    with harness_cluster.Cluster(hosts=getattr(request.module, "HOSTS", 3), types=[TYPES]) as created:
+    with harness_cluster.Cluster(hosts=getattr(request.module, "HOSTS", 3),
+                                 types=[TYPES]) as created:
         yield created

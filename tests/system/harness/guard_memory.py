@@ -1,7 +1,6 @@
-"""What a host's guard goes by, read from outside: the page that it shares with the agent, and the state
-of processes as the kernel has it.
+"""Reads a guard's shared memory and the kernel's process states, without asking the agent.
 
-The offsets are those of agent/guard/shared_memory.hpp, which no version of it changes.
+The offsets come from agent/guard/shared_memory.hpp, and are the same in every version.
 """
 
 import os
@@ -12,30 +11,30 @@ import time
 SHARED_MEMORY = "run/cierzo/guard.shm"
 DEADLINE_AT = 176
 SIGKILL_BIT = 1 << 8  # In the masks of /proc/PID/status.
-ENDING = 0x4 | 0x400  # PF_EXITING and PF_SIGNALED, as /proc/PID/stat has them.
+ENDING = 0x4 | 0x400  # PF_EXITING and PF_SIGNALED in /proc/PID/stat.
 
 
 def now():
-    """Seconds on the clock that the agents and the guard decide by (agent/runtime/clock.hpp)."""
+    """Returns the seconds of the agent's and the guard's clock (agent/runtime/clock.hpp)."""
     raw, boot, monotonic = (time.clock_gettime_ns(clock) for clock in (
         time.CLOCK_MONOTONIC_RAW, time.CLOCK_BOOTTIME, time.CLOCK_MONOTONIC))
     return (raw + boot - monotonic) / 1e9
 
 
 def shared_memory_of(host):
-    """The file, as this process reaches it."""
+    """Returns the path of a host's shared memory file, as seen from the enclosure."""
     return pathlib.Path("/proc", str(host.pid), "root", SHARED_MEMORY)
 
 
 def deadline(host):
-    """Until when the host may run VMs, in seconds of now()."""
+    """Returns the time at which the host lease expires, on the clock of now()."""
     with open(shared_memory_of(host), "rb") as shared_memory:
         shared_memory.seek(DEADLINE_AT)
         return struct.unpack("=q", shared_memory.read(8))[0] / 1e9
 
 
 def state(pid):
-    """The kernel's letter for a process; "" where there is none."""
+    """Returns the kernel's state letter of a process, or "" if there is no such process."""
     try:
         stat = pathlib.Path("/proc", str(pid), "stat").read_text(encoding="utf-8")
     except OSError:
@@ -44,7 +43,7 @@ def state(pid):
 
 
 def paused(pid):
-    """It is stopped, with every thread: one that is not could still write."""
+    """True if every thread of the process is stopped. A running thread could still write."""
     try:
         tasks = os.listdir(f"/proc/{pid}/task")
     except OSError:
@@ -53,19 +52,20 @@ def paused(pid):
 
 
 def lives(pid):
-    """It is there and has not ended."""
+    """True if the process exists and has not exited."""
     return state(pid) not in ("", "Z", "X")
 
 
 def runs(pid):
-    """It lives and is not stopped; nor is it one that was killed and has only its end left to run: what
-    was stopped is so no more from the SIGKILL on, until it is scheduled, and executes nothing.
+    """True if the process can execute code.
+
+    A stopped process leaves state T when it gets SIGKILL, but it does not count as running.
     """
     return lives(pid) and state(pid) != "T" and not is_dying(pid)
 
 
 def is_dying(pid):
-    """A SIGKILL is on its way to it, or it is ending because of one, or has ended."""
+    """True if the process has a pending SIGKILL, is exiting or has exited."""
     try:
         status = pathlib.Path("/proc", str(pid), "status").read_text(encoding="utf-8")
         stat = pathlib.Path("/proc", str(pid), "stat").read_text(encoding="utf-8")

@@ -1,4 +1,4 @@
-"""What is inside a virtual machine, seen past any agent; and guests started by hand."""
+"""Runs commands in guests without involving agentd, and starts VMs that no agent manages."""
 
 import base64
 import json
@@ -30,13 +30,13 @@ DOMAIN = """\
 
 
 class Vm:
-    """The virtual machine `name` of `host`, whoever started it: its guest agent is asked."""
+    """The VM `name` on `host`, accessed through its guest agent."""
 
     def __init__(self, host, name):
         self.host, self.name = host, name
 
     def agent(self, command, **arguments):
-        """Asks the guest agent; RuntimeError while it does not answer."""
+        """Sends a command to the guest agent. Raises RuntimeError if it does not answer."""
         text = json.dumps({"execute": command, "arguments": arguments})
         return json.loads(self.host.virsh("qemu-agent-command", "--timeout", "5", self.name,
                                           text))["return"]
@@ -53,13 +53,13 @@ class Vm:
         def finished():
             status = self.agent("guest-exec-status", pid=started["pid"])
             return status if status["exited"] else None
-        status = wait_until(finished, seconds, f"`{command}` ended in {self.name}", poll=0.05)
+        status = wait_until(finished, seconds, f"`{command}` exits in {self.name}", poll=0.05)
         text = base64.b64decode(status.get("out-data", "")) + base64.b64decode(
             status.get("err-data", ""))
         return status["exitcode"], text.decode(errors="replace")
 
     def running(self):
-        """True while libvirt knows the guest."""
+        """True while libvirt lists the VM."""
         return self.name in self.host.virsh("list", "--name").split()
 
     def shut_down(self):
@@ -71,7 +71,7 @@ class Vm:
 
 
 class UnmanagedVm(Vm):
-    """A running machine of image `image` on `host`, on a fresh disk of its own."""
+    """A VM that the test starts with virsh, on a new overlay of `image`."""
 
     def __init__(self, cluster, host, name, image="mini.qcow2"):
         super().__init__(host, name)

@@ -1,4 +1,4 @@
-"""One host of the bed: power, network link, daemons, commands."""
+"""One host of the harness: its power, network link, daemons and commands."""
 
 import os
 import pathlib
@@ -13,7 +13,7 @@ from .waiting import wait_until
 
 HOST_INIT = pathlib.Path(__file__).with_name("host_init.py")
 
-# What libvirtd says four times a second of every guest that boots.
+# libvirtd logs this four times per second for every booting guest.
 NOISE = "Guest agent is not responding: QEMU guest agent is not connected"
 
 LIBVIRTD_CONF = """\
@@ -25,7 +25,7 @@ host_uuid = "{uuid}"
 log_outputs = "3:file:/var/log/libvirt/libvirtd.log"
 """
 
-# cgroup_controllers: there are none in a host. stdio_handler: else virtlogd would be needed.
+# A host has no cgroup controllers. With another stdio_handler it would need virtlogd.
 QEMU_CONF = """\
 user = "root"
 group = "root"
@@ -64,7 +64,7 @@ class Daemon:
                 stderr=log)
         # nsenter forks to get into the PID namespace: the daemon is its only child.
         self.pid = wait_until(lambda: children_of(self._process.pid) or self.ended(), 10,
-                              f"{name} started on {host.name}", poll=0.01)
+                              f"{name} starts on {host.name}", poll=0.01)
         self.pid = self.pid[0] if isinstance(self.pid, list) else None
 
     def ended(self):
@@ -76,7 +76,7 @@ class Daemon:
         return self._process.poll()
 
     def signal(self, number):
-        """Sends a signal; one to a process that has ended is lost, as always."""
+        """Sends a signal, unless the process has exited."""
         try:
             if self.pid is not None and not self.ended():
                 os.kill(self.pid, number)
@@ -84,7 +84,7 @@ class Daemon:
             pass
 
     def wait(self, seconds=30):
-        """Waits for the end."""
+        """Waits until the process exits."""
         self.wake_launcher()
         self._process.wait(timeout=seconds)
 
@@ -95,11 +95,10 @@ class Daemon:
 
 
 class Host:
-    """Host `number` (from 1) on a switch: named node<number>, at the network's address for it.
+    """The host node<number>, counted from 1. It is off until `power_on`.
 
-    `directory` is its disk. `own` are directories that this host has and the machine has not, or has
-    otherwise: path in the host -> directory on the machine, or by a relative path one on the host's
-    disk. Off until `power_on`.
+    `directory` is its disk. `own` maps paths in the host to the directories that are mounted there.
+    A relative directory is on the host's disk.
     """
 
     def __init__(self, number, directory, switch, own=None):
@@ -110,9 +109,9 @@ class Host:
         self._switch = switch
         self._process = None
         self.pid = None  # The host's first process, as seen from the enclosure.
-        self._stopped_before = set()  # When it was frozen last.
+        self._stopped_before = set()  # Processes that were already stopped at the last freeze.
         self.daemons = {}
-        self.clock = []  # Words before the command of what decides by time: a clock of its own.
+        self.clock = []  # Command prefix that gives agent and guard a skewed clock.
         for part in ("etc", "lib", "log", "cache", "cierzo"):
             (directory / part).mkdir(parents=True)
         (directory / "etc" / "libvirtd.conf").write_text(
@@ -135,7 +134,7 @@ class Host:
                 [*enclosure.NAMESPACES, enclosure.PYTHON, str(HOST_INIT), self.name,
                  str(self.directory)],
                 stdin=subprocess.DEVNULL, stdout=log, stderr=log,
-                start_new_session=True,  # Ctrl-C at a prompt ends a command, not the hosts.
+                start_new_session=True,  # Ctrl-C at a prompt must not reach the hosts.
                 preexec_fn=enclosure.die_with_parent)
         wait_until((self.directory / "ready").exists, 10, f"{self.name} is up", poll=0.01)
         self.pid = children_of(self._process.pid)[0]
@@ -143,7 +142,7 @@ class Host:
         self.run("ip", "link", "set", "lo", "up")
         self.run("ip", "link", "add", "br0", "type", "bridge", "stp_state", "0", "forward_delay",
                  "0", "mcast_snooping", "0")
-        # The same hardware address after every boot, as a real host's: peers remember it.
+        # The MAC address must survive a reboot, because the peers' ARP caches have it.
         self.run("ip", "link", "set", "br0", "address", f"02:00:00:77:00:{self.number:02x}")
         self.run("ip", "link", "set", "up0", "master", "br0", "up")
         self.run("ip", "address", "add", f"{self.address}/{self._switch.network.prefix}",
@@ -151,15 +150,15 @@ class Host:
         self.run("ip", "link", "set", "br0", "up")
 
     def power_cut(self):
-        """Cuts the power: link down first, then every process at once. Returns when it happened.
+        """Takes the link down, kills every process, and returns the monotonic time of the cut.
 
-        The order matters: a kernel that outlives its processes would reset their connections, and
-        the peers would know at once; from a host without power nothing comes at all.
+        The order matters: the kernel resets the connections of killed processes, which would notify
+        the peers. A real host without power sends nothing.
         """
         self._switch.link(self.number, up=False)
         cut_at = time.monotonic()
         os.kill(self.pid, signal.SIGKILL)
-        # Whoever started something in a frozen host has stopped with it, and must see it end.
+        # The launchers of a frozen host are stopped too, and must run to reap their children.
         self._process.send_signal(signal.SIGCONT)
         for daemon in self.daemons.values():
             daemon.wake_launcher()
@@ -176,7 +175,7 @@ class Host:
         """True between power_on and power_cut."""
         return self.pid is not None
 
-    # Freezing: what a host does whose hypervisor or firmware stops it for a while.
+    # Freezing simulates a host that its own hypervisor or firmware suspends.
 
     def processes(self):
         """The process ids of everything in the host, as seen from the enclosure."""
@@ -192,26 +191,25 @@ class Host:
         return found
 
     def freeze(self):
-        """Stops every process, repeatedly until none was missed between listing and stopping."""
+        """Stops every process. Repeats until no new process has appeared in between."""
         def state(pid):
             try:
                 stat = pathlib.Path(f"/proc/{pid}/stat").read_text(encoding="utf-8")
             except OSError:
-                return "Z"  # It has ended meanwhile.
+                return "Z"  # The process has exited.
             return stat.rpartition(")")[2].split()[0]
 
-        # What was stopped before, such as a hypervisor by the guard, stays stopped after the thaw.
+        # Processes that are already stopped, such as fenced VMs, stay stopped after the thaw.
         self._stopped_before = {pid for pid in self.processes() if state(pid) == "T"}
 
         def all_stopped():
             self._signal_all(signal.SIGSTOP, self.processes())
-            # D: in the kernel, whence it gets no further. So waits who has started a program by
-            # vfork() for that one, which is stopped before it could begin.
+            # State D counts as stopped: a parent stays in vfork() while its child is stopped.
             return all(state(pid) in "TZD" for pid in self.processes())
         wait_until(all_stopped, 10, f"{self.name} is frozen", poll=0.01)
 
     def thaw(self):
-        """Continues every process that ran before."""
+        """Continues every process that was running before the freeze."""
         self._signal_all(signal.SIGCONT, set(self.processes()) - self._stopped_before)
         for daemon in self.daemons.values():
             daemon.wake_launcher()
@@ -228,12 +226,12 @@ class Host:
 
     @property
     def enter(self):
-        """The words to put before a command that shall run in this host, in the repository."""
+        """The command prefix that runs a program on this host, in the repository's directory."""
         return ["nsenter", "--target", str(self.pid), "--mount", "--uts", "--net", "--pid",
                 f"--wdns={enclosure.REPOSITORY}"]
 
     def run(self, *command):
-        """Runs a command in the host and returns its output; RuntimeError with its words if not."""
+        """Runs a command on the host and returns its stdout. Raises RuntimeError on failure."""
         return run(*self.enter, *[str(word) for word in command])
 
     def start(self, name, *command):
@@ -242,7 +240,7 @@ class Host:
         return self.daemons[name]
 
     def stop(self, name, number=signal.SIGTERM):
-        """Ends a daemon by a signal (SIGKILL for a crash) and waits for its end."""
+        """Stops a daemon with a signal (SIGKILL simulates a crash) and waits until it exits."""
         daemon = self.daemons.pop(name)
         daemon.signal(number)
         daemon.wait()
@@ -260,9 +258,9 @@ class Host:
     # Files
 
     def share_capabilities(self, cache):
-        """Tells libvirtd from the `cache` directory what QEMU can do, or asks QEMU and fills it.
+        """Copies libvirt's cache of QEMU capabilities from `cache`, or fills an empty `cache`.
 
-        Without it every libvirtd asks at its first guest, which takes seconds.
+        Otherwise every libvirtd would probe QEMU for its first VM, which takes seconds.
         """
         own = self.directory / "cache" / "qemu" / "capabilities"
         if any(cache.glob("*.xml")):

@@ -1,10 +1,10 @@
-"""A host's first process: makes the host's file system private, then reaps until it is killed.
+"""A host's first process: sets up private mounts, and then reaps orphans until it is killed.
 
     host_init.py NAME DIRECTORY
 
-DIRECTORY is the host's disk: it outlives the process, as a disk outlives a power cut. /run and
-/dev/shm are memory and start empty each time. DIRECTORY/own has a line "PATH<tab>SOURCE" for each further directory that is
-the host's own. Writes DIRECTORY/ready when commands may run in the host.
+DIRECTORY is the host's disk and survives a power cut. /run and /dev/shm start empty at each boot.
+DIRECTORY/own has a line "PATH<tab>SOURCE" for each additional private directory. The file
+DIRECTORY/ready appears when the host can run commands.
 """
 
 import os
@@ -14,7 +14,7 @@ import subprocess
 import sys
 import uuid
 
-# What the host's libvirtd and agent write, and where it lies on the host's disk.
+# The directories that libvirt writes, and their locations on the host's disk.
 PRIVATE = {
     "/etc/libvirt": "etc",
     "/var/lib/libvirt": "lib",
@@ -28,8 +28,8 @@ def mount(*arguments):
     subprocess.run(["mount", *arguments], check=True)
 
 
-# libvirtd looks these up even where QEMU runs as root. Debian's libvirt-daemon-system would make
-# them, and start a libvirtd on the machine itself: so the host has them, and the machine has not.
+# libvirtd looks these accounts up even if QEMU runs as root. Installing libvirt-daemon-system would
+# create them, but would also start a libvirtd on the test machine.
 ACCOUNTS = {
     "/etc/passwd": "libvirt-qemu:x:64055:64055::/var/lib/libvirt:/usr/sbin/nologin",
     "/etc/group": "libvirt-qemu:x:64055:",
@@ -37,7 +37,7 @@ ACCOUNTS = {
 
 
 def add_accounts(directory):
-    """Lays copies with the accounts over the machine's files, where they lack them."""
+    """Mounts copies of /etc/passwd and /etc/group that have the accounts, if they are missing."""
     for path, line in ACCOUNTS.items():
         text = pathlib.Path(path).read_text(encoding="utf-8")
         if "libvirt-qemu:" not in text:
@@ -47,7 +47,7 @@ def add_accounts(directory):
 
 
 def main(name, directory):
-    """Never returns: the host lives until its first process is killed."""
+    """Never returns: the host runs until this process is killed."""
     subprocess.run(["hostname", name], check=True)
     private = {path: str(directory / part) for path, part in PRIVATE.items()}
     private.update(line.split("\t") for line in
@@ -58,15 +58,15 @@ def main(name, directory):
     add_accounts(directory)
     for path in ("/run", "/dev/shm"):
         mount("-t", "tmpfs", "tmpfs", path)
-    mount("-t", "sysfs", "sysfs", "/sys")  # Shows this host's interfaces; holds no cgroups.
-    # Each host's own, and after each boot another, as the kernel's of a real host.
+    mount("-t", "sysfs", "sysfs", "/sys")  # Shows this host's interfaces, and no cgroups.
+    # Like a real host, each host gets a new boot ID at every boot.
     boot_id = pathlib.Path("/run/boot_id")
     boot_id.write_text(f"{uuid.uuid4()}\n", encoding="utf-8")
     mount("--bind", str(boot_id), "/proc/sys/kernel/random/boot_id")
     os.makedirs("/run/libvirt")
     os.makedirs("/run/cierzo")
-    # Blocked, so that sigwait gets it; a daemon must not inherit that, but daemons are started by
-    # nsenter from outside, not by this process.
+    # sigwait needs the signal blocked. Daemons do not inherit the mask, because nsenter starts them
+    # from outside.
     signal.pthread_sigmask(signal.SIG_BLOCK, {signal.SIGCHLD})
     (directory / "ready").touch()
     while True:

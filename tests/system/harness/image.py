@@ -1,8 +1,7 @@
-"""Images made from the mini image by adding files to it: for tests that need another program.
+"""Builds copies of the mini image with additional programs.
 
-The kernel unpacks one archive after another into a guest's first file system, a later one over an
-earlier one. So such an image is the mini image's initramfs with an archive of the files behind it,
-made in a moment and without anything to download.
+The kernel unpacks concatenated initramfs archives in order. Appending an archive to the mini
+image's initramfs is therefore enough, and needs no download.
 """
 
 import pathlib
@@ -15,9 +14,9 @@ PERL = "/usr/bin/perl"
 
 
 def perl(*modules):
-    """The files of this machine's perl-base, which every Debian has, with these modules.
+    """Returns the files of the test machine's perl-base and of `modules`, for `add_to_mini`.
 
-    Path in the guest -> file here. The guest must be of the same Debian, as the images are.
+    The guest must have the same Debian release as the test machine.
     """
     uses = "".join(f"use {module} (); " for module in modules)
     loaded = subprocess.run(
@@ -25,15 +24,15 @@ def perl(*modules):
         capture_output=True, text=True, check=True).stdout.split()
     linked = subprocess.run(["ldd", PERL], capture_output=True, text=True, check=True).stdout
     libraries = [path for path in re.findall(r"=> (/\S+)", linked)
-                 if "/libc.so" not in path]  # The guest agent brought it.
+                 if "/libc.so" not in path]  # The image already has libc.
     return {path: pathlib.Path(path) for path in [PERL, *loaded, *libraries]}
 
 
 def add_to_mini(images, target, files, inittab=""):
-    """Makes `target` (a qcow2 file) and its sidecar from mini.qcow2 of the directory `images`.
+    """Creates the qcow2 file `target` and its sidecar from mini.qcow2 in `images`.
 
-    `files`: path in the guest -> a file here, whose mode is kept, or the text of a program.
-    `inittab`: lines added to the guest's /etc/inittab.
+    `files` maps a path in the guest to a local file, whose mode is kept, or to the text of a
+    script. `inittab` is appended to the guest's /etc/inittab.
     """
     with tempfile.TemporaryDirectory(prefix="cierzo-image-") as directory:
         root = pathlib.Path(directory)
@@ -43,7 +42,7 @@ def add_to_mini(images, target, files, inittab=""):
         with open(root / "etc/inittab", "a", encoding="utf-8") as lines:
             lines.write(inittab)
         for path, source in files.items():
-            # Debian's /lib is a link to usr/lib, and the guests' is not: the loader looks in both.
+            # Unlike Debian's, the guest's /lib is no link to usr/lib. The loader searches both.
             inside = root / path.lstrip("/")
             inside.parent.mkdir(parents=True, exist_ok=True)
             if isinstance(source, pathlib.Path):

@@ -1,10 +1,9 @@
-"""The switch: a bridge in the enclosure's network namespace, one port per host.
+"""The switch: a bridge in the enclosure's network namespace, with one port per host.
 
-The enclosure itself is the machine beside the cluster: it has the network's `control` address on the
-switch, so a plain HTTP request from a test is a request from the network.
+The enclosure has the `control` address on the switch, so tests reach the VMs like any client.
 
-Cuts are firewall rules at the switch, so the host's own interface stays up, as with a real broken
-switch: `mute` (nothing comes from it), `deaf` (nothing reaches it), or one pair in one direction.
+Partitions are firewall rules on the switch, so the host's interface stays up. A rule drops the
+outgoing or incoming traffic of a host, or the traffic from one host to another.
 """
 
 import dataclasses
@@ -16,11 +15,11 @@ SWITCH = "switch"
 
 @dataclasses.dataclass(frozen=True)
 class Network:
-    """The addresses of a cluster: one IPv4 network for hosts and guests alike."""
+    """The addresses of a cluster: one IPv4 network for both hosts and VMs."""
 
     cidr: str = "10.77.0.0/16"
-    control: str = "10.77.0.1"  # The machine beside the cluster, and the guests' gateway.
-    first_host: str = "10.77.0.11"  # Of host 1; host 2 has the next.
+    control: str = "10.77.0.1"  # The enclosure's address, and the guests' gateway.
+    first_host: str = "10.77.0.11"  # node1. The other hosts follow consecutively.
 
     def host(self, number):
         """The address of host `number`."""
@@ -33,7 +32,7 @@ class Network:
 
 
 def run(*command):
-    """Runs a command of the bed; its own words are in the exception when it fails."""
+    """Runs a command and returns its stdout. Raises RuntimeError with its output on failure."""
     done = subprocess.run(command, capture_output=True, text=True, timeout=30, check=False)
     if done.returncode != 0:
         raise RuntimeError(f"{' '.join(command)}: {done.stderr.strip() or done.stdout.strip()}")
@@ -46,7 +45,7 @@ def port(number):
 
 
 class Switch:
-    """Owns the bridge, its ports and its cuts."""
+    """Owns the bridge, its ports and its firewall rules."""
 
     def __init__(self, network=Network()):
         self.network = network
@@ -60,13 +59,13 @@ class Switch:
             "add chain bridge cuts pair { type filter hook forward priority 0; }")
 
     def plug(self, number, pid):
-        """Connects the network namespace of process `pid`: its interface up0 to our port."""
+        """Connects the network namespace of process `pid` to a port, through its interface up0."""
         name = port(number)
         run("ip", "link", "add", name, "type", "veth", "peer", "name", "up0", "netns", str(pid))
         run("ip", "link", "set", name, "master", SWITCH, "up")
 
     def unplug(self, number):
-        """Removes the port; its peer goes with it. A port that is gone already is fine."""
+        """Removes a port and its veth peer, if the port exists."""
         subprocess.run(["ip", "link", "delete", port(number)], capture_output=True, check=False)
 
     def link(self, number, up):
@@ -74,20 +73,20 @@ class Switch:
         run("ip", "link", "set", port(number), "up" if up else "down")
 
     def drop_outgoing(self, number):
-        """Drops what comes from the host."""
+        """Drops all packets from the host."""
         run("nft", "add", "rule", "bridge", "cuts", "from", "iifname", port(number), "drop")
 
     def drop_incoming(self, number):
-        """Drops what goes to the host."""
+        """Drops all packets to the host."""
         run("nft", "add", "rule", "bridge", "cuts", "to", "oifname", port(number), "drop")
 
     def cut(self, source, target):
-        """Drops what goes from one host to another; the other direction still works."""
+        """Drops the packets from `source` to `target`. The other direction still works."""
         run("nft", "add", "rule", "bridge", "cuts", "pair", "iifname", port(source),
             "oifname", port(target), "drop")
 
     def heal(self):
-        """Removes every cut; links that are down stay down."""
+        """Removes all firewall rules. Links that are down stay down."""
         for chain in ("from", "to", "pair"):
             run("nft", "flush", "chain", "bridge", "cuts", chain)
 

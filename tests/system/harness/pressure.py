@@ -1,6 +1,7 @@
-"""Memory that runs out, for some processes and not for the machine: a memory cgroup with little in it,
-and a hog there that takes all and reads more than fits, so that the kernel takes pages from whoever does
-not hold them.
+"""Memory pressure for selected processes, in a small memory cgroup.
+
+A hog in the cgroup fills the memory and keeps reading a large file, so that the kernel evicts every
+page that is not locked.
 """
 
 import contextlib
@@ -12,7 +13,7 @@ import tempfile
 from . import enclosure
 from .network import run
 
-LIMIT = 96 << 20  # Bytes. The guard with its libraries locks some 10 MiB, Python itself takes as much.
+LIMIT = 96 << 20  # Bytes. The guard locks about 10 MiB, and Python needs about as much.
 HELD = 56 << 20
 READ = 64 << 20
 
@@ -29,16 +30,16 @@ while True:
 
 
 class Pressure:
-    """With `directory` on a disk for the file that is read. Ends with everything in it."""
+    """The cgroup and its hog. `directory` must be on a disk; it gets the file that the hog reads."""
 
     @staticmethod
     def possible():
-        """Where the memory controller is one of cgroup v1."""
+        """True if the kernel has the memory controller of cgroup v1."""
         return any("memory" in line.split(":")[1].split(",")
                    for line in open("/proc/self/cgroup", encoding="ascii"))
 
     def __init__(self, directory):
-        # An enclosure has a /sys of its own, without what was mounted there.
+        # An enclosure has its own /sys, in which no cgroup is mounted.
         self._controller = pathlib.Path(tempfile.mkdtemp(prefix="memory-", dir=directory))
         run("mount", "-t", "cgroup", "-o", "memory", "none", str(self._controller))
         self._group = pathlib.Path(tempfile.mkdtemp(prefix="cierzo-", dir=self._controller))
@@ -49,15 +50,15 @@ class Pressure:
                 much.write(os.urandom(1 << 20))
             much.flush()
             os.fsync(much.fileno())
-            # Whoever reads it has it counted as its own: nobody has it in memory now.
+            # Evict the file, so that its pages are charged to the hog's cgroup.
             os.posix_fadvise(much.fileno(), 0, 0, os.POSIX_FADV_DONTNEED)
         self._hog = None
 
     @contextlib.contextmanager
     def joined(self):
-        """What is started within is in it, and what it reads first is counted there."""
+        """Processes that start inside the block belong to the cgroup, which is charged for them."""
         before = next(line.rstrip().split(":")[2] for line in open("/proc/self/cgroup",
-                                                                  encoding="ascii")
+                                                                   encoding="ascii")
                       if "memory" in line.split(":")[1].split(","))
         self._join(self._group)
         try:
@@ -70,20 +71,20 @@ class Pressure:
         (group / "cgroup.procs").write_text("0", encoding="ascii")
 
     def begin(self):
-        """The hog takes what it can get."""
+        """Starts the hog."""
         with self.joined():
             self._hog = subprocess.Popen([enclosure.PYTHON, "-c", HOG, str(HELD), str(self._file)])
 
     def refused(self):
-        """How often the kernel had to look for memory that was not there."""
+        """Returns how often the cgroup has hit its limit."""
         return int((self._group / "memory.failcnt").read_text(encoding="ascii"))
 
     def lives(self):
-        """The hog was not ended for want of memory: it goes on pressing."""
+        """True if the hog is still running, so the OOM killer has not ended the pressure."""
         return self._hog.poll() is None
 
     def end(self):
-        """Ends the hog. Others that are in it live on, outside."""
+        """Kills the hog and removes the cgroup. Its other processes keep running."""
         if self._hog is not None:
             self._hog.kill()
             self._hog.wait()

@@ -1,8 +1,8 @@
-"""Small resources of the test's own types, and what their guests say.
+"""Helpers that apply small resources and observe them. The most used types in tests/system/types:
 
-bare    `node`: no script, so no guest is waited for; it runs as soon as its domain does
-chain   `first`, then `second`: each with start, check and stop, which write on their console
-deaf    `node`: its start makes the guest ignore the power button and its guest agent
+bare    `node` has no script, so it is running as soon as its VM has started
+chain   `second` starts after `first`; their start and stop scripts log to the console
+deaf    `node` ignores the power button and the guest agent's shutdown command
 """
 
 import json
@@ -14,18 +14,18 @@ from .guest import UnmanagedVm
 from .cluster import REPOSITORY, CommandFailed
 
 TYPES = REPOSITORY / "tests" / "system" / "types"
-BOOT_SECONDS = 120  # Four small guests under emulation on two cores that others use as well.
+BOOT_SECONDS = 120  # Enough for four emulated guests on two busy cores.
 
 
 class ManagedVm(UnmanagedVm):
-    """A guest that an agent started: asked by the hypervisor, as harness.guest.Guest is."""
+    """A VM that an agent has started, accessed through libvirt."""
 
     def __init__(self, host, name):  # pylint: disable=super-init-not-called
         self.host, self.name = host, name
 
 
 def manifest(type_name, title, roles, **attributes):
-    """The YAML text of one resource. `roles`: name -> addresses, "10.77.3.1-10.77.3.2"."""
+    """Returns the YAML of one resource. `roles` maps a role to its address or address range."""
     given = {"ensure": "running", "vm_mem": "128 MiB", **attributes}
     lines = [f"{type_name}:", f"  {title}:"]
     lines += [f"    {key}: {json.dumps(value)}" for key, value in given.items() if key != "image"]
@@ -36,7 +36,7 @@ def manifest(type_name, title, roles, **attributes):
 
 
 def shared_image(cluster):
-    """A disk of its own for an instance with `disk: shared`, where every host of the cluster sees it."""
+    """Creates an image for `disk: shared` that every host can access, and returns its path."""
     shared = cluster.directory / "shared.qcow2"
     shutil.copy(cluster.images / "mini.qcow2", shared)
     sidecar = (cluster.images / "mini.qcow2.yaml").read_text(encoding="utf-8")
@@ -53,9 +53,9 @@ def write(cluster, name, text):
 
 
 def apply(cluster, host, text, *options, seconds=BOOT_SECONDS, name="manifest.yaml"):
-    """Applies a manifest's text at `host`; returns what apply said, as an object."""
+    """Applies the manifest `text` on `host`, and returns agentctl's JSON output."""
     return json.loads(cluster.agentctl(host, "--output", "json", "--types", TYPES, "apply",
-                                    write(cluster, name, text), *options, seconds=seconds))
+                                       write(cluster, name, text), *options, seconds=seconds))
 
 
 def expect_failure(cluster, host, *arguments, seconds=30):
@@ -68,13 +68,13 @@ def expect_failure(cluster, host, *arguments, seconds=30):
 
 
 def resource(cluster, name, host=None):
-    """The row of a resource in `agentctl status`; None where there is none."""
+    """Returns the row of a resource in `agentctl status`, or None."""
     rows = cluster.status(host)["resources"]
     return next((row for row in rows if row["name"] == name), None)
 
 
 def instances(cluster, name, host=None):
-    """Name -> row of the instances of a resource."""
+    """Maps the name of each instance of a resource to its row in `agentctl status`."""
     return {row["name"]: row for row in resource(cluster, name, host)["instances"]}
 
 
@@ -101,18 +101,20 @@ def waits_for_disk(row, host):
 def wait_for_state(cluster, name, state, seconds=BOOT_SECONDS):
     """Waits until a resource is in this state."""
     cluster.wait_until(lambda: (resource(cluster, name) or {}).get("state") == state, seconds,
-                    f"{name} is {state}")
+                       f"{name} is {state}")
 
 
 def wait_until_deleted(cluster, name, seconds=60):
     """Waits until the catalog has no such resource."""
-    cluster.wait_until(lambda: "hosts" in cluster.status() and resource(cluster, name) is None, seconds,
-                    f"{name} is forgotten")
+    cluster.wait_until(lambda: "hosts" in cluster.status() and resource(cluster, name) is None,
+                       seconds,
+                       f"{name} is deleted")
 
 
 def console(cluster, name):
-    """What the guest wrote on its console since its last start, wherever it ran last."""
-    files = [host.directory / "cierzo" / "state" / "console" / f"{name}.log" for host in cluster.hosts]
+    """Returns the console output of a VM since its last start, on whichever host."""
+    files = [host.directory / "cierzo" / "state" / "console" / f"{name}.log"
+             for host in cluster.hosts]
     files = [file for file in files if file.exists()]
     if not files:
         return ""
@@ -121,5 +123,5 @@ def console(cluster, name):
 
 
 def script_log(cluster, name):
-    """The words of chain's scripts in this boot of the guest: ["start first one", ...]."""
+    """Returns the lines that chain's scripts logged since boot, such as "start first one"."""
     return re.findall(r"chain: ([^\r\n]*)", console(cluster, name))

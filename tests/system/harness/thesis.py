@@ -1,17 +1,14 @@
-"""The machines of the thesis, as its manifests expect them, made of the bed's hosts.
+"""The environment that the thesis' manifests in manifests/examples expect, so they apply unchanged.
 
-Its hosts have the addresses 155.210.155.70 and up, and files that its manifests name: lists of
-addresses and images and a template under /etc/puppet/modules, images under /var/tmp. So a manifest
-of manifests/examples is applied here as it stands.
+The hosts have addresses from 155.210.155.70. Address lists, image lists and a domain template are
+in /etc/puppet/modules, and the images in /var/tmp. The lists are those of the thesis. The template
+differs only in the machine type, because current QEMU has no pc-0.14.
 
-What the lists say is the thesis' too (three compute nodes, two servers, two open machines). The
-template differs from it in one word: no QEMU of today has the machine type pc-0.14.
+TORQUE and AppScale are fakes (tests/fakes) in the mini image. CIERZO_TORQUE_IMAGE can name an image
+with the real TORQUE; see CONTRIBUTING.md.
 
-TORQUE and AppScale are STAND-INS (tests/fakes); the guests are the bed's own small images. Who has
-an image with the real TORQUE names it in CIERZO_TORQUE_IMAGE (CONTRIBUTING.md says what is in it).
-
-The types are the repository's but for one thing: they check every 2 s, so that a module that kills
-every daemon of its type does not mostly wait.
+The types are the built-in ones with health checks every 2 s, which shortens the tests that kill
+each daemon.
 """
 
 import os
@@ -65,7 +62,7 @@ TEMPLATE = """\
 </domain>
 """
 
-# Lists end without a newline, as some of the thesis' do.
+# The lists end without a newline, like some of the thesis' files.
 FILES = {
     "torque/files/compute-ips.txt": "155.210.155.177\n155.210.155.178\n155.210.155.175",
     "torque/files/compute-imgs.txt":
@@ -84,7 +81,7 @@ IMAGE_NAMES = {
     "appscale": ["lucid-app1", "lucid-app2", "lucid-app3"],
 }
 
-# Only /data of a guest of the bed is a disk: what must outlive a reboot lies there.
+# In the mini image only /data is on a disk, so persistent state must be stored there.
 TORQUE_BOOT = """\
 #!/bin/sh
 mkdir -p /data/torque /var/spool /home/worker
@@ -100,7 +97,7 @@ cp /root/.ssh/authorized /data/appscale/appscale.key
 
 
 def make_fake_image(kind, target):
-    """Makes an image of the stand-in `torque` or `appscale`."""
+    """Creates an image with the fake `torque` or `appscale`."""
     files = image.perl("strict", "POSIX")
     fake = (FAKES / kind).read_text(encoding="utf-8")
     if kind == "torque":
@@ -114,26 +111,26 @@ def make_fake_image(kind, target):
         programs = [f"{tools}/appscale-run-instances", f"{tools}/appscale-terminate-instances",
                     "/usr/local/sbin/AppController", "/usr/local/sbin/sshd"]
         files["/etc/rc.fake"] = APPSCALE_BOOT
-        files["/root/.ssh/authorized"] = "the key of every machine of this image\n"
+        files["/root/.ssh/authorized"] = "the key of every VM of this image\n"
         inittab = "::sysinit:/etc/rc.fake\n::once:/usr/local/sbin/sshd\n"
     files.update({path: fake for path in programs})
     image.add_to_mini(IMAGES, target, files, inittab)
 
 
 def real_torque():
-    """The image with the real TORQUE that CIERZO_TORQUE_IMAGE names; None: the stand-in is meant."""
+    """Returns the image that CIERZO_TORQUE_IMAGE names, or None if the fake is to be used."""
     named = os.environ.get("CIERZO_TORQUE_IMAGE")
     if named is None:
         return None
     path = REPOSITORY / named
     if not path.is_file():
         raise FileNotFoundError(f"CIERZO_TORQUE_IMAGE={named}: there is no such image; unset it to "
-                                "test against the stand-in")
+                                "test against the fake")
     return path
 
 
 def make_images(kind, directory):
-    """Makes the images that the thesis' manifest of this type names, in `directory`."""
+    """Creates in `directory` the images that the thesis' manifest of this type names."""
     if kind == "web":
         first = IMAGES / "web.qcow2"
     elif kind == "torque" and real_torque():
@@ -143,25 +140,25 @@ def make_images(kind, directory):
         make_fake_image(kind, first)
     for name in IMAGE_NAMES[kind]:
         (directory / f"{name}.img").symlink_to(first)
-        if pathlib.Path(f"{first}.yaml").exists():  # Without, the image boots by itself.
+        if pathlib.Path(f"{first}.yaml").exists():  # An image without a sidecar has its own boot loader.
             settings = virtualization.sidecar(first)
             (directory / f"{name}.img.yaml").write_text(
                 "".join(f'{key}: "{value}"\n' for key, value in settings.items()), encoding="utf-8")
 
 
 def type_with_fast_checks(kind, directory):
-    """A directory with the built-in type `kind`, its checks made every 2 s."""
+    """Copies the built-in type `kind` with a check interval of 2 s. Returns the types directory."""
     copy = directory / "types" / kind
     shutil.copytree(REPOSITORY / "resources" / "types" / kind, copy)
     file = copy / "type.yaml"
     text, found = re.subn(r"interval: \d+s", "interval: 2s", file.read_text(encoding="utf-8"))
-    assert found > 0, f"{kind} has no check"
+    assert found > 0, f"{kind} has no health check"
     file.write_text(text, encoding="utf-8")
     return copy.parent
 
 
 def thesis_cluster(kind, directory, hosts=3):
-    """A cluster of the thesis' machines, prepared in the empty directory `directory` for one type."""
+    """Returns a cluster for the thesis' manifest of one type. `directory` must be empty."""
     modules = directory / "puppet" / "modules"
     for path, text in FILES.items():
         file = modules / path
@@ -170,16 +167,17 @@ def thesis_cluster(kind, directory, hosts=3):
     tmp = directory / "tmp"
     tmp.mkdir()
     make_images(kind, tmp)
-    # The manifests leave vm_mem at its default, 1 GiB, and put all machines on one host.
-    return Cluster(hosts=hosts, network=NETWORK, memory="6 GiB", types=[type_with_fast_checks(kind, directory)],
-                own={"/etc/puppet": directory / "puppet", "/var/tmp": tmp})
+    # The manifests leave vm_mem at its default of 1 GiB, and put all VMs on one host.
+    return Cluster(hosts=hosts, network=NETWORK, memory="6 GiB",
+                   types=[type_with_fast_checks(kind, directory)],
+                   own={"/etc/puppet": directory / "puppet", "/var/tmp": tmp})
 
 
 def with_all_hosts(manifest, directory):
-    """The manifest with all hosts in its pool and nothing else changed; the path of that file."""
+    """Writes a copy of the manifest whose pool has all hosts, and returns its path."""
     text = (MANIFESTS / manifest).read_text(encoding="utf-8")
     narrow = 'pool      => ["155.210.155.70"]'
-    assert text.count(narrow) == 1, f"{manifest} has another pool than the thesis'"
+    assert text.count(narrow) == 1, f"{manifest} does not have the thesis' pool"
     file = directory / manifest
     file.write_text(text.replace(
         narrow, 'pool      => ["155.210.155.70", "155.210.155.71", "155.210.155.72"]'),

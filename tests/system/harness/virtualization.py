@@ -1,7 +1,7 @@
-"""Whether guests run under KVM here, found out by really booting one.
+"""Detects whether KVM works on the test machine, by booting a guest.
 
-/dev/kvm may exist, open and create machines, and yet boot no ordinary kernel (nested hosts do
-that), so nothing less than a guest agent that answers counts.
+On some nested hosts /dev/kvm can create VMs but cannot boot a normal kernel. The test is therefore
+whether the guest agent answers.
 """
 
 import json
@@ -18,7 +18,7 @@ BOOT_SECONDS = 15
 
 
 def sidecar(image):
-    """The settings beside an image: kernel and initrd as absolute paths, and cmdline."""
+    """Reads an image's sidecar: `kernel` and `initrd` as absolute paths, and `cmdline`."""
     settings = {}
     for line in pathlib.Path(f"{image}.yaml").read_text(encoding="utf-8").splitlines():
         key, _, value = line.partition(": ")
@@ -61,7 +61,7 @@ def boots(image, accelerator, seconds=BOOT_SECONDS):
             while time.monotonic() < deadline and vm.poll() is None:
                 if _answers(agent):
                     return True
-                time.sleep(0.1)  # A poll: its answer, its end or the deadline ends the loop.
+                time.sleep(0.1)  # The poll interval.
             return False
         finally:
             vm.kill()
@@ -69,9 +69,9 @@ def boots(image, accelerator, seconds=BOOT_SECONDS):
 
 
 def probe(images, cache):
-    """`kvm` or `qemu` (emulation), as the configuration's `virtualization:` takes it.
+    """Returns "kvm" or "qemu" (emulation), for the setting `virtualization`.
 
-    The answer holds for this boot of this machine and is kept in the file `cache`.
+    The result is cached in the file `cache` until the test machine reboots.
     """
     if not os.access("/dev/kvm", os.R_OK | os.W_OK):
         return "qemu"

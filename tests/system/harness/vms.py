@@ -1,6 +1,6 @@
-"""The machines of a cluster as the kernel shows them: hypervisor processes, and a watcher of them.
+"""Observes the QEMU processes of a cluster in /proc.
 
-Nothing here asks an agent or a libvirtd, so it says what is true while these are dead or wrong.
+The results do not depend on an agent or libvirtd, so they are valid while those are dead or wrong.
 """
 
 import os
@@ -9,13 +9,13 @@ import threading
 import time
 
 QEMU = b"qemu-system-x86_64"
-# Of 10 ms. A guest that runs has had more at once, an idle one within a second or so.
+# Ticks of 10 ms. A busy guest exceeds this CPU time at once, an idle one within about a second.
 TICKS_TO_ARRIVE = 2
-POLL_INTERVAL = 0.005  # Seconds. A domain lives for longer than that, also one that fails at once.
+POLL_INTERVAL = 0.005  # Seconds. Even a VM that fails at once lives longer.
 
 
 def domain_of(pid):
-    """The name of the domain that this process runs; None where it is no hypervisor."""
+    """Returns the name of the VM that a process runs, or None if it is not QEMU."""
     try:
         words = pathlib.Path("/proc", str(pid), "cmdline").read_bytes().split(b"\0")
     except OSError:
@@ -27,7 +27,7 @@ def domain_of(pid):
 
 
 def _started(pid):
-    """When the process started, in ticks; None where it has ended, also when not yet reaped."""
+    """Returns the start time of a process in ticks, or None if it has exited."""
     try:
         stat = pathlib.Path("/proc", str(pid), "stat").read_text(encoding="utf-8")
     except OSError:
@@ -42,20 +42,22 @@ def processes():
 
 
 def qemu_pids():
-    """Name of the domain -> pid of its hypervisor, of every host (of two copies one)."""
+    """Maps the name of each VM on any host to its QEMU pid. A duplicate VM appears once."""
     found = {pid: domain_of(pid) for pid in processes()}
     return {name: pid for pid, name in found.items() if name}
 
 
 def qemu_pids_on(host):
-    """The same of one host."""
+    """Maps the name of each VM on one host to its QEMU pid."""
     found = {pid: domain_of(pid) for pid in host.processes()}
     return {name: pid for pid, name in found.items() if name}
 
 
 def has_run(pid):
-    """Has the guest of this hypervisor ever run here? What comes from another host has not, until it
-    is let run (rule 24): till then the threads of its processors have next to no time.
+    """True if the guest has ever run in this QEMU process.
+
+    The target of a live migration has not run until it is resumed (rule 24). Until then its vCPU
+    threads use almost no CPU time.
     """
     if "-incoming" not in arguments(pid):
         return True
@@ -68,14 +70,12 @@ def has_run(pid):
 
 
 def arguments(pid):
-    """The command line of a hypervisor, as a list of words."""
+    """Returns the command line of a process as a list."""
     return pathlib.Path("/proc", str(pid), "cmdline").read_bytes().decode().split("\0")
 
 
 def disks(pid):
-    """The overlays a hypervisor has open, as (device, inode): a disk that was made anew is another,
-    whatever its name.
-    """
+    """Returns the (device, inode) of each overlay that QEMU has open, which identifies the disk."""
     found = set()
     for entry in pathlib.Path(f"/proc/{pid}/fd").iterdir():
         if os.readlink(entry).endswith(".qcow2") and "/disks/" in os.readlink(entry):
@@ -85,10 +85,10 @@ def disks(pid):
 
 
 class VmWatcher(threading.Thread):
-    """Looks at all hypervisors every few milliseconds, from its start to `close`.
+    """Polls all QEMU processes every few milliseconds until `close`.
 
-    `runs`: every hypervisor that ever lived, as (name, pid, start time); `doubles`: what must never
-    be, two of one instance at one instant, but for one that arrives and has not run.
+    `runs` has the (name, pid, start time) of every process seen. `duplicates` has each case of one
+    VM running twice, and must stay empty. A migration target that has not run does not count.
     """
 
     def __init__(self):
@@ -107,16 +107,16 @@ class VmWatcher(threading.Thread):
         self.close()
 
     def close(self):
-        """Ends the watch."""
+        """Stops polling."""
         self._done.set()
         self.join()
 
     def starts(self, name):
-        """How often a hypervisor of this name was started."""
+        """Returns how often the VM `name` has been started."""
         return sum(1 for run in self.runs if run[0] == name)
 
     def live(self, prefix=""):
-        """The names that live now and begin with `prefix`."""
+        """Returns the names of the current VMs that start with `prefix`."""
         return {name for name in list(self._live.values()) if name.startswith(prefix)}
 
     def run(self):
@@ -125,7 +125,7 @@ class VmWatcher(threading.Thread):
             time.sleep(POLL_INTERVAL)
 
     def _poll(self):
-        # A process that was seen is the same one only as long as it started at the same time.
+        # The start time detects a reused pid.
         live = {key: name for key, name in self._live.items() if _started(key[0]) == key[1]}
         known = {pid for pid, _ in live}
         for pid in processes():
@@ -134,7 +134,7 @@ class VmWatcher(threading.Thread):
             if started is not None:
                 live[(pid, started)] = name
                 self.runs.append((name, pid, started))
-        # What was listed may have ended while the rest was: only two that live *now* are two.
+        # A process can exit during the scan, so possible duplicates are checked again.
         names = {}
         for (pid, started), name in live.items():
             names.setdefault(name, []).append((pid, started))
@@ -149,7 +149,7 @@ class VmWatcher(threading.Thread):
     def _are_duplicates(candidates):
         try:
             ran = [has_run(pid) for pid, _ in candidates]
-        except OSError:  # One has ended since.
+        except OSError:  # One of the processes has exited.
             return False
         return sum(ran) > 1 and all(_started(pid) == started for pid, started in candidates)
 
@@ -157,7 +157,8 @@ class VmWatcher(threading.Thread):
 def state_files(host):
     """The entries of a host's disk and console directories, without the retention area."""
     state = host.directory / "cierzo" / "state"
-    return [file for directory in ("disks", "console") for file in sorted((state / directory).glob("*"))
+    return [file for directory in ("disks", "console")
+            for file in sorted((state / directory).glob("*"))
             if file != state / "disks" / "retained"]
 
 
@@ -167,16 +168,16 @@ def retained_files(host, instance="*"):
 
 
 def wait_until_clean(cluster, prefix, disks, seconds=60):
-    """Waits until `leaks` finds nothing: libvirtd tidies up a moment after a hypervisor ended."""
+    """Waits until `leaks` finds nothing. libvirtd cleans up shortly after QEMU exits."""
     cluster.wait_until(lambda: leaks(cluster, prefix, disks) == [], seconds,
-                    f"only the disks of {sorted(disks)} are left of {prefix}*")
+                       f"of {prefix}*, only the disks of {sorted(disks)} are left")
 
 
 def leaks(cluster, prefix, disks):
-    """What hosts with power have of domains whose names begin with `prefix`, and should not.
+    """Describes what the powered hosts have leaked. The list is empty if there are no leaks.
 
-    `disks` are the names whose disks may be there. Domains and taps without a hypervisor, disks,
-    files that were being made and consoles of others: a list of words, empty where all is well.
+    Leaks are domains and taps without a QEMU process. Among the files that start with `prefix`,
+    leaks are temporary files, and the disks and console logs of VMs that are not in `disks`.
     """
     found = []
     for host in cluster.hosts:
@@ -184,11 +185,11 @@ def leaks(cluster, prefix, disks):
             continue
         live = qemu_pids_on(host)
         domains = set(host.virsh("list", "--all", "--name").split())
-        found += [f"{host.name}: domain {name} without a hypervisor"
+        found += [f"{host.name}: domain {name} has no QEMU process"
                   for name in domains - set(live)]
         taps = [line for line in host.run("ip", "-o", "link").splitlines() if ": vnet" in line]
         if len(taps) != len(live):
-            found.append(f"{host.name}: {len(taps)} taps for {len(live)} hypervisors")
+            found.append(f"{host.name}: {len(taps)} taps for {len(live)} QEMU processes")
         for file in state_files(host):
             name, _, suffix = file.name.partition(".")
             whole = suffix in ("qcow2", "owner", "log")

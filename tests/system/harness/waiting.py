@@ -1,20 +1,20 @@
-"""Waiting for a condition with a deadline. Times are seconds of the machine's monotonic clock."""
+"""Polls a condition with a timeout. Times are seconds of the monotonic clock."""
 
 import time
 
-MAX_PAUSE = 0.5  # Seconds, between two questions that took long themselves.
+MAX_PAUSE = 0.5  # Seconds. Limits the pause after a slow poll.
 
 
 class Timeout(AssertionError):
-    """A condition did not come true in time; the text says which, and what the logs said."""
+    """A condition did not become true in time. The message names it and includes the logs."""
 
 
 def wait_until(condition, seconds, what, logs=None, poll=0.1):
-    """Polls `condition` until it returns something true, and returns that. What is costly to ask is
-    asked half of the time at most: the guests have the same processors.
+    """Polls `condition` until it returns a true value, and returns that value.
 
-    An exception of the kinds that a starting or dying daemon causes counts as "not yet". After
-    `seconds` a Timeout tells `what` was waited for, the last such exception, and `logs()`.
+    The exceptions that a starting or dying daemon causes count as false. After `seconds`, a Timeout
+    reports the description `what`, the last exception and `logs()`. A slow condition is polled less
+    often, to leave CPU time to the guests.
     """
     deadline = time.monotonic() + seconds
     error = None
@@ -28,7 +28,7 @@ def wait_until(condition, seconds, what, logs=None, poll=0.1):
         except (OSError, ValueError, KeyError, LookupError, RuntimeError) as caught:
             error = caught
         if time.monotonic() >= deadline:
-            text = f"not within {seconds:g} s: {what}"
+            text = f"timed out after {seconds:g} s waiting until {what}"
             if error is not None:
                 text += f"\nlast error: {error!r}"
             if logs is not None:

@@ -1,9 +1,8 @@
-// Gives one process of the test bed a wall clock of its own: loaded by LD_PRELOAD into an agent.
+// An LD_PRELOAD library that shifts the wall clock of one agent.
 //
-// WALL_CLOCK names a file with the seconds by which the time of day differs, read at every reading
-// of the clock: so it jumps when the file is written. The clocks that count from boot are left
-// alone, and so is every timer. (libfaketime changes timers as well, whatever it is told: after a
-// jump back none of them fires.)
+// WALL_CLOCK names a file with the offset in seconds. Every clock call reads the file, so writing
+// it makes the clock jump. Monotonic clocks and timers are unchanged. libfaketime is unsuitable: it
+// always changes timers too, and none of them fires after a backward jump.
 #include <dlfcn.h>
 #include <sys/time.h>
 #include <time.h>

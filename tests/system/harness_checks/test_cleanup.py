@@ -1,4 +1,4 @@
-"""Whatever way a cluster ends, nothing of it is left: no process, interface, mount or directory."""
+"""However a cluster ends, it leaves no process, interface, mount or directory behind."""
 
 import os
 import pathlib
@@ -11,7 +11,7 @@ from harness import enclosure
 from harness.host import children_of
 from harness.waiting import wait_until
 
-# A cluster with a guest, as the quickstart has it, that then waits for the end.
+# A program that starts a cluster with a VM, and then waits for a signal.
 HOLD = """
 import signal
 from harness.guest import UnmanagedVm
@@ -24,17 +24,17 @@ with Cluster(hosts=2) as cluster:
 
 
 def processes():
-    """Every process that there is (in the enclosure that the tests run in)."""
+    """Returns the pids of all processes in the tests' own enclosure."""
     return {int(entry) for entry in os.listdir("/proc") if entry.isdigit()}
 
 
 def traces():
-    """What a cluster could leave behind, beside processes."""
+    """Returns the interfaces, mounts and directories that a cluster could leak."""
     return {
         "interfaces": os.listdir("/sys/class/net"),
         "mounts": pathlib.Path("/proc/self/mounts").read_text(encoding="utf-8").splitlines(),
         "directories": sorted(path.name for path in enclosure.SCRATCH_BASE.iterdir()
-                          if path != enclosure.scratch()),
+                              if path != enclosure.scratch()),
     }
 
 
@@ -57,16 +57,16 @@ def test_nothing_is_left_behind_after(name):
         env={**os.environ, "PYTHONPATH": str(pathlib.Path(__file__).parents[1])})
     try:
         assert program.stdout.readline() == "up\n"
-        assert len(processes() - processes_before) > 5, "the cluster should run now"
+        assert len(processes() - processes_before) > 5, "the cluster is not running"
         ENDS[name](program)
         program.wait(timeout=30)
-        # Orphans go to our enclosure's first process, which reaps them: also none remains a zombie.
+        # The first process of the outer enclosure reaps the orphans, so no zombie remains either.
         wait_until(lambda: processes() <= processes_before, 30, f"no process remains after {name}")
     finally:
         program.kill()
         program.wait()
         program.stdout.close()
-    if name == "kill -9":  # Nobody could remove the directory; the next enclosure does.
+    if name == "kill -9":  # The next enclosure removes the abandoned directory.
         assert enclosure.run(["true"]) == 0
     assert traces() == traces_before
 
@@ -76,7 +76,7 @@ def test_an_enclosure_ends_with_the_status_of_its_command():
     assert enclosure.run(["sh", "-c", "kill -9 $$"]) == 128 + 9
 
 
-def test_what_a_command_leaves_running_ends_with_it():
+def test_background_processes_end_with_the_enclosure():
     before = processes()
     assert enclosure.run(["sh", "-c", "setsid sleep 1000 & sleep 0.1"]) == 0
-    wait_until(lambda: processes() <= before, 10, "the sleeper is gone")
+    wait_until(lambda: processes() <= before, 10, "the background process has exited")

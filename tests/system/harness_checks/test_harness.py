@@ -1,4 +1,4 @@
-"""The test bed itself: hosts really apart, guests that really boot, faults that really cut."""
+"""Tests of the harness itself: hosts are isolated, guests boot, and faults take effect."""
 
 import pathlib
 import time
@@ -15,12 +15,12 @@ HOSTS = 3
 
 @pytest.fixture(autouse=True)
 def reconnect(cluster):
-    """What one test cuts is whole again for the next, also where the test fails."""
+    """Removes the partitions after each test, even if it fails."""
     yield
     cluster.switch.heal()
 
 
-# A refused connection is an answer: somebody is there. Port 9 has no listener anywhere here.
+# A refused connection proves that the address is reachable. Nothing listens on port 9.
 KNOCK = """
 import socket, sys
 try:
@@ -31,7 +31,7 @@ except ConnectionRefusedError:
 
 
 def reaches(host, address):
-    """True when a packet gets to `address` and an answer back within a second."""
+    """True if `host` gets an answer from `address` within a second."""
     try:
         host.run(PYTHON, "-c", KNOCK, address)
         return True
@@ -40,16 +40,16 @@ def reaches(host, address):
 
 
 def delivers(cluster, source, target):
-    """True when a datagram from `source` arrives at `target`: one direction only."""
+    """True if a datagram from `source` arrives at `target`. This tests one direction only."""
     listen = ("import socket; s = socket.socket(socket.AF_INET, socket.SOCK_DGRAM);"
               "s.bind(('', 9000)); s.settimeout(15); print('ready', flush=True); s.recv(16);"
-              "print('heard', flush=True)")
+              "print('received', flush=True)")
     send = ("import socket; s = socket.socket(socket.AF_INET, socket.SOCK_DGRAM);"
             f"s.sendto(b'x', ('{target.address}', 9000))")
-    # A fixed neighbour entry: else the answer to an ARP request would need the other direction.
+    # A static ARP entry, because an ARP reply would need the other direction.
     mac = target.run("cat", "/sys/class/net/br0/address").strip()
     source.run("ip", "neighbour", "replace", target.address, "lladdr", mac, "dev", "br0")
-    daemon = target.start("listener", PYTHON, "-c", listen)  # Its log is its own: removed below.
+    daemon = target.start("listener", PYTHON, "-c", listen)  # Its log is removed below.
 
     def logged(word):
         return word in daemon.log.read_text(encoding="utf-8")
@@ -58,7 +58,7 @@ def delivers(cluster, source, target):
         for _ in range(5):
             source.run(PYTHON, "-c", send)
             try:
-                wait_until(lambda: logged("heard"), 0.3, "heard", poll=0.02)
+                wait_until(lambda: logged("received"), 0.3, "the datagram arrives", poll=0.02)
                 return True
             except Timeout:
                 continue
@@ -69,14 +69,14 @@ def delivers(cluster, source, target):
         source.run("ip", "neighbour", "delete", target.address, "dev", "br0")
 
 
-def test_hosts_have_names_of_their_own_and_reach_each_other(cluster):
+def test_hosts_have_their_own_names_and_reach_each_other(cluster):
     for host in cluster.hosts:
         assert host.run("hostname").strip() == host.name
         for other in cluster.hosts:
             assert reaches(host, other.address)
 
 
-def test_each_hypervisor_sees_only_its_own_guests(cluster):
+def test_each_libvirtd_sees_only_its_own_vms(cluster):
     UnmanagedVm(cluster, cluster.host(1), "alone")
     assert "alone" in cluster.host(1).virsh("list", "--name")
     assert "alone" not in cluster.host(2).virsh("list", "--name")
@@ -88,20 +88,20 @@ def test_a_guest_boots_runs_commands_and_obeys_the_power_button(cluster):
     cluster.wait_until(guest.answers, 60, "the guest agent answers")
     assert guest.shell("echo hello; exit 3") == (3, "hello\n")
     guest.shut_down()
-    cluster.wait_until(lambda: not guest.running(), 20, "the guest powered off")
+    cluster.wait_until(lambda: not guest.running(), 20, "the guest has powered off")
 
 
-def test_the_guest_agent_comes_back_when_it_dies(cluster):
+def test_a_killed_guest_agent_is_restarted(cluster):
     guest = UnmanagedVm(cluster, cluster.host(1), "phoenix")
     cluster.wait_until(guest.answers, 60, "the guest agent answers")
     _, before = guest.shell("pidof qemu-ga")
     guest.agent("guest-exec", path="killall", arg=["-9", "qemu-ga"])
     cluster.wait_until(lambda: guest.shell("pidof qemu-ga", seconds=2) != (0, before), 30,
-                    "another guest agent answers")
+                       "another guest agent answers")
     cluster.host(1).virsh("destroy", "phoenix")
 
 
-def test_a_guest_is_reached_over_the_network_from_other_hosts_and_from_beside_the_cluster(cluster):
+def test_a_guest_is_reachable_from_other_hosts_and_from_the_enclosure(cluster):
     guest = UnmanagedVm(cluster, cluster.host(2), "web", image="web.qcow2")
     cluster.wait_until(guest.answers, 60, "the guest agent answers")
     status, output = guest.shell(
@@ -117,7 +117,7 @@ def test_a_guest_is_reached_over_the_network_from_other_hosts_and_from_beside_th
     cluster.host(2).virsh("destroy", "web")
 
 
-def test_a_mute_host_hears_and_a_deaf_host_is_heard(cluster):
+def test_outgoing_and_incoming_traffic_are_dropped_independently(cluster):
     one, two = cluster.host(1), cluster.host(2)
     cluster.switch.drop_outgoing(1)
     assert not delivers(cluster, one, two)
@@ -139,22 +139,22 @@ def test_a_cut_between_two_hosts_leaves_the_third_connected(cluster):
     cluster.switch.heal()
 
 
-def test_a_frozen_host_is_silent_and_runs_on_after_the_thaw(cluster):
+def test_a_frozen_host_stops_and_continues_after_the_thaw(cluster):
     host = cluster.host(3)
     daemon = host.start("ticker", "sh", "-c", "while :; do echo tick; sleep 0.05; done")
     ticks = lambda: daemon.log.stat().st_size  # noqa: E731
-    cluster.wait_until(lambda: ticks() > 0, 10, "it ticks")
+    cluster.wait_until(lambda: ticks() > 0, 10, "the process writes")
     host.freeze()
     frozen_at = ticks()
-    time.sleep(0.5)  # Ten ticks' time.
+    time.sleep(0.5)  # The time of ten ticks.
     assert ticks() == frozen_at
     host.thaw()
-    cluster.wait_until(lambda: ticks() > frozen_at, 10, "it ticks again")
+    cluster.wait_until(lambda: ticks() > frozen_at, 10, "the process writes again")
     host.stop("ticker")
 
 
 @pytest.mark.parametrize("again", [1, 2])
-def test_a_power_cut_takes_everything_at_once_and_keeps_the_disk(cluster, again):
+def test_a_power_cut_kills_all_processes_and_keeps_the_disk(cluster, again):
     host = cluster.host(3)
     guest = UnmanagedVm(cluster, host, f"doomed{again}")
     assert guest.running()
@@ -170,7 +170,7 @@ def test_a_power_cut_takes_everything_at_once_and_keeps_the_disk(cluster, again)
     assert reaches(cluster.host(1), host.address)
 
 
-def test_a_hypervisor_daemon_that_is_killed_finds_its_guests_again(cluster):
+def test_a_restarted_libvirtd_finds_its_vms_again(cluster):
     host = cluster.host(1)
     guest = UnmanagedVm(cluster, host, "survivor")
     cluster.wait_until(guest.answers, 60, "the guest agent answers")

@@ -1,6 +1,6 @@
-# Machines without services: they need no guest agent, and so no time to boot.
+# VMs without services. They need no guest agent, so tests need not wait for a boot.
 type: bare
-summary: Machines without services
+summary: VMs without services
 roles:
   node: {count: 1..}
 layouts: []

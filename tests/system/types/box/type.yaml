@@ -1,5 +1,5 @@
-# Machines and nothing in them: no role has a script, so no guest has to answer.
+# VMs without scripts, so no guest has to answer.
 type: box
-summary: Machines without services
+summary: VMs without services
 roles:
   box: {count: 1..}

@@ -1,6 +1,6 @@
-# Two tiers that depend on one another and say on their console what is done to them.
+# Two roles with a start dependency. Their scripts log to the console.
 type: chain
-summary: Two tiers that say on their console what is done to them
+summary: Two dependent roles that log to the console
 attributes: {word: {default: one}}
 roles:
   first:

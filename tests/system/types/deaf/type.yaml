@@ -1,4 +1,4 @@
-# A guest that cannot be shut down by asking.
+# A guest that ignores shutdown requests.
 type: deaf
 summary: A guest that ignores every request to power off
 roles:

@@ -1,6 +1,6 @@
-# A head that is told of its nodes, and nodes that drain. What is told is written down on the disks.
+# A head, and nodes that join it, drain and leave. The scripts record their calls on the disks.
 type: farm
-summary: A head that is told of its nodes, and nodes that drain
+summary: A head, and nodes that join it and drain
 attributes:
   key: {generate: secret}
 roles:

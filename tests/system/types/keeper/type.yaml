@@ -1,6 +1,6 @@
-# One role with a secret: what must be nowhere but in the catalog and in the guest.
+# One role with a secret, which may appear only in the catalog and in the guest.
 type: keeper
-summary: A machine that is told a secret
+summary: A VM with a secret attribute
 attributes:
   word: {kind: string, secret: true, required: true, summary: a secret}
 roles:

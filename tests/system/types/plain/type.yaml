@@ -1,6 +1,6 @@
-# Machines and nothing in them: for tests of what happens to machines.
+# VMs without scripts, for tests of the VMs' life cycle.
 type: plain
-summary: "Machines without a service"
+summary: VMs without services
 roles:
   node:
     count: 1..

@@ -1,6 +1,6 @@
-# Machines whose disk must not be lost: they wait for their host.
+# Stateful VMs, which wait for their host instead of failing over.
 type: vault
-summary: Machines that wait for their host when it is lost
+summary: Stateful VMs without services
 roles:
   store: {count: 1.., stateful: true}
 layouts: []
