@@ -1,20 +1,22 @@
-"""The thesis' acceptance run, the same for each of its types (test_thesis_*.py): the five scenarios
-that it has for all of them, and every daemon killed, and what watches it.
+"""The thesis' acceptance scenarios, which acceptance/test_thesis_*.py run for each type.
 
-Numbers are the thesis' own. One cluster lives through them in this order: the manifest as it stands,
-applied outside its pool (4), machines powered off (1, 2); then with all hosts in its pool, applied
-at one of them (5), on two of which and more each daemon is killed; the leader's host without power
-(3); and what watches the daemons is killed.
+The scenarios have the thesis' numbers, and run on one cluster in this order:
+
+    4     the unchanged manifest is applied on a host outside its pool
+    1, 2  VMs are powered off
+    5     the manifest is applied with all hosts in its pool
+          each daemon is killed
+    3     the leader's host loses power
+          the guest agent is killed together with the daemons
 
 Scenario 3 differs from the thesis in one step. The leader's host also runs the stateful instance,
 which waits for its disk. The test gives that disk up with `agentctl disk abandon` as soon as
 `status` names the command, and the measured time includes this step.
 
-In the thesis a god watched each daemon, in the machine of that daemon. Here it is the checks that
-the agent makes through the guest agent of that machine: killed is the guest agent. That the
-watching has come back is shown by the daemons, which are killed at the same moment.
+The thesis supervised each daemon with god, and killed god. Here health checks through the guest
+agent supervise the daemons. The daemons' restart proves that supervision has recovered.
 
-"It serves" is what a user of the service sees, never what our own status says.
+Availability is measured as a user of the service, not with `agentctl status`.
 """
 
 import json
@@ -25,54 +27,55 @@ from harness.guest import Vm
 from harness.cluster import BUILD
 from harness.waiting import Timeout
 
-SECONDS = 240  # Longer than anything here takes: emulated guests on two busy cores.
+SECONDS = 240  # A generous timeout for emulated guests on two busy cores.
 
 
-# What the thesis says that each took. Starts and stops it measured, on KVM, of machines that were up
-# already; recovery follows from its runs of Puppet every 30 minutes; god looked every 30 s.
+# The thesis' times. It measured start and stop under KVM, on VMs that had already booted. Its
+# recovery times follow from Puppet runs every 30 minutes, and from god's checks every 30 s.
 THESIS = {"start": "74-76 s", "stop": "15 s", "vm": "30-60 min", "leader": "90 min",
           "daemon": "30 s", "watcher": "30 min"}
-TABLES = BUILD / "thesis"  # One file for each module that has ended; tests/system/thesis reads them.
+TABLES = BUILD / "thesis"  # One file per module, for tests/system/thesis.
 
 
 class Table:
-    """How long each scenario took, for the end of the module."""
+    """The duration of each scenario of one module."""
 
     def __init__(self):
         self.rows = []
 
     def add(self, scenario, seconds, kind):
-        """`kind`: a key of THESIS."""
+        """Adds a row. `kind` is a key of THESIS."""
         self.rows.append((scenario, seconds, kind))
 
     def show(self, config, title):
-        """Keeps it, and prints it on pytest's terminal, also where output is captured."""
+        """Saves the table and prints it, bypassing pytest's output capture."""
         TABLES.mkdir(parents=True, exist_ok=True)
         (TABLES / f"{title}.json").write_text(json.dumps(self.rows), encoding="utf-8")
         terminal = config.pluginmanager.getplugin("terminalreporter")
         with config.pluginmanager.getplugin("capturemanager").global_and_fixture_disabled():
-            terminal.write_line(f"\n{title}: from the cut (or `apply`) until its users are served")
-            terminal.write_line(f"  {'':<46} {'here':>8}   the thesis")
+            terminal.write_line(f"\n{title}: time from the fault or `apply` until the service is available")
+            terminal.write_line(f"  {'':<46} {'Cierzo':>8}   thesis")
             for scenario, seconds, kind in self.rows:
                 terminal.write_line(f"  {scenario:<46} {seconds:6.1f} s   {THESIS[kind]}")
 
 
 class Deployment:
-    """A cluster and the one resource of it that a scenario is about.
+    """A cluster and the resource that the scenarios test.
 
-    `serves(day)` is true when the whole service answers as its users see it. `victims` are two of
-    its machines whose loss a user notices. `daemons`: (machine, daemon) as `pids` takes them.
-    `stateful` is the name of the resource's stateful instance.
+    `serves(deployment)` is true when the whole service is available to users. `victims` are two VMs
+    whose loss users notice. `daemons` has (VM, daemon) pairs for `pids`. `stateful` names the
+    stateful instance.
     """
 
-    def __init__(self, cluster, directory, manifest, name, instances, victims, serves, daemons, stateful):
+    def __init__(self, cluster, directory, manifest, name, instances, victims, serves, daemons,
+                 stateful):
         self.cluster, self.directory, self.manifest, self.name = cluster, directory, manifest, name
         self.instances, self.victims, self._serves = set(instances), victims, serves
         self.daemons, self.stateful = daemons, stateful
         self.table = Table()
 
     def vms(self):
-        """Instance -> (host, the domain's UUID), of what the hypervisors say that they run."""
+        """Maps each running VM to its (host, domain UUID), according to libvirt."""
         found = {}
         for host in self.cluster.hosts:
             if not host.powered:
@@ -83,7 +86,7 @@ class Deployment:
         return found
 
     def vm(self, name):
-        """The machine of an instance, for a look inside."""
+        """Returns the VM of an instance, to run commands in it."""
         return Vm(self.vms()[name][0], name)
 
     def hand_leadership_to(self, host):
@@ -93,26 +96,28 @@ class Deployment:
         samples.wait_for_state(self.cluster, self.name, "running", SECONDS)
 
     def serves_with(self, before, gone):
-        """True when all machines run, those in `gone` as others than `before`, and it serves."""
+        """True if all VMs run, those in `gone` differ from `before`, and the service is available.
+        """
         now = self.vms()
         return (set(now) == self.instances and self._serves(self)
                 and all(now[name] != before[name] for name in gone))
 
     def starts(self, scenario, host, manifest):
-        """Applies at a host, waits until it serves and notes the seconds."""
+        """Applies a manifest on `host`, and records the time until the service is available."""
         since = time.monotonic()
         self.cluster.agentctl(host, "apply", manifest, seconds=SECONDS)
         self.cluster.wait_until(lambda: self.serves_with({}, []), SECONDS, scenario, poll=0.2)
         self.table.add(scenario, time.monotonic() - since, "start")
 
     def pids(self, vm, daemon):
-        """The processes of a daemon in a machine. `daemon`: a name, or a command that prints them."""
+        """Returns the pids of a daemon in a VM. `daemon` is a name, or a command that prints pids.
+        """
         command = daemon if " " in daemon else f"pidof {daemon}"
         return set(self.vm(vm).shell(command, seconds=5)[1].split())
 
     def runs(self, vm, victims):
-        """Victim -> its processes; None where the guest agent does not tell of them in time: it is
-        slow, or was killed with the question.
+        """Maps each daemon in `victims` to its pids. Returns None if the guest agent is slow or
+        dead.
         """
         try:
             return {victim: self.pids(vm, victim) for victim in victims}
@@ -120,12 +125,12 @@ class Deployment:
             return None
 
     def kills(self, scenario, vm, victims, kind):
-        """Kills all processes of all `victims` in a machine at one moment; waits until others run
-        in their place and it serves, on the same machines. Notes the seconds.
+        """Kills the daemons `victims` of a VM at once, and records the time until the service
+        recovers.
         """
         vms = self.vms()
         before = self.cluster.wait_until(lambda: self.runs(vm, victims), SECONDS,
-                                      f"{vm} tells what runs")
+                                         f"the guest agent of {vm} lists the daemons")
         assert all(before.values()), f"not running: {before}"
         doomed = " ".join(pid for pids in before.values() for pid in sorted(pids))
         since = time.monotonic()
@@ -133,88 +138,89 @@ class Deployment:
         ordered = False
 
         def killed():
-            # Where no answer came it may have been done all the same: what is seen decides, and
-            # what is not seen is waited for.
+            # A kill without a reply may still have run. Check the pids before repeating it.
             nonlocal ordered
             if ordered:
                 now = self.runs(vm, victims)
                 if now is None or all(not now[victim] & before[victim] for victim in victims):
                     return now is not None
             ordered = True
-            # Not before the guest agent has answered: it may be among them.
+            # The delay lets the guest agent reply first, because it can be a victim.
             self.vm(vm).agent("guest-exec", path="/bin/sh",
-                                        arg=["-c", f"(sleep 0.3; kill -9 {doomed}) &"])
+                              arg=["-c", f"(sleep 0.3; kill -9 {doomed}) &"])
             return True
-        self.cluster.wait_until(killed, SECONDS, f"{scenario}: the order to kill is taken", poll=1)
+        self.cluster.wait_until(killed, SECONDS,
+                                f"{scenario}: the guest agent accepts the kill command", poll=1)
 
         def healed():
             now = self.runs(vm, victims)
             if now is None:
                 return False
             return all(now[victim] and not now[victim] & before[victim] for victim in victims)
-        self.cluster.wait_until(healed, SECONDS, f"{scenario}: others run", poll=0.2)
+        self.cluster.wait_until(healed, SECONDS, f"{scenario}: the daemons are restarted", poll=0.2)
         self.cluster.wait_until(lambda: self.serves_with({}, []), SECONDS, scenario, poll=0.2)
         self.table.add(scenario, time.monotonic() - since, kind)
-        assert self.vms() == vms, "it was healed in its machine, which was not replaced"
+        assert self.vms() == vms, "the daemons must recover without a VM restart"
 
     def recovers(self, scenario, before, gone, since, kind="vm"):
-        """Waits until it serves again and notes the seconds since `since`."""
+        """Waits until the service is available again, and records the time since `since`."""
         self.cluster.wait_until(lambda: self.serves_with(before, gone), SECONDS, scenario, poll=0.2)
         self.table.add(scenario, time.monotonic() - since, kind)
         now = self.vms()
         untouched = self.instances - set(gone)
         assert {name: now[name] for name in untouched} == {
-            name: before[name] for name in untouched}, "what was not lost was left alone"
+            name: before[name] for name in untouched}, "the other VMs must not be restarted"
 
 
 def label_of(daemon):
-    """What the table calls a daemon."""
+    """Returns a daemon's name for the table."""
     return daemon.rpartition("# ")[2]
 
 
 class CommonScenarios:
-    """What every type does. The fixture `day` is the test module's."""
+    """The scenarios of every type. The test module provides the fixture `deployment`."""
 
-    def test_4_applied_as_it_stands_at_a_host_outside_the_pool_the_pool_does_the_work(self, deployment):
+    def test_4_a_manifest_applied_outside_its_pool_runs_in_the_pool(self, deployment):
         cluster = deployment.cluster
         leader = cluster.leader()
         outside = next(host for host in cluster.hosts[1:] if host is not leader)
-        deployment.starts("4 applied as it stands outside the pool", outside,
-                   thesis.MANIFESTS / deployment.manifest)
+        deployment.starts("4 applied outside the pool", outside,
+                          thesis.MANIFESTS / deployment.manifest)
         assert {host.name for host, _ in deployment.vms().values()} == {cluster.host(1).name}
 
-    def test_1_machines_that_are_powered_off_are_replaced(self, deployment):
+    def test_1_powered_off_vms_are_replaced(self, deployment):
         before = deployment.vms()
         inside, outside = deployment.victims
         since = time.monotonic()
         deployment.vm(inside).agent("guest-exec", path="/bin/sh", arg=["-c", "poweroff"])
         before[outside][0].virsh("destroy", outside)
-        deployment.recovers("1 powered off, one inside, one from outside", before, deployment.victims, since)
+        deployment.recovers("1 one VM powered off, one destroyed", before, deployment.victims,
+                            since)
 
-    def test_2_a_machine_that_is_a_replacement_is_replaced_again(self, deployment):
+    def test_2_a_replacement_vm_is_replaced_again(self, deployment):
         before = deployment.vms()
         victim = deployment.victims[0]
         since = time.monotonic()
         before[victim][0].virsh("destroy", victim)
-        deployment.recovers("2 a replacement powered off", before, [victim], since)
+        deployment.recovers("2 replacement VM destroyed", before, [victim], since)
 
-    def test_5_applied_at_a_host_in_the_pool_it_runs_on_more_than_one(self, deployment):
+    def test_5_a_manifest_with_a_larger_pool_runs_on_several_hosts(self, deployment):
         cluster = deployment.cluster
-        if deployment.vms():  # None where only this test and the next are run.
+        if deployment.vms():  # There are none if the earlier tests were deselected.
             since = time.monotonic()
             cluster.agentctl(cluster.host(3), "delete", "--yes", deployment.name, seconds=SECONDS)
             deployment.table.add("  stopped and deleted", time.monotonic() - since, "stop")
         assert deployment.vms() == {}
         deployment.starts("5 applied in the pool", cluster.host(2),
-                   thesis.with_all_hosts(deployment.manifest, deployment.directory))
-        # Those of one role are spread; of different roles, the pool's order is kept.
+                          thesis.with_all_hosts(deployment.manifest, deployment.directory))
+        # The VMs of one role are spread over the hosts. Different roles follow the pool's order.
         assert len({host for host, _ in deployment.vms().values()}) > 1
 
-    def test_each_daemon_that_is_killed_is_started_again(self, deployment):
+    def test_each_killed_daemon_is_restarted(self, deployment):
         for vm, daemon in deployment.daemons:
             deployment.kills(f"{label_of(daemon)} killed", vm, [daemon], "daemon")
 
-    def test_3_the_leaders_host_loses_power_another_leads_and_replaces(self, deployment):
+    def test_3_the_vms_fail_over_when_the_leader_loses_power(self, deployment):
         cluster = deployment.cluster
         before = deployment.vms()
         leader = before[deployment.stateful][0]
@@ -223,12 +229,13 @@ class CommonScenarios:
         since = leader.power_cut()
         samples.wait_until_blocked_on_disk(cluster, deployment.stateful, leader)
         assert deployment.stateful not in deployment.vms()
-        cluster.agentctl(cluster.leader(), "disk", "abandon", deployment.stateful, "--yes", seconds=SECONDS)
-        deployment.recovers("3 the leader's host off, its disk abandoned", before, lost, since, "leader")
+        cluster.agentctl(cluster.leader(), "disk", "abandon", deployment.stateful, "--yes",
+                         seconds=SECONDS)
+        deployment.recovers("3 leader powered off, disk abandoned", before, lost, since, "leader")
         assert cluster.leader() is not leader
 
-    def test_what_watches_a_machine_is_killed_with_all_its_daemons_and_all_come_back(self, deployment):
+    def test_daemons_killed_together_with_the_guest_agent_are_restarted(self, deployment):
         for vm in dict.fromkeys(vm for vm, _ in deployment.daemons):
             daemons = [daemon for other, daemon in deployment.daemons if other == vm]
             names = ", ".join(label_of(daemon) for daemon in daemons)
-            deployment.kills(f"{names}, their watcher", vm, [*daemons, "qemu-ga"], "watcher")
+            deployment.kills(f"{names}, guest agent", vm, [*daemons, "qemu-ga"], "watcher")

@@ -1,8 +1,7 @@
-"""The thesis' acceptance run for its TORQUE cluster: a head and three compute nodes.
+"""The thesis' acceptance test for a TORQUE batch cluster with a head and three compute nodes.
 
-It serves when the head lists every compute node as free, and a job sent to each of them by an
-ordinary user has run there. TORQUE is a stand-in (tests/fakes/torque), or that of the image
-CIERZO_TORQUE_IMAGE.
+The batch cluster is available when every node is free and has run a job of an ordinary user. TORQUE
+is a fake (tests/fakes/torque), unless CIERZO_TORQUE_IMAGE names an image.
 """
 
 import re
@@ -17,7 +16,7 @@ COMPUTE = ["mytorque-compute-1", "mytorque-compute-2", "mytorque-compute-3"]
 DAEMONS = [(HEAD, "trqauthd"), (HEAD, "pbs_server"), (HEAD, "pbs_sched"), (COMPUTE[0], "pbs_mom")]
 
 
-# A job on a node that does not answer stays queued: it is not waited for long, and sent again.
+# A job for an unreachable node stays queued, so the wait is short and the caller submits again.
 WAIT = """
 for job in {jobs}; do
   tries=0
@@ -31,14 +30,14 @@ done
 
 
 def in_head(head, command):
-    """What a command of TORQUE prints in the head; nothing when it fails."""
+    """Returns the output of a TORQUE command on the head, or "" if it fails."""
     status, output = head.shell(f"cd /; PATH=$PATH:/usr/local/sbin:/usr/local/bin; {command}",
-                              seconds=120)
+                                seconds=120)
     return output if status == 0 else ""
 
 
 def run_jobs(head):
-    """Sends a job to every node, which fails anywhere else; the nodes whose job has ended well."""
+    """Submits a job to each node that fails on any other node. Returns the nodes that succeeded."""
     submit = "; ".join(
         f"echo 'test \\$(hostname) = {name}' | qsub -l nodes={name} -o /dev/null -e /dev/null"
         for name in COMPUTE)
@@ -52,7 +51,7 @@ def run_jobs(head):
 
 
 def serves(deployment):
-    """All nodes are free and run jobs."""
+    """True if all nodes are free and run jobs."""
     head = deployment.vm(HEAD)
     states = dict(re.findall(r"<name>(.*?)</name><state>(.*?)</state>",
                              in_head(head, "pbsnodes -x")))
@@ -61,7 +60,7 @@ def serves(deployment):
 
 @pytest.fixture(scope="module")
 def cluster():
-    """The thesis' machines."""
+    """The thesis' hosts."""
     directory = enclosure.scratch() / "thesis-torque"
     directory.mkdir()
     with thesis.thesis_cluster("torque", directory) as created:
@@ -71,12 +70,13 @@ def cluster():
 
 @pytest.fixture(scope="module")
 def deployment(cluster, request):
-    """The cluster; at the end the times are printed."""
-    created = Deployment(cluster, enclosure.scratch() / "thesis-torque", "torque.pp", "mytorque", [HEAD, *COMPUTE],
-               COMPUTE[:2], serves, DAEMONS, stateful=HEAD)
+    """The batch cluster. Prints the measured times at the end."""
+    created = Deployment(cluster, enclosure.scratch() / "thesis-torque", "torque.pp", "mytorque",
+                         [HEAD, *COMPUTE],
+                         COMPUTE[:2], serves, DAEMONS, stateful=HEAD)
     yield created
     created.table.show(request.config, "TORQUE")
 
 
 class TestTorque(CommonScenarios):
-    """The scenarios, on the cluster."""
+    """The common scenarios for TORQUE."""

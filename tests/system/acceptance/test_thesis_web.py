@@ -1,6 +1,6 @@
-"""The thesis' acceptance run for its web site: a balancer, two servers and a database.
+"""The thesis' acceptance test for a web site with a balancer, two servers and a database.
 
-It serves when pages come from both servers, each with a visit that the database has counted.
+The web site is available when both servers deliver pages with the database's visit counter.
 """
 
 import urllib.request
@@ -12,14 +12,14 @@ from thesis_scenarios import CommonScenarios, Deployment
 
 PAGE = "http://155.210.155.175/"
 SERVERS = ["myweb-server-1", "myweb-server-2"]
-# The web server's pages are processes of the same name, of busybox: its own is written down.
+# busybox httpd forks processes of the same name for requests, so its pid comes from the pid file.
 DAEMONS = [("myweb-balancer-1", "nginx"), (SERVERS[0], "cat /run/cierzo-web-server.pid # httpd"),
            ("myweb-database-1", "redis-server")]
 INSTANCES = ["myweb-balancer-1", "myweb-database-1", *SERVERS]
 
 
 def serves(_deployment):
-    """Six pages in a row, from both servers."""
+    """True if six consecutive pages are complete and come from both servers."""
     pages = []
     for _ in range(6):
         with urllib.request.urlopen(PAGE, timeout=3) as answer:
@@ -31,7 +31,7 @@ def serves(_deployment):
 
 @pytest.fixture(scope="module")
 def cluster():
-    """The thesis' machines."""
+    """The thesis' hosts."""
     directory = enclosure.scratch() / "thesis-web"
     directory.mkdir()
     with thesis.thesis_cluster("web", directory) as created:
@@ -41,12 +41,13 @@ def cluster():
 
 @pytest.fixture(scope="module")
 def deployment(cluster, request):
-    """The web site; at the end the times are printed."""
-    created = Deployment(cluster, enclosure.scratch() / "thesis-web", "web-thesis.pp", "myweb", INSTANCES, SERVERS,
-               serves, DAEMONS, stateful="myweb-database-1")
+    """The web site. Prints the measured times at the end."""
+    created = Deployment(cluster, enclosure.scratch() / "thesis-web", "web-thesis.pp", "myweb",
+                         INSTANCES, SERVERS,
+                         serves, DAEMONS, stateful="myweb-database-1")
     yield created
     created.table.show(request.config, "web")
 
 
 class TestWeb(CommonScenarios):
-    """The scenarios, on the web site."""
+    """The common scenarios for the web site."""

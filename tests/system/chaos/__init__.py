@@ -1,14 +1,14 @@
-"""Real chaos: agents, guards, libvirtds and hypervisors under random faults, with a checker outside.
+"""Chaos test: real agents, guards, libvirtds and VMs under random faults.
 
     tests/run chaos --faults N --seed S
 
-schedule.py  which faults, from the seed alone
-faults.py    the cluster, with a clock of its own for every host, and how each fault is done and healed
-watch.py     a process that looks at all hypervisors every few milliseconds
-history.py   what it saw, judged: copies, pauses, replacements, violations; pure
-writer.py    writes going on, and whether those that were acknowledged are there in the end
-run.py       all of it together
-report.py    the figures, as JSON and for people
+schedule.py   derives the faults from the seed
+faults.py     the cluster with skewed clocks, and the injection of each fault
+watch.py      a process that polls all QEMU processes every few milliseconds
+history.py    finds pauses, failovers and violations in the watcher's output
+writer.py     writes to the catalog, and checks that acknowledged writes survive
+run.py        connects these parts
+report.py     the results, as JSON and as text
 
-Nothing here asks an agent whether all is well, except to know when the cluster says it has converged.
+The checks for duplicate VMs read /proc, and do not rely on the agents' reports.
 """

@@ -1,4 +1,4 @@
-"""python3 -m chaos: see the package. `tests/run chaos` builds, and runs it in an enclosure."""
+"""The command line of the chaos test. `tests/run chaos` builds it and runs it in an enclosure."""
 
 import argparse
 import json
@@ -9,20 +9,21 @@ from harness.cluster import BUILD
 
 from . import report, run, schedule
 
-SLICE = 40  # Faults on one cluster; then another seed, and a new cluster.
+SLICE = 40  # Faults per cluster. Further faults use a new cluster and the next seed.
 
 
 def main():
-    """One run, or several that make N faults; exit status 1 where something failed."""
+    """Injects the requested number of faults. Exits with status 1 if a check fails."""
     parser = argparse.ArgumentParser(prog="tests/run chaos", description="Real agents, guards, "
                                      "libvirtds and QEMU under random faults.")
-    parser.add_argument("--faults", type=int, default=8, help="how many (8)")
-    parser.add_argument("--seed", type=int, default=1, help="which (1); every 40 faults begin a "
-                        "new cluster, with the next seed")
-    parser.add_argument("--kinds", help="only these, such as power,freeze: "
+    parser.add_argument("--faults", type=int, default=8, help="number of faults (default: 8)")
+    parser.add_argument("--seed", type=int, default=1, help="first seed; every 40 faults use a "
+                                                            "new cluster and the next seed "
+                                                            "(default: 1)")
+    parser.add_argument("--kinds", help="comma-separated kinds of faults (default: all): "
                         + ", ".join(schedule.KINDS))
     parser.add_argument("--programs", type=pathlib.Path, default=BUILD / "bin", metavar="DIRECTORY",
-                        help="a directory with agentd, cierzo-guard and agentctl (build/bin)")
+                        help="directory with agentd, cierzo-guard and agentctl (default: build/bin)")
     parser.add_argument("--output", choices=("text", "json"), default="text")
     options = parser.parse_args()
     kinds = options.kinds and options.kinds.split(",")
@@ -35,7 +36,7 @@ def main():
         run.log(f"seed {seed}, {count} faults")
         reports.append(run.run(count, seed, kinds, options.programs))
         for text in reports[-1]["failures"]:
-            run.log(f"FAILED: {text}\nonce more: tests/run chaos --faults {count} --seed {seed}"
+            run.log(f"FAILED: {text}\nto reproduce: tests/run chaos --faults {count} --seed {seed}"
                     + (f" --kinds {options.kinds}" if kinds else ""))
         left -= count
         seed += 1

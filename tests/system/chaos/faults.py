@@ -1,4 +1,4 @@
-"""The cluster under faults: hosts with clocks of their own, and how each fault is done and healed."""
+"""A cluster with skewed clocks, and the injection and repair of each kind of fault."""
 
 import os
 import signal
@@ -9,15 +9,15 @@ from harness.cluster import BUILD, Cluster
 from .history import Freeze
 
 class SkewedCluster(Cluster):
-    """A cluster whose hosts have clocks that go at rates of their own (host_clock.cpp).
+    """A cluster whose hosts' clocks run at different rates (host_clock.cpp).
 
-    `rates`: number of the host -> rate. A host keeps its rate from boot to power cut: agent, guard
-    and whoever restarts them share one clock, as processes of a real host do.
+    `rates` maps a host's number to its rate. A host keeps its rate until it loses power, and its
+    agent and guard share one clock.
     """
 
     def __init__(self, rates, **options):
         self.rates = rates
-        self.namespaces = {}  # PID namespace -> name of the host; another after every boot.
+        self.namespaces = {}  # PID namespace -> host name. Each boot adds one.
         super().__init__(**options)
         for host in self.hosts:
             self._booted(host)
@@ -36,27 +36,27 @@ class SkewedCluster(Cluster):
 
 
 class Injector:
-    """Begins and heals faults. `freezes` and `losses` are for the history (history.py)."""
+    """Injects and heals faults. Records `freezes` and `losses` for history.py."""
 
     def __init__(self, cluster):
         self.cluster = cluster
         self.freezes = []
         self.losses = []  # [at, host]
-        self._frozen = {}  # name of a host -> its Freeze
-        self._cuts = {}  # (kind, name of a host) -> what was told to the switch
+        self._frozen = {}  # host name -> Freeze
+        self._cuts = {}  # (kind, host name) -> the Switch method and its arguments
 
     def begin(self, fault, host):
-        """Does it, at `host`."""
+        """Injects a fault on `host`, and returns the time."""
         at = time.monotonic()
         getattr(self, f"_begin_{fault.kind}")(fault, host)
         self.losses.append([at, host.name])
         return at
 
     def heal(self, fault, host):
-        """Ends it."""
+        """Heals a fault on `host`."""
         getattr(self, f"_heal_{fault.kind}")(fault, host)
 
-    # Whole hosts
+    # Host faults
 
     def _begin_power(self, _fault, host):
         host.power_cut()
@@ -76,7 +76,7 @@ class Injector:
         host.thaw()
         freeze.thawed = time.monotonic()
 
-    # The network. A cut is a rule at the switch; all are laid down anew when one is healed.
+    # Network faults. Healing one removes all rules of the switch, and then restores the others.
 
     def _begin_isolate(self, _fault, host):
         self.cluster.switch.link(host.number, up=False)
@@ -108,12 +108,11 @@ class Injector:
 
     _heal_drop_outgoing = _heal_drop_incoming = _heal_one_way = _reconnect
 
-    # Processes. The run is what systemd is on a real host: it starts again what has ended, an agent
-    # after as long as the fault lasts, a guard soon (schedule.py). An agent that its guard killed
-    # for hanging ends when no fault says so.
+    # Process faults. The injector restarts dead processes, as systemd would. A guard can also kill
+    # a hung agent, which `restart_ended` handles.
 
     def restart_ended(self):
-        """Starts again the agents that have ended; for when no fault is under way."""
+        """Restarts the agents that have exited. Call it only while no fault is active."""
         for host in self.cluster.hosts:
             agent = host.daemons.get("agentd")
             if host.powered and agent and agent.ended():

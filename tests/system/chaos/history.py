@@ -1,30 +1,30 @@
-"""What the watch saw, judged. Pure: lines in, findings out. Times: seconds of the monotonic clock."""
+"""Pure functions that analyze the output of watch.py. Times are seconds of the monotonic clock."""
 
 import dataclasses
 import json
 
 from . import watch
 
-GUARD_DELAY = 0.05  # The assumption of docs/safety.md: how late the guard may be after a thaw.
+GUARD_DELAY = 0.05  # The guard's maximum delay after a thaw, as docs/safety.md assumes.
 
 
 @dataclasses.dataclass
 class VmProcess:
-    """One hypervisor process: `name` on `host` from `seen` to `gone` (None: it lives)."""
+    """The QEMU process of the VM `name` on `host`. `gone` is None while it exists."""
 
     name: str
     host: str
     pid: int
     seen: float
     gone: float = None
-    pauses: list = dataclasses.field(default_factory=list)  # [from, to]; to None: still
+    pauses: list = dataclasses.field(default_factory=list)  # [from, to]; to is None while paused
 
     def lives(self, at):
-        """Was it there at this instant?"""
+        """True if the process existed at the time `at`."""
         return self.seen <= at and (self.gone is None or self.gone > at)
 
     def silent_since(self, at):
-        """Since when it had not run, as of `at`; None while it ran."""
+        """Returns since when the VM had been paused or dead at `at`, or None if it was running."""
         if self.gone is not None and self.gone <= at:
             paused = self.pauses and self.pauses[-1][1] is None and self.pauses[-1][0]
             return paused or self.gone
@@ -36,7 +36,7 @@ class VmProcess:
 
 @dataclasses.dataclass
 class Freeze:
-    """A whole host was stopped, and was being continued from `thaw` until `thawed`."""
+    """A frozen host. Continuing its processes lasted from `thaw` until `thawed`."""
 
     host: str
     begin: float
@@ -46,7 +46,7 @@ class Freeze:
 
 @dataclasses.dataclass
 class History:
-    """Everything that was seen."""
+    """Everything that the watcher has recorded."""
 
     vm_processes: list
     duplicates: list  # (at, name, hosts)
@@ -56,7 +56,7 @@ class History:
 
 
 def read(lines, host_of):
-    """The lines of the watch as a History. `host_of`: PID namespace -> name of the host."""
+    """Parses the watcher's lines. `host_of` maps a PID namespace to its host's name."""
     live, vm_processes, duplicates = {}, [], []
     history = History(vm_processes, duplicates)
     for line in lines:
@@ -81,9 +81,10 @@ def read(lines, host_of):
 
 
 def violations(history, freezes):
-    """(name, hosts, from, to) of two unpaused copies, but for guard_delay after a thaw.
+    """Returns (name, hosts, from, to) for each VM that ran unpaused on two hosts.
 
-    The thaw takes a moment itself: its processes are continued one after the other.
+    An overlap is allowed during a thaw, which continues one process at a time, and for GUARD_DELAY
+    after it.
     """
     def excused(at, hosts):
         return any(freeze.host in hosts and freeze.thaw is not None and freeze.thaw <= at
@@ -99,7 +100,7 @@ def violations(history, freezes):
 
 
 def after_thaw(history, freezes):
-    """Seconds from a thaw until two copies were seen together last, for each that were within 1 s."""
+    """Returns for each VM that ran twice within 1 s of a thaw how long after the thaw it did."""
     found = {}
     for at, name, hosts in history.duplicates:
         for freeze in freezes:
@@ -110,7 +111,7 @@ def after_thaw(history, freezes):
 
 
 def false_pauses(history, freezes):
-    """Seconds of every pause after which the same process ran on, but for those of a whole host."""
+    """Returns the duration of each pause after which the VM resumed, except on frozen hosts."""
     def frozen(process, begin):
         return any(freeze.host == process.host and freeze.begin <= begin
                    and (freeze.thawed is None or begin <= freeze.thawed) for freeze in freezes)
@@ -119,17 +120,18 @@ def false_pauses(history, freezes):
 
 
 def replacements(history, losses):
-    """(seconds from the loss to the replacement's process, seconds from when the old copy had
-    stopped running to the same) of each instance that was replaced.
+    """Returns two durations for each failover: from the fault to the start of the new process, and
+    from the moment when the old process stopped running to that start.
 
-    `losses`: (at, host, until): a fault that can cost a host its instances, and the end of its
-    round.
+    `losses` has the (time, host, end of the round) of each fault.
     """
     found = []
     for at, host, until in losses:
-        for old in [process for process in history.vm_processes if process.host == host and process.lives(at)]:
+        for old in [process for process in history.vm_processes if process.host == host
+                    and process.lives(at)]:
             new = min((process for process in history.vm_processes if process.name == old.name
-                       and process is not old and at < process.seen < until and process.host != host),
+                       and process is not old and at < process.seen < until
+                       and process.host != host),
                       key=lambda process: process.seen, default=None)
             if new is not None:
                 silent = old.silent_since(new.seen)

@@ -1,13 +1,11 @@
-// Gives the processes of a host of the test bed a clock that goes at a rate of its own: loaded by
-// LD_PRELOAD into the agent and its guard.
+// An LD_PRELOAD library that skews the monotonic clocks of a host's agent and guard.
 //
-// HOST_CLOCK="ANCHOR RATE": at ANCHOR (nanoseconds of the machine's clocks) both clocks agree, and
-// from there the host's goes RATE parts per million as fast. What one process of the host reads
-// another reads as well, whenever it was started. (libfaketime cannot do that for processes that
-// come and go, and under it a leader whose rate is not 1 lost its authority every lease.)
+// HOST_CLOCK="ANCHOR RATE": the real and the skewed clock agree at ANCHOR (nanoseconds). From then
+// on the skewed clock runs at RATE millionths of the real speed. All processes of a host read the
+// same time, whenever they started, which libfaketime cannot provide.
 //
-// The clocks that count from boot are changed, the time of day is not. Waits that name an instant
-// by such a clock are changed back. Others are durations, which are wrong by less than 1 %.
+// The wall clock is unchanged. Absolute timeouts are converted back to the real clock. Relative
+// timeouts are not, and are off by less than 1 %.
 #include <dlfcn.h>
 #include <pthread.h>
 #include <time.h>
@@ -69,7 +67,7 @@ extern "C" int clock_gettime(clockid_t which, timespec* at) noexcept {
   return result;
 }
 
-// What std::condition_variable waits with.
+// std::condition_variable waits with this function.
 extern "C" int pthread_cond_clockwait(pthread_cond_t* condition, pthread_mutex_t* mutex,
                                       clockid_t which, const timespec* until) {
   static const auto real =

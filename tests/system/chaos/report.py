@@ -1,4 +1,4 @@
-"""The figures of a run, or of several: one object for machines, lines for people."""
+"""The results of one or more runs, as a JSON object and as text."""
 
 import math
 
@@ -6,7 +6,7 @@ from . import history
 
 
 def make(chaos, seen, injector, writer, wrong):
-    """The report of one run. `failures`: what must not be, in words; empty where all holds."""
+    """Returns the report of one run. `failures` describes each violated guarantee."""
     ends = [loss for loss in injector.losses if len(loss) == 3]
     replaced = history.replacements(seen, ends)
     violations = history.violations(seen, injector.freezes)
@@ -27,23 +27,23 @@ def make(chaos, seen, injector, writer, wrong):
         "ms": {
             "leaderless": milliseconds(done.leaderless for done in chaos.rounds),
             "loss_to_replacement": milliseconds(row[0] for row in replaced),
-            "old_copy_silent_before_the_new": milliseconds(row[1] for row in replaced),
+            "old_vm_stopped_before_new": milliseconds(row[1] for row in replaced),
             "false_pauses": milliseconds(history.false_pauses(seen, injector.freezes)),
-            "two_copies_after_a_thaw": milliseconds(history.after_thaw(seen, injector.freezes)),
+            "overlap_after_thaw": milliseconds(history.after_thaw(seen, injector.freezes)),
             "converged_after_heal": milliseconds(done.converged for done in chaos.rounds),
         },
-        "rounds_as_they_were": [{"faults": done.faults, "converged": done.converged}
-                                for done in chaos.rounds],
+        "round_details": [{"faults": done.faults, "converged": done.converged}
+                          for done in chaos.rounds],
     }
 
 
 def milliseconds(values):
-    """All values that there are, sorted."""
+    """Converts seconds to sorted milliseconds, and drops None."""
     return sorted(round(1000 * value, 1) for value in values if value is not None)
 
 
 def together(reports):
-    """Several runs' figures as one; the rounds are left out."""
+    """Merges the reports of several runs, without their rounds."""
     whole = {"runs": len(reports)}
     for key in ("faults", "rounds", "polls", "late_polls", "vm_processes"):
         whole[key] = sum(report[key] for report in reports)
@@ -61,13 +61,13 @@ def together(reports):
 
 
 def table(report):
-    """The lines for people."""
-    yield (f"{report['faults']} faults in {report['rounds']} rounds; {report['vm_processes']} hypervisors "
-           f"lived; looked {report['polls']} times, longest gap {report['longest_gap_ms']} ms, "
-           f"{report['late_polls']} looks late")
+    """Yields the lines of the text report."""
+    yield (f"{report['faults']} faults in {report['rounds']} rounds; {report['vm_processes']} QEMU "
+           f"processes; {report['polls']} polls, {report['late_polls']} of them late, longest gap "
+           f"{report['longest_gap_ms']} ms")
     writes = report["writes"]
-    yield (f"writes: {writes['acknowledged']} acknowledged, {writes['refused']} refused for want of "
-           f"a leader, {writes['unknown']} without an answer")
+    yield (f"writes: {writes['acknowledged']} acknowledged, {writes['refused']} refused without a "
+           f"leader, {writes['unknown']} unanswered")
     yield f"{'ms':32}{'count':>7}{'min':>9}{'p50':>9}{'p90':>9}{'max':>9}"
     for key, values in report["ms"].items():
         name = key.replace("_", " ")
@@ -81,5 +81,5 @@ def table(report):
 
 
 def share(values, part):
-    """The value below which this part of the sorted values lies, nearest rank."""
+    """Returns a percentile (`part` from 0 to 1) of sorted values, by nearest rank."""
     return values[max(0, math.ceil(part * len(values)) - 1)]

@@ -1,6 +1,6 @@
-"""A run: the cluster, its load, the writer, the watch; round after round of faults; then the judgement.
+"""One chaos run: starts the cluster, the writer and the watcher, injects faults, and checks.
 
-Prints what it does, round by round, on stderr.
+Progress goes to stderr.
 """
 
 import contextlib
@@ -24,9 +24,9 @@ from .writer import Writer
 
 HOSTS = 5
 TYPES = REPOSITORY / "tests" / "system" / "types"
-CONVERGED_WITHIN = 60  # Seconds from the last heal of a round; what docs/safety.md states.
+CONVERGED_WITHIN = 60  # Seconds after the last fault of a round is healed (docs/safety.md).
 
-# What runs: machines that move when their host is lost, and some that wait for it.
+# The workload: stateless VMs that fail over, and stateful VMs that wait for their host.
 LOAD = {"moving": ("bare", "node", "10.77.9.1-10.77.9.5"),
         "waiting": ("vault", "store", "10.77.9.11-10.77.9.13")}
 NAMES = {f"moving-node-{i}" for i in range(1, 6)} | {f"waiting-store-{i}" for i in range(1, 4)}
@@ -35,12 +35,12 @@ LEADS = re.compile(r"(\S+) leads in term (\d+)")
 
 
 def log(text):
-    """Progress."""
+    """Prints progress."""
     print(text, file=sys.stderr, flush=True)
 
 
 class Leaders(threading.Thread):
-    """Reads all agents' logs as they grow: `seen` is [(when, name, term)] of who said to lead."""
+    """Follows all agents' logs. `seen` has the (time, name, term) of each new leader."""
 
     EVERY = 0.01
 
@@ -52,7 +52,7 @@ class Leaders(threading.Thread):
         self.start()
 
     def close(self):
-        """Ends it."""
+        """Stops the thread."""
         self._done.set()
         self.join()
 
@@ -71,15 +71,15 @@ class Leaders(threading.Thread):
 
 @dataclasses.dataclass
 class RoundResult:
-    """A round as it was."""
+    """The result of one round of faults."""
 
-    faults: list  # In words.
-    converged: float  # Seconds from the last heal.
-    leaderless: float = None  # Seconds from a fault at the leader to the next that leads.
+    faults: list  # Descriptions.
+    converged: float  # Seconds after the last fault was healed.
+    leaderless: float = None  # Seconds from a fault on the leader to the next leader.
 
 
 class Run:
-    """`count` faults from `seed` on a cluster."""
+    """Injects the faults of one seed into a cluster."""
 
     def __init__(self, cluster, seed, kinds=None):
         self.cluster = cluster
@@ -89,19 +89,19 @@ class Run:
         self.failure = None
         self._injector = Injector(cluster)
 
-    # What is running
+    # Workload
 
     def start(self):
-        """Agents, and the load."""
+        """Starts the agents and the workload."""
         self.cluster.start_agents()
         leader = self.cluster.leader()
         text = "\n".join(samples.manifest(kind, name, {role: addresses})
                          for name, (kind, role, addresses) in LOAD.items())
         samples.apply(self.cluster, leader, text, "--no-wait", name="load.yaml")
-        self.cluster.wait_until(self.converged, 120, "the cluster runs")
+        self.cluster.wait_until(self.converged, 120, "the workload is running")
 
     def converged(self):
-        """As declared, and the processes say the same: one of each, where status has it, running."""
+        """True if every VM is running exactly once, on the host that `agentctl status` reports."""
         self._injector.restart_ended()
         status = self.cluster.status()
         if status["local_view"] or any(row["state"] != "online" for row in status["hosts"]):
@@ -124,13 +124,13 @@ class Run:
     # Faults
 
     def round(self, faults, leaders):
-        """One round: every fault begun and healed when its time has come, then convergence."""
+        """Injects and heals the faults of one round on schedule, and waits for convergence."""
         leader = self.cluster.leader()
         term = self.cluster.status()["leader"]["term"]
         victims = {}
         for fault in faults:
             host = leader if fault.host == schedule.LEADER else self.cluster.host(fault.host)
-            while host in victims.values():  # The other fault has it: the next host.
+            while host in victims.values():  # The other fault already uses this host.
                 host = self.cluster.host(host.number % len(self.cluster.hosts) + 1)
             victims[fault] = host
         words = [f"{fault.kind} {host.name}{' (leads)' if host is leader else ''} "
@@ -140,7 +140,7 @@ class Run:
                        [(fault.end, True, fault) for fault in faults], key=lambda step: step[0])
         begin, hit, losses = time.monotonic(), None, len(self._injector.losses)
         for after, heals, fault in steps:
-            time.sleep(max(0.0, begin + after - time.monotonic()))  # As the schedule has it.
+            time.sleep(max(0.0, begin + after - time.monotonic()))  # Until the next step.
             if heals:
                 self._injector.heal(fault, victims[fault])
             else:
@@ -149,7 +149,8 @@ class Run:
         healed = time.monotonic()
         done = RoundResult(words, None)
         self.rounds.append(done)
-        self.cluster.wait_until(self.converged, CONVERGED_WITHIN, "converged after " + ", ".join(words))
+        self.cluster.wait_until(self.converged, CONVERGED_WITHIN,
+                                "the cluster converges after " + ", ".join(words))
         done.converged = time.monotonic() - healed
         for loss in self._injector.losses[losses:]:
             loss.append(time.monotonic())
@@ -160,7 +161,7 @@ class Run:
             + (f", leaderless {done.leaderless * 1000:.0f} ms" if done.leaderless else ""))
 
     def all_rounds(self, count):
-        """The whole schedule, and what it showed: the report."""
+        """Runs the whole schedule, and returns the report."""
         file = self.cluster.directory / "watch.jsonl"
         watcher = subprocess.Popen([enclosure.PYTHON, "-m", "chaos.watch", str(file)])
         leaders, writer = Leaders(self.cluster), Writer(self.cluster, self.seed)
@@ -181,15 +182,16 @@ class Run:
         return report.make(self, seen, self._injector, writer, wrong)
 
     def _wrong_writes(self, writer):
-        """What is not as it was acknowledged, once deletions have come through."""
+        """Waits for pending deletions, and returns how the catalog differs from the writes."""
         with contextlib.suppress(Timeout):
-            self.cluster.wait_until(lambda: not writer.wrong(), CONVERGED_WITHIN, "as written")
+            self.cluster.wait_until(lambda: not writer.wrong(), CONVERGED_WITHIN,
+                                    "the catalog matches the writes")
             return []
         return writer.wrong()
 
 
 def run(count, seed, kinds=None, programs=BUILD / "bin"):
-    """A whole run on a fresh cluster; the report. On a failure the logs are under build/logs."""
+    """Runs one seed on a new cluster and returns the report. A failure saves logs in build/logs."""
     rng = random.Random(f"clocks {seed}")
     rates = {number: schedule.clock_rate(rng) for number in range(1, HOSTS + 1)}
     with SkewedCluster(rates, hosts=HOSTS, types=[TYPES], programs=programs) as cluster:

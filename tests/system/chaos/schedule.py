@@ -1,41 +1,42 @@
-"""Which faults a run has: a pure function of the seed, so that a run can be had again.
+"""Derives the faults of a run from its seed, so that a run can be repeated.
 
-Faults come in rounds: one or two at a time, on different hosts, so that of five voters a majority is
-always left; then all is healed and the cluster must converge. What is not in the seed is time itself:
-what the agents are doing at the moment of a fault is another every time.
+A round has one or two faults on different hosts, so five voters always keep quorum. After each
+round the cluster must converge. The seed does not determine what the agents are doing when a fault
+hits.
 """
 
 import dataclasses
 import random
 
-# What it does -> how often it comes up. Each is begun, lasts, and is healed.
+# The kinds of faults, and their weights.
 KINDS = {
-    "power": 3,          # power cut; power back, with another clock rate
-    "freeze": 3,         # every process of the host stopped; continued
-    "isolate": 2,        # the host's link down; up
-    "drop_outgoing": 1,           # nothing comes from the host; healed
-    "drop_incoming": 1,           # nothing reaches the host; healed
-    "one_way": 1,        # nothing gets from the host to one other; healed
-    "agent_kill": 2,     # the agent killed; started again
-    "agent_hang": 1,     # the agent stopped; continued, or started again if its guard killed it
-    "guard_kill": 1,     # the guard killed; started again soon
-    "libvirtd_kill": 1,  # libvirtd killed; started again
-    "libvirtd_hang": 1,  # libvirtd stopped; continued
+    "power": 3,          # power cut; the host boots with another clock rate
+    "freeze": 3,         # every process of the host is stopped
+    "isolate": 2,        # the host's link is down
+    "drop_outgoing": 1,           # packets from the host are dropped
+    "drop_incoming": 1,           # packets to the host are dropped
+    "one_way": 1,        # packets from the host to one other host are dropped
+    "agent_kill": 2,     # the agent is killed
+    "agent_hang": 1,     # the agent is stopped; its guard may kill it
+    "guard_kill": 1,     # the guard is killed, for at most GUARD_RESTART
+    "libvirtd_kill": 1,  # libvirtd is killed
+    "libvirtd_hang": 1,  # libvirtd is stopped
 }
 
-# Seconds that a fault lasts: shorter than a lease, than a permit, about as long, longer.
+# Durations in seconds: below the leader lease, and below, around and above the host lease.
 LENGTHS = ((0.1, 0.45), (0.5, 1.5), (1.6, 2.4), (2.5, 6.0))
 
-# A guard is assumed to be back this soon: nothing pauses while none is there. (docs/safety.md)
+# docs/safety.md assumes that a guard restarts this quickly, because nothing fences VMs without it.
 GUARD_RESTART = 0.4
 
-LEADER = 0  # As a host: whoever leads then.
+LEADER = 0  # A host number that means the current leader.
 
 
 @dataclasses.dataclass(frozen=True)
 class Fault:
-    """`kind` at host `host` (a number, or LEADER) from `begin` to `end`, seconds into its round.
-    `other`: the second host of one_way. `rate`: of the host's clock after a power cut.
+    """A fault on `host` (a number or LEADER), from `begin` to `end` seconds into its round.
+
+    `other` is the second host of one_way. `rate` is the host's clock rate after a power cut.
     """
 
     kind: str
@@ -47,12 +48,12 @@ class Fault:
 
 
 def clock_rate(rng):
-    """Of a host's clock; the ratio of any two is less than 1 + drift, which is 1 %."""
+    """Returns a random clock rate. Any two rates differ by less than the allowed drift of 1 %."""
     return round(rng.uniform(0.9955, 1.0045), 4)
 
 
 def rounds(seed, count, hosts, kinds=None):
-    """`count` faults in all, as a list of rounds, each a list of Faults."""
+    """Returns `count` faults as a list of rounds. Each round is a list of Faults."""
     rng = random.Random(seed)
     deck = []
     created = []
@@ -62,7 +63,7 @@ def rounds(seed, count, hosts, kinds=None):
         numbers = rng.sample(range(1, hosts + 1), 2)
         this = []
         for position in range(2 if pair else 1):
-            if not deck:  # Every kind comes up before one comes up again.
+            if not deck:  # Drawing from a deck makes every kind appear.
                 deck = [kind for kind, often in KINDS.items() if kinds is None or kind in kinds
                         for _ in range(often)]
                 rng.shuffle(deck)

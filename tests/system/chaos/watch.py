@@ -1,18 +1,18 @@
-"""Looks at the hypervisor processes of all hosts every few milliseconds and writes what changes.
+"""Polls the QEMU processes of all hosts every few milliseconds, and records changes until SIGTERM.
 
-    python3 -m chaos.watch FILE          until SIGTERM
+    python3 -m chaos.watch FILE
 
-A process of its own, so that nothing the run does delays it. One JSON object a line, `at` in seconds
-of the monotonic clock:
+It is a separate process, so that the test cannot delay it. Each line of FILE is a JSON object with
+the monotonic time `at` in seconds and one of these values of `what`:
 
-  seen, gone      a hypervisor appeared, ended; `name`: its domain, `space`: its host's PID namespace
-  paused, runs    it is stopped (state T) now, or not any more; a new one runs
-  double          two of one name were unpaused at this instant; once for every look
-  late            more than LATE passed between two looks: `seconds`
-  end             `looks`: how many there were; `longest`: between two, in seconds
+  seen, gone      QEMU started or exited; `name` is the VM, `namespace` its host's PID namespace
+  paused, runs    the process entered or left state T
+  duplicate       two unpaused processes have the same name; repeated at every poll
+  late            the gap between two polls, `seconds`, exceeded LATE
+  end             the number of `polls`, and the `longest` gap in seconds
 
-A domain whose CPUs libvirt has not started yet, or has paused, counts as running here: that is
-stricter than what is promised.
+A VM whose vCPUs libvirt has paused or not yet started counts as running. This is stricter than the
+guarantee.
 """
 
 import json
@@ -25,8 +25,7 @@ from harness.vms import domain_of
 
 POLL_INTERVAL = 0.005
 LATE = 0.025
-# A process may become a hypervisor any time (fork, then exec); one that has not for a while is
-# looked at less often.
+# Any process can exec QEMU. Processes older than YOUNG seconds are polled less often.
 YOUNG = 2.0
 OTHERS_EVERY = 0.05
 
@@ -36,10 +35,10 @@ KILLED = 1 << (signal.SIGKILL - 1)
 
 
 def state_of(pid):
-    """(state, start time in ticks) of a process; None where it has ended, reaped or not.
+    """Returns the (state, start time in ticks) of a process, or None if it has exited.
 
-    Killing a stopped hypervisor makes it "R" until its memory is given back, which takes 60 ms. None
-    of its threads gets back to the guest: a process with SIGKILL pending, or exiting, has ended.
+    A stopped QEMU that is killed has state R for about 60 ms while its memory is freed. It executes
+    no guest code then, so a process that is exiting or has SIGKILL pending counts as exited.
     """
     try:
         with open(f"/proc/{pid}/stat", encoding="utf-8") as file:
@@ -52,7 +51,7 @@ def state_of(pid):
 
 
 class Poller:
-    """What is known from one look to the next."""
+    """Compares each poll with the previous one, and emits the changes."""
 
     def __init__(self, emit):
         self._emit = emit
@@ -103,24 +102,25 @@ class Poller:
             if not paused:
                 names.setdefault(name, []).append((pid, started))
         for name, vm_processes in names.items():
-            # The first may have been stopped before the second was looked at: both, once more.
-            if len(vm_processes) > 1 and all(runs_now(pid, started) for pid, started in vm_processes):
+            # The first process may have been stopped before the second was read, so check again.
+            if len(vm_processes) > 1 and all(runs_now(pid, started) for pid,
+                                             started in vm_processes):
                 self._emit(now, "duplicate", name=name, pids=[pid for pid, _ in vm_processes])
 
 
 def runs_now(pid, started):
-    """Is this process there and not stopped?"""
+    """True if the process exists and is not stopped."""
     state = state_of(pid)
     return state is not None and state[1] == started and state[0] not in "Tt"
 
 
 def main(path):
-    """Until SIGTERM."""
+    """Polls until SIGTERM."""
     over = []
     signal.signal(signal.SIGTERM, lambda *_: over.append(True))
     try:
         os.sched_setscheduler(0, os.SCHED_RR, os.sched_param(1))
-    except PermissionError:  # In a container, say. The report says how long it did not look.
+    except PermissionError:  # For example in a container. The report shows the resulting gaps.
         os.nice(-15)
     with open(path, "w", encoding="utf-8", buffering=1) as file:
         def emit(at, what, **more):

@@ -1,14 +1,12 @@
-"""Writes while faults happen, and the question in the end: is what was acknowledged there?
+"""Writes to the catalog during faults, and checks at the end that no acknowledged write was lost.
 
-Small resources are declared, changed and deleted, one after the other, at one host after the other.
-None has a machine that runs, so the cluster's work is the catalog's alone. What is declared has a number
-in its address, so an older version of it is told from a newer one. A write that is lost would be hidden
-by the next one; but the cluster numbers the revisions of a resource, across deletions too, so the last
-number says how many have happened.
+The writer creates, changes and deletes stopped resources through random hosts. The address of a
+resource encodes its version. A later write would hide a lost one, so the check also compares the
+revision number, which continues across deletions.
 
-A write that was not acknowledged may have happened or not, now or later (its request may lie in a
-host that is frozen). So a resource whose last write was not acknowledged is not written again, and
-may then be either way. One that was refused for want of a leader (exit 4) has not happened.
+An unacknowledged write may take effect at any later time, for example when a frozen host thaws. Its
+resource is therefore not written again, and may end in either state. A write that was refused
+because there was no leader (exit status 4) has no effect.
 """
 
 import json
@@ -19,14 +17,14 @@ import threading
 from harness import samples
 from harness.cluster import NO_LEADER, CommandFailed
 
-SLOTS = 6  # Resources that are written in turns.
+SLOTS = 6  # The number of resources that are being written.
 EVERY = 0.35  # Seconds between two writes.
-TIMEOUT = 8  # Seconds for an answer; a host that is frozen gives none.
-ABSENT = None  # As a version: the resource is not declared.
+TIMEOUT = 8  # Seconds. A frozen host never answers.
+ABSENT = None  # The version of a deleted resource.
 
 
 def allowed(writes):
-    """What may be there after these writes of one resource, [(version, acknowledged)]: a set."""
+    """Returns the versions that a resource may have after its [(version, acknowledged)] writes."""
     last = ABSENT
     for version, acknowledged in writes:
         if not acknowledged:
@@ -36,26 +34,26 @@ def allowed(writes):
 
 
 def wrong(ledger, found):
-    """What is there and should not, or the other way round, in words. `found`: name -> version."""
-    return [f"{name}: {found.get(name, ABSENT)} is there, but {sorted(map(str, may))} was written"
+    """Describes the resources whose version in `found` the ledger does not allow."""
+    return [f"{name}: has version {found.get(name, ABSENT)}, expected one of {sorted(map(str, may))}"
             for name, may in ((name, allowed(writes)) for name, writes in ledger.items())
             if found.get(name, ABSENT) not in may]
 
 
 def miscounted(ledger, revisions):
-    """Where more or fewer writes have happened than were made. `revisions`: name -> last number."""
-    return [f"{name}: {revisions[name]} writes have happened, {sure} were acknowledged"
+    """Describes the resources whose last revision number does not match their number of writes."""
+    return [f"{name}: has {revisions[name]} revisions, but {sure} writes were acknowledged"
             for name, sure in ((name, sum(done for _, done in ledger[name])) for name in ledger)
             if not sure <= revisions[name] <= len(ledger[name])]
 
 
 def address(slot, version):
-    """The address of a version of a resource; no two are alike."""
+    """Returns the address that encodes a resource and its version."""
     return f"10.77.{100 + slot % 100}.{version % 250 + 1}"
 
 
 class Writer(threading.Thread):
-    """Writes from its start to `close`. `ledger`: name -> [(version, acknowledged)]."""
+    """Writes until `close`. `ledger` maps each resource to its [(version, acknowledged)]."""
 
     def __init__(self, cluster, seed):
         super().__init__(daemon=True)
@@ -70,7 +68,7 @@ class Writer(threading.Thread):
         self.start()
 
     def close(self):
-        """Ends it, after the write that is under way."""
+        """Stops the thread after the current write."""
         self._done.set()
         self.join()
 
@@ -93,15 +91,16 @@ class Writer(threading.Thread):
                 self._slots[position] = max(self._slots) + 1
 
     def _write(self, host, slot, version):
-        """True: acknowledged; None: refused; False: neither."""
+        """Returns True if the write is acknowledged, None if it is refused, and otherwise False."""
         name = f"note{slot}"
         try:
             if version is ABSENT:
                 self._cluster.agentctl(host, "delete", "--yes", "--no-wait", name, seconds=TIMEOUT)
             else:
                 text = samples.manifest("bare", name, {"node": address(slot, version)},
-                                     ensure="stopped")
-                samples.apply(self._cluster, host, text, "--no-wait", seconds=TIMEOUT, name=f"{name}.yaml")
+                                        ensure="stopped")
+                samples.apply(self._cluster, host, text, "--no-wait", seconds=TIMEOUT,
+                              name=f"{name}.yaml")
         except CommandFailed as failed:
             return None if failed.status == NO_LEADER else False
         except (subprocess.TimeoutExpired, OSError, ValueError):
@@ -109,19 +108,19 @@ class Writer(threading.Thread):
         return True
 
     def found(self):
-        """Name -> version of what the cluster has now."""
+        """Maps each resource in the catalog to its version."""
         return {row["name"]: int(row["instances"][0]["address"].rsplit(".", 1)[1]) - 1
                 for row in self._cluster.status()["resources"] if row["name"].startswith("note")}
 
     def _last_revision(self, leader, name):
         try:
             output = self._cluster.agentctl(leader, "--output", "json", "history", name)
-        except CommandFailed:  # It was never declared.
+        except CommandFailed:  # The resource was never created.
             return 0
         return json.loads(output)["revisions"][0]["revision"]
 
     def wrong(self):
-        """What is not as it was acknowledged."""
+        """Describes every difference between the catalog and the acknowledged writes."""
         leader = self._cluster.leader()
         return wrong(self.ledger, self.found()) + miscounted(
             self.ledger, {name: self._last_revision(leader, name) for name in self.ledger})

@@ -1,7 +1,6 @@
-"""A host whose network is cut: it changes nothing and says so, the majority goes on without it.
+"""A partitioned host rejects changes and reports that it has no quorum, while the others continue.
 
-A host that is cut off goes on running its machines (README, "Limits"): so what must hold is that it
-takes no order meanwhile, and that one copy of each machine is left when the cut is mended.
+After the partition heals, each VM must exist exactly once.
 """
 
 import concurrent.futures
@@ -28,19 +27,21 @@ def running(cluster):
 
 
 def check_no_quorum(cluster, alone, missing):
-    """Every write is refused; what it shows says that it is its own view."""
-    cluster.wait_until(lambda: cluster.status(alone)["local_view"], 30, "it knows that it is alone")
+    """Checks that the host `alone` rejects every write and marks its status as a local view."""
+    cluster.wait_until(lambda: cluster.status(alone)["local_view"], 30,
+                       "the isolated host shows its local view")
     before = qemu_pids_on(alone)
     file = write(cluster, "refused.yaml", pair("refused", 9))
     subcommands = (("stop", "old"), ("start", "old"), ("delete", "--yes", "old"),
-             ("--types", TYPES, "apply", file), ("--types", TYPES, "plan", file))
-    with concurrent.futures.ThreadPoolExecutor() as together:  # Each waits for a leader a while.
-        answers = list(together.map(lambda words: expect_failure(cluster, alone, *words), subcommands))
+                   ("--types", TYPES, "apply", file), ("--types", TYPES, "plan", file))
+    with concurrent.futures.ThreadPoolExecutor() as together:  # Each waits for a leader first.
+        answers = list(together.map(lambda words: expect_failure(cluster, alone, *words),
+                                    subcommands))
     for failed in answers:
         assert failed.status == NO_LEADER, failed
         assert "no leader: 1 of 3 voters reachable, 2 needed" in failed.errors, failed.errors
         for name in missing:
-            assert name in failed.errors, "it says who is missing"
+            assert name in failed.errors, "the error must name the unreachable hosts"
     text = expect_failure(cluster, alone, "status")
     assert text.status == NO_LEADER
     assert text.output.startswith("no leader: 1 of 3 voters reachable, 2 needed")
@@ -50,25 +51,27 @@ def check_no_quorum(cluster, alone, missing):
     rows = {row["name"]: row for row in resource(cluster, "old", alone)["instances"]}
     for name, row in rows.items():
         if name in before:
-            assert (row["host"], row["state"]) == (alone.name, "paused"), "its permit has ended"
+            assert (row["host"], row["state"]) == (alone.name, "paused"), \
+                "the guard must pause the VM"
         else:
-            assert row["state"] == "unknown", ("what others run it does not know", row, before)
-    assert qemu_pids_on(alone) == before, "it changed nothing"
+            assert row["state"] == "unknown", \
+                ("the VMs of other hosts must be unknown", row, before)
+    assert qemu_pids_on(alone) == before, "the isolated host must change nothing"
 
 
 def wait_until_each_runs_once(cluster, name, count):
-    """Over all hosts: as many hypervisors as instances, and status knows where."""
+    """Waits until each instance has one QEMU process, on the host that status reports."""
     def held():
         per_host = {host.name: {d for d in qemu_pids_on(host) if d.startswith(f"{name}-")}
                     for host in cluster.hosts}
         shown = {name: row["host"] for name, row in instances(cluster, name).items()}
         return (sum(len(names) for names in per_host.values()) == count == len(shown)
                 and all(name in per_host[host] for name, host in shown.items()))
-    cluster.wait_until(held, 60, f"one copy of each instance of {name}")
+    cluster.wait_until(held, 60, f"each instance of {name} exists once")
     wait_for_state(cluster, name, "running")
 
 
-def test_a_minority_host_refuses_and_the_majority_goes_on(running):
+def test_an_isolated_follower_rejects_changes_while_the_quorum_continues(running):
     leader = running.leader()
     alone = next(host for host in reversed(running.hosts) if host is not leader)
     others = [host.name for host in running.hosts if host is not alone]
@@ -82,13 +85,14 @@ def test_a_minority_host_refuses_and_the_majority_goes_on(running):
         assert resource(running, "meanwhile", alone) is None
     finally:
         running.switch.link(alone.number, True)
-    running.wait_until(lambda: not running.status(alone)["local_view"], 30, "it is back")
+    running.wait_until(lambda: not running.status(alone)["local_view"], 30,
+                       "the isolated host has rejoined")
     wait_until_each_runs_once(running, "old", 2)
     wait_until_each_runs_once(running, "meanwhile", 2)
     assert resource(running, "meanwhile", alone)["state"] == "running"
 
 
-def test_a_leader_that_is_cut_off_gives_up_and_another_leads(running):
+def test_an_isolated_leader_steps_down_and_another_host_is_elected(running):
     with VmWatcher() as watch:
         alone = running.leader()
         others = [host for host in running.hosts if host is not alone]
@@ -98,15 +102,16 @@ def test_a_leader_that_is_cut_off_gives_up_and_another_leads(running):
             def leads():
                 leader = running.status(others[0]).get("leader") or {}
                 return leader.get("term", 0) > before and leader["name"] != alone.name
-            running.wait_until(leads, 30, "another leads")
+            running.wait_until(leads, 30, "another host is the leader")
             check_no_quorum(running, alone, [host.name for host in others])
             result = apply(running, others[1], pair("after", 10, pool=[h.name for h in others]))
             assert result["outcome"] == "converged"
         finally:
             running.switch.link(alone.number, True)
-        running.wait_until(lambda: not running.status(alone)["local_view"], 30, "it is back")
+        running.wait_until(lambda: not running.status(alone)["local_view"], 30,
+                           "the isolated host has rejoined")
         for name in ("old", "meanwhile", "after"):
             wait_until_each_runs_once(running, name, 2)
-        # Its commands of the old term, if any were under way, started nothing.
+        # Pending commands of the old term must not have started anything.
         assert watch.starts("after-node-1") == watch.starts("after-node-2") == 1
     assert not [name for name in qemu_pids() if name.startswith("refused")]

@@ -1,6 +1,6 @@
-"""What happens to a machine, or to an agent, and how the cluster answers it: a hypervisor process that
-dies, an agent that is killed or stopped. How fast is measured in tests/bench/reaction; here the
-deadlines are generous, and what counts is what is done.
+"""The cluster's reaction when a QEMU process dies, or when an agent is killed or stopped.
+
+The timeouts are generous. tests/bench/reaction measures the speed.
 """
 
 import os
@@ -21,20 +21,20 @@ plain:
 
 
 def instances(cluster, host=None):
-    """Name -> row of `agentctl status`."""
+    """Maps each instance to its row in `agentctl status`."""
     return {row["name"]: row for resource in cluster.status(host)["resources"]
             for row in resource["instances"]}
 
 
 def host_state(cluster, name):
-    """What the cluster says of a host: alive, suspect, lost or held."""
+    """Returns the state of a host in `agentctl status`."""
     return {row["name"]: row["state"] for row in cluster.status()["hosts"]}[name]
 
 
 def all_run(cluster):
     cluster.wait_until(
         lambda: {row["state"] for row in instances(cluster).values()} == {"running"}
-        and sorted(qemu_pids()) == sorted(NODES), 60, "every machine runs")
+        and sorted(qemu_pids()) == sorted(NODES), 60, "every VM is running")
 
 
 def incarnations(cluster):
@@ -53,12 +53,12 @@ def plain(cluster):
 
 @pytest.fixture(autouse=True)
 def before(plain):
-    """Every test begins with a cluster at rest; returns what runs then."""
+    """Waits until all VMs are running, and returns their pids and incarnations."""
     all_run(plain)
     return {"pids": qemu_pids(), "incarnations": incarnations(plain)}
 
 
-def test_a_hypervisor_that_is_killed_runs_again_on_its_disk_and_the_others_are_left_alone(
+def test_a_killed_vm_restarts_on_its_disk_and_no_other_vm_is_affected(
         plain, before):
     victim = "p-node-2"
     disk = disks(before["pids"][victim])
@@ -66,7 +66,7 @@ def test_a_hypervisor_that_is_killed_runs_again_on_its_disk_and_the_others_are_l
     assert len(disk) == 1
     os.kill(before["pids"][victim], signal.SIGKILL)
     plain.wait_until(lambda: qemu_pids().get(victim, before["pids"][victim])
-                     != before["pids"][victim], 20, "another process runs the machine", poll=0.02)
+                     != before["pids"][victim], 20, "the VM has a new process", poll=0.02)
     all_run(plain)
     assert disks(qemu_pids()[victim]) == disk
     assert instances(plain)[victim]["host"] == host
@@ -77,64 +77,65 @@ def test_a_hypervisor_that_is_killed_runs_again_on_its_disk_and_the_others_are_l
             assert incarnations(plain)[name] == before["incarnations"][name]
 
 
-def test_a_death_is_told_while_the_domain_still_stands_in_libvirt_s_list(plain, before):
-    """The kernel says it: that libvirtd cannot be asked just now changes nothing."""
+def test_a_killed_vm_is_detected_while_libvirtd_hangs(plain, before):
+    """The agent learns of the exit from the kernel."""
     victim = "p-node-1"
     host = plain.host(instances(plain)[victim]["host"])
     libvirtd = host.daemons["libvirtd"]
     libvirtd.signal(signal.SIGSTOP)
     try:
         os.kill(before["pids"][victim], signal.SIGKILL)
-        # Well before anybody could find out that libvirtd hangs, which takes seconds.
+        # This timeout is shorter than the detection of a hung libvirtd.
         plain.wait_until(lambda: instances(plain)[victim]["state"] != "running", 3,
-                         f"{victim} is known to be dead", poll=0.02)
+                         f"{victim} is no longer reported as running", poll=0.02)
     finally:
         libvirtd.signal(signal.SIGCONT)
         libvirtd.wake_launcher()
     plain.wait_until(lambda: qemu_pids().get(victim, before["pids"][victim])
-                     != before["pids"][victim], 60, "another process runs the machine")
+                     != before["pids"][victim], 60, "the VM has a new process")
 
 
-def test_every_machine_of_a_host_at_once(plain, before):
+def test_all_vms_restart_after_being_killed_at_once(plain, before):
     for pid in before["pids"].values():
         os.kill(pid, signal.SIGKILL)
     plain.wait_until(lambda: set(qemu_pids()) == set(NODES)
                      and not set(qemu_pids().values()) & set(before["pids"].values()), 60,
-                     "all of them run again")
+                     "all VMs have new processes")
 
 
-def test_the_leader_s_agent_is_killed_and_no_machine_notices(plain, before):
+def test_killing_the_leader_agent_affects_no_vm(plain, before):
     leader = plain.leader()
     term = plain.status()["leader"]["term"]
     plain.restart_agent(leader, signal.SIGKILL)
-    plain.wait_until(lambda: plain.status()["leader"]["term"] > term, 10, "a later term began")
-    plain.wait_until(lambda: host_state(plain, leader.name) == "online", 10, "it is back")
+    plain.wait_until(lambda: plain.status()["leader"]["term"] > term, 10, "a new term begins")
+    plain.wait_until(lambda: host_state(plain, leader.name) == "online", 10, "the host is online")
     all_run(plain)
     assert qemu_pids() == before["pids"]
     assert incarnations(plain) == before["incarnations"]
 
 
-def test_another_agent_is_killed_and_nobody_else_notices(plain, before):
+def test_killing_a_follower_agent_affects_neither_the_term_nor_any_vm(plain, before):
     leader = plain.leader()
     term = plain.status()["leader"]["term"]
     other = next(host for host in plain.hosts if host is not leader)
     plain.restart_agent(other, signal.SIGKILL)
-    plain.wait_until(lambda: host_state(plain, other.name) == "online", 10, "it is back")
+    plain.wait_until(lambda: host_state(plain, other.name) == "online", 10, "the host is online")
     all_run(plain)
     assert plain.status()["leader"]["term"] == term
     assert qemu_pids() == before["pids"]
     assert incarnations(plain) == before["incarnations"]
 
 
-def test_a_leader_that_is_stopped_hands_over_and_is_held(plain, before):
+def test_a_stopped_leader_hands_over_and_its_vms_keep_running(plain, before):
     leader = plain.leader()
     leader.stop("agentd", signal.SIGTERM)
-    # The others need not wait until its lease ends: it released it.
-    plain.wait_until(lambda: plain.leader() is not leader, 10, "another host leads")
-    plain.wait_until(lambda: host_state(plain, leader.name) == "stopped", 10, "its host is held")
+    # The leader releases its lease, so the others need not wait for its expiry.
+    plain.wait_until(lambda: plain.leader() is not leader, 10, "another host is the leader")
+    plain.wait_until(lambda: host_state(plain, leader.name) == "stopped", 10,
+                     "the host is reported as stopped")
     assert qemu_pids() == before["pids"]
     plain.start_agent(leader)
-    plain.wait_until(lambda: host_state(plain, leader.name) == "online", 30, "it is back")
+    plain.wait_until(lambda: host_state(plain, leader.name) == "online", 30, "the host is online")
     all_run(plain)
     assert qemu_pids() == before["pids"]
     assert incarnations(plain) == before["incarnations"]

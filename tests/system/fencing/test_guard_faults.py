@@ -1,8 +1,7 @@
-"""The guard on real hosts, on days when more is wrong than a permit that ends: nobody guards, the guard
-is of another version, memory runs out, a disk is shared (rules 13 and 14).
+"""Self-fencing with a shared disk, no guard, an upgraded guard or too little memory (rules 13, 14).
 
-Looked at from outside: the state of hypervisor processes in /proc, never what an agent says of them.
-How late a guard is, is measured by tests/bench/guard_delay; deadlines here are generous.
+The tests read the state of the QEMU processes in /proc, and use generous timeouts.
+tests/bench/guard_delay measures the guard's delay.
 """
 
 import pathlib
@@ -21,8 +20,8 @@ from harness.cluster import Cluster
 from harness.samples import TYPES, apply, instances, manifest, wait_for_state, shared_image, write
 
 TIMEOUT = 30
-HOST_LEASE, DESTROY_AFTER = 6, 5  # Seconds. A permit that outlasts an upgrade on a busy machine.
-LATE = 1.0  # Seconds. What a guard that is in time may be at most, on the busiest of test machines.
+HOST_LEASE, DESTROY_AFTER = 6, 5  # Seconds. The lease outlasts an upgrade on a busy test machine.
+LATE = 1.0  # The guard's maximum delay in seconds on a very busy test machine.
 
 
 @pytest.fixture(name="cluster", scope="module")
@@ -38,8 +37,8 @@ def victim(cluster):
 
 @pytest.fixture(scope="module")
 def running(cluster, victim):
-    """Three that may run on the victim only: one of its own disk, one that runs on when isolated, one
-    whose disk is shared."""
+    """Three VMs pinned to the victim: `stay`, `island` (ignores isolation), `common` (shared disk).
+    """
     cluster.start_agents()
     text = (manifest("bare", "stay", {"node": "10.77.21.1"}, pool=[victim.name])
             + manifest("plain", "island", {"node": "10.77.21.2"}, pool=[victim.name],
@@ -52,42 +51,43 @@ def running(cluster, victim):
 
 @pytest.fixture(autouse=True)
 def pids(running, victim):
-    """Every test begins with a cluster at rest: the three run, once each."""
+    """Waits until the three VMs are running, and returns the victim's QEMU pids."""
     running.wait_until(lambda: {row["state"] for row in running.status()["hosts"]} == {"online"},
-                       TIMEOUT, "all hosts are alive")
+                       TIMEOUT, "all hosts are online")
     names = {"stay-node-1", "island-node-1", "common-box-1"}
     running.wait_until(
         lambda: names <= set(qemu_pids_on(victim))
         and all(runs(pid) for pid in qemu_pids().values())
         and all(instances(running, name.split("-")[0])[name]["state"] in ("running", "booting",
                                                                           "configuring")
-                for name in names), 2 * TIMEOUT, "all run")
+                for name in names), 2 * TIMEOUT, "all VMs are running")
     return qemu_pids_on(victim)
 
 
 def wait_paused(cluster, pid):
-    cluster.wait_until(lambda: paused(pid), TIMEOUT, "it is paused", poll=0.01)
+    cluster.wait_until(lambda: paused(pid), TIMEOUT, "the VM is paused", poll=0.01)
 
 
 def wait_resumed(cluster, pid):
-    cluster.wait_until(lambda: runs(pid), TIMEOUT, "it was resumed", poll=0.05)
+    cluster.wait_until(lambda: runs(pid), TIMEOUT, "the VM is resumed", poll=0.05)
 
 
-def test_an_isolated_host_kills_what_has_a_shared_disk_and_leaves_alone_what_may_run_on(
+def test_an_isolated_host_kills_only_the_vm_with_a_shared_disk(
         running, victim, pids):
     common = pids["common-box-1"]
-    assert f"{running.directory}/shared.qcow2" in " ".join(arguments(common)), "it writes there"
+    assert f"{running.directory}/shared.qcow2" in " ".join(arguments(common)), \
+        "the VM must use the shared disk"
     running.switch.link(victim.number, False)
     try:
         wait_paused(running, common)
         ended = guard_memory.deadline(victim)
-        assert ended <= guard_memory.now(), "not before its permit has ended"
+        assert ended <= guard_memory.now(), "the VM was paused before the host lease expired"
         while lives(common):
-            assert not runs(common), "it never runs again"
-            assert guard_memory.now() < ended + DESTROY_AFTER + TIMEOUT, "it is killed at last"
-            time.sleep(0.005)  # Between two looks.
-        assert guard_memory.now() >= ended + DESTROY_AFTER, "but not earlier"
-        assert paused(pids["stay-node-1"]), "what has a disk of its own is only paused"
+            assert not runs(common), "the VM must never run again"
+            assert guard_memory.now() < ended + DESTROY_AFTER + TIMEOUT, "the VM was not killed"
+            time.sleep(0.005)  # The poll interval.
+        assert guard_memory.now() >= ended + DESTROY_AFTER, "the VM was killed too early"
+        assert paused(pids["stay-node-1"]), "a VM with a local disk must only be paused"
         assert runs(pids["island-node-1"])
     finally:
         running.switch.link(victim.number, True)
@@ -95,21 +95,23 @@ def test_an_isolated_host_kills_what_has_a_shared_disk_and_leaves_alone_what_may
     assert qemu_pids_on(victim)["island-node-1"] == pids["island-node-1"]
 
 
-def test_a_guard_that_is_stopped_while_armed_is_missed(running, victim, pids):
-    """As `systemctl stop cierzo-guard` does it, on a host that nothing else is wrong with."""
+def test_a_host_without_a_guard_gets_no_new_vms_and_its_agent_pauses_the_others(running, victim,
+                                                                                pids):
+    """Simulates `systemctl stop cierzo-guard` on a healthy host."""
     victim.stop("guard", signal.SIGTERM)
-    assert all(lives(pid) for pid in pids.values()), "it kills only what is paused"
+    assert all(lives(pid) for pid in pids.values()), "a stopping guard may kill only paused VMs"
 
     def reason():
         rows = {row["name"]: row for row in running.status()["hosts"]}
         return "systemctl start cierzo-guard" in rows[victim.name]["reason"]
-    running.wait_until(reason, TIMEOUT, "its row says that it has no guard")
+    running.wait_until(reason, TIMEOUT, "status reports the missing guard")
     file = write(running, "new.yaml", manifest("bare", "new", {"node": "10.77.21.9"},
                                                pool=[victim.name]))
     running.agentctl(running.leader(), "--types", TYPES, "apply", "--no-wait", file)
-    running.wait_until(lambda: "is not guarded" in instances(running, "new")["new-node-1"]["reason"],
-                       TIMEOUT, "nothing is placed there")
-    # Its permit ends, and the agent sees it in the guard's place.
+    running.wait_until(lambda: "is not guarded" in instances(running,
+                                                             "new")["new-node-1"]["reason"],
+                       TIMEOUT, "status explains why the new VM is not placed")
+    # The host lease expires, and the agent pauses the VMs in place of the guard.
     for name in ("stay-node-1", "common-box-1"):
         wait_paused(running, pids[name])
     assert guard_memory.deadline(victim) <= guard_memory.now()
@@ -121,9 +123,8 @@ def test_a_guard_that_is_stopped_while_armed_is_missed(running, victim, pids):
     running.agentctl(running.leader(), "delete", "--yes", "new")
 
 
-def test_a_guard_of_another_version_goes_on_where_the_old_one_was(running, victim, pids):
-    """What an upgrade, or the way back, does: the page that it finds is of another version, with the same
-    fields at the same place and some more."""
+def test_a_guard_of_another_version_takes_over_the_shared_memory(running, victim, pids):
+    """After an upgrade or downgrade, the shared memory has another version and additional fields."""
     shared_memory = guard_memory.shared_memory_of(victim)
     victim.stop("guard", signal.SIGKILL)
     data = bytearray(shared_memory.read_bytes())
@@ -134,16 +135,17 @@ def test_a_guard_of_another_version_goes_on_where_the_old_one_was(running, victi
     other.rename(shared_memory)
     began = guard_memory.now()
     running.start_guard(victim)
-    # It ends the agent that the other page names; the test is what systemd is on a real host.
+    # The new guard terminates the old agent. The test restarts it, as systemd would.
     victim.daemons.pop("agentd").wait()
     running.start_agent(victim)
-    while guard_memory.now() < began + HOST_LEASE + 1:  # Past the end of the permit that it took over.
-        assert all(runs(pid) for pid in pids.values()), "nothing is paused"
-        time.sleep(0.01)  # Between two looks.
-    assert struct.unpack_from("=I", shared_memory.read_bytes(), 8)[0] == version, "its own page"
-    assert guard_memory.deadline(victim) > guard_memory.now(), "and the host has a permit by it"
+    while guard_memory.now() < began + HOST_LEASE + 1:  # Past the expiry of the inherited lease.
+        assert all(runs(pid) for pid in pids.values()), "no VM may be paused"
+        time.sleep(0.01)  # The poll interval.
+    assert struct.unpack_from("=I", shared_memory.read_bytes(), 8)[0] == version, \
+        "the guard must use its own version"
+    assert guard_memory.deadline(victim) > guard_memory.now(), "the host lease must be renewed"
     assert qemu_pids_on(victim) == pids
-    # It guards what the old one held.
+    # The new guard must fence the VMs of the old one.
     running.switch.link(victim.number, False)
     try:
         wait_paused(running, pids["stay-node-1"])
@@ -153,11 +155,11 @@ def test_a_guard_of_another_version_goes_on_where_the_old_one_was(running, victi
     wait_resumed(running, pids["stay-node-1"])
 
 
-def test_a_host_whose_memory_runs_out_pauses_in_time(running, victim, pids):
-    """The guard, from its first page on, shares too little memory with a hog."""
-    if not Pressure.possible():  # With cgroup v2 a group that has processes cannot have children.
-        pytest.skip("not run: this machine has no memory controller of cgroup v1")
-    program = running.directory / "guard-of-its-own"  # Whose pages nobody else has read.
+def test_a_host_under_memory_pressure_pauses_its_vms_in_time(running, victim, pids):
+    """The guard starts inside a small memory cgroup that it shares with a hog."""
+    if not Pressure.possible():  # In cgroup v2, a group with processes cannot have children.
+        pytest.skip("the kernel has no memory controller of cgroup v1")
+    program = running.directory / "guard-of-its-own"  # A copy is charged to the cgroup.
     shutil.copy(running.programs / "cierzo-guard", program)
     victim.stop("guard", signal.SIGKILL)
     pressure = Pressure(running.directory)
@@ -165,17 +167,18 @@ def test_a_host_whose_memory_runs_out_pauses_in_time(running, victim, pids):
         with pressure.joined():
             guard = victim.start("guard", *victim.clock, program)
         running.wait_until(lambda: guard_memory.deadline(victim) > guard_memory.now() + HOST_LEASE / 2,
-                           TIMEOUT, "the host has a permit")
+                           TIMEOUT, "the host lease is renewed")
         pressure.begin()
-        running.wait_until(lambda: pressure.refused() > 1000, TIMEOUT, "memory runs out")
+        running.wait_until(lambda: pressure.refused() > 1000, TIMEOUT,
+                           "the cgroup runs out of memory")
         pathlib.Path("/proc/sys/vm/drop_caches").write_text("3", encoding="ascii")
         faults, refused = major_faults(guard.pid), pressure.refused()
         running.switch.link(victim.number, False)
         wait_paused(running, pids["stay-node-1"])
         late = guard_memory.now() - guard_memory.deadline(victim)
         assert 0 <= late < LATE
-        assert pressure.refused() > refused and pressure.lives(), "memory was short all the time"
-        assert major_faults(guard.pid) == faults, "nothing of the guard had to be read again"
+        assert pressure.refused() > refused and pressure.lives(), "the memory pressure ended early"
+        assert major_faults(guard.pid) == faults, "the guard had a major page fault"
         assert locked_kib(guard.pid) > 1000
     finally:
         running.switch.link(victim.number, True)

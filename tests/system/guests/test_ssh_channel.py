@@ -1,7 +1,7 @@
-"""A guest that has an sshd and no guest agent: its role is started, checked and repaired by ssh all the same.
+"""A guest without a guest agent is configured, checked and repaired over SSH.
 
-One host, one `generic` resource. The guest has a stand-in for cloud-init that does what the seed says: it takes its
-address, and lets its host in. The tests live on it in this order.
+The guest has a fake cloud-init, which applies the address and the host's SSH key from the seed. The
+tests share one `generic` resource on one host, and run in order.
 """
 
 import pathlib
@@ -16,7 +16,8 @@ from harness.cluster import CommandFailed, Cluster
 
 NAME = "shop-till-1"
 DROPBEAR = "/usr/sbin/dropbear"
-# The seed's files are short, so each is in one piece on its disk. The host key is on the machine's own, as anywhere.
+# The seed's files are short, so each is contiguous on its disk. The SSH host key is on the VM's
+# disk.
 CLOUD_INIT = """\
 #!/bin/sh
 mkdir -p /data/dropbear /run/cloud-init
@@ -48,7 +49,7 @@ generic:
 
 
 def make_image(cluster):
-    """The mini image with dropbear in the place of the guest agent."""
+    """Creates a copy of the mini image with dropbear instead of the guest agent."""
     linked = subprocess.run(["ldd", DROPBEAR], capture_output=True, text=True, check=True).stdout
     libraries = [path for path in re.findall(r"=> (/\S+)", linked) if "/libc.so" not in path]
     files = {path: pathlib.Path(path) for path in (DROPBEAR, *libraries)}
@@ -62,7 +63,7 @@ def make_image(cluster):
 
 @pytest.fixture(scope="module", name="cluster")
 def one_host():
-    """The cluster, with the resource applied and well."""
+    """The cluster, with the resource applied and healthy."""
     with Cluster(hosts=1) as created:
         text = MANIFEST.format(image=make_image(created))
         created.start_agents()
@@ -72,47 +73,50 @@ def one_host():
 
 
 def inside(cluster, *command):
-    """What a command in the guest prints."""
+    """Runs a command in the guest with `agentctl exec`, and returns its output."""
     return cluster.agentctl(cluster.host(1), "exec", NAME, "--", *command)
 
 
 def is_healthy(cluster):
-    """Its row, while it runs and passes its check."""
+    """Returns the instance's status row if it is running and healthy, and otherwise None."""
     row = samples.instances(cluster, "shop")[NAME]
     return row if (row["state"], row["health"]) == ("running", "passing") else None
 
 
-def test_its_role_is_started_and_checked(cluster):
-    cluster.wait_until(lambda: is_healthy(cluster), samples.BOOT_SECONDS, "it passes its check")
+def test_the_role_is_started_and_checked_over_ssh(cluster):
+    cluster.wait_until(lambda: is_healthy(cluster), samples.BOOT_SECONDS, "the health check passes")
     assert inside(cluster, "cat", "/data/starts") == "start\n"
-    assert inside(cluster, "hostname") != "", "commands of people go the same way"
+    assert inside(cluster, "hostname") != "", "`agentctl exec` must work over SSH too"
 
 
-def test_a_service_that_is_killed_comes_back(cluster):
+def test_a_killed_service_is_restarted(cluster):
     before = inside(cluster, "cat", "/run/till")
     inside(cluster, "sh", "-c", "kill -9 $(cat /run/till)")
 
     def recovered():
         return inside(cluster, "cat", "/run/till") != before and is_healthy(cluster)
-    cluster.wait_until(recovered, 90, "its start was run again")
+    cluster.wait_until(recovered, 90, "the start script has run again")
     assert inside(cluster, "cat", "/data/starts") == "start\nstart\n"
 
 
-def test_a_restarted_agent_gets_in_again(cluster):
+def test_a_restarted_agent_reconnects_without_rerunning_the_start_script(cluster):
     cluster.restart_agent(cluster.host(1), signal.SIGKILL)
-    cluster.wait_until(lambda: is_healthy(cluster), 90, "it passes its check")
-    assert inside(cluster, "cat", "/data/starts") == "start\nstart\n", "and nothing is started anew"
+    cluster.wait_until(lambda: is_healthy(cluster), 90, "the health check passes")
+    assert inside(cluster, "cat", "/data/starts") == "start\nstart\n", \
+        "the start script must not run again"
 
 
-def test_another_host_key_on_the_same_disk_is_refused_and_told(cluster):
-    inside(cluster, "sh", "-c", "rm /data/dropbear/*; (sleep 1; reboot -f) >/dev/null 2>&1 </dev/null &")
+def test_a_changed_host_key_on_the_same_disk_is_rejected_and_reported(cluster):
+    inside(cluster, "sh", "-c",
+           "rm /data/dropbear/*; (sleep 1; reboot -f) >/dev/null 2>&1 </dev/null &")
 
     def reported():
         return "the host key has changed" in samples.instances(cluster, "shop")[NAME]["reason"]
-    cluster.wait_until(reported, samples.BOOT_SECONDS, "status says why nobody gets in")
+    cluster.wait_until(reported, samples.BOOT_SECONDS, "status reports the changed host key")
     with pytest.raises(CommandFailed):
         inside(cluster, "true")
     known = cluster.host(1).directory / "cierzo" / "state" / "ssh" / f"{NAME}.hostkeys"
     assert str(known) in samples.instances(cluster, "shop")[NAME]["reason"]
-    known.unlink()  # As status says.
-    cluster.wait_until(lambda: is_healthy(cluster), samples.BOOT_SECONDS, "it is configured again")
+    known.unlink()  # The fix that status suggests.
+    cluster.wait_until(lambda: is_healthy(cluster), samples.BOOT_SECONDS,
+                       "the guest is healthy again")

@@ -1,4 +1,4 @@
-"""Bridges of a host that come and go: guests notice nothing of it, and lose their network."""
+"""Bridges that are recreated or missing on a host. A guest cannot notice that it is detached."""
 
 import pytest
 
@@ -8,7 +8,7 @@ from harness.cluster import Cluster
 
 NAME, OTHER = "mine-node-1", "late-node-1"
 LATE = "{name: late, cidr: 10.88.0.0/16, bridge: br7}"
-# What ifupdown does for `systemctl restart networking`.
+# The effect of `systemctl restart networking` with ifupdown.
 RECREATE_BRIDGE = """\
 set -e
 mac=$(cat /sys/class/net/br0/address)
@@ -23,7 +23,7 @@ ip address add "$address" dev br0
 
 
 class Bridged(Cluster):
-    """A host with a second network, whose bridge is made later."""
+    """A cluster with a second network, whose bridge does not exist at first."""
 
     def configuration(self, host):
         text = super().configuration(host)
@@ -34,31 +34,34 @@ class Bridged(Cluster):
 def cluster():
     with Bridged(hosts=1, types=[samples.TYPES]) as created:
         created.start_agents()
-        samples.apply(created, created.leader(), samples.manifest("bare", "mine", {"node": "10.77.9.1"}))
+        samples.apply(created, created.leader(),
+                      samples.manifest("bare", "mine", {"node": "10.77.9.1"}))
         yield created
 
 
 def on_bridge(host, bridge):
-    """The interfaces of guests on it."""
-    return [name for name in host.run("ls", f"/sys/class/net/{bridge}/brif").split() if "vnet" in name]
+    """Returns the VM interfaces that are attached to a bridge."""
+    return [name for name in host.run("ls", f"/sys/class/net/{bridge}/brif").split()
+            if "vnet" in name]
 
 
-def test_a_machine_is_put_on_a_bridge_that_was_made_anew(cluster):
+def test_a_vm_is_reattached_to_a_recreated_bridge(cluster):
     host = cluster.host(1)
     assert len(on_bridge(host, "br0")) == 1
     before = qemu_pids_on(host)[NAME]
     host.run("sh", "-c", RECREATE_BRIDGE)
     assert not on_bridge(host, "br0")
-    cluster.wait_until(lambda: on_bridge(host, "br0"), 30, "it has its network again")
+    cluster.wait_until(lambda: on_bridge(host, "br0"), 30, "the VM is attached to the bridge")
     assert qemu_pids_on(host)[NAME] == before
 
 
-def test_a_bridge_that_is_missing_is_waited_for(cluster):
+def test_a_vm_waits_for_a_missing_bridge(cluster):
     host = cluster.host(1)
     text = samples.manifest("bare", "late", {"node": "10.88.9.1"})
     samples.apply(cluster, host, text, "--no-wait", name="late.yaml")
     cluster.wait_until(lambda: "has no network that holds 10.88.9.1" in
-                    samples.instances(cluster, "late")[OTHER]["reason"], 30, "it is told")
+                       samples.instances(cluster, "late")[OTHER]["reason"], 30,
+                       "status reports the missing network")
     host.run("sh", "-c", "ip link add br7 type bridge && ip link set br7 up")
-    cluster.wait_until(lambda: OTHER in qemu_pids_on(host), 30, "it is started")
+    cluster.wait_until(lambda: OTHER in qemu_pids_on(host), 30, "the VM has started")
     assert len(on_bridge(host, "br7")) == 1

@@ -1,7 +1,6 @@
-"""libvirtd killed, hung and absent, under machines that run.
+"""A killed, hung or missing libvirtd affects no running VM and no other host.
 
-Whatever becomes of the daemon, no machine is touched: what runs there is unknown meanwhile, with
-the reason, and known again when the daemon answers. The rest of the cluster goes on.
+The VMs of its host are reported as unknown, with the reason, until libvirtd answers again.
 """
 
 import os
@@ -33,13 +32,13 @@ plain:
 
 
 def instances(cluster, host=None):
-    """Name -> row of `agentctl status`."""
+    """Maps each instance to its row in `agentctl status`."""
     return {row["name"]: row for resource in cluster.status(host)["resources"]
             for row in resource["instances"]}
 
 
 def has_its_address(row):
-    """A machine without a service needs no guest to run; whoever refuses us is there, though."""
+    """True if the guest has its address. A refused connection proves that."""
     try:
         socket.create_connection((row["address"], 9), timeout=1).close()
     except ConnectionRefusedError:
@@ -48,15 +47,15 @@ def has_its_address(row):
 
 
 def all_run(cluster, names=NODES):
-    """Every machine runs, and nothing is left to be done to its guest."""
+    """Waits until every VM is running and its guest is configured."""
     cluster.wait_until(
         lambda: all(has_its_address(instances(cluster)[name]) for name in names)
         and {instances(cluster)[name]["state"] for name in names} == {"running"}, 60,
-        "every machine runs")
+        "every VM is running")
 
 
 def snapshot(cluster):
-    """Processes and incarnations: what must not change."""
+    """Maps each VM to its (pid, incarnation, host), which must not change."""
     pids = qemu_pids()
     rows = instances(cluster)
     return {name: (pids[name], rows[name]["incarnation"], rows[name]["host"]) for name in NODES}
@@ -69,12 +68,12 @@ def apply(cluster, host, text, seconds=60):
 
 
 def host_reason(cluster, name):
-    """What `agentctl hosts` says is wrong with a host."""
+    """Returns the problem that status reports for a host."""
     return {row["name"]: row["reason"] for row in cluster.status()["hosts"]}[name]
 
 
 def resume_libvirtd(host):
-    """libvirtd runs on."""
+    """Continues a stopped libvirtd."""
     host.daemons["libvirtd"].signal(signal.SIGCONT)
     host.daemons["libvirtd"].wake_launcher()
 
@@ -89,18 +88,18 @@ def plain(cluster):
 
 @pytest.fixture(name="victim")
 def host_with_vms(plain):
-    """A host that runs a machine and does not lead."""
+    """A follower that runs at least one VM."""
     leader = plain.leader().name
     names = {instances(plain)[name]["host"] for name in NODES}
     return plain.host(next(name for name in sorted(names) if name != leader))
 
 
-def test_libvirtd_killed_and_started_again(plain, victim):
+def test_a_killed_and_restarted_libvirtd_affects_no_vm(plain, victim):
     before = snapshot(plain)
     mine = [name for name in NODES if before[name][2] == victim.name]
     victim.stop("libvirtd", signal.SIGKILL)
     plain.wait_until(lambda: {instances(plain)[name]["state"] for name in mine} == {"unknown"}, 30,
-                     "what it ran is unknown")
+                     "the host's VMs are unknown")
     for name in mine:
         assert victim.name in instances(plain)[name]["reason"]
         assert "hypervisor" in instances(plain)[name]["reason"]
@@ -112,17 +111,17 @@ def test_libvirtd_killed_and_started_again(plain, victim):
 
 
 def check_until(cluster, host, before, end):
-    """Until then the host's agent answers at once, again and again, and no machine is touched."""
+    """Checks until the time `end` that the host's agent answers quickly and no VM changes."""
     while time.monotonic() < end:
         asked = time.monotonic()
         cluster.status(host)
-        assert time.monotonic() - asked < 5, "the agent of that host answers late"
+        assert time.monotonic() - asked < 5, "the host's agent answered too slowly"
         assert {name: pid for name, pid in qemu_pids().items() if name in NODES} == {
             name: seen[0] for name, seen in before.items()}
-        time.sleep(0.5)  # Between two looks; `end` is how long libvirtd hangs.
+        time.sleep(0.5)  # The poll interval.
 
 
-def test_libvirtd_hangs_for_half_a_minute_and_the_rest_of_the_cluster_goes_on(plain, victim):
+def test_a_libvirtd_that_hangs_for_30_seconds_blocks_no_other_host(plain, victim):
     before = snapshot(plain)
     mine = [name for name in NODES if before[name][2] == victim.name]
     others = ", ".join(host.name for host in plain.hosts if host is not victim)
@@ -130,13 +129,13 @@ def test_libvirtd_hangs_for_half_a_minute_and_the_rest_of_the_cluster_goes_on(pl
     victim.daemons["libvirtd"].signal(signal.SIGSTOP)
     try:
         plain.wait_until(lambda: {instances(plain)[name]["state"] for name in mine} == {"unknown"},
-                         HANG_SECONDS, "what it ran is unknown")
+                         HANG_SECONDS, "the host's VMs are unknown")
         for name in mine:
             assert victim.name in instances(plain)[name]["reason"]
         assert {instances(plain)[name]["state"] for name in NODES if name not in mine} <= {
             "running"}
 
-        # Work on the other hosts completes while it hangs, asked for at the host where it hangs.
+        # A request through the affected host completes on the other hosts.
         apply(plain, victim, OTHER.format(pool=others))
         assert "q-node-1" in qemu_pids()
         assert instances(plain)["q-node-1"]["host"] != victim.name
@@ -151,18 +150,20 @@ def test_libvirtd_hangs_for_half_a_minute_and_the_rest_of_the_cluster_goes_on(pl
     assert snapshot(plain) == before
 
 
-def test_a_machine_that_dies_while_libvirtd_hangs_runs_again_when_it_is_back(plain, victim):
+def test_a_vm_that_dies_while_libvirtd_hangs_restarts_when_libvirtd_continues(plain, victim):
     before = snapshot(plain)
     name = next(name for name in NODES if before[name][2] == victim.name)
     victim.daemons["libvirtd"].signal(signal.SIGSTOP)
     try:
         os.kill(before[name][0], signal.SIGKILL)
-        plain.wait_until(lambda: instances(plain)[name]["state"] != "running", 30, "it is missed")
-        plain.wait_until(lambda: host_reason(plain, victim.name), 30, "its libvirtd is missed")
-        assert name not in qemu_pids()  # Above all not on another host.
+        plain.wait_until(lambda: instances(plain)[name]["state"] != "running", 30,
+                         "the VM is no longer reported as running")
+        plain.wait_until(lambda: host_reason(plain, victim.name), 30,
+                         "status reports the libvirtd failure")
+        assert name not in qemu_pids()  # In particular, it must not fail over.
     finally:
         resume_libvirtd(victim)
-    plain.wait_until(lambda: name in qemu_pids(), 60, "it runs again")
+    plain.wait_until(lambda: name in qemu_pids(), 60, "the VM is restarted")
     all_run(plain)
     after = snapshot(plain)
     assert after[name][2] == victim.name and after[name][1] != before[name][1]
@@ -170,22 +171,24 @@ def test_a_machine_that_dies_while_libvirtd_hangs_runs_again_when_it_is_back(pla
         key: value for key, value in before.items() if key != name}
 
 
-def test_a_machine_that_dies_while_libvirtd_is_down_runs_again_when_it_is_back(plain, victim):
+def test_a_vm_that_dies_while_libvirtd_is_down_restarts_when_libvirtd_returns(plain, victim):
     before = snapshot(plain)
     name = next(name for name in NODES if before[name][2] == victim.name)
     victim.stop("libvirtd", signal.SIGKILL)
     os.kill(before[name][0], signal.SIGKILL)
-    plain.wait_until(lambda: instances(plain)[name]["state"] != "running", 30, "it is missed")
-    plain.wait_until(lambda: host_reason(plain, victim.name), 30, "its libvirtd is missed")
-    # A kill takes the kernel a while; until then the name's process is the old one.
-    plain.wait_until(lambda: name not in qemu_pids(), 30, "its process is gone")
+    plain.wait_until(lambda: instances(plain)[name]["state"] != "running", 30,
+                     "the VM is no longer reported as running")
+    plain.wait_until(lambda: host_reason(plain, victim.name), 30,
+                     "status reports the libvirtd failure")
+    # The killed process takes a moment to exit, and must not be taken for the new one.
+    plain.wait_until(lambda: name not in qemu_pids(), 30, "the old process has exited")
     victim.start_libvirtd()
-    plain.wait_until(lambda: name in qemu_pids(), 60, "it runs again")
+    plain.wait_until(lambda: name in qemu_pids(), 60, "the VM is restarted")
     all_run(plain)
     assert snapshot(plain)[name][2] == victim.name
 
 
-def test_an_agent_that_finds_no_libvirtd_says_so_and_uses_it_when_it_comes(plain, victim):
+def test_an_agent_that_starts_without_libvirtd_reports_it_and_connects_later(plain, victim):
     before = snapshot(plain)
     mine = [name for name in NODES if before[name][2] == victim.name]
     victim.stop("libvirtd", signal.SIGKILL)
@@ -195,12 +198,13 @@ def test_an_agent_that_finds_no_libvirtd_says_so_and_uses_it_when_it_comes(plain
     plain.start_agent(victim)
     plain.wait_until(lambda: any(
         "the hypervisor does not answer" in line and " warning " in line
-        for line in log.read_text(encoding="utf-8")[log_offset:].splitlines()), 30, "the log warns")
+        for line in log.read_text(encoding="utf-8")[log_offset:].splitlines()), 30,
+                     "the agent logs a warning")
     plain.wait_until(lambda: "cannot connect to libvirtd at qemu:///system" in host_reason(
-        plain, victim.name), 30, "the reason is shown")
+        plain, victim.name), 30, "status reports the libvirtd failure")
     assert "systemctl status libvirtd" in host_reason(plain, victim.name)
     rows = instances(plain)
-    for name in mine:  # Unknown is not absent: nothing of it is started elsewhere.
+    for name in mine:  # A VM in an unknown state must not fail over.
         assert rows[name]["state"] == "unknown"
         assert victim.name in rows[name]["reason"]
     assert qemu_pids() == {name: seen[0] for name, seen in before.items()}

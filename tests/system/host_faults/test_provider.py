@@ -1,7 +1,7 @@
-"""The libvirt provider keeps the contract of all providers, on a real host with real guests.
+"""Runs the driver contract tests against libvirt on a real host with real guests.
 
-The contract itself is GoogleTest (tests/resources/providers/contract_test.cpp); without a host it skips what
-needs one, so here it is run on one.
+The contract is in tests/resources/providers/contract_test.cpp, which skips these cases without a
+host.
 """
 
 import subprocess
@@ -11,7 +11,7 @@ from harness.cluster import BUILD, IMAGES
 HOSTS = 1
 
 
-def test_the_libvirt_provider_keeps_the_contract_with_real_guests(cluster):
+def test_the_libvirt_driver_fulfills_the_contract_with_real_guests(cluster):
     host = cluster.host(1)
     done = subprocess.run(
         [*host.enter, "env", "CIERZO_TEST_HYPERVISOR=qemu:///system",

@@ -1,7 +1,7 @@
-"""Bad days of a host: a full or read-only disk, no descriptors left, a wall clock that jumps.
+"""Host faults: a full or read-only disk, no free descriptors, a blocked log, a wall clock jump.
 
-Each time: a clear line in the log, the safe side (no promise is made that cannot be kept), the rest
-of the cluster goes on, and all is well again when the day is over.
+In each case the agent must fail safely and log the cause. The other hosts must continue, and the
+host must recover when the fault ends.
 """
 
 import contextlib
@@ -36,19 +36,20 @@ def follower(cluster):
 
 
 def ended(cluster, host, seconds=30):
-    """Waits for the end of the agent; what it said since `before` is the caller's to look at."""
+    """Waits until a host's agent exits, and reaps it."""
     daemon = host.daemons["agentd"]
-    cluster.wait_until(daemon.ended, seconds, f"the agent of {host.name} has stopped")
+    cluster.wait_until(daemon.ended, seconds, f"the agent of {host.name} has exited")
     host.daemons.pop("agentd").wait()
 
 
 def wait_until_online(cluster):
-    cluster.wait_until(lambda: {row["state"] for row in cluster.status()["hosts"]} == {"online"}, 60,
-                    "all hosts are alive")
+    cluster.wait_until(lambda: {row["state"] for row in cluster.status()["hosts"]} == {"online"},
+                       60,
+                       "all hosts are online")
 
 
 def start_refused(cluster, host):
-    """Starts a second agent by hand; returns its exit status and what it said."""
+    """Starts an agent that is expected to exit, and returns its exit status and stderr."""
     command = [*host.enter, str(cluster.programs / "agentd"), "--config",
                str(host.directory / "cierzo" / "agentd.yaml")]
     done = subprocess.run(command, capture_output=True, text=True, timeout=30, check=False)
@@ -57,23 +58,23 @@ def start_refused(cluster, host):
 
 @pytest.fixture(scope="module")
 def running(cluster):
-    """The last host's state is a disk of its own, of 3 MiB."""
+    """The running cluster. The last host keeps its state on a separate file system of 3 MiB."""
     small = cluster.hosts[-1]
     state_of(small).mkdir(exist_ok=True)
     small.run("mount", "-t", "tmpfs", "-o", "size=3m", "tmpfs", state_of(small))
     cluster.start_agents()
     apply(cluster, cluster.leader(), manifest("bare", "calm", {"node": "10.77.9.1-10.77.9.2"},
-                                        pool=[host.name for host in cluster.hosts[:2]]))
-    if cluster.leader() is small:  # Whoever leads at first; but these days befall one that follows.
+                                              pool=[host.name for host in cluster.hosts[:2]]))
+    if cluster.leader() is small:  # The tests need this host as a follower.
         cluster.restart_agent(small)
-        cluster.wait_until(lambda: cluster.leader() is not small, 30, "another host leads")
+        cluster.wait_until(lambda: cluster.leader() is not small, 30, "another host is the leader")
         wait_until_online(cluster)
     return cluster
 
 
 @pytest.fixture(autouse=True)
 def restart_ended_agents(running):
-    """Every day begins with all agents up, whatever became of the day before."""
+    """Starts each test with all agents running, even if the previous test failed."""
     for host in running.hosts:
         if "agentd" in host.daemons and host.daemons["agentd"].ended():
             host.daemons.pop("agentd").wait()
@@ -82,11 +83,11 @@ def restart_ended_agents(running):
 
 
 def inside(host, path):
-    """A path as the host sees it, whatever it has mounted there."""
+    """Returns a path that resolves in the host's mount namespace."""
     return pathlib.Path(f"/proc/{host.pid}/root{path}")
 
 
-def test_a_second_agent_with_the_same_state_is_refused(running):
+def test_a_second_agent_with_the_same_state_directory_is_refused(running):
     host = running.leader()
     pid = host.daemons["agentd"].pid
     status, output = start_refused(running, host)
@@ -97,8 +98,9 @@ def test_a_second_agent_with_the_same_state_is_refused(running):
 
 @contextlib.contextmanager
 def full(directory):
-    """Its disk has no room, and gets none: an agent that gives up keeping events removes their
-    journal, which would leave enough for its state if it were not held open here.
+    """Fills the file system of `directory` for the duration of the block.
+
+    The event journal is held open. Otherwise the agent could free space by deleting it.
     """
     with contextlib.ExitStack() as undo:
         for path in directory.glob("events.db*"):
@@ -111,12 +113,12 @@ def full(directory):
         yield
 
 
-def test_a_full_disk_stops_the_agent_before_it_promises_anything(running):
+def test_an_agent_with_a_full_disk_exits_instead_of_acknowledging_a_write(running):
     host, before = running.hosts[-1], qemu_pids()
     leader = running.leader()
     assert leader is not host
     with full(inside(host, state_of(host))):
-        # It need not store before something changes; the others store it by themselves.
+        # The agent writes only when the catalog changes. The other hosts still form a quorum.
         apply(running, leader, manifest("bare", "more", {"node": "10.77.9.3"}, pool=[leader.name]))
         ended(running, host)
         assert "the state cannot be written, so nothing more can be promised" in log_of(host)
@@ -128,7 +130,7 @@ def test_a_full_disk_stops_the_agent_before_it_promises_anything(running):
     wait_for_state(running, "more", "running")
 
 
-def test_a_read_only_state_is_refused_with_a_reason(running):
+def test_a_read_only_state_directory_is_refused_with_the_reason(running):
     host = running.hosts[-1]
     leader = running.leader()
     host.stop("agentd")
@@ -147,37 +149,38 @@ def cpu_seconds(pid):
     return sum(int(field) for field in fields.split()[11:13]) / os.sysconf("SC_CLK_TCK")
 
 
-def test_without_descriptors_it_leads_on_and_does_not_spin(running):
+def test_a_leader_without_free_descriptors_keeps_leading_and_does_not_spin(running):
     leader, before = running.leader(), qemu_pids()
     term = running.status()["leader"]["term"]
     agent = leader.daemons["agentd"]
     pid = agent.pid
     def limit(soft):
-        assert not agent.ended(), f"the agent has ended with {agent.status()}:\n{running.log_tail()}"
+        assert not agent.ended(), \
+            f"the agent has exited with {agent.status()}:\n{running.log_tail()}"
         subprocess.run(["prlimit", "--pid", str(pid), f"--nofile={soft}:"], check=True)
     soft = subprocess.run(["prlimit", "--pid", str(pid), "--nofile", "--raw", "--noheadings",
                            "--output", "SOFT"], check=True, capture_output=True,
                           text=True).stdout.strip()
-    # What is open stays open, and nothing else can be. Not lower: poll() refuses more descriptors
-    # than the limit, whichever they are, and libvirt's loop then turns for ever.
-    # Nor below the one that is kept back to let somebody in: the limit is one of numbers, and a
-    # limit that is reached, not lowered, is always above whatever is open.
+    # Set a limit that allows no new descriptor. It must be at least 16, because poll() rejects more
+    # descriptors than the limit and libvirt's event loop would spin. It must also be above the
+    # agent's reserved descriptor, as a limit that is reached naturally always is.
     in_use = {int(entry) for entry in os.listdir(f"/proc/{pid}/fd")}
-    reserved = max(one for one in in_use if os.path.realpath(f"/proc/{pid}/fd/{one}") == "/dev/null")
+    reserved = max(one for one in in_use
+                   if os.path.realpath(f"/proc/{pid}/fd/{one}") == "/dev/null")
     lowest = max(16, reserved + 1)
     assert set(range(lowest)) <= in_use
     limit(lowest)
     try:
         clients = [subprocess.Popen(running.agentctl_command(leader, "status"),
-                                 stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL)
-                for _ in range(3)]  # Wait in the kernel's queue.
+                                    stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL)
+                   for _ in range(3)]  # They wait in the listen backlog.
         late = [socket.create_connection((leader.address, AGENT_PORT), 30) for _ in range(3)]
         begin, busy = time.monotonic(), cpu_seconds(pid)
-        time.sleep(4)  # Over which its use of the processor is measured.
+        time.sleep(4)  # The period over which CPU use is measured.
         share = (cpu_seconds(pid) - busy) / (time.monotonic() - begin)
-        assert share < 0.3, f"it spins: {share:.0%} of a processor"
+        assert share < 0.3, f"the agent spins at {share:.0%} of a CPU"
         for connection in late:
-            while connection.recv(64):  # A greeting, and then, within the 30 s, the end.
+            while connection.recv(64):  # The greeting, and then the close within 30 s.
                 pass
             connection.close()
         others = [host for host in running.hosts if host is not leader]
@@ -194,7 +197,7 @@ def test_without_descriptors_it_leads_on_and_does_not_spin(running):
     assert "too many open files" in log_of(leader).lower()
 
 
-def test_a_disk_that_has_no_room_for_an_overlay_is_said(running):
+def test_a_disk_too_full_for_an_overlay_is_reported(running):
     host = running.hosts[0]
     disks = state_of(host) / "disks"
     host.run("mount", "-t", "tmpfs", "-o", "size=16k", "tmpfs", disks)
@@ -204,7 +207,7 @@ def test_a_disk_that_has_no_room_for_an_overlay_is_said(running):
         def reason():
             rows = [row for row in running.status()["resources"] if row["name"] == "large"]
             return "failed to create the disk" in str(rows)
-        running.wait_until(reason, 30, "status says what is in the way")
+        running.wait_until(reason, 30, "status reports the failed disk creation")
         assert "No space left on device" in log_of(host) + log_of(running.leader())
         assert "large-node-1" not in qemu_pids()
     finally:
@@ -212,10 +215,8 @@ def test_a_disk_that_has_no_room_for_an_overlay_is_said(running):
     wait_for_state(running, "large", "running")
 
 
-def test_a_wall_clock_that_jumps_changes_nothing(running):
-    """What counts is how much time has passed. Only the wall clock is faked, of one agent: an hour
-    forward, then two days back.
-    """
+def test_a_wall_clock_jump_has_no_effect(running):
+    """The wall clock of one agent jumps an hour forward, and then two days back."""
     host = follower(running)
     leader = running.leader()
     offset = host.directory / "clock"
@@ -226,7 +227,8 @@ def test_a_wall_clock_that_jumps_changes_nothing(running):
                f"WALL_CLOCK={offset}", running.programs / "agentd", "--config",
                host.directory / "cierzo" / "agentd.yaml")
     running.wait_until(lambda: [row for row in running.events(leader) if row["sequence"] > first
-                                and "no longer held" in row["message"]], 30, "it is back")
+                                and "no longer held" in row["message"]], 30,
+                       "the host is no longer stopped")
     wait_until_online(running)
     maps = pathlib.Path(f"/proc/{host.daemons['agentd'].pid}/maps").read_text(encoding="utf-8")
     assert "libwall_clock" in maps
@@ -235,8 +237,8 @@ def test_a_wall_clock_that_jumps_changes_nothing(running):
     for jump in ("+3600", "-172800", "+0"):
         fresh = offset.with_suffix(".new")
         fresh.write_text(jump + "\n", encoding="utf-8")
-        fresh.replace(offset)  # Never half written.
-        end = time.monotonic() + 4  # Two permits.
+        fresh.replace(offset)  # An atomic update.
+        end = time.monotonic() + 4  # Two host leases.
         while time.monotonic() < end:
             states = {row["state"] for row in running.status(leader)["hosts"]}
             assert states == {"online"}, (jump, states)
@@ -247,8 +249,8 @@ def test_a_wall_clock_that_jumps_changes_nothing(running):
     wait_until_online(running)
 
 
-def test_a_log_that_nobody_reads_stops_nothing(running):
-    """stderr is a pipe whose reader hangs: the agent goes on."""
+def test_a_blocked_log_does_not_block_the_agent(running):
+    """The agent's stderr is a full pipe that is never read."""
     host = follower(running)
     host.stop("agentd")
     read, write = os.pipe()
@@ -260,7 +262,7 @@ def test_a_log_that_nobody_reads_stops_nothing(running):
             os.write(write, bytes(4096))
     except BlockingIOError:
         pass
-    os.set_blocking(write, True)  # Of whoever has the pipe: the agent, too.
+    os.set_blocking(write, True)  # The agent inherits this flag.
     with subprocess.Popen(command, stderr=write, stdin=subprocess.DEVNULL) as process:
         try:
             wait_until_online(running)
@@ -269,7 +271,7 @@ def test_a_log_that_nobody_reads_stops_nothing(running):
             for pid in [pid for pid in host.processes()
                         if pathlib.Path(f"/proc/{pid}/comm").read_text("utf-8") == "agentd\n"]:
                 os.kill(pid, 15)
-            wait_until(lambda: process.poll() is not None, 30, "it has stopped")
+            wait_until(lambda: process.poll() is not None, 30, "the agent has exited")
     os.close(read)
     os.close(write)
     running.start_agent(host)

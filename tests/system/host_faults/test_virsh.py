@@ -1,8 +1,7 @@
-"""Somebody uses virsh on our machines.
+"""An administrator's virsh commands on a managed VM must not lose its data.
 
-`virsh edit` makes a definition that libvirt keeps when the machine ends: its name is taken then, and
-a migration leaves something behind. A backup takes an external snapshot, and the machine writes to another file
-than its disk from then on. What it has written must not be lost by any of that.
+`virsh edit` creates a persistent definition, which keeps the VM's name in use after it stops or
+migrates. A backup creates an external snapshot, which redirects the VM's writes to another file.
 """
 
 import os
@@ -16,23 +15,23 @@ NAME = "mine-node-1"
 
 
 def where(cluster):
-    """The host that runs it, or None."""
+    """Returns the host that runs the VM, or None."""
     return next((host for host in cluster.hosts if NAME in qemu_pids_on(host)), None)
 
 
 def edit(host):
-    """Gives it more memory, as an administrator would who does not know whose it is."""
+    """Increases the VM's memory with `virsh edit`."""
     host.run("sh", "-c", f"EDITOR='sed -i s/131072/196608/' virsh edit {NAME}")
 
 
 def guest(cluster):
-    """Its shell, once it answers."""
+    """Returns the VM once its guest agent answers."""
     found = ManagedVm(where(cluster), NAME)
     cluster.wait_until(found.answers, BOOT_SECONDS, f"{NAME} answers")
     return found
 
 
-def test_a_machine_that_was_edited_keeps_its_disk(cluster):
+def test_an_edited_vm_restarts_on_its_disk(cluster):
     cluster.start_agents()
     apply(cluster, cluster.leader(), manifest("bare", "mine", {"node": "10.77.9.1"}))
     assert guest(cluster).shell("echo precious >/data/mark && sync") == (0, "")
@@ -40,16 +39,17 @@ def test_a_machine_that_was_edited_keeps_its_disk(cluster):
     edit(host)
     before = qemu_pids_on(host)[NAME]
     guest(cluster).agent("guest-exec", path="/bin/sh", arg=["-c", "poweroff"])
-    cluster.wait_until(lambda: qemu_pids_on(host).get(NAME, before) != before, 60, "it is started again")
+    cluster.wait_until(lambda: qemu_pids_on(host).get(NAME, before) != before, 60,
+                       "the VM is restarted")
     assert guest(cluster).shell("cat /data/mark") == (0, "precious\n")
 
 
 def snapshot(host):
-    """As docs/howto.md says it ("Backup")."""
+    """Creates the external snapshot of the documented backup procedure."""
     host.run("virsh", "snapshot-create-as", NAME, "copying", "--disk-only", "--no-metadata")
 
 
-def test_a_disk_is_copied_while_its_machine_runs(cluster, tmp_path):
+def test_the_disk_of_a_running_vm_can_be_backed_up(cluster, tmp_path):
     host, vm = where(cluster), guest(cluster)
     disk = host.directory / "cierzo" / "state" / "disks" / f"{NAME}.qcow2"
     snapshot(host)
@@ -60,23 +60,25 @@ def test_a_disk_is_copied_while_its_machine_runs(cluster, tmp_path):
     assert vm.shell("cat /data/since") == (0, "meanwhile\n")
 
 
-def test_a_machine_that_dies_while_its_disk_is_copied_has_lost_nothing(cluster):
+def test_a_vm_that_dies_during_a_backup_loses_no_data(cluster):
     host = where(cluster)
     snapshot(host)
     assert guest(cluster).shell("echo last >/data/since && sync") == (0, "")
     before = qemu_pids_on(host)[NAME]
     os.kill(before, signal.SIGKILL)
-    cluster.wait_until(lambda: qemu_pids_on(host).get(NAME, before) != before, 60, "it is started again")
+    cluster.wait_until(lambda: qemu_pids_on(host).get(NAME, before) != before, 60,
+                       "the VM is restarted")
     assert guest(cluster).shell("cat /data/mark /data/since") == (0, "precious\nlast\n")
 
 
-def test_a_machine_that_was_edited_moves_with_its_disk(cluster):
+def test_an_edited_vm_migrates_with_its_disk(cluster):
     host = where(cluster)
     edit(host)
     host.run("virsh", "snapshot-create-as", NAME, "before")
     cluster.agentctl(cluster.leader(), "drain", "--yes", "--no-wait", host.name)
     forget = f"virsh snapshot-delete --metadata {NAME}"
-    cluster.wait_until(lambda: forget in instances(cluster, "mine")[NAME]["reason"], 60, "it is told")
+    cluster.wait_until(lambda: forget in instances(cluster, "mine")[NAME]["reason"], 60,
+                       "status suggests deleting the snapshot metadata")
     host.run(*forget.split(), "before")
     cluster.agentctl(cluster.leader(), "drain", "--yes", host.name, seconds=120)
     wait_for_state(cluster, "mine", "running")

@@ -1,6 +1,7 @@
-"""Fifty machines in one manifest, on three hosts with agents and libvirtds, and libvirt's test driver in the place of
-QEMU: domains are real to libvirt and to the agents, but cost nothing. What its domains cannot do is answer as a guest,
-so their type has no scripts, and `running` says no more than that their domains run: no health is claimed.
+"""Fifty VMs on three hosts, with libvirt's test driver instead of QEMU.
+
+The test driver's domains cost nothing but have no guests. Their type therefore has no scripts, and
+their health is unknown.
 """
 
 import collections
@@ -14,9 +15,9 @@ from harness.cluster import REPOSITORY, Cluster, outcomes
 
 COUNT = 50
 TYPES = REPOSITORY / "tests" / "system" / "types"
-# Inside libvirtd, so that the domains outlive an agent and end with their host.
+# The driver runs inside libvirtd, so that the domains survive an agent and end with their host.
 DRIVER = "test+unix:///default?socket=/run/libvirt/libvirt-sock"
-FOREIGN = "test"  # The domain that every test driver begins with.
+FOREIGN = "test"  # The test driver's predefined domain.
 MANIFEST = f"""\
 box:
   many:
@@ -29,7 +30,7 @@ box:
 class TestDriverCluster(Cluster):
     """A cluster whose agents use the test driver of their host's libvirtd."""
 
-    __test__ = False  # No test case, whatever its name.
+    __test__ = False  # Keeps pytest from collecting this class.
 
     def configuration(self, host):
         text = super().configuration(host)
@@ -47,7 +48,7 @@ def cluster():
 
 
 def domains(cluster):
-    """Name -> the names of the powered hosts whose libvirtd runs it, as libvirt says."""
+    """Maps each VM to the names of the powered hosts whose libvirtd lists it."""
     found = collections.defaultdict(list)
     for host in cluster.hosts:
         if host.powered:
@@ -59,23 +60,23 @@ def domains(cluster):
 
 
 def each_once(cluster):
-    """Whether all of them run, each on one host."""
+    """Returns `domains` if every VM runs on exactly one host, and otherwise False."""
     found = domains(cluster)
     return len(found) == COUNT and all(len(hosts) == 1 for hosts in found.values()) and found
 
 
 def disks(cluster, pattern="many-*.qcow2"):
-    """The disks of instances on every host that has power, without the retention area."""
+    """Returns the disks of instances on all powered hosts, without the retention area."""
     return sorted(path.name for host in cluster.hosts if host.powered
                   for path in (host.directory / "cierzo" / "state" / "disks").glob(pattern)
                   if path.name != "retained")
 
 
 def print_duration(what, began):
-    print(f"{COUNT} machines on the test driver: {what} after {time.monotonic() - began:.1f} s")
+    print(f"{COUNT} VMs on the test driver: {what} after {time.monotonic() - began:.1f} s")
 
 
-def test_fifty_are_applied_and_spread_over_the_hosts(cluster):
+def test_fifty_vms_are_spread_evenly_over_the_hosts(cluster):
     manifest = cluster.directory / "many.yaml"
     manifest.write_text(MANIFEST, encoding="utf-8")
     began = time.monotonic()
@@ -87,39 +88,41 @@ def test_fifty_are_applied_and_spread_over_the_hosts(cluster):
     assert sorted(share.values()) == [16, 17, 17]
 
 
-def test_no_more_is_claimed_of_them_than_is_known(cluster):
+def test_vms_without_health_checks_have_unknown_health(cluster):
     rows = [row for resource in cluster.status()["resources"] for row in resource["instances"]]
     assert {row["state"] for row in rows} == {"running"}
     assert {row["health"] for row in rows} == {"unknown"}
     assert "nothing to do" in cluster.agentctl(cluster.host(3), "plan")
 
 
-def test_the_share_of_a_lost_host_comes_back_elsewhere(cluster):
+def test_the_vms_of_a_lost_host_fail_over(cluster):
     before = domains(cluster)
     lost = next(host for host in cluster.hosts if host is not cluster.leader())
     began = time.monotonic()
     lost.power_cut()
-    found = cluster.wait_until(lambda: each_once(cluster), 90, "all run again on two hosts")
-    print_duration("a lost host's share replaced", began)
+    found = cluster.wait_until(lambda: each_once(cluster), 90,
+                               "all VMs run on the two remaining hosts")
+    print_duration("failed over", began)
     stayed = {name for name, hosts in before.items() if hosts != [lost.name]}
     assert {name: found[name] for name in stayed} == {name: before[name] for name in stayed}
 
 
-def test_a_host_that_is_back_empty_disturbs_nothing(cluster):
+def test_a_returning_host_retains_its_old_disks_and_moves_no_vm(cluster):
     before = domains(cluster)
     back = next(host for host in cluster.hosts if not host.powered)
     superseded = len(list((back.directory / "cierzo" / "state" / "disks").glob("many-*.qcow2")))
     cluster.boot(back)
     cluster.wait_until(
-        lambda: {row["name"]: row["state"] for row in cluster.status()["hosts"]}[back.name] == "online",
-        60, "the host is back")
+        lambda: {row["name"]: row["state"]
+                 for row in cluster.status()["hosts"]}[back.name] == "online",
+        60, "the host is online")
     # Its old disks are superseded, so they move to the retention area.
-    cluster.wait_until(lambda: len(disks(cluster)) == COUNT, 60, "each has one disk")
+    cluster.wait_until(lambda: len(disks(cluster)) == COUNT, 60, "each VM has one disk")
     assert len(retained_files(back)) == superseded > 0
     assert domains(cluster) == before
 
 
-def test_stop_ends_them_all(cluster):
+def test_stop_stops_all_vms(cluster):
     began = time.monotonic()
     cluster.agentctl(cluster.host(1), "stop", "many", seconds=120)
     print_duration("stopped", began)

@@ -1,4 +1,7 @@
-"""What a cluster lacks is said for each instance, harms nothing else, and heals when it is mended."""
+"""A missing image, host or capacity is reported per instance and affects no other instance.
+
+The instance starts as soon as the problem is fixed.
+"""
 
 import pathlib
 import re
@@ -12,7 +15,7 @@ from harness.vms import qemu_pids, qemu_pids_on
 from harness.cluster import IMAGES, Cluster
 from harness.samples import apply, instances, manifest, expect_failure, resource, wait_for_state, write, TYPES
 
-# Four resources that each lack something, and one that lacks nothing, in one apply.
+# One apply has four resources that each lack something, and one that lacks nothing.
 HOSTS = 3
 NOWHERE = "later.qcow2"
 ABSOLUTE = "/run/later/disk.qcow2"
@@ -20,7 +23,7 @@ ABSOLUTE = "/run/later/disk.qcow2"
 
 @pytest.fixture(scope="module")
 def cluster():
-    """With a directory of images that the tests may add to."""
+    """A cluster whose image directory the tests can add to."""
     images = enclosure.scratch() / "images"
     images.mkdir()
     for entry in IMAGES.iterdir():
@@ -58,10 +61,10 @@ def lacking(cluster):
     return cluster
 
 
-def test_each_lack_is_said_and_everything_else_converges(lacking):
+def test_each_missing_prerequisite_is_reported_and_other_resources_converge(lacking):
     wait_for_state(lacking, "fine", "running", 60)
     lacking.wait_until(lambda: "has no image " + ABSOLUTE in reason(lacking, "nowhere"), 10,
-                       "every host has said that it has no such image")
+                       "every host has reported the missing image")
     assert {f"fine-node-{i}" for i in (1, 2)} <= set(qemu_pids())
     for host in ("node1", "node2", "node3"):
         assert f"{host} has no image {NOWHERE}" in reason(lacking, "noimage")
@@ -83,7 +86,7 @@ def test_an_image_that_is_copied_into_place_is_used(lacking):
 
 
 def test_an_absolute_image_that_appears_on_one_host_is_used_there(lacking):
-    host = lacking.host(2)  # /run is each host's own.
+    host = lacking.host(2)  # Each host has its own /run.
     host.run("mkdir", "-p", pathlib.Path(ABSOLUTE).parent)
     host.run("cp", IMAGES / "mini.qcow2", ABSOLUTE)
     wait_for_state(lacking, "nowhere", "running", 30)
@@ -98,21 +101,21 @@ def test_memory_that_another_resource_frees_is_used(lacking):
         name: pid for name, pid in before.items() if not name.startswith("big")}
 
 
-def test_a_pool_that_is_mended_is_used(lacking):
+def test_a_corrected_pool_is_used(lacking):
     apply(lacking, lacking.host(2), bare("nohost", "10.77.6.12", pool=["node9", "node3"]))
     assert "nohost-node-1" in qemu_pids_on(lacking.host(3))
 
 
-def test_a_hypervisor_that_is_down_is_named_and_used_when_it_is_back(lacking):
+def test_a_host_without_libvirtd_is_reported_and_used_when_it_returns(lacking):
     before = qemu_pids()
     host = lacking.host(3)
     host.stop("libvirtd", signal.SIGKILL)
     leader = lacking.leader()
     lacking.wait_until(lambda: "hypervisor does not answer" in lacking.agentctl(leader, "hosts"),
-                       30, "its loss is noticed")
+                       30, "status reports the libvirtd failure")
     apply(lacking, leader, bare("late", "10.77.6.41", pool=["node3"]), "--no-wait")
     lacking.wait_until(lambda: "node3 has a hypervisor that does not answer"
-                       in reason(lacking, "late"), 10, "the reason is shown")
+                       in reason(lacking, "late"), 10, "status explains why the VM is not placed")
     apply(lacking, leader, bare("elsewhere", "10.77.6.42", pool=["node1"]))
     assert {name: qemu_pids()[name] for name in before} == before
     host.start_libvirtd()
@@ -120,7 +123,7 @@ def test_a_hypervisor_that_is_down_is_named_and_used_when_it_is_back(lacking):
     assert {name: qemu_pids()[name] for name in before} == before
 
 
-def test_mistakes_are_refused_all_at_once_with_their_places(lacking):
+def test_all_manifest_errors_are_reported_with_their_positions(lacking):
     before = qemu_pids()
     directory = lacking.directory / "mistakes"
     directory.mkdir()
@@ -148,7 +151,7 @@ bare:
     assert resource(lacking, "twice") is None and qemu_pids() == before
 
 
-def test_an_address_that_another_resource_uses_is_refused_with_its_place(lacking):
+def test_a_duplicate_address_is_refused_with_its_position(lacking):
     before = qemu_pids()
     (lacking.directory / "clash").mkdir()
     two = write(lacking, "clash/two.yaml", """\
@@ -168,7 +171,7 @@ bare:
     assert failed.status == 2
     assert re.search(rf"{two}:10:\d+: 10.77.6.61: used by left-node-2 \({two}:4:\d+\)"
                      " and by right-node-2", failed.errors), failed.errors
-    # Across two applies: the agent knows the other one, and only this one has a place.
+    # If the other resource is already in the catalog, only the new one has a position.
     three = write(lacking, "clash/three.yaml", """\
 bare:
   thief:
@@ -180,9 +183,9 @@ bare:
 """)
     failed = expect_failure(lacking, lacking.host(3), "--types", TYPES, "apply", three)
     assert failed.status == 2
-    for place, address, theirs, ours in ((4, "10.77.6.15", "fine-node-1", "thief-node-2"),
-                                         (7, "10.77.6.16", "fine-node-2", "other-node-1")):
-        assert re.search(rf"{three}:{place}:\d+: {address}: used by {theirs}.* and by {ours}",
+    for place, address, existing, added in ((4, "10.77.6.15", "fine-node-1", "thief-node-2"),
+                                            (7, "10.77.6.16", "fine-node-2", "other-node-1")):
+        assert re.search(rf"{three}:{place}:\d+: {address}: used by {existing}.* and by {added}",
                          failed.errors), failed.errors
     assert "nothing was changed" in failed.errors
     assert resource(lacking, "thief") is None and qemu_pids() == before

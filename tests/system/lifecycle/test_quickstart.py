@@ -1,7 +1,6 @@
-"""The story that a newcomer sees: agent/quickstart runs through, and what it measures is sane.
+"""agent/quickstart runs to completion, and its measurements are plausible.
 
-The bounds on times are for two slow cores that emulate every guest; without a power cut that
-really cuts, an election, a replacement and a page that is really served none can be met.
+The time limits allow for emulated guests on two slow cores.
 """
 
 import json
@@ -16,21 +15,21 @@ QUICKSTART = REPOSITORY / "agent" / "quickstart"
 
 
 def processes():
-    """Every process of the enclosure that the tests run in."""
+    """Returns the pids of all processes in the tests' own enclosure."""
     return {int(entry) for entry in os.listdir("/proc") if entry.isdigit()}
 
 
 @pytest.fixture(scope="module")
 def run():
-    """One run of the quickstart: (exit status, the object on stdout, the narration)."""
+    """Runs the quickstart once, and returns its (exit status, JSON result, progress output)."""
     before = processes()
     done = subprocess.run([QUICKSTART, "--once", "--output", "json"], capture_output=True,
                           text=True, timeout=600, check=False, cwd="/")
-    assert processes() <= before, "nothing is left behind"
+    assert processes() <= before, "the quickstart left processes behind"
     return done.returncode, json.loads(done.stdout or "{}"), done.stderr
 
 
-def test_all_of_it_happens(run):
+def test_the_quickstart_succeeds(run):
     status, result, narration = run
     assert status == 0, narration
     assert result["served"] is True
@@ -42,13 +41,13 @@ def test_another_host_leads_soon_after_the_power_cut(run):
     assert 0 < result["leaderless_ms"] < 5000, narration
 
 
-def test_what_the_dead_host_ran_is_started_elsewhere(run):
+def test_the_vms_of_the_powered_off_host_fail_over(run):
     _, result, narration = run
-    assert result["replaced"], "the leader's host ran something"
+    assert result["replaced"], "the leader's host must have had a VM"
     assert result["leaderless_ms"] < result["replace_issued_ms"] < 15000, narration
 
 
-def test_the_database_is_spared_and_the_narration_says_why(run):
+def test_the_database_host_is_spared_and_the_output_explains_why(run):
     _, result, narration = run
     assert result["leader_before"] != result["database_host"], narration
     assert "myweb-database-1" not in result["replaced"], narration
@@ -66,7 +65,7 @@ def test_the_page_is_served_again(run):
     assert 0 <= result["served_again_s"] < 180, narration
 
 
-def test_the_story_is_told_without_colours_where_nobody_looks(run):
+def test_the_output_has_no_colors_without_a_terminal(run):
     _, _, narration = run
     assert "\033" not in narration
     for word in ("leads", "power", "agentctl status", "All of it happened"):

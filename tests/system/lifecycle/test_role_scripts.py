@@ -1,7 +1,7 @@
-"""What a role needs of the engine, on three real hosts: commands straight in the manifest, a breaker that opens and
-is reset, scaling while it runs. All is looked at from outside: domains, and files on the guests' disks.
+"""Inline role scripts, the circuit breaker and scaling, on three hosts.
 
-One cluster, one `generic` resource; the tests live on it in this order.
+The tests share one `generic` resource and run in order. They check libvirt's domains and the files
+that the scripts write in the guests.
 """
 
 import signal
@@ -11,8 +11,8 @@ import pytest
 from harness import samples
 from harness.vms import retained_files
 
-TRIES = 2  # Of `sick`, before its breaker opens.
-PAUSE = 10  # Seconds: what a third try would have waited for.
+TRIES = 2  # Failed starts of `faulty` until its circuit breaker opens.
+PAUSE = 10  # The backoff before a third attempt, in seconds.
 MANIFEST = f"""\
 generic:
   shop:
@@ -31,7 +31,7 @@ generic:
       count: 1
       after: till
       start: echo "$CIERZO_ADDRESSES_TILL" >/data/clerk
-    sick:
+    faulty:
       ip: 10.77.4.20
       image: mini.qcow2
       max_attempts: {TRIES}
@@ -43,25 +43,25 @@ generic:
 
 @pytest.fixture(scope="module", autouse=True)
 def resource(cluster):
-    """The resource, applied; nobody waits for it to be well."""
+    """Applies the resource without waiting."""
     cluster.start_agents()
     cluster.leader()
     samples.apply(cluster, cluster.host(1), MANIFEST, "--no-wait")
 
 
 def domains(cluster):
-    """The guests of the resource that the hypervisors have: name -> host."""
+    """Maps each VM of the resource to the host whose libvirtd lists it."""
     return {name: host for host in cluster.hosts for name in host.virsh("list", "--name").split()
             if name.startswith("shop-")}
 
 
 def inside(cluster, name):
-    """A guest, wherever it runs."""
+    """Returns the VM of an instance, on whichever host."""
     return samples.ManagedVm(domains(cluster)[name], name)
 
 
 def read(guest, path):
-    """The lines of a file in a guest; none where there is no such file."""
+    """Returns the lines of a file in a guest. A missing file is empty."""
     return guest.shell(f"cat {path} 2>/dev/null")[1].splitlines()
 
 
@@ -70,86 +70,93 @@ def row(cluster, name):
 
 
 def clerks(cluster):
-    """What status says of the scale of `clerk`."""
-    return next(scale for scale in samples.resource(cluster, "shop")["scale"] if scale["role"] == "clerk")
+    """Returns the scale of the role `clerk` in `agentctl status`."""
+    return next(scale for scale in samples.resource(cluster, "shop")["scale"]
+                if scale["role"] == "clerk")
 
 
 def wait_for_domains(cluster, *names):
-    cluster.wait_until(lambda: set(domains(cluster)) == set(names), samples.BOOT_SECONDS, f"exactly these run: {names}")
+    cluster.wait_until(lambda: set(domains(cluster)) == set(names), samples.BOOT_SECONDS,
+                       f"exactly these VMs exist: {names}")
 
 
 def wait_to_run(cluster, *names):
-    cluster.wait_until(lambda: all(row(cluster, name)["state"] == "running" for name in names), samples.BOOT_SECONDS,
-                    f"these are running: {names}")
+    cluster.wait_until(lambda: all(row(cluster, name)["state"] == "running" for name in names),
+                       samples.BOOT_SECONDS,
+                       f"these instances are running: {names}")
 
 
-def test_a_role_is_started_and_checked_by_the_commands_of_its_manifest(cluster):
+def test_a_role_is_started_and_checked_by_inline_commands(cluster):
     wait_to_run(cluster, "shop-till-1", "shop-clerk-1")
     till = inside(cluster, "shop-till-1")
     assert set(read(till, "/data/till")) == {"start"}
     assert read(inside(cluster, "shop-clerk-1"), "/data/clerk") == ["10.77.4.10"]
-    cluster.wait_until(lambda: row(cluster, "shop-till-1")["health"] == "passing", 30, "the check of till passes")
+    cluster.wait_until(lambda: row(cluster, "shop-till-1")["health"] == "passing", 30,
+                       "the health check of till passes")
     before = len(read(till, "/data/till"))
     assert till.shell("rm /run/till")[0] == 0
-    cluster.wait_until(lambda: len(read(till, "/data/till")) > before, 60, "a failing check starts it again")
+    cluster.wait_until(lambda: len(read(till, "/data/till")) > before, 60,
+                       "the failed health check reruns the start script")
 
 
-def test_a_start_that_always_fails_opens_the_breaker_which_is_told_and_kept(cluster):
+def test_repeated_start_failures_open_a_circuit_breaker_that_survives_a_restart(cluster):
     def breaker_row():
-        failed_row = row(cluster, "shop-sick-1")
+        failed_row = row(cluster, "shop-faulty-1")
         return failed_row if "breaker" in failed_row["reason"] else None
 
-    failed_row = cluster.wait_until(breaker_row, samples.BOOT_SECONDS, "its breaker opens")
+    failed_row = cluster.wait_until(breaker_row, samples.BOOT_SECONDS, "the circuit breaker opens")
     assert failed_row["state"] == "failed"
     assert failed_row["reason"].startswith(
-        f"the breaker of sick is open: start failed {TRIES} times: exit status 3: the safe is locked"), failed_row["reason"]
-    assert failed_row["reason"].endswith("agentctl retry shop/shop-sick-1")
-    failing = inside(cluster, "shop-sick-1")
-    cluster.restart_agent(failing.host, signal.SIGKILL)  # It had counted; what it knew is gone.
+        f"the breaker of faulty is open: start failed {TRIES} times: exit status 3: the safe is locked"), failed_row["reason"]
+    assert failed_row["reason"].endswith("agentctl retry shop/shop-faulty-1")
+    failing = inside(cluster, "shop-faulty-1")
+    cluster.restart_agent(failing.host, signal.SIGKILL)  # The agent loses its in-memory counters.
     cluster.leader()
 
     def late():
         tries = read(failing, "/data/tries")
         return float(read(failing, "/proc/uptime")[0].split()[0]) > float(tries[-1]) + 1.5 * PAUSE and len(tries)
-    assert cluster.wait_until(late, 60, "a third try would have been made") == TRIES
-    cluster.wait_until(breaker_row, 30, "it is told as before")
+    assert cluster.wait_until(late, 60, "the time for a third attempt has passed") == TRIES
+    cluster.wait_until(breaker_row, 30, "status still reports the open circuit breaker")
 
 
-def test_reset_has_it_tried_again_and_it_heals(cluster):
-    failing = inside(cluster, "shop-sick-1")
+def test_retry_closes_the_circuit_breaker(cluster):
+    failing = inside(cluster, "shop-faulty-1")
     assert failing.shell("touch /data/key")[0] == 0
-    assert "reset" in cluster.agentctl(cluster.host(1), "retry", "shop/shop-sick-1")
-    wait_to_run(cluster, "shop-sick-1")
-    assert row(cluster, "shop-sick-1")["reason"] in ("", "fresh disk")
+    assert "reset" in cluster.agentctl(cluster.host(1), "retry", "shop/shop-faulty-1")
+    wait_to_run(cluster, "shop-faulty-1")
+    assert row(cluster, "shop-faulty-1")["reason"] in ("", "fresh disk")
     assert len(read(failing, "/data/tries")) == TRIES + 1
 
 
-def test_scaling_up_starts_domains_and_the_next_leader_keeps_them(cluster):
+def test_scale_out_starts_vms_and_the_next_leader_keeps_them(cluster):
     cluster.agentctl(cluster.host(1), "scale", "shop", "clerk=2", seconds=samples.BOOT_SECONDS)
-    all_vms = ("shop-till-1", "shop-clerk-1", "shop-clerk-2", "shop-sick-1")
+    all_vms = ("shop-till-1", "shop-clerk-1", "shop-clerk-2", "shop-faulty-1")
     wait_for_domains(cluster, *all_vms)
     before = domains(cluster)
     first = cluster.leader()
-    first.stop("agentd", signal.SIGTERM)  # Cleanly: its guests run on.
-    cluster.wait_until(lambda: cluster.leader() != first, 30, "another host leads")
+    first.stop("agentd", signal.SIGTERM)  # A clean stop; its VMs keep running.
+    cluster.wait_until(lambda: cluster.leader() != first, 30, "another host is the leader")
     scale_row = clerks(cluster)
     assert (scale_row["desired"], scale_row["declared"], scale_row["addresses"]) == (2, 1, 3)
     cluster.start_agent(first)
-    cluster.wait_until(lambda: all(row(cluster, name)["state"] == "running" for name in all_vms), 60, "all are running")
-    assert domains(cluster) == before, "nothing was moved"
+    cluster.wait_until(lambda: all(row(cluster, name)["state"] == "running" for name in all_vms),
+                       60, "all instances are running")
+    assert domains(cluster) == before, "no VM may move"
 
 
-def test_scaling_down_ends_domains_and_none_is_legal(cluster):
+def test_scaling_to_zero_stops_the_vms_and_retains_their_disks(cluster):
     cluster.agentctl(cluster.host(2), "scale", "shop", "clerk=0", seconds=samples.BOOT_SECONDS)
-    wait_for_domains(cluster, "shop-till-1", "shop-sick-1")
-    # Its disk goes after the domain: between the two libvirt's list has it no more.
-    cluster.wait_until(lambda: not [disk for host in cluster.hosts for disk in host.directory.rglob("shop-clerk-*.qcow2")],
-                    60, "their disks are out of use")
+    wait_for_domains(cluster, "shop-till-1", "shop-faulty-1")
+    # A disk is retained shortly after libvirt has removed its domain.
+    cluster.wait_until(lambda: not [disk for host in cluster.hosts
+                                    for disk in host.directory.rglob("shop-clerk-*.qcow2")],
+                       60, "the disks are retained")
     for name in ("shop-clerk-1", "shop-clerk-2"):
         assert len([file for host in cluster.hosts for file in retained_files(host, name)]) == 1
 
 
-def test_stop_runs_the_command_of_the_manifest(cluster):
+def test_stop_runs_the_inline_stop_command(cluster):
     cluster.agentctl(cluster.host(1), "stop", "shop", seconds=samples.BOOT_SECONDS)
     wait_for_domains(cluster)
     assert samples.script_log(cluster, "shop-till-1")[-1:] == ["till is closed"]

@@ -1,4 +1,4 @@
-"""Stopping and deleting: a guest that will not go is ended, what is not ours is not touched."""
+"""Stop and delete: a guest that ignores shutdown is destroyed, and foreign VMs are not touched."""
 
 import json
 import pathlib
@@ -12,32 +12,32 @@ from harness.cluster import outcomes
 from harness.samples import apply, console, wait_until_deleted, instances, manifest
 
 HOSTS = 2
-GRACE = 30  # Seconds between the power button and the end; restart_policy.hpp, stop_grace.
+GRACE = 30  # Seconds from the power button until the VM is destroyed; see restart_policy.hpp.
 TEXT = manifest("deaf", "grim", {"node": "10.77.4.1"}, pool=["node1"])
 WIDE = manifest("bare", "wide", {"node": "10.77.4.11-10.77.4.14"})
 
 
 @pytest.fixture(scope="module")
 def foreign(cluster):
-    """Somebody else's machines, with names like ours, and files among our disks."""
+    """Creates unmanaged VMs and files whose names resemble those of managed instances."""
     one, two = cluster.hosts
     cluster.start_agents()
     cluster.leader()
-    UnmanagedVm(cluster, one, "grim-node-2")  # As an instance that nothing declares any more.
+    UnmanagedVm(cluster, one, "grim-node-2")  # Looks like an orphaned instance.
     UnmanagedVm(cluster, two, "grim-node")
     UnmanagedVm(cluster, two, "accounts")
     files = {}
     for host, name in ((one, "grim-node-3.qcow2"), (two, "accounts-disk-1.qcow2"),
                        (two, "notes.txt"), (two, "wide-node-9.qcow2")):
         file = pathlib.Path(host.directory, "cierzo", "state", "disks", name)
-        file.write_bytes(f"not ours: {name}".encode())
+        file.write_bytes(f"foreign: {name}".encode())
         files[file] = file.read_bytes()
     return qemu_pids(), files
 
 
 @pytest.fixture(autouse=True)
 def untouched(foreign):
-    """Whatever a test did, they run on under the same pids, and their files are what they were."""
+    """Checks after each test that the foreign VMs and files are unchanged."""
     yield
     vms, files = foreign
     now = qemu_pids()
@@ -45,7 +45,7 @@ def untouched(foreign):
     assert {file: file.read_bytes() if file.exists() else None for file in files} == files
 
 
-def test_what_is_not_ours_is_left_alone_and_not_shown(cluster, foreign):
+def test_foreign_vms_are_neither_touched_nor_shown(cluster, foreign):
     apply(cluster, cluster.host(1), WIDE)
     apply(cluster, cluster.host(2), TEXT)
     shown = {name for resource in cluster.status()["resources"]
@@ -64,52 +64,51 @@ def test_a_stopped_resource_is_down_on_every_host_and_keeps_its_disks(cluster):
     assert sorted(kept) == sorted(disks)
 
 
-def test_a_guest_that_ignores_every_request_is_ended_when_its_time_is_up(cluster):
+def test_a_guest_that_ignores_shutdown_is_destroyed_after_the_grace_period(cluster):
     pid = qemu_pids()["grim-node-1"]
     began = time.monotonic()
     cluster.agentctl(cluster.host(1), "stop", "grim", seconds=2 * GRACE)
     took = time.monotonic() - began
     assert "grim-node-1" not in qemu_pids()
     assert not pathlib.Path(f"/proc/{pid}").exists()
-    assert took >= GRACE - 1, "it had its time"
-    assert took < 1.5 * GRACE, "and not twice that"
+    assert took >= GRACE - 1, "the VM was destroyed before the grace period ended"
+    assert took < 1.5 * GRACE, "the VM was destroyed too late"
     output = console(cluster, "grim-node-1")
-    assert "deaf: asked" in output, "it was asked"
-    assert "Power down" not in output, "it did not go by itself"
+    assert "deaf: asked" in output, "the guest must get a shutdown request"
+    assert "Power down" not in output, "the guest must not have shut down by itself"
 
 
 def test_a_second_stop_succeeds_at_once_and_does_nothing(cluster):
     with VmWatcher() as watch:
         before = qemu_pids()
         result = json.loads(cluster.agentctl(cluster.host(2), "--output", "json", "stop", "grim",
-                                        seconds=10))
+                                             seconds=10))
         assert outcomes(result["changes"]) == {"grim": "unchanged"}
         assert result["outcome"] == "converged" and result["waited_s"] < 2
         assert qemu_pids() == before
-        assert len(watch.runs) == len(before), "nothing was started"
+        assert len(watch.runs) == len(before), "no VM may be started"
 
 
 def test_delete_removes_the_disks_and_nothing_else(cluster, foreign):
     for name in ("wide", "grim"):
         cluster.agentctl(cluster.host(1), "delete", "--yes", name, seconds=60)
         wait_until_deleted(cluster, name)
-    ours = {file.name for host in cluster.hosts for directory in ("disks", "console")
-            for file in pathlib.Path(host.directory, "cierzo/state", directory).iterdir()}
-    assert ours == {file.name for file in foreign[1]}
+    remaining = {file.name for host in cluster.hosts for directory in ("disks", "console")
+                 for file in pathlib.Path(host.directory, "cierzo/state", directory).iterdir()}
+    assert remaining == {file.name for file in foreign[1]}
     assert cluster.status()["resources"] == []
 
 
-def test_a_name_that_somebody_else_has_is_refused_with_the_reason(cluster):
-    """Also its disk: a file of that name that we did not make is not taken for ours."""
+def test_a_name_used_by_a_foreign_vm_or_disk_is_reported(cluster):
     apply(cluster, cluster.host(1), manifest("bare", "grim", {"node": "10.77.4.1-10.77.4.3"},
-                                       pool=["node1"]), "--no-wait")
+                                             pool=["node1"]), "--no-wait")
 
     def reasons():
         return {name: row["reason"] for name, row in instances(cluster, "grim").items()}
     cluster.wait_until(lambda: "node-1" in " ".join(qemu_pids_on(cluster.host(1))) and
-                    "grim-node-2" in reasons()["grim-node-2"] and
-                    "grim-node-3.qcow2" in reasons()["grim-node-3"], 30,
-                    "the reasons are shown")
+                       "grim-node-2" in reasons()["grim-node-2"] and
+                       "grim-node-3.qcow2" in reasons()["grim-node-3"], 30,
+                       "status reports both name conflicts")
     assert cluster.status()["resources"][0]["state"] in ("degraded", "converging")
     cluster.agentctl(cluster.host(1), "delete", "--yes", "grim", seconds=60)
     wait_until_deleted(cluster, "grim")

@@ -1,5 +1,6 @@
-"""The common days of a web site: applied, left alone, its agents restarted, a VM lost, hosts
-without power, stopped, started, deleted. One cluster lives through all of it, in this order.
+"""The life cycle of a web site: apply, agent restarts, VM and host failures, stop, start, delete.
+
+The tests share one cluster and run in order.
 """
 
 import json
@@ -23,7 +24,7 @@ BOOT_SECONDS = 180  # Four guests under emulation on two busy cores.
 
 
 def instances(cluster, host=None):
-    """Name -> row of `agentctl status`."""
+    """Maps each instance to its row in `agentctl status`."""
     return {row["name"]: row for resource in cluster.status(host)["resources"]
             for row in resource["instances"]}
 
@@ -31,11 +32,11 @@ def instances(cluster, host=None):
 def running(cluster):
     return cluster.wait_until(
         lambda: [r["state"] for r in cluster.status()["resources"]] == ["running"], BOOT_SECONDS,
-        "the cluster runs")
+        "the web site is running")
 
 
 def page():
-    """What the balancer answers; nothing while it does not."""
+    """Returns the balancer's page, or "" if the request fails."""
     try:
         with urllib.request.urlopen(PAGE, timeout=3) as answer:
             return answer.read().decode()
@@ -56,7 +57,7 @@ def web(cluster):
     return cluster
 
 
-def test_apply_waits_until_the_cluster_runs(web):
+def test_apply_waits_until_the_web_site_is_running(web):
     assert {row["state"] for row in instances(web).values()} == {"running"}
     assert {row["health"] for row in instances(web).values()} == {"passing"}
 
@@ -69,7 +70,7 @@ def test_applying_the_same_again_changes_nothing(web):
     assert qemu_pids() == before
 
 
-def test_an_agent_that_crashes_leaves_its_machines_alone(web):
+def test_an_agent_crash_affects_no_vm(web):
     before = qemu_pids()
     leader = web.leader()
     web.restart_agent(leader, signal.SIGKILL)
@@ -77,25 +78,25 @@ def test_an_agent_that_crashes_leaves_its_machines_alone(web):
     assert qemu_pids() == before
 
 
-def test_a_host_that_is_stopped_cleanly_is_held_and_keeps_its_machines(web):
+def test_a_cleanly_stopped_agent_leaves_its_vms_running(web):
     before = qemu_pids()
     other = next(host for host in web.hosts if host is not web.leader())
     web.hosts[other.number - 1].stop("agentd", signal.SIGTERM)
     state = lambda: {row["name"]: row["state"] for row in web.status()["hosts"]}[other.name]
-    web.wait_until(lambda: state() == "stopped", 10, f"{other.name} is held")
+    web.wait_until(lambda: state() == "stopped", 10, f"{other.name} is reported as stopped")
     assert qemu_pids() == before
     web.start_agent(other)
-    web.wait_until(lambda: state() == "online", 30, f"{other.name} is back")
+    web.wait_until(lambda: state() == "online", 30, f"{other.name} is online")
     running(web)
     assert qemu_pids() == before
 
 
-def test_a_hypervisor_that_dies_is_started_again_on_the_same_disk(web):
+def test_a_killed_vm_restarts_on_the_same_disk(web):
     before = qemu_pids()
     died = before["myweb-database-1"]
     os.kill(died, signal.SIGKILL)
     web.wait_until(lambda: qemu_pids().get("myweb-database-1", died) != died, 60,
-                   "the database's machine is started again")
+                   "the database VM is restarted")
     running(web)
     assert "fresh disk" not in instances(web)["myweb-database-1"]["reason"]
     others = {name: pid for name, pid in before.items() if name != "myweb-database-1"}
@@ -103,18 +104,18 @@ def test_a_hypervisor_that_dies_is_started_again_on_the_same_disk(web):
     served(web)
 
 
-def test_a_libvirtd_that_dies_touches_no_machine(web):
+def test_a_killed_libvirtd_affects_no_vm(web):
     before = qemu_pids()
     host = web.host(instances(web)["myweb-balancer-1"]["host"])
     host.stop("libvirtd", signal.SIGKILL)
     web.wait_until(lambda: "unknown" in {row["state"] for row in instances(web).values()}, 30,
-                   "what that libvirtd ran is unknown")
+                   "the host's VMs are unknown")
     host.start_libvirtd()
     running(web)
     assert qemu_pids() == before
 
 
-def test_a_host_that_lost_power_comes_back_empty_and_is_used_again(web):
+def test_a_host_that_lost_power_rejoins_and_retains_its_old_disk(web):
     """The host must not run the database, which is stateful and would wait for its host."""
     rows = instances(web)
     server = next(name for name in ("myweb-server-2", "myweb-server-1")
@@ -122,17 +123,18 @@ def test_a_host_that_lost_power_comes_back_empty_and_is_used_again(web):
     victim = web.host(rows[server]["host"])
     victim.power_cut()
     web.wait_until(lambda: instances(web)[server]["host"] not in ("", victim.name), 60,
-                   f"{server} is started elsewhere")
+                   f"{server} fails over")
     running(web)
     web.boot(victim)
     web.wait_until(lambda: {row["name"]: row["state"] for row in web.status()["hosts"]}[
-        victim.name] == "online", 60, f"{victim.name} is back")
-    web.wait_until(lambda: retained_files(victim, server), 60, f"the old disk of {server} is retained")
+        victim.name] == "online", 60, f"{victim.name} is online")
+    web.wait_until(lambda: retained_files(victim, server), 60,
+                   f"the old disk of {server} is retained")
     running(web)
     served(web)
 
 
-def test_after_all_hosts_lost_power_the_cluster_comes_back(web):
+def test_the_web_site_recovers_from_a_full_outage(web):
     for host in web.hosts:
         host.power_cut()
     for host in web.hosts:
@@ -148,7 +150,7 @@ SERVICES = {"balancer": [("10.77.1.10", 80)],
 
 
 class PortProbe(threading.Thread):
-    """Knocks at a service until `over`; knows when it last opened."""
+    """Connects to a service until `over` is set. `last_open` is the time of the last success."""
 
     def __init__(self, address, over):
         super().__init__(daemon=True)
@@ -162,16 +164,16 @@ class PortProbe(threading.Thread):
                 self.last_open = time.monotonic()
             except OSError:
                 pass
-            time.sleep(0.005)  # Between two tries.
+            time.sleep(0.005)  # The poll interval.
 
 
-def test_stop_ends_services_in_order_and_then_every_machine(web):
-    """Seen from the network: the balancer goes first, the database last."""
+def test_stop_ends_the_services_in_order_and_then_every_vm(web):
+    """The balancer's port closes first, and the database's port last."""
     over = threading.Event()
     probes = {role: [PortProbe(address, over) for address in addresses]
-                for role, addresses in SERVICES.items()}
+              for role, addresses in SERVICES.items()}
     web.wait_until(lambda: all(one.last_open for some in probes.values() for one in some), 30,
-                   "every service is seen")
+                   "every service accepts connections")
     web.agentctl(web.host(1), "stop", "myweb", seconds=120)
     over.set()
     closed = {role: [one.last_open for one in some] for role, some in probes.items()}
@@ -180,7 +182,7 @@ def test_stop_ends_services_in_order_and_then_every_machine(web):
     assert qemu_pids() == {}
     names = set(instances(web))
     for name in names:
-        assert "Power down" in console(web, name), "it was shut down, not killed"
+        assert "Power down" in console(web, name), "the VM must be shut down, not killed"
     wait_until_clean(web, "myweb-", names)
     assert web.status()["resources"][0]["state"] == "stopped"
 
@@ -191,7 +193,7 @@ def test_a_second_stop_succeeds_at_once(web):
     assert qemu_pids() == {}
 
 
-def test_start_brings_it_back_with_its_data(web):
+def test_start_restores_the_web_site_with_its_disks(web):
     def disks():
         disk = "cierzo/state/disks/myweb-database-1.qcow2"
         found = {host.name: pathlib.Path(host.directory, disk) for host in web.hosts}
@@ -200,13 +202,14 @@ def test_start_brings_it_back_with_its_data(web):
     web.agentctl(web.host(2), "start", "myweb", seconds=BOOT_SECONDS)
     served(web)
     host = instances(web)["myweb-database-1"]["host"]
-    assert disks()[host] == before[host], "the database has the disk that it had"
+    assert disks()[host] == before[host], "the database must keep its disk"
 
 
-def test_delete_forgets_it_and_removes_its_disks(web):
+def test_delete_removes_the_resource_and_its_disks(web):
     retained = [retained_files(host) for host in web.hosts]
     web.agentctl(web.host(2), "delete", "--yes", "myweb", seconds=120)
     assert web.status()["resources"] == []
     assert qemu_pids() == {}
     assert not [file for host in web.hosts for file in state_files(host)]
-    assert [retained_files(host) for host in web.hosts] == retained, "delete leaves them alone"
+    assert [retained_files(host) for host in web.hosts] == retained, \
+        "delete must keep retained disks"

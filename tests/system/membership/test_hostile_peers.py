@@ -1,8 +1,7 @@
-"""A cluster under attack: the leader leads on, no VM is touched, and the agent stays small.
+"""Network attacks on the leader, some with the key of a host, and the protection of secrets.
 
-The attackers reach the port of the agent that leads, some of them with the key of a host. Before
-and after each: who leads in which term, the hypervisors' processes, and what the kernel says of the
-agent (descriptors, memory). Every host must have been heard all the while: no host was suspect.
+An attack must not change the term, restart a VM or make a host unreachable. The agent's descriptors
+and memory must stay bounded.
 """
 
 import hashlib
@@ -20,12 +19,12 @@ from harness.samples import ManagedVm, apply, manifest, wait_for_state
 
 HOSTS = 3
 SECRET = "Zaragoza-nobody-must-read-this-1502"
-DESCRIPTORS_MAX = 200  # Of its own some 40; 35 of strangers, 2 for each host.
-IDLE = 10_000          # Connections, opened as fast as they can be.
-# Of these some more pass through: libzmq accepts whoever comes, and the agent hangs up once its loop
-# has been told. 140 were seen on a busy machine, 256 once, and 3,245 where nobody hangs up.
+DESCRIPTORS_MAX = 200  # About 40 of its own, 35 for unauthenticated peers, and 2 per host.
+IDLE = 10_000          # Connections, opened as fast as possible.
+# libzmq accepts every connection before the agent's loop can close it, so the peak is higher: up to
+# about 250 on a busy test machine, and over 3,000 without the connection limiter.
 DESCRIPTORS_PASSING_MAX = IDLE / 20
-RSS_MAX = 500 << 20    # bytes; at rest some 30 MB
+RSS_MAX = 500 << 20    # Bytes. An idle agent has about 30 MB.
 
 
 def agent(host):
@@ -48,7 +47,7 @@ def cpu_seconds(host):
 
 
 def keys_of(cluster, host):
-    """The public and the secret key of a host, as somebody has them who broke into it."""
+    """Returns the public and the secret key of a host, as an intruder could read them."""
     text = (host.directory / "cierzo" / "secret.key").read_text(encoding="utf-8").splitlines()
     public = text[0].rpartition(": ")[2]
     assert public in cluster.configuration(host)
@@ -63,13 +62,13 @@ def running(cluster):
 
 
 def term_and_vms(cluster):
-    """What an attack must not change."""
+    """Returns the term and the QEMU pids, which an attack must not change."""
     view = cluster.status(cluster.leader())
     return view["leader"]["term"], qemu_pids()
 
 
 def disturbances(cluster, after):
-    """The leader's events since then: a leader or a host in another state."""
+    """Returns the leader and host events after the sequence number `after`."""
     return [row for row in cluster.events(cluster.leader())
             if row["sequence"] > after and row["kind"] in ("leader", "host", "host-lost")]
 
@@ -89,8 +88,8 @@ def has_output(process):
     ("rubbish", 3, "dropped a message of node"),
     ("flood", 3, "sends far more than an agent does"),
     ("large", 5, None)])
-def test_the_leader_under_attack(running, kind, seconds, line):
-    """For so many seconds, until the log says what is going on, and until all idlers have come."""
+def test_an_attack_on_the_leader_disturbs_nothing(running, kind, seconds, line):
+    """The attack lasts at least `seconds`, until `line` is logged and all connections are open."""
     leader = running.leader()
     compromised = next(host for host in reversed(running.hosts) if host is not leader)
     before = term_and_vms(running)
@@ -103,28 +102,30 @@ def test_the_leader_under_attack(running, kind, seconds, line):
         begin = time.monotonic()
         while (time.monotonic() < begin + seconds or (line and line not in log_of(leader))
                or (kind == "idle" and not has_output(process))):
-            assert time.monotonic() < begin + 300, "the log says nothing of it, or it does not end"
+            assert time.monotonic() < begin + 300, "the attack was not logged or did not finish"
             most_descriptors = max(most_descriptors, descriptors(leader))
             most_rss = max(most_rss, rss(leader))
             asked = time.monotonic()
             assert running.status(leader)["leader"]["name"] == leader.name
-            assert time.monotonic() - asked < 5, "it answers while it is attacked"
-            time.sleep(0.05)  # Between two looks: the attacker gets only the time that is left.
+            assert time.monotonic() - asked < 5, "the leader answered too slowly"
+            time.sleep(0.05)  # The attacker gets only idle CPU time.
         running.wait_until(lambda: descriptors(leader) < DESCRIPTORS_MAX, 30,
-                           "strangers hold few descriptors while they are at it")
-        assert process.poll() is None, "the attacker was still at it"
+                           "the number of descriptors is bounded during the attack")
+        assert process.poll() is None, "the attacker exited early"
         assert kind != "idle" or process.stdout.readline() == "all opened\n"
-    assert term_and_vms(running) == before, "the same leader in the same term, the same machines"
-    assert disturbances(running, last) == [], "every host was heard all the while"
+    assert term_and_vms(running) == before, "the term or a VM has changed"
+    assert disturbances(running, last) == [], "a host or the leader changed its state"
     assert most_descriptors < (DESCRIPTORS_PASSING_MAX if kind == "idle" else DESCRIPTORS_MAX)
     assert most_rss < RSS_MAX, f"{most_rss >> 20} MiB"
-    running.wait_until(lambda: descriptors(leader) < 80, 30, "what was opened is closed again")
-    running.wait_until(lambda: {row["state"] for row in running.status(leader)["hosts"]} == {"online"},
-                       30, "every host is heard")
+    running.wait_until(lambda: descriptors(leader) < 80, 30,
+                       "the attacker's connections are closed")
+    running.wait_until(lambda: {row["state"]
+                                for row in running.status(leader)["hosts"]} == {"online"},
+                       30, "all hosts are online")
 
 
 def test_the_log_is_not_flooded(running):
-    """Tens of thousands of connections and messages, and each line only now and then."""
+    """Tens of thousands of connections and messages cause only a few log lines."""
     log = log_of(running.leader())
     for line in ("connections over which nobody says who he is", "dropped a message of node",
                  "sends far more than an agent does"):
@@ -132,11 +133,10 @@ def test_the_log_is_not_flooded(running):
     assert len(log) < 100_000
 
 
-def test_it_rests_afterwards(running):
-    """No loop is left behind by anything that happened."""
+def test_the_leader_is_idle_after_the_attacks(running):
     leader = running.leader()
     begin, used = time.monotonic(), cpu_seconds(leader)
-    time.sleep(2)  # Over which its use of the processor is measured.
+    time.sleep(2)  # The period over which CPU use is measured.
     assert (cpu_seconds(leader) - used) / (time.monotonic() - begin) < 0.5
 
 
@@ -144,7 +144,7 @@ def test_it_rests_afterwards(running):
 
 
 def observable(cluster):
-    """Everything that somebody who is not root could look at, as (where, bytes)."""
+    """Yields (source, bytes) for everything that an unprivileged user could read."""
     for host in cluster.hosts:
         for file in sorted((host.directory / "log").rglob("*")):
             if file.is_file():
@@ -169,7 +169,7 @@ def observable(cluster):
                     yield file, file.read_bytes()
 
 
-def test_a_secret_is_in_the_guest_and_nowhere_to_be_seen(running):
+def test_a_secret_reaches_the_guest_and_is_visible_nowhere_else(running):
     apply(running, running.leader(),
           manifest("keeper", "kept", {"node": "10.77.6.21"}, word=SECRET), seconds=120)
     wait_for_state(running, "kept", "running")
@@ -177,7 +177,7 @@ def test_a_secret_is_in_the_guest_and_nowhere_to_be_seen(running):
     row = next(row for row in rows if row["name"] == "kept")["instances"][0]
     guest = ManagedVm(running.host(row["host"]), row["name"])
     digest = guest.shell("cat /run/digest")[1].split()[0]
-    assert digest == hashlib.sha256(SECRET.encode()).hexdigest(), "it arrived"
+    assert digest == hashlib.sha256(SECRET.encode()).hexdigest(), "the guest did not get the secret"
     keys = [keys_of(running, host)[1] for host in running.hosts]
     checked = 0
     for where, data in observable(running):

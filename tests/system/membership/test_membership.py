@@ -1,7 +1,6 @@
-"""The members of a cluster change while it runs: hosts come, vote, go and are replaced by others.
+"""Membership changes in a running cluster: hosts are added, promoted, removed and replaced.
 
-One cluster for all: three hosts and a witness in its files, of which the witness has no libvirtd; and a
-fifth machine that the files do not name.
+The tests share one cluster and run in order.
 """
 
 import json
@@ -17,9 +16,9 @@ WITNESS, NEW = 3, 4
 
 @pytest.fixture(scope="module")
 def cluster():
-    """Hosts 1 and 2, host 3 the witness, host 4 not named in their files."""
+    """Two hosts and the witness node3, which has no libvirtd. node4 is not a member yet."""
     with Cluster(hosts=4, types=[TYPES], outside=[NEW], witnesses=[WITNESS],
-              timing="profile: default") as created:
+                 timing="profile: default") as created:
         created.host(WITNESS).stop("libvirtd")
         created.start_agents()
         created.leader()
@@ -27,37 +26,37 @@ def cluster():
 
 
 def rows(cluster):
-    """What `agentctl hosts` says, by name."""
+    """Maps each host's name to its row in `agentctl hosts`."""
     asked = cluster.leader()
     view = json.loads(cluster.agentctl(asked, "--output", "json", "hosts"))
     return {row["name"]: row for row in view["hosts"]}
 
 
 def change(cluster, *words):
-    """agentctl host WORDS, as an object."""
+    """Runs `agentctl host WORDS`, and returns its JSON output."""
     return json.loads(cluster.agentctl(cluster.leader(), "--output", "json", "host", *words))
 
 
 def host_command_errors(cluster, *words):
-    """What agentctl host WORDS says when it is refused."""
+    """Runs `agentctl host WORDS`, which must fail, and returns its stderr."""
     with pytest.raises(CommandFailed) as caught:
         cluster.agentctl(cluster.leader(), "host", *words)
     return caught.value.errors
 
 
 def wait_until_online(cluster, name):
-    """Waits until the leader hears that host."""
+    """Waits until the leader reports a host as online."""
     cluster.wait_until(lambda: rows(cluster).get(name, {}).get("state") == "online", 30,
-                    f"{name} is alive")
+                       f"{name} is online")
 
 
 def add_words(cluster, host):
-    """What the new host's administrator says of it."""
+    """Returns the arguments of `agentctl host` that add a host."""
     return ("add", host.name, "--id", host.number, "--address", f"{host.address}:7400",
             "--key", cluster.key(host))
 
 
-def test_a_machine_that_was_not_added_is_not_let_in(cluster):
+def test_a_host_that_was_not_added_is_not_admitted(cluster):
     wait_until_online(cluster, "node2")
     assert set(rows(cluster)) == {"node1", "node2", "node3"}
     assert cluster.status(cluster.host(NEW))["local_view"]
@@ -87,53 +86,57 @@ def test_a_witness_votes_and_runs_nothing(cluster):
     assert not qemu_pids_on(cluster.host(WITNESS))
 
 
-def test_the_timing_is_changed_while_vms_run_and_every_host_goes_by_it(cluster):
+def test_a_timing_change_reaches_every_host_and_affects_no_vm(cluster):
     def in_force(host):
-        rows = json.loads(cluster.agentctl(host, "--output", "json", "cluster", "timing"))["settings"]
+        rows = json.loads(cluster.agentctl(host, "--output", "json", "cluster",
+                                           "timing"))["settings"]
         return {row["key"]: row["value"] for row in rows}
     before, vms = in_force(cluster.leader()), [qemu_pids_on(host) for host in cluster.hosts]
     for host_lease in ("9s", before["host_lease"]):
         cluster.agentctl(cluster.host(2), "cluster", "timing", f"host_lease={host_lease}")
         cluster.wait_until(lambda wanted=host_lease: all(in_force(host)["host_lease"] == wanted
-                                                  for host in cluster.hosts), 30, "all know it")
+                                                         for host in cluster.hosts), 30,
+                           "every host has the new timing")
     assert in_force(cluster.leader()) == before
-    assert [qemu_pids_on(host) for host in cluster.hosts] == vms, "nobody lost a VM by it"
+    assert [qemu_pids_on(host) for host in cluster.hosts] == vms, "no VM may be restarted"
 
 
-def test_a_host_with_vms_becomes_no_witness(cluster):
+def test_a_host_with_vms_cannot_become_a_witness(cluster):
     busy = next(row["host"] for row in instances(cluster, "all").values())
     output = host_command_errors(cluster, "set", busy, "--witness")
     assert "it still has all-node-" in output and f"agentctl drain {busy}" in output
 
 
-def test_a_host_that_runs_something_is_not_removed(cluster):
+def test_a_host_with_vms_cannot_be_removed(cluster):
     busy = next(row["host"] for row in instances(cluster, "all").values())
     output = host_command_errors(cluster, "remove", busy)
     assert "it still has all-node-" in output and "stop or delete" in output
     cluster.agentctl(cluster.leader(), "delete", "--yes", "all", seconds=60)
 
 
-def test_a_host_is_removed(cluster):
-    cluster.wait_until(lambda: not any(qemu_pids_on(host) for host in cluster.hosts), 30, "all is gone")
+def test_an_empty_host_is_removed(cluster):
+    cluster.wait_until(lambda: not any(qemu_pids_on(host) for host in cluster.hosts), 30,
+                       "all VMs have stopped")
     def removed():
         try:
             return change(cluster, "remove", "node4")["changes"][0]["change"] == "removed"
-        except CommandFailed as caught:  # It has not reported yet that nothing is left.
+        except CommandFailed as caught:  # The host has not yet reported that it is empty.
             assert "it still has" in caught.errors, caught
             return False
     cluster.wait_until(removed, 30, "node4 is removed")
     assert set(rows(cluster)) == {"node1", "node2", "node3"}
-    cluster.wait_until(lambda: cluster.status(cluster.host(NEW))["local_view"], 30, "node4 hears nothing")
+    cluster.wait_until(lambda: cluster.status(cluster.host(NEW))["local_view"], 30,
+                       "node4 has lost contact with the leader")
 
 
-def test_a_dead_machine_is_replaced_under_its_id(cluster):
+def test_a_dead_host_is_replaced_under_its_id(cluster):
     dead = cluster.host(2)
     dead.power_cut()
     cluster.wait_until(lambda: rows(cluster)["node2"]["state"] == "lost", 30, "node2 is lost")
     cluster.replace_hardware(dead)
-    cluster.boot(dead)  # Nobody believes it: it has another key.
+    cluster.boot(dead)  # The others reject its new key.
     assert "that is its key already" in host_command_errors(cluster, "replace", "node1", "--key",
-                                                cluster.key(cluster.host(1)))
+                                                            cluster.key(cluster.host(1)))
     assert rows(cluster)["node2"]["state"] == "lost"
     change(cluster, "replace", "node2", "--key", cluster.key(dead))
     wait_until_online(cluster, "node2")
@@ -143,53 +146,56 @@ def test_a_dead_machine_is_replaced_under_its_id(cluster):
 def test_two_hosts_and_a_witness_survive_the_loss_of_a_host(cluster):
     log = cluster.host(2).directory / "log" / "agentd.log"
     cluster.wait_until(lambda: "node2 has the cluster's state now" in log.read_text(encoding="utf-8"),
-                    30, "node2 votes again")
+                       30, "node2 votes again")
     apply(cluster, cluster.leader(),
           manifest("bare", "one", {"node": "10.77.8.1"}, pool=["node1", "node2"]))
     lost = cluster.host(instances(cluster, "one")["one-node-1"]["host"])
-    left = cluster.host(3 - lost.number)  # Beside the witness.
+    left = cluster.host(3 - lost.number)  # The other host that runs VMs.
     lost.power_cut()
     cluster.wait_until(lambda: (cluster.status(left).get("leader") or {}).get("name")
-                    in (left.name, "node3"), 30, "one of the two that are left leads")
-    cluster.wait_until(lambda: "one-node-1" in qemu_pids_on(left), 60, "it runs on the other host")
+                       in (left.name, "node3"), 30, "a surviving voter is the leader")
+    cluster.wait_until(lambda: "one-node-1" in qemu_pids_on(left), 60, "the VM fails over")
 
 
 def recover(cluster, host, *words):
-    """agentctl cluster recover on that host, without a question."""
-    return json.loads(cluster.agentctl(host, "--output", "json", "cluster", "recover", "--yes", *words))
+    """Runs `agentctl cluster recover --yes` on a host, and returns its JSON output."""
+    return json.loads(cluster.agentctl(host, "--output", "json", "cluster", "recover", "--yes",
+                                       *words))
 
 
-def test_a_wrong_address_ends_the_leader_and_the_cluster_is_recovered(cluster):
-    """The second voter of two cannot reach the first any more: no leader, and no way to say so."""
+def test_cluster_recover_restores_the_quorum_lost_through_a_wrong_address(cluster):
+    """One of the two remaining voters gets a wrong address. Without quorum it cannot be corrected.
+    """
     left = next(host for host in cluster.hosts if host.powered and qemu_pids_on(host))
     lost = cluster.host(3 - left.number)
     before = qemu_pids_on(left)["one-node-1"]
     with pytest.raises(CommandFailed) as caught:
         recover(cluster, left)
     assert "there is a leader" in caught.value.errors
-    try:  # Whether it is told that this was stored depends on which of the two hears it first.
+    try:  # The acknowledgment depends on which voter applies the change first.
         cluster.agentctl(left, "host", "set", left.name, "--address", "10.77.0.99:7400")
     except CommandFailed:
         pass
-    cluster.wait_until(lambda: cluster.status(left)["local_view"], 30, "nobody leads")
+    cluster.wait_until(lambda: cluster.status(left)["local_view"], 30, "there is no leader")
 
     def others_suffice():
         with pytest.raises(CommandFailed) as refusal:
             recover(cluster, left, "--address", f"{left.name}={left.address}:7400")
         return f"node3, {lost.name}" in refusal.value.errors or \
             f"{lost.name}, node3" in refusal.value.errors
-    cluster.wait_until(others_suffice, 30, "it is refused while the other two could elect a leader")
+    cluster.wait_until(others_suffice, 30, "recovery is refused because the other two voters "
+                                           "could form a quorum")
     done = recover(cluster, left, "--lost", lost.name, "--address",
                    f"{left.name}={left.address}:7400")
     assert done["host"] == left.name and done["lost"] == [lost.name] and done["others"] == ["node3"]
     assert cluster.leader() == left
     wait_until_online(cluster, "node3")
-    assert qemu_pids_on(left)["one-node-1"] == before, "the same process runs on"
+    assert qemu_pids_on(left)["one-node-1"] == before, "the VM must keep its process"
     assert not rows(cluster)["node3"]["voter"]
-    assert rows(cluster)["node3"]["witness"], "it runs no VMs, with or without its vote"
+    assert rows(cluster)["node3"]["witness"], "node3 must stay a witness without its vote"
     change(cluster, "set", "node3", "--witness")
     cluster.wait_until(lambda: rows(cluster)["node3"]["voter"], 30, "node3 votes again")
     assert rows(cluster)["node3"]["witness"]
-    cluster.boot(lost)  # With the state of the former cluster.
+    cluster.boot(lost)  # It still has the state from before the recovery.
     wait_until_online(cluster, lost.name)
     assert qemu_pids_on(left)["one-node-1"] == before and not qemu_pids_on(lost)

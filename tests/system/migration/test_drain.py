@@ -1,6 +1,4 @@
-"""A host is emptied, switched off and used again, on real machines: nothing runs twice, nothing that
-must be kept is lost, and nobody else notices.
-"""
+"""A host is drained, rebooted and used again. No VM runs twice, and no stateful disk is lost."""
 
 import json
 
@@ -16,10 +14,11 @@ NAMES = {"idle-node-1", "idle-node-2", "idle-node-3"}
 
 @pytest.fixture(scope="module")
 def running(cluster):
-    """Three machines that may move, of which node1 has some, and one there that may not."""
+    """Three VMs that can migrate, and a stateful VM that is pinned to node1."""
     cluster.start_agents()
     apply(cluster, cluster.leader(), manifest("bare", "idle", {"node": "10.77.9.1-10.77.9.3"}))
-    apply(cluster, cluster.leader(), manifest("vault", "safe", {"store": "10.77.9.11"}, pool=["node1"]))
+    apply(cluster, cluster.leader(),
+          manifest("vault", "safe", {"store": "10.77.9.11"}, pool=["node1"]))
     assert "safe-store-1" in qemu_pids_on(cluster.host(1))
 
     def images():
@@ -30,17 +29,17 @@ def running(cluster):
 
 
 def drain(cluster, *options):
-    """`agentctl drain node1` at the other host; its exit status, and all it said."""
+    """Runs `agentctl drain node1` on node2, and returns its exit status and output."""
     try:
         return 0, cluster.agentctl(cluster.host(2), "drain", "node1", *options, seconds=150)
     except CommandFailed as failed:
         return failed.status, failed.output + failed.errors
 
 
-def test_a_drained_host_is_empty_but_for_what_must_not_be_lost(running):
+def test_drain_evacuates_every_vm_except_the_pinned_one(running):
     status, output = drain(running, "--dry-run")
     assert status == 0 and "while it runs" in output and "fresh disk" not in output
-    assert set(qemu_pids()) == NAMES | {"safe-store-1"}, "it was not begun"
+    assert set(qemu_pids()) == NAMES | {"safe-store-1"}, "a dry run must change nothing"
     with VmWatcher() as watch:
         status, output = drain(running, "--yes")
         assert watch.duplicates == []
@@ -48,10 +47,10 @@ def test_a_drained_host_is_empty_but_for_what_must_not_be_lost(running):
     assert set(qemu_pids_on(running.host(1))) == {"safe-store-1"}
     assert set(qemu_pids()) == NAMES | {"safe-store-1"}
     running.wait_until(lambda: all(has_run(pid) for pid in qemu_pids().values()), 20,
-                       "those that have come run, and are seen to")
+                       "the migrated VMs are running")
 
 
-def test_then_it_can_be_switched_off_and_nobody_notices(running):
+def test_rebooting_a_drained_host_affects_no_vm(running):
     running.agentctl(running.host(2), "stop", "safe", seconds=60)
     status, output = drain(running)
     assert status == 0 and "node1 runs nothing: it can be switched off" in output
@@ -64,14 +63,15 @@ def test_then_it_can_be_switched_off_and_nobody_notices(running):
         running.host(1).stop("agentd")
         running.host(1).power_cut()
         running.boot(running.host(1))
-        running.wait_until(lambda: {row["state"] for row in running.status()["hosts"]} == {"online"},
-                           60, "all hosts are alive")
+        running.wait_until(lambda: {row["state"]
+                                    for row in running.status()["hosts"]} == {"online"},
+                           60, "all hosts are online")
         assert qemu_pids() == before and len(watch.runs) == len(before)
 
 
-def test_undrained_it_is_used_again_and_has_its_disk(running):
+def test_an_undrained_host_runs_its_stateful_vm_on_the_old_disk(running):
     host = json.loads(running.agentctl(running.host(2), "--output", "json", "hosts"))["hosts"][0]
-    assert host["drain"] == "all", "the mark has outlived the reboot"
+    assert host["drain"] == "all", "the drain must survive the reboot"
     running.agentctl(running.host(2), "undrain", "node1")
     running.agentctl(running.host(2), "start", "safe", seconds=60)
     wait_for_state(running, "safe", "running")
@@ -79,7 +79,7 @@ def test_undrained_it_is_used_again_and_has_its_disk(running):
     assert row["host"] == "node1" and "fresh disk" not in row["reason"]
 
 
-def test_what_has_left_comes_back_when_it_is_asked_to(running):
+def test_rebalance_migrates_a_vm_back(running):
     def rebalance(*options):
         return running.agentctl(running.host(2), "rebalance", *options, seconds=150)
     assert {row["host"] for row in instances(running, "idle").values()} == {"node2", "node3"}

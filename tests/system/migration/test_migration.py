@@ -1,5 +1,6 @@
-"""A machine leaves its host while it runs, with its disk: who counts in it counts on, and whoever
-talks to it misses less than a second. What is cut short leaves one copy that runs.
+"""Live migration with a local disk: the guest keeps running and loses no write.
+
+An interrupted migration leaves exactly one running VM.
 """
 
 import os
@@ -17,7 +18,7 @@ from harness.samples import ManagedVm, apply, instances, manifest, wait_for_stat
 HOSTS = 3
 NAME = "walker-node-1"
 ADDRESS = "10.77.9.1"
-# Its count is on its disk, a line each time; what it has in memory takes a while to carry.
+# The guest appends a counter to its disk. The random file makes its memory slow to migrate.
 COUNTS = """
 ip link set eth0 up; ip address add {address}/16 dev eth0 2>/dev/null
 [ -e /tmp/much ] || head -c 30000000 /dev/urandom > /tmp/much
@@ -26,7 +27,7 @@ i=0; while :; do i=$((i+1)); echo $i >> /data/count; sleep 0.05; done >/dev/null
 
 
 class Pinger(threading.Thread):
-    """Asks an address for an echo every 10 ms; `longest` is how long it was silent at most."""
+    """Pings an address every 10 ms. `longest` is the longest gap between replies, in seconds."""
 
     def __init__(self, address):
         super().__init__(daemon=True)
@@ -58,121 +59,127 @@ class Pinger(threading.Thread):
             try:
                 self._ask(number)
                 kind = self._socket.recv(1024)[20]
-            except OSError:  # Nobody answers, or nobody is there.
+            except OSError:  # No reply, or no route.
                 continue
             now = time.monotonic()
             if kind == 0:
                 self.longest = max(self.longest, now - (last or now))
                 last, self.answers = now, self.answers + 1
-                time.sleep(0.01)  # Between two questions.
+                time.sleep(0.01)  # The ping interval.
 
 
 def current_host(cluster, asked=None):
-    """The host that runs it, as `status` has it; of a host that is cut off another must be asked."""
+    """Returns the VM's host according to status. `asked` selects the agent that answers."""
     return cluster.host(instances(cluster, "walker", asked)[NAME]["host"])
 
 
 def running_on(cluster):
-    """The names of the hosts whose libvirtd says that it runs there."""
+    """Returns the names of the hosts whose libvirtd reports the VM as running."""
     return [host.name for host in cluster.hosts
             if NAME in host.virsh("list", "--name", "--state-running").split()]
 
 
 def migration_target(cluster, source):
-    """The host it is on its way to; None: there is none."""
+    """Returns the host that is receiving the VM, or None."""
     return next((host for host in cluster.hosts if host is not source
                  and NAME in host.virsh("list", "--name", "--state-paused").split()), None)
 
 
 @pytest.fixture(scope="module")
 def counting(cluster):
-    """A machine that counts."""
+    """The cluster, with one VM whose guest is counting."""
     cluster.start_agents()
     apply(cluster, cluster.leader(), manifest("bare", "walker", {"node": ADDRESS}))
     wait_for_state(cluster, "walker", "running")
     guest = ManagedVm(current_host(cluster), NAME)
-    cluster.wait_until(guest.answers, 120, "its guest answers")
+    cluster.wait_until(guest.answers, 120, "the guest agent answers")
     guest.shell(COUNTS.format(address=ADDRESS), seconds=60)
     return cluster
 
 
 def drain(cluster, host):
-    """Empties a host; what `agentctl drain` said."""
+    """Drains a host, and returns the output of agentctl."""
     other = next(one for one in cluster.hosts if one is not host)
     return cluster.agentctl(other, "drain", host.name, "--yes", seconds=240)
 
 
 def count(cluster):
-    """How far it has counted, and the boot that it counts in."""
+    """Returns the guest's counter and its boot ID."""
     guest = ManagedVm(current_host(cluster), NAME)
-    cluster.wait_until(guest.answers, 60, "its guest answers")
+    cluster.wait_until(guest.answers, 60, "the guest agent answers")
     status, text = guest.shell("tail -n 1 /data/count; cat /proc/sys/kernel/random/boot_id")
     assert status == 0, text
     number, boot = text.split()
     return int(number), boot
 
 
-def test_a_drained_host_is_left_by_a_machine_that_runs_on(counting):
+def test_drain_live_migrates_a_running_vm_with_its_disk(counting):
     source = current_host(counting)
     before, boot = count(counting)
     with Pinger(ADDRESS) as pinger:
-        counting.wait_until(lambda: pinger.answers > 10, 20, "it answers")
+        counting.wait_until(lambda: pinger.answers > 10, 20, "the guest answers pings")
         output = drain(counting, source)
         answers = pinger.answers
-        counting.wait_until(lambda: pinger.answers > answers + 10, 20, "it answers from there")
-    print(f"silent for {pinger.longest * 1000:.0f} ms at most\n{output}")
+        counting.wait_until(lambda: pinger.answers > answers + 10, 20,
+                            "the guest answers pings on the new host")
+    print(f"longest gap between ping replies: {pinger.longest * 1000:.0f} ms\n{output}")
     assert current_host(counting) is not source and running_on(counting) == [current_host(counting).name]
     after, boot_after = count(counting)
-    assert boot_after == boot and after > before, "the same machine counts on"
+    assert boot_after == boot and after > before, "the guest must keep running"
     lines = ManagedVm(current_host(counting), NAME).shell("awk '$1 != NR' /data/count | wc -l")
-    assert lines == (0, "0\n"), "and has written down every number"
+    assert lines == (0, "0\n"), "the counter on the disk has gaps"
     counting.agentctl(counting.leader(), "undrain", source.name)
 
 
-def test_a_way_that_is_cut_leaves_one_copy_that_runs(counting):
+def test_a_migration_to_an_isolated_host_is_retried_on_another_host(counting):
     source = current_host(counting)
     before, boot = count(counting)
-    source.virsh("migrate-setspeed", NAME, "8")  # MiB/s: it does not arrive before the cut.
+    source.virsh("migrate-setspeed", NAME, "8")  # MiB/s, so that the cut comes first.
     counting.agentctl(source, "drain", source.name, "--yes", "--no-wait")
-    there = counting.wait_until(lambda: migration_target(counting, source), 60, "it is on its way",
-                               poll=0.02)
+    there = counting.wait_until(lambda: migration_target(counting, source), 60,
+                                "the migration has started",
+                                poll=0.02)
     counting.switch.link(there.number, up=False)
     counting.wait_until(lambda: current_host(counting, source) not in (source, there), 120,
-                       "it leaves for another")
+                        "the VM has moved to the third host")
     left_for = current_host(counting, source).name
-    counting.wait_until(lambda: running_on(counting) == [left_for], 20, f"it runs on {left_for}")
+    counting.wait_until(lambda: running_on(counting) == [left_for], 20,
+                        f"the VM runs only on {left_for}")
     counting.switch.link(there.number, up=True)
-    counting.wait_until(lambda: not counting.status(there)["local_view"], 30, "it is led again")
-    counting.wait_until(lambda: NAME not in qemu_pids_on(there), 60, "what had come is gone")
+    counting.wait_until(lambda: not counting.status(there)["local_view"], 30,
+                        "the isolated host has rejoined")
+    counting.wait_until(lambda: NAME not in qemu_pids_on(there), 60,
+                        "the incomplete VM is destroyed")
     assert running_on(counting) == [left_for]
     after, boot_after = count(counting)
-    assert boot_after == boot and after > before, "the same machine counts on"
+    assert boot_after == boot and after > before, "the guest must keep running"
     counting.agentctl(counting.leader(), "undrain", source.name)
 
 
-def test_a_false_alarm_on_its_way_costs_a_pause(counting):
-    """The switch reboots: the guard stops a hypervisor process that libvirt is busy with."""
+def test_self_fencing_during_a_migration_only_pauses_the_vm(counting):
+    """The switch reboots, so the guard stops a QEMU process that libvirt is migrating."""
     source = current_host(counting)
     before, boot = count(counting)
     process = qemu_pids_on(source)[NAME]
-    source.virsh("migrate-setspeed", NAME, "8")  # MiB/s: it takes several permits.
+    source.virsh("migrate-setspeed", NAME, "8")  # MiB/s, to outlast several host leases.
     counting.agentctl(source, "drain", source.name, "--yes", "--no-wait")
     counting.wait_until(lambda: "Memory processed" in source.virsh("domjobinfo", NAME), 60,
-                       "its memory is on its way")
+                        "the memory transfer has started")
     for host in counting.hosts:
         counting.switch.link(host.number, up=False)
-    counting.wait_until(lambda: paused(process), 30, "its guard has paused it")
-    # The source is part of the first majority: nobody takes it for lost.
+    counting.wait_until(lambda: paused(process), 30, "the guard has paused the VM")
+    # The source is part of the first quorum, so it is not declared lost.
     second, third = (host for host in counting.hosts if host is not source)
     for host in (source, second):
         counting.switch.link(host.number, up=True)
-    counting.wait_until(lambda: not counting.status(source)["local_view"], 30, "somebody leads")
+    counting.wait_until(lambda: not counting.status(source)["local_view"], 30,
+                        "a leader is elected")
     counting.switch.link(third.number, up=True)
-    counting.wait_until(lambda: not paused(process), 90, "it goes on")
+    counting.wait_until(lambda: not paused(process), 90, "the VM is resumed")
     counting.wait_until(lambda: running_on(counting) in ([second.name], [third.name]), 120,
-                       "it leaves after all")
+                        "the VM has migrated")
     wait_for_state(counting, "walker", "running")
     after, boot_after = count(counting)
-    assert boot_after == boot and after > before, "the same machine counts on"
-    for host in counting.hosts:  # A disk that is on its way is none that somebody has deleted.
+    assert boot_after == boot and after > before, "the guest must keep running"
+    for host in counting.hosts:  # A migrating disk must not be reported as deleted.
         assert "was deleted" not in (host.directory / "log/agentd.log").read_text(encoding="utf-8")

@@ -202,7 +202,7 @@ def test_a_health_check_works_without_a_start_command(cluster):
     role = {"ip": "10.77.2.1", "health_check": {"run": "true", "interval": "1s", "timeout": "5s"}}
     samples.apply(cluster, cluster.leader(), manifest("probe", role), "--timeout", "60s")
     cluster.wait_until(lambda: status_row(cluster, "probe-vm-1")["health"] == "passing", 30,
-                    "the health check passes")
+                       "the health check passes")
     agentctl(cluster, "delete", "--yes", "--no-wait", "probe")
 
 
@@ -309,13 +309,14 @@ class TestHostFailure:
     def outage(self, cluster, pinned):
         """Writes to the disks, cuts the power and waits for the failover of the stateless VM."""
         samples.apply(cluster, cluster.leader(), manifest("cache", {"ip": "10.77.2.31"}))
-        samples.apply(cluster, cluster.leader(), manifest("ledger", {"ip": "10.77.2.32", "stateful": True}))
+        samples.apply(cluster, cluster.leader(),
+                      manifest("ledger", {"ip": "10.77.2.32", "stateful": True}))
         for instance in (self.STATELESS, self.STATEFUL):
             write_note(cluster, instance, "before")
         assert {self.STATELESS, self.STATEFUL, pinned} <= set(qemu_pids_on(cluster.host(SOURCE)))
         cluster.host(SOURCE).power_cut()
         cluster.wait_until(lambda: host_of(cluster, self.STATELESS) == TARGET, 60,
-                        f"{self.STATELESS} fails over")
+                           f"{self.STATELESS} fails over")
 
     def test_a_stateless_vm_fails_over_to_an_empty_disk(self, cluster):
         assert read_note(cluster, self.STATELESS) == ""
@@ -323,8 +324,8 @@ class TestHostFailure:
 
     def test_a_vm_does_not_fail_over_to_the_volume_of_another_host(self, cluster, pinned):
         cluster.wait_until(lambda: host_of(cluster, pinned)
-                        or names_other_storage(status_row(cluster, pinned)["reason"], pinned),
-                        30, f"status explains why {pinned} does not fail over")
+                           or names_other_storage(status_row(cluster, pinned)["reason"], pinned),
+                           30, f"status explains why {pinned} does not fail over")
         assert host_of(cluster, pinned) is None
 
     def test_a_stateful_vm_waits_until_its_disk_is_abandoned(self, cluster):
@@ -339,8 +340,9 @@ class TestHostFailure:
         cluster.boot(cluster.host(SOURCE))
         wait_for_all_hosts(cluster)
         for instance, stateful in ((self.STATELESS, False), (self.STATEFUL, True)):
-            rows = cluster.wait_until(lambda name=instance: samples.retained_disks(cluster, name), 60,
-                                   f"the old disk of {instance} is retained")
+            rows = cluster.wait_until(lambda name=instance: samples.retained_disks(cluster, name),
+                                      60,
+                                      f"the old disk of {instance} is retained")
             assert [(row["host"], row["stateful"]) for row in rows] == [(SOURCE, stateful)]
             assert len(retained_files(cluster.host(SOURCE), instance)) == 1
             assert host_of(cluster, instance) == TARGET
@@ -354,7 +356,8 @@ class TestHostFailure:
         assert host_of(cluster, self.STATELESS) == SOURCE
         assert read_note(cluster, self.STATELESS) == "before"
         cluster.wait_until(
-            lambda: [row["host"] for row in samples.retained_disks(cluster, self.STATELESS)] == [TARGET],
+            lambda: [row["host"]
+                     for row in samples.retained_disks(cluster, self.STATELESS)] == [TARGET],
             30, "the disk that was used since the failover is retained instead")
         agentctl(cluster, "disk", "restore", self.STATELESS, "--yes")
         assert read_note(cluster, self.STATELESS) == "before", "a retry does not undo the restore"
@@ -363,7 +366,7 @@ class TestHostFailure:
         assert len(retained_files(cluster.host(TARGET), self.STATELESS)) == 1
         agentctl(cluster, "disk", "purge", self.STATELESS, "--yes")
         cluster.wait_until(lambda: not samples.retained_disks(cluster, self.STATELESS)
-                        and not retained_files(cluster.host(TARGET), self.STATELESS),
-                        30, "the retained disk is deleted")
+                           and not retained_files(cluster.host(TARGET), self.STATELESS),
+                           30, "the retained disk is deleted")
         assert len(retained_files(cluster.host(SOURCE), self.STATEFUL)) == 1
         assert read_note(cluster, self.STATELESS) == "before"

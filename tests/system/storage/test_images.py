@@ -1,6 +1,4 @@
-"""An image that only one host has comes to the host that needs it: between real agents, with the kernel
-that boots it, and a guest starts by it.
-"""
+"""An image is copied, with its kernel, to the host that needs it, and a guest boots from it."""
 
 import hashlib
 import json
@@ -16,7 +14,7 @@ GUEST = "rare-node-1"
 
 
 class SeparateImagesCluster(harness_cluster.Cluster):
-    """Every host has an images directory of its own."""
+    """A cluster in which each host has its own image directory."""
 
     def configuration(self, host):
         directory = host.directory / "images"
@@ -26,7 +24,7 @@ class SeparateImagesCluster(harness_cluster.Cluster):
 
 @pytest.fixture(scope="module", name="cluster")
 def cluster_with_separate_images():
-    """Two hosts; the first has the image, and the files that its sidecar names."""
+    """Two hosts. Only node1 has the image and the files that its sidecar names."""
     with SeparateImagesCluster(hosts=HOSTS, types=[samples.TYPES]) as created:
         directory = created.host(1).directory / "images"
         shutil.copytree(created.images / "boot", directory / "boot")
@@ -38,24 +36,26 @@ def cluster_with_separate_images():
 
 
 def rows(cluster):
-    """What `agentctl images` says of the image: host -> row."""
+    """Maps each host to its row for the image in `agentctl images`."""
     output = json.loads(cluster.agentctl(cluster.host(1), "--output", "json", "images"))["images"]
     return {row["host"]: row for row in output if row["image"] == IMAGE}
 
 
-def test_an_image_comes_to_the_host_that_needs_it_and_boots_there(cluster):
+def test_an_image_is_copied_to_the_host_that_needs_it_and_boots_there(cluster):
     samples.apply(cluster, cluster.host(1), samples.manifest(
         "plain", "rare", {"node": "10.77.6.1"}, image=IMAGE, pool=["node2"]), "--no-wait")
     guest = samples.ManagedVm(cluster.host(2), GUEST)
-    cluster.wait_until(guest.running, samples.BOOT_SECONDS, "it runs where its image was not")
-    cluster.wait_until(guest.answers, samples.BOOT_SECONDS, "its kernel and its RAM disk are the right ones")
+    cluster.wait_until(guest.running, samples.BOOT_SECONDS, "the VM runs on node2")
+    cluster.wait_until(guest.answers, samples.BOOT_SECONDS,
+                       "the guest has booted from the copied kernel")
     assert any(event["message"].startswith(f"copy {IMAGE} to node2 from node1: ")
                for event in cluster.events(cluster.leader()))
     here, there = (host.directory / "images" for host in cluster.hosts)
     digest = hashlib.sha256((here / IMAGE).read_bytes()).hexdigest()
     assert (there / IMAGE).read_bytes() == (here / IMAGE).read_bytes()
     assert (there / f"{IMAGE}.kernel").read_bytes() == (here / "boot" / "vmlinux").read_bytes()
-    assert not list(there.glob(".*")), "nothing of the copying is left"
+    assert not list(there.glob(".*")), "temporary files were left behind"
     cluster.wait_until(lambda: {row["sha256"] for row in rows(cluster).values()} == {digest}, 60,
-                    "both say what they have")
-    assert {host: row["reason"] for host, row in rows(cluster).items()} == {"node1": "", "node2": ""}
+                       "both hosts report the image's digest")
+    assert {host: row["reason"] for host, row in rows(cluster).items()} == {"node1": "",
+                                                                            "node2": ""}

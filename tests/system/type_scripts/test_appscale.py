@@ -1,8 +1,7 @@
-"""The appscale type's start and stop against the stand-in for AppScale's tools, on this machine: what
-they write for the tools, of 2012 and the last ones, and that these accept it.
+"""The appscale type's scripts, with fakes of AppScale's tools of 2012 and of its last release.
 
-The enclosure has a file system and processes of its own: /root is made here. The machines are
-addresses of the loopback, on which somebody takes every order of the tools.
+The scripts run directly in the enclosure, with a tmpfs on /root. The VMs are loopback addresses, on
+which a server acknowledges every command of the tools.
 """
 
 import contextlib
@@ -24,7 +23,7 @@ A, B, C, D = (f"127.0.9.{number}" for number in range(1, 5))
 
 
 class Orders(socketserver.BaseRequestHandler):
-    """Takes an order, whatever it is. What looks whether the port is open says nothing."""
+    """Acknowledges any command. A port probe sends nothing."""
 
     def handle(self):
         while self.request.recv(4096):
@@ -33,7 +32,7 @@ class Orders(socketserver.BaseRequestHandler):
 
 
 class Master:
-    """The machine of the controller or the master."""
+    """The VM with the role controller or master."""
 
     def __init__(self, directory, home):
         self.directory, self.home = directory, home
@@ -45,7 +44,7 @@ class Master:
         self.install(["appscale-run-instances", "appscale-terminate-instances"])
 
     def install(self, programs):
-        """Has these tools and no others."""
+        """Installs exactly these tools, and resets their state."""
         for path in self.directory.glob("appscale*"):
             path.unlink()
         for program in programs:
@@ -55,12 +54,13 @@ class Master:
         (self.home / ".appscale" / "appscale.key").write_text("a key\n", encoding="utf-8")
 
     def script(self, name, **roles):
-        """Runs a script where machines have these roles; (exit status, what it said)."""
+        """Runs a script with these addresses per role, and returns its (exit status, output)."""
         attributes = {f"CIERZO_ATTRIBUTE_{name.upper()}": roles.pop(name, "")
                       for name in ("replication", "app_email", "app_password")}
         environment = {"PATH": f"{self.directory}:{os.environ['PATH']}", "CIERZO_RESOURCE": "p",
                        "CIERZO_ADDRESS": A, **attributes,
-                       **{f"CIERZO_ADDRESSES_{role.upper()}": roles.pop(role, "") for role in ROLES}}
+                       **{f"CIERZO_ADDRESSES_{role.upper()}": roles.pop(role, "")
+                          for role in ROLES}}
         assert not roles, roles
         text = (SCRIPTS / name).read_text(encoding="utf-8")
         done = subprocess.run(["/bin/sh", "-c", text], env=environment, timeout=60, text=True,
@@ -69,7 +69,7 @@ class Master:
         return done.returncode, done.stdout
 
     def ips(self):
-        """ips.yaml: role -> addresses."""
+        """Parses ips.yaml into a map from role to addresses."""
         lists = {}
         for line in (self.home / "cierzo" / "ips.yaml").read_text(encoding="utf-8").splitlines()[1:]:
             if line.startswith(":"):
@@ -79,9 +79,9 @@ class Master:
         return lists
 
     def appscalefile(self):
-        """AppScalefile: (address -> roles, key -> value of the rest)."""
+        """Parses the AppScalefile into the roles of each address, and the other settings."""
         file = self.home / "cierzo" / "AppScalefile"
-        assert file.stat().st_mode & 0o77 == 0, "it has the password"
+        assert file.stat().st_mode & 0o77 == 0, "the file has the password, so it must be private"
         text = file.read_text(encoding="utf-8")
         layout = {address: set(roles.split(", ")) for roles, address in
                   re.findall(r"^- roles: \[(.*)\]\n  nodes: (.*)$", text, re.MULTILINE)}
@@ -90,7 +90,7 @@ class Master:
 
 @pytest.fixture(name="master", scope="module")
 def fixture_master(tmp_path_factory, request):
-    """The master; every address of this machine takes orders at the port of ssh."""
+    """The master, with a server on the SSH port of every local address."""
     directory = tmp_path_factory.mktemp("appscale")
     home = request.config.rootpath.__class__("/root")
     subprocess.run(["mount", "-t", "tmpfs", "tmpfs", str(home)], check=True)
@@ -102,8 +102,7 @@ def fixture_master(tmp_path_factory, request):
     subprocess.run(["umount", str(home)], check=True)
 
 
-# Name, the roles as scripts get them (what is brought along is in the lists), ips.yaml,
-# AppScalefile.
+# The addresses of each role, as the scripts get them. Implied roles are included.
 SIMPLE = {"controller": A, "servers": f"{B} {C}", "database": f"{A} {B} {C}", "zookeeper": A,
           "memcache": f"{A} {B} {C}", "login": A, "rabbitmq": f"{A} {B} {C}",
           "appengine": f"{B} {C}", "load_balancer": f"{A} {B} {C}"}
@@ -111,7 +110,8 @@ ONE = {"controller": A, "database": A, "zookeeper": A, "memcache": A, "login": A
        "appengine": A, "load_balancer": A}
 THESIS = {"master": A, "appengine": A, "database": A, "login": A, "open": f"{B} {C}",
           "zookeeper": A, "memcache": A, "rabbitmq": A, "load_balancer": A}
-# What the tools themselves make of each: their layout checkers were given the same declarations.
+# Name -> (roles, expected ips.yaml, expected AppScalefile). The layout checkers of the real tools
+# produce these results from the same declarations.
 LAYOUTS = {
     "a controller and servers": (
         SIMPLE, {"controller": [A], "servers": [B, C]},
@@ -121,20 +121,22 @@ LAYOUTS = {
     "a controller alone": (
         ONE, {"controller": [A]},
         {A: {"master", "database", "memcache", "zookeeper", "taskqueue", "compute"}}),
-    "the thesis'": (
+    "the layout of the thesis": (
         THESIS, {"master": [A], "appengine": [A], "database": [A], "login": [A], "open": [B, C],
                  "zookeeper": [A], "memcache": [A], "rabbitmq": [A]},
         {A: {"master", "compute", "database", "zookeeper", "memcache", "taskqueue"}, B: {"open"},
          C: {"open"}}),
-    "memcache where no database is": (
-        {"master": A, "appengine": B, "database": f"{C} {B}", "memcache": D, "login": A, "zookeeper": A,
+    "memcache apart from the databases": (
+        {"master": A, "appengine": B, "database": f"{C} {B}", "memcache": D, "login": A,
+         "zookeeper": A,
          "rabbitmq": A, "load_balancer": f"{A} {B}"},
         {"master": [A], "appengine": [B], "database": [C, B], "memcache": [D], "login": [A],
          "zookeeper": [A], "rabbitmq": [A]},
         {A: {"master", "zookeeper", "taskqueue"}, B: {"compute", "database"}, C: {"database"},
          D: {"memcache"}}),
-    "of the last tools, the master is the last zookeeper": (
-        {"master": A, "compute": f"{B} {C}", "database": f"{C} {B}", "zookeeper": f"{B} {C} {D} {A}",
+    "newer roles, with the master as the last zookeeper": (
+        {"master": A, "compute": f"{B} {C}", "database": f"{C} {B}",
+         "zookeeper": f"{B} {C} {D} {A}",
          "load_balancer": f"{D} {A}", "taskqueue": D, "rabbitmq": A, "login": A},
         {"master": [A], "appengine": [B, C], "database": [C, B], "login": [A],
          "zookeeper": [B, C, D, A], "rabbitmq": [D]},
@@ -144,10 +146,10 @@ LAYOUTS = {
 
 
 @pytest.mark.parametrize("name", LAYOUTS)
-def test_the_tools_of_2012_accept_the_layout_that_is_written_for_them(master, name):
+def test_the_tools_of_2012_accept_the_generated_layout(master, name):
     master.install(["appscale-run-instances", "appscale-terminate-instances"])
     roles, ips, _ = LAYOUTS[name]
-    roles = {**roles, "load_balancer": A}  # Not one by itself.
+    roles = {**roles, "load_balancer": A}  # These tools have no separate balancer.
     assert master.script("controller-start", **roles) == (0, "")
     assert master.ips() == ips
     noted = master.home / ".appscale" / "locations-appscale.yaml"
@@ -155,11 +157,11 @@ def test_the_tools_of_2012_accept_the_layout_that_is_written_for_them(master, na
     with ports_open(CONTROLLER):
         assert master.script("controller-stop", **roles) == (0, "")
     assert not noted.exists()
-    assert master.script("controller-stop", **roles) == (0, ""), "stopping what does not run"
+    assert master.script("controller-stop", **roles) == (0, ""), "a second stop must succeed"
 
 
-def test_tools_of_2012_end_what_has_a_controller_before_they_start_it_anew(master):
-    """The tool that ends it is missing here, so that it is seen whether it was wanted."""
+def test_the_tools_of_2012_terminate_a_running_platform_before_a_start(master):
+    """The terminate tool is missing here, so the failure shows that it was called."""
     master.install(["appscale-run-instances"])
     assert master.script("controller-start", **THESIS) == (0, "")
     with ports_open(CONTROLLER):
@@ -170,7 +172,7 @@ def test_tools_of_2012_end_what_has_a_controller_before_they_start_it_anew(maste
 
 
 @pytest.mark.parametrize("name", LAYOUTS)
-def test_the_last_tools_accept_the_layout_that_is_written_for_them(master, name):
+def test_the_last_tools_accept_the_generated_layout(master, name):
     master.install(["appscale", "appscale-run-instances"])
     roles, _, layout = LAYOUTS[name]
     assert master.script("controller-start", **roles) == (0, "")
@@ -179,14 +181,14 @@ def test_the_last_tools_accept_the_layout_that_is_written_for_them(master, name)
     assert settings["login"] == A
     noted = master.home / ".appscale" / "locations-appscale.json"
     assert noted.exists()
-    assert master.script("controller-start", **roles) == (0, ""), "what ran is ended first"
+    assert master.script("controller-start", **roles) == (0, ""), "a second start must succeed"
     assert master.script("controller-stop", **roles) == (0, "")
     assert not noted.exists()
 
 
 @contextlib.contextmanager
 def ports_open(*ports):
-    """Takes orders at these ports of every address, for as long."""
+    """Acknowledges commands on these ports for the duration of the block."""
     with contextlib.ExitStack() as stack:
         for port in ports:
             server = stack.enter_context(socketserver.ThreadingTCPServer(("", port), Orders))
@@ -204,17 +206,17 @@ DASHBOARD = {"appscale": 1080, "appscale-run-instances": 80}
 @pytest.mark.parametrize("tools, file", [
     (["appscale"], "locations-appscale.json"),
     (["appscale-run-instances", "appscale-terminate-instances"], "locations-appscale.yaml")])
-def test_the_tools_file_is_no_hindrance_after_a_power_cut(master, tools, file, ends):
-    """It says that the platform runs, and no AppController answers."""
+def test_a_stale_locations_file_after_a_power_cut_is_ignored(master, tools, file, ends):
+    """The file claims that the platform runs, but no AppController answers."""
     master.install(tools)
     assert master.script("controller-start", **THESIS) == (0, "")
     noted = master.home / ".appscale" / file
-    noted.write_text("of before the reset", encoding="utf-8")
+    noted.write_text("stale", encoding="utf-8")
     assert master.script(ends, **THESIS) == (0, "")
-    assert not noted.exists() or noted.read_text(encoding="utf-8") != "of before the reset"
+    assert not noted.exists() or noted.read_text(encoding="utf-8") != "stale"
 
 
-def test_the_last_tools_are_asked_to_end_what_has_a_controller(master):
+def test_the_last_tools_terminate_a_running_platform_before_a_start(master):
     master.install(["appscale"])
     assert master.script("controller-start", **THESIS) == (0, "")
     with ports_open(CONTROLLER):
@@ -227,13 +229,13 @@ def test_the_last_tools_are_asked_to_end_what_has_a_controller(master):
 @pytest.mark.parametrize("change", [
     {"replication": "2"}, {"app_password": "another"}, {"app_email": "me@x.org"},
     {"servers": f"{B} {C} {D}"}])
-def test_what_cannot_change_while_the_platform_runs_is_refused(master, tools, change):
+def test_immutable_settings_cannot_change_while_the_platform_runs(master, tools, change):
     master.install([tools])
     roles = {**SIMPLE, "replication": "3", "app_password": "secret", "app_email": "you@x.org"}
     assert master.script("controller-start", **roles) == (0, "")
     with ports_open(CONTROLLER, DASHBOARD[tools]):
         assert master.script("controller-start", **roles) == (0, "")
-        for _ in range(2):  # Being refused does not make it what runs.
+        for _ in range(2):  # A refused change must not be recorded.
             status, output = master.script("controller-start", **{**roles, **change})
             assert status == 1 and "stop and start the resource" in output
         assert master.script("controller-start", **roles) == (0, "")
@@ -241,7 +243,7 @@ def test_what_cannot_change_while_the_platform_runs_is_refused(master, tools, ch
 
 
 @pytest.mark.parametrize("role", ["search", "search2", "load_balancer"])
-def test_a_machine_with_a_role_of_the_last_tools_alone_is_a_member_for_them(master, role):
+def test_a_vm_with_only_a_newer_role_requires_the_last_tools(master, role):
     roles = {"master": A, "compute": B, "database": C, "zookeeper": A, "load_balancer": A}
     roles[role] = f"{D} {roles.get(role, '')}".strip()
     master.install(["appscale"])
@@ -252,7 +254,7 @@ def test_a_machine_with_a_role_of_the_last_tools_alone_is_a_member_for_them(mast
     assert status == 1 and "of AppScale's last tools, and this image has older ones" in output
 
 
-def test_the_administrator_of_the_manifest_is_told_to_the_tools_as_it_is(master):
+def test_the_admin_credentials_reach_the_tools_unchanged(master):
     master.install(["appscale"])
     assert master.script("controller-start", app_email="me@x.org", app_password="it's: #\"1",
                          **ONE) == (0, "")
@@ -261,7 +263,7 @@ def test_the_administrator_of_the_manifest_is_told_to_the_tools_as_it_is(master)
     assert settings["admin_pass"] == "'it''s: #\"1'"
 
 
-def test_a_replication_is_told_to_the_tools_which_refuse_one_above_the_databases(master):
+def test_a_replication_factor_above_the_number_of_databases_is_refused(master):
     for tools in (["appscale-run-instances"], ["appscale"]):
         master.install(tools)
         assert master.script("controller-start", replication="3", **SIMPLE) == (0, "")
@@ -270,7 +272,7 @@ def test_a_replication_is_told_to_the_tools_which_refuse_one_above_the_databases
         assert status == 1 and "eplication" in output
 
 
-def test_what_the_tools_of_the_image_cannot_do_is_said(master):
+def test_features_that_the_installed_tools_lack_are_reported(master):
     master.install(["appscale-run-instances"])
     roles = {"master": A, "appengine": A, "database": f"{B} {C}", "memcache": A}
     status, output = master.script("controller-start", replication="2", **roles)
@@ -280,5 +282,6 @@ def test_what_the_tools_of_the_image_cannot_do_is_said(master):
     assert status == 1 and "search and search2 are roles of AppScale's last tools" in output
     master.install([])
     status, output = master.script("controller-start", **THESIS)
-    assert (status, output) == (1, "controller-start: neither appscale nor appscale-run-instances is "
-                                 "installed in this image\n")
+    assert (status, output) == (1,
+                                "controller-start: neither appscale nor appscale-run-instances is "
+                                "installed in this image\n")

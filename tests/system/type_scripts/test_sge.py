@@ -1,6 +1,6 @@
-"""The sge type's drain, join and leave against clients that only say what they are told to: when a node
-is disabled, when it is marked as ours, what is waited for, and what is taken from one that is gone.
-The real ones are in tests/types/test_sge.py.
+"""The sge type's drain, join and leave scripts, with fake Grid Engine clients.
+
+tests/types/test_sge.py uses the real Grid Engine.
 """
 
 import os
@@ -21,8 +21,8 @@ job-ID  prior   name  user    state submit/start at     queue               slot
  9      0.5     wide  worker  r     11/22/2026 09:39:04 batch@q-compute-1   1        1
  9      0.5     wide  worker  r     11/22/2026 09:39:04 batch@q-compute-1   1        2
 """
-# As the real one, qstat says nothing and ends with 1 where a node has no queue; a job that runs again
-# (qmod -rj) is no more there, unless it must not.
+# Like the real qstat, the fake exits silently with status 1 if a node has no queue. `qmod -rj`
+# removes only the jobs that can be rerun.
 CLIENTS = {
     "qstat": """[ -e "$DIRECTORY/queues" ] || exit 1
 case "$*" in
@@ -43,9 +43,10 @@ esac"""}
 
 @pytest.fixture(name="run")
 def fixture_run(tmp_path):
-    """Runs a script: (exit status, what it says, what the clients were told to do)."""
+    """A function that runs a script, and returns its (exit status, output, calls of the clients)."""
     def run(script, states, jobs="", hosts="q-compute-1", **instead):
-        """`states`: of the node's queue; None: it has none. `instead`: other texts of clients."""
+        """`states` are those of the node's queue, or None without one. `instead` replaces clients.
+        """
         for name, text in {**CLIENTS, **instead}.items():
             (tmp_path / name).write_text(f"#!/bin/sh\n{text}\n", encoding="utf-8")
             (tmp_path / name).chmod(0o755)
@@ -55,7 +56,7 @@ def fixture_run(tmp_path):
         (tmp_path / "hosts").write_text(f"{hosts}\n", encoding="utf-8")
         calls = tmp_path / "calls"
         calls.write_text("", encoding="utf-8")
-        # The script sets a PATH of its own before this one; this machine has no Grid Engine there.
+        # The script prepends its own PATH, where the test machine has no Grid Engine.
         done = subprocess.run(
             ["/bin/sh", SCRIPTS / script], cwd="/", timeout=60, text=True, check=False,
             stdout=subprocess.PIPE, env={
@@ -74,16 +75,16 @@ MARKED = ["qconf -aattr hostgroup hostlist q-compute-1 @cierzo_drained", "qmod -
 
 
 @pytest.mark.parametrize("states", ["", "au"])
-def test_a_node_is_marked_as_ours_and_disabled(drain, states):
+def test_drain_marks_and_disables_the_node(drain, states):
     assert drain(states) == (0, "", MARKED)
 
 
 @pytest.mark.parametrize("states", ["d", "dau"])
-def test_what_an_administrator_disabled_gets_no_mark(drain, states):
+def test_drain_does_not_mark_a_node_that_an_administrator_disabled(drain, states):
     assert drain(states) == (0, "", [])
 
 
-def test_it_answers_at_once_and_names_the_jobs_suspended_ones_too(drain):
+def test_drain_returns_at_once_and_lists_running_and_suspended_jobs(drain):
     assert drain("", JOBS) == (1, "its jobs have not ended: 7 9\n", MARKED)
     assert drain("d", JOBS) == (1, "its jobs have not ended: 7 9\n", [])
     assert drain("d") == (0, "", [])
@@ -94,12 +95,12 @@ def test_a_node_without_a_queue_has_no_jobs(drain):
 
 
 @pytest.mark.parametrize("client", ["qstat", "qmod", "qconf"])
-def test_a_client_that_fails_is_no_drained_node(drain, client):
+def test_drain_fails_if_a_client_fails(drain, client):
     status, output, _ = drain("", **{client: "echo 'unable to reach qmaster'; exit 1"})
     assert status == 1 and "unable to reach qmaster" in output
 
 
-def test_a_qstat_that_hangs_is_no_node_without_a_queue(drain):
+def test_drain_fails_if_qstat_times_out(drain):
     status, output, calls = drain("", qstat="exit 124")
     assert (status, output, calls) == (1, "qstat -f: \n", [])
 
@@ -109,28 +110,31 @@ GONE = ["qconf -dattr hostgroup hostlist q-compute-1 @cierzo",
         "qconf -de q-compute-1", "qconf -dh q-compute-1"]
 
 
-def test_a_node_that_leaves_is_forgotten_in_every_list(run):
+def test_leave_removes_the_node_from_every_list(run):
     assert run("compute-leave", "d") == (0, "", ["qmod -d *@q-compute-1", *GONE])
-    assert run("compute-leave", "d", hosts="q-compute-2") == (0, "", GONE[1:2]), "it has left already"
+    assert run("compute-leave", "d", hosts="q-compute-2") == (0, "", GONE[1:2]), \
+        "a second leave must succeed"
 
 
-def test_jobs_of_a_node_that_leaves_run_again_or_end(run):
+def test_leave_reruns_or_deletes_the_jobs_of_the_node(run):
     again = ["qmod -d *@q-compute-1", "qmod -f -rj 7 9"]
     assert run("compute-leave", "", JOBS) == (0, "", [*again, "qdel -f 7", *GONE])
 
 
-def test_a_node_whose_jobs_cannot_be_taken_from_it_is_not_forgotten(run):
-    status, output, calls = run("compute-leave", "", JOBS, qdel="exit 1", qmod="exit 0", sleep="exit 0")
+def test_leave_keeps_a_node_whose_jobs_cannot_be_removed(run):
+    status, output, calls = run("compute-leave", "", JOBS, qdel="exit 1", qmod="exit 0",
+                                sleep="exit 0")
     assert (status, calls) == (1, []) and "still on q-compute-1" in output and "7 9" in output
 
 
 @pytest.mark.parametrize("client", ["qstat", "qmod", "qconf"])
-def test_a_client_that_fails_is_no_node_that_has_left(run, client):
-    status, output, calls = run("compute-leave", "", **{client: "echo 'unable to reach qmaster'; exit 1"})
+def test_leave_fails_if_a_client_fails(run, client):
+    status, output, calls = run("compute-leave", "",
+                                **{client: "echo 'unable to reach qmaster'; exit 1"})
     assert status == 1 and "unable to reach qmaster" in output
     assert not set(calls) & set(GONE)
 
 
-def test_a_head_does_not_take_in_a_node_that_it_does_not_have(run):
+def test_join_fails_for_a_node_that_the_head_does_not_know(run):
     assert run("compute-join", "") == (0, "", [])
     assert run("compute-join", "", hosts="q-compute-11")[0] == 1

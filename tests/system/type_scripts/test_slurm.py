@@ -1,8 +1,7 @@
-"""The slurm type's scripts against clients and daemons that only say what they are told to: which nodes
-are configured, when one is forgotten, what a drain does and waits for. The real ones are in
-tests/types/test_slurm.py.
+"""The slurm type's scripts, with fake clients and daemons. tests/types/test_slurm.py uses real
+ones.
 
-The enclosure has a file system of its own: the directories of Slurm and munge are made here.
+The scripts run directly in the enclosure, with a tmpfs on each directory of Slurm and munge.
 """
 
 import os
@@ -19,11 +18,11 @@ SCRIPTS = REPOSITORY / "resources" / "types" / "slurm"
 CONF = pathlib.Path("/etc/slurm/slurm.conf")
 DRAIN_MARKER = pathlib.Path("/var/lib/slurm/cierzo.drained")
 BOOT_MARKER = pathlib.Path("/run/cierzo.slurmd")
-MEMBERS = pathlib.Path("/var/lib/cierzo/members/head")  # Whom the head was told of by join.
+MEMBERS = pathlib.Path("/var/lib/cierzo/members/head")  # The nodes that have joined the head.
 DIRECTORIES = [pathlib.Path(name) for name in ("/etc/slurm", "/etc/munge", "/var/lib/slurm",
-                                           "/var/lib/cierzo")]
+                                               "/var/lib/cierzo")]
 NODE = "NodeName=q-compute-1 State={state} CPUs=1\n   Reason={reason}\n"
-# A node that the file `node` does not describe is not known. `fail` says which command fails.
+# The fake knows the nodes that have a file in $DIRECTORY. $FAIL names a command that fails.
 SCONTROL = """case "$FAIL" in *"$1 "*) echo "Unable to contact slurm controller"; exit 1 ;; esac
 case $1 in
   ping) echo "Slurmctld(primary) at q-head-1 is UP" ;;
@@ -40,19 +39,20 @@ DAEMON = 'echo "${0##*/}" >>"$DIRECTORY/calls"\n'
 
 
 class Node:
-    """A head or a compute node on this machine."""
+    """Runs the scripts of a head or a compute node."""
 
     def __init__(self, directory):
         self.directory = directory
         texts = {"scontrol": SCONTROL, "squeue": SQUEUE, "slurmctld": DAEMON, "slurmd": DAEMON,
-                 "chown": "", "chattr": "", "munge": "", "unmunge": "", "munged": "", "pidof": "exit 1",
+                 "chown": "", "chattr": "", "munge": "", "unmunge": "", "munged": "",
+                 "pidof": "exit 1",
                  "start-stop-daemon": ""}
         for name, text in texts.items():
             (directory / name).write_text(f"#!/bin/sh\n{text}\n", encoding="utf-8")
             (directory / name).chmod(0o755)
 
     def run(self, script, role="compute", fail="", **variables):
-        """(exit status, what it says, what Slurm was told to do)."""
+        """Runs a script, and returns its (exit status, output, calls of Slurm)."""
         calls = self.directory / "calls"
         calls.write_text("", encoding="utf-8")
         done = subprocess.run(
@@ -68,17 +68,18 @@ class Node:
         return done.returncode, done.stdout, calls.read_text(encoding="utf-8").splitlines()
 
     def node(self, name, state="IDLE", reason="(null)"):
-        """What the head says of a node from now on."""
-        (self.directory / name).write_text(NODE.format(state=state, reason=reason), encoding="utf-8")
+        """Sets the state that the head reports for a node."""
+        (self.directory / name).write_text(NODE.format(state=state, reason=reason),
+                                           encoding="utf-8")
 
     def jobs(self, text):
-        """What the head says of a node's jobs from now on."""
+        """Sets the jobs that the head reports for a node."""
         (self.directory / "jobs").write_text(text, encoding="utf-8")
 
 
 @pytest.fixture(name="slurm")
 def fixture_slurm(tmp_path):
-    """Its daemons listen."""
+    """The fakes, with listening sockets on the ports of Slurm's daemons."""
     for directory in DIRECTORIES:
         directory.mkdir(parents=True, exist_ok=True)
         subprocess.run(["mount", "-t", "tmpfs", "tmpfs", str(directory)], check=True)
@@ -102,33 +103,35 @@ def configured():
 ONE = {"CIERZO_NAMES_COMPUTE": "q-compute-1", "CIERZO_ADDRESSES_COMPUTE": "10.9.9.1"}
 
 
-def test_a_head_keeps_a_node_that_is_wanted_no_more_until_it_leaves(slurm):
+def test_the_head_keeps_a_surplus_node_until_it_leaves(slurm):
     assert slurm.run("start", "head") == (0, "", ["slurmctld"])
     assert configured() == ["1", "2"]
-    assert slurm.run("start", "head") == (0, "", []), "nothing has changed"
-    assert slurm.run("start", "head", **ONE) == (0, "", []), "it may have to end a job"
-    CONF.unlink()  # As after a reboot of a guest that has only its state on the disk.
+    assert slurm.run("start", "head") == (0, "", []), "a second start must change nothing"
+    assert slurm.run("start", "head", **ONE) == (0, "", []), "the node could still have a job"
+    CONF.unlink()  # Simulates a reboot that keeps only the state directory.
     assert slurm.run("start", "head", **ONE) == (0, "", ["slurmctld"])
     assert configured() == ["1", "2"]
-    assert slurm.run("start", "head", CIERZO_MEMBER_NAME="q-compute-2", **ONE) == (0, "", ["slurmctld"])
+    assert slurm.run("start", "head", CIERZO_MEMBER_NAME="q-compute-2", **ONE) == (0, "",
+                                                                                   ["slurmctld"])
     assert configured() == ["1"]
     assert slurm.run("start", "head", CIERZO_MEMBER_NAME="q-compute-2", **ONE) == (0, "", [])
     assert slurm.run("start", "head") == (0, "", ["slurmctld"])
-    assert configured() == ["1", "2"], "wanted again"
+    assert configured() == ["1", "2"], "a scale-out must add the node again"
 
 
-def test_a_head_forgets_a_node_that_never_joined_unless_it_has_a_job(slurm):
+def test_the_head_removes_a_surplus_node_that_never_joined_unless_it_has_a_job(slurm):
     assert slurm.run("start", "head")[0] == 0
     (MEMBERS / "q-compute-2.compute").unlink()
     slurm.jobs("7 RUNNING\n")
     assert slurm.run("start", "head", **ONE) == (0, "", [])
-    assert slurm.run("start", "head", fail="squeue", **ONE) == (0, "", []), "no answer is not none"
+    assert slurm.run("start", "head", fail="squeue", **ONE) == (0, "", []), \
+        "a failed query must keep the node"
     slurm.jobs("")
     assert slurm.run("start", "head", **ONE) == (0, "", ["slurmctld"])
     assert configured() == ["1"]
 
 
-def test_jobs_of_a_node_that_leaves_are_taken_from_it_before_it_is_forgotten(slurm):
+def test_leave_requeues_the_jobs_of_a_node_before_removing_it(slurm):
     assert slurm.run("start", "head")[0] == 0
     slurm.jobs("7 RUNNING\n")
     leaves = {"CIERZO_MEMBER_NAME": "q-compute-2", **ONE}
@@ -140,18 +143,19 @@ def test_jobs_of_a_node_that_leaves_are_taken_from_it_before_it_is_forgotten(slu
     assert configured() == ["1"]
 
 
-def test_a_node_knows_of_another_as_long_as_the_head_does(slurm):
+def test_a_node_keeps_another_node_configured_as_long_as_the_head_does(slurm):
     slurm.node("q-compute-1")
     slurm.node("q-compute-2")
     assert slurm.run("start") == (0, "", ["slurmd"])
     assert slurm.run("start", **ONE) == (0, "", [])
     (slurm.directory / "q-compute-2").unlink()
-    assert slurm.run("start", fail="show", **ONE) == (0, "", []), "no answer is not that"
+    assert slurm.run("start", fail="show", **ONE) == (0, "", []), \
+        "a failed query must keep the node"
     assert slurm.run("start", **ONE) == (0, "", ["slurmd"])
     assert configured() == ["1"]
 
 
-def test_a_drain_answers_at_once_and_names_its_jobs(slurm):
+def test_drain_returns_at_once_and_lists_the_jobs(slurm):
     slurm.node("q-compute-1")
     slurm.jobs("12 RUNNING\n9 SUSPENDED\n3 COMPLETED\n")
     drained = ["update nodename=q-compute-1 state=drain reason=cierzo: leaves the cluster"]
@@ -163,29 +167,29 @@ def test_a_drain_answers_at_once_and_names_its_jobs(slurm):
     assert not DRAIN_MARKER.exists()
 
 
-def test_a_job_that_a_boot_has_ended_is_queued_again(slurm):
-    """Slurm would call one running that had begun only seconds before."""
+def test_a_job_killed_by_a_reboot_is_requeued(slurm):
+    """Slurm would keep reporting a job as running if it had started shortly before the reboot."""
     slurm.node("q-compute-1")
     began = slurm.directory / "began"
     began.write_text("2999-01-01T00:00:00\n", encoding="utf-8")
     assert slurm.run("start") == (0, "", ["slurmd"])
     began.write_text("2999-01-01T00:00:00\n2001-01-01T00:00:00\n", encoding="utf-8")
-    assert slurm.run("start") == (0, "", []), "no boot: the clock was put forward under a job"
+    assert slurm.run("start") == (0, "", []), "a clock jump must not count as a reboot"
     BOOT_MARKER.unlink()
     down = ["update nodename=q-compute-1 state=down reason=cierzo: was booted"]
     assert slurm.run("start") == (0, "", down)
 
 
-def test_what_an_administrator_drained_stays_his(slurm):
+def test_a_node_that_an_administrator_drained_stays_drained(slurm):
     slurm.node("q-compute-1", "IDLE+DRAIN", "disk [root@now]")
     assert slurm.run("compute-drain") == (0, "", [])
     assert slurm.run("start") == (0, "", ["slurmd"])
     (slurm.directory / "began").write_text("2001-01-01T00:00:00\n", encoding="utf-8")
     BOOT_MARKER.unlink()
-    assert slurm.run("start") == (0, "", []), "also where a boot has ended a job"
+    assert slurm.run("start") == (0, "", []), "a reboot must not change that"
 
 
-def test_what_the_head_does_not_know_has_no_jobs_and_what_it_does_not_say_is_no_drained_node(slurm):
+def test_drain_succeeds_for_an_unknown_node_and_fails_if_the_head_does_not_answer(slurm):
     assert slurm.run("compute-drain") == (0, "", [])
     slurm.node("q-compute-1")
     for command in ("show", "update", "squeue"):
@@ -193,15 +197,15 @@ def test_what_the_head_does_not_know_has_no_jobs_and_what_it_does_not_say_is_no_
         assert status == 1 and "Unable to contact slurm controller" in output
 
 
-def test_a_node_that_was_drained_does_not_start_before_the_head_has_taken_it_back(slurm):
+def test_a_drained_node_starts_only_after_the_head_has_resumed_it(slurm):
     slurm.node("q-compute-1")
-    assert slurm.run("start", fail="show") == (0, "", ["slurmd"]), "it never was: it is not asked"
+    assert slurm.run("start", fail="show") == (0, "", ["slurmd"]), "an undrained node needs no head"
     assert slurm.run("compute-drain")[0] == 0
     status, output, _ = slurm.run("start", fail="show")
     assert status == 1 and "Unable to contact slurm controller" in output
 
 
-def test_a_head_does_not_take_in_a_node_that_it_does_not_have(slurm):
+def test_join_fails_for_a_node_that_the_head_does_not_know(slurm):
     assert slurm.run("compute-join", "head", CIERZO_MEMBER_NAME="q-compute-2")[0] == 1
     slurm.node("q-compute-2")
     assert slurm.run("compute-join", "head", CIERZO_MEMBER_NAME="q-compute-2") == (0, "", [])

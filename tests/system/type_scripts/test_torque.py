@@ -1,8 +1,9 @@
-"""The torque type's scripts against TORQUE: what a head, and a node that shares its machine, make of
-them. It is the stand-in (tests/fakes/torque), on this machine; or the real one, in a guest of the
-image CIERZO_TORQUE_IMAGE.
+"""The torque type's scripts, for a head and a compute node on the same system.
 
-Nodes have addresses of the loopback. A pbs_mom calls its server from that of the node that it is to be.
+By default they run in the enclosure with the fake (tests/fakes/torque). If CIERZO_TORQUE_IMAGE is
+set, they run in a VM with the real TORQUE.
+
+The nodes are loopback addresses. A pbs_mom connects to the server from its node's address.
 """
 
 import contextlib
@@ -20,13 +21,13 @@ from harness.waiting import wait_until
 
 SCRIPTS = REPOSITORY / "resources" / "types" / "torque"
 HOME = "/var/spool/torque"
-MEMBERS = "/var/lib/cierzo/members/head"  # Whom the head was told of by join.
+MEMBERS = "/var/lib/cierzo/members/head"  # The nodes that have joined the head.
 PROGRAMS = ["pbs_server", "pbs_mom", "pbs_sched", "maui", "trqauthd", "qmgr", "qsub", "qstat",
             "qterm", "pbsnodes", "qrerun", "qdel"]
 DAEMONS = ["trqauthd", "pbs_server", "pbs_sched"]
-SECONDS = 120  # A guest is emulated, on busy cores.
-DIRECTORY = "/run/torque"  # Of the test. Programs in `first` go before others.
-HEAD, ASIDE = "10.9.9.100", "10.9.9.101"  # The other is for a pbs_mom alone. Node n has 10.9.9.n.
+SECONDS = 120  # Allows for an emulated guest on busy cores.
+DIRECTORY = "/run/torque"  # Programs in its subdirectory `first` take precedence.
+HEAD, ASIDE = "10.9.9.100", "10.9.9.101"  # ASIDE is the server for pbs_mom. Node n is 10.9.9.n.
 BEFORE = f"""
 hostname q-head-1
 for last in 1 2 3 100 101; do ip address add 10.9.9.$last/32 dev lo; done
@@ -44,15 +45,13 @@ umount /etc/hosts {HOME} /var/lib/cierzo
 
 
 class Head:
-    """A TORQUE head. `shell(command)` runs one on its machine: (exit status, what it said).
-    `user` is an ordinary one.
-    """
+    """A TORQUE head. `shell(command)` returns (exit status, output), and `user` is unprivileged."""
 
     def __init__(self, shell, user):
         self.shell, self.user = shell, user
 
     def run(self, command, user=None, **variables):
-        """Runs a command of the shell as a script of the type is run; (exit status, what it said)."""
+        """Runs a command in the environment of a type's script. Returns (exit status, output)."""
         variables = {
             "CIERZO_NAME": "q-head-1", "CIERZO_RESOURCE": "q",
             "CIERZO_ATTRIBUTE_TORQUE_HOME": HOME, "CIERZO_ATTRIBUTE_SCHEDULER": "pbs_sched",
@@ -66,44 +65,44 @@ class Head:
                           f"{command}")
 
     def script(self, name, **variables):
-        """Runs a script of the type; what the programs say while all is well does not count."""
+        """Runs a script of the type. Returns its exit status, and its output only if it fails."""
         status, output = self.run((SCRIPTS / name).read_text(encoding="utf-8"), **variables)
         return status, output if status else ""
 
     def nodes(self):
-        """Node -> (the set of its states, np)."""
+        """Maps each node to its set of states and its number of slots."""
         output = self.run("pbsnodes -x")[1]
         found = re.findall(r"<name>(.*?)</name><state>(.*?)</state>.*?<np>(.*?)</np>", output)
         return {name: (set(states.split(",")), int(np)) for name, states, np in found}
 
     def offline(self):
-        """The nodes that take no jobs."""
+        """Returns the names of the offline nodes."""
         return {name for name, (states, _) in self.nodes().items() if "offline" in states}
 
     def jobs(self):
-        """Job -> its state, a letter."""
+        """Maps each job's number to its state letter."""
         return dict(re.findall(r"^(\d+)\.\S+ .* (\w) +\S+ *$", self.run("qstat")[1], re.MULTILINE))
 
     def setting(self, kind, name):
-        """What the server says of a setting: the words that it consists of."""
+        """Returns the value of a server or queue setting, as a list of words."""
         output = re.search(rf"{name} = (.*(?:\n\t\t.*)*)", self.run(f"qmgr -c 'list {kind}'")[1])
         return re.split(r"[,\s]+", output[1].strip()) if output else []
 
     def pid(self, daemon):
-        """The process of a daemon; 0: there is none. It asks others in processes of its own."""
+        """Returns the pid of a daemon, ignoring its forked helpers, or 0 if it is not running."""
         return min([int(word) for word in self.run(f"pidof {daemon}")[1].split()], default=0)
 
 
 def local_head():
-    """A head with the stand-in. The enclosure has processes, mounts and a /run of its own."""
-    for path in (HOME, "/var/lib/cierzo"):  # A guest has these of its own, too.
+    """Returns a head that runs the fake directly in the enclosure."""
+    for path in (HOME, "/var/lib/cierzo"):  # Private, as in a guest.
         pathlib.Path(path).mkdir(parents=True, exist_ok=True)
         subprocess.run(["mount", "-t", "tmpfs", "-o", "mode=755", "tmpfs", path], check=True)
     directory = pathlib.Path(DIRECTORY)
     directory.mkdir()
     for program in PROGRAMS:
         (directory / program).symlink_to(FAKES / "torque")
-    # busybox's pidof, as in the guests: another one does not see scripts.
+    # The guests have busybox's pidof. Other implementations do not find scripts.
     subprocess.run(["cpio", "--extract", "--quiet", "--make-directories", "bin/busybox"],
                    cwd=directory, check=True, stdin=open(IMAGES / "boot" / "mini.cpio", "rb"))
     (directory / "pidof").symlink_to(directory / "bin" / "busybox")
@@ -118,26 +117,28 @@ def local_head():
 
 @contextlib.contextmanager
 def head_in_vm(image, directory):
-    """A head with the real TORQUE: a machine that agents have started."""
+    """Yields a head with the real TORQUE, in a VM that an agent has started."""
     manifest = directory / "q.yaml"
     manifest.write_text(f"generic:\n  q:\n    ensure: running\n    vm_mem: 1 GiB\n"
-                        f"    head: {{ip: 10.77.3.10, image: {image}, start: hostname}}\n", encoding="utf-8")
+                        f"    head: {{ip: 10.77.3.10, image: {image}, start: hostname}}\n",
+                        encoding="utf-8")
     with Cluster(hosts=1) as cluster:
         cluster.start_agents()
         cluster.agentctl(cluster.leader(), "apply", manifest, seconds=SECONDS)
         vm = Vm(cluster.host(1), "q-head-1")
-        cluster.wait_until(vm.answers, SECONDS, "the guest answers")
+        cluster.wait_until(vm.answers, SECONDS, "the guest agent answers")
         yield Head(lambda command: vm.shell(f"exec 2>&1 </dev/null\n{command}", seconds=SECONDS),
                    "worker")
 
 
 @pytest.fixture(scope="module")
 def head(tmp_path_factory):
-    """A head that was started once."""
+    """A head whose start script has run once."""
     with contextlib.ExitStack() as stack:
         image = real_torque()
-        created = (stack.enter_context(head_in_vm(image, tmp_path_factory.mktemp("torque"))) if image
-                else local_head())
+        created = (stack.enter_context(head_in_vm(image, tmp_path_factory.mktemp("torque")))
+                   if image
+                   else local_head())
         assert created.run(f"set -e\n{BEFORE}") == (0, "")
         assert created.script("head-start") == (0, "")
         yield created
@@ -145,16 +146,17 @@ def head(tmp_path_factory):
 
 
 def send_job(head, node="1", options="", script="true"):
-    """Sends a job; its number."""
+    """Submits a job, and returns its number."""
     status, output = head.run(f"echo {shlex.quote(script)} | "
-                            f"qsub -l nodes={node} -o /dev/null -e /dev/null {options}", user=head.user)
+                              f"qsub -l nodes={node} -o /dev/null -e /dev/null {options}",
+                              user=head.user)
     assert status == 0, output
     return output.split(".")[0]
 
 
 @contextlib.contextmanager
 def broken(head, program, text):
-    """Another program in place of a client, for as long: a shell's text; `$real` is that client."""
+    """Replaces a client with a shell script for the block. `$real` is the original client."""
     path = f"{DIRECTORY}/first/{program}"
     real = head.run(f"command -v {program}")[1].strip()
     text = f"#!/bin/sh\nreal={real}\n{text}\n"
@@ -167,7 +169,7 @@ def broken(head, program, text):
 
 @contextlib.contextmanager
 def pbs_mom(head, node, settings=""):
-    """This machine is also that node, for as long: its pbs_mom calls the server from there."""
+    """Runs a pbs_mom as `node` for the duration of the block."""
     address = f"10.9.9.{node[-1]}"
     status, output = head.run(f"""
 mkdir -p {HOME}/mom_logs
@@ -184,25 +186,27 @@ pbs_mom -H {node}""")
 
 @contextlib.contextmanager
 def job_on(head, node, *options):
-    """Jobs run on a node, for as long, one for each of `options`; their numbers."""
+    """Runs one job for each of `options` on a node during the block, and yields their numbers."""
     jobs = [send_job(head, node, option, "exec sleep 1000") for option in options or [""]]
     with pbs_mom(head, node):
-        wait_until(lambda: all(head.jobs()[job] == "R" for job in jobs), SECONDS, f"{jobs} run")
+        wait_until(lambda: all(head.jobs()[job] == "R" for job in jobs), SECONDS,
+                   f"the jobs {jobs} are running")
         try:
             yield jobs
         finally:
             head.run(f"kill -9 $(pidof pbs_mom sleep); rm {HOME}/mom_priv/jobs/*")
             for job in jobs:
                 head.run(f"qdel -p {job}")
-            wait_until(lambda: "R" not in head.jobs().values(), SECONDS, f"{jobs} are forgotten")
+            wait_until(lambda: "R" not in head.jobs().values(), SECONDS,
+                       f"the jobs {jobs} are deleted")
 
 
-def test_a_new_head_has_nodes_that_may_take_jobs_and_directories_as_torque_wants_them(head):
+def test_a_new_head_has_online_nodes_and_the_directory_modes_that_torque_requires(head):
     nodes = head.nodes()
     assert set(nodes) == {"q-compute-1", "q-compute-2"}
     for node in nodes:
         assert join(head, node) == (0, "")
-    assert head.offline() == set(), "a node that was just made is offline until others know of it"
+    assert head.offline() == set(), "a new node must be online after it has joined"
     directories = "spool undelivered server_priv sched_priv"
     assert head.run(f"cd {HOME}; stat -c %a {directories}") == (0, "1777\n1777\n750\n750\n")
     assert head.script("head-check") == (0, "")
@@ -215,66 +219,68 @@ def test_a_second_start_changes_nothing(head):
 
 
 @pytest.mark.parametrize("daemon", DAEMONS)
-def test_a_daemon_that_was_killed_fails_the_check_and_a_start_brings_it_and_keeps_the_queue(
+def test_a_killed_daemon_fails_the_health_check_and_restarts_with_its_queue(
         head, daemon):
     job = send_job(head)
-    head.run(f"kill -9 $(pidof {daemon})")  # One that it forked may be gone by itself meanwhile.
-    wait_until(lambda: not head.pid(daemon), 10, f"{daemon} is gone")
+    head.run(f"kill -9 $(pidof {daemon})")  # A forked helper may already have exited.
+    wait_until(lambda: not head.pid(daemon), 10, f"{daemon} has exited")
     status, output = head.script("head-check")
     assert status == 1 and output == f"{daemon} is not running\n"
     assert head.script("head-start") == (0, "")
     assert head.script("head-check") == (0, "")
-    assert head.jobs()[job] == "Q", "`-t create` would have wiped it"
+    assert head.jobs()[job] == "Q", "the queue must survive; `-t create` would erase it"
 
 
-def test_a_setup_that_was_interrupted_is_done_again(head):
+def test_an_interrupted_setup_is_repeated(head):
     assert head.run("qmgr -c 'set queue batch started = false'")[0] == 0
     assert head.script("head-start") == (0, "")
-    assert head.setting("queue batch", "started") == ["False"], "an administrator stopped it"
+    assert head.setting("queue batch", "started") == ["False"], \
+        "an administrator's setting must be kept"
     head.run(f"touch {HOME}/server_priv/cierzo.setting-up")
     assert head.script("head-start") == (0, "")
     assert head.setting("queue batch", "started") == ["True"]
 
 
-def test_a_creation_of_a_node_that_was_interrupted_is_finished(head):
+def test_an_interrupted_node_creation_is_completed(head):
     assert head.run("pbsnodes -o q-compute-1")[0] == 0
     head.run(f"touch {HOME}/server_priv/cierzo.new.q-compute-1")
     assert head.script("head-start") == (0, "")
     assert head.offline() == set()
 
 
-def test_a_node_whose_creation_was_interrupted_may_take_itself_offline(head):
+def test_start_adds_missing_nodes_to_the_operators(head):
     assert head.run("qmgr -c 'set server operators = root@q-head-1'")[0] == 0
     for _ in range(2):
         assert head.script("head-start") == (0, "")
         assert sorted(head.setting("server", "operators")) == [
-            "root@q-compute-1", "root@q-compute-2", "root@q-head-1"], "each is added once"
+            "root@q-compute-1", "root@q-compute-2", "root@q-head-1"], \
+            "each operator must be added once"
 
 
 def leave(head, node):
-    """What the head is told when a node is not wanted any more, and has had its time."""
+    """Runs the leave script for a node on the head."""
     return head.script("compute-leave", CIERZO_MEMBER_NAME=node)
 
 
 def join(head, node):
-    """What the head is told when a node serves."""
+    """Runs the join script for a node on the head."""
     return head.script("compute-join", CIERZO_MEMBER_NAME=node)
 
 
-def test_a_node_that_is_wanted_no_more_is_kept_until_it_leaves(head):
+def test_a_surplus_node_is_kept_until_it_leaves(head):
     assert head.script("head-start", CIERZO_NAMES_COMPUTE="q-compute-2") == (0, "")
-    assert set(head.nodes()) == {"q-compute-1", "q-compute-2"}, "it may have to end a job"
+    assert set(head.nodes()) == {"q-compute-1", "q-compute-2"}, "the node could still have a job"
     assert leave(head, "q-compute-1") == (0, "")
     assert set(head.nodes()) == {"q-compute-2"}
-    assert leave(head, "q-compute-1") == (0, ""), "told again, it has left already"
+    assert leave(head, "q-compute-1") == (0, ""), "a second leave must succeed"
     status, output = join(head, "q-compute-1")
     assert status == 1 and "does not know the node q-compute-1" in output
     assert head.script("head-start") == (0, "")
     assert join(head, "q-compute-1") == (0, "")
-    assert head.offline() == set(), "wanted again, it is a new one"
+    assert head.offline() == set(), "a node that is added again must be online"
 
 
-def test_a_node_that_never_joined_is_deleted_unless_it_has_a_job(head):
+def test_a_surplus_node_that_never_joined_is_deleted_unless_it_has_a_job(head):
     wanted = {"CIERZO_NAMES_COMPUTE": "q-compute-1 q-compute-2 q-compute-3"}
     assert head.script("head-start", **wanted) == (0, "")
     assert join(head, "q-compute-3") == (0, "")
@@ -282,17 +288,18 @@ def test_a_node_that_never_joined_is_deleted_unless_it_has_a_job(head):
         assert head.script("head-start") == (0, "")
         assert "q-compute-3" in head.offline()
     assert head.script("head-start", **wanted) == (0, "")
-    assert head.offline() == set(), "wanted again"
+    assert head.offline() == set(), "a node that is added again must be online"
     assert head.script("head-start") == (0, "")
     assert set(head.nodes()) == {"q-compute-1", "q-compute-2"}
 
 
-def test_a_node_that_was_lost_while_it_drained_takes_jobs_again_when_it_is_replaced(head):
+def test_a_node_lost_while_draining_is_online_again_after_it_rejoins(head):
     assert head.run("pbsnodes -o -N 'disk is slow' q-compute-2")[0] == 0
     for node in ("q-compute-1", "q-compute-2"):
         assert head.script("compute-drain", CIERZO_NAME=node) == (0, "")
         assert join(head, node) == (0, "")
-    assert head.offline() == {"q-compute-2"}, "what an administrator took offline is his"
+    assert head.offline() == {"q-compute-2"}, \
+        "a node that an administrator took offline must stay offline"
     assert head.run("pbsnodes -c -N '' q-compute-2")[0] == 0
 
 
@@ -304,7 +311,7 @@ def test_the_last_node_leaves(head):
     assert head.script("head-start") == (0, "")
 
 
-def test_a_node_that_is_lost_leaves_and_its_jobs_wait_for_another(head):
+def test_leave_requeues_only_the_rerunnable_jobs_of_a_lost_node(head):
     assert head.script("head-start", CIERZO_ATTRIBUTE_NODE_SLOTS="2") == (0, "")
     assert join(head, "q-compute-1") == (0, "")
     with job_on(head, "q-compute-1", "-r y", "-r n") as (again, once):
@@ -313,31 +320,31 @@ def test_a_node_that_is_lost_leaves_and_its_jobs_wait_for_another(head):
         assert set(head.nodes()) == {"q-compute-2"}
         jobs = head.jobs()
         assert jobs[again] == "Q"
-        assert jobs.get(once, "C") == "C", "it must not run twice"
+        assert jobs.get(once, "C") == "C", "the job must not run twice"
     assert head.script("head-start") == (0, "")
     assert join(head, "q-compute-1") == (0, "")
 
 
 @pytest.mark.parametrize("answer", ["echo 'cannot connect' >&2; exit 1", "exit 0"])
-def test_a_node_has_not_left_a_head_that_does_not_say_which_it_has(head, answer):
+def test_leave_fails_if_the_head_does_not_list_its_nodes(head, answer):
     with broken(head, "pbsnodes", f"[ $1 != -x ] || {{ {answer}; }}; exec $real \"$@\""):
         assert leave(head, "q-compute-1")[0] == 1
     assert "q-compute-1" in head.nodes()
 
 
-def test_a_drain_answers_at_once_and_ends_when_no_job_is_left(head):
+def test_drain_returns_at_once_and_succeeds_when_no_job_is_left(head):
     with job_on(head, "q-compute-1") as (job,):
         for _ in range(2):
             assert head.script("compute-drain", CIERZO_NAME="q-compute-1") == (
                 1, f"its jobs have not ended: {job}.q-head-1\n")
         assert head.offline() == {"q-compute-1"}
     assert head.script("compute-drain", CIERZO_NAME="q-compute-1") == (0, "")
-    assert head.script("head-start") == (0, ""), "wanted again"
+    assert head.script("head-start") == (0, ""), "a start must cancel the drain"
     assert head.offline() == set()
 
 
-def test_a_drained_node_that_is_wanted_again_takes_its_mark_back_itself(head):
-    """The head was started before the last run of the drain had ended."""
+def test_starting_a_drained_node_cancels_its_drain(head):
+    """The head's start script can run before the last drain script has finished."""
     with job_on(head, "q-compute-1"):
         assert head.script("compute-drain", CIERZO_NAME="q-compute-1")[0] == 1
         assert head.script("compute-start", CIERZO_NAME="q-compute-1") == (0, "")
@@ -345,46 +352,48 @@ def test_a_drained_node_that_is_wanted_again_takes_its_mark_back_itself(head):
         assert head.run("pbsnodes -o -N 'disk is slow' q-compute-1")[0] == 0
         assert head.script("compute-drain", CIERZO_NAME="q-compute-1")[0] == 1
         assert head.script("compute-start", CIERZO_NAME="q-compute-1") == (0, "")
-        assert head.offline() == {"q-compute-1"}, "what an administrator took offline is his"
+        assert head.offline() == {"q-compute-1"}, \
+            "a node that an administrator took offline must stay offline"
     assert head.run("pbsnodes -c -N '' q-compute-1")[0] == 0
 
 
-def test_the_job_of_a_node_that_was_booted_anew_has_not_ended_well_but_waits_again(head):
+def test_the_job_of_a_rebooted_node_is_requeued_instead_of_completed(head):
     with job_on(head, "q-compute-1") as (job,):
         head.run("kill -9 $(pidof pbs_mom sleep); rm -f /run/cierzo.pbs_mom")
         assert head.script("compute-start", CIERZO_NAME="q-compute-1") == (0, "")
         assert head.jobs()[job] in ("Q", "R")
 
 
-# The first questions fail, as those do that come while trqauthd, or a busy pbs_server, begins.
+# Fails the first queries, as happens while trqauthd or a busy pbs_server is starting.
 AT_FIRST = "[ -e $0.asked ] && exec $real \"$@\"; [ $1 != -x ] || : >$0.asked; "
 
 
 @pytest.mark.parametrize("answer", ["echo 'cannot connect to trqauthd' >&2; exit 1", "exit 0"])
-def test_a_node_that_boots_waits_for_the_head_to_tell_it_of_its_jobs(head, answer):
+def test_a_booting_node_retries_until_the_head_lists_its_jobs(head, answer):
     with job_on(head, "q-compute-1") as (job,):
         head.run(f"kill -9 $(pidof pbs_mom sleep); rm -f /run/cierzo.pbs_mom {DIRECTORY}/first/*.asked")
         with broken(head, "pbsnodes", AT_FIRST + answer):
             assert head.script("compute-start", CIERZO_NAME="q-compute-1") == (0, "")
-        wait_until(lambda: head.jobs()[job] == "Q" or head.pid("sleep"), 10, "it waits, or runs again")
+        wait_until(lambda: head.jobs()[job] == "Q" or head.pid("sleep"), 10,
+                   "the job is queued or running again")
 
 
 @pytest.mark.parametrize("answer", ["echo 'cannot connect' >&2; exit 1", "exit 0"])
-def test_a_head_that_does_not_answer_at_first_is_told_of_a_node_all_the_same(head, answer):
+def test_join_retries_if_the_head_does_not_answer_at_first(head, answer):
     head.run(f"rm -f {DIRECTORY}/first/*.asked")
     with broken(head, "pbsnodes", AT_FIRST + answer):
         assert join(head, "q-compute-1") == (0, "")
 
 
 def settings_of_mom(head):
-    """The lines that `start` writes for a pbs_mom."""
+    """Returns the lines that the start script writes to pbs_mom's configuration."""
     assert head.script("compute-start", CIERZO_NAME="q-compute-1") == (0, "")
     assert head.script("compute-stop") == (0, "")
     return head.run(f"cat {HOME}/mom_priv/config")[1].splitlines()
 
 
-def test_what_a_job_prints_is_where_it_was_sent_from_below_home(head):
-    """The node has the head's /home, or a directory of the same name in its own."""
+def test_job_output_below_home_is_delivered_to_the_submit_directory(head):
+    """The node shares the head's /home, or has a directory of the same name."""
     usecp = next(line for line in settings_of_mom(head) if line.startswith("$usecp"))
     directory = "/home/cierzo-test"
     assert head.run(f"mkdir {directory} && chmod 777 {directory}") == (0, "")
@@ -394,12 +403,13 @@ def test_what_a_job_prints_is_where_it_was_sent_from_below_home(head):
                                    user=head.user)
             assert status == 0, job
             output = f"{directory}/STDIN.o{job.split('.')[0]}"
-            wait_until(lambda: head.run(f"cat {output}") == (0, "done\n"), SECONDS, "it is there")
+            wait_until(lambda: head.run(f"cat {output}") == (0, "done\n"), SECONDS,
+                       "the output file exists")
     finally:
         head.run(f"rm -r {directory}")
 
 
-def test_an_administrators_own_settings_of_pbs_mom_are_kept(head):
+def test_local_settings_of_pbs_mom_are_kept(head):
     own, common = f"{HOME}/mom_priv/config.local", "$usecp *:/home /home"
     try:
         head.run(f"echo '$ideal_load 2' >{own}")
@@ -411,7 +421,7 @@ def test_an_administrators_own_settings_of_pbs_mom_are_kept(head):
         head.run(f"rm {own}")
 
 
-def test_a_head_is_as_busy_as_jobs_wait(head):
+def test_the_load_of_the_head_is_its_number_of_queued_jobs(head):
     def load():
         return head.run((SCRIPTS / "head-metrics").read_text(encoding="utf-8"))
     before = int(load()[1].removeprefix("load="))
@@ -420,10 +430,10 @@ def test_a_head_is_as_busy_as_jobs_wait(head):
     assert head.run(f"qdel -p {job}")[0] == 0
     assert load() == (0, f"load={before}\n")
     with broken(head, "qmgr", "exit 1"):
-        assert load() == (1, ""), "no answer is not an empty queue"
+        assert load() == (1, ""), "a failed query must not count as an empty queue"
 
 
-def test_maui_takes_the_place_of_pbs_sched(head):
+def test_maui_replaces_pbs_sched(head):
     if head.run("PATH=$PATH:/usr/local/maui/sbin; command -v maui")[0] != 0:
         pytest.skip("the image that CIERZO_TORQUE_IMAGE names has no maui")
     maui = {"CIERZO_ATTRIBUTE_SCHEDULER": "maui"}
@@ -432,7 +442,7 @@ def test_maui_takes_the_place_of_pbs_sched(head):
     assert head.script("head-check", **maui) == (0, "")
     with job_on(head, "q-compute-1"):
         head.run("kill -9 $(pidof maui)")
-        wait_until(lambda: not head.pid("maui"), 10, "maui is gone")
+        wait_until(lambda: not head.pid("maui"), 10, "maui has exited")
         assert head.script("head-check", **maui) == (1, "maui is not running\n")
         assert head.script("head-start", **maui) == (0, "")
     assert head.script("head-stop", **maui) == (0, "")
@@ -441,15 +451,15 @@ def test_maui_takes_the_place_of_pbs_sched(head):
     assert head.pid("pbs_sched")
 
 
-def test_a_file_that_a_power_cut_left_empty_is_written_again(head):
+def test_a_file_truncated_by_a_power_cut_is_rewritten(head):
     head.run(f": >{HOME}/pbs_environment")
     assert head.script("head-start") == (0, "")
     assert head.run(f"cat {HOME}/pbs_environment") == (0, "PATH=/bin:/usr/bin\n")
 
 
-def test_a_node_that_the_head_does_not_know_has_drained_when_it_has_no_job_itself(head):
+def test_a_node_unknown_to_the_head_is_drained_when_it_has_no_local_job(head):
     def drain(output):
-        # One that takes it offline and does not know it: it was deleted between the two.
+        # Simulates a node that is deleted between `pbsnodes -o` and `pbsnodes -x`.
         with broken(head, "pbsnodes", f"[ $1 != -x ] || {output}"):
             return head.script("compute-drain", CIERZO_NAME="q-compute-1")
     others = "echo '<Data><Node><name>q-compute-2</name></Node></Data>'"
@@ -467,7 +477,7 @@ def test_a_node_that_the_head_does_not_know_has_drained_when_it_has_no_job_itsel
 
 
 @pytest.mark.parametrize("answer", ["echo 'cannot connect' >&2; exit 1", "exit 0"])
-def test_a_head_that_does_not_say_which_nodes_it_has_is_no_head_without_nodes(head, answer):
+def test_start_fails_and_keeps_the_nodes_if_the_head_does_not_list_them(head, answer):
     before = head.nodes()
     with broken(head, "pbsnodes", f"[ $1 != -x ] || {{ {answer}; }}; exec $real \"$@\""):
         status, output = head.script("head-start", CIERZO_NAMES_COMPUTE="q-compute-2")
@@ -475,7 +485,7 @@ def test_a_head_that_does_not_say_which_nodes_it_has_is_no_head_without_nodes(he
     assert head.nodes() == before
 
 
-def test_what_an_administrator_took_offline_stays_so_and_what_we_drained_does_not(head):
+def test_start_cancels_a_drain_but_keeps_a_node_that_an_administrator_took_offline(head):
     assert head.run("pbsnodes -o -N 'disk is slow' q-compute-1")[0] == 0
     for node in ("q-compute-1", "q-compute-2"):
         assert head.script("compute-drain", CIERZO_NAME=node) == (0, "")
@@ -486,7 +496,7 @@ def test_what_an_administrator_took_offline_stays_so_and_what_we_drained_does_no
     assert head.run("pbsnodes -c -N '' q-compute-1")[0] == 0
 
 
-def test_nodes_and_slots_follow_the_manifest_and_nodes_of_others_are_left_alone(head):
+def test_nodes_and_slots_follow_the_manifest_and_foreign_nodes_are_kept(head):
     assert head.run("qmgr -c 'create node localhost'")[0] == 0
     assert head.script("head-start", CIERZO_NAMES_COMPUTE="q-compute-2 q-compute-3",
                        CIERZO_ATTRIBUTE_NODE_SLOTS="4") == (0, "")
@@ -496,23 +506,23 @@ def test_nodes_and_slots_follow_the_manifest_and_nodes_of_others_are_left_alone(
     assert head.script("head-start") == (0, "")
 
 
-def test_a_command_that_the_server_refuses_is_told_with_its_reason(head):
+def test_a_refused_qmgr_command_is_reported_with_its_reason(head):
     head.run("kill -9 $(pidof pbs_sched)")
-    wait_until(lambda: not head.pid("pbs_sched"), 10, "pbs_sched is gone")
+    wait_until(lambda: not head.pid("pbs_sched"), 10, "pbs_sched has exited")
     assert head.run("qmgr -c 'delete node q-compute-2'")[0] == 0
     status, output = head.script("head-start",
-                               CIERZO_NAMES_COMPUTE="nobody-knows-it q-compute-1 q-compute-2")
+                                 CIERZO_NAMES_COMPUTE="nobody-knows-it q-compute-1 q-compute-2")
     assert status == 1
     assert "qmgr refuses 'create node nobody-knows-it np=1'" in output
     assert "Unknown node" in output
-    assert "q-compute-2" in head.nodes(), "the others are made"
-    assert head.script("head-check") == (0, ""), "and take jobs"
+    assert "q-compute-2" in head.nodes(), "the other nodes must still be created"
+    assert head.script("head-check") == (0, ""), "the head must still be healthy"
 
 
-def test_a_head_that_is_stopped_keeps_its_queue(head):
+def test_a_stopped_head_keeps_its_queue(head):
     job = send_job(head)
     assert head.script("head-stop") == (0, "")
     assert [head.pid(daemon) for daemon in DAEMONS] == [0, 0, 0]
-    assert head.script("head-stop") == (0, ""), "stopping what does not run is success"
+    assert head.script("head-stop") == (0, ""), "a second stop must succeed"
     assert head.script("head-start") == (0, "")
     assert head.jobs()[job] == "Q"

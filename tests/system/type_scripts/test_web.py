@@ -1,6 +1,6 @@
-"""The scripts of the web type, run in real guests as an agent runs them, but without any agent.
+"""The web type's scripts in real guests, without an agent.
 
-Two guests: `front` is balancer and server, `back` is server and database.
+The guest `front` is the balancer and a server. The guest `back` is a server and the database.
 """
 
 import contextlib
@@ -24,7 +24,7 @@ SERVERS = "/etc/nginx/conf.d/cierzo-web-servers.conf"
 
 
 class WebGuest(UnmanagedVm):
-    """A guest of the service image that runs the type's scripts."""
+    """A VM of the web image that runs the type's scripts."""
 
     def __init__(self, cluster, host, name, address):
         super().__init__(cluster, host, name, image="web.qcow2")
@@ -33,7 +33,7 @@ class WebGuest(UnmanagedVm):
         assert status == 0, output
 
     def script(self, name, servers=(FRONT, BACK), role="", within=30, **attributes):
-        """Runs a script with the environment that the agent gives; (exit status, what it said)."""
+        """Runs a script in the environment that an agent sets. Returns (exit status, output)."""
         attributes = {"port": 80, "application": "", "application_port": 8080,
                       "application_check": "/alive", "database_password": "it's", **attributes}
         variables = {
@@ -49,7 +49,7 @@ class WebGuest(UnmanagedVm):
 
 @pytest.fixture(scope="module")
 def guests(cluster):
-    """front and back, configured in the order of the type."""
+    """The guests (front, back), with their roles started in dependency order."""
     front = WebGuest(cluster, cluster.host(1), "front", FRONT)
     back = WebGuest(cluster, cluster.host(2), "back", BACK)
     for guest, name in ((back, "database-start"), (back, "server-start"), (front, "server-start"),
@@ -59,20 +59,21 @@ def guests(cluster):
 
 
 def page():
-    """The page through the balancer, as a dictionary of its lines."""
+    """Requests the page through the balancer, and returns its lines as a dictionary."""
     with urllib.request.urlopen(f"http://{FRONT}/", timeout=5) as answer:
         return dict(line.split(": ", 1) for line in answer.read().decode().splitlines())
 
 
 def visit(lines):
-    """The number of the visit, counted by the database."""
+    """Returns the database's visit counter from a page."""
     return int(lines["database"].rpartition(" ")[2])
 
 
-def test_a_page_proves_all_three_tiers_and_counts_visits(guests):
+def test_a_page_involves_all_three_tiers_and_counts_visits(guests):
     first, second = page(), page()
     assert first["balancer"] == "front"
-    assert {first["server"], second["server"]} == {"front", "back"}, "servers take turns"
+    assert {first["server"], second["server"]} == {"front", "back"}, \
+        "the balancer must alternate between the servers"
     assert first["database"].startswith("back, visit ")
     assert visit(second) == visit(first) + 1
 
@@ -99,24 +100,25 @@ def test_a_second_start_changes_nothing(guests):
     ("server", 0, "kill -9 $(cat /run/cierzo-web-server.pid)"),
     ("database", 1, "killall -9 redis-server"),
 ])
-def test_a_service_that_was_killed_fails_its_check_and_a_start_brings_it_back(
+def test_a_killed_service_fails_its_health_check_and_is_restarted(
         cluster, guests, role, where, kill):
     guest = guests[where]
     counted = visit(page())
     assert guest.script(f"{role}-check")[0] == 0
     assert guest.shell(kill)[0] == 0
-    cluster.wait_until(lambda: guest.script(f"{role}-check")[0] == 1, 10, "the check fails")
+    cluster.wait_until(lambda: guest.script(f"{role}-check")[0] == 1, 10, "the health check fails")
     status, output = guest.script(f"{role}-check")
-    assert status == 1 and output.strip(), "a failing check says why"
+    assert status == 1 and output.strip(), "a failed health check must print the reason"
     assert guest.script(f"{role}-start") == (0, "")
     assert guest.script(f"{role}-check")[0] == 0
-    assert visit(page()) > counted, "an acknowledged visit is not forgotten"
+    assert visit(page()) > counted, "an acknowledged visit was lost"
 
 
-def test_a_machine_is_as_busy_as_it_has_connections(cluster, guests):
+def test_the_load_of_a_vm_is_its_number_of_connections(cluster, guests):
     front, back = guests
     for guest, role, address in ((back, "server", (BACK, 8080)), (front, "balancer", (FRONT, 80))):
-        cluster.wait_until(lambda: guest.script("metrics", role=role) == (0, "load=0\n"), 10, "idle")
+        cluster.wait_until(lambda: guest.script("metrics", role=role) == (0, "load=0\n"), 10,
+                           "the load is 0")
         with contextlib.ExitStack() as stack:
             for _ in range(2):
                 stack.enter_context(socket.create_connection(address, timeout=5))
@@ -125,8 +127,8 @@ def test_a_machine_is_as_busy_as_it_has_connections(cluster, guests):
 
 @pytest.mark.parametrize("left", [": >/etc/redis/cierzo.conf",
                                   "sed -i /cierzo/d /etc/redis/redis.conf"])
-def test_settings_that_a_power_cut_left_half_written_cost_no_visit(guests, left):
-    """The log of redis has more than its dump, and is what counts."""
+def test_a_configuration_truncated_by_a_power_cut_loses_no_visit(guests, left):
+    """Redis must recover from its append-only log, which is newer than its dump."""
     _, back = guests
     assert back.shell("redis-cli save") == (0, "OK\n")
     counted = visit(page())
@@ -135,7 +137,7 @@ def test_settings_that_a_power_cut_left_half_written_cost_no_visit(guests, left)
     assert visit(page()) > counted
 
 
-def test_a_balancer_that_hangs_is_replaced(cluster, guests):
+def test_a_hung_balancer_is_restarted(cluster, guests):
     front, _ = guests
     assert front.shell("killall -STOP nginx")[0] == 0
     assert front.script("balancer-check")[0] == 1
@@ -143,10 +145,10 @@ def test_a_balancer_that_hangs_is_replaced(cluster, guests):
     cluster.wait_until(page, 10, "the page is served")
 
 
-def test_a_server_is_healthy_without_its_database_and_says_that_it_is_missing(cluster, guests):
+def test_a_server_without_its_database_is_healthy_and_returns_503(cluster, guests):
     front, back = guests
     assert back.script("database-stop") == (0, "")
-    assert back.script("database-stop") == (0, ""), "stopping what does not run is success"
+    assert back.script("database-stop") == (0, ""), "a second stop must succeed"
     assert front.script("server-check")[0] == 0
     assert front.script("balancer-check")[0] == 0
     with pytest.raises(urllib.error.HTTPError) as refused:
@@ -157,43 +159,48 @@ def test_a_server_is_healthy_without_its_database_and_says_that_it_is_missing(cl
     cluster.wait_until(page, 10, "the page is served")
 
 
-def test_the_balancer_passes_over_a_dead_server_and_forgets_one_that_left(cluster, guests):
+def test_the_balancer_skips_a_dead_server_and_drops_a_removed_one(cluster, guests):
     front, back = guests
     assert back.script("server-stop") == (0, "")
     assert {page()["server"] for _ in range(4)} == {"front"}
     cluster.wait_until(lambda: front.script("balancer-check")[0] == 0 and
-                    front.shell(f"grep '{BACK}:8080 down' {SERVERS}")[0] == 0, 60, "it is marked")
+                       front.shell(f"grep '{BACK}:8080 down' {SERVERS}")[0] == 0, 60,
+                       "the server is marked as down")
     assert front.script("balancer-start", servers=[FRONT]) == (0, "")
-    assert front.script("balancer-check")[0] == 0  # One that still knows of both.
+    assert front.script("balancer-check")[0] == 0  # A check that still lists both servers.
     assert front.shell(f"grep -c {BACK} {SERVERS}")[1] == "0\n"
     assert back.script("server-start") == (0, "")
     assert front.script("balancer-start") == (0, "")
-    cluster.wait_until(lambda: page()["server"] == "back", 10, "the server takes part again")
+    cluster.wait_until(lambda: page()["server"] == "back", 10, "the server gets requests again")
 
 
 @pytest.mark.parametrize("seconds, restarted", [(4, False), (1000, True)])
-def test_a_balancer_has_started_only_when_it_goes_by_its_new_servers(guests, seconds, restarted):
-    """A server that left is stopped next. nginx's master is late, or hangs, and its workers serve."""
+def test_the_balancer_start_returns_only_when_the_new_servers_are_in_effect(guests, seconds,
+                                                                            restarted):
+    """A removed server is stopped next. Here nginx's master is slow or hung while its workers
+    serve.
+    """
     front, _ = guests
     assert front.script("balancer-start", servers=[BACK]) == (0, "")
     master = int(front.shell("cat /run/nginx.pid")[1])
     assert front.shell(f"kill -STOP {master}; "
                        f"(sleep {seconds}; kill -CONT {master}) >/dev/null 2>&1 &") == (0, "")
-    assert front.script("balancer-check", servers=[FRONT])[0] == 0  # It is told first.
+    assert front.script("balancer-check", servers=[FRONT])[0] == 0  # The check sees the new list first.
     assert front.script("balancer-start", servers=[FRONT], within=120) == (0, "")
     assert {page()["server"] for _ in range(4)} == {"front"}
     assert (int(front.shell("cat /run/nginx.pid")[1]) != master) == restarted
 
 
-def test_a_start_that_cannot_work_says_why(guests):
+def test_an_invalid_balancer_configuration_is_reported(guests):
     front, _ = guests
     status, output = front.script("balancer-start", servers=["not an address;"])
     assert status != 0
     assert "nginx refuses the configuration" in output
-    assert front.script("balancer-check")[0] == 0, "the balancer keeps its last good configuration"
+    assert front.script("balancer-check")[0] == 0, \
+        "the balancer must keep its last valid configuration"
 
 
-def test_an_application_of_ones_own_takes_the_place_of_our_pages(cluster, guests):
+def test_a_custom_application_replaces_the_demo_pages(cluster, guests):
     front, _ = guests
     own = {"application": """mkdir -p /srv/shop
 echo "database: $CIERZO_ADDRESSES_DATABASE" >/srv/shop/index.html
@@ -204,7 +211,8 @@ exec busybox httpd -f -p "$CIERZO_ATTRIBUTE_APPLICATION_PORT" -h /srv/shop""",
     assert page() == {"database": BACK}
     pid = front.shell("cat /run/cierzo-web-server.pid")
     assert front.script("server-start", **own) == (0, "")
-    assert front.shell("cat /run/cierzo-web-server.pid") == pid, "what serves is left alone"
+    assert front.shell("cat /run/cierzo-web-server.pid") == pid, \
+        "a second start must not restart the application"
     assert front.script("server-stop", **own) == (0, "")
     assert front.script("server-check", **own)[0] == 1
     broken = {**own, "application": "echo 'no licence' >&2; exit 3"}
@@ -212,8 +220,8 @@ exec busybox httpd -f -p "$CIERZO_ATTRIBUTE_APPLICATION_PORT" -h /srv/shop""",
 
 
 @pytest.mark.parametrize("shell", ["dash", "bash", "busybox sh"])
-def test_another_application_ends_the_one_before_whichever_shell_a_guest_has(tmp_path, shell):
-    """Not in the guests, which have busybox alone."""
+def test_a_changed_application_replaces_the_old_one_under_every_shell(tmp_path, shell):
+    """Runs outside the guests, which have only busybox."""
     def run(script, version):
         (tmp_path / version).mkdir(exist_ok=True)
         (tmp_path / version / "index.html").write_text(version, encoding="utf-8")
