@@ -1,6 +1,7 @@
 find_package(benchmark REQUIRED)
 
-# Built with everything else, so that they do not rot; measured by `tests/run bench`, not by ctest.
+# Built with everything else, so that they keep compiling. `tests/run bench` runs them; ctest does
+# not.
 add_executable(bench_plan bench_plan.cpp)
 target_link_libraries(bench_plan PRIVATE cierzo_reconciler cierzo_schema cierzo_status cierzo_options benchmark::benchmark)
 

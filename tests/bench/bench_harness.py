@@ -1,8 +1,7 @@
-"""What the benchmarks on the bed share: the enclosure, the cluster, hypervisors, figures.
+"""Shared code of the benchmarks: the enclosure, the cluster, statistics and output.
 
-A benchmark measures one or more sets of programs (`--programs DIRECTORY`, repeated) on one cluster with
-the same virtual machines, turn by turn, so that what else the machine does meets all of them alike.
-The machines live through the change of agents.
+With several `--programs DIRECTORY` options, a benchmark alternates between the builds on the same
+cluster, so that background load affects them equally. The VMs keep running meanwhile.
 """
 
 import argparse
@@ -25,30 +24,31 @@ from harness.cluster import BUILD, IMAGES, Cluster  # noqa: E402
 
 MANIFEST = REPOSITORY / "manifests" / "examples" / "web.yaml"
 RESOURCE = "myweb"
-UP_SECONDS = 240  # Four guests under emulation, on cores that are busy otherwise.
+UP_SECONDS = 240  # Enough for four emulated guests on busy cores.
 
-PLAIN = "plain"  # The name of a type without services, and of a resource of it.
+PLAIN = "plain"  # The name of a type without services, and of its resource.
 PLAIN_TYPE = """\
 type: plain
-summary: virtual machines without services
+summary: VMs without services
 roles:
   server: {count: 1..}
 """
 
 
 def arguments(description):
-    """A parser with what every benchmark takes."""
+    """Returns a parser with the options that every benchmark has."""
     parser = argparse.ArgumentParser(description=description)
     parser.add_argument("--programs", action="append", type=pathlib.Path, metavar="DIRECTORY",
-                        help="a directory with agentd and agentctl (default: build/bin); given again: "
-                        "measured beside the first, in turns")
+                        help="directory with agentd and agentctl; repeat it to compare builds "
+                             "(default: build/bin)")
     parser.add_argument("--output", choices=("text", "json"), default="text")
     return parser
 
 
 def run_enclosed(script, main, parser, prepare=None):
-    """Runs `main(options)` inside an enclosure; outside of one builds and starts it there, after
-    `prepare(options)`: an enclosure has no network to the world.
+    """Runs `main(options)` inside an enclosure.
+
+    `prepare(options)` and the build run first, outside, because an enclosure has no network.
     """
     options = parser.parse_args()
     if not enclosure.inside():
@@ -61,7 +61,7 @@ def run_enclosed(script, main, parser, prepare=None):
 
 
 def build(programs):
-    """Images, and the programs of this repository where no others are given."""
+    """Builds the images, and the programs unless `programs` names others."""
     commands = [[str(REPOSITORY / "resources" / "images" / "build"), str(IMAGES)]]
     if not programs:
         commands += [["cmake", "--preset", "dev", "--log-level=WARNING"],
@@ -72,7 +72,7 @@ def build(programs):
 
 
 def plain_resource(directory, count, memory):
-    """A type of machines without services, and a manifest of `count`: (directory of types, file)."""
+    """Writes a type without services and a manifest of `count` VMs. Returns both paths."""
     types = directory / "types"
     (types / PLAIN).mkdir(parents=True, exist_ok=True)
     (types / PLAIN / "type.yaml").write_text(PLAIN_TYPE, encoding="utf-8")
@@ -84,7 +84,7 @@ def plain_resource(directory, count, memory):
 
 
 def start_web_cluster(programs):
-    """A cluster of three hosts with the web example running."""
+    """Returns a cluster of three hosts that runs the web example."""
     cluster = Cluster(hosts=3, programs=programs)
     try:
         cluster.start_agents()
@@ -97,7 +97,7 @@ def start_web_cluster(programs):
 
 
 def use_programs(cluster, programs):
-    """Goes on with other agents; the machines notice nothing."""
+    """Restarts the agents from another build. The VMs keep running."""
     if cluster.programs != programs:
         cluster.programs = programs
         for host in cluster.hosts:
@@ -107,38 +107,38 @@ def use_programs(cluster, programs):
 
 
 def wait_until_running(cluster):
-    """Waits until everything runs and is well."""
+    """Waits until every instance is running and healthy."""
     def settled():
         rows = [row for resource in cluster.status()["resources"] for row in resource["instances"]]
         return rows and all(row["state"] == "running" and row["health"] == "passing"
                             for row in rows)
-    cluster.wait_until(settled, UP_SECONDS, "the cluster runs")
+    cluster.wait_until(settled, UP_SECONDS, "every instance is running and healthy")
 
 
 def percentile(values, share):
-    """The value below which `share` (0 to 1) of the values lie, nearest rank."""
+    """Returns a percentile (`share` from 0 to 1) of the values, by nearest rank."""
     ordered = sorted(values)
     return ordered[max(0, math.ceil(share * len(ordered)) - 1)]
 
 
 def seconds_of(text):
-    """Seconds since the epoch of an RFC 3339 time, as events have it."""
+    """Converts an event's RFC 3339 time to seconds since the epoch."""
     return datetime.datetime.fromisoformat(text.replace("Z", "+00:00")).timestamp()
 
 
 def log(text):
-    """Progress, on stderr: stdout is the result's."""
+    """Prints progress on stderr, because stdout has the result."""
     print(text, file=sys.stderr, flush=True)
 
 
 def environment():
-    """What the figures were measured on, in one line."""
+    """Describes the test machine and its load in one line."""
     load = " ".join(f"{value:.1f}" for value in os.getloadavg())
     return f"{os.cpu_count()} cores, load average {load}"
 
 
 def print_result(options, result, lines):
-    """Prints the result: an object, or lines for people."""
+    """Prints `result` as JSON, or `lines` as text."""
     if options.output == "json":
         print(json.dumps(result, indent=1))
     else:
@@ -146,17 +146,18 @@ def print_result(options, result, lines):
 
 
 class Sections:
-    """What a benchmark measures, part by part, within `--minutes` in all. What fails or hangs costs its
-    own figures alone: there is a result in the end, which says what is lacking and why.
+    """Runs the sections of a benchmark within a total of `--minutes`.
+
+    A result is always printed. A section that fails or hangs has a `problem` instead of figures.
     """
 
     def __init__(self, options, lines):
-        """`lines(result)`: for people."""
+        """`lines(result)` formats the text output."""
         self.result = {"environment": [environment()]}
         self.failed = False
         self._options, self._lines = options, lines
         self._end = time.monotonic() + 60 * options.minutes
-        self._current, self._printed, self._print_lock = "the cluster", False, threading.Lock()
+        self._current, self._printed, self._print_lock = "setup", False, threading.Lock()
         self._timer = threading.Timer(60 * options.minutes, self._time_out)
         self._timer.daemon = True
         self._timer.start()
@@ -165,7 +166,7 @@ class Sections:
         return self
 
     def __exit__(self, *_):
-        """Prints the result, whatever came between."""
+        """Prints the result once, even after an exception."""
         self._timer.cancel()
         with self._print_lock:
             if self._printed:
@@ -176,17 +177,17 @@ class Sections:
             sys.stdout.flush()
 
     def left(self):
-        """Seconds."""
+        """Returns the remaining seconds."""
         return self._end - time.monotonic()
 
     def run(self, name, measure):
-        """Keeps what `measure` returns, an object, or why there is nothing."""
+        """Records the object that `measure` returns, or its error."""
         self._current = name
-        log(f"== {name}; {self.left() / 60:.0f} min are left")
+        log(f"== {name} ({self.left() / 60:.0f} min left)")
         try:
             self.result[name] = measure()
             log(f"   {self.result[name]}")
-        except Exception as error:  # Whatever it is, the other parts can do without this one.
+        except Exception as error:  # The other sections can still run.
             log(f"   failed: {error}")
             self._record_problem(name, str(error).partition("\n")[0])
 
@@ -194,15 +195,19 @@ class Sections:
         self.result[name], self.failed = {"problem": why}, True
 
     def _time_out(self):
-        """Ends all of it: where something hangs nothing else would. With us the enclosure goes."""
+        """Prints the result and exits, even if a section hangs. The enclosure ends with the
+        process.
+        """
         if self._current not in self.result:
-            self._record_problem(self._current, f"was not done after {self._options.minutes:g} min in all")
-        log(f"   {self._current}: the time is up")
+            self._record_problem(self._current, f"the time limit of {self._options.minutes:g} min "
+                                                "was reached")
+        log(f"   {self._current}: timed out")
         self.__exit__()
         os._exit(int(self.failed))
 
 
 def minutes(parser, default):
-    """Adds --minutes to a command line, for `Parts`."""
+    """Adds the option --minutes, for `Sections`."""
     parser.add_argument("--minutes", type=float, default=default,
-                        help=f"in which it ends, with what it has measured by then ({default})")
+                        help="time limit; a partial result is printed when it is reached "
+                             f"(default: {default})")

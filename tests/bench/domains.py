@@ -1,4 +1,4 @@
-"""Domains as libvirt sees them on the hosts of a cluster, past any agent: when they start."""
+"""Measures VM starts with libvirt's own events, independently of the agents."""
 
 import concurrent.futures
 import threading
@@ -13,7 +13,7 @@ from bench_harness import PLAIN
 
 
 class StartWatcher:
-    """Counts libvirt's lifecycle events of every host of a cluster."""
+    """Records libvirt's start events on every host of a cluster."""
 
     def __init__(self, cluster):
         self.connections = {}
@@ -33,25 +33,25 @@ class StartWatcher:
                 self._changed.notify_all()
 
     def reset(self):
-        """Before a new turn."""
+        """Discards the recorded starts."""
         with self._changed:
             self._started.clear()
 
     def last_started(self, count, seconds=120):
-        """The time of the last of `count` starts, once there are so many."""
+        """Waits for `count` starts, and returns the time of the last one."""
         with self._changed:
             if not self._changed.wait_for(lambda: len(self._started) >= count, seconds):
                 raise RuntimeError(f"only {sorted(self._started)} of {count} started")
             return max(self._started.values())
 
     def domains(self):
-        """(host, virDomain) of every running domain."""
+        """Returns the (host, virDomain) of every running domain."""
         return [(host, domain) for host, connection in self.connections.items()
                 for domain in connection.listAllDomains(libvirt.VIR_CONNECT_LIST_DOMAINS_ACTIVE)]
 
 
 def event_loop():
-    """libvirt's events, for as long as the process lives; its errors come as exceptions only."""
+    """Runs libvirt's event loop in a thread, and stops libvirt from printing errors."""
     libvirt.registerErrorHandler(lambda *_: None, None)
     libvirt.virEventRegisterDefaultImpl()
 
@@ -62,12 +62,12 @@ def event_loop():
 
 
 def description(domain):
-    """What libvirt would make the same domain from: XML."""
+    """Returns the XML from which libvirt can recreate a domain."""
     return domain.XMLDesc(libvirt.VIR_DOMAIN_XML_INACTIVE | libvirt.VIR_DOMAIN_XML_MIGRATABLE)
 
 
 def unmanaged_copy(cluster, host, text, prefix, image):
-    """The same under another name and on a fresh disk, without our metadata: XML again."""
+    """Returns the XML of a copy with another name, a new disk and no Cierzo metadata."""
     tree = xml.fromstring(text)
     for element in tree.findall("metadata"):
         tree.remove(element)
@@ -77,43 +77,45 @@ def unmanaged_copy(cluster, host, text, prefix, image):
     source = tree.find("devices/disk/source")
     disk = cluster.host(host).directory / f"{name}.qcow2"
     base = cluster.images / image
-    cluster.host(host).run("qemu-img", "create", "-q", "-f", "qcow2", "-b", base, "-F", "qcow2", disk)
+    cluster.host(host).run("qemu-img", "create", "-q", "-f", "qcow2", "-b", base, "-F", "qcow2",
+                           disk)
     source.set("file", str(disk))
     return xml.tostring(tree, encoding="unicode")
 
 
 class StartComparison:
-    """The same machines started in several ways, on one cluster."""
+    """Starts the same VMs with different methods on one cluster."""
 
     def __init__(self, cluster):
         self.cluster, self.watch = cluster, StartWatcher(cluster)
 
     def with_cierzo(self, count):
-        """Seconds from starting agentctl to the last domain; leaves the machines up."""
+        """Returns the seconds from `agentctl apply` to the last start. The VMs keep running."""
         types, manifest = bench_harness.plain_resource(self.cluster.directory, count, "96 MiB")
         command = self.cluster.agentctl_command(self.cluster.leader(), "--types", types, "apply",
-                                             "--no-wait", manifest)
+                                                "--no-wait", manifest)
         self.watch.reset()
         began = time.monotonic()
         self.cluster.host(1).run(*command[len(self.cluster.host(1).enter):])
         return self.watch.last_started(count) - began
 
     def copies(self, prefix):
-        """[(host, XML)] of what runs, under other names and with disks of their own."""
-        return [(host, unmanaged_copy(self.cluster, host, description(domain), prefix, "mini.qcow2"))
+        """Returns the (host, XML) of an unmanaged copy of each running VM."""
+        return [(host,
+                 unmanaged_copy(self.cluster, host, description(domain), prefix, "mini.qcow2"))
                 for host, domain in self.watch.domains()]
 
     def clear(self):
-        """Deletes what `ours` has declared."""
+        """Deletes the resource that `with_cierzo` has applied."""
         self.cluster.agentctl(self.cluster.leader(), "delete", "--yes", PLAIN, seconds=120)
         self.wait_until_empty()
 
     def wait_until_empty(self):
-        """Waits until no machine is left."""
-        self.cluster.wait_until(lambda: not self.watch.domains(), 60, "no machine is left")
+        """Waits until no VM is running."""
+        self.cluster.wait_until(lambda: not self.watch.domains(), 60, "no VM is running")
 
     def plain_loop(self, domains):
-        """Seconds for a thread each to create `domains`, [(host, XML)]; destroys them again."""
+        """Returns the seconds to start each (host, XML) in its own thread. Then destroys the VMs."""
         self.watch.reset()
         with concurrent.futures.ThreadPoolExecutor(len(domains)) as pool:
             began = time.monotonic()

@@ -1,8 +1,7 @@
-"""etcd in the bed: how soon another member leads when the leader's host loses power.
+"""Measures how soon etcd elects a new leader after the leader's host loses power.
 
-Three members, Debian's package, data on the disk that the agents' state is on. Beside the two
-timings all is as etcd has it by default. Its followers wait for a random time between once and
-twice the election timeout.
+Three members run Debian's package, on the same disk as the agents. Only the heartbeat and the
+election timeout differ from the defaults. A follower waits between one and two timeouts.
 """
 
 import datetime
@@ -19,7 +18,7 @@ CLIENTS, PEERS = 2379, 2380  # Ports.
 
 
 class Etcd:
-    """A cluster of three; heartbeat and election timeout in milliseconds."""
+    """An etcd cluster of three members. The timeouts are in milliseconds."""
 
     def __init__(self, cluster, heartbeat, election):
         self.cluster = cluster
@@ -32,7 +31,7 @@ class Etcd:
             self._start(host)
 
     def stop(self):
-        """Ends every member."""
+        """Stops every member."""
         for host in self.cluster.hosts:
             host.stop("etcd")
 
@@ -56,7 +55,8 @@ class Etcd:
             return json.load(answer)
 
     def leader(self):
-        """The host that leads, when all three agree and have applied the same; else None."""
+        """Returns the leader's host if all members agree on leader, term and index, otherwise None.
+        """
         status = {host: self._status(host) for host in self.cluster.hosts}
         agreed = {(row.get("leader"), row["raftTerm"], row["raftAppliedIndex"])
                   for row in status.values()}
@@ -66,7 +66,7 @@ class Etcd:
                      if row["header"]["member_id"] == row.get("leader")), None)
 
     def became_leader(self, since):
-        """Milliseconds from `since` to the first "became leader" of a log, or None."""
+        """Returns the milliseconds from `since` to the first "became leader" in a log, or None."""
         found = []
         for host in self.cluster.hosts:
             for line in (host.directory / "log" / "etcd.log").read_text(encoding="utf-8").splitlines():
@@ -78,23 +78,25 @@ class Etcd:
         return min(found, default=None)
 
     def cut(self):
-        """Cuts the power of the leader's host and brings it back."""
-        victim = wait_until(self.leader, 60, "three members agree", logs=self.cluster.log_tail)
+        """Measures one power cut of the leader's host, and boots it again."""
+        victim = wait_until(self.leader, 60, "all members agree on a leader",
+                            logs=self.cluster.log_tail)
         since = time.time()
         victim.power_cut()
-        self.samples.append(wait_until(lambda: self.became_leader(since), 60, "another leads",
+        self.samples.append(wait_until(lambda: self.became_leader(since), 60,
+                                       "another member is the leader",
                                        logs=self.cluster.log_tail))
         victim.power_on()
         self._start(victim)
 
 
 def measure(heartbeat, election, runs):
-    """Milliseconds from each power cut to the next leader."""
+    """Returns the milliseconds from each power cut to the next leader."""
     with Hosts(3) as cluster:
         etcd = Etcd(cluster, heartbeat, election)
         etcd.start()
         for number in range(1, runs + 1):
             etcd.cut()
             bench_harness.log(f"  etcd {heartbeat}/{election} {number}/{runs}: "
-                          f"{etcd.samples[-1]:.0f} ms")
+                              f"{etcd.samples[-1]:.0f} ms")
     return etcd.samples

@@ -1,7 +1,6 @@
-"""Hosts of the bed without libvirt and agents, for what `failover` measures beside Cierzo.
+"""Hosts without libvirtd and agents, on which `failover` runs Pacemaker and etcd.
 
-The same namespaces, the same switch and the same power cut as the agents' hosts have; what runs in
-them is told by whoever uses this.
+They have the same namespaces, switch and power cut as the hosts of a Cierzo cluster.
 """
 
 import pathlib
@@ -9,7 +8,7 @@ import shutil
 import subprocess
 import sys
 
-import bench_harness  # Puts the bed on the path.
+import bench_harness  # Adds the harness to the module path.
 from harness import enclosure
 from harness.host import Host
 from harness.network import Switch
@@ -18,7 +17,7 @@ PACKAGES = pathlib.Path(__file__).with_name("packages")
 
 
 class Hosts:
-    """`count` hosts with power and nothing running. `own`: as harness.host.Host takes it."""
+    """`count` powered hosts without daemons. For `own`, see harness.host.Host."""
 
     def __init__(self, count, own=None):
         self.directory = enclosure.scratch() / "hosts"
@@ -40,11 +39,11 @@ class Hosts:
         shutil.rmtree(self.directory, ignore_errors=True)
 
     def named(self, name):
-        """The host of this name."""
+        """Returns the host with this name."""
         return next(host for host in self.hosts if host.name == name)
 
     def powered(self):
-        """Those that have power."""
+        """Returns the powered hosts."""
         return [host for host in self.hosts if host.powered]
 
     def log_tail(self):
@@ -53,7 +52,7 @@ class Hosts:
 
 
 def missing(programs):
-    """Those of the programs (program -> its Debian package) that are not installed, as packages."""
+    """Returns the packages of the missing programs. `programs` maps a program to its package."""
     return sorted({package for program, package in programs.items()
                    if shutil.which(program) is None and not pathlib.Path(program).exists()})
 
@@ -61,12 +60,12 @@ def missing(programs):
 def install_option(parser):
     """Adds --install to a command line."""
     parser.add_argument("--install", action="store_true",
-                        help="first install the packages of tests/bench/packages; where systemd "
-                        "runs, they start their services")
+                        help="first install tests/bench/packages; under systemd this also starts "
+                             "their services")
 
 
 def install(options):
-    """Installs what is measured beside Cierzo, where that was asked for."""
+    """Installs Pacemaker and etcd if --install is given."""
     if options.install:
         subprocess.run([str(bench_harness.REPOSITORY / "tests" / "install"), str(PACKAGES)],
                        stdout=sys.stderr, check=True)

@@ -1,11 +1,12 @@
-"""Pacemaker and Corosync in the bed: how soon a lost resource is ordered elsewhere.
+"""Measures how soon Pacemaker starts a resource elsewhere after its node loses power.
 
-Three nodes, Debian's packages and Debian's defaults but for what is named here: no fencing
-(stonith-enabled=false), no fewer actions at a time when the processors are busy (load-threshold=0%:
-the three nodes are one machine, whose load is not that of any of them), one resource
-(ocf:pacemaker:Dummy, whose start is `touch`) that stays where it is (resource-stickiness), and
-Corosync's `token`. Without fencing Pacemaker starts the resource as soon as Corosync has left the
-lost node out of the membership: it has no proof that the node is dead.
+Three nodes run Debian's packages with one ocf:pacemaker:Dummy. These settings differ from the
+defaults:
+
+    stonith-enabled=false   no fencing: the start follows Corosync's membership change
+    load-threshold=0%       no throttling, because all nodes share the test machine's load
+    resource-stickiness     no failback
+    token                   as the caller sets it
 """
 
 import os
@@ -21,7 +22,7 @@ PROGRAMS = {"corosync": "corosync", "pacemakerd": "pacemaker", "crm_mon": "pacem
             "cibadmin": "pacemaker-cli-utils",
             "/usr/lib/ocf/resource.d/pacemaker/Dummy": "pacemaker-resource-agents"}
 
-# What each node has for itself, and where that lies on its disk.
+# The private directories of each node, and their locations on its disk.
 OWN = {path: "disk" + path for path in (
     "/etc/corosync", "/var/lib/corosync", "/var/log/corosync", "/var/lib/pacemaker",
     "/var/log/pacemaker")}
@@ -67,12 +68,12 @@ DUMMY = """\
     </primitive>
 """
 
-# What the designated controller logs when it orders the start.
+# The designated controller logs this line when it issues the start.
 ORDERED = re.compile(r"Initiating start operation dummy_start_0 (?:locally )?on (\w+)")
 
 
 class Pacemaker:
-    """A cluster of three; `totem` is more of that section of corosync.conf."""
+    """A Pacemaker cluster of three nodes. `totem` has additional lines for corosync.conf."""
 
     def __init__(self, cluster, totem):
         self.cluster = cluster
@@ -90,7 +91,7 @@ class Pacemaker:
             self._start(host)
 
     def stop(self):
-        """Ends every node in good order."""
+        """Stops every node cleanly."""
         for name in ("pacemakerd", "corosync"):
             for host in self.cluster.hosts:
                 host.stop(name)
@@ -101,7 +102,7 @@ class Pacemaker:
 
     def _prepare(self, host):
         (self._own(host, "/etc/corosync") / "corosync.conf").write_text(self._text,
-                                                                       encoding="utf-8")
+                                                                        encoding="utf-8")
         for path in ("/var/lib/pacemaker", "/var/log/pacemaker"):
             directory = self._own(host, path)
             for part in ("", "cib", "cores", "pengine", "blackbox"):
@@ -118,7 +119,7 @@ class Pacemaker:
         return wait_until(condition, seconds, what, logs=self.logs, poll=poll)
 
     def logs(self):
-        """The ends of all logs."""
+        """Returns the last lines of all logs."""
         text = [self.cluster.log_tail()]
         for host in self.cluster.hosts:
             lines = self._log(host).splitlines()[-30:]
@@ -137,17 +138,17 @@ class Pacemaker:
         return os.path.getsize(self._own(host, "/var/log/pacemaker") / "pacemaker.log")
 
     def configure(self, resources=DUMMY):
-        """The same, once three nodes are online."""
+        """Waits until all nodes are online, and then calls `declare`."""
         self._wait(lambda: self._online() == 3, 120, "three nodes are online")
         self.declare(resources)
 
     def declare(self, resources):
-        """Declares these and no other resources: XML."""
+        """Replaces all resources with those in the XML text `resources`."""
         self.cluster.hosts[0].run("cibadmin", "--replace", "--scope", "configuration", "--xml-text",
-                              CONFIGURATION.format(resources=resources))
+                                  CONFIGURATION.format(resources=resources))
 
     def leads(self):
-        """A controller has been chosen, and has quorum."""
+        """True if a designated controller is elected and has quorum."""
         return re.search(r'<current_dc present="true"[^>]* with_quorum="true"',
                          self._status(self.cluster.hosts[0]))
 
@@ -160,24 +161,26 @@ class Pacemaker:
                               self._status(self.cluster.hosts[0])))
 
     def _agreed(self):
-        """What `_runs_on` says where all say the same; one that has just joined may be behind."""
+        """Returns the result of `_runs_on` if all nodes agree. A node that has just joined may lag.
+        """
         answers = {self._runs_on(self._status(host)) for host in self.cluster.hosts}
         return answers.pop() if len(answers) == 1 else None
 
     @staticmethod
     def _runs_on(status):
-        """The name of the node that runs the resource, and the designated controller's."""
+        """Returns the names of the resource's node and of the designated controller."""
         resource = re.search(r'<resource id="dummy".*?</resource>', status, re.DOTALL)
         node = resource and re.search(r'<node name="(\w+)"', resource.group())
         controller = re.search(r'<current_dc present="true"[^>]* name="(\w+)"', status)
         return node and controller and (node.group(1), controller.group(1))
 
     def cut(self):
-        """Cuts the power of the node that runs the resource, and brings it back."""
+        """Measures one power cut of the resource's node, and boots it again."""
         self._wait(lambda: self._online() == 3, 120, "three nodes are online")
-        # What is still to be done, such as the first monitor, is none of what is measured.
+        # Pending actions, such as the first monitor, must not be part of the measurement.
         self.cluster.hosts[0].run("crm_resource", "--wait", "--timeout=25")
-        name, controller = self._wait(self._agreed, 60, "all three say where the resource runs")
+        name, controller = self._wait(self._agreed, 60,
+                                      "all nodes agree on the resource's location")
         victim = self.cluster.named(name)
         others = [host for host in self.cluster.hosts if host is not victim]
         ends = {host.name: self._end_of_log(host) for host in others}
@@ -186,7 +189,7 @@ class Pacemaker:
 
         def ordered():
             return any(ORDERED.search(self._log(host, ends[host.name])) for host in others)
-        self._wait(ordered, 120, "the resource is ordered elsewhere", poll=0.005)
+        self._wait(ordered, 120, "the start on another node is issued", poll=0.005)
         self.samples.append(1000 * (time.time() - since))
         self.controllers_lost += name == controller
         victim.power_on()
@@ -194,7 +197,7 @@ class Pacemaker:
 
 
 def measure(totem, runs, name):
-    """Milliseconds from each power cut to the order, and how often the controller was cut too."""
+    """Returns the failover times in ms, and how often the lost node was the controller."""
     with Hosts(3, own=OWN) as cluster:
         pacemaker = Pacemaker(cluster, totem)
         pacemaker.start()

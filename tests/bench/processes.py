@@ -1,4 +1,4 @@
-"""What processes cost, from /proc: CPU time, context switches, memory."""
+"""Reads the CPU time, context switches and memory of processes from /proc."""
 
 import pathlib
 import re
@@ -10,12 +10,12 @@ MAPPING = re.compile(r"^([0-9a-f]+)-[0-9a-f]+ \S+ ([0-9a-f]+) (\S+) (\d+)")
 
 
 def tree(pid):
-    """The process and all that come from it."""
+    """Returns the pids of a process and all its descendants."""
     return [pid, *(below for child in children_of(pid) for below in tree(child))]
 
 
 def cpu_seconds(pid):
-    """User and system time of all threads, and of children that have ended."""
+    """Returns the user and system time of all threads and of exited children."""
     words = pathlib.Path(f"/proc/{pid}/stat").read_text(encoding="utf-8").rpartition(")")[2].split()
     return sum(int(word) for word in words[11:15]) / TICKS
 
@@ -31,7 +31,7 @@ def switches(pid):
 
 
 def _sizes(lines):
-    """Name -> MB of the lines of smaps that have a size."""
+    """Parses lines of smaps into a map from field name to MB."""
     rows = (line.split() for line in lines)
     return {words[0].rstrip(":"): int(words[1]) / 1000
             for words in rows if len(words) == 3 and words[2] == "kB"}
@@ -45,9 +45,9 @@ def memory(pid):
 
 
 def memory_alone(pids):
-    """MB of these processes together if they were the only ones: what they share with others or
-    with one another counts once. On the bed, where each program runs on several hosts of one
-    machine, PSS says too little.
+    """Returns the MB that these processes would use alone, with shared pages counted once.
+
+    PSS is too low in the harness, where all hosts share the pages of each program.
     """
     private, shared = 0.0, {}
     for pid in pids:
@@ -55,7 +55,7 @@ def memory_alone(pids):
         for part in re.split(r"\n(?=[0-9a-f]+-[0-9a-f]+ )", text):
             found = MAPPING.match(part)
             if not found:
-                continue  # A process that ends has none.
+                continue  # An exiting process has no mappings.
             address, offset, device, inode = found.groups()
             sizes = _sizes(part.splitlines()[1:])
             private += sizes["Private_Clean"] + sizes["Private_Dirty"]

@@ -1,9 +1,8 @@
-"""From nothing to the first page of the web example: by agents, and by hand beside it.
+"""Measures the time to the web example's first page, with agents and without.
 
-By hand is the sum of what QEMU, the kernels and the services need by themselves: the same four
-machines on the same hosts with their disks ready, all at once, each told its address as soon as its
-guest agent answers, then the type's own scripts in the type's order. It knows all of that
-beforehand, and checks nothing.
+The baseline is the time that QEMU, the kernels and the services need. It starts the same four VMs
+in parallel on prepared disks, sets each address as soon as the guest agent answers, and runs the
+type's scripts in dependency order. It checks nothing.
 """
 
 import concurrent.futures
@@ -25,15 +24,15 @@ from harness.waiting import wait_until
 from bench_harness import log
 from domains import StartWatcher, description, event_loop, unmanaged_copy
 
-SECONDS = 300  # Longer than anything here takes: emulated guests on busy cores.
-TIMEOUT = 20  # Of a visitor, for one page.
+SECONDS = 300  # A generous timeout for emulated guests on busy cores.
+TIMEOUT = 20  # Seconds per request.
 BALANCER, DATABASE = "10.77.1.10", "10.77.1.20"
 SERVERS = [f"10.77.1.{last}" for last in range(11, 19)]
 SCRIPTS = bench_harness.REPOSITORY / "resources" / "types" / "web"
 
 
 def visit(address=BALANCER, port=80, path="/"):
-    """The lines of a page as a dictionary. OSError or HTTPException: it failed."""
+    """Returns the lines of a page as a dictionary. Raises OSError or HTTPException on failure."""
     connection = http.client.HTTPConnection(address, port, timeout=TIMEOUT)
     try:
         connection.request("GET", path)
@@ -47,7 +46,7 @@ def visit(address=BALANCER, port=80, path="/"):
 
 
 def is_served():
-    """Is there a page now?"""
+    """True if a request for the page succeeds."""
     try:
         return bool(visit())
     except (OSError, http.client.HTTPException):
@@ -55,7 +54,7 @@ def is_served():
 
 
 class ManualVm(Vm):
-    """A machine without agents, asked through libvirt's own library: nothing is cheaper."""
+    """A VM of the baseline. It uses libvirt's Python binding, which is faster than virsh."""
 
     def __init__(self, connection, text, address):
         super().__init__(None, xml.fromstring(text).findtext("name"))
@@ -64,7 +63,7 @@ class ManualVm(Vm):
         self.shell(f"ip address add {address}/16 dev eth0; ip link set eth0 up")
 
     def agent(self, command, **arguments):
-        """Asks the guest agent."""
+        """Sends a command to the guest agent."""
         text = json.dumps({"execute": command, "arguments": arguments})
         try:
             return json.loads(libvirt_qemu.qemuAgentCommand(self.domain, text, 5, 0))["return"]
@@ -88,7 +87,7 @@ class ManualVm(Vm):
 
 
 def by_hand(watch, copies):
-    """Seconds until the first page of `copies`, name of the instance -> (host, XML); ends them."""
+    """Returns the baseline's seconds to the first page. `copies` maps instances to (host, XML)."""
     addresses = {"myweb-database-1": DATABASE, "myweb-server-1": SERVERS[0],
                  "myweb-server-2": SERVERS[1], "myweb-balancer-1": BALANCER}
 
@@ -101,7 +100,7 @@ def by_hand(watch, copies):
         database.script("database-start")
         list(pool.map(lambda server: server.script("server-start"), servers))
         balancer.script("balancer-start")
-        wait_until(is_served, SECONDS, "the first page by hand", poll=0.05)
+        wait_until(is_served, SECONDS, "the baseline serves a page", poll=0.05)
         took = time.monotonic() - began
     for _, domain in watch.domains():
         domain.destroy()
@@ -109,24 +108,25 @@ def by_hand(watch, copies):
 
 
 def evict_image(cluster):
-    """Takes the image out of the page cache, and nothing else of this machine."""
+    """Evicts only the web image from the page cache."""
     descriptor = os.open(cluster.images / "web.qcow2", os.O_RDONLY)
     os.posix_fadvise(descriptor, 0, 0, os.POSIX_FADV_DONTNEED)
     os.close(descriptor)
 
 
 def first_page(cluster, manifest):
-    """Seconds from `apply` until the first page."""
+    """Returns the seconds from `agentctl apply` to the first page."""
     command = cluster.agentctl_command(cluster.leader(), "apply", "--no-wait", manifest)
     began = time.monotonic()
     cluster.host(1).run(*command[len(cluster.host(1).enter):])
-    cluster.wait_until(is_served, SECONDS, "the first page", poll=0.05)
+    cluster.wait_until(is_served, SECONDS, "the first page is served", poll=0.05)
     return time.monotonic() - began
 
 
 class Comparison:
-    """Both ways on one cluster. What is started by hand is what the agents started at first, which
-    also warms up whatever both of them need.
+    """Runs both methods on one cluster.
+
+    A first deployment by the agents provides the baseline's domain XML, and warms the caches.
     """
 
     def __init__(self, cluster, manifest):
@@ -141,7 +141,7 @@ class Comparison:
         self._wait_until_empty()
 
     def _wait_until_empty(self):
-        self.cluster.wait_until(lambda: not self.watch.domains(), SECONDS, "nothing runs")
+        self.cluster.wait_until(lambda: not self.watch.domains(), SECONDS, "no VM is running")
 
     def _by_hand(self):
         copies = {name: (host, unmanaged_copy(self.cluster, host, text, "hand", "web.qcow2"))
@@ -156,19 +156,22 @@ class Comparison:
         return took
 
     def run_round(self, cache):
-        """Seconds by hand, and ours; `cold`: each with the image out of the page cache."""
+        """Returns the seconds of the baseline and of Cierzo. A "cold" `cache` evicts the image
+        first.
+        """
         times = []
         for way in (self._by_hand, self._with_cierzo):
             if cache == "cold":
                 evict_image(self.cluster)
             times.append(way())
-        log(f"  first page, {cache}: by hand {times[0]:.1f} s, apply {times[1]:.1f} s")
+        log(f"  first page, {cache}: baseline {times[0]:.1f} s, apply {times[1]:.1f} s")
         return times
 
 
 def measure(cluster, manifest, rounds, seconds):
-    """Medians in seconds of so many turns, and the median of each turn's ratio. Of fewer, where another
-    would not end within `seconds`: of one at least.
+    """Returns the median times and ratios of up to `rounds` rounds.
+
+    After the first round, another one starts only if it can finish within `seconds`.
     """
     until = time.monotonic() + seconds
     event_loop()
@@ -181,6 +184,6 @@ def measure(cluster, manifest, rounds, seconds):
             break
     return {"rounds": len(times["warm"]), **{cache: {
         "by_hand_s": round(statistics.median(hand for hand, _ in taken), 2),
-        "apply_s": round(statistics.median(ours for _, ours in taken), 2),
-        "ratio": round(statistics.median(ours / hand for hand, ours in taken), 3)}
+        "apply_s": round(statistics.median(cierzo for _, cierzo in taken), 2),
+        "ratio": round(statistics.median(cierzo / hand for hand, cierzo in taken), 3)}
         for cache, taken in times.items()}}
