@@ -1,5 +1,6 @@
-"""A clean Debian that systemd runs, in namespaces: what apt does to units while they run is seen in
-seconds. tests/host has a whole machine, and libvirt's own settings.
+"""Boots a clean Debian with systemd in namespaces, to test what apt does to running units.
+
+This takes seconds. tests/host boots a complete emulated host with libvirt's default settings.
 """
 
 import subprocess
@@ -9,7 +10,7 @@ from harness.host import children_of
 from harness.waiting import wait_until
 from clean import System
 
-# As a container has it. systemd wants a root that is a mount, and cgroups.
+# The setup of a container: systemd needs cgroups, and a root directory that is a mount point.
 BOOT = """
 cd "$0" && mount -t proc proc proc && mount -t sysfs sysfs sys &&
 mount -t cgroup2 cgroup2 sys/fs/cgroup && mount -t tmpfs -o mode=755 tmpfs run &&
@@ -20,11 +21,11 @@ exec env -i container=lxc PATH=/usr/sbin:/usr/bin:/sbin:/bin \\
 
 
 class Booted(System):
-    """A clean Debian, booted."""
+    """A clean Debian that systemd has booted."""
 
     def __init__(self, directory):
         super().__init__(directory)
-        # Nothing of it is looked at here, and it takes its time.
+        # These units start slowly, and the tests do not need them.
         for unit in ("libvirtd.service", "libvirt-guests.service"):
             (self.root / "etc/systemd/system" / unit).symlink_to("/dev/null")
         with open(directory / "boot.log", "wb") as log:
@@ -32,12 +33,12 @@ class Booted(System):
                 [*enclosure.NAMESPACES, "--ipc", "--cgroup", "sh", "-c", BOOT, self.root],
                 stdin=subprocess.DEVNULL, stdout=log, stderr=log,
                 preexec_fn=enclosure.die_with_parent)
-        self._pid = wait_until(lambda: children_of(self._process.pid), 10, "it boots")[0]
+        self._pid = wait_until(lambda: children_of(self._process.pid), 10, "systemd starts")[0]
         wait_until(lambda: "active" in self.type("systemctl is-active multi-user.target").split(),
-                   120, "it has booted", logs=(directory / "boot.log").read_text)
+                   120, "the system has booted", logs=(directory / "boot.log").read_text)
 
     def type(self, command):
-        """What somebody types there, as root: all that it says, whatever it ends with."""
+        """Runs a shell command as root, and returns its output regardless of the exit status."""
         return subprocess.run(
             ["nsenter", "--target", str(self._pid), "--all", "env", "-i",
              "PATH=/usr/sbin:/usr/bin:/sbin:/bin", "DEBIAN_FRONTEND=noninteractive", "sh", "-c",
@@ -45,6 +46,6 @@ class Booted(System):
             text=True, check=False).stdout.strip()
 
     def close(self):
-        """Ends all of it."""
+        """Kills the system."""
         self._process.kill()
         self._process.wait()

@@ -1,5 +1,6 @@
-"""Clean Debian systems, each laid over the one that tests/debian/root has made, and hosts that run on
-them: what the package needs and does not bring along is found out here, not on somebody's machine.
+"""Clean Debian systems, as overlays of the one from tests/debian/root, and hosts that run on them.
+
+They reveal dependencies that the package does not declare.
 """
 
 import pathlib
@@ -10,10 +11,10 @@ from harness import enclosure
 from harness.host import LIBVIRTD_CONF, Host
 
 ROOT = enclosure.REPOSITORY / "build" / "debian" / "root"
-PARTS = ("usr", "etc", "var")  # What a host has of its own; /run, /dev and /proc are the bed's.
+PARTS = ("usr", "etc", "var")  # Private to each host. The harness provides /run, /dev and /proc.
 
-# Debian's own settings, so that machines run as a user of their own and virtlogd has their consoles,
-# but for what a host in namespaces has not. (tests/host has it.)
+# Debian's defaults apply (an unprivileged QEMU user, virtlogd), except for the features that a host
+# in namespaces lacks. tests/host covers those.
 QEMU_CONF = """
 security_driver = "none"
 namespaces = [ ]
@@ -25,7 +26,7 @@ def package():
     """The newest package that was built."""
     found = sorted((enclosure.REPOSITORY / "build").glob("cierzo_*_amd64.deb"),
                    key=lambda path: path.stat().st_mtime)
-    assert found, "ninja -C build package_deb builds it"
+    assert found, "no package found; build it with: ninja -C build package_deb"
     return found[-1]
 
 
@@ -43,7 +44,7 @@ class System:
             subprocess.run(["mount", "--rbind", path, f"{self.root}{path}"], check=True)
 
     def run(self, *command, text=None, check=True):
-        """Runs a command in it; what it says, all of it."""
+        """Runs a command in the chroot, and returns its stdout and stderr."""
         done = subprocess.run(
             ["chroot", self.root, "env", "DEBIAN_FRONTEND=noninteractive", "LC_ALL=C", *command],
             input=text, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, check=False)
@@ -56,7 +57,7 @@ class System:
         return self.run("dpkg", "-i", "/tmp/cierzo.deb")
 
     def files(self):
-        """Every path that the package could have made, and packages are responsible for."""
+        """Returns every path in the directories that the package could have changed."""
         found = set()
         for top in ("etc", "usr", "var/lib", "lib/systemd"):
             found |= {str(path.relative_to(self.root)) for path in (self.root / top).rglob("*")}
@@ -65,7 +66,7 @@ class System:
 
 
 def clean_host(number, directory, switch, images):
-    """A host of the bed that runs on a clean Debian, with the package installed. Powered on."""
+    """Returns a powered host that runs on a clean Debian with the package installed."""
     directory = pathlib.Path(tempfile.mkdtemp(dir=directory))  # Several modules share one enclosure.
     system = System(directory / f"system{number}")
     libvirt = system.root / "etc" / "libvirt"
@@ -82,16 +83,14 @@ def clean_host(number, directory, switch, images):
 
 
 def power_on(host):
-    """The host with libvirt's daemons, as its units start them."""
+    """Powers a host on and starts libvirt's daemons."""
     host.power_on()
     host.start("virtlogd", "virtlogd")
     host.start_libvirtd()
 
 
 def unit_command(host, unit):
-    """What systemd would start, and how: the installed unit's ExecStart, behind as much of its
-    hardening as can be had without systemd. What a program may not do there it cannot do here.
-    """
+    """Returns the ExecStart of an installed unit, with the hardening that works without systemd."""
     lines = host.run("cat", f"/lib/systemd/system/{unit}.service").splitlines()
     keys = dict(line.split("=", 1) for line in lines if "=" in line and line[0] not in "#[")
     words = keys["ExecStart"].split()
@@ -107,7 +106,7 @@ def unit_command(host, unit):
 
 
 def start_units(host):
-    """Guard and agent, as their units start them, in their order."""
+    """Starts the guard and then the agent, as their units would."""
     for unit in ("cierzo-guard", "agentd"):
         host.start(unit, *unit_command(host, unit))
 

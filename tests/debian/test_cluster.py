@@ -1,5 +1,7 @@
-"""Three machines with nothing but the package become a cluster. systemd is not there: the test runs
-what the units run. What the cluster then does is typed by test_getting_started.py.
+"""Three hosts with only the package installed form a cluster.
+
+There is no systemd, so the tests run the units' commands. test_getting_started.py tests the use of
+such a cluster.
 """
 
 import json
@@ -30,7 +32,7 @@ def clean_hosts():
 
 
 def agentctl(host, *words, text=None):
-    """agentctl as an administrator types it there: what it prints."""
+    """Runs the installed agentctl on a host, and returns its stdout."""
     done = subprocess.run([*host.enter, "agentctl", *words], input=text, capture_output=True,
                           text=True, timeout=180, check=False)
     assert done.returncode == 0, f"{words}: {done.stdout}{done.stderr}{host.log_tail()}"
@@ -38,18 +40,18 @@ def agentctl(host, *words, text=None):
 
 
 def set_virtualization(host):
-    """This machine may have a /dev/kvm that boots nothing; its administrator would say so."""
+    """Sets `virtualization`, because the test machine's /dev/kvm may be unable to boot a guest."""
     kind = virtualization.probe(IMAGES, CACHE / "virtualization.json")
     host.run("sh", "-c", f"echo 'virtualization: {kind}' >>/etc/cierzo/agentd.yaml")
 
 
 def rows(host):
-    """`agentctl hosts`, by name."""
+    """Maps each host's name to its row in `agentctl hosts`."""
     view = json.loads(agentctl(host, "hosts", "--output", "json"))
     return {row["name"]: row for row in view["hosts"]}
 
 
-def test_systemd_is_told_that_it_runs(hosts):
+def test_the_agent_notifies_systemd_of_readiness_and_liveness(hosts):
     first = hosts[0]
     agentctl(first, "cluster", "init")
     set_virtualization(first)
@@ -63,10 +65,10 @@ def test_systemd_is_told_that_it_runs(hosts):
                     *unit_command(first, "agentd"))
         assert notify_socket.recv(100) == b"READY=1"
         assert [notify_socket.recv(100) for _ in range(3)] == [b"WATCHDOG=1"] * 3
-    wait_until(lambda: rows(first)["node1"]["state"] == "online", 30, "it leads itself")
+    wait_until(lambda: rows(first)["node1"]["state"] == "online", 30, "node1 is online")
 
 
-def test_two_more_join_by_a_token_each(hosts):
+def test_two_hosts_join_with_one_token_each(hosts):
     first, second, third = hosts
     token = agentctl(first, "host", "invite")
     assert second.name in agentctl(second, "host", "join", "-", text=token)
@@ -74,11 +76,12 @@ def test_two_more_join_by_a_token_each(hosts):
     start_units(second)
     again = subprocess.run([*third.enter, "agentctl", "host", "join", "-"], input=token,
                            capture_output=True, text=True, check=False)
-    assert "used by another host" in again.stderr, "a token lets in one machine"
+    assert "used by another host" in again.stderr, "a token must admit only one host"
     token = agentctl(second, "host", "invite", "node3")
     assert third.name in agentctl(third, "host", "join", "-", text=token)
     set_virtualization(third)
     start_units(third)
-    wait_until(lambda: all(row["voter"] and row["state"] == "online" for row in rows(first).values()),
-               60, "all three vote", logs=first.log_tail)
+    wait_until(lambda: all(row["voter"] and row["state"] == "online"
+                           for row in rows(first).values()),
+               60, "all three hosts are online voters", logs=first.log_tail)
     assert set(rows(hosts[2])) == {"node1", "node2", "node3"}

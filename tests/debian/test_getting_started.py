@@ -1,6 +1,7 @@
-"""docs/getting-started.md, typed: each of its commands on the host of its prompt, on clean systems with
-the package, on a terminal. With CIERZO_REWRITE=1 what they print is put into the text, in place of
-what was there; the diff is what a reader will see.
+"""Runs every command of docs/getting-started.md on a terminal of the host that its prompt names.
+
+The hosts are clean systems with the package. With CIERZO_REWRITE=1 the test replaces the output in
+the document with the actual output.
 """
 
 import fcntl
@@ -29,11 +30,11 @@ COMMAND = re.compile(r"    (node\d)# (.+)")
 ACT = re.compile(r"<!-- (pull the plug of|switch on|wait for) (node\d|all to vote) -->")
 TIMEOUT = 300
 
-# What the bed does itself: the package is installed, the images are there.
+# These commands are skipped: the harness has installed the package and provides the images.
 DONE_BEFORE = ("apt ", "/usr/share/cierzo/images/build ")
 
-# In place of systemctl, which has no systemd here: starts what the units start. Hosts with little room,
-# so that the machines stand where the text has them.
+# A fake systemctl that starts the guard and the agent. It limits the hosts' capacity, so that the
+# VMs are placed as in the document.
 SYSTEMCTL = """#!/bin/sh
 grep -q ^virtualization /etc/cierzo/agentd.yaml ||
   echo 'virtualization: {kind}
@@ -46,7 +47,7 @@ until [ -S /run/cierzo/agent.sock ]; do sleep 0.1; done
 
 
 class Hosts:
-    """The three hosts of the tutorial."""
+    """The three hosts of the guide."""
 
     def __init__(self):
         self.switch = Switch()
@@ -61,12 +62,12 @@ class Hosts:
         self.token = ""
 
     def booted(self, host):
-        """What a boot does on a host with systemd and a way out."""
+        """Makes a host look like one with systemd and a default route."""
         host.run("mkdir", "-p", "/run/systemd/system")
         host.run("ip", "route", "add", "default", "via", self.switch.network.control)
 
     def act(self, what, name):
-        """What somebody does with his hands."""
+        """Performs a manual step, which the document marks with an HTML comment."""
         if what == "wait for":
             wait_until(lambda: all(row["voter"] for row in self.rows().values()), 60, name)
             return
@@ -77,16 +78,16 @@ class Hosts:
             host.run("timeout", "30", "systemctl")
         else:
             host.power_cut()
-        # Who walks back to the keyboard needs longer than the cluster does to notice.
+        # A reader would be slower than the cluster's failure detection.
         wait_until(lambda: (self.rows()[name]["state"] == "online") == host.powered, 30, what)
 
     def rows(self):
-        """`agentctl hosts`, by name."""
+        """Maps each host's name to its row in `agentctl hosts`."""
         view = json.loads(self.hosts["node1"].run("agentctl", "hosts", "--output", "json"))
         return {row["name"]: row for row in view["hosts"]}
 
     def type(self, name, command):
-        """What the terminal shows after this command."""
+        """Runs a command on a host, and returns what the terminal shows."""
         if command.startswith("curl "):
             with urllib.request.urlopen(command.split()[-1], timeout=30) as page:
                 return page.read().decode()
@@ -97,7 +98,7 @@ class Hosts:
         return shown
 
     def close(self):
-        """Switches all off."""
+        """Powers off all hosts."""
         for host in self.hosts.values():
             if host.powered:
                 host.power_cut()
@@ -105,7 +106,7 @@ class Hosts:
 
 
 def on_terminal(command, answers):
-    """Runs a command on a terminal, and answers what it asks."""
+    """Runs a command on a terminal. `answers` maps its prompts to the replies."""
     master, slave = pty.openpty()
     fcntl.ioctl(slave, termios.TIOCSWINSZ, struct.pack("HHHH", 40, 80, 0, 0))
     text, answered, give_up = "", 0, time.monotonic() + TIMEOUT
@@ -117,7 +118,7 @@ def on_terminal(command, answers):
                 continue
             try:
                 text += os.read(master, 65536).decode(errors="replace")
-            except OSError:  # Everybody who had the terminal has gone.
+            except OSError:  # Every process has closed the terminal.
                 break
             for question, answer in answers.items():
                 if text.endswith(question) and len(text) > answered:
@@ -126,7 +127,7 @@ def on_terminal(command, answers):
         else:
             process.kill()
     os.close(master)
-    # A line that was overwritten is gone.
+    # Drop the progress lines that were overwritten.
     text = re.sub(r"[^\n]*\r\x1b\[K", "", text.replace("\r\n", "\n"))
     assert process.returncode == 0, f"{command[-1]}: {text}"
     return text
@@ -141,19 +142,19 @@ def three_hosts():
 
 
 def in_text(shown):
-    """As it stands in the document; of a token only its beginning."""
+    """Formats output as an indented block for the document, with tokens abbreviated."""
     shown = re.sub(r"(cierzo1_\S{12})\S+", r"\1...", shown.rstrip("\n"))
     return [f"    {line}".rstrip() for line in shown.split("\n")] if shown else []
 
 
 def without_output(text):
-    """The document's lines, but for what commands had printed when it was written."""
+    """Returns the document's lines without the recorded output of the commands."""
     # A command, and the indented or empty lines up to the next command or the end of the block.
     return re.sub(r"^(    node\d# .+\n)(?:(?:\n*    (?!node\d# ).*\n)+)", r"\1", text,
                   flags=re.MULTILINE).splitlines()
 
 
-def test_what_the_tutorial_types(hosts):
+def test_every_command_of_the_guide_succeeds(hosts):
     result, typed = [], 0
     for line in without_output(GUIDE.read_text(encoding="utf-8")):
         command, act = COMMAND.fullmatch(line), ACT.fullmatch(line)

@@ -1,6 +1,4 @@
-"""The package on a clean Debian: installed, upgraded, removed and purged, it does what it must and
-leaves nothing behind, but for what somebody may still need.
-"""
+"""Installs, upgrades, removes and purges the package on a clean Debian."""
 
 import pytest
 
@@ -10,13 +8,13 @@ from clean import System, text_of
 
 @pytest.fixture(name="system")
 def clean_system(tmp_path_factory):
-    """A clean Debian of the test's own."""
+    """A separate clean Debian for each test."""
     number = len(list(enclosure.scratch().glob("package*")))
     del tmp_path_factory
     return System(enclosure.scratch() / f"package{number}")
 
 
-def test_it_installs_and_its_programs_run(system):
+def test_the_package_installs_and_its_programs_run(system):
     system.install()
     for program in ("agentd", "agentctl", "cierzo-guard"):
         assert program in system.run(program, "--version")
@@ -30,54 +28,56 @@ def test_it_installs_and_its_programs_run(system):
     assert {path.name for path in wants.glob("*")} >= {"agentd.service", "cierzo-guard.service"}
 
 
-def test_its_units_are_good(system):
+def test_the_units_pass_systemd_analyze(system):
     system.install()
     output = system.run("systemd-analyze", "verify", "--man=no", "agentd.service",
-                      "cierzo-guard.service")
+                        "cierzo-guard.service")
     assert "agentd" not in output and "cierzo" not in output, output
 
 
-def test_an_upgrade_keeps_what_the_host_has(system):
+def test_an_upgrade_keeps_the_configuration(system):
     system.install()
     (system.root / "etc/cierzo/agentd.yaml").write_text("mine", encoding="utf-8")
     system.install()
     assert text_of(system.root / "etc/cierzo/agentd.yaml") == "mine"
 
 
-def test_nothing_is_left_of_what_was_never_used(system):
+def test_purging_an_unused_installation_leaves_no_files(system):
     before = system.files()
     system.install()
     assert system.files() - before
     system.run("dpkg", "--remove", "cierzo")
     system.run("dpkg", "--purge", "cierzo")
-    # Groups are not removed: files may still be theirs. (Debian policy, 9.2.2)
-    left = {path for path in system.files() - before if not path.startswith(("etc/group", "etc/gsh"))}
+    # The group stays, because files may still belong to it (Debian Policy 9.2.2).
+    left = {path for path in system.files() - before
+            if not path.startswith(("etc/group", "etc/gsh"))}
     assert left <= {"var/cache/debconf", "etc/.pwd.lock"}, left
     assert before <= system.files()
 
 
 def used(system):
-    """A host that belongs to a cluster."""
+    """Installs the package, and creates the key and the state of a cluster member."""
     system.install()
     for path in ("etc/cierzo/secret.key", "var/lib/cierzo/state.db"):
         (system.root / path).write_text("precious", encoding="utf-8")
 
 
-def test_a_purge_keeps_disks_and_identity_unless_told(system):
+def test_a_purge_keeps_the_state_and_the_key_by_default(system):
     used(system)
     system.run("dpkg", "--purge", "cierzo")
     assert (system.root / "var/lib/cierzo/state.db").exists()
     assert (system.root / "etc/cierzo/secret.key").exists()
 
 
-def test_a_purge_asks_whether_to_remove_them(system):
+def test_a_purge_asks_whether_to_remove_the_state(system):
     used(system)
-    output = system.run("env", "DEBIAN_FRONTEND=teletype", "dpkg", "--purge", "cierzo", text="yes\n")
+    output = system.run("env", "DEBIAN_FRONTEND=teletype", "dpkg", "--purge", "cierzo",
+                        text="yes\n")
     assert "and the disks of its VMs?" in output
     assert not (system.root / "var/lib/cierzo").exists()
 
 
-def test_a_purge_that_was_told_before_asks_nothing(system):
+def test_a_preseeded_purge_removes_the_state_without_asking(system):
     used(system)
     system.run("debconf-set-selections", text="cierzo cierzo/purge-state boolean true\n")
     system.run("dpkg", "--purge", "cierzo")

@@ -1,4 +1,4 @@
-"""What apt does to the units of a host that belongs to a cluster: systemd runs them."""
+"""The effect of apt on the running systemd units of a cluster member."""
 
 import pytest
 
@@ -12,11 +12,12 @@ INSTALL = "dpkg -i /srv/cierzo.deb"
 
 @pytest.fixture(scope="module", name="host")
 def booted_host():
-    """A host with the package that is a cluster by itself."""
+    """A booted host with the package, which forms a cluster of one."""
     created = Booted(enclosure.scratch() / "booted")
     (created.root / "srv/cierzo.deb").write_bytes(package().read_bytes())
     created.type(INSTALL)
-    assert states(created) == ["inactive", "inactive"], "there is no cluster yet"
+    assert states(created) == ["inactive", "inactive"], \
+        "the units must not start before `cluster init`"
     output = created.type("agentctl cluster init --address 127.0.0.1")
     assert states(created) == ["active", "active"], output
     yield created
@@ -24,16 +25,16 @@ def booted_host():
 
 
 def states(host):
-    """Of agent and guard."""
+    """Returns the unit states of the agent and the guard."""
     return host.type("systemctl is-active agentd cierzo-guard").split()
 
 
 def processes(host):
-    """Their numbers."""
+    """Returns the pids of the agent and the guard."""
     return host.type("systemctl show --property MainPID --value agentd cierzo-guard").split()
 
 
-def test_an_upgrade_renews_both(host):
+def test_an_upgrade_restarts_the_agent_and_the_guard(host):
     before = processes(host)
     output = host.type(INSTALL)
     wait_until(lambda: states(host) == ["active", "active"], 10, output)
@@ -43,18 +44,18 @@ def test_an_upgrade_renews_both(host):
 def test_an_upgrade_leaves_a_stopped_agent_stopped(host):
     host.type("systemctl stop agentd")
     host.type(INSTALL)
-    wait_until(lambda: states(host) == ["inactive", "active"], 10, "the guard is back")
+    wait_until(lambda: states(host) == ["inactive", "active"], 10, "only the guard is active")
     host.type("systemctl start agentd")
 
 
-def test_what_was_removed_runs_again_with_the_package(host):
+def test_reinstalling_after_a_removal_starts_both_units(host):
     output = host.type("apt-get remove -y cierzo")
     assert states(host) == ["inactive", "inactive"], output
     output = host.type(INSTALL)
     assert states(host) == ["active", "active"], output
 
 
-def test_a_purge_ends_all_of_it(host):
+def test_a_purge_stops_and_removes_everything(host):
     host.type("echo cierzo cierzo/purge-state boolean true | debconf-set-selections")
     output = host.type("apt-get purge -y cierzo")
     assert host.type("pgrep agentd; pgrep cierzo-guard") == "", output

@@ -1,4 +1,4 @@
-"""`tests/run host` runs these inside an enclosure. They build on one another, in their order."""
+"""`tests/run host` runs these tests inside an enclosure. They depend on each other's order."""
 
 import pathlib
 import sys

@@ -1,4 +1,4 @@
-# What happens to a cluster of three, and which alerts come of it: promtool test rules.
+# Tests of the alert rules on a cluster of three hosts, for `promtool test rules`.
 rule_files: [../../docs/monitoring/alerts.yaml]
 evaluation_interval: 10s
 tests:

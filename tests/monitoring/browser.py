@@ -1,4 +1,4 @@
-"""Chromium without a screen."""
+"""Headless Chromium."""
 
 from selenium import webdriver
 from selenium.webdriver.chrome.service import Service
@@ -8,7 +8,7 @@ OPTIONS = ("--headless=new", "--no-sandbox", "--disable-gpu", "--disable-dev-shm
 
 
 def open_browser(*more):
-    """A browser that keeps what its pages complain of; `more` are options of Chromium."""
+    """Returns a browser that records its console log. `more` are additional Chromium options."""
     options = webdriver.ChromeOptions()
     options.binary_location = "/usr/bin/chromium"
     for option in (*OPTIONS, *more):

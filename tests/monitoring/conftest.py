@@ -17,7 +17,7 @@ from harness.cluster import Cluster  # noqa: E402
 
 @pytest.fixture(scope="session", name="cluster")
 def cluster_with_hook(tmp_path_factory):
-    """Three hosts with their agents, whose hooks write down what they are told; one for all tests."""
+    """One cluster for all tests, with running agents and a hook that records its events."""
     hooks = tmp_path_factory.mktemp("hooks.d")
     hook = hooks / "write-down"
     hook.write_text(f"#!/bin/sh\ncat >>{hooks}/received\n", encoding="utf-8")

@@ -1,4 +1,4 @@
-"""A way to the loopback addresses of a host of the bed, as `ssh -L` is one to those of a real host."""
+"""Forwards a local port to the loopback address of a host, like `ssh -L`."""
 
 import contextlib
 import ctypes
@@ -10,9 +10,7 @@ CLONE_NEWNET = 0x40000000
 
 
 def connect_in(host, port):
-    """A connection to 127.0.0.1:`port` of `host`, for use from here: a socket stays in the network in
-    which it was made.
-    """
+    """Connects to 127.0.0.1:`port` in `host`. A socket stays in the namespace that created it."""
     result = []
 
     def inside():
@@ -24,14 +22,14 @@ def connect_in(host, port):
             finally:
                 os.close(network)
 
-    thread = threading.Thread(target=inside)  # Of its own: it never comes back.
+    thread = threading.Thread(target=inside)  # The thread never leaves the host's namespace.
     thread.start()
     thread.join()
     return result[0] if result else None
 
 
 class PortForward:
-    """Forwards connections from a port here, `port`, to one of a host, while it lives."""
+    """Forwards connections from the local port `self.port` to `port` of a host."""
 
     def __init__(self, host, port=7480):
         self._host, self._to = host, port
@@ -40,7 +38,7 @@ class PortForward:
         threading.Thread(target=self._accept, daemon=True).start()
 
     def close(self):
-        """Lets nobody in any more."""
+        """Stops accepting connections."""
         self._listener.close()
 
     def _accept(self):

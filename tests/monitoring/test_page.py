@@ -1,6 +1,6 @@
-"""The page in a browser, while things happen to the cluster: it shows them, without being loaded again.
+"""The web page shows changes of the cluster without a reload.
 
-Each story leaves a picture in build/monitoring/, for whoever changes the page.
+The tests save screenshots in build/monitoring/.
 """
 
 import contextlib
@@ -19,7 +19,7 @@ SCREENSHOTS = BUILD / "monitoring"
 
 
 class Page:
-    """The page of a host in a browser of its own."""
+    """The web page of a host, in its own browser."""
 
     def __init__(self, cluster, host):
         self.cluster, self.host = cluster, host
@@ -33,14 +33,16 @@ class Page:
         self._forward.close()
 
     def text(self, selector):
-        """All that people read there."""
-        return "\n".join(found.text for found in self.browser.find_elements(By.CSS_SELECTOR, selector))
+        """Returns the visible text of the matching elements."""
+        return "\n".join(found.text
+                         for found in self.browser.find_elements(By.CSS_SELECTOR, selector))
 
     def shows(self, selector, *words, seconds=60):
-        """Waits until all of the words stand there, and takes a picture where one does not."""
+        """Waits until the elements contain all `words`. Saves a screenshot on a timeout."""
         try:
-            self.cluster.wait_until(lambda: all(word in self.text(selector) for word in words), seconds,
-                                 f"{selector} says {words}", poll=0.2)
+            self.cluster.wait_until(lambda: all(word in self.text(selector) for word in words),
+                                    seconds,
+                                    f"{selector} contains {words}", poll=0.2)
         except AssertionError as error:
             self.screenshot("failed")
             raise AssertionError(f"{self.text('main')}\n{error}") from None
@@ -52,7 +54,7 @@ class Page:
 
 @contextlib.contextmanager
 def page_of(cluster, host):
-    """The host's page, whose script must not fail, and which must not have been loaded again."""
+    """Opens a host's page. Checks at the end that it had no script error and no reload."""
     page = Page(cluster, host)
     try:
         yield page
@@ -71,13 +73,13 @@ def cluster_with_vms(cluster):
     return cluster
 
 
-def test_the_leader_is_cut_while_the_page_is_open(running):
+def test_the_page_shows_the_loss_of_the_leader(running):
     leader = running.leader()
     others = [host for host in running.hosts if host is not leader]
     with page_of(running, others[0]) as page:
         page.shows("#headline", "All is well")
         page.shows("#facts", leader.name, "leads")
-        page.screenshot("all-is-well")
+        page.screenshot("healthy")
         leader.power_cut()
         try:
             page.shows("#wrong", f"{leader.name} is lost")
@@ -86,16 +88,17 @@ def test_the_leader_is_cut_while_the_page_is_open(running):
             assert new is not leader
             page.shows("#facts", f"{new.name} leads")
             page.shows("#events", f"{new.name} leads in term", f"host {leader.name}: lost")
-            page.screenshot("a-host-is-lost")
+            page.screenshot("host-lost")
         finally:
             running.boot(leader)
         page.shows("#headline", "All is well", seconds=120)
-    hook_events = [json.loads(line) for line in (running.hooks / "received").read_text().splitlines()]
+    hook_events = [json.loads(line)
+                   for line in (running.hooks / "received").read_text().splitlines()]
     assert {"elected", "host-lost"} <= {one["event"] for one in hook_events}
     assert [one["host"] for one in hook_events if one["event"] == "host-lost"] == [leader.name]
 
 
-def test_the_host_of_the_page_is_cut_off(running):
+def test_the_page_shows_that_its_host_has_no_quorum(running):
     alone = next(host for host in running.hosts if host is not running.leader())
     with page_of(running, alone) as page:
         page.shows("#headline", "All is well")
@@ -104,26 +107,26 @@ def test_the_host_of_the_page_is_cut_off(running):
             page.shows("#headline", f"{alone.name} is cut off")
             page.shows("#banners", "hears no leader", "1 of 3 voters reachable")
             page.shows("#hosts", "not seen from here")
-            page.screenshot("this-host-is-cut-off")
+            page.screenshot("no-quorum")
         finally:
             running.switch.link(alone.number, True)
         page.shows("#headline", "All is well", seconds=120)
 
 
-def test_the_agent_of_the_page_goes_and_comes_back(running):
+def test_the_page_reconnects_after_an_agent_restart(running):
     host = next(host for host in running.hosts if host is not running.leader())
     with page_of(running, host) as page:
         page.shows("#link", f"live from {host.name}")
         host.stop("agentd", 9)
         page.shows("#headline", f"No connection to {host.name}")
         page.shows("#banners", "This is how things were at")
-        page.screenshot("the-agent-is-away")
+        page.screenshot("agent-down")
         running.start_agent(host)
         page.shows("#link", f"live from {host.name}")
         page.shows("#headline", "All is well", seconds=120)
 
 
-def test_what_a_guest_says_stays_text(running):
+def test_guest_output_is_not_interpreted_as_html(running):
     apply(running, running.leader(), manifest("rude", "rude", {"node": "10.77.4.1"}), "--no-wait")
     try:
         with page_of(running, running.leader()) as page:
@@ -135,7 +138,7 @@ def test_what_a_guest_says_stays_text(running):
         wait_until_deleted(running, "rude")
 
 
-def test_the_keyboard_is_enough(running):
+def test_the_details_open_and_close_with_the_keyboard(running):
     with page_of(running, running.hosts[0]) as page:
         page.shows("#hosts", "farm")
         def focused():
@@ -150,4 +153,4 @@ def test_the_keyboard_is_enough(running):
         page.screenshot("details")
         focused().send_keys(Keys.ESCAPE)
         running.wait_until(lambda: not page.text("#details"), 5, "the details are closed")
-        assert focused().get_attribute("data-name") == name, "and the keyboard is where it was"
+        assert focused().get_attribute("data-name") == name, "the focus must return to the VM"

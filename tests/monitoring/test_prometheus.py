@@ -1,4 +1,4 @@
-"""Debian's Prometheus scrapes the agents; the alert rules and the board name what is there."""
+"""Debian's Prometheus scrapes the agents, and the alert rules and the dashboard are valid."""
 
 import json
 import re
@@ -24,7 +24,7 @@ scrape_configs:
 
 
 def get(port, path):
-    """The text of an answer over HTTP."""
+    """Returns the body of an HTTP response."""
     with urllib.request.urlopen(f"http://127.0.0.1:{port}{path}", timeout=10) as answer:
         return answer.read().decode()
 
@@ -63,19 +63,20 @@ def test_prometheus_scrapes_every_agent(cluster, prometheus):
         return [float(row["value"][1]) for row in output["data"]["result"]]
 
     cluster.wait_until(lambda: value("sum(up)") == [3], 60, "three agents are up")
-    cluster.wait_until(lambda: value("sum(cierzo_leader)") == [1], 30, "one of them leads")
+    cluster.wait_until(lambda: value("sum(cierzo_leader)") == [1], 30, "one agent is the leader")
     running = 'cierzo_instances{type="bare",role="node",state="running"}'
-    cluster.wait_until(lambda: value(running), 30, "and tells of the cluster")
+    cluster.wait_until(lambda: value(running), 30, "the leader exports the instance metrics")
     groups = json.loads(get(prometheus, "/api/v1/rules"))["data"]["groups"]
     rules = [rule for group in groups for rule in group["rules"]]
     assert len(rules) > 5
-    assert value('ALERTS{alertstate="firing"}') == [], "nothing is wrong"
+    assert value('ALERTS{alertstate="firing"}') == [], "a healthy cluster must raise no alert"
 
 
-def test_rules_and_board_name_what_the_agents_tell(cluster, forwards):
+def test_the_rules_and_the_dashboard_use_only_exported_metrics(cluster, forwards):
     metrics = "\n".join(get(forward.port, "/metrics") for forward in forwards.values())
     kinds = set(re.findall(r"^# TYPE (\w+)", metrics, re.MULTILINE))
-    used = set(re.findall(r"\b(?:cierzo|process)_[a-z_]+", RULES.read_text() + DASHBOARD.read_text()))
+    used = set(re.findall(r"\b(?:cierzo|process)_[a-z_]+",
+                          RULES.read_text() + DASHBOARD.read_text()))
     used = {re.sub(r"_(bucket|sum|count)$", "", name) for name in used}
     assert used and used <= kinds, used - kinds
     leader = forwards[cluster.leader().name]
@@ -84,7 +85,7 @@ def test_rules_and_board_name_what_the_agents_tell(cluster, forwards):
     assert checked.returncode == 0, checked.stdout + checked.stderr
 
 
-def test_the_rules_alert_when_they_should():
+def test_the_alert_rules_pass_their_promtool_tests():
     for command in (["check", "rules", RULES],
                     ["test", "rules", REPOSITORY / "tests" / "monitoring" / "alerts_test.yaml"]):
         done = subprocess.run(["promtool", *command], capture_output=True, text=True, check=False)

@@ -1,4 +1,4 @@
-"""A page that other computers reach: over TLS, for whoever has a token."""
+"""Remote access to the web page, which requires TLS and a token."""
 
 import subprocess
 
@@ -28,7 +28,7 @@ http: {{listen: "0.0.0.0:{port}", certificate: {directory}/certificate.pem, key:
 
 @pytest.fixture(name="files")
 def agent_files(tmp_path):
-    """The directory of a host with keys, a certificate, tokens, and libvirt's own test hypervisor."""
+    """Creates a key, a certificate and tokens. Returns a function that writes agentd.yaml."""
     subprocess.run(["openssl", "req", "-x509", "-newkey", "ec", "-pkeyopt",
                     "ec_paramgen_curve:prime256v1", "-nodes", "-subj", "/CN=node1", "-keyout",
                     tmp_path / "key.pem", "-out", tmp_path / "certificate.pem"],
@@ -46,7 +46,7 @@ def agent_files(tmp_path):
     return write
 
 
-def test_an_agent_does_not_start_that_would_show_the_cluster_to_everybody(files):
+def test_an_agent_refuses_to_serve_remote_clients_without_tokens(files):
     done = subprocess.run([BUILD / "bin" / "agentd", "--config", files("")], timeout=30,
                           capture_output=True, text=True, check=False)
     assert done.returncode != 0
@@ -56,19 +56,22 @@ def test_an_agent_does_not_start_that_would_show_the_cluster_to_everybody(files)
 def test_the_page_asks_for_a_token_and_then_shows_the_cluster(files, tmp_path):
     file = files(f", tokens: {tmp_path}/tokens")
     with open(tmp_path / "log", "wb") as log:
-        agent = subprocess.Popen([BUILD / "bin" / "agentd", "--config", file], stdout=log, stderr=log)
+        agent = subprocess.Popen([BUILD / "bin" / "agentd", "--config", file], stdout=log,
+                                 stderr=log)
     browser = open_browser("--ignore-certificate-errors")
     try:
         wait_until(lambda: b"the page is at https://" in (tmp_path / "log").read_bytes(), 30,
-                   "the page is there")
+                   "the agent serves the page")
         browser.get(f"https://127.0.0.1:{PORT}/")
         headline, token = (browser.find_element(By.ID, name) for name in ("headline", "token"))
-        wait_until(lambda: headline.text == "Who asks?", 20, "it asks")
+        wait_until(lambda: headline.text == "Who asks?", 20, "the page asks for a token")
         token.send_keys("something-else-altogether\n")
-        wait_until(lambda: headline.text == "That token is not known", 20, "it knows who may")
+        wait_until(lambda: headline.text == "That token is not known", 20,
+                   "the page rejects the wrong token")
         token.clear()
         token.send_keys(SECRET + "\n")
-        wait_until(lambda: headline.text.startswith("All is well"), 30, "it shows the cluster")
+        wait_until(lambda: headline.text.startswith("All is well"), 30,
+                   "the page shows the cluster")
         assert not token.is_displayed()
         assert SECRET not in (tmp_path / "log").read_text(encoding="utf-8")
     finally:

@@ -1,5 +1,6 @@
-"""A Debian that systemd runs, booted in namespaces: the same as in a virtual machine for all that the
-scripts of a type do, and within seconds. Must run inside an enclosure.
+"""Boots a Debian with systemd in namespaces, inside an enclosure.
+
+For the scripts of a type this is equivalent to a VM, and it boots in seconds.
 """
 
 import os
@@ -13,12 +14,11 @@ from harness.host import children_of
 from harness.cluster import BUILD, REPOSITORY
 from harness.waiting import wait_until
 
-ROOT = BUILD / "debian-services" / "root"  # Made by tests/types/debian.
+ROOT = BUILD / "debian-services" / "root"  # Created by tests/types/debian.
 ADDRESS = "10.9.9.1"
-PATH = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"  # As the agent gives it.
+PATH = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"  # The PATH that the agent sets.
 
-# $1: a directory for what is written; $2: the machine's name. Its part of the control groups is a directory of
-# its own there, which systemd may do with as it likes.
+# $1 is a writable directory, and $2 the hostname. systemd gets a cgroup subtree of its own.
 GROUP = """
 mkdir -p $1/changed $1/work $1/root $1/groups
 mount -t cgroup2 cgroup2 $1/groups
@@ -54,7 +54,7 @@ exec env -i container=other PATH={PATH} chroot . \\
 
 
 class Booted:
-    """The machine `name`, up until `close`."""
+    """A system with the hostname `name`, which runs until `close`."""
 
     def __init__(self, name):
         self.name = name
@@ -62,13 +62,15 @@ class Booted:
         self._directory.mkdir()
         with open(self._directory / "console", "wb") as console:
             self._process = subprocess.Popen(
-                ["sh", "-c", GROUP, "boot", str(self._directory), name, BOOT], stdin=subprocess.DEVNULL,
+                ["sh", "-c", GROUP, "boot", str(self._directory), name, BOOT],
+                stdin=subprocess.DEVNULL,
                 stdout=console, stderr=console, preexec_fn=enclosure.die_with_parent)
-        wait_until(lambda: self.shell("systemctl is-system-running")[1] in ("running", "degraded"), 120,
+        wait_until(lambda: self.shell("systemctl is-system-running")[1] in ("running",
+                                                                            "degraded"), 120,
                    f"{name} has booted", logs=(self._directory / "console").read_text, poll=0.5)
 
     def close(self):
-        """Ends it at once, and removes its control groups."""
+        """Kills the system, and removes its cgroups."""
         self._process.kill()
         self._process.wait(timeout=30)
         group = self._directory / "groups" / self.name
@@ -77,15 +79,18 @@ class Booted:
             for directory, _, _ in os.walk(group, topdown=False):
                 os.rmdir(directory)
             return not group.exists()
-        wait_until(removed, 30, f"the processes of {self.name} are gone")
+        wait_until(removed, 30, f"the processes of {self.name} have exited")
 
     def shell(self, text, seconds=200, **variables):
-        """Runs a shell's text as the agent runs a script: (exit status, what it said)."""
+        """Runs shell code as the agent runs a script. Returns (exit status, output)."""
         first = children_of(self._process.pid)[0]
-        environment = {"PATH": PATH, "HOME": "/root", "SCRIPT": f"unset SCRIPT\n{text}", **variables}
+        environment = {"PATH": PATH, "HOME": "/root", "SCRIPT": f"unset SCRIPT\n{text}",
+                       **variables}
         done = subprocess.run(
-            ["nsenter", f"--target={first}", "--mount", "--uts", "--ipc", "--net", "--pid", "--cgroup",
-             "--root", "--wd", "env", "-i", *(f"{key}={value}" for key, value in environment.items()),
+            ["nsenter", f"--target={first}", "--mount", "--uts", "--ipc", "--net", "--pid",
+             "--cgroup",
+             "--root", "--wd", "env", "-i",
+             *(f"{key}={value}" for key, value in environment.items()),
              "sh", "-c", 'cd /; umask 022; eval "$SCRIPT"'],
             stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True,
             timeout=seconds, check=False)
@@ -93,7 +98,7 @@ class Booted:
 
 
 class Role:
-    """A machine in a role of a resource `q`, all of whose machines it is."""
+    """One role of a resource `q`, all of whose roles run on the same system."""
 
     def __init__(self, guest, kind, name, **attributes):
         self.guest, self._directory = guest, REPOSITORY / "resources" / "types" / kind
@@ -109,6 +114,6 @@ class Role:
                for key, value in {**defaults, **attributes}.items()}}
 
     def run(self, script, **variables):
-        """Runs a script of the type: (exit status, what it said)."""
+        """Runs a script of the type. Returns (exit status, output)."""
         text = pathlib.Path(self._directory, script).read_text(encoding="utf-8")
         return self.guest.shell(text, **{**self._variables, **variables})

@@ -1,4 +1,4 @@
-"""Visitors of a web site, who count what goes wrong."""
+"""HTTP clients that count failed requests."""
 
 import threading
 import time
@@ -6,10 +6,10 @@ import urllib.request
 
 
 class Load:
-    """`visitors` threads that fetch `url` again and again, from entering to leaving a `with`, each
-    with a breath in between: emulated guests must have time for their agents too.
+    """Threads that request `url` repeatedly during a `with` block.
 
-    A visit fails when it is refused, cut off, answered with an error, or not within 15 s.
+    They pause between requests, to leave CPU time to the emulated guest agents. A request fails on
+    a connection error, an HTTP error, or a timeout of 15 s.
     """
 
     def __init__(self, url, clients=2):
@@ -39,7 +39,7 @@ class Load:
             failure = None
             try:
                 self._visit()
-            except OSError as error:  # HTTPError and URLError are kinds of it.
+            except OSError as error:  # Includes HTTPError and URLError.
                 failure = repr(error)
             took = time.monotonic() - since
             with self._lock:

@@ -1,6 +1,6 @@
-"""An ordinary cloud image as a guest: `network: cloud-init` with a real cloud-init, run by agents.
+"""`network: cloud-init` with a standard cloud image and the real cloud-init.
 
-The image has no guest agent and no trace of the cluster in it. All is told by the seed.
+The image has no guest agent and no configuration. The seed provides everything.
 """
 
 import json
@@ -30,7 +30,7 @@ generic:
         hostname >/srv/started
       health_check: test -e /srv/started
 """
-# `runcmd` here and the agent's installation must not be in each other's way.
+# This `runcmd` must not conflict with the installation of the guest agent.
 USER_DATA = """#cloud-config
 ssh_genkeytypes: [ed25519]
 write_files:
@@ -53,55 +53,59 @@ def cloud(cluster, tmp_path_factory, request):
 
 
 def output_of(cloud, command):
-    """What a command prints in the machine, which must succeed."""
+    """Runs a command that must succeed in the VM, and returns its output."""
     status, text = cloud.vm("server").shell(command, seconds=120)
     assert status == 0, f"{command}: exit {status}: {text}"
     return text.strip()
 
 
 def seed(cluster):
-    """The seed's file on the host."""
-    return pathlib.Path(cluster.hosts[0].directory, "cierzo", "state", "seeds", "cloud-server-1.img")
+    """Returns the path of the seed on the host."""
+    return pathlib.Path(cluster.hosts[0].directory, "cierzo", "state", "seeds",
+                        "cloud-server-1.img")
 
 
-def test_a_machine_of_a_cloud_image_knows_who_it_is(cluster, cloud):
+def test_the_seed_sets_hostname_address_and_ssh_keys(cluster, cloud):
     assert output_of(cloud, "hostname") == "cloud-server-1"
-    assert re.search(r"inet 10\.77\.3\.30/16 .*eth0", output_of(cloud, "ip -4 -o addr show dev eth0"))
+    assert re.search(r"inet 10\.77\.3\.30/16 .*eth0",
+                     output_of(cloud, "ip -4 -o addr show dev eth0"))
     assert f"default via {cluster.network.control} dev eth0" in output_of(cloud, "ip route")
     assert "10.77.3.30 cloud-server-1" in output_of(cloud, "cat /etc/hosts").replace("\t", " ")
     assert KEY in output_of(cloud, "cat /home/*/.ssh/authorized_keys")
-    assert output_of(cloud, "cat /srv/started") == "cloud-server-1", "the role's start has run"
+    assert output_of(cloud, "cat /srv/started") == "cloud-server-1", \
+        "the role's start script must have run"
 
 
-def test_cloud_init_finds_nothing_wrong_with_its_seed(cloud):
+def test_cloud_init_accepts_the_seed_without_errors(cloud):
     result = json.loads(output_of(cloud, "cat /run/cloud-init/result.json"))["v1"]
     assert result["errors"] == [], result
     assert "NoCloud" in result["datasource"], result
-    # It looks at the seed as an ordinary user's file would be looked at.
+    # Validates the seed against cloud-init's schema.
     output_of(cloud, "cloud-init schema --system")
 
 
-def test_only_the_hypervisor_reads_the_seed(cluster, cloud):
+def test_only_qemu_can_read_the_seed(cluster, cloud):
     assert output_of(cloud, "cat /srv/runs") == "once"
     assert seed(cluster).stat().st_mode & 0o777 == 0o600
 
 
-def test_a_machine_that_is_started_again_on_its_disk_is_the_same_one(cluster, cloud):
-    before = output_of(cloud, "cat /var/lib/cloud/data/instance-id /etc/ssh/ssh_host_ed25519_key.pub")
+def test_a_vm_restarted_on_its_disk_keeps_its_identity(cluster, cloud):
+    before = output_of(cloud,
+                       "cat /var/lib/cloud/data/instance-id /etc/ssh/ssh_host_ed25519_key.pub")
     boot = output_of(cloud, "cat /proc/sys/kernel/random/boot_id")
-    output_of(cloud, "sync")  # Its user data has run only now.
+    output_of(cloud, "sync")  # The user data has only just run.
     host = cluster.hosts[0]
     host.virsh("destroy", "cloud-server-1")
 
     def again():
         return vms.qemu_pids() and output_of(cloud, "cat /proc/sys/kernel/random/boot_id") != boot
-    cloud.wait(again, "it runs again")
+    cloud.wait(again, "the VM has rebooted")
     assert output_of(cloud, "cat /var/lib/cloud/data/instance-id "
-                       "/etc/ssh/ssh_host_ed25519_key.pub") == before
-    assert output_of(cloud, "cat /srv/runs") == "once", "user data is run once for a disk"
+                     "/etc/ssh/ssh_host_ed25519_key.pub") == before
+    assert output_of(cloud, "cat /srv/runs") == "once", "user data must run once per disk"
 
 
-def test_the_seed_goes_with_the_machine(cluster, cloud):
+def test_the_seed_is_deleted_with_the_vm(cluster, cloud):
     cluster.agentctl(cluster.leader(), "stop", "cloud", seconds=300)
     cluster.agentctl(cluster.leader(), "delete", "cloud", "--yes", seconds=300)
     cloud.wait(lambda: not seed(cluster).exists(), "the seed is removed")

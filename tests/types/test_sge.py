@@ -1,4 +1,4 @@
-"""The sge type with the real Grid Engine, run by agents: jobs while machines die, come and go."""
+"""The sge type with the real Grid Engine: jobs survive failures and scaling."""
 
 import re
 
@@ -18,7 +18,7 @@ sge:
 
 
 class GridEngine(BatchCluster):
-    """The cluster, of Grid Engine."""
+    """A Grid Engine batch cluster."""
 
     kind, start = "sge", "compute-start"
     client = "export SGE_ROOT=/var/lib/gridengine SGE_CELL=default PATH=/usr/lib/gridengine:$PATH;"
@@ -34,7 +34,7 @@ class GridEngine(BatchCluster):
         return f"qsub -N {job_name} {where} -o /dev/null -j y {file}"
 
     def nodes(self):
-        """Node -> slots reserved and used, and the letters of its state where there are any."""
+        """Maps each node to its reserved and used slots, followed by its state letters."""
         lines = re.findall(r"^batch@(\S+) +\S+ +(\d+/\d+)/\d+ +\S+ +\S+ *(\S*) *$",
                            self.head("qstat -f -q batch"), re.MULTILINE)
         return {node: f"{used} {letters}".strip() for node, used, letters in lines}
@@ -50,9 +50,10 @@ class GridEngine(BatchCluster):
 
 @pytest.fixture(scope="module")
 def queue(cluster, tmp_path_factory, request):
-    """The cluster, both its nodes idle."""
-    yield from start_batch_cluster(GridEngine, cluster, tmp_path_factory.mktemp("queue"), request.config)
+    """The batch cluster, with both nodes idle."""
+    yield from start_batch_cluster(GridEngine, cluster, tmp_path_factory.mktemp("queue"),
+                                   request.config)
 
 
 class TestGridEngine(Scenarios):
-    """The scenarios."""
+    """The common scenarios for Grid Engine."""

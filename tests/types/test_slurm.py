@@ -1,4 +1,4 @@
-"""The slurm type with the real Slurm, run by agents: jobs while machines die, come and go."""
+"""The slurm type with the real Slurm: jobs survive failures and scaling."""
 
 import pytest
 
@@ -16,7 +16,7 @@ slurm:
 
 
 class Slurm(BatchCluster):
-    """The cluster, of Slurm."""
+    """A Slurm batch cluster."""
 
     kind, start = "slurm", "start"
     daemons = [("head", "slurmctld"), ("head", "munged"), ("compute", "slurmd")]
@@ -39,23 +39,23 @@ class Slurm(BatchCluster):
         lines = [line.split() for line in self.head("squeue -h -o '%j %T'").splitlines()]
         return {job: words.get(state, state) for job, state in lines}
 
-    # Slurm writes its queue down within 5 s of a change, of which the last may be written already: so
-    # there is another one. What counts is what the disk has.
+    # Slurm saves its queue within 5 s of a change. The last change may already be saved, so this
+    # makes another one and waits for the state file.
     def sync_command(self):
         return ("for job in $(squeue -h -o %i); do scontrol update jobid=$job comment=kept; done; "
                 "until find /var/lib/slurm/slurmctld/job_state -newer /tmp/sent | grep -q .; "
                 "do sleep 1; done")
 
-    def attributes(self):  # The key was made up: what the machine itself was given.
+    def attributes(self):  # The key is generated, so read it from the head.
         key = self.vm("head").shell("cat /etc/munge/munge.key")[1]
         return {"CIERZO_ATTRIBUTE_MUNGE_KEY": key, "CIERZO_ATTRIBUTE_NODE_CPUS": "1"}
 
 
 @pytest.fixture(scope="module")
 def queue(cluster, tmp_path_factory, request):
-    """The cluster, both its nodes idle."""
+    """The batch cluster, with both nodes idle."""
     yield from start_batch_cluster(Slurm, cluster, tmp_path_factory.mktemp("queue"), request.config)
 
 
 class TestSlurm(Scenarios):
-    """The scenarios."""
+    """The common scenarios for Slurm."""

@@ -1,5 +1,4 @@
-"""The scripts of the types on an ordinary Debian: systemd runs the services, as their packages set them
-up, and began some of them at boot.
+"""The types' scripts on a standard Debian, where systemd runs the services and starts some at boot.
 """
 
 import re
@@ -14,21 +13,21 @@ GRID_ENGINE = "export SGE_ROOT=/var/lib/gridengine SGE_CELL=default PATH=/usr/li
 
 @pytest.fixture(scope="module", name="guest")
 def booted():
-    """One machine for all of them."""
+    """One system for all tests."""
     created = Booted("q-head-1")
     yield created
     created.close()
 
 
 def output_of(guest, command):
-    """What a command prints, which must succeed."""
+    """Runs a command that must succeed, and returns its output."""
     status, text = guest.shell(command)
     assert status == 0, f"{command}: exit {status}: {text}"
     return text
 
 
 def serves(role, start, check):
-    """Starts a role twice: the second time changes nothing."""
+    """Starts a role twice, and checks that the second start restarts no unit."""
     assert role.run(start) == (0, "")
     assert role.run(check) == (0, "")
     units = "systemctl show -p Id,InvocationID --type=service '*'"
@@ -37,14 +36,14 @@ def serves(role, start, check):
     assert output_of(role.guest, units) == before
 
 
-def test_data_that_the_images_redis_has_is_there_when_it_serves(guest):
+def test_existing_redis_data_survives_the_start_script(guest):
     output_of(guest, "systemctl start redis-server && redis-cli set goods 5 && redis-cli save")
     serves(Role(guest, "web", "database"), "database-start", "database-check")
     assert output_of(guest, "redis-cli get goods") == "5"
 
 
 def test_a_web_site_is_served_and_stopped(guest):
-    """There is neither curl nor wget."""
+    """The system has neither curl nor wget."""
     tiers = {name: Role(guest, "web", name) for name in ("database", "server", "balancer")}
     for name, role in tiers.items():
         serves(role, f"{name}-start", f"{name}-check")
@@ -56,7 +55,8 @@ def test_a_web_site_is_served_and_stopped(guest):
             output_of(guest, f"kill -STOP {master}")
         changed = Role(guest, "web", "balancer", application_port=str(port))
         assert changed.run("balancer-start") == (0, "")
-        assert (output_of(guest, "cat /run/nginx.pid") != master) == hangs, "reloaded, if it can be"
+        assert (output_of(guest, "cat /run/nginx.pid") != master) == hangs, \
+            "nginx must be reloaded, and restarted only if it hangs"
         assert "502" in guest.shell("busybox wget -q -O - http://127.0.0.1/ 2>&1")[1]
     for name in ("balancer", "server", "database"):
         for _ in range(2):
@@ -66,7 +66,7 @@ def test_a_web_site_is_served_and_stopped(guest):
 
 @pytest.fixture(name="database")
 def mariadb(guest):
-    """MariaDB serves, since there is no redis; its `web` has a quote in its password."""
+    """The database role with MariaDB instead of Redis, and quotes in its password."""
     output_of(guest, "systemctl stop redis-server; chmod a-x /usr/bin/redis-server")
     role = Role(guest, "web", "database", database_password="it's \\ \"it\"")
     serves(role, "database-start", "database-check")
@@ -74,17 +74,17 @@ def mariadb(guest):
     output_of(guest, "systemctl stop mariadb; chmod a+x /usr/bin/redis-server")
 
 
-def test_an_application_may_call_its_tables_as_it_likes(guest, database):
+def test_an_application_can_use_any_table_name(guest, database):
     client = f"MYSQL_PWD='it'\\''s \\ \"it\"' mariadb -N -u web -h {ADDRESS} web -e"
     output_of(guest, f"{client} 'CREATE TABLE visits (url TEXT, at TIMESTAMP, visitor TEXT)'")
     assert database.run("database-check") == (0, "")
     assert database.run("database-start") == (0, "")
 
 
-def test_a_database_that_is_long_in_starting_is_not_interrupted(guest, database):
+def test_a_slowly_starting_database_is_not_interrupted(guest, database):
     directory = "/run/systemd/system/mariadb.service.d"
     output_of(guest, f"mkdir -p {directory}; printf '[Service]\\nExecStartPre=sleep 5\\n' >{directory}/slow.conf;"
-                  "systemctl daemon-reload; systemctl stop mariadb; systemctl start --no-block mariadb")
+              "systemctl daemon-reload; systemctl stop mariadb; systemctl start --no-block mariadb")
     begun = output_of(guest, "systemctl show -p InvocationID mariadb")
     assert database.run("database-start") == (0, "")
     assert output_of(guest, "systemctl show -p InvocationID mariadb") == begun
@@ -92,7 +92,7 @@ def test_a_database_that_is_long_in_starting_is_not_interrupted(guest, database)
 
 
 def survives(node, scripts, daemon, send):
-    """A job outlives the daemon that has begun it, and the start that brings another."""
+    """Checks that a job survives when its daemon is killed and restarted."""
     start, check, stop = scripts
     guest = node.guest
     output_of(guest, f"su worker -c 'cd /tmp; {send}'")
@@ -107,7 +107,7 @@ def survives(node, scripts, daemon, send):
     output_of(guest, "pkill -f '^sleep 3000'")
 
 
-def test_grid_engine_runs_jobs_and_a_node_that_is_mended_keeps_them(guest):
+def test_grid_engine_jobs_survive_a_restart_of_the_node_daemon(guest):
     head, node = (Role(guest, "sge", name) for name in ("head", "compute"))
     serves(head, "head-start", "check")
     serves(node, "compute-start", "check")
@@ -116,12 +116,13 @@ def test_grid_engine_runs_jobs_and_a_node_that_is_mended_keeps_them(guest):
     assert head.run("stop") == (0, "")
 
 
-def test_slurm_runs_jobs_and_a_node_that_is_mended_keeps_them(guest):
+def test_slurm_jobs_survive_a_restart_of_the_node_daemon(guest):
     if len(output_of(guest, "cat /proc/self/cgroup").splitlines()) > 1:
-        # Slurm cannot do with both versions of control groups, as this kernel has them outside.
-        output_of(guest, "for name in freezer memory cpuset cpuacct; do mkdir -p /run/groups/$name &&"
-                      " mount -t cgroup -o $name none /run/groups/$name || exit 1; done; printf "
-                      "'CgroupPlugin=cgroup/v1\\nCgroupMountpoint=/run/groups\\n' >/etc/slurm/cgroup.conf")
+        # Slurm does not support the hybrid cgroup hierarchy of this kernel, so force cgroup v1.
+        output_of(guest,
+                  "for name in freezer memory cpuset cpuacct; do mkdir -p /run/groups/$name &&"
+                  " mount -t cgroup -o $name none /run/groups/$name || exit 1; done; printf "
+                  "'CgroupPlugin=cgroup/v1\\nCgroupMountpoint=/run/groups\\n' >/etc/slurm/cgroup.conf")
     head, node = (Role(guest, "slurm", name) for name in ("head", "compute"))
     serves(head, "start", "check")
     serves(node, "start", "check")
@@ -130,4 +131,4 @@ def test_slurm_runs_jobs_and_a_node_that_is_mended_keeps_them(guest):
     assert head.run("stop") == (0, "")
     output_of(guest, "rm /var/lib/slurm/cierzo.nodes")
     status, text = node.run("start", CIERZO_NAMES_COMPUTE="", CIERZO_ADDRESSES_COMPUTE="")
-    assert status == 1 and "slurmd: fatal: " in text, "why it does not run is told"
+    assert status == 1 and "slurmd: fatal: " in text, "the output must have slurmd's error"

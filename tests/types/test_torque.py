@@ -1,5 +1,6 @@
-"""The torque type with the real TORQUE, run by agents: jobs while machines die, come and go. Only where
-CIERZO_TORQUE_IMAGE names an image of it: there is no package to make one of.
+"""The torque type with the real TORQUE: jobs survive failures and scaling.
+
+Debian has no TORQUE package, so these tests run only if CIERZO_TORQUE_IMAGE names an image.
 """
 
 import os
@@ -24,7 +25,7 @@ torque:
 
 
 class Torque(BatchCluster):
-    """The cluster, of TORQUE. States of a node are a set: here in the order of the alphabet."""
+    """A TORQUE batch cluster. The states of a node are sorted alphabetically."""
 
     kind, start = "torque", "compute-start"
     client = "PATH=$PATH:/usr/local/sbin:/usr/local/bin;"
@@ -55,9 +56,10 @@ class Torque(BatchCluster):
 
 @pytest.fixture(scope="module")
 def queue(cluster, tmp_path_factory, request):
-    """The cluster, both its nodes idle."""
-    yield from start_batch_cluster(Torque, cluster, tmp_path_factory.mktemp("queue"), request.config)
+    """The batch cluster, with both nodes idle."""
+    yield from start_batch_cluster(Torque, cluster, tmp_path_factory.mktemp("queue"),
+                                   request.config)
 
 
 class TestTorque(Scenarios):
-    """The scenarios."""
+    """The common scenarios for TORQUE."""

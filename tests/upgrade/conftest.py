@@ -1,4 +1,4 @@
-"""Fixtures of the test of an upgrade. `tests/run upgrade` runs it inside an enclosure."""
+"""Fixtures of the upgrade test. `tests/run upgrade` runs it inside an enclosure."""
 
 import pathlib
 import sys

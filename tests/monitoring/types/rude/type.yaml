@@ -1,6 +1,6 @@
-# A guest whose start fails and says what would be markup, and a script, on a page that believed it.
+# A role whose start script fails and prints HTML with JavaScript, to test the web page's escaping.
 type: rude
-summary: "Fails, and says something rude"
+summary: A start script that fails and prints HTML
 roles:
   node: {count: 1, start: node-start}
 layouts: []
