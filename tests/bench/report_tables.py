@@ -70,7 +70,7 @@ def failover(result):
     lines = [*table(["p50 / p99 in ms", "Cierzo, default", "Cierzo, `fast`",
                      "Pacemaker, defaults", "etcd, 100/500"], rows), "",
              f"{result['runs']} power cuts of each kind"
-             + (f", {runs} of Pacemaker's" if runs else "")
+             + (f", {runs} for Pacemaker" if runs else "")
              + ". With few runs, p99 is the maximum."]
     lines += [f"{name} was not measured." for name, section in (("Pacemaker", "pacemaker"),
                                                                 ("etcd", "etcd"))
@@ -92,7 +92,7 @@ def web(result):
     """Formats the availability of the web example."""
     took = {"restarted_s": "restarted after", "out_s": "removed from the balancer after",
             "serves_s": "serving again after", "seconds": "done after"}
-    return table(["", "", "pages", "failed", "slowest"], [
+    return table(["event", "recovery", "requests", "failed", "slowest"], [
         [phase,
          ", ".join(f"{words} {row[key]:.1f} s" for key, words in took.items() if row.get(key)),
          f"{row['pages']:,}", row["failed"], unit(row["slowest_s"], "s", 1)]
@@ -113,7 +113,7 @@ def cluster(result):
 
 def apply(result):
     """Formats the VM start times."""
-    return table(["vms", "`agentctl apply`", "libvirt loop", "ratio"],
+    return table(["VMs", "`agentctl apply`", "libvirt loop", "ratio"],
                  [[count, unit(row["apply_s"], "s", 2), unit(row["loop_s"], "s", 2),
                    f"{row['ratio']:.2f}"] for count, row in result["vms"].items()])
 
@@ -124,7 +124,7 @@ def pauses(result):
              f"{row['seconds'] / 60:g} min", row["pauses"], f"{row['pauses_per_hour']:g}",
              f"{row['elections_per_hour']:g}"]
             for profile, rows in result.items() for name, row in rows.items()]
-    return table(["timings", "CPU load", "duration", "pauses", "pauses per hour",
+    return table(["profile", "CPU load", "duration", "pauses", "pauses per hour",
                   "elections per hour"], rows)
 
 
