@@ -171,7 +171,7 @@ def observable(cluster):
 
 def test_a_secret_reaches_the_guest_and_is_visible_nowhere_else(running):
     apply(running, running.leader(),
-          manifest("keeper", "kept", {"node": "10.77.6.21"}, word=SECRET), seconds=120)
+          manifest("credentials", "kept", {"node": "10.77.6.21"}, word=SECRET), seconds=120)
     wait_for_state(running, "kept", "running")
     rows = running.status()["resources"]
     row = next(row for row in rows if row["name"] == "kept")["instances"][0]

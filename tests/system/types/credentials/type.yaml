@@ -1,5 +1,5 @@
 # One role with a secret, which may appear only in the catalog and in the guest.
-type: keeper
+type: credentials
 summary: A VM with a secret attribute
 attributes:
   word: {kind: string, secret: true, required: true, summary: a secret}
