@@ -1,5 +1,7 @@
 #include "agent/agent.hpp"
 
+#include <fmt/core.h>
+
 #include <utility>
 
 #include "agent/api/handlers/status_view.hpp"
@@ -112,8 +114,8 @@ void Agent::start() {
   leaderless_since_ = now();
   if (node_.timing() != config_.timing) {
     log::info(
-        "the cluster's own timing is in force, not that of this host's file: "
-        "agentctl cluster timing");
+        "the timing in agentd.yaml is ignored, because the cluster has its own; see `agentctl "
+        "cluster timing`");
   }
   guard_.run();
   election_.tick();
@@ -197,7 +199,7 @@ void Agent::handle(const election::LeaderChanged& fact) {
   telemetry_.leader_changed();
   if (!fact.leader) {
     if (!leaderless_since_) leaderless_since_ = now();
-    events_.note("leader", config_.name, "no leader is known to " + config_.name);
+    events_.note("leader", config_.name, config_.name + " has no leader");
   } else {
     const std::string name = node_.members().name(fact.leader->owner);
     std::string text = name + " leads in term " + std::to_string(fact.leader->counter);
@@ -210,6 +212,7 @@ void Agent::handle(const election::LeaderChanged& fact) {
     // Only the leader's own event is replicated.
     if (fact.leader->owner == config_.self) {
       events_.add("leader", name, text);
+      load_host_events();
     } else {
       events_.note("leader", name, text);
       event_replication_.leader_changed(fact.leader->owner);
@@ -238,25 +241,35 @@ void Agent::handle(const election::HostOnline& fact) {
   if (Leader* leader = leadership_.leader()) {
     leader->host_acknowledged(fact.host, fact.boot, fact.state_id, fact.run);
   }
-  host_changed(fact.host, HostState::online, "online");
+  host_changed(fact.host, HostState::online, "is online");
   deps_.executor.post([this] { leadership_.clear_fencing_records(); });
 }
 
 void Agent::handle(const election::HostUnreachable& fact) {
-  host_changed(fact.host, HostState::unreachable, "suspect: it does not answer");
+  host_changed(fact.host, HostState::unreachable, "is unreachable");
 }
 
 void Agent::handle(const election::HostStopped& fact) {
-  host_changed(fact.host, HostState::stopped, "held: its agent was stopped, its VMs run on");
+  host_changed(fact.host, HostState::stopped,
+               "is stopped: its agent was shut down, and its VMs keep running");
 }
 
 void Agent::handle(const election::HostLost& fact) {
-  const auto record = node_.host(fact.host, now()).fencing_record;
-  const bool never_seen = record && record->added;
-  host_changed(fact.host, HostState::lost,
-               never_seen ? "added, and not heard yet" : "lost: its permit has certainly ended");
+  const election::HostStatus status = node_.host(fact.host, now());
+  const bool never_seen = status.fencing_record && status.fencing_record->added;
+  host_changed(
+      fact.host, HostState::lost,
+      never_seen ? "was added and has not connected yet" : "is lost: " + explain_loss(status));
   const election::Member* member = node_.members().find(fact.host);
   if (!never_seen && member != nullptr) telemetry_.host_lost(member->name);
+}
+
+std::string Agent::explain_loss(const election::HostStatus& host) const {
+  if (host.fencing_record && host.fencing_record->fenced) return "its fence agent cut its power";
+  const std::chrono::duration<double> silence = now() - host.last_seen;
+  return "no heartbeat " +
+         (host.seen ? fmt::format("for {:.1f} s", silence.count()) : "since the election") +
+         ". Its lease has expired, so its VMs are fenced.";
 }
 
 void Agent::handle(const election::InventoryDigest& fact) {
@@ -264,29 +277,46 @@ void Agent::handle(const election::InventoryDigest& fact) {
 }
 
 void Agent::handle(const election::ClusterFounded&) {
-  events_.add("start", config_.name, config_.name + " started a new cluster");
+  events_.add("start", config_.name, config_.name + " created a new cluster");
 }
 
 void Agent::handle(const election::StateJoined&) {
-  events_.add("start", config_.name, config_.name + " has the cluster's state now");
+  events_.add("start", config_.name, config_.name + " received the cluster's state");
 }
 
 // A recovery must leave a trace in the event log. (rule 22)
 void Agent::handle(const election::ClusterRecovered& fact) {
-  const char* what = fact.here ? " has made the cluster anew, and votes alone: cluster "
-                               : " has joined the recovered cluster ";
+  const char* what =
+      fact.here ? "recovered the cluster and is its only voter" : "joined the recovered cluster";
   events_.add("members", config_.name,
-              config_.name + what + fact.cluster + ", before " + fact.former);
+              fmt::format("{} {} (cluster ID {}, previously {})", config_.name, what, fact.cluster,
+                          fact.former));
 }
 
 void Agent::handle(const election::RivalCluster& fact) {
   events_.add("members", config_.name, rival_cluster(node_.members().name(fact.by)));
 }
 
+void Agent::load_host_events() {
+  EventLog::Filter filter;
+  filter.only = [](const Event& event) {
+    return event.kind == "host" || event.kind == "host-lost";
+  };
+  host_events_.clear();
+  for (const Event& event : events_.list(filter)) host_events_[event.subject] = event.message;
+}
+
 void Agent::host_changed(HostId host, HostState state, const std::string& text) {
   if (!node_.members().is_member(host)) return;
   const std::string name = node_.members().name(host);
-  events_.add(state == HostState::lost ? "host-lost" : "host", name, "host " + name + ": " + text);
+  const std::string message = name + " " + text;
+  // The election reports every host to each new leader, even if its state has not changed.
+  const bool repeated = std::exchange(host_events_[name], message) == message;
+  if (state == HostState::lost) {
+    events_.add("host-lost", name, message);
+  } else if (!repeated) {
+    events_.add("host", name, message);
+  }
   if (Leader* leader = leadership_.leader()) leader->host_changed(host, state);
 }
 

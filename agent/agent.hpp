@@ -95,7 +95,10 @@ class Agent final : private ElectionListener, private WorkerOwner {
   void handle(const election::ClusterRecovered& fact);
   void handle(const election::RivalCluster& fact);
 
+  void load_host_events();
+  // Emits the event "HOST `text`" and notifies the leader.
   void host_changed(HostId host, HostState state, const std::string& text);
+  [[nodiscard]] std::string explain_loss(const election::HostStatus& host) const;
   void check_report(const election::HostStatus& host);
   void tick();
 
@@ -128,6 +131,7 @@ class Agent final : private ElectionListener, private WorkerOwner {
   std::set<std::string> invited_;                // The keys that the network was last given.
   std::map<HostId, std::string> refused_peers_;  // With the reason; see peer_refused().
   std::optional<Time> leaderless_since_;
+  std::map<std::string, std::string> host_events_;  // The last event of each host, by its name.
 };
 
 }  // namespace cierzo

@@ -18,8 +18,8 @@ constexpr Duration forward_valid_max = std::chrono::minutes(1);  // Limits what 
 std::string votes_alone(const election::Members& members, const election::Catalog& committed) {
   const bool alone = members.voters().size() < 2 && members.all().size() > 1;
   if (!alone || !election::first_term(committed)) return {};
-  return "votes alone since the cluster was recovered: when others have joined, agentctl host set "
-         "NAME --voter yes";
+  return "the only voter since the cluster was recovered; when other hosts have joined, run "
+         "`agentctl host set NAME --voter yes`";
 }
 
 }  // namespace
@@ -117,11 +117,12 @@ std::string ApiBackend::explain_removal() const {
 
   const bool replaced = members().is_member(config_.self);
   if (replaced && members().key(config_.self) == key) return {};
-  return std::string(replaced ? "another machine has this host's number now"
+  return std::string(replaced ? "another host has taken over this host's ID"
                               : "this host was removed from the cluster") +
-         "; to bring it back stop its agent, rm " + config_.state +
-         "/state.db*, add it on a host of the cluster (agentctl host add" +
-         (replaced ? ", under another number" : " " + config_.name) + "), and start it";
+         ". To add it again, stop its agent, delete " + config_.state +
+         "/state.db*, run `agentctl host add" +
+         (replaced ? "` with a new ID" : " " + config_.name + "`") +
+         " on a cluster member, and start the agent";
 }
 
 std::string ApiBackend::explain_no_leader() const {
@@ -131,7 +132,8 @@ std::string ApiBackend::explain_no_leader() const {
   std::string text = election::to_string(quorum_status, node_.members());
   if (!state.has_state && !state.silent.empty()) {
     text +=
-        "; this host has no state, and a new cluster starts only when every voter answers; silent:";
+        "; this host has no state, and a new cluster starts only when every voter is reachable; "
+        "unreachable:";
     for (const HostId host : state.silent) text += " " + node_.members().name(host);
   }
   return text;
@@ -139,18 +141,20 @@ std::string ApiBackend::explain_no_leader() const {
 
 api::HostProblem ApiBackend::problem() const {
   if (parts_.stop->in_progress())
-    return {"the agent is being stopped", "start it: systemctl start agentd"};
+    return {"the agent is shutting down", "start it again: systemctl start agentd"};
   if (!node_.leader()) {
-    return {"no leader: " + explain_no_leader(), "see who answers with: agentctl hosts"};
+    return {"no leader: " + explain_no_leader(), "check which hosts are reachable: agentctl hosts"};
   }
   const election::Member* self = node_.members().find(config_.self);
   if (self != nullptr && self->witness) return {};
   if (!parts_.guard.error().empty()) {
-    return {"no VM may run on this host: " + parts_.guard.error(), "systemctl status cierzo-guard"};
+    return {"this host cannot run VMs: " + parts_.guard.error(),
+            "check the guard: systemctl status cierzo-guard"};
   }
   const Report own = parts_.worker.report();
   if (own.hypervisor_answers) return {};
-  return {"its hypervisor does not answer: " + own.hypervisor_error, "systemctl status libvirtd"};
+  return {"the hypervisor is not responding: " + own.hypervisor_error,
+          "check libvirt: systemctl status libvirtd"};
 }
 
 bool ApiBackend::is_in_time(const Forward& forward) const {

@@ -67,8 +67,8 @@ std::unique_ptr<Guard> make_guard(const Config& config, const std::string& boot)
         GuardClientConfig{config.guard.shared_memory, boot, config.guard.program});
   }
   log::warning(
-      "no guard looks after this host's VMs (guard: {require: false}): when it is cut off they run "
-      "on while others replace them");
+      "self-fencing is disabled (guard.require is false): if this host is isolated, its VMs can "
+      "run twice");
   return std::make_unique<NoGuard>();
 }
 
@@ -97,7 +97,7 @@ class Daemon::Impl final : private PeerNetwork, private AgentProcess, private Tu
           std::make_unique<TcpListener>(io, config.http, std::bind_front(&Agent::request, &agent_));
     }
     if (store_.loaded().created) {
-      log::info("there was no state in " + config.state + ": this host starts without any");
+      log::info("found no state in " + config.state + "; starting with an empty state");
     }
   }
 
@@ -121,8 +121,7 @@ class Daemon::Impl final : private PeerNetwork, private AgentProcess, private Tu
   }
 
   void give_up(const std::string& reason) {
-    log::error("the state cannot be written, so nothing more can be promised: " + reason +
-               "; stopping");
+    log::error("stopping the agent: " + reason);
     exit_code_ = 2;
     io_.stop();
   }
@@ -210,7 +209,7 @@ MissingPrerequisites missing_prerequisites(const Config& config) {
   const auto need = [&](const std::string& key, const std::string& path, bool folder) {
     const bool there = folder ? fs::is_directory(path, ignored) : fs::exists(path, ignored);
     if (!there)
-      lacks.files.push_back(key + ": there is no " + (folder ? "folder " : "file ") + path);
+      lacks.files.push_back(key + (folder ? ": directory " : ": file ") + path + " does not exist");
   };
   need("images", config.images, true);
   if (!config.guard.program.empty()) need("guard.program", config.guard.program, false);

@@ -15,7 +15,8 @@ constexpr Duration stop_record_retry = std::chrono::milliseconds(100);
 
 void GracefulStop::begin() {
   if (std::exchange(begun_, true)) return;
-  log::info("stopping: asking that this host be held, so that its VMs run on");
+  log::info(
+      "stopping: asking the leader to record this host as stopped, so that its VMs keep running");
   worker_.retire();
   request_record(executor_.now() + stop_record_timeout);
 }
@@ -38,12 +39,12 @@ void GracefulStop::request_record(Time give_up) {
 void GracefulStop::finish(bool recorded) {
   if (std::exchange(finished_, true)) return;
   if (!recorded) {
-    log::warning(std::string(outcome_unknown_ ? "whether this host is held is not known"
-                                              : "nobody could note that this host is held") +
-                 ": when its permit ends, the guard pauses its VMs" +
-                 (outcome_unknown_
-                      ? "; others replace them unless it is held: see agentctl hosts, elsewhere"
-                      : " and others replace them"));
+    log::warning(outcome_unknown_
+                     ? "the leader did not confirm this host's stop. The guard will pause its VMs "
+                       "when the host lease expires. Run `agentctl hosts` on another host: the VMs "
+                       "fail over unless this host is listed as stopped."
+                     : "no leader could record this host's stop. The guard will pause its VMs when "
+                       "the host lease expires, and they will fail over.");
   }
   election_.release(recorded);
   process_.agent_stopped();

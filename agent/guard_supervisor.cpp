@@ -21,9 +21,9 @@ void GuardSupervisor::check() {
   changes_ = changes;
   if (error_ != current) {
     if (!current.empty()) {
-      log::error("no VM may run on this host: " + current);
+      log::error("this host cannot run VMs: " + current);
     } else if (error_) {
-      log::info("the guard lives");
+      log::info("the guard is running");
     }
     error_ = current;
   }

@@ -35,7 +35,7 @@ int run(const cierzo::Config& config) {
       });
     });
     daemon.start();
-    cierzo::log::info("agentd " + std::string(cierzo::software_version) + " runs on " +
+    cierzo::log::info("agentd " + std::string(cierzo::software_version) + " started on " +
                       config.name);
     io.run();
     // A call to a hypervisor that hangs must not keep the process: nothing of it is lost, since
@@ -44,7 +44,7 @@ int run(const cierzo::Config& config) {
     std::signal(SIGALRM, [](int) { ::_exit(exit_code); });
     ::alarm(exit_timeout_seconds);
   }
-  cierzo::log::info("agentd has stopped");
+  cierzo::log::info("agentd stopped");
   return exit_code;
 }
 
@@ -52,15 +52,16 @@ int run(const cierzo::Config& config) {
 
 int main(int count, char** words) {
   CLI::App app(
-      "agentd: the agent of one host. Elects a leader with the others, runs this host's VMs.",
+      "agentd is the Cierzo agent. It runs on every host, takes part in leader election, and "
+      "manages the host's VMs.",
       "agentd");
   std::string file = "/etc/cierzo/agentd.yaml";
   bool check = false, help_config = false;
-  app.add_option("--config", file, "The configuration file")->capture_default_str();
+  app.add_option("--config", file, "Path of the configuration file")->capture_default_str();
   app.add_flag("--check", check,
-               "Only check the configuration file, and that this host has what it names; "
-               "exit 0 if it is good");
-  app.add_flag("--help-config", help_config, "Print every key of the configuration file");
+               "Check the configuration and the files and groups that it names, then exit (status "
+               "0 if it is valid)");
+  app.add_flag("--help-config", help_config, "Describe all configuration keys, then exit");
   app.set_version_flag("--version", std::string("agentd ") + cierzo::software_version);
   try {
     app.parse(count, words);
@@ -74,7 +75,7 @@ int main(int count, char** words) {
   const cierzo::ConfigRead read = cierzo::load_config(file);
   for (const auto& problem : read.diagnostics) std::cerr << to_string(problem) << '\n';
   if (!read.config) {
-    std::cerr << "agentd: " << file << " cannot be used\n";
+    std::cerr << "agentd: cannot use " << file << "; fix the errors above\n";
     return exit_failed;
   }
   if (check) {
@@ -82,7 +83,7 @@ int main(int count, char** words) {
     for (const std::string& lack : lacks.files) std::cerr << file << ": warning: " << lack << '\n';
     for (const std::string& lack : lacks.groups) std::cerr << file << ": " << lack << '\n';
     if (!lacks.groups.empty()) return exit_failed;
-    std::cout << file << ": good\n";
+    std::cout << file << ": valid\n";
     return 0;
   }
   std::signal(SIGPIPE, SIG_IGN);

@@ -120,7 +120,7 @@ void Desired::update_types(const election::Catalog& catalog) {
     auto read = files ? read_type(*files, entry.key) : TypeRead{};
     if (!read.type) {
       errors_.push_back("catalog entry " + entry.key + ": " +
-                        (files ? "it is no type that this version can use" : error));
+                        (files ? "this version cannot use the stored type" : error));
       continue;
     }
     types.emplace(digest, std::make_shared<const Type>(std::move(*read.type)));
@@ -177,19 +177,19 @@ void Desired::update_outputs(const election::Catalog& catalog) {
 void Desired::update_resource(const CatalogEntry& entry) {
   const ResourceName name{entry.name};
   const auto leave_out = [&](const std::string& why) {
-    errors_.push_back(name.value + ": " + why + "; what runs of it is left alone");
+    errors_.push_back(name.value + ": " + why + "; its VMs are left untouched");
     unreadable_.insert(name);
   };
   std::string error;
   auto resource = decode_resource(entry.value, error);
   if (!resource) return leave_out("its catalog entry cannot be read: " + error);
   if (resource->name != name) {
-    return leave_out("its catalog entry is that of " + resource->name.value);
+    return leave_out("its catalog entry contains the resource " + resource->name.value);
   }
   const auto type = types_.find(resource->type_digest);
   if (type == types_.end()) {
     return leave_out("its type " + resource->type +
-                     " is not in the catalog, or not usable; apply it again");
+                     " is missing from the catalog or unusable, so apply the manifest again");
   }
   seen_[entry.key] = {entry.value, name, outputs_[name]};
   resources_.insert_or_assign(

@@ -10,7 +10,7 @@
 namespace cierzo {
 namespace {
 
-constexpr const char* lease_ended_during_write = "authority ended while it was stored";
+constexpr const char* lease_ended_during_write = "the leader lease ended during the write";
 
 // Returns the outcome of a refused write, and the text that precedes the list of missing voters.
 // (rules 21, 23)
@@ -19,13 +19,13 @@ std::pair<WriteOutcome, std::string> outcome_of_refusal(election::RefusalReason 
     case election::RefusalReason::too_many:
       return {WriteOutcome::busy, ""};
     case election::RefusalReason::changing:
-      return {WriteOutcome::rejected, "another change of the members is under way: "};
+      return {WriteOutcome::rejected, "another membership change is in progress: "};
     case election::RefusalReason::invalid:
-      return {WriteOutcome::rejected, "the members are others by now: "};
+      return {WriteOutcome::rejected, "the membership has changed in the meantime: "};
     case election::RefusalReason::voter_unreachable:
-      return {WriteOutcome::rejected, "the host that is to vote does not answer: "};
+      return {WriteOutcome::rejected, "the new voter is unreachable: "};
     case election::RefusalReason::no_quorum:
-      return {WriteOutcome::rejected, "too few voters answer to change them: "};
+      return {WriteOutcome::rejected, "the membership change needs quorum: "};
     case election::RefusalReason::not_leader:
     case election::RefusalReason::recovering:
       break;
@@ -80,9 +80,9 @@ void ReplicatedCatalogWriter::change_members(std::vector<election::Member> membe
 void ReplicatedCatalogWriter::emit_members() {
   std::string names;
   for (const election::Member& member : node_.members().all()) {
-    names += (names.empty() ? "" : ", ") + member.name + (member.voter ? " (votes)" : "");
+    names += (names.empty() ? "" : ", ") + member.name + (member.voter ? " (voter)" : "");
   }
-  events_.add("members", host_name_, "the cluster's hosts from now on: " + names);
+  events_.add("members", host_name_, "cluster membership changed: " + names);
 }
 
 // The next host with this ID must not inherit the drain or the maintenance of the removed one.
@@ -132,9 +132,8 @@ void ReplicatedCatalogWriter::write_fencing_records(
       const election::Member* member = node_.members().find(host);
       if (outcome != WriteOutcome::committed || member == nullptr) continue;
       events_.add("host-lost", member->name,
-                  "host " + member->name +
-                      (record.fenced ? ": fenced: its power is off"
-                                     : ": an administrator confirmed that it is down"));
+                  member->name + (record.fenced ? " is fenced: its power is off"
+                                                : " was confirmed as down by an administrator"));
     }
     if (done) done(outcome, why);
   });

@@ -13,7 +13,7 @@ namespace cierzo {
 namespace {
 
 constexpr const char* invitation_prefix = "invitation/";
-constexpr const char* invite_again = "on a host of the cluster: agentctl host invite";
+constexpr const char* invite_again = "create a new token on a cluster member: agentctl host invite";
 
 JoinDecision refuse(const std::string& why, const std::string& next) {
   JoinDecision judged;
@@ -26,31 +26,31 @@ JoinDecision refuse(const std::string& why, const std::string& next) {
 std::optional<JoinDecision> unfit(const api::JoinRequest& request, const Invitation& invitation,
                                   const election::Members& members) {
   if (!is_name(request.name())) {
-    return refuse("name: must be letters, digits, '.', '-' and '_', 63 at most",
-                  "give it one: agentctl host join --name NAME");
+    return refuse("name: must have at most 63 letters, digits, '.', '-' and '_'",
+                  "choose a valid name: agentctl host join --name NAME");
   }
   if (!invitation.name.empty() && request.name() != invitation.name) {
     return refuse("the token is for a host named " + invitation.name + ", not " + request.name(),
-                  "agentctl host join --name " + invitation.name);
+                  "use that name: agentctl host join --name " + invitation.name);
   }
   if (const auto problem = key_error(request.key())) {
-    return refuse("key: " + *problem, "agentctl keygen makes a good one");
+    return refuse("key: " + *problem, "create a valid key: agentctl keygen");
   }
   const auto endpoint = endpoint_of(request.address());
   if (!endpoint) {
-    return refuse("address: '" + request.address() + "' is none",
-                  "agentctl host join --address ADDRESS[:PORT]");
+    return refuse("address: '" + request.address() + "' is not a valid address",
+                  "give this host's address: agentctl host join --address ADDRESS[:PORT]");
   }
   for (const election::Member& member : members.all()) {
     if (member.name == request.name()) {
-      return refuse("there is a host " + member.name + " already",
-                    "choose another name (agentctl host join --name NAME); or, if this machine "
-                    "takes its place, on a host of the cluster: agentctl host replace " +
-                        member.name + " --key " + "'" + request.key() + "'");
+      return refuse("a host named " + member.name + " already exists",
+                    "choose another name with `agentctl host join --name NAME`. To replace that "
+                    "host instead, run on a cluster member: agentctl host replace " +
+                        member.name + " --key '" + request.key() + "'");
     }
     if (endpoint_of(member.address) == endpoint) {
-      return refuse(request.address() + " is the address of " + member.name,
-                    "agentctl host join --address ADDRESS[:PORT]");
+      return refuse(request.address() + " is already the address of " + member.name,
+                    "give this host's address: agentctl host join --address ADDRESS[:PORT]");
     }
   }
   return std::nullopt;
@@ -76,10 +76,10 @@ JoinDecision decide_join(const api::JoinRequest& request, const election::Catalo
   const auto stored =
       entry == catalog.entries.end() ? std::nullopt : decode_invitation(entry->second);
   if (!stored || stored->expires <= now) {
-    return refuse("the token has expired, or was never given", invite_again);
+    return refuse("the token has expired or is unknown", invite_again);
   }
   if (!stored->key.empty() && stored->key != request.key()) {
-    return refuse("the token was used by another host: each lets in one", invite_again);
+    return refuse("the token was already used by another host", invite_again);
   }
   JoinDecision judged;
   judged.invitation = *stored;
@@ -92,8 +92,8 @@ JoinDecision decide_join(const api::JoinRequest& request, const election::Catalo
       });
   if (same != members.all().end()) {
     if (same->name != request.name()) {
-      return refuse("this machine is " + same->name + " in the cluster already",
-                    "agentctl host join --name " + same->name);
+      return refuse("this host is already a cluster member, named " + same->name,
+                    "use that name: agentctl host join --name " + same->name);
     }
     judged.id = same->id;
     judged.step = stored->done ? JoinDecision::Step::answer : JoinDecision::Step::finish;
@@ -101,7 +101,8 @@ JoinDecision decide_join(const api::JoinRequest& request, const election::Catalo
     judged.invitation.done = true;
     return judged;
   }
-  if (stored->done) return refuse("this host was taken out of the cluster since", invite_again);
+  if (stored->done)
+    return refuse("this host was removed from the cluster after it used the token", invite_again);
   if (auto refused = unfit(request, *stored, members)) return std::move(*refused);
   judged.step = stored->key.empty() ? JoinDecision::Step::take : JoinDecision::Step::add;
   judged.invitation.key = request.key();

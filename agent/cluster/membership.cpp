@@ -26,26 +26,26 @@ void check_address(const std::string& address, std::vector<std::string>& errors)
   in_addr parsed{};
   const bool is_number = host.find_first_not_of("0123456789.") == std::string::npos;
   if (!endpoint || (is_number && inet_pton(AF_INET, host.c_str(), &parsed) != 1))
-    errors.push_back("address: '" + address + "' is none; accepted: address[:port]");
+    errors.push_back("address: '" + address + "' is not valid; expected ADDRESS[:PORT]");
 }
 
 void check_key(const std::string& key, MemberChange& judged) {
   if (const auto problem = key_error(key)) {
     judged.errors.push_back("key: " + *problem);
-    judged.next = "agentctl keygen prints the public key of a host, there";
+    judged.next = "print the public key on that host: agentctl keygen";
   }
 }
 
 void add(const api::HostChange& change, MemberChange& judged) {
   if (change.id() == 0) judged.errors.emplace_back("id: must be at least 1, got 0");
   if (change.name().empty() || change.name().find_first_of(" \t\r\n") != std::string::npos)
-    judged.errors.emplace_back("name: must be a word");
+    judged.errors.emplace_back("name: must not be empty or contain spaces");
   check_address(change.address(), judged.errors);
   check_key(change.key(), judged);
   // It is nobody's peer yet, so it cannot answer, and who votes must answer.
   if (change.voter() == "yes" || change.witness()) {
-    judged.errors.emplace_back("a host gets its vote once it has been let in");
-    judged.next = "add it without a vote, start its agent, then: agentctl host set " +
+    judged.errors.emplace_back("a host can become a voter only after it has joined");
+    judged.next = "add it as a non-voter, start its agent, then run: agentctl host set " +
                   change.name() + (change.witness() ? " --witness" : " --voter yes");
   }
   judged.members.push_back(
@@ -58,9 +58,9 @@ void check_ties(const election::Member& member, const HostUsage& ties, bool forc
   judged.leaving = member.id;
   if (member.witness) return;
   if (!ties.alive && !ties.lost) {
-    judged.errors.push_back("it does not answer, and may still run VMs");
+    judged.errors.push_back(member.name + " is unreachable and may still run VMs");
     judged.next =
-        "wait until it is lost, or say that it is down: agentctl confirm-lost " + member.name;
+        "wait until it is lost, or confirm that it is down: agentctl confirm-lost " + member.name;
     return;
   }
   if (ties.lost && force) {
@@ -73,18 +73,18 @@ void check_ties(const election::Member& member, const HostUsage& ties, bool forc
   if (!ties.disks.empty()) {
     judged.errors.push_back(member.name + " may have the only disks of stateful VMs: " +
                             manifests::join(ties.disks, ", "));
-    judged.next =
-        "bring it back, or give up their data first: agentctl disk abandon " + *ties.disks.begin();
+    judged.next = "bring the host back, or give up the data first: agentctl disk abandon " +
+                  *ties.disks.begin();
   }
   if (ties.instances.empty()) return;
   const std::string names = manifests::join(ties.instances, ", ");
   if (ties.lost) {
-    judged.errors.push_back("its loss does not prove that it runs no more: " + names);
-    judged.next = "switch it off, then: agentctl confirm-lost " + member.name;
+    judged.errors.push_back(member.name + " is lost, but these VMs may still run there: " + names);
+    judged.next = "power the host off, then run: agentctl confirm-lost " + member.name;
     return;
   }
-  judged.errors.push_back("it still has " + names);
-  judged.next = "stop or delete their resources, or switch the host off and wait until it is lost";
+  judged.errors.push_back(member.name + " still has " + names);
+  judged.next = "stop or delete their resources, or power the host off and wait until it is lost";
 }
 
 // Nobody looks at what a witness has: it would run on there unseen, and again elsewhere.
@@ -93,17 +93,18 @@ void check_witness(const election::Member& member, const HostUsage& ties, bool f
   judged.leaving = member.id;
   const std::string again = "agentctl host set " + member.name + " --witness";
   if (!ties.instances.empty()) {
-    judged.errors.push_back("it still has " + manifests::join(ties.instances, ", "));
-    judged.next = "move them away: agentctl drain " + member.name +
-                  " (what is stopped leaves its disk there: start it before, or delete it); then "
-                  "again: " +
-                  again;
+    judged.errors.push_back(member.name + " still has " + manifests::join(ties.instances, ", "));
+    judged.next = "run `agentctl drain " + member.name + "`, then `" + again +
+                  "` again. A stopped VM leaves its disk behind, so start or delete it first";
   } else if (!ties.heard) {
-    judged.errors.emplace_back("it does not answer, and may still run VMs");
-    judged.next = "wait until it is alive; see: agentctl hosts";
+    judged.errors.emplace_back(member.name + " is unreachable and may still run VMs");
+    judged.next = "wait until it is online; see: agentctl hosts";
   } else if (!ties.known && !force) {
-    judged.errors.emplace_back("its hypervisor does not answer, and may still run VMs");
-    judged.next = "start its libvirtd; if it has none and runs no VMs: " + again + " --force";
+    judged.errors.emplace_back("the hypervisor of " + member.name +
+                               " is not responding and may still run VMs");
+    judged.next =
+        "start libvirtd there. If the host has no libvirt and runs no VMs, run: " + again +
+        " --force";
   }
 }
 
@@ -123,8 +124,9 @@ void set(const api::HostChange& change, election::Member& member, const HostUsag
     // anywhere. (rule 18)
     if (ties.alive) member.witness = false;
     if (member.witness) {
-      judged.warnings.push_back(member.name + " stays a witness, and runs no VMs: no hypervisor " +
-                                "answers there. Say this again when one does");
+      judged.warnings.push_back(member.name +
+                                " stays a witness and runs no VMs, because its hypervisor is not "
+                                "responding. Repeat this command when libvirtd runs there");
     }
   }
   if (change.witness()) member.voter = member.witness = true;
@@ -135,7 +137,7 @@ void set(const api::HostChange& change, election::Member& member, const HostUsag
 void replace(const api::HostChange& change, election::Member& member, const HostUsage& ties,
              MemberChange& judged) {
   check_key(change.key(), judged);
-  if (change.key() == member.key) judged.errors.emplace_back("key: that is its key already");
+  if (change.key() == member.key) judged.errors.emplace_back("key: the host already has this key");
   check_ties(member, ties, change.force(), judged);
   member.key = change.key();
   set_address(change, member, judged);
@@ -146,11 +148,11 @@ void warn(MemberChange& judged) {
       std::count_if(judged.members.begin(), judged.members.end(),
                     [](const election::Member& member) { return member.voter; }));
   if (voters % 2 == 0)
-    judged.warnings.push_back(std::to_string(voters) + " voters survive no more failures than " +
-                              std::to_string(voters - 1) + " would: make the number odd");
+    judged.warnings.push_back(std::to_string(voters) + " voters tolerate no more failures than " +
+                              std::to_string(voters - 1) + "; use an odd number of voters");
   if (voters > voters_max)
     judged.warnings.push_back(std::to_string(voters) +
-                              " voters make every write slow: 7 are enough");
+                              " voters slow down every write; use at most 7");
 }
 
 }  // namespace
@@ -160,14 +162,14 @@ RecoveryMembers validate_recovery(const api::RecoverRequest& request,
   RecoveryMembers judged;
   judged.members = members.all();
   const auto unknown = [&](const std::string& name) {
-    judged.errors.push_back(name + ": there is no such host in the cluster");
+    judged.errors.push_back(name + ": no such host in the cluster");
   };
   for (const std::string& name : request.lost()) {
     const auto found = find(judged.members, name);
     if (found == judged.members.end()) {
       unknown(name);
     } else if (name == self) {
-      judged.errors.push_back(name + ": is the host that is asked: it cannot be lost");
+      judged.errors.push_back(name + ": the host that runs the recovery cannot be declared lost");
     } else {
       judged.lost.insert(found->id);
     }
@@ -177,7 +179,7 @@ RecoveryMembers validate_recovery(const api::RecoverRequest& request,
     const std::size_t equals = text.find('=');
     const auto found = find(judged.members, text.substr(0, equals));
     if (equals == text.npos) {
-      judged.errors.push_back("address: '" + text + "' is none; accepted: HOST=ADDRESS[:PORT]");
+      judged.errors.push_back("address: '" + text + "' is not valid; expected HOST=ADDRESS[:PORT]");
     } else if (found == judged.members.end()) {
       unknown(text.substr(0, equals));
     } else {
@@ -200,8 +202,8 @@ MemberChange validate_member_change(const api::HostChange& change, const electio
                                     const std::function<HostUsage(HostId)>& ties) {
   MemberChange judged;
   if (members.changing()) {
-    judged.errors.emplace_back("another change of the voters is not finished yet");
-    judged.next = "one at a time: try again in a moment; see agentctl hosts";
+    judged.errors.emplace_back("another change of the voters is in progress");
+    judged.next = "try again in a moment; see: agentctl hosts";
     return judged;
   }
   judged.members = members.all();
@@ -210,9 +212,9 @@ MemberChange validate_member_change(const api::HostChange& change, const electio
   } else {
     const auto found = find(judged.members, change.name());
     if (found == judged.members.end()) {
-      judged.errors.push_back("there is no host " + change.name());
-      judged.next =
-          "the cluster has: " + manifests::join(members.all(), ", ", &election::Member::name);
+      judged.errors.push_back("there is no host named " + change.name());
+      judged.next = "the cluster's hosts are: " +
+                    manifests::join(members.all(), ", ", &election::Member::name);
       return judged;
     }
     if (change.action() == "remove") {
@@ -226,7 +228,7 @@ MemberChange validate_member_change(const api::HostChange& change, const electio
       }
       set(change, *found, ties(found->id), judged);
     } else {
-      judged.errors.push_back("action: unknown: '" + change.action() + "'");
+      judged.errors.push_back("action: unknown value '" + change.action() + "'");
       judged.next = "accepted: add, remove, set, replace";
     }
   }

@@ -48,18 +48,18 @@ std::vector<std::string> unsafe(const election::Timing& from, const election::Ti
                            Part{"destroy_after", &election::Timing::destroy_after}}) {
     const Duration most = std::max(growth_most * (from.*part.length), plausible);
     if (to.*part.length <= most) continue;
-    found.push_back(std::string(part.key) + ": at most " + config::length(most) +
+    found.push_back(std::string(part.key) + ": can be raised to at most " + config::length(most) +
                     " in one step, got " + config::length(to.*part.length) +
-                    ": lost hosts may be waited for that long ever after");
+                    "; failover may wait for the longest value that was ever set");
   }
   if (to.drift != from.drift) {
     found.emplace_back(
-        "clock_drift: is for ever what the cluster was made with: a host that does not hear "
-        "of another would go by the old one");
+        "clock_drift: cannot be changed after the cluster is created, because an isolated host "
+        "would keep using the old value");
   }
   if (to.destroy_after < from.destroy_after) {
-    found.push_back("destroy_after: is " + config::length(from.destroy_after) +
-                    " and cannot get shorter: a host that is cut off would go by the old one");
+    found.push_back("destroy_after: cannot be lowered from " + config::length(from.destroy_after) +
+                    ", because an isolated host would keep using the old value");
   }
   return found;
 }
@@ -95,7 +95,7 @@ TimingChange validate_timing(const api::TimingView& request, const election::Tim
     const auto name = std::find(names.begin(), names.end(), setting.key());
     if (name == names.end()) {
       wrong.push_back(
-          manifests::unknown_name(at, setting.key(), setting.key(), names, "no such key"));
+          manifests::unknown_name(at, setting.key(), setting.key(), names, "unknown key"));
       continue;
     }
     manifests::YamlNode value;

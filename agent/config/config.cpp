@@ -85,7 +85,7 @@ class Walk {
       const std::string name(key.path.substr(table.size()));
       if (name.find_first_of(".[") == std::string::npos && node.find(name) == nullptr) {
         errors_.push_back(
-            manifests::error_at(node.at, shown + name, "required: " + std::string(key.meaning)));
+            manifests::error_at(node.at, shown + name, "required. " + std::string(key.meaning)));
       }
     }
   }
@@ -117,9 +117,10 @@ class Checks {
       : draft_(draft), file_(std::move(file)), errors_(errors) {}
 
   void all(const SecretReader& secret_reader) {
-    if (!draft_.at.contains("host")) refuse("host", "required: host: {id: 1, name: node1}");
+    if (!draft_.at.contains("host"))
+      refuse("host", "required, for example host: {id: 1, name: node1}");
     if (draft_.hosts.empty())
-      refuse("hosts", "required: every host of the cluster, this one included");
+      refuse("hosts", "required. List every host of the cluster, including this one.");
     for (std::size_t i = 0; i < draft_.hosts.size(); ++i) host(i);
     voters();
     address("listen", draft_.config.listen, true);
@@ -154,7 +155,8 @@ class Checks {
     const bool usable =
         endpoint && (listening || (host_of(*endpoint) != "*" && !endpoint->ends_with(":0")));
     if (!usable)
-      refuse(path, "must be address[:port], as 10.77.0.11 or [fd00::1]:7400, got '" + text + "'");
+      refuse(path,
+             "must be ADDRESS[:PORT], such as 10.77.0.11 or [fd00::1]:7400, got '" + text + "'");
   }
 
   // Nothing of one host may be another's.
@@ -167,7 +169,7 @@ class Checks {
     if (host.fence) fence(path + "fence.options", *host.fence);
     for (std::size_t j = 0; j < i; ++j) {
       const HostConfig& other = draft_.hosts[j].host;
-      const std::string whose = " is that of hosts[" + std::to_string(j) + "], too";
+      const std::string whose = " is already used by hosts[" + std::to_string(j) + "]";
       if (host.id.value != 0 && host.id == other.id)
         refuse(path + "id", std::to_string(host.id.value) + whose);
       if (!host.name.empty() && host.name == other.name) refuse(path + "name", host.name + whose);
@@ -182,12 +184,15 @@ class Checks {
   void fence(const std::string& path, const FenceDevice& device) {
     for (const auto& [option, value] : device.options) {
       if (is_fence_secret(option)) {
-        refuse(path, option + ": no secrets here: put it into a file for root alone, and name " +
-                         "that by passwd_file or passwd_script");
+        refuse(path, option +
+                         ": secrets are not allowed in this file. Put the secret in a file that "
+                         "only root can read, and set passwd_file or passwd_script");
       }
       // Each is a line of the program's input.
       const bool one_line = (option + value).find_first_of("\n\r") == std::string::npos;
-      if (option == "action" || !one_line) refuse(path, option + ": cannot be given here");
+      if (option == "action" || !one_line)
+        refuse(path, option + (one_line ? ": is set by Cierzo; remove it"
+                                        : ": must not contain a line break"));
     }
     if (const auto file = device.options.find(fence_password_file);
         file != device.options.end() && !file->second.starts_with('/')) {
@@ -201,23 +206,23 @@ class Checks {
     for (DraftHost& host : draft_.hosts) {
       host.host.voter = host.voter.value_or(small || host.host.witness);
       if (host.host.witness && !host.host.voter) {
-        refuse("hosts", host.host.name + " is a witness that does not vote: of no use");
+        refuse("hosts", host.host.name + " is a witness, so it must be a voter");
       }
       if (host.host.voter) ++count;
     }
     if (count == 0 && !draft_.hosts.empty()) {
-      refuse("hosts", small
-                          ? "no host is a voter: an odd number must be"
-                          : "with more than 7 hosts say which 3, 5 or 7 of them vote: voter: true");
+      refuse("hosts", small ? "no host is a voter; set voter: true on an odd number of hosts"
+                            : "a cluster of more than 7 hosts must name its voters; set voter: "
+                              "true on 3, 5 or 7 hosts");
     } else if (count % 2 == 0 && count > 0) {
       errors_.push_back(
           manifests::warning(position("hosts"), "hosts",
-                             std::to_string(count) + " voters survive no more failures than " +
-                                 std::to_string(count - 1) + " would: make the number odd"));
+                             std::to_string(count) + " voters tolerate no more failures than " +
+                                 std::to_string(count - 1) + "; use an odd number of voters"));
     } else if (count > voters_by_default_most) {
       errors_.push_back(manifests::warning(
           position("hosts"), "hosts",
-          std::to_string(count) + " voters make every write slow: 7 are enough"));
+          std::to_string(count) + " voters slow down every write; use at most 7"));
     }
   }
 
@@ -236,13 +241,13 @@ class Checks {
     const auto own = std::find_if(draft_.hosts.begin(), draft_.hosts.end(),
                                   [self](const DraftHost& host) { return host.host.id == self; });
     if (own == draft_.hosts.end()) {
-      return refuse("host.id",
-                    std::to_string(self.value) + " is not in hosts[]: it lists this host, too");
+      return refuse("host.id", std::to_string(self.value) +
+                                   " is not in hosts[], which must include this host");
     }
     const HostConfig& host = own->host;
     if (!draft_.config.name.empty() && !host.name.empty() && host.name != draft_.config.name) {
-      refuse("host.name", "is " + draft_.config.name + ", but hosts[] calls host " +
-                              std::to_string(self.value) + " " + host.name);
+      refuse("host.name", "is " + draft_.config.name + ", but the host with ID " +
+                              std::to_string(self.value) + " in hosts[] is named " + host.name);
     }
     if (draft_.config.secret_key.empty() || key_error(host.key)) return;
     if (const std::string public_key = public_key_of(draft_.config.secret_key);
@@ -259,12 +264,11 @@ class Checks {
     const std::string path = "networks[" + std::to_string(i) + "].";
     const auto cidr = read_cidr(network.cidr);
     if (!cidr && !network.cidr.empty()) {
-      refuse(path + "cidr", "must be a network, as 10.78.0.0/16, got '" + network.cidr + "'");
+      refuse(path + "cidr", "must be a network such as 10.78.0.0/16, got '" + network.cidr + "'");
     }
     const std::string base = cidr ? print_ipv4(cidr->address) : std::string();
     if (cidr && network.cidr.substr(0, network.cidr.find('/')) != base) {
-      refuse(path + "cidr", "is an address in the network " + base + "/" +
-                                std::to_string(cidr->prefix) + ": write the network");
+      refuse(path + "cidr", "has host bits set; use " + base + "/" + std::to_string(cidr->prefix));
     }
     if (cidr && !network.gateway.empty() && !in_network(network.gateway, network.cidr)) {
       refuse(path + "gateway",
@@ -277,11 +281,11 @@ class Checks {
       if (!why.empty()) refuse(path + "gateway", network.gateway + " " + why);
     }
     for (const std::string& server : network.dns) {
-      if (!parse_ipv4(server)) refuse(path + "dns", "must be addresses, got '" + server + "'");
+      if (!parse_ipv4(server)) refuse(path + "dns", "must be IPv4 addresses, got '" + server + "'");
     }
     for (std::size_t j = 0; j < i; ++j) {
       const NetworkConfig& other = draft_.config.networks[j];
-      const std::string whose = " is that of networks[" + std::to_string(j) + "], too";
+      const std::string whose = " is already used by networks[" + std::to_string(j) + "]";
       if (!network.name.empty() && network.name == other.name)
         refuse(path + "name", network.name + whose);
       if (cidr && network.cidr == other.cidr) refuse(path + "cidr", network.cidr + whose);
@@ -297,20 +301,20 @@ class Checks {
     const std::string host = endpoint ? host_of(*endpoint) : std::string();
     http.address = host == "*" ? "0.0.0.0" : host;
     if (!parse_ipv4(http.address) && http.address.find(':') == std::string::npos) {
-      return refuse("http.listen", "must be an address of this host with a port, as " +
-                                       std::string("127.0.0.1:7480, or off; got '") + http.listen +
-                                       "'");
+      return refuse("http.listen",
+                    "must be off or an IP address of this host, such as 127.0.0.1:7480, got '" +
+                        http.listen + "'");
     }
     const std::string port = endpoint->substr(endpoint->rfind(':'));
     http.port = http.listen.ends_with(port) ? static_cast<std::uint16_t>(std::stoi(port.substr(1)))
                                             : default_http_port;
     const bool loopback = http.address.starts_with("127.") || http.address == "::1";
     if (http.certificate.empty() != http.key.empty()) {
-      refuse("http", "certificate and key belong together: one is missing");
+      refuse("http", "certificate and key must be set together");
     } else if (!loopback && (http.certificate.empty() || http.tokens.empty())) {
       refuse("http.listen",
-             http.address + " is reached from other hosts: set http.certificate, http.key and " +
-                 "http.tokens (docs/monitoring.md), or listen on 127.0.0.1");
+             http.address + " is reachable from other hosts: set http.certificate, http.key and " +
+                 "http.tokens (docs/guides/security.md), or listen on 127.0.0.1");
     }
   }
 
@@ -318,7 +322,7 @@ class Checks {
     for (const std::string what : {"memory", "cpus"}) {
       if (given("capacity." + what) && given("capacity.reserved_" + what)) {
         refuse("capacity.reserved_" + what,
-               "counts only without capacity." + what + ", which says what VMs may have in all");
+               "cannot be combined with capacity." + what + "; remove one of them");
       }
     }
   }
@@ -332,7 +336,7 @@ class Checks {
       refuse("timing." + sentence.substr(0, colon), sentence.substr(colon + 2));
     }
     if (draft_.config.resync_interval < timing.leader_lease)
-      refuse("timing.resync_interval", "must be at least the lease");
+      refuse("timing.resync_interval", "must not be shorter than leader_lease");
   }
 
   Draft& draft_;
@@ -369,20 +373,25 @@ ConfigRead load_config(const std::string& path) {
   std::ifstream file(path, std::ios::binary);
   std::ostringstream text;
   if (!file || !(text << file.rdbuf())) {
-    const std::string why = errno != 0 ? std::strerror(errno) : "it is empty";
+    const std::string why = errno != 0 ? std::strerror(errno) : "the file is empty";
     return {std::nullopt, {manifests::error_at({path, 0, 0}, "cannot be read", why)}};
   }
   return read_config(text.str(), path, read_secret_key);
 }
 
 std::string config_help() {
-  std::size_t widest = 0;
-  for (const Key& key : config::keys()) widest = std::max(widest, key.path.size());
-  std::string help = "Keys of the configuration file (YAML). [] marks the entries of a list.\n\n";
+  constexpr std::size_t width = 76;  // Without the indentation.
+  std::string help = "Keys of the configuration file (YAML). [] marks the entries of a list.\n";
   for (const Key& key : config::keys()) {
-    const std::string indent(widest + 2, ' ');
-    help += std::string(key.path) + std::string(widest + 2 - key.path.size(), ' ');
-    help += std::string(key.meaning) + "\n" + indent;
+    help += "\n" + std::string(key.path) + "\n    ";
+    std::string_view rest = key.meaning;
+    while (rest.size() > width) {
+      const std::size_t space = rest.rfind(' ', width);
+      if (space == rest.npos) break;
+      help += std::string(rest.substr(0, space)) + "\n    ";
+      rest.remove_prefix(space + 1);
+    }
+    help += std::string(rest) + "\n    ";
     help += key.fallback.empty() ? "required\n" : "default: " + std::string(key.fallback) + "\n";
   }
   return help;
@@ -391,9 +400,10 @@ std::string config_help() {
 std::string config_manual(const std::string& version) {
   std::string page = ".TH AGENTD.YAML 5 \"\" \"Cierzo " + version +
                      "\" \"Cierzo\"\n.SH NAME\nagentd.yaml \\- configuration of agentd\n"
-                     ".SH DESCRIPTION\nOne file in YAML, \\fI/etc/cierzo/agentd.yaml\\fR. [] marks "
+                     ".SH DESCRIPTION\nThe configuration is one YAML file, "
+                     "\\fI/etc/cierzo/agentd.yaml\\fR. [] marks "
                      "the entries of a list. Unknown keys are refused; \\fBagentd "
-                     "\\-\\-check\\fR reports all mistakes at once.\n.SH KEYS\n";
+                     "\\-\\-check\\fR reports all errors at once.\n.SH KEYS\n";
   for (const Key& key : config::keys()) {
     page += ".TP\n\\fB" + std::string(key.path) + "\\fR\n" + std::string(key.meaning) + "\n.br\n";
     page += key.fallback.empty() ? "required\n" : "default: " + std::string(key.fallback) + "\n";

@@ -60,7 +60,8 @@ std::optional<Value> Field::parse(const std::string& wanted, Parser parser) cons
 }
 
 std::optional<std::string> Field::text() const {
-  return parse<std::string>("a text", [](const std::string& given, auto& value) { value = given; });
+  return parse<std::string>("a string",
+                            [](const std::string& given, auto& value) { value = given; });
 }
 
 std::optional<std::string> Field::absolute_path() const {
@@ -70,7 +71,7 @@ std::optional<std::string> Field::absolute_path() const {
 }
 
 std::optional<std::string> Field::name() const {
-  constexpr const char* wanted = "a name of letters, digits, '.', '-' and '_', 63 at most";
+  constexpr const char* wanted = "a name of at most 63 letters, digits, '.', '-' and '_'";
   return parse<std::string>(wanted, [](const std::string& given, auto& value) {
     if (is_name(given)) value = given;
   });
@@ -105,7 +106,7 @@ std::optional<bool> Field::boolean() const {
 }
 
 std::optional<Duration> Field::duration(Duration most) const {
-  constexpr const char* wanted = "a length of time with its unit, as 100ms, 2s or 1m";
+  constexpr const char* wanted = "a duration with a unit, such as 100ms, 2s or 1m";
   return parse<Duration>(wanted, [&](const std::string& given, auto& value) {
     const auto [digits, unit] = number_and_unit(given);
     const auto number = manifests::parse_double(digits);
@@ -125,7 +126,7 @@ std::optional<Duration> Field::duration(Duration most) const {
 }
 
 std::optional<double> Field::share() const {
-  constexpr const char* wanted = "a share, as 1% or 0.01";
+  constexpr const char* wanted = "a percentage or a fraction, such as 1% or 0.01";
   return parse<double>(wanted, [&](const std::string& given, auto& value) {
     const auto [digits, unit] = number_and_unit(given);
     const auto number = manifests::parse_double(digits);
@@ -135,7 +136,7 @@ std::optional<double> Field::share() const {
 }
 
 std::optional<std::uint64_t> Field::memory_kib(std::uint64_t least) const {
-  constexpr const char* wanted = "KiB, or a size with its unit, as 2 GiB";
+  constexpr const char* wanted = "a number of KiB or a size such as 2 GiB";
   return parse<std::uint64_t>(wanted, [&](const std::string& given, auto& value) {
     if (least == 0 && given == "0") value = 0;  // As an amount of memory that would be a mistake.
     const auto kib = parse_memory_kib(given);
@@ -146,7 +147,7 @@ std::optional<std::uint64_t> Field::memory_kib(std::uint64_t least) const {
 std::vector<std::string> Field::texts() const {
   if (node_.kind == YamlNode::Kind::scalar && !node_.text.empty()) return {node_.text};
   std::vector<std::string> all;
-  if (node_.kind != YamlNode::Kind::sequence) refuse("a text or a list of texts");
+  if (node_.kind != YamlNode::Kind::sequence) refuse("a string or a list of strings");
   for (std::size_t i = 0; i < node_.children.size(); ++i) {
     const Field one(path_ + "[" + std::to_string(i) + "]", node_.children[i], errors_);
     if (auto text = one.text()) all.push_back(std::move(*text));

@@ -33,7 +33,7 @@ std::string text_of(int fd, const std::string& path) {
     if (got == 0) return text;
     text.append(block, static_cast<std::size_t>(got));
     if (text.size() > 64 * 1024)
-      refuse(path, "too long for a key file; make one with agentctl keygen");
+      refuse(path, "is too long for a key file; create one with agentctl keygen");
   }
 }
 
@@ -43,7 +43,7 @@ KeyPair generate_keys() {
   char public_key[key_characters + 1];
   char secret_key[key_characters + 1];
   if (zmq_curve_keypair(public_key, secret_key) != 0) {
-    throw KeyError("this libzmq was built without CURVE: install Debian's libzmq5");
+    throw KeyError("libzmq was built without CURVE support; install Debian's libzmq5");
   }
   return {public_key, secret_key};
 }
@@ -52,7 +52,7 @@ std::string public_key_of(const std::string& secret_key) {
   if (const auto problem = key_error(secret_key)) throw KeyError("the secret key " + *problem);
   char public_key[key_characters + 1];
   if (zmq_curve_public(public_key, secret_key.c_str()) != 0)
-    throw KeyError("the secret key is no CURVE key");
+    throw KeyError("the secret key is not a CURVE key");
   return public_key;
 }
 
@@ -62,11 +62,11 @@ std::optional<std::string> key_error(std::string_view key) {
   }
   for (const std::string_view known : well_known) {
     if (key == known)
-      return "is the example of a manual page, which everybody has; make one with agentctl keygen";
+      return "is a public example from the ZeroMQ manual; create a key with agentctl keygen";
   }
   std::array<std::uint8_t, 32> bytes;
   if (zmq_z85_decode(bytes.data(), std::string(key).c_str()) == nullptr) {
-    return "is not Z85: agentctl keygen prints a good one";
+    return "is not valid Z85; create a key with agentctl keygen";
   }
   return std::nullopt;
 }
@@ -75,15 +75,15 @@ std::string read_secret_key(const std::string& path) {
   const UniqueFd file(::open(path.c_str(), O_RDONLY | O_CLOEXEC | O_NOCTTY));
   if (file.get() < 0) {
     refuse(path, std::string("cannot be opened: ") + std::strerror(errno) +
-                     "; make one with agentctl keygen");
+                     "; create one with agentctl keygen");
   }
   struct stat status {};
   if (::fstat(file.get(), &status) != 0 || !S_ISREG(status.st_mode))
-    refuse(path, "is no regular file");
+    refuse(path, "is not a regular file");
   if ((status.st_mode & (S_IRWXG | S_IRWXO)) != 0) {
     refuse(path,
-           "others than its owner may use it; chmod 600 it, and make a new key if anybody could "
-           "have read it");
+           "is accessible to other users; run chmod 600 on it, and replace the key if someone "
+           "could have read it");
   }
 
   std::istringstream lines(text_of(file.get(), path));
@@ -94,10 +94,10 @@ std::string read_secret_key(const std::string& path) {
     line.erase(last == std::string::npos ? 0 : last + 1);
     if (line.empty()) continue;
     if (line[0] == '#' && key_error(line)) continue;  // '#' is a digit of Z85, too.
-    if (!key.empty()) refuse(path, "holds more than one key");
+    if (!key.empty()) refuse(path, "contains more than one key");
     key = line;
   }
-  if (key.empty()) refuse(path, "holds no key; make one with agentctl keygen");
+  if (key.empty()) refuse(path, "contains no key; create one with agentctl keygen");
   if (const auto problem = key_error(key)) refuse(path, "the key " + *problem);
   return key;
 }
@@ -107,8 +107,10 @@ void write_secret_key(const std::string& path, const KeyPair& keys) {
       ::open(path.c_str(), O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, S_IRUSR | S_IWUSR));
   if (file.get() < 0) {
     const bool exists = errno == EEXIST;
-    refuse(path, exists ? "exists already; a lost key is a lost identity, so it is not overwritten"
-                        : std::string("cannot be made: ") + std::strerror(errno));
+    refuse(path,
+           exists
+               ? "already exists and was not overwritten, because the key is this host's identity"
+               : std::string("cannot be created: ") + std::strerror(errno));
   }
   const std::string text = "# Secret key of this host. Its public key: " + keys.public_key + "\n" +
                            keys.secret_key + "\n";

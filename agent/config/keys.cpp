@@ -68,176 +68,215 @@ election::Timing timing_of(const Draft& draft, const election::Timing& base) {
 
 const std::vector<Key>& keys() {
   static const std::vector<Key> table = {
-      {"host.id", "", "number of this host, 1 or more, its own for ever; the lowest leads",
+      {"host.id", "",
+       "The ID of this host, from 1 to 65535, which must never change. In an election, the voter "
+       "with the lowest ID is preferred as the leader.",
        [](Draft& d, const Field& f) { keep(f.number(1, host_id_most), d.config.self.value); }},
-      {"host.name", "", "name of this host, as in hosts[]",
+      {"host.name", "", "The name of this host. It must match the host's entry in `hosts`.",
        [](Draft& d, const Field& f) { keep(f.name(), d.config.name); }},
       {"listen", default_listen,
-       "address[:port] where other agents reach this one; port 7400 unless given",
+       "The address and port on which this agent accepts connections from other agents. The port "
+       "is 7400 if you omit it.",
        [](Draft& d, const Field& f) { keep(f.text(), d.config.listen); }},
       {"hosts[].id", "",
-       "every host of the cluster, this one included: its number. Seeds the first start only",
+       "The ID of a host. `hosts` lists every host including this one, and only seeds the first "
+       "start; change the members later with `agentctl host`.",
        [](Draft& d, const Field& f) {
          keep(f.number(1, host_id_most), d.hosts.back().host.id.value);
        }},
-      {"hosts[].name", "", "its name",
+      {"hosts[].name", "", "The name of the host, which must be unique in the cluster.",
        [](Draft& d, const Field& f) { keep(f.name(), d.hosts.back().host.name); }},
       {"hosts[].address", "",
-       "address[:port] where its agent listens: 10.77.0.11, [fd00::1]:7400, a host name",
+       "The address of the host's agent with an optional port, such as `10.77.0.11`, "
+       "`[fd00::1]:7400` or a DNS name.",
        [](Draft& d, const Field& f) { keep(f.text(), d.hosts.back().host.address); }},
-      {"hosts[].key", "", "its public key, quoted: agentctl keygen prints it",
+      {"hosts[].key", "", "The public key of the host, in quotes. `agentctl keygen` prints it.",
        [](Draft& d, const Field& f) { keep(f.text(), d.hosts.back().host.key); }},
-      {"hosts[].voter", "true up to 7 hosts",
-       "whether it votes: an odd number should, 3 to 7 of a large cluster",
+      {"hosts[].voter", "true if there are at most 7 hosts",
+       "Whether the host counts toward quorum. Use an odd number of voters, at most 7.",
        [](Draft& d, const Field& f) { d.hosts.back().voter = f.boolean(); }},
       {"hosts[].fence.agent", "",
-       "program that cuts its power when its loss must be proved, of the package fence-agents: "
-       "fence_ipmilan",
+       "The fence agent that powers the host off when self-fencing is not enough, such as "
+       "`fence_ipmilan` from the package fence-agents. Omit `fence` for a host without power "
+       "fencing.",
        [](Draft& d, const Field& f) { keep(f.text(), fence_of(d).agent); }},
       {"hosts[].fence.options", "none",
-       "what that program is told, as {ip: 192.0.2.21, username: cierzo}; the password by "
-       "passwd_script or passwd_file",
+       "The options of the fence agent, such as `{ip: 192.0.2.21, username: cierzo}`. Give the "
+       "password through `passwd_file` or `passwd_script`.",
        [](Draft& d, const Field& f) { fence_of(d).options = f.mapping(); }},
       {"hosts[].witness", "false",
-       "a voter that runs no VMs, and needs no libvirt: makes a cluster of two hosts safe",
+       "Whether the host is a witness, a voter that runs no VMs and needs no libvirt. A witness "
+       "lets a two-host cluster keep quorum when one host fails.",
        [](Draft& d, const Field& f) { keep(f.boolean(), d.hosts.back().host.witness); }},
       {"secret_key_file", "",
-       "file with this host's secret key, mode 0600: agentctl keygen makes it",
+       "The file with this host's secret key, which must have mode 0600. `agentctl keygen` creates "
+       "it.",
        [](Draft& d, const Field& f) { keep(f.absolute_path(), d.config.secret_key_file); }},
-      {"hypervisor", default_hypervisor, "libvirt URI",
+      {"hypervisor", default_hypervisor, "The libvirt URI of this host's hypervisor.",
        [](Draft& d, const Field& f) { keep(f.text(), d.config.hypervisor); }},
-      {"images", default_images, "folder of the images that manifests name without a path",
+      {"images", default_images,
+       "The directory of the base images that manifests name without a path.",
        [](Draft& d, const Field& f) { keep(f.absolute_path(), d.config.images); }},
-      {"networks[].name", "", "networks that guests are attached to: a name for people",
+      {"networks[].name", "", "The name of a guest network, which is used in messages.",
        [](Draft& d, const Field& f) { keep(f.name(), d.config.networks.back().name); }},
-      {"networks[].cidr", "", "the addresses it holds: 10.78.0.0/16",
+      {"networks[].cidr", "",
+       "The address range of the network, such as `10.78.0.0/16`. A VM is attached to the network "
+       "that contains its address.",
        [](Draft& d, const Field& f) { keep(f.text(), d.config.networks.back().cidr); }},
-      {"networks[].bridge", "", "bridge of this host",
+      {"networks[].bridge", "", "The bridge that connects VMs to the network on this host.",
        [](Draft& d, const Field& f) { keep(f.text(), d.config.networks.back().bridge); }},
-      {"networks[].gateway", "none", "default gateway of the guests",
+      {"networks[].gateway", "none", "The default gateway of the guests in the network.",
        [](Draft& d, const Field& f) { keep(f.text(), d.config.networks.back().gateway); }},
-      {"networks[].dns", "none", "name servers of the guests; a list or one",
+      {"networks[].dns", "none",
+       "The DNS server of the guests in the network, or a list of servers.",
        [](Draft& d, const Field& f) { d.config.networks.back().dns = f.texts(); }},
-      {"capacity.memory", "all that the host does not keep for itself",
-       "memory that instances may use in all: KiB, or with a unit: 2 GiB",
+      {"capacity.memory", "the host's memory minus reserved_memory",
+       "The total memory that VMs may use on this host, in KiB or with a unit, such as `2 GiB`.",
        [](Draft& d, const Field& f) { d.config.capacity.memory_kib = f.memory_kib(); }},
-      {"capacity.cpus", "eight for each that the host has, since VMs share them",
-       "virtual CPUs that instances may have in all",
+      {"capacity.cpus", "8 per host CPU that is not reserved",
+       "The total number of virtual CPUs that VMs may have on this host.",
        [](Draft& d, const Field& f) { keep(count(f, 1, cpus_most), d.config.capacity.cpus); }},
       {"capacity.reserved_memory",
-       "512 MiB, or a twentieth of the host's where that is more; below 2 GiB a quarter",
-       "memory that the host keeps for itself: VMs may use the rest; 0: they may use all of it",
+       "512 MiB or 5% of the memory, whichever is more; 25% below 2 GiB",
+       "The memory that is reserved for the host itself. It cannot be combined with "
+       "`capacity.memory`.",
        [](Draft& d, const Field& f) { d.config.capacity.reserved_memory_kib = f.memory_kib(0); }},
       {"capacity.reserved_cpus", "0",
-       "processors that the host keeps for itself: they do not count for VMs",
+       "The number of CPUs that are reserved for the host itself. It cannot be combined with "
+       "`capacity.cpus`.",
        [](Draft& d, const Field& f) {
          keep(count(f, 0, cpus_most), d.config.capacity.reserved_cpus);
        }},
-      {"state", default_state, "folder of this host's state; what it promised is in it",
+      {"state", default_state,
+       "The directory for this host's votes, its copy of the catalog, the events and the local VM "
+       "disks. Never restore `state.db` in it from a backup.",
        [](Draft& d, const Field& f) { keep(f.absolute_path(), d.config.state); }},
-      {"socket", default_socket, "the control socket, for agentctl",
+      {"socket", default_socket, "The path of the control socket that `agentctl` connects to.",
        [](Draft& d, const Field& f) { keep(f.absolute_path(), d.config.socket); }},
-      {"control.operators", "cierzo, where there is such a group",
-       "groups whose members may use all of the control socket, as root may; a list or one. With "
-       "it "
-       "they control every host of the cluster",
+      {"control.operators", "cierzo, if that group exists",
+       "The group, or list of groups, with full access to the control socket. Members can control "
+       "every host of the cluster, as root can.",
        [](Draft& d, const Field& f) {
          d.config.operators = f.texts();
          d.config.operators_given = true;
        }},
       {"control.readers", "none",
-       "groups whose members may see status, events and plans there; a list or one",
+       "The group, or list of groups, with read-only access to the control socket, for example to "
+       "status, events and plans.",
        [](Draft& d, const Field& f) { d.config.readers = f.texts(); }},
       {"http.listen", default_http,
-       "address[:port] of the page, /metrics and the API; off: nowhere. Other than loopback needs "
-       "certificate, key and tokens",
+       "The address and port of the web page, the metrics and the HTTP API, or `off`. Any address "
+       "other than loopback requires `http.certificate`, `http.key` and `http.tokens`.",
        [](Draft& d, const Field& f) { keep(f.text(), d.config.http.listen); }},
-      {"http.certificate", "none", "its certificate for TLS, with the chain: a PEM file",
+      {"http.certificate", "none", "The PEM file with the TLS certificate and its chain.",
        [](Draft& d, const Field& f) { keep(f.absolute_path(), d.config.http.certificate); }},
-      {"http.key", "none", "the certificate's key: a PEM file, mode 0600",
+      {"http.key", "none",
+       "The PEM file with the certificate's private key, which must have mode 0600.",
        [](Draft& d, const Field& f) { keep(f.absolute_path(), d.config.http.key); }},
-      {"http.tokens", "none: everybody reads, nobody changes anything",
-       "file, mode 0600, of who may ask: 'reader SECRET' or 'operator SECRET' a line",
+      {"http.tokens", "none",
+       "The file of access tokens, with mode 0600 and one `reader SECRET` or `operator SECRET` per "
+       "line. Without it, HTTP access is read-only and needs no token.",
        [](Draft& d, const Field& f) { keep(f.absolute_path(), d.config.http.tokens); }},
       {"http.names", "none",
-       "names by which browsers reach it, beside localhost and addresses; a list or one",
+       "The DNS name, or list of names, under which browsers may reach the web page. `localhost` "
+       "and IP addresses are always accepted.",
        [](Draft& d, const Field& f) { d.config.http.names = f.texts(); }},
       {"hooks", default_hooks,
-       "folder of programs that run when this host leads or leads no more, a host is lost, an "
-       "instance replaced, a breaker opens",
+       "The directory of programs that run on events: this host gains or loses the leadership, a "
+       "host is lost, a VM is replaced, or a circuit breaker opens.",
        [](Draft& d, const Field& f) { keep(f.absolute_path(), d.config.hooks); }},
       {"guard.shared_memory", default_guard_page,
-       "file that it shares with its guard: cierzo-guard --shared-memory",
+       "The file through which the agent shares the host lease with the guard, the self-fencing "
+       "watchdog. It must match `cierzo-guard --shared-memory`.",
        [](Draft& d, const Field& f) { keep(f.absolute_path(), d.config.guard.shared_memory); }},
-      {"guard.program", "none: systemd starts it",
-       "path of cierzo-guard, for the agent to start where nothing else does",
+      {"guard.program", "none",
+       "The path of `cierzo-guard`, if the agent should start it. Leave it unset where systemd "
+       "starts the guard.",
        [](Draft& d, const Field& f) { keep(f.absolute_path(), d.config.guard.program); }},
       {"guard.require", "true",
-       "whether VMs run here only under a live guard; false: two copies of a VM may run at once",
+       "Whether this host runs VMs only while its guard is running. `false` disables self-fencing, "
+       "so a network partition can make a VM run twice (split brain).",
        [](Draft& d, const Field& f) { keep(f.boolean(), d.config.guard.require); }},
       {"timing.profile", "default",
-       "what a new cluster begins with, later: agentctl cluster timing. default, or fast for a "
-       "quiet "
-       "network: replaces a lost host's VMs sooner",
+       "The set of default timeouts: `default`, or `fast` for quicker failover on a quiet network. "
+       "The timeouts only seed a new cluster; change them later with `agentctl cluster timing`.",
        [](Draft& d, const Field& f) {
          d.fast = f.one_of({"default", "fast"}) == "fast";
        }},
-      {"timing.heartbeat", "100ms (fast: 20ms)", "pause between two heartbeats of the leader",
+      {"timing.heartbeat", "100ms (fast: 20ms)", "The interval between the leader's heartbeats.",
        [](Draft& d, const Field& f) { d.heartbeat = f.duration(); }},
-      {"timing.leader_lease", "500ms (fast: 100ms)", "how long a vote binds: at least 3 heartbeats",
+      {"timing.leader_lease", "500ms (fast: 100ms)",
+       "How long the leader may act without a new acknowledgment from a quorum, and so how long an "
+       "election waits after the leader fails. It must be at least three heartbeats.",
        [](Draft& d, const Field& f) { d.leader_lease = f.duration(); }},
       {"timing.host_lease", "2s (fast: 400ms)",
-       "how long a host may run VMs without the leader: at least 3 leases",
+       "How long a host may run VMs without contact to the leader before self-fencing pauses them, "
+       "and so how long a failover waits. It must be at least three times `leader_lease`.",
        [](Draft& d, const Field& f) { d.host_lease = f.duration(); }},
-      {"timing.answer_timeout", "25ms (fast: 5ms)", "how long a candidate waits for a better one",
+      {"timing.answer_timeout", "25ms (fast: 5ms)",
+       "How long a candidate in an election waits for voters with lower IDs to answer. It must be "
+       "at most a quarter of `leader_lease`.",
        [](Draft& d, const Field& f) { d.answer = f.duration(); }},
       {"timing.clock_drift", "1%",
-       "bound on how much faster one host's clock may run than another's",
+       "The largest difference between the clock rates of two hosts that the leases allow for. It "
+       "cannot be changed after the cluster is created.",
        [](Draft& d, const Field& f) { d.drift = f.share(); }},
-      {"timing.guard_delay", "50ms", "bound on how late the guard pauses VMs",
+      {"timing.guard_delay", "50ms",
+       "The longest time that the guard may need to pause the VMs after the host lease expires. "
+       "Failover waits this much longer.",
        [](Draft& d, const Field& f) { d.guard_delay = f.duration(); }},
       {"timing.destroy_after", "5s (fast: 2s)",
-       "how long after its permit a host kills paused VMs on shared disks",
+       "How long after its lease expires a host kills its paused VMs that have shared disks. Their "
+       "failover waits for this; the value can later be raised but not lowered.",
        [](Draft& d, const Field& f) { d.destroy_after = f.duration(); }},
       {"timing.resync_interval", "30s",
-       "how often the leader looks at everything again, as a safety net",
+       "How often the leader compares the desired and the observed state even if no change was "
+       "reported. Each host uses its own value while it leads.",
        [](Draft& d, const Field& f) { keep(f.duration(), d.config.resync_interval); }},
       {"recovery.mass_failure_threshold", "50%",
-       "with more than this share of the hosts lost or suspect nothing is replaced; the same on "
-       "every host",
+       "Mass-failure protection stops failover while more than this share of the hosts is lost or "
+       "unreachable. Set the same value on every host.",
        [](Draft& d, const Field& f) { keep(f.share(), d.config.mass_failure_share); }},
       {"recovery.max_concurrent_starts", "0",
-       "how many VMs of the cluster may be starting or booting at once; 0: any number",
+       "The largest number of VMs in the cluster that may be starting or booting at once. 0 means "
+       "no limit.",
        [](Draft& d, const Field& f) { keep(count(f, 0, starts_most), d.config.starts_max); }},
-      {"recovery.failover_capacity", "1 from 3 hosts on, else 0",
-       "hosts whose loss the others are to have room for: status, plan and apply warn where they "
-       "have not",
+      {"recovery.failover_capacity", "1 with three or more hosts, otherwise 0",
+       "The number of host failures for which the other hosts should have free capacity (N+1). "
+       "`agentctl status`, `plan` and `apply` warn if they do not.",
        [](Draft& d, const Field& f) { keep(count(f, 0, reserve_most), d.config.reserve); }},
       {"recovery.boot_grace_period", "1m",
-       "after a power cut of all hosts: how long one that was there may take to boot, before what "
-       "it ran restarts elsewhere on empty disks; stateful VMs wait until it is back",
+       "How long the cluster waits for a host to boot after a full-cluster outage. After that its "
+       "stateless VMs restart elsewhere on empty disks, and its stateful VMs keep waiting.",
        [](Draft& d, const Field& f) { keep(f.duration(), d.config.boot_grace_period); }},
-      {"retention.period", "7d", "how long this host keeps a superseded disk, with m, h or d",
+      {"retention.period", "7d",
+       "How long this host keeps a superseded disk before it deletes it, such as `30m`, `12h` or "
+       "`7d`.",
        [](Draft& d, const Field& f) {
          keep(f.duration(retention_most), d.config.retention.period);
        }},
-      {"retention.min_free", "a tenth of the file system, at most 20 GiB",
-       "with less space free for disks, retained stateless disks are deleted early, oldest first",
+      {"retention.min_free", "10% of the file system, at most 20 GiB",
+       "The free disk space below which retained stateless disks are deleted early, oldest first. "
+       "Stateful disks are never deleted early.",
        [](Draft& d, const Field& f) {
          if (const auto kib = f.memory_kib(0)) d.config.retention.min_free = *kib * 1024;
        }},
       {"storage.shared", "none",
-       "devices, files or directories that are the same storage on every host, where Cierzo cannot "
-       "detect that (DRBD, for example); a list or one",
+       "A device, file or directory, or a list of them, that is the same storage on every host. "
+       "Set it where Cierzo cannot detect this, for example for DRBD.",
        [](Draft& d, const Field& f) { d.config.shared_storage = f.texts(); }},
       {"types", "none",
-       "folders of further types, beside the built-in ones and /etc/cierzo/types; a list or one",
+       "A directory of custom resource types, or a list of them. The built-in types and "
+       "`/etc/cierzo/types` are always searched.",
        [](Draft& d, const Field& f) { d.types = f.texts(); }},
-      {"virtualization", "auto", "auto, kvm or qemu (emulation): what this host's VMs run on",
+      {"virtualization", "auto",
+       "How this host runs VMs: `kvm`, `qemu` for emulation, or `auto` to use KVM where it is "
+       "available.",
        [](Draft& d, const Field& f) {
          keep(f.one_of({"auto", "kvm", "qemu"}), d.config.virtualization);
        }},
-      {"log.level", "info", "debug, info, warning or error",
+      {"log.level", "info",
+       "The lowest level that is logged: `debug`, `info`, `warning` or `error`.",
        [](Draft& d, const Field& f) {
          const auto level = f.one_of({"debug", "info", "warning", "error"});
          if (level == "debug") d.config.log_level = LogLevel::debug;

@@ -111,7 +111,8 @@ bool CommandDispatcher::is_renewal(const CircuitBreaker& breaker) const {
   return renewed != renewed_.end() && renewed->second == breaker.incarnation;
 }
 
-void CommandDispatcher::remember(HostId host, std::uint64_t number, const Action& action) {
+void CommandDispatcher::remember(HostId host, std::uint64_t number, Action action) {
+  action.reason.clear();  // The reason of a retry would repeat the previous error.
   auto& issued = issued_[host];
   issued[number] = {action.instance.value, to_string(action, leader_.host_name(host)),
                     action_name(action.work), action_key(action.instance, action.on, action.work)};
@@ -181,10 +182,9 @@ void CommandDispatcher::take_result(HostId host, const CommandResult& result) {
     return;
   }
   if (found != issued.end()) {
-    std::string text = (result.refused ? "refused: " : "failed: ") + found->second.description;
-    // The description of a retry already ends with the previous error.
-    if (!text.ends_with(result.error)) text += ": " + result.error;
-    deps_.events.add("action", found->second.subject, text);
+    deps_.events.add("action", found->second.subject,
+                     (result.refused ? "host refused to " : "failed to ") +
+                         found->second.description + ": " + result.error);
     deps_.observer.action_failed(found->second.verb, result.refused);
     Failure& failure = failures_[found->second.key];
     failure = {failure.count + 1, deps_.executor.now(), result.error};

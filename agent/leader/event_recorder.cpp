@@ -3,15 +3,32 @@
 #include <set>
 #include <utility>
 
+#include "manifests/join.hpp"
 #include "resources/common/text.hpp"
 #include "resources/scheduler/placement.hpp"
 
 namespace cierzo {
 namespace {
 
-std::string in_tenths_of_seconds(Duration duration) {
-  const auto tenths = std::chrono::duration_cast<std::chrono::milliseconds>(duration).count() / 100;
-  return std::to_string(tenths / 10) + "." + std::to_string(tenths % 10) + " s";
+// Returns whether the reason only says that work is in progress. The action has its own event.
+bool is_routine(ReasonCode code) {
+  return code == ReasonCode::none || code == ReasonCode::action_planned ||
+         code == ReasonCode::action_in_progress || code == ReasonCode::guest_booting ||
+         code == ReasonCode::health_check_pending || code == ReasonCode::new_disk;
+}
+
+// Returns whether a change of state gets an event. `before` is empty if this leader sees the
+// instance for the first time.
+bool is_noteworthy(const std::optional<EventState>& before, const EventState& now,
+                   ReasonCode code) {
+  if (now.bad_health || now.state == InstanceState::failed) return true;
+  if (!before) return now.state != InstanceState::running && !is_routine(code);
+  // A resumed guest counts as booting until its guest agent answers again.
+  if (now.state == InstanceState::booting) return before->state != InstanceState::paused;
+  // The start that follows has an event with the same reason.
+  const bool about_to_start =
+      now.state == InstanceState::absent && code == ReasonCode::action_planned;
+  return !about_to_start || before->state == InstanceState::running;
 }
 
 std::map<RoleKey, Outputs> outputs_of(const Desired& desired) {
@@ -23,10 +40,6 @@ std::map<RoleKey, Outputs> outputs_of(const Desired& desired) {
 }
 
 }  // namespace
-
-std::string to_string(const EventState& shown) {
-  return to_string(shown.state) + (shown.bad_health ? ", " + to_string(*shown.bad_health) : "");
-}
 
 EventState event_state(const InstanceStatus& instance, const EventState& before) {
   if (is_unhealthy(instance.health)) return {instance.state, instance.health};
@@ -64,41 +77,41 @@ void EventRecorder::record_maintenance() {
   const HostMaintenance& now = leader_.desired().maintenance();
   const auto emit = [&](HostId host, const std::string& what) {
     const std::string name = host == HostId{} ? "" : leader_.host_name(host);
-    deps_.events.add("host", name, (name.empty() ? "the cluster" : "host " + name) + ": " + what);
+    deps_.events.add("host", name, (name.empty() ? "the cluster" : name) + " " + what);
   };
   for (const auto& [host, drain] : now.drained) {
     const auto known = before.drained.find(host);
     if (known != before.drained.end() && known->second == drain) continue;
     emit(host, drain == HostDrain::all ? "is drained"
-                                       : "is drained, but for VMs that would lose their disks");
+                                       : "is drained, except for VMs that would lose their disks");
   }
   for (const auto& [host, drain] : before.drained) {
-    if (!now.drained.contains(host)) emit(host, "is not drained any more");
+    if (!now.drained.contains(host)) emit(host, "is no longer drained");
   }
   if (now.move && now.move != before.move) {
     deps_.events.add("instance", now.move->instance.value,
-                     now.move->instance.value + ": is to move from " +
+                     now.move->instance.value + ": moving from " +
                          leader_.host_name(now.move->from) + " to " +
-                         leader_.host_name(now.move->to) + ": the cluster is balanced");
+                         leader_.host_name(now.move->to) + " to rebalance the cluster");
   }
   for (const auto& [host, record] : now.maintenance) {
     if (before.maintenance.contains(host)) continue;
-    emit(host, "in maintenance" + (record.left == Duration::zero()
-                                       ? std::string()
-                                       : " for " + format_duration(record.left)));
+    emit(host, "entered maintenance mode" + (record.left == Duration::zero()
+                                                 ? std::string()
+                                                 : " for " + format_duration(record.left)));
   }
   for (const auto& [host, record] : before.maintenance) {
-    if (!now.maintenance.contains(host)) emit(host, "maintenance has ended");
+    if (!now.maintenance.contains(host)) emit(host, "left maintenance mode");
   }
 }
 
 void EventRecorder::record_mass_failure(const Plan& plan) {
   if (plan.mass_failure == mass_failure_) return;
   if (plan.mass_failure.empty()) {
-    deps_.events.add("mass-failure", "", "brake: released; what lost hosts ran is replaced again");
-  } else {
     deps_.events.add("mass-failure", "",
-                     plan.mass_failure + "; until then nothing of them is replaced");
+                     "mass-failure protection has ended: VMs of lost hosts fail over again");
+  } else {
+    deps_.events.add("mass-failure", "", plan.mass_failure);
   }
   mass_failure_ = plan.mass_failure;
 }
@@ -127,7 +140,7 @@ void EventRecorder::record_images(const ClusterState& cluster) {
     if (difference.empty()) continue;
     differences.insert(difference);
     if (image_differences_.contains(difference)) continue;
-    deps_.events.add("image", image, "warning: " + difference + ": see agentctl images");
+    deps_.events.add("image", image, "warning: " + difference + "; see: agentctl images");
   }
   image_differences_ = std::move(differences);
 }
@@ -137,26 +150,27 @@ void EventRecorder::record_circuit_breakers() {
   const auto& before = breakers_;
   const auto& now = leader_.desired().breakers();
   const auto emit = [&](const CircuitBreakerKey& key, const std::string& what) {
-    deps_.events.add("circuit-breaker", key.first.value,
-                     "breaker of " + key.second.value + " in " + key.first.value + " " + what);
+    deps_.events.add(
+        "circuit-breaker", key.first.value,
+        key.first.value + ": circuit breaker of role " + key.second.value + " " + what);
   };
   for (const auto& [key, breaker] : now) {
     const auto known = before.find(key);
     const bool was_open = known != before.end() && !known->second.reset;
-    if (breaker.reset && was_open) emit(key, "is reset");
+    if (breaker.reset && was_open) emit(key, "was reset");
     const bool opens = !was_open || known->second != breaker;
     if (breaker.reset || !opens || dispatcher_.is_renewal(breaker)) continue;
-    emit(key, "opens: " + breaker.reason);
+    emit(key, "opened: " + breaker.reason);
     deps_.observer.circuit_breaker_opened(breaker);
   }
   for (const auto& [key, breaker] : before) {
     if (now.contains(key)) continue;
     if (!breaker.reason.empty()) {
-      emit(key, "is closed");
+      emit(key, "closed");
     } else {  // It was never open. It only made the hosts reset their restart counts.
-      deps_.events.add("circuit-breaker", key.first.value,
-                       key.second.value + " in " + key.first.value +
-                           " is reset: it begins at the foot of the ladder");
+      deps_.events.add(
+          "circuit-breaker", key.first.value,
+          key.first.value + ": restart policy of role " + key.second.value + " was reset");
     }
   }
 }
@@ -166,43 +180,47 @@ void EventRecorder::record_outputs() {
   for (const auto& [key, outputs] : outputs_of(leader_.desired())) {
     const auto known = outputs_.find(key);
     if (known != outputs_.end() && known->second == outputs) continue;
-    std::string keys;
-    for (const auto& [name, value] : outputs) keys += (keys.empty() ? "" : ", ") + name;
-    deps_.events.add("outputs", key.first.value,
-                     key.second.value + " of " + key.first.value + " has said: " + keys);
+    const std::string keys = manifests::join(outputs, ", ", &Outputs::value_type::first);
+    deps_.events.add(
+        "outputs", key.first.value,
+        key.first.value + ": role " + key.second.value + " published outputs: " + keys);
   }
 }
 
 void EventRecorder::record_transitions(const std::vector<ResourceStatus>& status) {
-  const Time now = deps_.executor.now();
   std::size_t instances = 0;
   for (const ResourceStatus& resource : status) {
     instances += resource.instances.size();
-    for (const InstanceStatus& instance : resource.instances) {
-      const auto [entry, is_new] = instance_states_.try_emplace(instance.name);
-      auto& [before, since] = entry->second;
-      const EventState state = event_state(instance, before);
-      if (!is_new && before == state) continue;
-      std::string text = instance.name.value + ": ";
-      if (!is_new) text += to_string(before) + " => ";
-      text +=
-          to_string(state) + " (" + (instance.host ? leader_.host_name(*instance.host) : "no host");
-      if (!is_new) text += ", after " + in_tenths_of_seconds(now - since);
-      text += ")";
-      if (!instance.reason.empty()) text += ": " + instance.reason.text;
-      entry->second = {state, now};
-      deps_.events.add("instance", instance.name.value, text);
-    }
+    for (const InstanceStatus& instance : resource.instances) record_instance(instance);
     const auto [entry, is_new] = resource_states_.try_emplace(resource.name);
-    const ResourceState before = std::exchange(entry->second, resource.state);
-    if (!is_new && before == resource.state) continue;
+    const bool changed = std::exchange(entry->second, resource.state) != resource.state;
+    const bool steady =
+        resource.state == ResourceState::running || resource.state == ResourceState::stopped;
+    if (is_new ? steady : !changed) continue;
     deps_.events.add("resource", resource.name.value,
-                     resource.type + " " + resource.name.value + ": " +
-                         (is_new ? "" : to_string(before) + " => ") + to_string(resource.state));
+                     resource.type + " " + resource.name.value + ": " + to_string(resource.state));
   }
   // Everything in `status` has an entry now, so any further entry belongs to something deleted.
   if (instance_states_.size() != instances || resource_states_.size() != status.size())
     forget_deleted(status);
+}
+
+void EventRecorder::record_instance(const InstanceStatus& instance) {
+  const auto [entry, is_new] = instance_states_.try_emplace(instance.name);
+  const EventState now = event_state(instance, entry->second);
+  const EventState before = std::exchange(entry->second, now);
+  if (!is_new && before == now) return;
+  const ReasonCode code = instance.reason.code;
+  if (!is_noteworthy(is_new ? std::nullopt : std::optional(before), now, code)) return;
+  std::string text = instance.name.value + ": " + to_string(now.state);
+  if (instance.host) text += " on " + leader_.host_name(*instance.host);
+  if (now.bad_health || (before.bad_health && instance.health == Health::passing)) {
+    text += ", health check " + to_string(instance.health);
+  }
+  const bool faulty = now.bad_health || now.state == InstanceState::failed;
+  if (!instance.reason.empty() && (faulty || !is_routine(code)))
+    text += ": " + instance.reason.text;
+  deps_.events.add("instance", instance.name.value, text);
 }
 
 void EventRecorder::forget_deleted(const std::vector<ResourceStatus>& status) {

@@ -5,7 +5,6 @@
 #include <optional>
 #include <set>
 #include <string>
-#include <utility>
 #include <vector>
 
 #include "agent/leader/controller.hpp"
@@ -20,7 +19,7 @@ struct EventState {
   std::optional<Health> bad_health{};
   bool operator==(const EventState&) const = default;
 };
-[[nodiscard]] std::string to_string(const EventState& shown);
+
 // Returns the state that follows `before`. Bad health lasts across a restart of the service, until
 // a health check passes.
 [[nodiscard]] EventState event_state(const InstanceStatus& instance, const EventState& before);
@@ -38,7 +37,7 @@ class EventRecorder final : public Controller {
   void remember_catalog();
   // Makes the next plan compare the hosts' images.
   void images_changed() { images_changed_ = true; }
-  // Emits events such as `myweb-server-1: booting => configuring (node2, after 3.4 s)`.
+  // Emits events such as "myweb-server-1: booting on node2".
   void record_transitions(const std::vector<ResourceStatus>& status);
 
   // Returns Plan::kept of the last plan.
@@ -51,6 +50,7 @@ class EventRecorder final : public Controller {
   void record_mass_failure(const Plan& plan);
   void record_kept(const Plan& plan);
   void record_images(const ClusterState& cluster);
+  void record_instance(const InstanceStatus& instance);
   void forget_deleted(const std::vector<ResourceStatus>& status);
 
   const Leader& leader_;
@@ -66,7 +66,7 @@ class EventRecorder final : public Controller {
   std::string mass_failure_;
   std::set<Kept> kept_;
   std::set<std::string> image_differences_;
-  std::map<InstanceName, std::pair<EventState, Time>> instance_states_;  // And since when.
+  std::map<InstanceName, EventState> instance_states_;
   std::map<ResourceName, ResourceState> resource_states_;
 };
 

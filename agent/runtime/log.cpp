@@ -190,10 +190,10 @@ void write(Level level, std::string_view message, const Fields& fields,
   const std::int64_t left_out = admit(s.buckets[{at.file_name(), at.line()}], Clock::now());
   if (left_out < 0) return;
   std::string line = one_line(message);
-  if (left_out > 0) line += " (" + std::to_string(left_out) + " lines like this were left out)";
+  if (left_out > 0) line += " (" + std::to_string(left_out) + " similar lines were suppressed)";
   if (s.unwritten > 0) {
-    line +=
-        " (before this " + std::to_string(s.unwritten) + " lines were lost: nobody read the log)";
+    line += " (" + std::to_string(s.unwritten) +
+            " earlier lines were dropped because the log was not writable)";
   }
   const bool journalled = s.journal >= 0 && to_journal(s, level, line, fields, at);
   // A journald that does not read now reads later; one that has gone leaves its stream on stderr.

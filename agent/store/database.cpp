@@ -51,7 +51,7 @@ Stamp stamp_of(const std::string& text) {
   unsigned int owner = 0;
   char more = 0;
   if (std::sscanf(text.c_str(), "%llu.%u.%llu%c", &counter, &owner, &sequence, &more) != 3) {
-    throw StoreError("'" + text + "' is no stamp");
+    throw StoreError("'" + text + "' is not a valid stamp");
   }
   return {{counter, HostId{owner}}, sequence};
 }
@@ -68,15 +68,14 @@ Value sound(std::optional<Value> value, const std::string& error) {
 // Ours alone, whatever mode it has: a copy that an administrator put back may be readable to all.
 void keep_to_ourselves(const std::string& path) {
   if (::chmod(path.c_str(), S_IRUSR | S_IWUSR) != 0 && errno != ENOENT) {
-    throw StoreError("cannot protect " + path + ": " + because());
+    throw StoreError("cannot set the permissions of " + path + ": " + because());
   }
 }
 
 [[noreturn]] void refuse_torn(const std::string& path, const std::string& why) {
   throw StoreError(path + " cannot be used: " + why +
-                   ". What this host promised is in it, so nothing is guessed and no older copy "
-                   "may take its place. "
-                   "Move the folder away: then the host joins again as one that has no state");
+                   ". Do not restore an older copy, because the file records this host's votes. "
+                   "Move the directory away; the host then rejoins with an empty state");
 }
 
 // The lock of rule 8: as long as it lives no other agent opens this state. flock, so it ends with
@@ -85,7 +84,7 @@ void keep_to_ourselves(const std::string& path) {
 // Makes the folder (0711), and the files in it that are there already 0600. Throws StoreError.
 UniqueFd lock_state(const std::string& folder) {
   if (::mkdir(folder.c_str(), S_IRWXU) != 0 && errno != EEXIST) {
-    throw StoreError("cannot make the state folder " + folder + ": " + because());
+    throw StoreError("cannot create the state directory " + folder + ": " + because());
   }
   // The database holds secrets of resources. The folder cannot keep them: QEMU runs as a user of
   // its own and must pass through here to the disks. So the files do, and before the folder is
@@ -94,7 +93,7 @@ UniqueFd lock_state(const std::string& folder) {
     keep_to_ourselves(folder + file);
   }
   if (::chmod(folder.c_str(), folder_mode) != 0) {
-    throw StoreError("cannot protect the state folder " + folder + ": " + because());
+    throw StoreError("cannot set the permissions of " + folder + ": " + because());
   }
   const std::string path = folder + "/lock";
   UniqueFd lock(::open(path.c_str(), O_RDWR | O_CREAT | O_CLOEXEC, S_IRUSR | S_IWUSR));
@@ -104,7 +103,7 @@ UniqueFd lock_state(const std::string& folder) {
     const ssize_t got = ::pread(lock.get(), holder, sizeof holder - 1, 0);
     const std::string pid = got > 0 ? std::string(holder, std::strcspn(holder, "\n")) : "unknown";
     throw StoreError(folder + " is in use by process " + pid +
-                     ": one agent at a time; stop that one, or give this one another `state:`");
+                     ": stop that agent, or give this one another `state` directory");
   }
   const std::string pid = std::to_string(::getpid()) + "\n";
   if (::ftruncate(lock.get(), 0) != 0 ||
@@ -124,7 +123,7 @@ bool Database::make(const std::string& folder) {
     ::unlink(fresh.c_str());
     // Made here, not by SQLite, for its mode; the files that SQLite adds (-wal, -shm) take it over.
     const int fd = ::open(fresh.c_str(), O_RDWR | O_CREAT | O_EXCL | O_CLOEXEC, S_IRUSR | S_IWUSR);
-    if (fd < 0) throw StoreError("cannot make " + fresh + ": " + because());
+    if (fd < 0) throw StoreError("cannot create " + fresh + ": " + because());
     ::close(fd);
     SQLite::Database database(fresh, SQLite::OPEN_READWRITE);
     database.exec(tables);
@@ -133,12 +132,12 @@ bool Database::make(const std::string& folder) {
     version.bind(2, std::to_string(schema_version));
     version.exec();
   } catch (const SQLite::Exception& error) {
-    throw StoreError("cannot make " + fresh + ": " + error.what());
+    throw StoreError("cannot create " + fresh + ": " + error.what());
   }
   const UniqueFd directory(::open(folder.c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC));
   const bool named =
       ::rename(fresh.c_str(), path.c_str()) == 0 && directory && ::fsync(directory.get()) == 0;
-  if (!named) throw StoreError("cannot make " + path + ": " + because());
+  if (!named) throw StoreError("cannot create " + path + ": " + because());
   return true;
 }
 
@@ -154,9 +153,9 @@ Database::Database(const std::string& folder)
     if (healthy != "ok") refuse_torn(path_, healthy);
     const std::string version = get(key_schema);
     if (version != std::to_string(schema_version)) {
-      throw StoreError(path_ + " is of version '" + version + "', this program knows version " +
-                       std::to_string(schema_version) +
-                       ": use the program that wrote it, or a newer one");
+      throw StoreError(path_ + " has format version '" + version +
+                       "', but this agent supports version " + std::to_string(schema_version) +
+                       "; use the agent that wrote it, or a newer one");
     }
   } catch (const SQLite::Exception& error) {
     refuse_torn(path_, error.what());

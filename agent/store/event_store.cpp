@@ -81,7 +81,7 @@ EventStore::EventStore(const std::string& folder, std::size_t rows_max,
   try {
     begin();
   } catch (const std::exception& error) {
-    warn_("the events of before cannot be read, and are forgotten: " + std::string(error.what()));
+    warn_("the stored events are unreadable and were discarded: " + std::string(error.what()));
     database_.reset();
     for (const char* more : {"", "-wal", "-shm"}) ::unlink((path_ + more).c_str());
     try {
@@ -119,7 +119,7 @@ void EventStore::begin() {
 
 void EventStore::give_up(const std::string& why) {
   database_.reset();
-  warn_("events are not kept on this host's disk: " + why);
+  warn_("cannot store events on this host: " + why);
 }
 
 void EventStore::run() {

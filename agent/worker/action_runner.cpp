@@ -24,17 +24,16 @@ constexpr Duration cloud_init_timeout = 90s;  // The script waits for a minute o
 using Done = std::function<void(ActionResult)>;
 
 Outcome overdue(const std::string& what) {
-  return {FailureKind::timeout, what + " did not return in time; its outcome is unknown"};
+  return {FailureKind::timeout, what + " timed out, and its outcome is unknown"};
 }
 
 // "exit status 1: port 80 is in use", in one line of bounded length: it is kept, reported and
 // shown. The guest has the whole output.
 Outcome how_it_failed(const GuestProgress& progress, Duration limit) {
   const std::string printed = brief(progress.last_lines);
-  const std::string output = printed.empty() ? "it printed nothing" : printed;
+  const std::string output = printed.empty() ? "no output" : printed;
   if (was_killed(progress)) {
-    return {FailureKind::timeout,
-            "killed (its time limit is " + format_duration(limit) + "): " + output};
+    return {FailureKind::timeout, "killed (time limit " + format_duration(limit) + "): " + output};
   }
   return {FailureKind::other, "exit status " + std::to_string(progress.exit_code) + ": " + output};
 }
@@ -76,7 +75,7 @@ class ActionRunner : public std::enable_shared_from_this<ActionRunner> {
   }
 
   void refuse() {
-    done_({true, {FailureKind::other, "the permit of this term ended before it could begin"}});
+    done_({true, {FailureKind::other, "the host lease ended before the action could begin"}});
   }
 
   // Calls a driver on the pool; a call that overruns is a failure with an unknown outcome.
@@ -121,7 +120,7 @@ class ActionRunner : public std::enable_shared_from_this<ActionRunner> {
 
 void ActionRunner::begin(const StartVm& start) {
   call(
-      "creating the domain", create_deadline,
+      "creating the VM", create_deadline,
       [compute = context_.compute, start] { return compute->create(start); },
       [self = shared_from_this(), start](Outcome outcome) {
         if (!outcome.ok()) return self->finish(std::move(outcome));
@@ -133,7 +132,7 @@ void ActionRunner::begin(const StartVm& start) {
 // is stopped with the others if the permit ends from here on.
 void ActionRunner::hand_over(const StartVm& start) {
   call(
-      "handing the domain to the guard", call_deadline,
+      "registering the VM with the guard", call_deadline,
       [compute = context_.compute, guard = context_.guard, start] {
         ManagedVm vm{start.instance.name, {}, false, false};
         Outcome outcome = compute->find_process(vm.name, start.incarnation, vm.process);
@@ -152,7 +151,7 @@ void ActionRunner::hand_over(const StartVm& start) {
 // A VM that must not run after all.
 void ActionRunner::undo(const StartVm& start, std::function<void()> then) {
   call(
-      "ending the domain", destroy_deadline,
+      "destroying the VM", destroy_deadline,
       [compute = context_.compute, name = start.instance.name, incarnation = start.incarnation] {
         return compute->destroy(name, incarnation);
       },
@@ -164,7 +163,7 @@ void ActionRunner::let_run(const StartVm& start) {
   const InstanceName name = start.instance.name;
   if (!context_.may_begin()) return undo(start, [self = shared_from_this()] { self->refuse(); });
   call(
-      "letting the domain run", call_deadline,
+      "starting the VM's CPUs", call_deadline,
       [compute = context_.compute, name, incarnation = start.incarnation] {
         return compute->run(name, incarnation);
       },
@@ -181,7 +180,7 @@ void ActionRunner::begin(const StopVm& stop) {
 void ActionRunner::press(const StopVm& stop, Time deadline, bool again) {
   const Time press_again = context_.executor->now() + press_every;
   call(
-      "asking the guest to power off", call_deadline,
+      "shutting down the guest", call_deadline,
       [compute = context_.compute, name = action_.instance, stop] {
         return compute->shutdown(name, stop.incarnation);
       },
@@ -222,7 +221,7 @@ void ActionRunner::destroy(const StopVm& stop) {
   // The guest had its time to power off; meanwhile another leader may want it to run. (rule 17)
   if (!context_.may_begin()) return refuse();
   call(
-      "ending the domain", destroy_deadline,
+      "destroying the VM", destroy_deadline,
       [compute = context_.compute, name = action_.instance, stop] {
         return compute->destroy(name, stop.incarnation);
       },
@@ -253,7 +252,7 @@ void ActionRunner::begin(const RestoreDisk& restore) {
 
 void ActionRunner::begin(const ResetVm& reset) {
   call(
-      "resetting the domain", call_deadline,
+      "resetting the VM", call_deadline,
       [compute = context_.compute, name = action_.instance, reset] {
         return compute->reset(name, reset.incarnation);
       },
@@ -281,7 +280,7 @@ void ActionRunner::begin(const Resume& resume) {
 // Only the guard continues a process, and only what this command is about. (rule 13)
 void ActionRunner::go_on(const Resume& resume) {
   call(
-      "resuming the domain", call_deadline,
+      "resuming the VM", call_deadline,
       [compute = context_.compute, guard = context_.guard, name = action_.instance, resume] {
         Outcome outcome = guard->resume(name, resume.generation);
         if (outcome.kind == FailureKind::not_found && resume.generation == 0) {
@@ -314,7 +313,7 @@ void ActionRunner::set_clock(const Resume& resume, Time give_up) {
 
 void ActionRunner::begin(const Configure& configure) {
   const auto watch = context_.watch();
-  if (!watch) return finish({FailureKind::not_found, "the domain is not running here"});
+  if (!watch) return finish({FailureKind::not_found, "the VM is not running on this host"});
   const NetworkConfig* network = network_of(context_.networks, configure.address);
   if (network == nullptr && configure.network == NetworkBy::agent) {
     return finish({FailureKind::other, no_network(configure.address)});
@@ -337,7 +336,7 @@ void ActionRunner::begin(const Configure& configure) {
 
 void ActionRunner::begin(const RunScript& run) {
   const auto watch = context_.watch();
-  if (!watch) return finish({FailureKind::not_found, "the domain is not running here"});
+  if (!watch) return finish({FailureKind::not_found, "the VM is not running on this host"});
   GuestCommand command;
   command.script = role_script(run);
   command.environment = run.input.environment;
@@ -351,7 +350,7 @@ void ActionRunner::begin(const RunScript& run) {
 void ActionRunner::script_ended(const RunScript& run, const GuestProgress& progress) {
   Outcome outcome = progress.outcome;
   if (outcome.ok() && !progress.finished) {
-    outcome = {FailureKind::timeout, "it did not end"};
+    outcome = {FailureKind::timeout, "the script did not finish"};
   } else if (outcome.ok() && progress.exit_code != 0) {
     outcome = how_it_failed(progress, run.timeout);
   }
@@ -361,7 +360,7 @@ void ActionRunner::script_ended(const RunScript& run, const GuestProgress& progr
 
 void ActionRunner::begin(const SetHealthChecks& attend) {
   const auto watch = context_.watch();
-  if (!watch) return finish({FailureKind::not_found, "the domain is not running here"});
+  if (!watch) return finish({FailureKind::not_found, "the VM is not running on this host"});
   watch->set_checks(attend);
   finish({});
 }

@@ -29,12 +29,13 @@ std::string console_strand(const InstanceName& name) { return "console " + name.
 
 api::ApiResponse silent(const InstanceName& name) {
   return api::refused(
-      "the guest " + name.value + " does not answer", {},
-      "see what it says: agentctl logs " + name.value + ", or agentctl console " + name.value);
+      "the guest of " + name.value + " is not responding", {},
+      "check its output: agentctl logs " + name.value + ", or agentctl console " + name.value);
 }
 
 api::ApiResponse not_yours(const InstanceName& name) {
-  return api::refused("the console of " + name.value + " is somebody else's now, or was idle for " +
+  return api::refused("the console of " + name.value +
+                          " was taken over by another session, or was idle for " +
                           format_duration(console_idle),
                       {}, "open it again: agentctl console " + name.value);
 }
@@ -56,7 +57,7 @@ void add_log(api::LogsView& view, const std::string& source, const std::string& 
 
 void add_missing_scripts(api::LogsView& view, const std::string& why) {
   if (!view.warning().empty()) view.mutable_warning()->append("; ");
-  view.mutable_warning()->append("no logs of its scripts: " + why);
+  view.mutable_warning()->append("script logs are unavailable: " + why);
 }
 
 api::ApiResponse console_response(const std::string& session, const std::string& host,
@@ -68,7 +69,7 @@ api::ApiResponse console_response(const std::string& session, const std::string&
   return ok(api::to_json(view));
 }
 
-const Outcome no_consoles{FailureKind::other, "this hypervisor has no consoles"};
+const Outcome no_consoles{FailureKind::other, "this hypervisor does not support consoles"};
 
 }  // namespace
 
@@ -82,13 +83,14 @@ GuestSessions::GuestSessions(Executor& executor, Console* consoles, std::string 
 
 void GuestSessions::exec(const InstanceName& name, const api::ExecRequest& request,
                          Duration timeout, const api::Answer& answer) {
-  if (request.command().empty()) return answer(api::usage("no command is named"));
+  if (request.command().empty()) return answer(api::usage("no command was given"));
   std::string why;
   const auto guest = worker_.guest(name, why);
   if (!guest) return answer(api::refused(name.value + " " + why, {}, "see: agentctl status"));
   if (!guest->answers()) return answer(silent(name));
   if (commands_ >= commands_max) {
-    return answer(api::refused("too many commands run in guests of " + host_, {}, "try again"));
+    return answer(
+        api::refused("too many exec commands are running on " + host_, {}, "try again later"));
   }
   const Duration limit = timeout > Duration::zero() ? timeout : exec_usual;
   GuestCommand command;
@@ -135,10 +137,9 @@ void GuestSessions::logs(const InstanceName& name, const api::LogsRequest& reque
       },
       [this, request, view = std::move(view), from,
        answer](std::optional<ConsoleText> console) mutable {
-        if (!console)
-          console = ConsoleText{{FailureKind::timeout, "its disk does not answer"}, {}, 0};
+        if (!console) console = ConsoleText{{FailureKind::timeout, "reading it timed out"}, {}, 0};
         if (!console->outcome.ok()) {
-          view.set_warning("no console: " + console->outcome.text);
+          view.set_warning("the console log is unavailable: " + console->outcome.text);
         } else if (!console->text.empty()) {
           const std::string text = strip_control_characters(console->text);
           const int lines = std::clamp<int>(request.lines(), 0, lines_max);
@@ -154,7 +155,7 @@ void GuestSessions::script_logs(const api::LogsRequest& request, api::LogsView v
   std::string why;
   const auto guest = worker_.guest(name, why);
   if (!guest || !guest->answers()) {
-    add_missing_scripts(view, guest ? "its guest does not answer" : "it " + why);
+    add_missing_scripts(view, guest ? "the guest is not responding" : name.value + " " + why);
     return answer(ok(api::to_json(view)));
   }
   LogQuery wanted;
@@ -201,11 +202,13 @@ void GuestSessions::open_console(const InstanceName& name, bool take, const api:
         return consoles ? consoles->open(name, take) : no_consoles;
       },
       [this, name, answer](std::optional<Outcome> outcome) {
-        if (!outcome) return answer(api::refused("the hypervisor of " + host_ + " hangs", {}));
+        if (!outcome)
+          return answer(api::refused("the hypervisor of " + host_ + " is not responding", {}));
         if (!outcome->ok()) {
           const bool taken = outcome->kind == FailureKind::already_exists;
-          return answer(api::refused(
-              outcome->text, {}, taken ? "take it: agentctl console --force " + name.value : ""));
+          return answer(
+              api::refused(outcome->text, {},
+                           taken ? "take it over: agentctl console --force " + name.value : ""));
         }
         const std::string id = random_id_();
         sessions_[name] = {id, executor_.now()};
@@ -228,7 +231,8 @@ void GuestSessions::talk(const InstanceName& name, const std::string& session,
         return said;
       },
       [this, name, session, until, answer](std::optional<Written> said) {
-        if (!said) return answer(api::refused("the console of " + name.value + " hangs", {}));
+        if (!said)
+          return answer(api::refused("the console of " + name.value + " is not responding", {}));
         if (!said->outcome.ok()) return answer(api::refused(said->outcome.text, {}));
         if (said->output.empty() && executor_.now() < until) {
           return executor_.after(console_look, [this, name, session, until, answer] {

@@ -55,7 +55,7 @@ void ImageCopier::learn_on() {
 Outcome ImageCopier::begin(const CopyImage& order) {
   if (copy_ && copy_->order.image == order.image) return {};
   if (copy_) {
-    return {FailureKind::no_capacity, copy_->order.image + " is being copied here: one at a time"};
+    return {FailureKind::no_capacity, "the host is already copying " + copy_->order.image};
   }
   const Time now = executor_.now();
   copy_ = Copy{order, digest_of(order.content), bytes_of(order.content), 0, 0, now, now, now, true};
@@ -67,7 +67,7 @@ Outcome ImageCopier::begin(const CopyImage& order) {
         return std::pair(std::move(outcome), done);
       },
       [this](std::optional<std::pair<Outcome, std::uint64_t>> begun) {
-        if (!begun) return fail("its disk does not answer");
+        if (!begun) return fail("writing to the image directory timed out");
         if (!begun->first.ok()) return fail(begun->first.text);
         copy_->done = copy_->told = begun->second;
         copy_->heard = executor_.now();
@@ -85,8 +85,7 @@ void ImageCopier::ask() {
   executor_.after(ask_again, lifetime_.bind([this, turn] {
     if (turn != turns_ || !copy_ || copy_->writing) return;
     if (executor_.now() - copy_->heard >= silence_timeout) {
-      return fail(copy_->order.from_name + " has sent nothing for " +
-                  format_duration(silence_timeout));
+      return fail(copy_->order.from_name + " sent no data for " + format_duration(silence_timeout));
     }
     ask();
   }));
@@ -99,7 +98,7 @@ void ImageCopier::received(HostId from, ImageBytes part) {
   if (!wanted) return;
   if (!part.error.empty()) return fail(copy_->order.from_name + ": " + part.error);
   if (part.bytes.empty() || part.bytes.size() > copy_->bytes - copy_->done) {
-    return fail(copy_->order.from_name + " sends other than it should");
+    return fail(copy_->order.from_name + " sent an invalid chunk");
   }
   copy_->heard = executor_.now();
   write(std::move(part.bytes));
@@ -114,7 +113,7 @@ void ImageCopier::write(std::string bytes) {
         return folder.append(image, bytes);
       },
       [this, size](std::optional<Outcome> outcome) {
-        if (!outcome) return fail("its disk does not answer");
+        if (!outcome) return fail("writing to the image directory timed out");
         if (!outcome->ok()) return fail(outcome->text);
         copy_->done += size;
         copy_->heard = executor_.now();
@@ -131,7 +130,7 @@ void ImageCopier::write(std::string bytes) {
 void ImageCopier::arrived() {
   const Copy done = *std::exchange(copy_, std::nullopt);
   const auto took = std::chrono::duration_cast<std::chrono::seconds>(executor_.now() - done.began);
-  log_.info("got " + done.order.image + " from " + done.order.from_name + ": " +
+  log_.info("copied image " + done.order.image + " from " + done.order.from_name + ": " +
             format_bytes(done.bytes) + " in " + std::to_string(took.count()) + " s, sha256 " +
             done.order.content.files.front().sha256);
   // On its way for a moment longer, until a poll has seen it: or the leader would have it copied
@@ -153,8 +152,8 @@ void ImageCopier::fail(const std::string& why) {
   ++known.failure.count;
   known.failure.last = executor_.now();
   known.failure.error = why;
-  log_.info("copying " + failed.order.image + " from " + failed.order.from_name +
-            " failed: " + why);
+  log_.info("failed to copy image " + failed.order.image + " from " + failed.order.from_name +
+            ": " + why);
   trigger_.report_soon();
 }
 

@@ -93,7 +93,7 @@ void LocalInstance::note_end(Time now) {
   if (early_ends < 2) return;
   const auto seconds = std::chrono::duration_cast<std::chrono::seconds>(lived).count();
   start = {early_ends - 1, now,
-           "its domain ended " + std::to_string(seconds) + " s after its start, " +
+           "the VM exited " + std::to_string(seconds) + " s after its start, " +
                std::to_string(early_ends) + " times in a row"};
 }
 

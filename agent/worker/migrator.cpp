@@ -16,9 +16,7 @@ constexpr Duration ask_every = 1s;
 constexpr Duration look_every = 100ms;  // It stands still from its end until somebody has seen it.
 constexpr Duration stall = 2min;        // Without a byte.
 
-Outcome timed_out(const std::string& what) {
-  return {FailureKind::timeout, what + " did not return in time"};
-}
+Outcome timed_out(const std::string& what) { return {FailureKind::timeout, what + " timed out"}; }
 
 // Not the instance's own: libvirt waits for ever for a process that the guard has stopped, and the
 // command that resumes it must not stand behind such a call.
@@ -57,7 +55,7 @@ void Migrator::abort(const InstanceName& name) {
 void Migrator::begin(Stamp id, const MigrateVm& migrate, std::function<bool()> may_begin,
                      Done done) {
   const InstanceName& name = migrate.instance.name;
-  if (!able()) return done({FailureKind::other, "no VM can leave this host while it runs"});
+  if (!able()) return done({FailureKind::other, "the source host does not support live migration"});
   Leave& leave = leaves_[name];
   leave = {Leave::State::under_way, migrate.to, migrate.incarnation, 0, 0, leave.failure};
   moves_[name] = {id, migrate, std::move(may_begin), std::move(done), {}, executor_.now()};
@@ -65,7 +63,7 @@ void Migrator::begin(Stamp id, const MigrateVm& migrate, std::function<bool()> m
   call<Outcome>(
       name, [driver = driver_, name, bytes] { return driver->disk_size(name, *bytes); },
       [this, name, bytes](std::optional<Outcome> outcome) {
-        if (!outcome) return end(name, timed_out("looking at its disk"));
+        if (!outcome) return end(name, timed_out("reading the disk size"));
         if (!outcome->ok()) return end(name, *outcome);
         moves_.at(name).asked = executor_.now();
         ask(name, *bytes);
@@ -77,7 +75,7 @@ void Migrator::ask(const InstanceName& name, std::uint64_t disk_bytes) {
   const Move& move = moves_.at(name);
   if (!move.asked) return;
   if (executor_.now() - *move.asked >= answer_deadline) {
-    return end(name, {FailureKind::timeout, move.order.to_name + " did not answer"});
+    return end(name, {FailureKind::timeout, move.order.to_name + " did not respond"});
   }
   StartVm like;
   like.instance = move.order.instance;
@@ -93,8 +91,8 @@ void Migrator::received(HostId from, const VmExpected& answer) {
   if (!move.asked || move.id != answer.id || move.order.to != from) return;
   move.asked.reset();
   if (!answer.error.empty()) {
-    return end(answer.instance,
-               {FailureKind::other, move.order.to_name + " does not take it: " + answer.error});
+    return end(answer.instance, {FailureKind::other,
+                                 move.order.to_name + " rejected the migration: " + answer.error});
   }
   open(answer.instance, answer.there);
 }
@@ -112,7 +110,7 @@ void Migrator::migrate(const InstanceName& name, const MigrationSockets& way,
                        const std::string& there) {
   const Move& move = moves_.at(name);
   if (!move.may_begin()) {
-    return end(name, {FailureKind::other, "the permit of this term ended before it could begin"});
+    return end(name, {FailureKind::other, "the host lease ended before the migration could begin"});
   }
   call<Outcome>(
       name,
@@ -178,7 +176,7 @@ void Migrator::end(const InstanceName& name, const Outcome& outcome) {
 void Migrator::abandon(const InstanceName& name) {
   if (moves_.contains(name)) {
     later(name, Duration::zero(), [this, name] {
-      end(name, {FailureKind::other, "it was paused: the permit of its host has ended"});
+      end(name, {FailureKind::other, "the VM was paused, because its host's lease expired"});
     });
   }
   if (driver_ != nullptr) abort(name);
@@ -219,8 +217,8 @@ void Migrator::received(HostId from, const ExpectVm& wanted) {
     if (order->second.answer) peers_.send(from, *order->second.answer);
     return;
   }
-  const std::string why = !able()    ? "no VM can come to this host while it runs"
-                          : !ordered ? "the leader has not announced it"
+  const std::string why = !able()    ? "the host does not support live migration"
+                          : !ordered ? "the leader has not announced the migration"
                                      : owner_.arrival_problem(name);
   if (!why.empty()) return answer(from, {wanted.id, name, why, {}});
   auto there = std::make_shared<std::string>();
@@ -230,7 +228,7 @@ void Migrator::received(HostId from, const ExpectVm& wanted) {
         return driver->expect(wanted.like, wanted.disk_bytes, *there);
       },
       lifetime_.bind([this, from, id = wanted.id, name, there](std::optional<Outcome> outcome) {
-        if (!outcome) outcome = timed_out("making a disk for it");
+        if (!outcome) outcome = timed_out("creating the destination disk");
         if (outcome->ok()) {
           admitted_[name] = false;
           tunnel_->admit(from, name);

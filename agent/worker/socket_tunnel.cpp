@@ -201,7 +201,7 @@ void SocketTunnel::Impl::close(const InstanceName& who) {
 void SocketTunnel::Impl::tell(const InstanceName& who, const std::string& what) {
   const auto way = ways_.find(who);
   if (way != ways_.end() && !std::exchange(way->second.told, true)) {
-    log_.info("the way of " + who.value + " between two hosts: " + what);
+    log_.info("migration tunnel of " + who.value + ": " + what);
   }
 }
 
@@ -275,14 +275,14 @@ void SocketTunnel::Impl::received(HostId from, TunnelPart part) {
 void SocketTunnel::Impl::take(const StreamPtr& stream, TunnelPart part) {
   stream->heard = Clock::now();
   if (part.broken) {
-    tell(stream->who, "the other host has ended a connection");
+    tell(stream->who, "the other host closed a connection");
     return end(stream);
   }
-  if (part.offset != stream->received) return break_off(stream, "something was lost on the way");
+  if (part.offset != stream->received) return break_off(stream, "data was lost in transit");
   const std::uint64_t waiting = stream->received - stream->written + part.bytes.size();
   const bool proper = part.taken >= stream->taken && part.taken <= stream->sent &&
                       waiting <= window && (!stream->other_ended || part.bytes.empty());
-  if (!proper) return break_off(stream, "the other host sends other than it should");
+  if (!proper) return break_off(stream, "the other host sent invalid data");
   stream->taken = part.taken;
   stream->received += part.bytes.size();
   stream->other_ended = stream->other_ended || part.end;
@@ -431,7 +431,7 @@ void SocketTunnel::Impl::tick() {
   const auto streams = streams_;
   for (const auto& [id, stream] : streams) {
     if (now - stream->heard >= silence_timeout) {
-      break_off(stream, "nothing comes from the other host");
+      break_off(stream, "the other host stopped responding");
       continue;
     }
     stream->speaks = true;
@@ -459,7 +459,8 @@ void SocketTunnel::open(HostId to, const InstanceName& who,
   try {
     way = impl_->open(to, who);
   } catch (const std::exception& error) {  // A name that is too long for a socket, or no folder.
-    outcome = {FailureKind::other, std::string("no way to the other host: ") + error.what()};
+    outcome = {FailureKind::other,
+               std::string("cannot open the migration tunnel: ") + error.what()};
   }
   opened(std::move(outcome), std::move(way));
 }

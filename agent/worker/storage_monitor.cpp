@@ -124,8 +124,8 @@ void StorageMonitor::evict(const DiskInventory& disks) {
     if (!std::exchange(shortage_reported_, is_short) && is_short) {
       events_.add("disk", {},
                   "warning: " + free + " for disks on " + host_name_ +
-                      ". Retained stateful disks are not deleted early; to free " +
-                      "their space: agentctl disk list, agentctl disk purge");
+                      ". Retained stateful disks are never deleted early. To free space, use "
+                      "`agentctl disk list` and `agentctl disk purge`");
     }
     return;
   }
@@ -154,20 +154,20 @@ void StorageMonitor::remove(const RetainedDisk& disk, const std::string& why,
   offload<Outcome>(
       executor_, disk.instance.value, purge_deadline,
       [&storage = storage_, disk] { return storage.purge(disk.instance, disk.id); },
-      lifetime_.bind([this, disk, why,
-                      done = std::move(done)](const std::optional<Outcome>& result) {
-        const Outcome outcome =
-            result.value_or(Outcome{FailureKind::timeout, "the deletion has not ended in time"});
-        if (outcome.ok()) {
-          deleted_.insert(disk.id);
-          std::erase_if(retained_, [&](const RetainedDisk& one) { return one.id == disk.id; });
-          events_.add("disk", disk.instance.value,
-                      "retained " + describe(disk) + " is deleted: " + why);
-          trigger_.report_soon();
-          trigger_.poll_soon();
-        }
-        done(outcome);
-      }));
+      lifetime_.bind(
+          [this, disk, why, done = std::move(done)](const std::optional<Outcome>& result) {
+            const Outcome outcome =
+                result.value_or(Outcome{FailureKind::timeout, "the deletion timed out"});
+            if (outcome.ok()) {
+              deleted_.insert(disk.id);
+              std::erase_if(retained_, [&](const RetainedDisk& one) { return one.id == disk.id; });
+              events_.add("disk", disk.instance.value,
+                          "retained " + describe(disk) + " was deleted: " + why);
+              trigger_.report_soon();
+              trigger_.poll_soon();
+            }
+            done(outcome);
+          }));
 }
 
 std::string StorageMonitor::describe(const RetainedDisk& disk) const {

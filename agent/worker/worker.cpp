@@ -95,9 +95,9 @@ Worker::Worker(const WorkerDependencies& dependencies, WorkerConfig config)
 std::string Worker::arrival_problem(const InstanceName& name) const {
   const auto local = locals_.find(name);
   if (local != locals_.end() && !local->second.queue.empty()) {
-    return "a command for it is under way there";
+    return "another command for the VM is running there";
   }
-  return retired_ || !context().host_lease_valid ? "it has no permit now" : "";
+  return retired_ || !context().host_lease_valid ? "the host has no valid lease" : "";
 }
 
 void Worker::arrival_expected(const InstanceName& name) {
@@ -147,7 +147,7 @@ void Worker::command(const Command& command) {
     refused.id = command.id;
     refused.refused = true;
     refused.error = election::to_string(verdict);
-    deps_.log.info("refused " + to_string(command.action, "this host") + ": " + refused.error);
+    deps_.log.info("refused to " + to_string(command.action, "this host") + ": " + refused.error);
     deps_.peers.send(command.id.term.owner, refused);
     return;
   }
@@ -219,7 +219,7 @@ void Worker::action_ended(const InstanceName& name, const Command& command,
   answer.ok = !result.refused && result.outcome.ok();
   answer.error = result.outcome.text;
   if (!answer.ok)
-    deps_.log.info("failed: " + to_string(command.action, "this host") + ": " + answer.error);
+    deps_.log.info("failed to " + to_string(command.action, "this host") + ": " + answer.error);
   if (loads_host(command.action.work)) {
     // Only a poll that begins from now on shows what it did; until then it is under way.
     ended_.push_back({command.id, polls_ + 1});
@@ -265,7 +265,7 @@ void Worker::process_died(const InstanceName& name, const Incarnation& incarnati
   Local& local = found->second;
   local.died = incarnation;
   if (!local.vm || local.vm->metadata.incarnation != incarnation) return;
-  deps_.log.info("the hypervisor process of " + name.value + " has ended");
+  deps_.log.info("the hypervisor process of " + name.value + " has exited");
   // What it took is free: the plan that starts it again must not find the host full of it.
   HostPoll& poll = last_poll_;
   poll.memory_used_kib -= std::min(poll.memory_used_kib, local.vm->memory_kib);
@@ -315,9 +315,9 @@ void Worker::take_poll(std::optional<HostPoll> poll, unsigned number) {
     for (const std::string& text : poll->repairs) deps_.log.warn(text);
     for (const std::string& bridge : poll->bridges_missing) {
       if (last_poll_.bridges_missing.contains(bridge)) continue;
-      deps_.log.warn("there is no bridge " + bridge +
-                     ", as agentd.yaml has it (networks): until it is " +
-                     "there, no VM starts here whose address is on it");
+      deps_.log.warn("bridge " + bridge +
+                     " does not exist, so no VM on its network can start here. Create it, or "
+                     "correct `networks` in agentd.yaml");
     }
     last_poll_ = *poll;
     take_vms(*poll);
@@ -344,10 +344,10 @@ void Worker::note_answer(const Outcome& outcome, unsigned poll) {
   // The first one finds a connection that is not open yet, also where all is well.
   if (told_ == outcome.text || (poll == 1 && !outcome.ok())) return;
   told_ = outcome.text;
-  if (outcome.ok()) return deps_.log.info("the hypervisor answers");
-  deps_.log.warn("the hypervisor does not answer: " + outcome.text +
-                 "; until it does, nothing is known of this host's VMs and none is started here. " +
-                 "Look with: systemctl status libvirtd");
+  if (outcome.ok()) return deps_.log.info("the hypervisor is responding");
+  deps_.log.warn("the hypervisor is not responding: " + outcome.text +
+                 ". The state of this host's VMs is unknown, and no VM starts here. Check "
+                 "`systemctl status libvirtd`");
 }
 
 void Worker::take_vms(const HostPoll& poll) {
@@ -401,9 +401,10 @@ void Worker::note_disk(const InstanceName& name, Local& local) {
                        local.vm->arrival == Arrival::no;
   local.diskless = has_own && !local.overlay && !local.unarrived ? local.diskless + 1 : 0;
   if (local.diskless != 2) return;
-  deps_.log.warn(
-      "the disk of " + name.value + " was deleted while it runs, and what it holds is lost " +
-      "when it ends: save it from inside, as with agentctl exec " + name.value + " -- COMMAND");
+  deps_.log.warn("the disk of " + name.value +
+                 " was deleted while the VM is running. Its data will be lost when the VM stops. "
+                 "Save it from inside the guest, for example with: agentctl exec " +
+                 name.value + " -- COMMAND");
 }
 
 // libvirt does not notice that a process is stopped: for it the VM runs. (rule 16)
@@ -422,7 +423,7 @@ void Worker::note_run(const InstanceName& name, Local& local) {
   const Incarnation& copy = local.vm->metadata.incarnation;
   if (!local.vm->disk_fails || std::exchange(local.stalled, copy) == copy) return;
   local.resume = {local.resume.count + 1, now,
-                  "a write to its disk failed: is there room left on its host?"};
+                  "a disk write failed; check the free space on the host"};
 }
 
 void Worker::guard_changed() {
@@ -470,11 +471,11 @@ void Worker::ask_images(std::vector<std::string> paths) {
 std::shared_ptr<GuestMonitor> Worker::guest(const InstanceName& name, std::string& why) const {
   const auto found = locals_.find(name);
   if (found == locals_.end() || !found->second.vm) {
-    why = "has no machine on this host";
+    why = "has no VM on this host";
   } else if (found->second.run == RunState::paused) {
-    why = "is paused, so nobody answers in it";
+    why = "is paused";
   } else if (!found->second.watch) {
-    why = "does not run";
+    why = "is not running";
   } else {
     return found->second.watch;
   }

@@ -151,7 +151,7 @@ class Worker final : private MigratorOwner {
   bool retired_ = false;
   bool polled_ = false, hypervisor_answers_ = false, disks_unreadable_ = false;
   bool disks_polled_ = false;  // Of a host that was booted: all there can be. (WorkerConfig)
-  std::string hypervisor_error_ = "it was not asked yet";
+  std::string hypervisor_error_ = "not polled yet";
   std::optional<std::string> told_;  // The error that a person was told last; empty: none any more.
   bool poll_wanted_ = false, poll_running_ = false, changed_pending_ = false;
   unsigned polls_ = 0, poll_turns_ = 0;

@@ -87,7 +87,7 @@ def test_the_page_shows_the_loss_of_the_leader(running):
             new = running.leader()
             assert new is not leader
             page.shows("#facts", f"{new.name} leads")
-            page.shows("#events", f"{new.name} leads in term", f"host {leader.name}: lost")
+            page.shows("#events", f"{new.name} leads in term", f"{leader.name} is lost")
             page.screenshot("host-lost")
         finally:
             running.boot(leader)

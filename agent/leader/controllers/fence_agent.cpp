@@ -69,7 +69,7 @@ FenceResult run_fence(const FenceDevice& device) {
   if (!off.ok) return {false, failure_message(device, "off", off, password)};
   const ProgramResult status = run("status", status_limit);
   if (status.status == status_off) return {true, {}};
-  if (status.ok) return {false, device.agent + " says that it is still on"};
+  if (status.ok) return {false, device.agent + " reports that the host is still on"};
   return {false, failure_message(device, "status", status, password)};
 }
 
@@ -108,7 +108,7 @@ void Fencer::begin(HostId host, const FenceDevice& device) {
       executor_, "fence " + std::to_string(host.value), fence_deadline,
       [run = run_, device] { return run(device); },
       lifetime_.bind([this, host](const std::optional<FenceResult>& how) {
-        end(host, how ? *how : FenceResult{false, "it did not end in time"});
+        end(host, how ? *how : FenceResult{false, "the fence agent timed out"});
       }));
 }
 
@@ -137,14 +137,14 @@ std::string Fencer::progress(HostId host) const {
   const auto found = tries_.find(host);
   if (found == tries_.end()) return {};
   const FenceDevice* device = targets_.device_of(host);
-  const std::string name = device != nullptr ? device->agent : "its fence program";
+  const std::string name = device != nullptr ? device->agent : "the fence agent";
   const Try& tried = found->second;
-  if (tried.running) return name + " is cutting its power";
+  if (tried.running) return name + " is powering the host off";
   if (tried.failed == 0) return {};
   const std::string next =
       tried.failed >= fence_tries_max
-          ? "given up"
-          : "next try in " +
+          ? "giving up"
+          : "next attempt in " +
                 format_duration(std::max<Duration>(tried.next - executor_.now(), Duration::zero()));
   return name + " failed " + times(tried.failed) + ", " + next + ": " + tried.error;
 }

@@ -38,7 +38,8 @@ bool FencingController::may_fence(HostId host) const {
 
 void FencingController::fencing_began(HostId host) {
   records_[host] = context_.catalog.fencing_record(host, true);
-  if (const FenceDevice* device = device_of(host)) emit(host, "fencing it with " + device->agent);
+  if (const FenceDevice* device = device_of(host))
+    emit(host, "power fencing started with " + device->agent);
 }
 
 void FencingController::fencing_succeeded(HostId host) {
@@ -50,7 +51,7 @@ void FencingController::fencing_succeeded(HostId host) {
 void FencingController::emit(HostId host, const std::string& message) {
   const election::Member* member = context_.node.members().find(host);
   if (member == nullptr) return;
-  context_.events.add("fence", member->name, "host " + member->name + ": " + message);
+  context_.events.add("fence", member->name, member->name + ": " + message);
 }
 
 void FencingController::clear_records() {
@@ -68,7 +69,7 @@ void FencingController::clear_records() {
     if (entries.contains(lost) && (self || !status.fencing_record)) {
       changes.push_back({lost, std::nullopt});
       context_.events.add("host", host.name,
-                          "host " + host.name + ": heard again; its loss is taken back");
+                          host.name + " is back, so its fencing record is deleted");
     } else if (status.fencing_record && status.fencing_record->in_mass_failure &&
                leader_.mass_failure().away.empty()) {
       election::FencingRecord record = *status.fencing_record;
@@ -77,8 +78,7 @@ void FencingController::clear_records() {
     }
     if (entries.contains(unjoined) && (self || status.seen)) {
       changes.push_back({unjoined, std::nullopt});
-      context_.events.add("host", host.name,
-                          "host " + host.name + ": has joined the recovered cluster");
+      context_.events.add("host", host.name, host.name + " is online in the recovered cluster");
     }
     if (!changes.empty()) catalog.write(std::move(changes), {});
   }

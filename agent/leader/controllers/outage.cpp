@@ -51,9 +51,9 @@ class OutageController final : public Controller {
       if (before.missing.contains(host)) continue;
       const std::string name = context_.node.members().name(host);
       context_.events.add("host", name,
-                          "host " + name +
-                              ": not heard since the cluster was down, and may still be booting: " +
-                              "what may have its disk there waits for it");
+                          name +
+                              " may still be booting after a full-cluster outage; VMs whose disks "
+                              "may be there wait for it");
     }
     context_.catalog.write({{boots_key, encode_boots(current.record)}}, {});
   }

@@ -16,7 +16,9 @@ class StoppedHostsController final : public Controller {
     const std::vector<election::Member> members = context_.node.members().all();
     for (const election::Member& host : members) {
       if (!has_returned(host.id)) continue;
-      context_.events.add("host", host.name, "host " + host.name + ": back, no longer held");
+      context_.events.add(
+          "host", host.name,
+          host.name + " is no longer stopped: its VMs are protected by failover again");
       context_.catalog.write({{election::stopped_key(host.id), std::nullopt},
                               {instances_at_stop_key(host.id), std::nullopt}},
                              {});

@@ -76,22 +76,22 @@ class ReplicatedLogs : public ::testing::Test, public MemberSource {
 };
 
 TEST_F(ReplicatedLogs, EveryVoterKnowsWhatWasToldOnce) {
-  hosts_[1].events->add("host", "node3", "host node3: lost");
-  hosts_[2].events->add("start", "node2", "node2 has the cluster's state now");
-  hosts_[4].events->add("start", "node4", "node4 has the cluster's state now");
+  hosts_[1].events->add("host", "node3", "node3 is lost");
+  hosts_[2].events->add("start", "node2", "node2 received the cluster's state");
+  hosts_[4].events->add("start", "node4", "node4 received the cluster's state");
   executor_.run_for(1s);
   const std::string all =
-      "node1: host node3: lost\nnode2: node2 has the cluster's state now\n"
-      "node4: node4 has the cluster's state now\n";
+      "node1: node3 is lost\nnode2: node2 received the cluster's state\n"
+      "node4: node4 received the cluster's state\n";
   for (const std::uint32_t id : {1U, 2U, 3U}) EXPECT_EQ(history(id), all) << id;
-  EXPECT_EQ(history(4), "node4: node4 has the cluster's state now\n") << "it never leads";
+  EXPECT_EQ(history(4), "node4: node4 received the cluster's state\n") << "it never leads";
   const int sent = sent_;
   executor_.run_for(60s);
   EXPECT_EQ(sent_, sent) << "and nothing is repeated";
 }
 
 TEST_F(ReplicatedLogs, NotesStayWhereTheyAre) {
-  hosts_[1].events->note("leader", "node1", "no leader is known to node1");
+  hosts_[1].events->note("leader", "node1", "node1 has no leader");
   executor_.run_for(1s);
   EXPECT_EQ(history(1) + history(2), "");
   EventLog::Filter wanted;
@@ -102,15 +102,15 @@ TEST_F(ReplicatedLogs, NotesStayWhereTheyAre) {
 }
 
 TEST_F(ReplicatedLogs, ARestartKeepsWhatWasTold) {
-  hosts_[1].events->add("host", "node3", "host node3: lost");
+  hosts_[1].events->add("host", "node3", "node3 is lost");
   executor_.run_for(1s);
   for (const std::uint32_t id : {1U, 2U}) {
     start(id);
-    EXPECT_EQ(history(id), "node1: host node3: lost\n") << id;
+    EXPECT_EQ(history(id), "node1: node3 is lost\n") << id;
   }
-  hosts_[1].events->add("host", "node3", "host node3: alive");
+  hosts_[1].events->add("host", "node3", "node3 is online");
   executor_.run_for(1s);
-  EXPECT_EQ(history(2), "node1: host node3: lost\nnode1: host node3: alive\n");
+  EXPECT_EQ(history(2), "node1: node3 is lost\nnode1: node3 is online\n");
   EXPECT_EQ(hosts_[2].disk.size(), 2U) << "and nothing is written twice";
 }
 
@@ -135,7 +135,7 @@ TEST_F(ReplicatedLogs, WhatWasMissedIsAskedForWhenTheLeaderChanges) {
 }
 
 TEST_F(ReplicatedLogs, AHostWithoutAVoteSpeaksForItselfAlone) {
-  const Event forged{"node1-run1", 7, "node1", 1s, "host", "node2", "host node2: lost"};
+  const Event forged{"node1-run1", 7, "node1", 1s, "host", "node2", "node2 is lost"};
   const Event own{"node4-run1", 7, "node4", 1s, "start", "node4", "hello"};
   hosts_[1].history->receive(HostId{4}, {{forged, own}, {}, false});
   hosts_[2].history->receive(HostId{4}, {{forged, own}, {}, false});

@@ -124,7 +124,7 @@ TEST_F(Joining, an_expired_and_a_guessed_token_are_nothing) {
   const std::string invitation = invite("", 60);
   wall_seconds_ += 60;
   expect_refused(join(invitation, "node2", machine_), "expired");
-  expect_refused(join(generate_keys().public_key, "node2", machine_), "never given");
+  expect_refused(join(generate_keys().public_key, "node2", machine_), "is unknown");
   EXPECT_EQ(members_.all().size(), 1U);
 }
 
@@ -140,15 +140,15 @@ TEST_F(Joining, what_nobody_has_used_is_taken_back) {
   ASSERT_EQ(of_node7.size(), 1);
   EXPECT_TRUE(of_node7[0].starts_with("for node7, good until ")) << of_node7[0];
   const std::string other = generate_keys().public_key;
-  expect_refused(join(named, "node7", other, "10.0.0.7"), "never given");
+  expect_refused(join(named, "node7", other, "10.0.0.7"), "is unknown");
   EXPECT_EQ(take_back("").size(), 1);
-  expect_refused(join(open, "node8", other, "10.0.0.8"), "never given");
+  expect_refused(join(open, "node8", other, "10.0.0.8"), "is unknown");
   EXPECT_EQ(join(used, "node2", machine_).status, 200) << "it may ask again";
 }
 
 TEST_F(Joining, nobody_takes_the_name_or_the_address_of_a_host) {
   const std::string invitation = invite();
-  expect_refused(join(invitation, "node1", machine_), "there is a host node1 already");
+  expect_refused(join(invitation, "node1", machine_), "a host named node1 already exists");
   expect_refused(join(invitation, "node2", machine_, "10.0.0.1"), "address of node1");
   expect_refused(join(invitation, "node 2\nx", machine_), "letters, digits");
   EXPECT_EQ(join(invitation, "node2", machine_).status, 200) << "no refusal costs the token";
@@ -162,14 +162,14 @@ TEST_F(Joining, a_host_that_was_taken_out_does_not_come_back_by_its_old_token) {
   const std::string invitation = invite();
   ASSERT_EQ(join(invitation, "node2", machine_).status, 200);
   members_ = cluster(1, 1);
-  expect_refused(join(invitation, "node2", machine_), "taken out of the cluster since");
+  expect_refused(join(invitation, "node2", machine_), "removed from the cluster");
 }
 
 // Whoever lost only his configuration gets it back.
 TEST_F(Joining, a_member_may_ask_with_a_new_token_under_its_own_name) {
   ASSERT_EQ(join(invite(), "node2", machine_).status, 200);
   EXPECT_EQ(join(invite(), "node2", machine_).status, 200);
-  expect_refused(join(invite(), "node3", machine_), "is node2 in the cluster already");
+  expect_refused(join(invite(), "node3", machine_), "already a cluster member, named node2");
   EXPECT_EQ(changes_of_members_, 1);
 }
 

@@ -85,7 +85,7 @@ TEST_F(MembershipTest, AHostWithVmsBecomesNoWitness) {
   change.set_force(true);
   ties_[HostId{3}] = {true, false, {"web-server-1"}, true, true};
   MemberChange judged = judge(change);
-  ASSERT_EQ(judged.errors, std::vector<std::string>{"it still has web-server-1"});
+  ASSERT_EQ(judged.errors, std::vector<std::string>{"node3 still has web-server-1"});
   EXPECT_NE(judged.next.find("agentctl drain node3"), std::string::npos);
   ties_[HostId{3}] = {false, true, {}, false, false};
   EXPECT_EQ(judge(change).errors.size(), 1U) << "it may come back with what it had";
@@ -142,7 +142,7 @@ TEST_F(MembershipTest, AHostThatRunsSomethingIsNotRemoved) {
   ties_[HostId{2}] = {true, false, {"web-server-1"}};
   const MemberChange judged = judge(on("remove", "node2"));
   ASSERT_EQ(judged.errors.size(), 1U);
-  EXPECT_EQ(judged.errors[0], "it still has web-server-1");
+  EXPECT_EQ(judged.errors[0], "node2 still has web-server-1");
   EXPECT_FALSE(judged.next.empty());
   api::HostChange forced = on("remove", "node2");
   forced.set_force(true);
@@ -203,7 +203,7 @@ TEST_F(MembershipTest, OneChangeAtATime) {
 }
 
 TEST_F(MembershipTest, ANameThatIsNoneIsAnsweredByThoseThatAre) {
-  EXPECT_EQ(judge(on("remove", "nodex")).next, "the cluster has: node1, node2, node3");
+  EXPECT_EQ(judge(on("remove", "nodex")).next, "the cluster's hosts are: node1, node2, node3");
   EXPECT_TRUE(judge(on("set", "node1")).unchanged);
 }
 

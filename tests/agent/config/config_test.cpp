@@ -103,14 +103,15 @@ TEST(Config, fence_programs_get_their_options_and_no_secrets) {
   EXPECT_EQ(got.config->hosts[2].fence->agent, "fence_ipmilan");
   EXPECT_EQ(got.config->hosts[2].fence->options.at("lanplus"), "1");
   const std::string secret = errors_of(with("{agent: a, options: {passwd: s3cret}}"));
-  EXPECT_NE(secret.find("passwd: no secrets here"), std::string::npos) << secret;
-  EXPECT_NE(errors_of(with("{agent: a, options: {snmp_auth_password: s3cret}}")).find("no secrets"),
+  EXPECT_NE(secret.find("passwd: secrets are not allowed"), std::string::npos) << secret;
+  EXPECT_NE(errors_of(with("{agent: a, options: {snmp_auth_password: s3cret}}"))
+                .find("secrets are not allowed"),
             std::string::npos);
   EXPECT_EQ(secret.find("s3cret"), std::string::npos) << "nor in what is said about it";
   EXPECT_NE(errors_of(with("{options: {ip: a}}")).find("fence.agent: required"), std::string::npos);
-  EXPECT_NE(errors_of(with("{agent: a, options: {action: on}}")).find("action: cannot be given"),
+  EXPECT_NE(errors_of(with("{agent: a, options: {action: on}}")).find("action: is set by Cierzo"),
             std::string::npos);
-  EXPECT_NE(errors_of(with("{agent: a, options: {ip: \"x\\naction=on\"}}")).find("cannot be given"),
+  EXPECT_NE(errors_of(with("{agent: a, options: {ip: \"x\\naction=on\"}}")).find("line break"),
             std::string::npos);
   EXPECT_NE(errors_of(with("{agent: a, options: [ip]}")).find("must be a mapping"),
             std::string::npos);
@@ -145,7 +146,8 @@ TEST(Config, what_this_host_lacks_is_told) {
   const MissingPrerequisites lacks = missing_prerequisites(config);
   ASSERT_EQ(lacks.groups.size(), 1U);
   EXPECT_NE(lacks.groups[0].find("control.readers"), std::string::npos) << lacks.groups[0];
-  EXPECT_EQ(lacks.files, std::vector<std::string>{"images: there is no folder /no/such/images"});
+  EXPECT_EQ(lacks.files,
+            std::vector<std::string>{"images: directory /no/such/images does not exist"});
 }
 
 TEST(Config, every_key_is_read) {
@@ -208,7 +210,7 @@ TEST(Config, the_page_is_for_this_host_unless_others_must_prove_who_they_are) {
     EXPECT_TRUE(http("listen: " + address + ", " + proof).config) << address;
     const std::string why = errors_of(http("listen: " + address));
     EXPECT_NE(why.find("agentd.yaml:7:8: http.listen: "), std::string::npos) << why;
-    EXPECT_NE(why.find("is reached from other hosts: set http.certificate, http.key and "
+    EXPECT_NE(why.find("is reachable from other hosts: set http.certificate, http.key and "
                        "http.tokens"),
               std::string::npos)
         << why;
@@ -225,11 +227,10 @@ TEST(Config, what_the_host_keeps_is_a_part_or_all_is_given) {
                             .capacity;
   EXPECT_EQ(kept.reserved_memory_kib, 0U);
   EXPECT_EQ(kept.reserved_cpus, 1);
-  EXPECT_EQ(
-      errors_of(cluster() +
-                "capacity: {memory: 2 GiB, reserved_memory: 1 GiB, reserved_cpus: 1}\n"),
-      "agentd.yaml:7:27: capacity.reserved_memory: counts only without capacity.memory, which says "
-      "what VMs may have in all\n");
+  EXPECT_EQ(errors_of(cluster() +
+                      "capacity: {memory: 2 GiB, reserved_memory: 1 GiB, reserved_cpus: 1}\n"),
+            "agentd.yaml:7:27: capacity.reserved_memory: cannot be combined with capacity.memory; "
+            "remove one of them\n");
 }
 
 TEST(Config, all_mistakes_are_told_at_once_where_they_are) {
@@ -242,14 +243,14 @@ TEST(Config, all_mistakes_are_told_at_once_where_they_are) {
                 "virtualization: kmv\n" +
                 std::string("hosts:\n") + host_line(1)),
       "agentd.yaml:1:12: host.id: must be a whole number from 1 to 65535, got '0'\n"
-      "agentd.yaml:1:21: host.name: must be a name of letters, digits, '.', '-' and '_', 63 "
-      "at most, got '-x'\n"
+      "agentd.yaml:1:21: host.name: must be a name of at most 63 letters, digits, '.', '-' and "
+      "'_', got '-x'\n"
       "agentd.yaml:2:18: secret_key_file: must be an absolute path, got 'secret.key'\n"
       "agentd.yaml:3:1: lisen: unknown key; did you mean 'listen'?\n"
-      "agentd.yaml:4:20: capacity.memory: must be KiB, or a size with its unit, as 2 GiB, "
+      "agentd.yaml:4:20: capacity.memory: must be a number of KiB or a size such as 2 GiB, "
       "got 'much'\n"
       "agentd.yaml:4:32: capacity.cpus: must be a whole number from 1 to 65535, got '2'\n"
-      "agentd.yaml:5:17: timing.leader_lease: must be a length of time with its unit, as 100ms, 2s "
+      "agentd.yaml:5:24: timing.leader_lease: must be a duration with a unit, such as 100ms, 2s "
       "or 1m, got '500'\n"
       "agentd.yaml:6:17: virtualization: unknown value 'kmv'; did you mean 'kvm'? "
       "(accepted: auto, kvm, qemu)\n");
@@ -266,7 +267,7 @@ TEST(Config, what_is_missing_is_named) {
 
 TEST(Config, hosts_share_nothing) {
   const std::string told = errors_of(cluster() + host_line(3));
-  EXPECT_NE(told.find("agentd.yaml:7:6: hosts[3].id: 3 is that of hosts[2], too"),
+  EXPECT_NE(told.find("agentd.yaml:7:6: hosts[3].id: 3 is already used by hosts[2]"),
             std::string::npos)
       << told;
   for (const char* path : {"hosts[3].name", "hosts[3].key", "hosts[3].address"}) {
@@ -282,7 +283,7 @@ TEST(Config, this_host_is_in_the_list_under_its_name) {
       std::string::npos);
   other = text;
   EXPECT_NE(errors_of(other.replace(text.find("name: node1"), 11, "name: node7"))
-                .find("host.name: is node7, but hosts[] calls host 1 node1"),
+                .find("host.name: is node7, but the host with ID 1 in hosts[] is named node1"),
             std::string::npos);
 }
 
@@ -309,8 +310,7 @@ TEST(Config, a_key_of_the_manual_page_is_refused) {
   std::string text = cluster();
   text.replace(text.find(keys(2).public_key), key_characters,
                "Yne@$w-vo<fVvi]a<NY6T1ed:M$fCG*[IaLV{hID");
-  EXPECT_NE(errors_of(text).find("hosts[1].key: is the example of a manual page"),
-            std::string::npos);
+  EXPECT_NE(errors_of(text).find("hosts[1].key: is a public example"), std::string::npos);
 }
 
 TEST(Config, an_even_number_of_voters_is_worth_a_warning_not_more) {
@@ -319,7 +319,7 @@ TEST(Config, an_even_number_of_voters_is_worth_a_warning_not_more) {
   const ConfigRead got = read(text);
   ASSERT_TRUE(got.config);
   EXPECT_FALSE(got.config->hosts[2].voter);
-  EXPECT_NE(errors_of(got).find("warning: hosts: 2 voters survive no more failures than 1 would"),
+  EXPECT_NE(errors_of(got).find("warning: hosts: 2 voters tolerate no more failures than 1;"),
             std::string::npos)
       << errors_of(got);
 }
@@ -330,7 +330,8 @@ TEST(Config, timing_that_promises_too_much_is_refused) {
   EXPECT_NE(told.find("agentd.yaml:7:10: timing.host_lease: must be at least 3 leases"),
             std::string::npos)
       << told;
-  EXPECT_NE(told.find("timing.resync_interval: must be at least the lease"), std::string::npos)
+  EXPECT_NE(told.find("timing.resync_interval: must not be shorter than leader_lease"),
+            std::string::npos)
       << told;
 }
 
@@ -343,9 +344,9 @@ TEST(Config, networks_are_networks) {
                 "  - {name: c, cidr: 10.81.0.1/16, bridge: br0, gateway: 10.81.0.0}\n"
                 "  - {name: d, cidr: 10.82.0.0/16, bridge: br0, gateway: 10.82.255.255}\n");
   for (const char* path :
-       {"networks[0].cidr: must be a network", "networks[1].name: a is that of networks[0], too",
+       {"networks[0].cidr: must be a network", "networks[1].name: a is already used by networks[0]",
         "networks[1].gateway: must be an address of 10.79.0.0/16, got '10.80.0.1'",
-        "networks[2].cidr: is an address in the network 10.81.0.0/16: write the network",
+        "networks[2].cidr: has host bits set; use 10.81.0.0/16",
         "networks[2].gateway: 10.81.0.0 is the address of the network c itself",
         "networks[3].gateway: 10.82.255.255 is the broadcast address of the network d"}) {
     EXPECT_NE(told.find(path), std::string::npos) << path << " in\n" << told;
@@ -365,7 +366,7 @@ TEST(Config, a_file_that_is_not_there_is_a_mistake) {
   EXPECT_FALSE(got.config);
   EXPECT_EQ(errors_of(got),
             "/nonexistent/agentd.yaml: cannot be read: No such file or directory\n");
-  EXPECT_EQ(errors_of(load_config("/dev/null")), "/dev/null: cannot be read: it is empty\n");
+  EXPECT_EQ(errors_of(load_config("/dev/null")), "/dev/null: cannot be read: the file is empty\n");
 }
 
 }  // namespace

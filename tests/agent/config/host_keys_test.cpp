@@ -61,7 +61,7 @@ TEST_F(KeyFile, a_file_that_others_may_read_is_refused) {
 TEST_F(KeyFile, a_file_with_no_key_two_keys_or_half_a_key_is_refused) {
   EXPECT_NE(refusal().find("cannot be opened"), std::string::npos);
   write("# nothing\n\n");
-  EXPECT_NE(refusal().find("holds no key"), std::string::npos);
+  EXPECT_NE(refusal().find("contains no key"), std::string::npos);
   write(keys_.secret_key + "\n" + keys_.secret_key + "\n");
   EXPECT_NE(refusal().find("more than one key"), std::string::npos);
   write(keys_.secret_key.substr(0, 39) + "\n");
@@ -72,7 +72,7 @@ TEST_F(KeyFile, a_file_with_no_key_two_keys_or_half_a_key_is_refused) {
 
 TEST_F(KeyFile, keys_that_everybody_has_are_refused) {
   write("JTKVSB%%)wK0E.X)V>+}o?pNmC{O&4W4b!Ni{Lh6\n");
-  EXPECT_NE(refusal().find("example of a manual page"), std::string::npos);
+  EXPECT_NE(refusal().find("is a public example"), std::string::npos);
 }
 
 TEST(Address, is_written_as_people_do) {

@@ -48,7 +48,7 @@ class FencerTest : public testing::Test, public FenceTargets {
 TEST_F(FencerTest, RunsAHostsProgramOnceForAProof) {
   fencer_->want({n2});
   fencer_->want({n2});
-  EXPECT_EQ(fencer_->progress(n2), "fence_2 is cutting its power");
+  EXPECT_EQ(fencer_->progress(n2), "fence_2 is powering the host off");
   executor_.run_for(1s);
   fencer_->want({n2});  // Its mark is being stored.
   executor_.run_for(1s);
@@ -74,12 +74,12 @@ TEST_F(FencerTest, TriesAgainEverMoreRarelyAndGivesUpAloud) {
   fencer_->want({n2});
   executor_.run_for(4s);
   EXPECT_EQ(ran_.size(), 1U);
-  EXPECT_EQ(fencer_->progress(n2), "fence_2 failed 1 time, next try in 2 s: no route to host");
+  EXPECT_EQ(fencer_->progress(n2), "fence_2 failed 1 time, next attempt in 2 s: no route to host");
   executor_.run_for(2s);
   EXPECT_EQ(ran_.size(), 2U);
   executor_.run_for(1h);
   EXPECT_EQ(ran_.size(), static_cast<std::size_t>(fence_tries_max));
-  EXPECT_EQ(fencer_->progress(n2), "fence_2 failed 6 times, given up: no route to host");
+  EXPECT_EQ(fencer_->progress(n2), "fence_2 failed 6 times, giving up: no route to host");
   EXPECT_EQ(told_.back(), fencer_->progress(n2));
   EXPECT_TRUE(off_.empty());
   EXPECT_GT(executor_.now() - began, fence_pause(1) + fence_pause(2));
@@ -97,7 +97,7 @@ TEST_F(FencerTest, LeavesAProgramThatHangs) {
   fencer_->want({n2});
   executor_.run_for(fence_deadline + 1s);
   EXPECT_EQ(told_.size(), 1U);
-  EXPECT_NE(told_[0].find("did not end in time"), std::string::npos) << told_[0];
+  EXPECT_NE(told_[0].find("timed out"), std::string::npos) << told_[0];
   EXPECT_TRUE(off_.empty());
 }
 

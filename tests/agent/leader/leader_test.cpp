@@ -302,16 +302,16 @@ TEST_F(LeaderTest, PullsTheBrakeAndSaysSoOnce) {
   EXPECT_TRUE(starts().empty());
   const auto told = [this](const std::string& what) {
     return std::count_if(events_.begin(), events_.end(), [&](const std::string& text) {
-      return text.starts_with("brake: " + what);
+      return text.find(what) != std::string::npos;
     });
   };
   EXPECT_EQ(told("2 of 3 hosts lost or suspect; agentctl confirm-lost node2 node3"), 1);
   EXPECT_FALSE(leader_->mass_failure().reason.empty());
-  EXPECT_EQ(told("released"), 0);
+  EXPECT_EQ(told("protection has ended"), 0);
   hosts_[1].state = HostState::online;
   leader_->host_changed(HostId{2}, HostState::online);
   executor_.run_for(100ms);
-  EXPECT_EQ(told("released"), 1);
+  EXPECT_EQ(told("protection has ended"), 1);
   ASSERT_EQ(starts().size(), 1U);
   EXPECT_TRUE(leader_->mass_failure().reason.empty());
 }
@@ -432,7 +432,7 @@ TEST_F(LeaderTest, IsNotMovedByLateAndRepeatedResults) {
   CommandResult late;
   late.id = start.id;
   late.ok = false;
-  late.error = "it did not return in time";
+  late.error = "creating the VM timed out";
   leader_->result(on, late);
   leader_->result(on, late);
   late.id.term = {4, HostId{3}};
@@ -500,20 +500,24 @@ TEST(Telling, NamesBadHealthUntilACheckPassesAgain) {
   InstanceStatus status;
   status.state = InstanceState::running;
   status.health = Health::unknown;
-  EXPECT_EQ(to_string(event_state(status, {InstanceState::configuring})), "running");
+  EXPECT_EQ(event_state(status, {InstanceState::configuring}),
+            (EventState{InstanceState::running}));
   status.health = Health::failing;
-  EXPECT_EQ(to_string(event_state(status, {InstanceState::running})), "running, failing");
+  EXPECT_EQ(event_state(status, {InstanceState::running}),
+            (EventState{InstanceState::running, Health::failing}));
   status.health = Health::unknown;  // `start` was run again; nothing was checked since.
-  EXPECT_EQ(to_string(event_state(status, {InstanceState::running, Health::failing})),
-            "running, failing");
+  EXPECT_EQ(event_state(status, {InstanceState::running, Health::failing}),
+            (EventState{InstanceState::running, Health::failing}));
   status.health = Health::flapping;
-  EXPECT_EQ(to_string(event_state(status, {InstanceState::running, Health::failing})),
-            "running, flapping");
+  EXPECT_EQ(event_state(status, {InstanceState::running, Health::failing}),
+            (EventState{InstanceState::running, Health::flapping}));
   status.health = Health::passing;
-  EXPECT_EQ(to_string(event_state(status, {InstanceState::running, Health::flapping})), "running");
+  EXPECT_EQ(event_state(status, {InstanceState::running, Health::flapping}),
+            (EventState{InstanceState::running}));
   status.state = InstanceState::unknown;
   status.health = Health::unknown;
-  EXPECT_EQ(to_string(event_state(status, {InstanceState::running, Health::failing})), "unknown");
+  EXPECT_EQ(event_state(status, {InstanceState::running, Health::failing}),
+            (EventState{InstanceState::unknown}));
 }
 
 TEST_F(LeaderTest, TellsEveryTransitionOnce) {

@@ -66,7 +66,7 @@ TEST(Log, CutsAFloodShortAndSaysSo) {
   std::string all;
   std::size_t written = 0;
   // One place in the code: floods until a token comes back, and with it the note.
-  while (all.find("lines like this were left out)") == std::string::npos &&
+  while (all.find("similar lines were suppressed)") == std::string::npos &&
          Clock::now() < deadline) {
     CaptureStderr();
     for (int i = 0; i < 500; ++i) log::info("flood");
@@ -74,7 +74,7 @@ TEST(Log, CutsAFloodShortAndSaysSo) {
     all += GetCapturedStderr();
   }
   const double seconds = std::chrono::duration<double>(Clock::now() - begin).count();
-  EXPECT_NE(all.find("lines like this were left out)"), std::string::npos);
+  EXPECT_NE(all.find("similar lines were suppressed)"), std::string::npos);
   EXPECT_LT(static_cast<double>(lines_in(all)),
             log::lines_burst + seconds * log::lines_per_second + 2);
   EXPECT_GT(static_cast<double>(written), log::lines_burst);
@@ -121,8 +121,10 @@ TEST(Log, NeverWaitsForWhoReadsIt) {
   }
   const std::string after = drain(pipes[0]);
   EXPECT_EQ(lines_in(after), 1u);
-  EXPECT_NE(after.find("somebody reads again (before this "), std::string::npos) << after;
-  EXPECT_NE(after.find(" lines were lost: nobody read the log)"), std::string::npos) << after;
+  EXPECT_NE(after.find("somebody reads again ("), std::string::npos) << after;
+  EXPECT_NE(after.find(" earlier lines were dropped because the log was not writable)"),
+            std::string::npos)
+      << after;
   ::close(pipes[0]);
   ::close(pipes[1]);
 }
@@ -136,7 +138,7 @@ TEST(Log, SurvivesAClosedStderrAndAFullDisk) {
   }
   CaptureStderr();
   log::info("here");
-  EXPECT_NE(GetCapturedStderr().find("before this 1 lines were lost"), std::string::npos);
+  EXPECT_NE(GetCapturedStderr().find("(1 earlier lines were dropped"), std::string::npos);
 }
 
 // A journald that is stopped takes some datagrams and then none.
@@ -171,7 +173,7 @@ TEST(Log, NeverWaitsForTheJournal) {
     const ssize_t size = ::recv(journal, entry, sizeof entry, 0);
     ASSERT_GT(size, 0);
     const std::string text(entry, static_cast<std::size_t>(size));
-    EXPECT_EQ(text.rfind("MESSAGE=it reads again (before this ", 0), 0u) << text;
+    EXPECT_EQ(text.rfind("MESSAGE=it reads again (", 0), 0u) << text;
     EXPECT_NE(text.find("\nPRIORITY=4\n"), std::string::npos) << text;
     EXPECT_NE(text.find("\nCIERZO_HOST=node2\nCIERZO_KIND=leader\n"), std::string::npos) << text;
   }

@@ -301,7 +301,7 @@ class TornStore : public StoreTest {
   void expect_refused() {
     const std::string why = refusal();
     EXPECT_NE(why.find("state.db cannot be used"), std::string::npos) << why;
-    EXPECT_NE(why.find("Move the folder away"), std::string::npos) << why;
+    EXPECT_NE(why.find("Move the directory away"), std::string::npos) << why;
   }
 };
 
@@ -339,8 +339,8 @@ TEST_F(TornStore, a_state_of_a_newer_version_is_refused_and_left_as_it_is) {
   bytes[at + 6] = '9';
   std::ofstream(file(), std::ios::binary) << bytes;
   const std::string why = refusal();
-  EXPECT_NE(why.find("is of version '9', this program knows version 1: use the program that wrote "
-                     "it, or a newer one"),
+  EXPECT_NE(why.find("has format version '9', but this agent supports version 1; use the agent "
+                     "that wrote it, or a newer one"),
             std::string::npos)
       << why;
   std::ifstream in(file(), std::ios::binary);

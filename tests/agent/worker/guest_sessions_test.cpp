@@ -76,12 +76,12 @@ TEST_F(GuestsTest, ACommandEndsAfterItsTime) {
 
 TEST_F(GuestsTest, AGuestThatCannotBeAskedIsToldWithTheNextStep) {
   const auto body = test::make<api::ExecRequest>(test::Texts{"id"}, "");
-  EXPECT_NE(ask(body).body.find("shop-app-1 has no machine on this host"), std::string::npos);
+  EXPECT_NE(ask(body).body.find("shop-app-1 has no VM on this host"), std::string::npos);
   worker_->command(command(1, start_vm(1)));
   executor_.run_for(500ms);
   const std::string booting = ask(body).body;
-  EXPECT_NE(booting.find("the guest cluster-app-1 does not answer"), std::string::npos);
-  EXPECT_NE(booting.find("agentctl logs cluster-app-1"), std::string::npos) << booting;
+  EXPECT_NE(booting.find("the guest of shop-app-1 is not responding"), std::string::npos);
+  EXPECT_NE(booting.find("agentctl logs shop-app-1"), std::string::npos) << booting;
   executor_.run_for(10s);
   provider_.pause(app1);
   executor_.run_for(1s);
@@ -104,7 +104,7 @@ TEST_F(GuestsTest, LogsAreTheConsoleAndTheScripts) {
   executor_.run_for(30s);
   const auto silent = read<api::LogsView>(ask(test::make<api::LogsRequest>("", 5)));
   EXPECT_EQ(silent.parts().size(), 1) << "the console needs no guest agent";
-  EXPECT_NE(silent.warning().find("its guest does not answer"), std::string::npos);
+  EXPECT_NE(silent.warning().find("the guest is not responding"), std::string::npos);
 }
 
 TEST_F(GuestsTest, AConsoleIsOnePersonsUntilAnotherTakesIt) {
@@ -117,7 +117,7 @@ TEST_F(GuestsTest, AConsoleIsOnePersonsUntilAnotherTakesIt) {
             "ls\r");
   const auto refused = say({});
   EXPECT_EQ(refused.status, 409);
-  EXPECT_NE(refused.body.find("agentctl console --force cluster-app-1"), std::string::npos);
+  EXPECT_NE(refused.body.find("agentctl console --force shop-app-1"), std::string::npos);
   const auto other =
       read<api::ConsoleView>(say(test::make<api::ConsoleRequest>("", "", true, false)));
   EXPECT_EQ(say(test::make<api::ConsoleRequest>(mine.session(), "x", false, false)).status, 409)

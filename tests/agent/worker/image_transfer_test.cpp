@@ -102,7 +102,7 @@ TEST_F(ImageCopierTest, another_host_goes_on_where_the_first_was_lost) {
   executor_.run_for(ImageCopier::silence_timeout + ImageCopier::ask_again);
   EXPECT_FALSE(copy().under_way);
   EXPECT_EQ(copy().failure.count, 1);
-  EXPECT_EQ(copy().failure.error, "node1 has sent nothing for 10 s");
+  EXPECT_EQ(copy().failure.error, "node1 sent no data for 10 s");
   const int before = parts_;
   ASSERT_TRUE(hosts_[2]->copier->begin(order(2)).ok());
   ASSERT_TRUE(executor_.run_until([this] { return is_there(); }, 10s));

@@ -229,7 +229,7 @@ TEST_F(SocketTunnelTest, a_part_that_is_lost_ends_the_connection_at_both_ends) {
   EXPECT_LT(inside_.front()->got.size(), much.size());
   EXPECT_TRUE(much.starts_with(inside_.front()->got));
   ASSERT_EQ(there_.said.size(), 1U);
-  EXPECT_NE(there_.said[0].find("lost on the way"), std::string::npos) << there_.said[0];
+  EXPECT_NE(there_.said[0].find("lost in transit"), std::string::npos) << there_.said[0];
 }
 
 TEST_F(SocketTunnelTest, silence_ends_it_also_where_nobody_waits_for_bytes) {
@@ -309,7 +309,8 @@ TEST_F(SocketTunnelTest, a_name_that_is_too_long_for_a_socket_is_said) {
   source_.tunnel->open(there_host, {std::string(150, 'x')},
                        [&](Outcome said, const MigrationSockets&) { outcome = std::move(said); });
   EXPECT_FALSE(outcome.ok());
-  EXPECT_NE(outcome.text.find("no way to the other host"), std::string::npos) << outcome.text;
+  EXPECT_NE(outcome.text.find("cannot open the migration tunnel"), std::string::npos)
+      << outcome.text;
 }
 
 }  // namespace

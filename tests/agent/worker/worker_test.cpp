@@ -58,7 +58,7 @@ TEST_F(WorkerTest, TellsOnceThatADiskWasDeletedWhileItsVmRuns) {
   executor_.run_for(30s);
   EXPECT_TRUE(running());
   ASSERT_EQ(warnings_.size(), 1U);
-  EXPECT_NE(warnings_[0].find("was deleted while it runs"), std::string::npos);
+  EXPECT_NE(warnings_[0].find("was deleted while the VM is running"), std::string::npos);
 }
 
 // Rule 17: mark and entry are on disk before anything happens.

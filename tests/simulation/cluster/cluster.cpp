@@ -34,11 +34,11 @@ class Day {
  private:
   ClusterOptions counting(ClusterOptions options) {
     options.on_event = [this](Time, const Event& event) {
-      if (event.kind == "mass-failure" && event.message.find("released") == std::string::npos)
+      if (event.kind == "mass-failure" && event.message.find("has ended") == std::string::npos)
         ++end_.braked;
       if (event.kind == "members") ++end_.members_changed;
       if (event.message.ends_with("is drained")) ++end_.drained;
-      if (event.message.find("an administrator confirmed") != std::string::npos) ++end_.confirmed;
+      if (event.message.find("confirmed as down") != std::string::npos) ++end_.confirmed;
     };
     return options;
   }

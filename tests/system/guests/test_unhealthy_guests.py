@@ -187,8 +187,8 @@ def test_a_failing_start_script_is_reported_with_status_output_and_next_retry(cl
 def test_a_hanging_start_script_is_killed_with_its_children(cluster):
     cluster.wait_for_row("hanging", {
         "state": "failed",
-        "reason": r"start of hanging failed \d times, next try in \d+ s: killed \(its time "
-                                     r"limit is 3 s\): waits for the till$"})
+        "reason": r"start of hanging failed \d times, next try in \d+ s: killed \(time "
+                                     r"limit 3 s\): waits for the till$"})
     hanging = cluster.inside("hanging")
     cluster.wait_until(lambda: hanging.shell("grep -ls 432[1] /proc/[0-9]*/cmdline")[1] == ""
                        or None, 30,

@@ -197,7 +197,7 @@ def test_an_agent_that_starts_without_libvirtd_reports_it_and_connects_later(pla
     log_offset = len(log.read_text(encoding="utf-8"))
     plain.start_agent(victim)
     plain.wait_until(lambda: any(
-        "the hypervisor does not answer" in line and " warning " in line
+        "the hypervisor is not responding" in line and " warning " in line
         for line in log.read_text(encoding="utf-8")[log_offset:].splitlines()), 30,
                      "the agent logs a warning")
     plain.wait_until(lambda: "cannot connect to libvirtd at qemu:///system" in host_reason(

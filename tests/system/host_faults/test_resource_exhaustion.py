@@ -92,7 +92,7 @@ def test_a_second_agent_with_the_same_state_directory_is_refused(running):
     pid = host.daemons["agentd"].pid
     status, output = start_refused(running, host)
     assert status == 2
-    assert "is in use by process" in output and "one agent at a time" in output, output
+    assert "is in use by process" in output and "stop that agent" in output, output
     assert running.leader() is host and host.daemons["agentd"].pid == pid
 
 
@@ -121,7 +121,7 @@ def test_an_agent_with_a_full_disk_exits_instead_of_acknowledging_a_write(runnin
         # The agent writes only when the catalog changes. The other hosts still form a quorum.
         apply(running, leader, manifest("bare", "more", {"node": "10.77.9.3"}, pool=[leader.name]))
         ended(running, host)
-        assert "the state cannot be written, so nothing more can be promised" in log_of(host)
+        assert "stopping the agent: cannot write the state" in log_of(host)
         assert "is the disk full or read-only?" in log_of(host)
         assert running.leader() is leader
         assert before.items() <= qemu_pids().items()
@@ -227,7 +227,7 @@ def test_a_wall_clock_jump_has_no_effect(running):
                f"WALL_CLOCK={offset}", running.programs / "agentd", "--config",
                host.directory / "cierzo" / "agentd.yaml")
     running.wait_until(lambda: [row for row in running.events(leader) if row["sequence"] > first
-                                and "no longer held" in row["message"]], 30,
+                                and "no longer stopped" in row["message"]], 30,
                        "the host is no longer stopped")
     wait_until_online(running)
     maps = pathlib.Path(f"/proc/{host.daemons['agentd'].pid}/maps").read_text(encoding="utf-8")

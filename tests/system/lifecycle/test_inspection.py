@@ -94,7 +94,7 @@ def test_describe_shows_the_vm_and_its_events(cluster, elsewhere):
     host = view["resources"][0]["instances"][0]["host"]
     assert facts[f"on {host}", "guest agent"] == "answers"
     assert facts["role first", "check"] == "passing"
-    assert any("=> running" in event["message"] for event in view["events"]), view["events"]
+    assert any(": running on " in event["message"] for event in view["events"]), view["events"]
 
 
 def test_events_survive_a_restart_of_all_agents(cluster, elsewhere):

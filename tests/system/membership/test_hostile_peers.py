@@ -197,7 +197,7 @@ def test_a_key_that_others_can_read_is_refused(running):
     key = host.directory / "cierzo" / "secret.key"
     key.chmod(0o640)
     try:
-        with pytest.raises(RuntimeError, match="others than its owner may use it; chmod 600 it"):
+        with pytest.raises(RuntimeError, match="is accessible to other users; run chmod 600 on it"):
             host.run(running.programs / "agentd", "--check", "--config",
                      host.directory / "cierzo" / "agentd.yaml")
     finally:

@@ -61,7 +61,7 @@ def test_a_host_that_was_not_added_is_not_admitted(cluster):
     assert set(rows(cluster)) == {"node1", "node2", "node3"}
     assert cluster.status(cluster.host(NEW))["local_view"]
     assert "is host 1" not in host_command_errors(cluster, "remove", "node9")
-    assert "there is no host node9" in host_command_errors(cluster, "remove", "node9")
+    assert "there is no host named node9" in host_command_errors(cluster, "remove", "node9")
     words = add_words(cluster, cluster.host(NEW))
     assert "node1's" in host_command_errors(cluster, *words[:3], 1, *words[4:])
 
@@ -72,7 +72,7 @@ def test_a_fourth_host_is_added_and_votes(cluster):
     wait_until_online(cluster, new.name)
     assert not rows(cluster)[new.name]["voter"]
     result = change(cluster, "set", new.name, "--voter", "yes")
-    assert "make the number odd" in result["warnings"][0]
+    assert "use an odd number of voters" in result["warnings"][0]
     assert rows(cluster)[new.name]["voter"]
     change(cluster, "set", new.name, "--voter", "no")
 
@@ -104,13 +104,13 @@ def test_a_timing_change_reaches_every_host_and_affects_no_vm(cluster):
 def test_a_host_with_vms_cannot_become_a_witness(cluster):
     busy = next(row["host"] for row in instances(cluster, "all").values())
     output = host_command_errors(cluster, "set", busy, "--witness")
-    assert "it still has all-node-" in output and f"agentctl drain {busy}" in output
+    assert "still has all-node-" in output and f"agentctl drain {busy}" in output
 
 
 def test_a_host_with_vms_cannot_be_removed(cluster):
     busy = next(row["host"] for row in instances(cluster, "all").values())
     output = host_command_errors(cluster, "remove", busy)
-    assert "it still has all-node-" in output and "stop or delete" in output
+    assert "still has all-node-" in output and "stop or delete" in output
     cluster.agentctl(cluster.leader(), "delete", "--yes", "all", seconds=60)
 
 
@@ -121,7 +121,7 @@ def test_an_empty_host_is_removed(cluster):
         try:
             return change(cluster, "remove", "node4")["changes"][0]["change"] == "removed"
         except CommandFailed as caught:  # The host has not yet reported that it is empty.
-            assert "it still has" in caught.errors, caught
+            assert "still has" in caught.errors, caught
             return False
     cluster.wait_until(removed, 30, "node4 is removed")
     assert set(rows(cluster)) == {"node1", "node2", "node3"}
@@ -135,7 +135,7 @@ def test_a_dead_host_is_replaced_under_its_id(cluster):
     cluster.wait_until(lambda: rows(cluster)["node2"]["state"] == "lost", 30, "node2 is lost")
     cluster.replace_hardware(dead)
     cluster.boot(dead)  # The others reject its new key.
-    assert "that is its key already" in host_command_errors(cluster, "replace", "node1", "--key",
+    assert "already has this key" in host_command_errors(cluster, "replace", "node1", "--key",
                                                             cluster.key(cluster.host(1)))
     assert rows(cluster)["node2"]["state"] == "lost"
     change(cluster, "replace", "node2", "--key", cluster.key(dead))
@@ -145,7 +145,7 @@ def test_a_dead_host_is_replaced_under_its_id(cluster):
 
 def test_two_hosts_and_a_witness_survive_the_loss_of_a_host(cluster):
     log = cluster.host(2).directory / "log" / "agentd.log"
-    cluster.wait_until(lambda: "node2 has the cluster's state now" in log.read_text(encoding="utf-8"),
+    cluster.wait_until(lambda: "node2 received the cluster's state" in log.read_text(encoding="utf-8"),
                        30, "node2 votes again")
     apply(cluster, cluster.leader(),
           manifest("bare", "one", {"node": "10.77.8.1"}, pool=["node1", "node2"]))
