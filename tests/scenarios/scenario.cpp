@@ -454,7 +454,7 @@ std::string Scenario::agentctl(const test::Command& command) {
   if (subcommand == "rebalance") {
     api::RebalanceRequest wanted;
     wanted.set_instance(command.option("begin"));
-    if (!wanted.begin().empty()) cluster_->checker().may_be_replaced({wanted.begin()});
+    if (!wanted.instance().empty()) cluster_->checker().may_be_replaced({wanted.instance()});
     return answer_of(cluster_->request(at, "POST", "/v1/rebalance", api::to_json(wanted)),
                      subcommand);
   }

@@ -83,7 +83,7 @@ TEST(Config, the_least_file_has_defaults_for_everything_else) {
   EXPECT_EQ(got.config->guard.shared_memory, "/run/cierzo/guard.shm");
   EXPECT_TRUE(got.config->guard.require) << "safe unless told otherwise";
   EXPECT_EQ(got.config->timing, election::default_timing());
-  EXPECT_EQ(got.config->converge, 30s);
+  EXPECT_EQ(got.config->resync_interval, 30s);
   EXPECT_EQ(got.config->virtualization, "auto");
   EXPECT_EQ(got.config->types.back(), "/etc/cierzo/types");
   EXPECT_FALSE(got.config->capacity.memory_kib);
