@@ -49,8 +49,7 @@ std::optional<ApiResponse> read_query(std::string_view query, Target& target) {
     if (!known) return usage("unknown parameter '" + std::string(key) + "'");
     if (key == "subject") {
       const auto about = decode_percent(text);
-      if (!about)
-        return usage("parameter 'subject': a percent sign without two hexadecimal digits");
+      if (!about) return usage("parameter 'subject': invalid percent-encoding");
       target.subject = *about;
       continue;
     }
@@ -77,8 +76,8 @@ Pattern pattern_of(std::string_view path) {
 }
 
 const char* missing_name(std::string_view parameter) {
-  if (parameter == "{resource}") return "no name of a resource";
-  return parameter == "{instance}" ? "no name of an instance" : "nothing is named";
+  if (parameter == "{resource}") return "the resource name is missing";
+  return parameter == "{instance}" ? "the instance name is missing" : "the name is missing";
 }
 
 }  // namespace
@@ -111,11 +110,11 @@ std::variant<Target, ApiResponse> match_route(std::span<const Route> routes,
     }
   }
   if (!allowed_method.empty()) {
-    return failure(405, method + " " + path + ": not allowed", "use " + allowed_method);
+    return failure(405, method + " " + path + ": method not allowed", "use " + allowed_method);
   }
   return not_found(path + ": no such path", other_suffixes.empty()
-                                                ? "see docs/agentctl.md for the paths"
-                                                : "accepted: " + other_suffixes);
+                                                ? "see docs/reference/http-api.md"
+                                                : "valid endings: " + other_suffixes);
 }
 
 }  // namespace cierzo::api

@@ -46,6 +46,7 @@ struct Route {
   std::string_view method;
   // It may have one parameter: {resource} or {instance} for a segment, or {name} for all the rest.
   std::string_view path;
+  std::string_view summary;  // One line for docs/reference/http-api.md.
   Role role;
   ServedBy served_by;
   Mutates mutates;

@@ -12,7 +12,7 @@ constexpr Duration retry_interval = 50ms;
 constexpr std::size_t forwards_remembered = 4096;
 
 // The request of hold_self(). Only agents send it, so it is not in the route table.
-constexpr Route hold_route{"HOLD",           "/v1/hosts/self", Role::owner,
+constexpr Route hold_route{"HOLD",           "/v1/hosts/self", "",     Role::owner,
                            ServedBy::leader, Mutates::yes,     nullptr};
 
 bool mutates(const Call& call) { return call.target.route->mutates == Mutates::yes; }
@@ -33,8 +33,7 @@ void serve_without_leader(const Call& call) {
 
 // The response to a change that will never begin. Its sender retries while it has time.
 ApiResponse too_late() {
-  return failure(status_unavailable,
-                 "the request was on its way to the leader for too long: nothing was done",
+  return failure(status_unavailable, "the request reached the leader too late; nothing was changed",
                  "try again");
 }
 
@@ -84,8 +83,8 @@ void Router::forward_to(HostId leader, const Call& call, Time give_up) {
     const bool timeout =
         std::get<LeaderForwarder::Failure>(result) == LeaderForwarder::Failure::timeout;
     if (mutates(call)) {
-      return call.answer(outcome_unknown(timeout ? "the leader has not answered"
-                                                 : "the leader changed before it answered"));
+      return call.answer(outcome_unknown(timeout ? "the leader did not respond"
+                                                 : "the leader changed before it responded"));
     }
     if (timeout) return serve_without_leader(call);
     route(call, now + leader_timeout);
@@ -136,7 +135,7 @@ void Router::begin_forwarded(const Call& call, const Forward& forward) {
   if (leader == nullptr) return call.refuse_without_leader();
   if (mutates(call) && !deps_.cluster.is_in_time(forward)) return call.answer(too_late());
   if (call.target.route->served_by == ServedBy::any_host) {
-    return call.answer(not_found("the leader is not asked for this"));
+    return call.answer(not_found("this request cannot be forwarded to the leader"));
   }
   if (!must_wait(call, *leader, true)) return serve_on_leader(call, *leader);
   deps_.executor.after(retry_interval, [this, call, forward] { begin_forwarded(call, forward); });

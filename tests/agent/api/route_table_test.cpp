@@ -3,12 +3,17 @@
 
 #include <gtest/gtest.h>
 
+#include <cstdlib>
+#include <fstream>
+#include <sstream>
+
 namespace cierzo::api {
 namespace {
 
 TEST(RouteTable, IsConsistent) {
   for (const Route& route : route_table) {
     SCOPED_TRACE(route.path);
+    EXPECT_FALSE(route.summary.empty());
     const bool mutates = route.mutates == Mutates::yes;
     EXPECT_GE(route.role, mutates ? Role::operating : Role::reader);
     EXPECT_FALSE(mutates && route.method == "GET");
@@ -35,12 +40,37 @@ TEST(RouteTable, SaysWhatElseIsAccepted) {
   };
   EXPECT_EQ(
       refusal("POST", "/v1/resources/a/b"),
-      "/v1/resources/a/b: no such path|accepted: stop, start, scale, retry, outputs, history");
+      "/v1/resources/a/b: no such path|valid endings: stop, start, scale, retry, outputs, history");
   EXPECT_EQ(refusal("POST", "/v1/instances/a"),
-            "/v1/instances/a: no such path|accepted: exec, logs, console");
-  EXPECT_EQ(refusal("GET", "/v1/resources/a"), "GET /v1/resources/a: not allowed|use DELETE");
-  EXPECT_EQ(refusal("POST", "/v1/instances//exec"), "/v1/instances//exec: no name of an instance|");
-  EXPECT_EQ(refusal("GET", "/v1/describe/"), "/v1/describe/: nothing is named|");
+            "/v1/instances/a: no such path|valid endings: exec, logs, console");
+  EXPECT_EQ(refusal("GET", "/v1/resources/a"),
+            "GET /v1/resources/a: method not allowed|use DELETE");
+  EXPECT_EQ(refusal("POST", "/v1/instances//exec"),
+            "/v1/instances//exec: the instance name is missing|");
+  EXPECT_EQ(refusal("GET", "/v1/describe/"), "/v1/describe/: the name is missing|");
+}
+
+TEST(RouteTable, MatchesTheReferencePage) {
+  const std::string path = CIERZO_SOURCE_DIR "/docs/reference/http-api.md";
+  std::ostringstream table, file;
+  table << "| request | role | purpose |\n|---|---|---|\n";
+  for (const Route& route : route_table) {
+    const char* role = route.role == Role::owner       ? "root"
+                       : route.role == Role::operating ? "operator"
+                                                       : "reader";
+    table << "| `" << route.method << " " << route.path << "` | " << role << " | " << route.summary
+          << " |\n";
+  }
+  file << std::ifstream(path).rdbuf();
+  const std::string page = file.str();
+  const std::size_t begin = page.find("| request |"), end = page.find("\n\n", begin);
+  ASSERT_NE(end, std::string::npos) << path << " has no route table";
+  const std::string expected = page.substr(0, begin) + table.str() + page.substr(end + 1);
+  if (std::getenv("CIERZO_REWRITE") != nullptr) {
+    std::ofstream(path) << expected;
+  } else {
+    EXPECT_EQ(page, expected) << "refresh the page with CIERZO_REWRITE=1";
+  }
 }
 
 }  // namespace
