@@ -47,26 +47,27 @@ std::string TelemetryCollector::render_metrics(const Leader* leader, std::size_t
   const double slack = lease_seconds_left();
   const bool leads = leader != nullptr;
   const auto term = node_.leader();
-  out.family("build_info", "gauge", "1, with the version of the agent.");
+  out.family("build_info", "gauge", "Always 1. The label is the agent's version.");
   out.sample(1, {{"version", CIERZO_VERSION}});
-  out.gauge("leader", "1 where this host leads the cluster, else 0.", leads ? 1 : 0);
-  out.gauge("leader_known", "1 where this host knows a leader, itself included; 0: it is cut off.",
+  out.gauge("leader", "1 if this host is the leader, otherwise 0.", leads ? 1 : 0);
+  out.gauge("leader_known", "1 if this host is the leader or is connected to it, otherwise 0.",
             term ? 1 : 0);
-  out.gauge("term", "Term of that leader; 0 where there is none.",
+  out.gauge("term", "Term of the current leader, or 0 without a leader.",
             term ? static_cast<double>(term->counter) : 0);
-  out.counter("leader_changes_total", "How often this host saw the leader change, or go.",
+  out.counter("leader_changes_total", "Leader changes and losses seen by this host.",
               registry_.leader_changes);
-  out.counter("elections_won_total", "How often this host began to lead.", registry_.elections_won);
+  out.counter("elections_won_total", "Elections won by this host.", registry_.elections_won);
   out.gauge("host_lease_remaining_seconds",
-            "How long this host's VMs may run on without a new permit.", slack);
+            "Time until the host lease expires and the guard fences this host's VMs.", slack);
   out.gauge("host_lease_remaining_min_seconds",
-            "The least of it within the last one to two minutes.",
+            "Lowest remaining host lease in the last one to two minutes.",
             std::min(registry_.host_lease_remaining.value(), slack));
-  out.gauge("guard_up", "1 where a guard looks after this host's VMs.", guard_alive ? 1 : 0);
-  out.histogram("loop_delay_seconds", "How late the agent's main loop did what was due.",
+  out.gauge("guard_up", "1 if the guard is running on this host, otherwise 0.",
+            guard_alive ? 1 : 0);
+  out.histogram("loop_delay_seconds", "Delay of timers in the agent's main loop.",
                 registry_.loop_delay);
   out.family("queue_length", "gauge",
-             "What waits: changes being stored, requests sent to the leader, commands under way.");
+             "Pending catalog writes, requests forwarded to the leader, and commands in progress.");
   out.sample(static_cast<double>(catalog_.pending_writes()), {{"queue", "writes"}});
   out.sample(static_cast<double>(forwarded_requests), {{"queue", "requests"}});
   out.sample(static_cast<double>(leads ? leader->commands_in_flight() : 0),
@@ -76,14 +77,14 @@ std::string TelemetryCollector::render_metrics(const Leader* leader, std::size_t
 
   std::map<HostState, int> hosts;
   for (const HostFacts& host : hosts_.all_hosts()) ++hosts[host.state];
-  out.family("hosts", "gauge", "Hosts of the cluster by state.");
+  out.family("hosts", "gauge", "Hosts by state.");
   for (const auto& [state, label] : host_state_labels) out.sample(hosts[state], {{"state", label}});
   out.gauge("mass_failure_protection",
-            "1 where too many hosts are away for anything to be replaced.",
+            "1 if failover is suspended because too many hosts are unreachable.",
             leader->mass_failure().on ? 1 : 0);
   const auto& breakers = leader->desired().breakers();
   out.gauge("circuit_breakers_open",
-            "Roles of instances that are left alone until somebody resets them.",
+            "Open circuit breakers: services that are no longer repaired automatically.",
             static_cast<double>(std::count_if(breakers.begin(), breakers.end(),
                                               [](const auto& it) { return !it.second.reset; })));
   add_resources(out, registry_.status());
@@ -102,11 +103,12 @@ void TelemetryCollector::run_hooks(HookEvent event) const {
 void TelemetryCollector::elected() {
   registry_.begin_term();
   ++registry_.elections_won;
-  run_hooks({.event = "elected", .host = host_name_, .message = host_name_ + " leads"});
+  run_hooks({.event = "elected", .host = host_name_, .message = host_name_ + " is the leader"});
 }
 
 void TelemetryCollector::demoted() {
-  run_hooks({.event = "demoted", .host = host_name_, .message = host_name_ + " leads no more"});
+  run_hooks(
+      {.event = "demoted", .host = host_name_, .message = host_name_ + " is no longer the leader"});
 }
 
 void TelemetryCollector::host_lost(const std::string& name) {

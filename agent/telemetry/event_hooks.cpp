@@ -41,7 +41,7 @@ void tell(const std::string& program, const HookEvent& what, const HookResult& e
   for (std::size_t i = 0; i < lines_max && std::getline(lines, line); ++i) {
     log::info("hook " + name + ": " + line, fields);
   }
-  if (!end.ok) log::warning("hook " + name + " failed at " + what.event, fields);
+  if (!end.ok) log::warning("hook " + name + " failed on event " + what.event, fields);
 }
 
 class HookDirectory final : public HookPrograms {
@@ -80,8 +80,9 @@ std::vector<std::string> hook_programs(const std::string& folder) {
     if (left_behind(entry->path().filename()) || !entry->is_regular_file(ignored)) continue;
     if (::access(path.c_str(), X_OK) != 0) continue;
     if (others_may_write(path) || others_may_write(folder)) {
-      log::warning("hook " + path + " does not run: others than root may write to it or its " +
-                   "folder; chown root, and chmod go-w");
+      log::warning("hook " + path +
+                   " is skipped because it or its directory is writable by users other than root; "
+                   "fix that with chown root and chmod go-w");
       continue;
     }
     found.push_back(path);
@@ -151,7 +152,7 @@ void EventHooks::begin(const std::string& program, const HookEvent& what) {
        weak = std::weak_ptr<bool>(alive_)](const std::optional<HookResult>& end) {
         if (!weak.lock()) return;
         ended();
-        tell(program, what, end ? *end : HookResult{false, "it did not get its turn in time"});
+        tell(program, what, end ? *end : HookResult{false, "timed out in the queue"});
       });
 }
 
@@ -161,14 +162,15 @@ bool EventHooks::admit() {
     return true;
   }
   if (left_out_++ == 0) {
-    log::warning("hooks: " + std::to_string(waiting_) + " wait already; the next are left out");
+    log::warning("hooks: " + std::to_string(waiting_) +
+                 " runs are queued; further runs are dropped");
   }
   return false;
 }
 
 void EventHooks::ended() {
   if (--waiting_ > 0 || left_out_ == 0) return;
-  log::warning("hooks: " + std::to_string(std::exchange(left_out_, 0)) + " were left out");
+  log::warning("hooks: " + std::to_string(std::exchange(left_out_, 0)) + " runs were dropped");
 }
 
 }  // namespace cierzo

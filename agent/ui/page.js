@@ -64,19 +64,20 @@ const on_the_way = ["starting", "booting", "configuring", "draining", "stopping"
 
 function judge_vm(vm, resource, local) {
   if (vm.state === "failed") return ["bad", "failed"];
-  if (vm.health === "failing") return ["bad", "check fails"];
-  if (vm.health === "flapping") return ["bad", "check flaps"];
+  if (vm.health === "failing") return ["bad", "unhealthy"];
+  if (vm.health === "flapping") return ["bad", "flapping"];
   if (vm.state === "running") return ["ok", "running"];
   if (on_the_way.includes(vm.state)) return ["busy", vm.state];
   if (vm.state === "paused") return ["warn", "paused"];
-  if (vm.state !== "absent" || (local && !vm.host)) return local ? ["unseen", "not seen"] : ["warn", vm.state];
+  if (vm.state === "stopped") return ["off", "stopped"];
+  if (vm.state !== "absent" || (local && !vm.host)) return local ? ["unseen", "unknown"] : ["warn", vm.state];
   if (resource.ensure !== "running") return ["off", "stopped"];
-  return resource.state === "converging" ? ["busy", "waits"] : ["warn", "does not run"];
+  return resource.state === "converging" ? ["busy", "waiting"] : ["warn", "not running"];
 }
 
 function judge_host(host, local, self) {
-  if (local && host.name !== self) return ["unseen", "not seen from here"];
-  if (host.state === "online") return host.reason && !host.healthy ? ["warn", "needs a look"] : ["ok", "online"];
+  if (local && host.name !== self) return ["unseen", "unknown"];
+  if (host.state === "online") return host.reason && !host.healthy ? ["warn", "needs attention"] : ["ok", "online"];
   const words = {lost: ["bad", "lost"], unreachable: ["warn", "unreachable"], stopped: ["off", "stopped"]};
   return words[host.state] || ["warn", host.state];
 }
@@ -95,7 +96,7 @@ function picture(status, self) {
     }
   }
   const nowhere = {key: "nowhere", tone: local ? "unseen" : "busy", vms: [],
-    title: local ? "Elsewhere, or nowhere" : "On no host"};
+    title: local ? "Host unknown" : "Not on any host"};
   for (const resource of status.resources) {
     for (const vm of resource.instances) {
       ++vms;
@@ -117,11 +118,11 @@ function picture(status, self) {
 
 function headline(cluster, status) {
   if (!connected) return ["bad", `No connection to ${seen.agent?.host || "the agent"}`];
-  if (cluster.local) return ["bad", `${seen.agent?.host || "This host"} is cut off`];
+  if (cluster.local) return ["bad", `${seen.agent?.host || "This host"} has no quorum`];
   if (cluster.wrong.length === 1) return [cluster.wrong[0].tone, cluster.wrong[0].title];
-  if (cluster.wrong.length) return [cluster.wrong[0].tone, `${cluster.wrong.length} things need attention`];
-  if (cluster.busy) return ["busy", `All is well, ${count(cluster.busy, "machine")} on the way`];
-  return ["ok", status.resources.length ? "All is well" : "All is well, and nothing is declared yet"];
+  if (cluster.wrong.length) return [cluster.wrong[0].tone, `${cluster.wrong.length} problems need attention`];
+  if (cluster.busy) return ["busy", `Cluster healthy, ${count(cluster.busy, "VM")} in transition`];
+  return ["ok", status.resources.length ? "Cluster healthy" : "Cluster healthy, no resources yet"];
 }
 
 // ---- Drawing
@@ -129,7 +130,7 @@ function headline(cluster, status) {
 function draw_host(item) {
   const {host, tone, vms} = item;
   const head = !host ? make("h3", {}, item.title) : make("button", {type: "button", "data-kind": "host", "data-name": host.name},
-    make("h3", {}, host.name), item.leads ? make("span", {class: "leads"}, icon("leads"), "leads") : "",
+    make("h3", {}, host.name), item.leads ? make("span", {class: "leads"}, icon("leads"), "leader") : "",
     state(tone, item.word));
   const card = make("article", {class: `host ${tone}${vms.length > vms_large ? " many" : ""}`}, head);
   if (item.reason) card.append(make("p", {class: "why"}, item.reason));
@@ -140,7 +141,7 @@ function draw_host(item) {
     card.append(make("div", {class: "room"}, make("i", {}, bar),
       `${gib(host.memory_free_kib)} of ${gib(host.memory_total_kib)} GiB free, ${host.cpus_free} of ${host.cpus_total} CPUs`));
   }
-  const list = make("ul", {class: "vms", "aria-label": host ? "Machines on " + host.name : item.title});
+  const list = make("ul", {class: "vms", "aria-label": host ? "VMs on " + host.name : item.title});
   vms.forEach((vm, index) => {
     const label = `${vm.name}, ${vm.word}, ${vm.roles}`;
     list.append(make("li", {}, make("button", {type: "button", class: vm.tone, title: label, "aria-label": label,
@@ -148,7 +149,7 @@ function draw_host(item) {
       make("b", {}, vm.short), icon(vm.tone), make("small", {}, vm.tone === "ok" ? vm.of : vm.word))));
   });
   if (vms.length) card.append(list);
-  else if (tone === "ok") card.append(make("p", {class: "none"}, host.witness ? "A witness: it votes, and runs nothing." : "Nothing runs here."));
+  else if (tone === "ok") card.append(make("p", {class: "none"}, host.witness ? "Witness: votes, but runs no VMs." : "No VMs."));
   return card;
 }
 
@@ -171,17 +172,17 @@ function banner(key, tone, title, text) { return {key, tone, title, text}; }
 function banners(cluster, status) {
   const list = [], self = seen.agent?.host || "this host";
   if (!connected) {
-    list.push(banner("link", "bad", `The agent of ${self} does not answer. `,
-      (seen.status_at ? `This is how things were at ${clock(seen.status_at)}. ` : "") +
-      "It is asked again every few seconds; meanwhile another host's page may know more."));
+    list.push(banner("link", "bad", `The agent on ${self} is not responding. `,
+      (seen.status_at ? `The page shows the state at ${clock(seen.status_at)}. ` : "") +
+      "Reconnecting every few seconds. You can also open the page of another host."));
   } else if (seen.trouble) {
-    list.push(banner("trouble", "warn", "The cluster cannot be asked now: ", seen.trouble));
+    list.push(banner("trouble", "warn", "The status is unavailable: ", seen.trouble));
   }
   if (connected && cluster?.local) {
-    list.push(banner("local", "bad", `${self} hears no leader: `, `${status.no_leader}. ` +
-      "This is only what it knows by itself. Elsewhere the cluster may go on: look at another host's page."));
+    list.push(banner("local", "bad", `${self} has no leader: `, `${status.no_leader}. ` +
+      "This page shows only local information. The other hosts may still have quorum, so check their pages."));
   }
-  if (status?.mass_failure) list.push(banner("brake", "bad", "Nothing is replaced: ", status.mass_failure));
+  if (status?.mass_failure) list.push(banner("mass-failure", "bad", "Failover is suspended: ", status.mass_failure));
   return list;
 }
 
@@ -198,7 +199,7 @@ function show() {
   const {status, agent} = seen;
   document.body.classList.toggle("stale", !connected && status !== null);
   const late = connected && status && Date.now() - seen.status_at > silence_ms;
-  const link = !connected ? ["bad", "not live"] : late ? ["busy", "waits for the leader"] : ["ok", `live from ${agent?.host || "the agent"}`];
+  const link = !connected ? ["bad", "disconnected"] : late ? ["busy", "waiting for the leader"] : ["ok", `live from ${agent?.host || "the agent"}`];
   draw(at("link"), [{key: "link", link}], () => make("span", {class: "state " + link[0]}, icon(link[0]), link[1]));
   const cluster = status && picture(status, agent?.host);
   draw(at("banners"), banners(cluster, status), (b) => make("p", {class: "banner " + b.tone}, make("strong", {}, b.title), b.text));
@@ -210,8 +211,8 @@ function show() {
   draw_favicon(tone);
   const facts = {key: "facts", leader: status.leader, hosts: status.hosts.length, vms: cluster.vms, resources: status.resources.length};
   draw(at("facts"), [facts], () => make("span", {}, facts.leader ? icon("leads") : "", facts.leader ? " " : "",
-    facts.leader ? make("strong", {}, facts.leader.name) : "Nobody", facts.leader ? ` leads in term ${facts.leader.term}` : " is known to lead",
-    ` · ${count(facts.hosts, "host")} · ${count(facts.vms, "machine")} in ${count(facts.resources, "resource")}`));
+    facts.leader ? make("strong", {}, facts.leader.name) : "No leader", facts.leader ? ` is the leader (term ${facts.leader.term})` : "",
+    ` · ${count(facts.hosts, "host")} · ${count(facts.vms, "VM")} in ${count(facts.resources, "resource")}`));
   const wrong = cluster.local ? [] : cluster.wrong.slice(0, wrong_shown);
   const more = cluster.local ? 0 : cluster.wrong.length - wrong.length;
   if (more) wrong.push({key: "more", tone: "warn", title: `and ${more} more`, text: ""});
@@ -225,7 +226,7 @@ function show() {
 // ---- What happened
 
 const steps = ["action", "start", "outputs"];  // Of interest when something does not go on.
-const event_tones = {"host-lost": "bad", breaker: "warn", brake: "warn", fence: "warn", leader: "leader"};
+const event_tones = {"host-lost": "bad", "circuit-breaker": "warn", "mass-failure": "warn", fence: "warn", leader: "leader"};
 
 const names = (event, word) => `${event.subject} ${event.message} ${event.host}`.toLowerCase().includes(word);
 
@@ -238,7 +239,7 @@ function show_events() {
     const of = new Date(event.time).toDateString();
     if (of !== day) items.push({key: of, day: of});
     day = of;
-    items.push({key: event.key, event});
+    items.push({key: event.id, event});
     if (items.length >= events_shown) break;
   }
   draw(at("events"), items, ({day: title, event}) => {
@@ -284,14 +285,14 @@ function take_events(events) {
 function details_of(kind, name) {
   if (kind === "host") {
     const host = seen.status.hosts.find((one) => one.name === name);
-    return host && [["State", host.state], ["Why", host.reason], ["Address", host.address],
-      ["Part", host.witness ? "witness: votes, runs nothing" : host.voter ? "votes" : "does not vote"], ["Number", host.id]];
+    return host && [["State", host.state], ["Reason", host.reason], ["Address", host.address],
+      ["Quorum role", host.witness ? "witness" : host.voter ? "voter" : "non-voter"], ["ID", host.id]];
   }
   for (const resource of seen.status.resources) {
     const vm = resource.instances.find((one) => one.name === name);
     if (vm) {
-      return [["State", vm.state], ["Check", vm.health], ["Why", vm.reason], ["Host", vm.host], ["Address", vm.address],
-        ["Roles", vm.roles.join(", ")], ["Busy with", vm.load], ["Resource", `${resource.name} (${resource.type})`]];
+      return [["State", vm.state], ["Health", vm.health], ["Reason", vm.reason], ["Host", vm.host], ["Address", vm.address],
+        ["Roles", vm.roles.join(", ")], ["Load", vm.load], ["Resource", `${resource.name} (${resource.type})`]];
     }
   }
   return null;
@@ -300,12 +301,12 @@ function details_of(kind, name) {
 function show_details() {
   const [kind, name] = opened, rows = details_of(kind, name);
   const last = seen.events.filter((event) => event.subject === name || names(event, name.toLowerCase())).slice(0, 12);
-  const item = {key: "details", name, rows, last: last.map((event) => event.key)};
+  const item = {key: "details", name, rows, last: last.map((event) => event.id)};
   draw(at("details"), [item], () => make("div", {},
     make("header", {}, make("h2", {id: "details-title"}, name), make("button", {type: "button", class: "quiet", "data-name": "close"}, "Close")),
-    make("dl", {}, (rows || [["State", "gone"]]).filter(([, value]) => value !== "" && value !== undefined)
+    make("dl", {}, (rows || [["State", "deleted"]]).filter(([, value]) => value !== "" && value !== undefined)
       .flatMap(([title, value]) => [make("dt", {}, title), make("dd", {}, String(value))])),
-    last.length ? make("h3", {}, "What happened to it") : "",
+    last.length ? make("h3", {}, "Recent events") : "",
     make("ul", {}, last.map((event) => make("li", {}, make("time", {datetime: event.time}, clock(event.time)), event.message)))));
 }
 
@@ -347,7 +348,7 @@ function take(message) {
   if (event === "events") return take_events(said.events);
   if (event === "agent") return;
   connected = true;  // Not before it says how things are: one that ends at once again does not.
-  seen.trouble = event === "trouble" ? said.error : "";
+  seen.trouble = event === "error" ? said.error : "";
   if (event === "status") seen.status = said;
   if (event === "status" || event === "unchanged") seen.status_at = Date.now();
   show();
@@ -366,7 +367,7 @@ async function follow() {
     const answer = await fetch("v1/live", {signal: line.signal, cache: "no-store", headers: token ? {Authorization: "Bearer " + token} : {}});
     at("key").hidden = answer.status !== 401;
     if (answer.status === 401) {
-      set_text(at("headline"), token ? "That token is not known" : "Who asks?");
+      set_text(at("headline"), token ? "Invalid token" : "Token required");
       return false;
     }
     if (!answer.ok) throw new Error(answer.status);
@@ -417,7 +418,7 @@ const dark = matchMedia("(prefers-color-scheme: dark)"), themes = ["auto", "dark
 function set_theme(theme) {
   document.documentElement.dataset.theme = theme === "auto" ? (dark.matches ? "dark" : "light") : theme;
   set_text(at("theme"), {auto: "Auto", dark: "Dark", light: "Light"}[theme]);
-  at("theme").setAttribute("aria-label", `Colours: ${theme}`);
+  at("theme").setAttribute("aria-label", `Color theme: ${theme}`);
   localStorage.setItem("theme", theme);
 }
 const theme = () => localStorage.getItem("theme") || "auto";

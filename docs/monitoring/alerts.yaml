@@ -1,5 +1,5 @@
-# Alert rules for Prometheus: add this file to rule_files. `critical` wakes somebody, `warning` waits
-# until morning. Only the leader tells of the cluster, so the sums and maxima are over all agents.
+# Prometheus alert rules. Add this file to rule_files. A `critical` alert needs immediate attention, and a `warning` can
+# wait. Only the leader exports the cluster metrics, so the rules aggregate over all agents.
 groups:
   - name: cierzo
     rules:
@@ -8,84 +8,83 @@ groups:
         for: 30s
         labels: {severity: critical}
         annotations:
-          summary: Nobody leads the cluster
+          summary: "The cluster has no leader"
           description: >-
-            Nothing is changed, repaired or replaced until a majority of the voters answers. Who is missing:
-            agentctl hosts
-      - alert: CierzoAgentAway
+            Without quorum, changes are rejected and VMs do not fail over. Find the missing voters with: agentctl hosts
+      - alert: CierzoAgentDown
         expr: up{job="cierzo"} == 0
         for: 1m
         labels: {severity: warning}
         annotations:
-          summary: "The agent of {{ $labels.instance }} cannot be asked"
-          description: "There: systemctl status agentd, journalctl -u agentd"
-      - alert: CierzoHostCutOff
+          summary: "The agent on {{ $labels.instance }} cannot be scraped"
+          description: "On that host, check: systemctl status agentd"
+      - alert: CierzoHostIsolated
         expr: cierzo_leader_known == 0
         for: 1m
         labels: {severity: critical}
         annotations:
-          summary: "{{ $labels.instance }} hears no leader"
-          description: Its machines are paused, and others replace them. Look at its network.
+          summary: "{{ $labels.instance }} cannot reach a leader"
+          description: "If the other hosts have quorum, its VMs are fenced and fail over. Check the host's network."
       - alert: CierzoHostLost
         expr: max(cierzo_hosts{state="lost"}) > 0
         for: 10s
         labels: {severity: critical}
         annotations:
-          summary: "Hosts that are lost: {{ $value }}"
-          description: "What they ran is started elsewhere where there is room. Which, and why: agentctl hosts"
-      - alert: CierzoNothingIsReplaced
+          summary: "Lost hosts: {{ $value }}"
+          description: "Their VMs fail over to hosts with free capacity. See: agentctl hosts"
+      - alert: CierzoMassFailure
         expr: max(cierzo_mass_failure_protection) > 0
         for: 10s
         labels: {severity: critical}
         annotations:
-          summary: Too many hosts are away, so nothing of them is replaced
-          description: "If they are really down: agentctl confirm-lost HOST..."
-      - alert: CierzoNoGuard
+          summary: "Failover is suspended because too many hosts are unreachable"
+          description: "If the hosts are powered off, run: agentctl confirm-lost HOST..."
+      - alert: CierzoGuardDown
         expr: cierzo_guard_up == 0
         for: 1m
         labels: {severity: critical}
         annotations:
-          summary: "No guard looks after the machines of {{ $labels.instance }}"
-          description: "It starts none, and pauses those it has. There: systemctl status cierzo-guard"
-      - alert: CierzoBreakerOpen
+          summary: "The guard is not running on {{ $labels.instance }}"
+          description: >-
+            The host starts no VMs and pauses its running ones. On that host, check: systemctl status cierzo-guard
+      - alert: CierzoCircuitBreakerOpen
         expr: max(cierzo_circuit_breakers_open) > 0
         labels: {severity: critical}
         annotations:
-          summary: "Services that were given up after many tries: {{ $value }}"
-          description: "Which, and why: agentctl status. When that is mended: agentctl retry NAME"
+          summary: "Services that are no longer repaired automatically: {{ $value }}"
+          description: "Find the cause with agentctl status, fix it, and run: agentctl retry NAME"
       - alert: CierzoUnhealthy
         expr: max by (type, role) (cierzo_instances_unhealthy) > 0
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: "Machines with the role {{ $labels.role }} whose check fails: {{ $value }}"
-          description: "They are restarted, reset and replaced in turn. Why: agentctl status"
-      - alert: CierzoNotAsDeclared
+          summary: "VMs of the role {{ $labels.role }} with a failing health check: {{ $value }}"
+          description: "Cierzo restarts the service, then resets the VM, then replaces it. See: agentctl status"
+      - alert: CierzoNotConverged
         expr: max by (state) (cierzo_resources{state=~"converging|degraded|failed"}) > 0
         for: 15m
         labels: {severity: warning}
         annotations:
-          summary: "Resources that have been {{ $labels.state }} for a quarter of an hour: {{ $value }}"
-          description: "What they lack: agentctl status"
-      - alert: CierzoLeaderChangesOften
+          summary: "Resources that have been {{ $labels.state }} for 15 minutes: {{ $value }}"
+          description: "For the reasons, see: agentctl status"
+      - alert: CierzoLeaderFlapping
         expr: max(increase(cierzo_leader_changes_total[15m])) > 6
         labels: {severity: warning}
         annotations:
-          summary: "The leader changed {{ $value | humanize }} times in a quarter of an hour"
-          description: The network between the voters loses packets, or they are overloaded.
-      - alert: CierzoPermitRunsShort
+          summary: "The leader changed {{ $value | humanize }} times in 15 minutes"
+          description: "The voters are overloaded, or the network between them loses packets."
+      - alert: CierzoHostLeaseLow
         expr: cierzo_host_lease_remaining_min_seconds < 0.5 and cierzo_leader_known == 1
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.instance }} gets its permits late"
+          summary: "{{ $labels.instance }} renews its host lease late"
           description: >-
-            When they run out its machines are paused. (With `timing: {profile: fast}` a permit is 0.4 s: set this
-            threshold to 0.1.)
+            When the lease expires, the guard pauses its VMs. With the fast timing profile, set this threshold to 0.1.
       - alert: CierzoAgentSlow
         expr: histogram_quantile(0.99, rate(cierzo_loop_delay_seconds_bucket[5m])) > 0.1
         for: 10m
         labels: {severity: warning}
         annotations:
-          summary: "The agent of {{ $labels.instance }} is late with its work"
-          description: The host has too little processor time for it, and may lose its leader.
+          summary: "The agent on {{ $labels.instance }} is slow"
+          description: "The agent gets too little CPU time, and its host lease may expire."

@@ -103,13 +103,14 @@ void add_resources(Exposition& out, const std::vector<ResourceStatus>& status) {
   out.family("resources", "gauge", "Resources by state.");
   for (const char* state : resource_state_names) out.sample(resources[state], {{"state", state}});
   out.family("instances", "gauge",
-             "Instances by state; one with several roles counts in each of them.");
+             "Instances by state. An instance is counted once for each of its roles.");
   for (auto& [key, states] : instances) {
     for (const char* state : instance_state_names) {
       out.sample(states[state], {{"type", key.first}, {"role", key.second}, {"state", state}});
     }
   }
-  out.family("instances_unhealthy", "gauge", "Instances whose check fails or flaps.");
+  out.family("instances_unhealthy", "gauge",
+             "Instances whose health check is failing or flapping.");
   for (const auto& [key, count] : unhealthy) {
     out.sample(count, {{"type", key.first}, {"role", key.second}});
   }
@@ -122,18 +123,17 @@ void add_leader(Exposition& out, const MetricsRegistry& meter) {
       out.sample(static_cast<double>(count), {{"action", verb}});
     }
   };
-  by_verb("actions_total", "Actions that this host ordered as the leader.", meter.actions);
-  by_verb("action_failures_total", "Those of them that failed.", meter.failures);
-  by_verb("action_refusals_total", "Those of them that a host refused: they were out of date.",
-          meter.refusals);
-  out.family("repairs_total", "counter", "What was done about failing checks and lost hosts.");
+  by_verb("actions_total", "Actions issued by this host as the leader.", meter.actions);
+  by_verb("action_failures_total", "Actions that failed.", meter.failures);
+  by_verb("action_refusals_total", "Actions that a host refused as outdated.", meter.refusals);
+  out.family("repairs_total", "counter", "Service restarts, VM resets and VM replacements.");
   out.sample(static_cast<double>(meter.restarts), {{"kind", "restart"}});
   out.sample(static_cast<double>(meter.resets), {{"kind", "reset"}});
   out.sample(static_cast<double>(meter.replacements), {{"kind", "replacement"}});
-  out.counter("circuit_breakers_opened_total", "Breakers that opened.", meter.breakers_opened);
-  out.counter("hosts_lost_total", "How often a host was lost.", meter.hosts_lost);
-  out.histogram("convergence_seconds",
-                "From a resource's first step away from what is declared until it is so again.",
+  out.counter("circuit_breakers_opened_total", "Circuit breakers that have opened.",
+              meter.breakers_opened);
+  out.counter("hosts_lost_total", "Hosts that were declared lost.", meter.hosts_lost);
+  out.histogram("convergence_seconds", "Time that a resource took to return to its desired state.",
                 meter.convergence);
 }
 

@@ -2,7 +2,7 @@
 rule_files: [../../docs/monitoring/alerts.yaml]
 evaluation_interval: 10s
 tests:
-  - name: all is well
+  - name: healthy cluster
     interval: 10s
     input_series:
       - {series: 'up{job="cierzo", instance="node1"}', values: '1x60'}
@@ -15,8 +15,8 @@ tests:
     alert_rule_test:
       - {eval_time: 5m, alertname: CierzoNoLeader}
       - {eval_time: 5m, alertname: CierzoHostLost}
-      - {eval_time: 5m, alertname: CierzoPermitRunsShort}
-  - name: the leader is lost, another leads after a moment
+      - {eval_time: 5m, alertname: CierzoHostLeaseLow}
+  - name: leader failover
     interval: 10s
     input_series:
       - {series: 'up{job="cierzo", instance="node1"}', values: '1x6 0x60'}
@@ -30,16 +30,16 @@ tests:
         exp_alerts:
           - exp_labels: {severity: critical}
             exp_annotations:
-              summary: "Hosts that are lost: 1"
-              description: "What they ran is started elsewhere where there is room. Which, and why: agentctl hosts"
+              summary: "Lost hosts: 1"
+              description: "Their VMs fail over to hosts with free capacity. See: agentctl hosts"
       - eval_time: 3m
-        alertname: CierzoAgentAway
+        alertname: CierzoAgentDown
         exp_alerts:
           - exp_labels: {severity: warning, job: cierzo, instance: node1}
             exp_annotations:
-              summary: The agent of node1 cannot be asked
-              description: "There: systemctl status agentd, journalctl -u agentd"
-  - name: nobody answers at all
+              summary: "The agent on node1 cannot be scraped"
+              description: "On that host, check: systemctl status agentd"
+  - name: all agents down
     interval: 10s
     input_series:
       - {series: 'up{job="cierzo", instance="node1"}', values: '0x60'}
@@ -49,7 +49,6 @@ tests:
         exp_alerts:
           - exp_labels: {severity: critical}
             exp_annotations:
-              summary: Nobody leads the cluster
+              summary: "The cluster has no leader"
               description: >-
-                Nothing is changed, repaired or replaced until a majority of the voters answers. Who is missing:
-                agentctl hosts
+                Without quorum, changes are rejected and VMs do not fail over. Find the missing voters with: agentctl hosts

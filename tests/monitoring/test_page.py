@@ -77,8 +77,8 @@ def test_the_page_shows_the_loss_of_the_leader(running):
     leader = running.leader()
     others = [host for host in running.hosts if host is not leader]
     with page_of(running, others[0]) as page:
-        page.shows("#headline", "All is well")
-        page.shows("#facts", leader.name, "leads")
+        page.shows("#headline", "Cluster healthy")
+        page.shows("#facts", leader.name, "is the leader")
         page.screenshot("healthy")
         leader.power_cut()
         try:
@@ -86,12 +86,12 @@ def test_the_page_shows_the_loss_of_the_leader(running):
             page.shows(".host.bad", leader.name, "lost")
             new = running.leader()
             assert new is not leader
-            page.shows("#facts", f"{new.name} leads")
+            page.shows("#facts", f"{new.name} is the leader")
             page.shows("#events", f"{new.name} leads in term", f"{leader.name} is lost")
             page.screenshot("host-lost")
         finally:
             running.boot(leader)
-        page.shows("#headline", "All is well", seconds=120)
+        page.shows("#headline", "Cluster healthy", seconds=120)
     hook_events = [json.loads(line)
                    for line in (running.hooks / "received").read_text().splitlines()]
     assert {"elected", "host-lost"} <= {one["event"] for one in hook_events}
@@ -101,16 +101,16 @@ def test_the_page_shows_the_loss_of_the_leader(running):
 def test_the_page_shows_that_its_host_has_no_quorum(running):
     alone = next(host for host in running.hosts if host is not running.leader())
     with page_of(running, alone) as page:
-        page.shows("#headline", "All is well")
+        page.shows("#headline", "Cluster healthy")
         running.switch.link(alone.number, False)
         try:
-            page.shows("#headline", f"{alone.name} is cut off")
-            page.shows("#banners", "hears no leader", "1 of 3 voters reachable")
-            page.shows("#hosts", "not seen from here")
+            page.shows("#headline", f"{alone.name} has no quorum")
+            page.shows("#banners", "has no leader", "1 of 3 voters reachable")
+            page.shows("#hosts", "unknown")
             page.screenshot("no-quorum")
         finally:
             running.switch.link(alone.number, True)
-        page.shows("#headline", "All is well", seconds=120)
+        page.shows("#headline", "Cluster healthy", seconds=120)
 
 
 def test_the_page_reconnects_after_an_agent_restart(running):
@@ -119,11 +119,11 @@ def test_the_page_reconnects_after_an_agent_restart(running):
         page.shows("#link", f"live from {host.name}")
         host.stop("agentd", 9)
         page.shows("#headline", f"No connection to {host.name}")
-        page.shows("#banners", "This is how things were at")
+        page.shows("#banners", "The page shows the state at")
         page.screenshot("agent-down")
         running.start_agent(host)
         page.shows("#link", f"live from {host.name}")
-        page.shows("#headline", "All is well", seconds=120)
+        page.shows("#headline", "Cluster healthy", seconds=120)
 
 
 def test_guest_output_is_not_interpreted_as_html(running):

@@ -60,17 +60,17 @@ def test_the_page_asks_for_a_token_and_then_shows_the_cluster(files, tmp_path):
                                  stderr=log)
     browser = open_browser("--ignore-certificate-errors")
     try:
-        wait_until(lambda: b"the page is at https://" in (tmp_path / "log").read_bytes(), 30,
+        wait_until(lambda: b"metrics at https://" in (tmp_path / "log").read_bytes(), 30,
                    "the agent serves the page")
         browser.get(f"https://127.0.0.1:{PORT}/")
         headline, token = (browser.find_element(By.ID, name) for name in ("headline", "token"))
-        wait_until(lambda: headline.text == "Who asks?", 20, "the page asks for a token")
+        wait_until(lambda: headline.text == "Token required", 20, "the page asks for a token")
         token.send_keys("something-else-altogether\n")
-        wait_until(lambda: headline.text == "That token is not known", 20,
+        wait_until(lambda: headline.text == "Invalid token", 20,
                    "the page rejects the wrong token")
         token.clear()
         token.send_keys(SECRET + "\n")
-        wait_until(lambda: headline.text.startswith("All is well"), 30,
+        wait_until(lambda: headline.text.startswith("Cluster healthy"), 30,
                    "the page shows the cluster")
         assert not token.is_displayed()
         assert SECRET not in (tmp_path / "log").read_text(encoding="utf-8")
