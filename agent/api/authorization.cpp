@@ -24,7 +24,7 @@ bool in_any(const Caller& caller, const std::vector<Group>& groups) {
 const char* name_of(Role role) {
   switch (role) {
     case Role::none:
-      return "stranger";
+      return "none";
     case Role::reader:
       return "reader";
     case Role::operating:
@@ -32,7 +32,7 @@ const char* name_of(Role role) {
     case Role::owner:
       return "root";
   }
-  return "stranger";
+  return "none";
 }
 
 std::vector<Group> find_all(const std::vector<std::string>& names, const char* key, bool optional) {
@@ -41,8 +41,8 @@ std::vector<Group> find_all(const std::vector<std::string>& names, const char* k
     if (const group* entry = ::getgrnam(name.c_str())) {
       groups.push_back({name, entry->gr_gid});
     } else if (!optional) {
-      throw std::runtime_error("control." + std::string(key) + ": there is no group '" + name +
-                               "' here; make it: groupadd --system " + name);
+      throw std::runtime_error("control." + std::string(key) + ": the group '" + name +
+                               "' does not exist; create it with: groupadd --system " + name);
     }
   }
   return groups;
@@ -52,7 +52,7 @@ std::vector<Group> find_all(const std::vector<std::string>& names, const char* k
 
 // From the file alone: a name service may take seconds, and this is the main loop.
 std::string user_name(uid_t uid) {
-  if (uid == static_cast<uid_t>(-1)) return "whoever has a token";
+  if (uid == static_cast<uid_t>(-1)) return "API token";
   struct Close {
     void operator()(FILE* file) const { std::fclose(file); }
   };
@@ -101,13 +101,12 @@ ApiResponse forbidden(const Caller& caller, const Access& access, const std::str
   const bool readers = needed == Role::reader && !access.readers.empty();
   const auto& groups = readers ? access.readers : access.operators;
   return failure(403,
-                 user + " may not " + what + ": it needs the role " + name_of(needed) + ", and " +
-                     user +
-                     (role == Role::none ? " has none" : std::string(" is a ") + name_of(role)),
+                 user + " may not " + what + ": this requires the role " + name_of(needed) +
+                     ", and " + user +
+                     (role == Role::none ? " has no role" : std::string(" is a ") + name_of(role)),
                  groups.empty() || needed == Role::owner
                      ? "run it as root"
-                     : "run it as root, or have root add you to the group, and log in "
-                       "again: usermod -aG " +
+                     : "run it as root, or join the group and log in again: usermod -aG " +
                            groups.front().name + " " + user);
 }
 

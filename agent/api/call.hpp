@@ -48,7 +48,7 @@ template <class Request>
     }
   }();
   if (auto* request = std::get_if<Request>(&parsed)) return std::move(*request);
-  call.answer(usage("the request cannot be read: " + std::get<JsonError>(parsed).text));
+  call.answer(usage("invalid request body: " + std::get<JsonError>(parsed).text));
   return std::nullopt;
 }
 

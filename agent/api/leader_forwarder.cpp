@@ -52,12 +52,12 @@ void LeaderForwarder::send_to_host(const InstanceHost& where, const Call& call) 
   const Forward message{id, call.request.method, call.request.target, call.request.body, {}, {},
                         {}};
   if (to_host_.size() >= forwards_max || !peers_.send(host.id, message)) {
-    return call.answer(refused(subject + "cannot be reached now", {}, "try again"));
+    return call.answer(refused(subject + "is unreachable", {}, "try again"));
   }
   to_host_[id] = {host.id, call.answer};
   deps_.executor.after(host_timeout + call.target.wait, [this, id, subject] {
     if (const auto late = to_host_.extract(id)) {
-      late.mapped().answer(outcome_unknown(subject + "has not answered"));
+      late.mapped().answer(outcome_unknown(subject + "did not respond"));
     }
   });
 }

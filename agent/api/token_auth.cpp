@@ -55,15 +55,15 @@ Role role_of(const WebAccess& access, const std::string& authorization) {
 
 std::optional<ApiResponse> refusal(const WebAccess& access, const WebRequest& request) {
   if (!is_ours(access, request.host)) {
-    return failure(421, "'" + without_port(request.host) + "' is not known to be this host",
-                   "use its address, or add the name to http.names in agentd.yaml");
+    return failure(421, "'" + without_port(request.host) + "' is not a known name of this host",
+                   "use the IP address, or add the name to http.names in agentd.yaml");
   }
   const std::size_t scheme = request.origin.find("://");
   const bool foreign =
       !request.origin.empty() &&
       (scheme == request.origin.npos || request.origin.substr(scheme + 3) != request.host);
   const bool embedded = request.fetch_site == "cross-site" && request.fetch_mode != "navigate";
-  if (foreign || embedded) return failure(403, "pages of others may not ask", "");
+  if (foreign || embedded) return failure(403, "cross-origin requests are not allowed", "");
 
   const auto parsed = parse_target(request.method, request.target);
   const auto* target = std::get_if<Target>(&parsed);
@@ -76,24 +76,25 @@ std::optional<ApiResponse> refusal(const WebAccess& access, const WebRequest& re
   if (anonymous && request.method != "GET") needed = std::max(needed, Role::operating);
   if (role >= needed) return std::nullopt;
   if (needed == Role::owner) {
-    return failure(403, request.target + ": not over TCP", "use agentctl on that host, as root");
+    return failure(403, request.target + " is not available over TCP",
+                   "run agentctl as root on that host");
   }
   const std::string header =
-      "send the header 'Authorization: Bearer TOKEN', with one of http.tokens";
+      "send the header 'Authorization: Bearer TOKEN' with a token from http.tokens";
   if (role == Role::none || anonymous) {
-    return failure(401, anonymous ? "a token is needed" : "this token is not known", header);
+    return failure(401, anonymous ? "a token is required" : "invalid token", header);
   }
-  return failure(403, "readers may not " + request.method + " " + request.target, header);
+  return failure(403, "a reader token may not " + request.method + " " + request.target, header);
 }
 
 std::vector<Token> read_tokens(const std::string& path) {
   struct stat found {};
   std::ifstream file(path);
   if (!file || ::stat(path.c_str(), &found) != 0) {
-    throw std::runtime_error(path + " cannot be read; it has lines as: reader SECRET");
+    throw std::runtime_error(path + " cannot be read; it must have lines such as 'reader SECRET'");
   }
   if ((found.st_mode & (S_IRWXG | S_IRWXO)) != 0) {
-    throw std::runtime_error(path + " may be read by others; run: chmod 600 " + path);
+    throw std::runtime_error(path + " is accessible to other users; run: chmod 600 " + path);
   }
   std::vector<Token> tokens;
   std::string line;
@@ -107,11 +108,12 @@ std::vector<Token> read_tokens(const std::string& path) {
       throw std::runtime_error(at + "must be 'reader SECRET' or 'operator SECRET'");
     }
     if (secret.size() < token_length_min) {
-      throw std::runtime_error(at + "the secret is too short; make one with: openssl rand -hex 32");
+      throw std::runtime_error(at +
+                               "the secret is too short; generate one with: openssl rand -hex 32");
     }
     tokens.push_back({role == "reader" ? Role::reader : Role::operating, secret});
   }
-  if (tokens.empty()) throw std::runtime_error(path + " has no token");
+  if (tokens.empty()) throw std::runtime_error(path + " contains no tokens");
   return tokens;
 }
 

@@ -30,7 +30,7 @@ api::TypesView types_view(const std::vector<std::string>& folders) {
     }
     if (type.roles_in_manifest) {
       api::RoleRow& any = *row.add_roles();
-      any.set_name("any of the manifest's");
+      any.set_name("(defined in the manifest)");
       any.set_count("0..");
     }
     for (const auto& [attribute, kind] : type.attributes) {
@@ -40,7 +40,7 @@ api::TypesView types_view(const std::vector<std::string>& folders) {
   for (const manifests::Diagnostic& problem : read.diagnostics) {
     api::TypeRow& row = *view.add_types();
     row.set_name(problem.at.file);
-    row.set_summary("cannot be used: " + to_string(problem));
+    row.set_summary("invalid type: " + to_string(problem));
   }
   return view;
 }

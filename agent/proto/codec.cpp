@@ -80,14 +80,15 @@ void put(const ReplicatedEvents& from, wire::Envelope& to) {
 ReplicatedEvents get(const wire::Told& from, Checker& check) {
   ReplicatedEvents to;
   for (const wire::Event& event : from.events()) {
-    check.require(!event.process().empty() && event.number() != 0, "told: an event without a name");
-    to.events.push_back({check.name(event.process(), "told: process too long"), event.number(),
-                         check.name(event.host(), "told: host too long"), Duration(event.at()),
-                         check.name(event.kind(), "told: kind too long"),
-                         check.name(event.subject(), "told: subject too long"), event.message()});
+    check.require(!event.process().empty() && event.number() != 0,
+                  "events: an event without a name");
+    to.events.push_back({check.name(event.process(), "events: process too long"), event.number(),
+                         check.name(event.host(), "events: host too long"), Duration(event.at()),
+                         check.name(event.kind(), "events: kind too long"),
+                         check.name(event.subject(), "events: subject too long"), event.message()});
   }
   for (const wire::EventsKnown& known : from.known()) {
-    to.known.push_back({check.name(known.process(), "told: process too long"), known.up_to()});
+    to.known.push_back({check.name(known.process(), "events: process too long"), known.up_to()});
   }
   to.asks = from.asks();
   return to;
@@ -216,13 +217,13 @@ std::optional<PeerMessage> decode(std::string_view bytes, std::string& error) {
   static const bool quiet = (google::protobuf::SetLogHandler(nullptr), true);
   (void)quiet;
   if (bytes.size() > INT_MAX || !few_parts(bytes)) {
-    error = "it has too many parts";
+    error = "too many fields";
     return std::nullopt;
   }
   return codec::decode_as<wire::Envelope>(bytes, error, [](const auto& envelope, Checker& check) {
     // A Hello is read in any version, so that the transport can say why it refuses the peer.
     check.require(envelope.version() == wire_version || envelope.has_hello(),
-                  "it is of another version of the protocol");
+                  "incompatible protocol version");
     return check.ok() ? message_of(envelope, check) : PeerMessage();
   });
 }

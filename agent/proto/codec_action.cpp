@@ -259,7 +259,7 @@ RunScript get(const wire::RunScript& from, Checker& check) {
   check.require(from.has_input() && !from.role().empty(), "script: a part is missing");
   const ScriptKind kind = get(from.kind(), check);
   const bool tells = kind == ScriptKind::join || kind == ScriptKind::leave;
-  check.require(from.has_member() == tells, "script: about no member, or one too many");
+  check.require(from.has_member() == tells, "script: a member is missing or unexpected");
   return {incarnation_of(from, check),
           RoleName{check.name(from.role(), "script: role name too long")},
           kind,
@@ -281,12 +281,12 @@ wire::RoleCheck put(const RoleCheck& from) {
   return to;
 }
 RoleCheck get(const wire::RoleCheck& from, Checker& check) {
-  check.require(from.has_input() && !from.role().empty(), "check: a part is missing");
+  check.require(from.has_input() && !from.role().empty(), "health check: a part is missing");
   // One without a pause between its runs, or failing before it ran, would be a busy loop on that
   // host.
   check.require(from.every() > 0 && from.timeout() > 0 && from.failures() > 0,
-                "check: impossible schedule");
-  return {RoleName{check.name(from.role(), "check: role name too long")},
+                "health check: impossible schedule");
+  return {RoleName{check.name(from.role(), "health check: role name too long")},
           from.text(),
           get(from.input(), check),
           Duration(from.every()),
@@ -303,8 +303,10 @@ void put(const SetHealthChecks& from, wire::Action& to) {
   for (const RoleCheck& one : from.metrics) *attend.add_metrics() = put(one);
 }
 SetHealthChecks get(const wire::Attend& from, Checker& check) {
-  SetHealthChecks to{
-      incarnation_of(from, check), {}, check.name(from.digest(), "attend: digest too long"), {}};
+  SetHealthChecks to{incarnation_of(from, check),
+                     {},
+                     check.name(from.digest(), "health checks: digest too long"),
+                     {}};
   for (const wire::RoleCheck& one : from.checks()) to.checks.push_back(get(one, check));
   for (const wire::RoleCheck& one : from.metrics()) to.metrics.push_back(get(one, check));
   return to;
@@ -332,7 +334,7 @@ void put(const MigrateVm& from, wire::Action& to) {
 MigrateVm get(const wire::MigrateVm& from, Checker& check) {
   check.require(from.has_instance(), "migrate: no instance");
   return {get(from.instance(), check), incarnation_of(from, check),
-          get_host(from.to(), check, "migrate: to no host"),
+          get_host(from.to(), check, "migrate: no target host"),
           check.name(from.to_name(), "migrate: name of a host too long")};
 }
 
@@ -366,7 +368,7 @@ ActionSpec work_of(const wire::Action& from, Checker& check) {
     case Case::WORK_NOT_SET:
       break;
   }
-  check.require(false, "action: unknown kind of work");
+  check.require(false, "action: unknown kind");
   return RemoveDisk{};
 }
 

@@ -60,7 +60,7 @@ auto decode_as(std::string_view bytes, std::string& error, Convert convert)
   Message from;
   check.require(
       bytes.size() <= INT_MAX && from.ParseFromArray(bytes.data(), static_cast<int>(bytes.size())),
-      "the bytes are torn, or not ours");
+      "malformed data");
   if (!check.ok()) return std::nullopt;
   auto to = convert(from, check);
   if (!check.ok()) return std::nullopt;
@@ -146,7 +146,7 @@ inline void put_pairs(const std::map<std::string, std::string>& from, Pairs& to)
 inline std::map<std::string, std::string> get_pairs(const Pairs& from, Checker& check) {
   std::map<std::string, std::string> to;
   for (const wire::Pair& pair : from) {
-    check.require(to.emplace(pair.key(), pair.value()).second, "a key is there twice");
+    check.require(to.emplace(pair.key(), pair.value()).second, "duplicate key");
   }
   return to;
 }

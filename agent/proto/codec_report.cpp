@@ -80,7 +80,7 @@ wire::Draining put(Draining value) {
 }
 
 Draining get(wire::Draining from, Checker& check) {
-  return get_enum(from, put, Draining::done, check, "report: unknown state of draining");
+  return get_enum(from, put, Draining::done, check, "report: unknown drain state");
 }
 
 wire::Failure put(const Failure& from) {
@@ -191,7 +191,7 @@ wire::Leave put(const Leave& from) {
 
 Leave get(const wire::Leave& from, Checker& check) {
   check.require(from.has_copy() && from.state() <= wire::LEAVE_LEFT && from.state() >= 0,
-                "report: an impossible leave");
+                "report: invalid migration state");
   Leave to;
   if (from.state() == wire::LEAVE_UNDER_WAY) to.state = Leave::State::under_way;
   if (from.state() == wire::LEAVE_LEFT) to.state = Leave::State::left;
@@ -260,7 +260,7 @@ Observed get(const wire::Observed& from, Checker& check) {
   to.checks_digest = check.name(from.checks_digest(), digest);
   for (const wire::RoleObserved& role : from.roles()) {
     const RoleName name{check.name(role.role(), "report: name of a role too long")};
-    check.require(to.roles.emplace(name, get(role, check)).second, "report: a role is there twice");
+    check.require(to.roles.emplace(name, get(role, check)).second, "report: duplicate role");
   }
   for (std::string& role : get_names(from.role_names(), check, "report: name of a role too long")) {
     to.role_names.insert(RoleName{std::move(role)});
@@ -293,7 +293,7 @@ wire::ImageCopy put(const ImageCopy& from) {
 ImageCopy get(const wire::ImageCopy& from, Checker& check) {
   check.require(from.has_failure(), "report: a part of a copy is missing");
   return {check.name(from.image(), "report: name of an image too long"),
-          get_host(from.from(), check, "report: a copy from no host"),
+          get_host(from.from(), check, "report: an image copy without a source host"),
           from.bytes(),
           from.done(),
           from.under_way(),
@@ -376,7 +376,7 @@ Report get(const wire::Report& from, Checker& check) {
   for (const wire::NamedContent& content : from.contents()) {
     const bool added =
         to.contents.emplace(content.image(), codec::get(content.content(), check)).second;
-    check.require(added, "report: an image is there twice");
+    check.require(added, "report: duplicate image");
   }
   for (const wire::ImageCopy& copy : from.copies()) to.copies.push_back(get(copy, check));
   to.networks = get_names(from.networks(), check, "report: name of a network too long");

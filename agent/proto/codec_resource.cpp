@@ -89,7 +89,7 @@ void get_roles(const wire::ResourceRecord& from, Resource& to, Checker& check) {
   std::set<RoleName> roles;
   for (const wire::RoleSlots& one : from.roles()) {
     const RoleName role{check.name(one.role(), "resource: name of a role too long")};
-    check.require(roles.insert(role).second, "resource: a role is there twice");
+    check.require(roles.insert(role).second, "resource: duplicate role");
     check.require(one.count() >= 0 && one.scaled() >= 0, "resource: a negative count");
     if (one.has_count()) to.count[role] = one.count();
     if (one.has_scaled()) to.scaled[role] = one.scaled();
@@ -220,7 +220,7 @@ std::optional<MaintenanceRecord> decode_maintenance(std::string_view bytes, std:
              codec::get_names(from.instances(), check, "maintenance: name too long")) {
           to.instances.push_back(InstanceName{std::move(name)});
         }
-        check.require(from.left() >= 0, "maintenance: it has ended before it began");
+        check.require(from.left() >= 0, "maintenance: negative duration");
         to.left = Duration(from.left());
         return to;
       });
@@ -250,7 +250,7 @@ std::optional<BootRecord> decode_boots(std::string_view bytes, std::string& erro
     for (std::string& name : codec::get_names(from.declared(), check, "boots: name too long")) {
       to.declared.insert(ResourceName{std::move(name)});
     }
-    check.require(from.left() >= 0, "boots: a wait that was over before it began");
+    check.require(from.left() >= 0, "boots: negative grace period");
     to.left = Duration(from.left());
     return to;
   });
@@ -266,8 +266,9 @@ std::optional<StoppedHostRecord> decode_stopped_host(std::string_view bytes, std
   return codec::decode_as<wire::StoppedHostRecord>(
       bytes, error, [](const auto& from, Checker& check) {
         StoppedHostRecord to;
-        for (std::string& name : codec::get_names(from.instances(), check, "held: name too long")) {
-          check.require(!name.empty(), "held: an instance without a name");
+        for (std::string& name :
+             codec::get_names(from.instances(), check, "stopped host: name too long")) {
+          check.require(!name.empty(), "stopped host: an instance without a name");
           to.instances.push_back(InstanceName{std::move(name)});
         }
         return to;
@@ -309,12 +310,13 @@ std::string encode_breaker(const CircuitBreaker& breaker) {
 std::optional<CircuitBreaker> decode_breaker(std::string_view bytes, std::string& error) {
   return codec::decode_as<wire::BreakerRecord>(bytes, error, [](const auto& from, Checker& check) {
     check.require(!from.instance().empty() && !from.role().empty() && from.has_incarnation(),
-                  "breaker: a part is missing");
+                  "circuit breaker: a part is missing");
     CircuitBreaker to;
-    to.instance.value = check.name(from.instance(), "breaker: name of an instance too long");
-    to.role.value = check.name(from.role(), "breaker: name of a role too long");
+    to.instance.value =
+        check.name(from.instance(), "circuit breaker: name of an instance too long");
+    to.role.value = check.name(from.role(), "circuit breaker: name of a role too long");
     to.incarnation = codec::get(from.incarnation(), check);
-    to.inputs = check.name(from.inputs(), "breaker: digest too long");
+    to.inputs = check.name(from.inputs(), "circuit breaker: digest too long");
     to.reason = from.reason();
     to.reset = from.reset();
     return to;

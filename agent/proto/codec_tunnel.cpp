@@ -17,7 +17,7 @@ void put(const TunnelPart& from, wire::Envelope& envelope) {
 
 TunnelPart get(const wire::TunnelPart& from, Checker& check) {
   check.require(from.endpoint() <= static_cast<std::uint32_t>(TunnelEndpoint::disks),
-                "tunnel: unknown door");
+                "tunnel: unknown endpoint");
   check.require(from.bytes().size() <= tunnel_bytes_max, "tunnel: too many bytes at once");
   return {from.stream(),
           {check.name(from.instance(), "tunnel: name too long")},

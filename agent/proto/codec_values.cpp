@@ -90,7 +90,7 @@ wire::LongestLeases put(const election::LongestLeases& longest) {
 }
 
 election::LongestLeases get(const wire::LongestLeases& from, Checker& check) {
-  constexpr const char* negative = "longest: an impossible length";
+  constexpr const char* negative = "longest leases: an impossible length";
   return {get_length(from.leader_lease(), check, negative),
           get_length(from.host_lease(), check, negative),
           get_length(from.host_minus_leader_lease(), check, negative)};
@@ -130,7 +130,7 @@ election::Catalog get(const wire::Catalog& from, Checker& check) {
     const bool fresh =
         to.entries.emplace(check.name(entry.key(), "catalog: a key is too long"), entry.value())
             .second;
-    check.require(fresh, "catalog: a key is there twice");
+    check.require(fresh, "catalog: duplicate key");
   }
   return to;
 }

@@ -162,7 +162,7 @@ std::optional<JsonError> parse_json(std::string_view json, pb::Message& message)
   // is harmless: the long strings are files in Base64, which has none of these characters.
   const auto parts = std::count_if(json.begin(), json.end(),
                                    [](char c) { return c == ',' || c == '{' || c == '['; });
-  if (parts > json_parts_max) return JsonError{"it has too many parts"};
+  if (parts > json_parts_max) return JsonError{"too many elements"};
   pb::util::JsonParseOptions options;
   options.ignore_unknown_fields = true;
   const auto status = pb::util::JsonStringToMessage({json.data(), json.size()}, &message, options);

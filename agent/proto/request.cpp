@@ -30,13 +30,14 @@ ApiResponse refused(const std::string& error, std::vector<std::string> errors,
 }
 
 ApiResponse no_leader(const std::string& who_is_missing) {
-  return failure(status_unavailable, "no leader: " + who_is_missing,
-                 "wait for a leader and try again; see who is missing with: agentctl hosts");
+  return failure(
+      status_unavailable, "no leader: " + who_is_missing,
+      "try again when the cluster has quorum; to find the missing voters, run: agentctl hosts");
 }
 
 ApiResponse outcome_unknown(const std::string& why) {
-  return failure(status_outcome_unknown, why + "; it may have been done",
-                 "look with: agentctl status");
+  return failure(status_outcome_unknown, why + "; the request may or may not have taken effect",
+                 "check the result with: agentctl status");
 }
 
 }  // namespace cierzo::api

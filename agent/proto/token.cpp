@@ -15,7 +15,8 @@ namespace {
 constexpr std::string_view token_begin = "cierzo1_";
 constexpr std::size_t token_most = 8192;  // Characters: some dozen hosts.
 constexpr std::size_t digest_length = 8;  // Of its hexadecimal digits: enough for what was torn.
-constexpr const char* torn = "it is torn: copy all of it, from cierzo1_ to its end";
+constexpr const char* torn =
+    "the token is incomplete or damaged; copy all of it, starting with cierzo1_";
 
 }  // namespace
 
@@ -46,7 +47,7 @@ std::optional<api::JoinToken> decode_token(std::string_view text, std::string& e
   text.remove_prefix(std::min(text.find_first_not_of(blanks), text.size()));
   text = text.substr(0, text.find_last_not_of(blanks) + 1);
   if (!text.starts_with(token_begin) || text.size() > token_most) {
-    error = "it is no token: agentctl host invite, on a host of the cluster, prints one";
+    error = "this is not a join token; create one on a cluster member with: agentctl host invite";
     return std::nullopt;
   }
   text.remove_prefix(token_begin.size());

@@ -12,7 +12,8 @@ namespace cierzo::test {
   return resource.state == ResourceState::converging &&
          std::all_of(resource.instances.begin(), resource.instances.end(),
                      [](const InstanceStatus& instance) {
-                       return instance.reason.empty() || instance.reason.text == "fresh disk";
+                       return instance.reason.empty() ||
+                              instance.reason.code == ReasonCode::new_disk;
                      });
 }
 

@@ -53,7 +53,7 @@ void pool_warnings(const Resource& resource, const std::vector<HostView>& hosts,
     if (known) continue;
     const auto nearest = manifests::nearest(entry, names);
     warnings.push_back(resource.type + "." + resource.name.value + ".pool: '" + entry +
-                       "' is no host of this cluster" +
+                       "' is not a host of this cluster" +
                        (nearest ? "; did you mean '" + *nearest + "'?" : ""));
   }
 }
@@ -77,7 +77,7 @@ void rule_warnings(const DesiredResource& desired,
       const auto nearest = manifests::nearest(name, names);
       warnings.push_back(desired.type->name + "." + desired.resource->name.value + "." +
                          role.value + ".anti_affinity: '" + name +
-                         "' is no role of it and no resource of this cluster" +
+                         "' is not a known role or resource" +
                          (nearest ? "; did you mean '" + *nearest + "'?" : ""));
     }
   }
@@ -117,12 +117,12 @@ void image_warnings(const DesiredResource& desired, const std::vector<HostView>&
   for (const Instance& instance : desired.instances) {
     if (!told.insert(instance.image).second) continue;
     const std::string difference = image_difference(hosts, instance.image);
-    if (!difference.empty()) warnings.push_back(difference + ": see agentctl images");
+    if (!difference.empty()) warnings.push_back(difference + "; see: agentctl images");
     std::set<std::string> known;
     if (!nobody_has(instance, hosts, known)) continue;
     const auto near = manifests::nearest(instance.image, {known.begin(), known.end()});
     warnings.push_back(desired.type->name + "." + desired.resource->name.value + "." +
-                       instance.roles.front().value + ": no host that may run it has the image '" +
+                       instance.roles.front().value + ": no eligible host has the image '" +
                        instance.image + "'" + (near ? "; did you mean '" + *near + "'?" : ""));
   }
 }
@@ -148,14 +148,15 @@ void check_disks(const DesiredResource* before, const DesiredResource& after,
                  const ClusterState& cluster, std::vector<std::string>& errors) {
   if (!before) return;
   for (const std::string& error : find_renamed_stateful(*before, after, cluster)) {
-    errors.push_back(error + ". Keep the names and the order of roles and addresses; or if that " +
-                     "is intended, add --new-disks");
+    errors.push_back(error +
+                     ". Keep the names and the order of roles and addresses, or add --new-disks to "
+                     "start with empty disks");
   }
   for (const std::string& name : instances_losing_disks(*before, after, cluster)) {
-    errors.push_back(name +
-                     ": the new image or `disk` setting would start it on another disk, without "
-                     "its data. The old disk would be kept, but not used. If that is intended, "
-                     "add --new-disks");
+    errors.push_back(
+        name +
+        ": the new image or `disk` setting would restart this VM on another disk, without its "
+        "data. The old disk would be retained. To accept that, add --new-disks");
   }
 }
 
@@ -163,8 +164,10 @@ void check_planned(const Declarations& request, const api::ChangeRow& row,
                    std::vector<std::string>& errors) {
   const auto planned = request.planned.find(row.name());
   if (planned == request.planned.end() || planned->second == row.before()) return;
-  errors.push_back(row.name() + ": has changed since this was planned: see agentctl history " +
-                   row.name() + ", and plan again");
+  errors.push_back(
+      row.name() +
+      ": the resource has changed since the plan was made; plan again, or see: agentctl history " +
+      row.name());
 }
 
 // False for most resources, which then need not be expanded twice.
@@ -211,7 +214,7 @@ Declared declared(const Declarations& request, const Desired& desired,
   for (const auto& [name, files] : request.types) {
     auto read = read_type(files, "type " + name);
     if (!read.type) {
-      made.errors.push_back("type " + name + " cannot be used by this version of the agent");
+      made.errors.push_back("type " + name + " is not valid for this version of the agent");
       continue;
     }
     const std::string digest = read.type->digest;
@@ -231,8 +234,8 @@ Declared declared(const Declarations& request, const Desired& desired,
       type = sent->second;
     }
     if (!type) {
-      made.errors.push_back(resource.name.value + ": its type " + resource.type +
-                            " did not come with it");
+      made.errors.push_back(resource.name.value + ": the request does not include the type " +
+                            resource.type);
       continue;
     }
     Resource merged = resource;
@@ -266,10 +269,10 @@ Declared declared(const Declarations& request, const Desired& desired,
     const auto before = known.find(changed.name);
     if (before != known.end() && before->second.resource->type != changed.type) {
       made.errors.push_back((places->title.empty() ? "" : places->title + ": ") +
-                            changed.name.value + ": there is a " + before->second.resource->type +
-                            " of this name" +
+                            changed.name.value + ": a resource of type " +
+                            before->second.resource->type + " already has this name" +
                             (before->second.resource->ensure == Ensure::absent
-                                 ? ", which is being deleted; see how far it is: agentctl status "
+                                 ? " and is being deleted; see: agentctl status "
                                  : "; delete it first: agentctl delete ") +
                             changed.name.value);
     }

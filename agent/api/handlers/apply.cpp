@@ -46,8 +46,9 @@ std::vector<std::string> add_rollbacks(Declarations& request, const election::Ca
     });
     if (found == all.end()) {
       errors.push_back(name + ": " +
-                       (number == 0 ? "there is nothing before what it is now"
-                                    : "revision " + std::to_string(number) + " is not kept") +
+                       (number == 0
+                            ? "there is no earlier revision"
+                            : "revision " + std::to_string(number) + " is not in the history") +
                        "; see: agentctl history " + name);
       continue;
     }
@@ -56,7 +57,8 @@ std::vector<std::string> add_rollbacks(Declarations& request, const election::Ca
     if (known) copy_secrets(*now->second.resource, resource);
     const auto type = desired.type(resource.type_digest);
     if (type && lacks_ssh_key(resource, *type)) {
-      errors.push_back(name + ": its ssh_key is not kept: apply its manifest");
+      errors.push_back(name +
+                       ": the history does not store the ssh_key; apply the manifest instead");
       continue;
     }
     request.resources.push_back(std::move(resource));
@@ -74,7 +76,7 @@ std::string what_of(const Declarations& request, const ChangeRow& row) {
 void warn_of_cluster(const Leader& leader, Declared& made) {
   ClusterState cluster = leader.cluster(made.resources);
   for (const std::string& broken : affinity_violations(cluster)) {
-    made.warnings.push_back(broken + "; to mend it: agentctl rebalance");
+    made.warnings.push_back(broken + "; to fix it, run: agentctl rebalance");
   }
   std::string lacking = missing_failover_capacity(std::move(cluster)).text;
   if (!lacking.empty()) made.warnings.push_back(std::move(lacking));
@@ -106,7 +108,7 @@ void plan_changes(const Call& call, Leader& leader, const Declarations& declarat
     request = admit(call, leader, asked);
   }
   if (!request.errors.empty()) {
-    return call.answer(refused("this cannot be planned", std::move(request.errors)));
+    return call.answer(refused("the manifest was rejected", std::move(request.errors)));
   }
   PlanView view = plan_view(cierzo::plan(leader.cluster(request.resources)), call.cluster.hosts());
   warn_of_cluster(leader, request);
@@ -162,9 +164,9 @@ void apply_changes(const Call& call, Leader& leader, const Declarations& declara
 // The export is complete or refused, because an unreadable entry could not be imported again.
 void export_catalog(const Call& call, Leader& leader) {
   if (!leader.desired().errors().empty()) {
-    return call.answer(refused("not all of the catalog can be read by this version",
-                               leader.desired().errors(),
-                               "ask an agent of the version that wrote it, or apply these anew"));
+    return call.answer(refused(
+        "this version of the agent cannot read the whole catalog", leader.desired().errors(),
+        "export it with the version that wrote it, or apply these resources again"));
   }
   CatalogExport view;
   view.set_format(catalog_export_format);

@@ -36,9 +36,9 @@ WriteDone answer_when_stored(std::string body, const Answer& answer) {
       case WriteOutcome::refused:
         return answer(no_leader(why));
       case WriteOutcome::busy:
-        return answer(refused("too many changes are being stored", {}, "try again"));
+        return answer(refused("too many changes are pending", {}, "try again"));
       case WriteOutcome::rejected:
-        return answer(refused(why, {}, "see who answers with: agentctl hosts"));
+        return answer(refused(why, {}, "check which hosts are online: agentctl hosts"));
     }
   };
 }
@@ -53,9 +53,9 @@ void write_changes(const Call& call, std::vector<election::CatalogChange> change
   }
   if (bytes > catalog_bytes_max) bytes -= drop_history(call.cluster.committed(), changes);
   if (bytes > catalog_bytes_max) {
-    return call.answer(refused("the catalog would grow beyond " +
+    return call.answer(refused("the catalog would exceed its size limit of " +
                                    std::to_string(catalog_bytes_max / (1024 * 1024)) + " MiB",
-                               {}, "delete resources that are not needed: agentctl delete NAME"));
+                               {}, "delete unused resources: agentctl delete NAME"));
   }
   store_changes(call, std::move(changes), to_json(accepted));
 }

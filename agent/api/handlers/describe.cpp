@@ -82,8 +82,7 @@ class Describer {
     }
     for (const api::HostRow& row : hosts_) known.push_back(row.name());
     const auto near = manifests::nearest(name_, known);
-    return near ? "did you mean '" + *near + "'?"
-                : "it wants a resource, an instance or a host: see agentctl status";
+    return near ? "did you mean '" + *near + "'?" : "list the names with: agentctl status";
   }
 
  private:
@@ -124,8 +123,8 @@ class Describer {
   void breakers(const std::function<bool(const InstanceName&)>& wanted, const ResourceName& of) {
     for (const auto& [key, breaker] : cluster_.breakers) {
       if (breaker.reset || breaker.reason.empty() || !wanted(key.first)) continue;
-      fact(key.first.value + " " + key.second.value, "breaker", "open: " + breaker.reason);
-      view_.add_hints("when the cause is mended: agentctl retry " + of.value + "/" +
+      fact(key.first.value + " " + key.second.value, "circuit breaker", "open: " + breaker.reason);
+      view_.add_hints("fix the cause, then run: agentctl retry " + of.value + "/" +
                       key.first.value);
     }
   }
@@ -133,7 +132,7 @@ class Describer {
   void commands(const std::function<bool(const Action&)>& wanted) {
     for (const InFlight& sent : cluster_.in_flight) {
       if (!wanted(sent.action)) continue;
-      fact(sent.action.instance.value, "under way",
+      fact(sent.action.instance.value, "in progress",
            to_string(sent.action, host_name(sent.action.on)));
     }
   }
@@ -157,16 +156,16 @@ class Describer {
       for (const RoleName& before : role.after) row.add_after(before.value);
     }
     fact("", "type", it.type + " (" + it.type_digest.substr(0, 12) + ")");
-    fact("", "machines", mib(it.memory_kib) + ", " + std::to_string(it.vcpus) + " CPUs each");
+    fact("", "VM size", mib(it.memory_kib) + ", " + std::to_string(it.vcpus) + " CPUs each");
     fact("", "hosts", it.pool.empty() ? "any" : manifests::join(it.pool, ", "));
     fact("", "disks",
          storage_traits(it.disk).survives_host_loss ? std::string(storage_traits(it.disk).name)
-                                                    : "local to their hosts");
-    if (it.on_isolation == OnIsolation::ignore) fact("", "when cut off", "runs on");
+                                                    : "local");
+    if (it.on_isolation == OnIsolation::ignore) fact("", "on isolation", "keeps running");
     for (const auto& [name, value] : it.attributes) {
       fact("", name, value.find('\n') == value.npos ? value : brief(value));
     }
-    for (const auto& [name, value] : it.secrets) fact("", name, "(a secret)");
+    for (const auto& [name, value] : it.secrets) fact("", name, "(secret)");
     breakers([&](const InstanceName& name) { return is_of(desired, name); }, it.name);
     commands([&](const Action& action) { return is_of(desired, action.instance); });
     return std::move(view_);
@@ -183,7 +182,7 @@ class Describer {
     show_instances([&](const api::InstanceRow& one) { return one.name() == it.name.value; });
     fact("", "MAC", it.mac);
     fact("", "image", it.image);
-    fact("", "machine", mib(it.memory_kib) + ", " + std::to_string(it.vcpus) + " CPUs");
+    fact("", "VM size", mib(it.memory_kib) + ", " + std::to_string(it.vcpus) + " CPUs");
     fact("", "hosts", it.pool.empty() ? "any" : manifests::join(it.pool, ", "));
     std::set<std::string> shown;
     for (const Observed& seen : cluster_.observed) {
@@ -195,7 +194,7 @@ class Describer {
     commands([&](const Action& action) { return action.instance == it.name; });
     if (view_.hints().empty() && !view_.resources().empty() &&
         view_.resources()[0].instances()[0].state() == api::InstanceState::failed) {
-      view_.add_hints("see what it says: agentctl logs " + it.name.value);
+      view_.add_hints("read its logs: agentctl logs " + it.name.value);
     }
     return std::move(view_);
   }
@@ -205,22 +204,24 @@ class Describer {
     const std::string on = "on " + host_name(seen.host);
     const bool there = seen.presence == Presence::present;
     if (seen.presence == Presence::unknown) {
-      fact(on, "machine", "not known: the host has not said it lately");
+      fact(on, "VM", "unknown (no recent report from the host)");
     } else if (there) {
-      fact(on, "machine", std::string(word(seen.run)) + ", since " + ago(seen.since, cluster_.now));
+      fact(on, "VM",
+           std::string(word(seen.run)) + " (last change " + ago(seen.since, cluster_.now) + ")");
     } else if (seen.overlay) {
-      fact(on, "machine", "none");
+      fact(on, "VM", "none");
     }
     fact(on, "disk",
          !storage_traits(seen.disk).managed ? std::string(storage_traits(seen.disk).name)
          : !seen.overlay                    ? ""
-         : seen.new_disk                    ? "here, made for this copy"
-                                            : "here");
+         : seen.new_disk                    ? "present (created empty for this VM)"
+                                            : "present");
     if (there) {
       fact(on, "incarnation", to_string(seen.incarnation));
       fact(on, desired.resource->ssh.user.empty() ? "guest agent" : "ssh",
-           seen.guest_answers ? "answers" : "does not answer");
-      if (seen.paused_under != 0) fact(on, "guard", "holds it paused: the host has no permit");
+           seen.guest_answers ? "responding" : "not responding");
+      if (seen.paused_under != 0)
+        fact(on, "guard", "has paused the VM because the host lease expired");
       if (seen.resets > 0) fact(on, "reset", times(seen.resets));
     }
     failure(on, "start", seen.start);
@@ -239,8 +240,8 @@ class Describer {
     if (type != nullptr && type->check) {
       const std::string why =
           role.error.empty() || role.health == Health::passing ? "" : ": " + brief(role.error);
-      fact(about, "check",
-           (role.health == Health::unknown ? "not known" : std::string(to_string(role.health))) +
+      fact(about, "health check",
+           to_string(role.health) +
                (role.failures > 0 ? ", failed " + times(role.failures) + " in a row" : "") + why);
     }
     if (role.restarts > 0) {
@@ -251,7 +252,7 @@ class Describer {
     failure(about, "stop", role.stop);
     failure(about, "drain", role.drain);
     if (role.draining == Draining::asked) {
-      fact(about, "drains", "asked " + ago(role.drain_since, cluster_.now));
+      fact(about, "draining", "requested " + ago(role.drain_since, cluster_.now));
     }
     if (role.load) fact(about, "load", std::to_string(*role.load));
   }
@@ -262,11 +263,12 @@ class Describer {
       if (row.name() == it.name) host_row(row);
     }
     if (it.state == HostState::lost && !it.confirmed_lost) {
-      view_.add_hints("if it is switched off for good: agentctl confirm-lost " + it.name);
+      view_.add_hints("if the host is powered off, run: agentctl confirm-lost " + it.name);
     }
     if (!it.inventory_known) return std::move(view_);
-    fact("", "hypervisor", it.hypervisor_answers ? "answers" : "silent: " + it.hypervisor_error);
-    fact("", "guard", it.guard_error.empty() ? "lives" : it.guard_error);
+    fact("", "hypervisor",
+         it.hypervisor_answers ? "responding" : "not responding: " + it.hypervisor_error);
+    fact("", "guard", it.guard_error.empty() ? "running" : it.guard_error);
     fact("", "networks", manifests::join(it.networks, ", "));
     std::vector<std::string> images;
     for (const auto& [name, digest] : it.images) {
@@ -278,7 +280,7 @@ class Describer {
       const bool disk_alone = seen.presence == Presence::absent && seen.overlay;
       if (seen.host == it.id && disk_alone) disks.push_back(seen.name.value);
     }
-    fact("", "disks without a machine", manifests::join(disks, ", "));
+    fact("", "disks without a VM", manifests::join(disks, ", "));
     commands([&](const Action& action) { return action.on == it.id; });
     return std::move(view_);
   }
@@ -304,8 +306,8 @@ void api::describe_object(const Call& call, Leader& leader) {
   Describer describer(call, leader);
   auto view = describer.describe();
   if (!view)
-    return call.answer(
-        not_found("nothing here is called " + call.target.name, describer.may_mean()));
+    return call.answer(not_found("there is no resource, instance or host named " + call.target.name,
+                                 describer.may_mean()));
   auto& latest = *view->mutable_events();
   latest = list_events(call, call.target.name).events();
   latest.DeleteSubrange(0, std::max(0, latest.size() - events_described));

@@ -122,7 +122,7 @@ std::optional<InstanceHost> locate_retained_disk(const Call& call, Leader& leade
     }
   }
   return finish(not_found(asked->instance() + " has no retained disk " + asked->id(),
-                          "see its disks: agentctl disk list " + asked->instance()));
+                          "list its disks with: agentctl disk list " + asked->instance()));
 }
 
 }  // namespace cierzo::api

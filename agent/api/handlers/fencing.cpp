@@ -24,18 +24,20 @@ Confirmed to_confirm(const std::set<std::string>& names, const std::vector<HostF
   Confirmed made;
   std::vector<std::string> known;
   for (const HostFacts& host : hosts) known.push_back(host.name);
-  if (names.empty()) made.errors.push_back("no host is named");
+  if (names.empty()) made.errors.push_back("no host was given");
   for (const std::string& name : names) {
     const auto host = std::ranges::find(hosts, name, &HostFacts::name);
     if (host == hosts.end()) {
       const auto near = manifests::nearest(name, known);
-      made.errors.push_back(name + ": is no host of this cluster" +
+      made.errors.push_back(name + " is not a host of this cluster" +
                             (near ? "; did you mean '" + *near + "'?" : "; see: agentctl hosts"));
       continue;
     }
     if (host->state == cierzo::HostState::online || host->returning) {
-      made.errors.push_back(name + ": is alive: it answers. To take it out of service stop its " +
-                            "agent (systemctl stop agentd), which holds it");
+      made.errors.push_back(name +
+                            " is online and cannot be confirmed lost; to take it out of service, "
+                            "run: agentctl drain " +
+                            name);
       continue;
     }
     made.all.push_back(host->id);
@@ -43,8 +45,9 @@ Confirmed to_confirm(const std::set<std::string>& names, const std::vector<HostF
     *made.view.add_hosts() =
         change_row(name, host->confirmed_lost ? ChangeKind::unchanged : ChangeKind::confirmed);
     if (host->state == cierzo::HostState::stopped) {
-      made.view.add_warnings(name + " is held: its agent was stopped while its VMs ran, and no " +
-                             "guard stops them");
+      made.view.add_warnings(name +
+                             " is not fenced: its agent was stopped while its VMs were running, so "
+                             "the guard will not pause them");
     }
   }
   return made;
@@ -72,14 +75,16 @@ void confirm_hosts_lost(const Call& call, Leader& leader, const ConfirmRequest& 
 // The record names the agent's run, so that only a later start of the agent ends it. (rule 14)
 void record_stopped_host(const Call& call, HostId host, const std::string& run) {
   const std::string current = call.cluster.agent_run(host);
-  if (current.empty()) return call.answer(refused("this host has not reported to this leader", {}));
+  if (current.empty())
+    return call.answer(refused("this host has not reported to the leader yet", {}));
   if (run != current) {
-    return call.answer(refused("the agent of this host was started again since", {}));
+    return call.answer(
+        refused("the agent of this host has restarted since it sent the request", {}));
   }
   // A new leader does not know the host's VMs yet. Any VM missing from the record would fail over.
   const Leader* leader = call.cluster.active_leader();
   if (leader == nullptr || leader->report_of(host) == nullptr) {
-    return call.answer(refused("what runs on this host is not known to this leader yet", {}));
+    return call.answer(refused("the leader does not know the VMs of this host yet", {}));
   }
   const StoppedHostRecord held{leader->possible_instances(host)};
   // The host is reachable, so its fencing record is void. If it stayed, it would cancel this one.

@@ -49,7 +49,7 @@ void drain_host(const Call& call, Leader& leader, const DrainRequest& request) {
   ClusterState cluster = leader.cluster();
   const auto there = std::ranges::find(cluster.hosts, host->id, &HostView::id);
   if (there == cluster.hosts.end()) {
-    return call.answer(refused(request.host() + " runs no VMs: it is a witness", {}));
+    return call.answer(refused(request.host() + " is a witness and has no VMs to drain", {}));
   }
   const HostDrain before = there->drain;
   there->drain = request.undo()         ? HostDrain::no
@@ -74,22 +74,23 @@ void rebalance_cluster(const Call& call, Leader& leader, const RebalanceRequest&
   RebalanceView view = rebalance_view(cluster, now, better);
   if (wanted.empty() || !view.current().empty()) return call.reply(view);
   if (cluster.maintenance) {
-    return call.answer(refused("the cluster is in maintenance: nothing is moved", {},
-                               "end it first: agentctl maintenance off"));
+    return call.answer(refused("cannot rebalance while the cluster is in maintenance", {},
+                               "end the maintenance first: agentctl maintenance off"));
   }
   if (better.empty() || better.front().move.instance.value != wanted) {
-    return call.answer(refused(wanted + " is not the next to move: the cluster has changed", {},
-                               "see what would move now: agentctl rebalance --dry-run"));
+    return call.answer(
+        refused(wanted + " is no longer the next VM to move, because the cluster has changed", {},
+                "show the current plan with: agentctl rebalance --dry-run"));
   }
   cluster.move = better.front().move;
   const Plan then = cierzo::plan(cluster);
   const auto leaving = std::find_if(then.leaving.begin(), then.leaving.end(),
                                     [&](const auto& one) { return one.instance.value == wanted; });
   if (leaving == then.leaving.end() || leaving->state == Leaving::State::blocked) {
-    return call.answer(refused(
-        wanted + " cannot move: " +
-            (leaving == then.leaving.end() ? "it does not run as it should" : leaving->reason),
-        {}, "more: agentctl describe " + wanted));
+    return call.answer(
+        refused(wanted + " cannot move: " +
+                    (leaving == then.leaving.end() ? "it is not ready" : leaving->reason),
+                {}, "see: agentctl describe " + wanted));
   }
   if (leaving->state == Leaving::State::waiting) {
     view.set_reason(leaving->reason);
@@ -114,7 +115,7 @@ void set_maintenance(const Call& call, Leader& leader, const MaintenanceRequest&
     for (const auto& [other, record] : under) {
       if (other == id) continue;
       const std::string name = other == HostId{} ? "the cluster" : leader.host_name(other);
-      accepted.add_warnings(name + " is in maintenance still");
+      accepted.add_warnings(name + " is still in maintenance");
     }
     if (known == under.end()) return call.reply(accepted);
     return write_changes(call, {{maintenance_key(id), std::nullopt}}, accepted);
@@ -124,8 +125,8 @@ void set_maintenance(const Call& call, Leader& leader, const MaintenanceRequest&
   // A host that is lost by now keeps the instances that it had when its maintenance began.
   if (known != under.end()) record.instances = known->second.instances;
   if (host && host->state == cierzo::HostState::online && leader.report_of(id) == nullptr) {
-    return call.answer(refused(host->name + " has not reported to this leader yet", {},
-                               "ask again in a few seconds"));
+    return call.answer(refused(host->name + " has not reported to the leader yet", {},
+                               "try again in a few seconds"));
   }
   if (host && host->state != cierzo::HostState::lost)
     record.instances = leader.possible_instances(id);
@@ -141,19 +142,20 @@ void hand_over_leadership(const Call& call, Leader& leader, const HandOverReques
   const HostFacts* to = find(hosts, wanted);
   if (wanted.empty()) {
     to = successor_of(hosts, members, leader.desired().maintenance(), self);
-    if (!to) return call.answer(refused("no other host that votes answers", {}, "agentctl hosts"));
+    if (!to) return call.answer(refused("no other voter is online", {}, "see: agentctl hosts"));
   }
   if (!to) return call.answer(no_host(hosts, wanted));
   const ApplyAnswer accepted =
       accepted_answer(to->name, to->id == self ? ChangeKind::unchanged : ChangeKind::next_leader);
   if (to->id == self) return call.reply(accepted);
   if (!members.is_voter(to->id)) {
-    return call.answer(refused(to->name + " has no vote, so it cannot lead", {},
-                               "give it one: agentctl host set " + to->name + " --voter yes"));
+    return call.answer(
+        refused(to->name + " cannot become the leader because it is not a voter", {},
+                "make it a voter with: agentctl host set " + to->name + " --voter yes"));
   }
   if (to->state != cierzo::HostState::online) {
-    return call.answer(refused(to->name + " does not answer, so it cannot lead", {},
-                               "see why with: agentctl hosts"));
+    return call.answer(refused(to->name + " cannot become the leader because it is not online", {},
+                               "see: agentctl hosts"));
   }
   call.reply(accepted);
   call.host.hand_over(to->id);

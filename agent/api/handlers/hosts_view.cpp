@@ -46,7 +46,7 @@ api::EvacuationRow row_of(const ClusterState& cluster, const Plan& plan, const O
   const bool stopped = desired && desired->resource->ensure == Ensure::stopped;
   if (stopped && seen.presence == Presence::absent) {
     row.set_state(api::Evacuation::disk_only);
-    row.set_reason("its resource is stopped, and its disk waits there");
+    row.set_reason("its resource is stopped, so its disk stays on this host");
     return row;
   }
   for (const Blocked& blocked : plan.blocked) {
@@ -56,7 +56,7 @@ api::EvacuationRow row_of(const ClusterState& cluster, const Plan& plan, const O
     if (action.instance == seen.name) row.set_reason(action.reason);
   }
   if (row.reason().empty())
-    row.set_reason("runs elsewhere; its old disk goes once it serves there");
+    row.set_reason("running on another host; the old disk is removed when the VM is ready");
   return row;
 }
 
@@ -69,20 +69,20 @@ void add_maintenance(api::HostRow& row, const HostMaintenance& maintenance, Dura
   row.set_drain(drain_mode(drained == maintenance.drained.end() ? HostDrain::no : drained->second));
   if (drained != maintenance.drained.end()) {
     add_reason(row, api::HostReason::drained,
-               "drained: gets nothing to run before agentctl undrain " + row.name());
+               "drained; to accept VMs again, run: agentctl undrain " + row.name());
   }
   const bool alone = maintenance.maintenance.contains(host);
   row.set_maintenance(alone || maintenance.maintenance.contains(HostId{}));
   if (alone) {
     add_reason(row, api::HostReason::maintenance,
                "in maintenance" + until(left) +
-                   ": nothing is done there; to end it: agentctl maintenance off " + row.name());
+                   "; to resume management, run: agentctl maintenance off " + row.name());
   }
 }
 
 std::string cluster_in_maintenance(Duration left) {
-  return "maintenance: nothing is started, stopped or repaired on any host" + until(left) +
-         "; to end it: agentctl maintenance off";
+  return "the cluster is in maintenance" + until(left) +
+         ": no VM is started, stopped or repaired; to end it, run: agentctl maintenance off";
 }
 
 api::DrainView drain_view(const ClusterState& cluster, const Plan& plan, HostId host) {
@@ -114,7 +114,7 @@ api::DrainView drain_view(const ClusterState& cluster, const Plan& plan, HostId 
     api::EvacuationRow& row = *view.add_instances();
     row.set_instance(name);
     row.set_state(api::Evacuation::in_progress);
-    row.set_reason("a command for it is under way");
+    row.set_reason("an action is in progress");
   }
   return view;
 }
@@ -167,8 +167,8 @@ api::ApiResponse would_lose_disks(const std::map<std::string, std::string>& left
   for (const auto& [host, instance] : left) {
     errors.push_back("the disk of " + instance + " is on " + host + ", which is drained");
   }
-  return api::refused("it would not begin on the disks that it has", std::move(errors),
-                      "first: agentctl undrain " + left.begin()->first);
+  return api::refused("the resource would start on other hosts with empty disks", std::move(errors),
+                      "undrain the host first: agentctl undrain " + left.begin()->first);
 }
 
 }  // namespace cierzo

@@ -15,7 +15,7 @@ ImageRow row_of(const std::string& image, const HostView& host, const std::strin
   row.set_host(host.name);
   const auto content = host.contents.find(image);
   if (content == host.contents.end()) {
-    row.set_reason("not read yet");
+    row.set_reason("checksum pending");
     return row;
   }
   row.set_bytes(to_number(bytes_of(content->second)));

@@ -39,9 +39,9 @@ std::optional<InstanceHost> locate(const Call& call, const Leader& leader, bool 
   }
   if (!found) {
     const auto near = manifests::nearest(name, names);
-    return refuse(
-        not_found("there is no instance " + name, near ? "did you mean '" + *near + "'?"
-                                                       : "see their names with: agentctl status"));
+    return refuse(not_found(
+        "there is no instance " + name,
+        near ? "did you mean '" + *near + "'?" : "list the instances with: agentctl status"));
   }
   using State = cierzo::InstanceState;
   const State state = found->state;
@@ -55,7 +55,7 @@ std::optional<InstanceHost> locate(const Call& call, const Leader& leader, bool 
   for (const HostFacts& host : call.cluster.hosts()) {
     if (host.id == *where) return InstanceHost{name, host};
   }
-  return refuse(refused("the host of " + name + " is none of this cluster's any more", {}));
+  return refuse(refused("the host of " + name + " is no longer a member of the cluster", {}));
 }
 
 }  // namespace

@@ -53,7 +53,7 @@ void revoke_invitations(const Call& call, const std::string& name) {
   for (const std::string& key : invitations(catalog, call.host.wall_seconds()).open) {
     const auto open = decode_invitation(catalog.entries.at(invitation_key(key)));
     if (!open || !open->key.empty() || (!name.empty() && open->name != name)) continue;
-    view.add_revoked("for " + (open->name.empty() ? "any host" : open->name) + ", good until " +
+    view.add_revoked("for " + (open->name.empty() ? "any host" : open->name) + ", valid until " +
                      expiry(open->expires));
     changes.push_back({invitation_key(key), std::nullopt});
   }
@@ -102,24 +102,24 @@ void invite_host(const Call& call, const InviteRequest& request) {
   std::vector<std::string> errors;
   if (const auto problem = key_error(request.key())) errors.push_back("key: " + *problem);
   if (!request.name().empty() && !is_name(request.name())) {
-    errors.emplace_back("name: must be letters, digits, '.', '-' and '_', 63 at most");
+    errors.emplace_back("name: must be letters, digits, '.', '-' and '_', at most 63 characters");
   }
   if (request.seconds() == 0 || request.seconds() > invitation_seconds_max) {
-    errors.emplace_back("how long it is good for: must be from 1 second to 7 days");
+    errors.emplace_back("ttl: must be between 1 second and 7 days");
   }
   const election::Members members = call.cluster.members();
   for (const election::Member& member : members.all()) {
     if (!request.name().empty() && member.name == request.name()) {
-      errors.push_back("there is a host " + request.name() + " already");
+      errors.push_back("a host named " + request.name() + " already exists");
     }
   }
   const std::int64_t now = call.host.wall_seconds();
   const Invitations known = invitations(call.cluster.committed(), now);
   if (known.open.size() >= invitations_max) {
     errors.push_back(std::to_string(invitations_max) +
-                     " invitations are open: wait until one has expired");
+                     " invitations are already open; revoke one or wait until one expires");
   }
-  if (!errors.empty()) return call.answer(refused("nobody was invited", std::move(errors)));
+  if (!errors.empty()) return call.answer(refused("no invitation was created", std::move(errors)));
   InviteView view;
   const Invitation invitation{now + request.seconds(), request.name(), {}, false};
   view.set_expires(expiry(invitation.expires));
@@ -148,7 +148,7 @@ void admit_host(const Call& call, const JoinRequest& request) {
   switch (judged.step) {
     case JoinDecision::Step::refuse:
       return call.answer(
-          refused("this host was not let in", std::move(judged.errors), judged.next));
+          refused("the cluster did not admit this host", std::move(judged.errors), judged.next));
     case JoinDecision::Step::take:
       return call.catalog.write(std::move(changes), next);
     case JoinDecision::Step::add: {

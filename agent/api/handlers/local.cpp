@@ -27,7 +27,8 @@ void get_page(const Call& call) { call.answer({200, page(), page_type}); }
 
 // The TCP listener serves the live view itself, so the request has come from the control socket.
 void refuse_live_view(const Call& call) {
-  call.answer(not_found("/v1/live: not on this socket", "use http.listen of agentd.yaml"));
+  call.answer(not_found("/v1/live is not available on the control socket",
+                        "connect to the http.listen address in agentd.yaml"));
 }
 
 }  // namespace cierzo::api

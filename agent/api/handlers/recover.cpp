@@ -17,26 +17,25 @@ constexpr Duration recovery_poll_interval = 20ms;
 std::string explain_refusal(election::RecoveryRefusal why, const std::vector<std::string>& others) {
   switch (why) {
     case election::RecoveryRefusal::no_vote:
-      return "this host does not vote, or has lost its state: recover on a voter that has its own; "
-             "where none has, start a new cluster: stop the agents of all hosts, on each of them "
-             "rm "
-             "/var/lib/cierzo/state.db* (in the folder that its configuration calls state), and "
-             "start them";
+      return "this host is not a voter or has lost its state. Run the recovery on a voter that "
+             "still has its state. If there is none, start a new cluster: stop all agents, delete "
+             "state.db* from the state directory (/var/lib/cierzo) on every host, and start the "
+             "agents";
     case election::RecoveryRefusal::has_leader:
-      return "there is a leader, so nothing is to be recovered; see: agentctl hosts";
+      return "the cluster has a leader and needs no recovery; see: agentctl hosts";
     case election::RecoveryRefusal::had_leader_recently:
-      return "this host was led, or its agent started, less than a permit ago: try again in some "
-             "seconds, if there is no leader then";
+      return "this host had a leader, or its agent started, less than one host lease ago; try "
+             "again in a few seconds if there is still no leader";
     case election::RecoveryRefusal::others_have_quorum:
       return manifests::join(others, ", ") +
-             " could elect a leader without this host: bring them back, or say which hosts are "
-             "gone for good, or have lost their state: --lost HOST";
+             " could form a quorum without this host. Bring them back online, or name each host "
+             "that is permanently gone or has lost its state with --lost HOST";
   }
   return {};
 }
 
 std::string described(const Stamp& stamp, const election::Members& members) {
-  if (stamp == Stamp{}) return "nothing was ever stored";
+  if (stamp == Stamp{}) return "empty";
   return "change " + std::to_string(stamp.sequence) + " of term " +
          std::to_string(stamp.term.counter) + " by " + members.name(stamp.term.owner);
 }
@@ -45,7 +44,7 @@ std::string described(const Stamp& stamp, const election::Members& members) {
 void answer_when_leading(const Call& call, std::string text, Time give_up) {
   if (call.cluster.active_leader() != nullptr) return call.answer({200, std::move(text)});
   if (call.executor.now() >= give_up) {
-    return call.answer(outcome_unknown("this host does not lead yet"));
+    return call.answer(outcome_unknown("this host has not become the leader yet"));
   }
   call.executor.after(recovery_poll_interval, [call, text = std::move(text), give_up]() mutable {
     answer_when_leading(call, std::move(text), give_up);

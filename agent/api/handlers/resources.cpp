@@ -20,9 +20,9 @@ namespace {
 ApiResponse no_resource(const Desired& desired, const ResourceName& name) {
   const std::string known =
       manifests::join(desired.resources(), ", ", [](const auto& one) { return one.first.value; });
-  return not_found(
-      "there is no resource " + name.value,
-      known.empty() ? "nothing was applied yet: agentctl apply FILE" : "the catalog has: " + known);
+  return not_found("there is no resource " + name.value,
+                   known.empty() ? "no resources exist yet; create one with: agentctl apply FILE"
+                                 : "existing resources: " + known);
 }
 
 // Returns the resource that the path names. If there is none, it answers the call and returns null.
@@ -65,7 +65,7 @@ void set_ensure(const Call& call, Leader& leader, Ensure wanted) {
   Resource resource = *found->second.resource;
   if (resource.ensure == Ensure::absent && wanted != Ensure::absent) {
     return call.answer(refused(resource.name.value + " is being deleted", {},
-                               "wait until it is gone, then apply its manifest"));
+                               "wait until the deletion has finished, then apply its manifest"));
   }
   if (resource.ensure == wanted)
     return call.reply(accepted_answer(name.value, ChangeKind::unchanged));
@@ -104,7 +104,7 @@ void scale_resource(const Call& call, Leader& leader, const ScaleRequest& reques
   if (auto renamed = find_renamed_stateful(*found, scaled, leader.cluster()); !renamed.empty()) {
     return call.answer(
         refused("nothing was changed", std::move(renamed),
-                "to do it anyway, set count in the manifest: agentctl apply --new-disks"));
+                "to scale anyway, set count in the manifest and run: agentctl apply --new-disks"));
   }
   const bool same = resource == before;
   const ApplyAnswer accepted =
@@ -126,7 +126,7 @@ void retry_resource(const Call& call, Leader& leader, const RetryRequest& reques
     const std::string names =
         manifests::join(instances, ", ", [](const Instance& one) { return one.name.value; });
     return call.answer(
-        not_found(name.value + " has no instance " + only.value, "it has: " + names));
+        not_found(name.value + " has no instance " + only.value, "its instances are: " + names));
   }
   ApplyAnswer accepted = accepted_answer();
   std::vector<election::CatalogChange> changes;
@@ -169,8 +169,8 @@ void get_history(const Call& call) {
   const ResourceName name{call.target.name};
   const std::vector<Revision> revisions = history_of(call.cluster.committed(), name);
   if (revisions.empty()) {
-    return call.answer(not_found("nothing is known of how " + name.value + " was changed",
-                                 "see what there is: agentctl status"));
+    return call.answer(not_found("there is no history for " + name.value,
+                                 "list the resources with: agentctl status"));
   }
   call.reply(history_view(revisions));
 }

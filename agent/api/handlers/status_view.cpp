@@ -34,24 +34,26 @@ api::Fencing::Value fencing_status_of(const HostFacts& host) {
 void explain_absence(api::HostRow& row, const HostFacts& host, const Report* report,
                      Duration silent) {
   if (host.added) {
-    return add_reason(row, api::HostReason::never_seen,
-                      "added, and not heard yet: start its agent, with this host in its file");
+    return add_reason(
+        row, api::HostReason::never_seen,
+        "added but never seen; list this host in its agentd.yaml and start its agent");
   }
   if (host.unjoined) {
     return add_reason(
         row, api::HostReason::not_joined,
-        "not heard since the cluster was recovered, so what it ran may run on, and is not started "
-        "elsewhere: start its agent, or if it is off for good: agentctl confirm-lost " +
+        "not seen since the cluster was recovered. Its VMs may still be running, so they do not "
+        "fail over. Start its agent or, if it is powered off, run: agentctl confirm-lost " +
             host.name);
   }
   const auto add = [&row](const std::string& text) {
     add_reason(row, api::HostReason::unreachable, text);
   };
   const auto seconds = std::chrono::duration_cast<std::chrono::seconds>(silent).count();
-  add(seconds > 0 ? "not heard for " + std::to_string(seconds) + " s" : "not heard in this term");
+  add(seconds > 0 ? "no heartbeat for " + std::to_string(seconds) + " s"
+                  : "no heartbeat since the last election");
   if (host.state == HostState::unreachable && report != nullptr && !report->guard_error.empty()) {
-    add("its guard did not run, so silence proves nothing: if it is really down, "
-        "agentctl confirm-lost " +
+    add("its guard was not running, so it cannot fence itself; if it is powered off, run: agentctl "
+        "confirm-lost " +
         host.name);
     row.set_reason_has_advice(true);
   }
@@ -59,11 +61,11 @@ void explain_absence(api::HostRow& row, const HostFacts& host, const Report* rep
   if (host.state != HostState::lost) return;
   switch (host.fencing_status) {
     case FencingStatus::proven:
-      return add("its fence program has cut its power");
+      return add("its fence agent has powered it off");
     case FencingStatus::lease_expired:
-      return add("its permit has ended: what runs on its own disk is paused there");
+      return add("its lease has expired, so its VMs on local disks are fenced");
     case FencingStatus::disks_released:
-      return add("its permit has ended, and its shared disks are let go of");
+      return add("its lease has expired, so its VMs are fenced and its shared disks are released");
   }
 }
 
@@ -106,9 +108,10 @@ api::DesiredState::Value desired_state(Ensure ensure) {
 }
 
 std::string rival_cluster(const std::string& host) {
-  return host + " has made another cluster out of this one: there stop its agent, and " +
-         "rm /var/lib/cierzo/state.db* (in the folder that its configuration calls state); see " +
-         "docs/safety.md";
+  return host +
+         " was recovered as a separate cluster (split brain). On that host, stop the agent and "
+         "delete state.db* from the state directory (/var/lib/cierzo); see "
+         "docs/guides/disaster-recovery.md";
 }
 
 void add_reason(api::HostRow& row, api::HostReason::Value code, const std::string& text) {
@@ -131,11 +134,11 @@ void clear_reason(api::HostRow& row) {
 void add_hypervisor_error(api::HostRow& row, const PollError& error) {
   if (error.disks_unreadable) {
     return add_reason(row, api::HostReason::storage_unavailable,
-                      "its disks cannot be looked at: " + error.text);
+                      "its storage is unavailable: " + error.text);
   }
   add_reason(row, api::HostReason::hypervisor_unavailable,
-             "its hypervisor does not answer" + (error.text.empty() ? "" : ": " + error.text) +
-                 "; look there with: systemctl status libvirtd");
+             "its hypervisor is not responding" + (error.text.empty() ? "" : ": " + error.text) +
+                 "; on that host, run: systemctl status libvirtd");
 }
 
 api::HostRow host_row(const HostFacts& host, bool voter, const Report* report,
@@ -153,14 +156,14 @@ api::HostRow host_row(const HostFacts& host, bool voter, const Report* report,
     row.set_fencing_status(fencing_status_of(host));
     explain_absence(row, host, report, silent);
   } else if (host.state == HostState::stopped) {
-    add_reason(row, api::HostReason::agent_stopped, "its agent was stopped; its VMs run on");
+    add_reason(row, api::HostReason::agent_stopped, "its agent was stopped; its VMs keep running");
   } else if (report != nullptr ? !report->hypervisor_answers : !hypervisor_error.text.empty()) {
     add_hypervisor_error(row, hypervisor_error);
   } else if (report == nullptr) {
     add_reason(row, api::HostReason::no_report, "it has not reported yet");
   } else if (!report->guard_error.empty()) {
     add_reason(row, api::HostReason::guard_unavailable,
-               "starts no VM, and pauses those it has: " + report->guard_error);
+               "it cannot run VMs without its guard: " + report->guard_error);
   }
   if (report == nullptr || host.state == HostState::lost) return row;
   row.set_memory_total_kib(api::to_number(report->capacity.memory_total_kib));
@@ -183,7 +186,8 @@ std::string describe_kept_vms(HostId host, const std::set<Kept>& all) {
     if (kept.host == host) names += (names.empty() ? "" : ", ") + kept.instance.value;
   }
   if (names.empty()) return {};
-  return "keeps " + names + ", not declared since the cluster was recovered: see agentctl plan";
+  return "it has VMs that the recovered catalog does not declare (" + names +
+         "); see: agentctl plan";
 }
 
 std::vector<api::ResourceRow> resource_rows(const std::vector<ResourceStatus>& status,
@@ -243,8 +247,7 @@ api::PlanView plan_view(const Plan& plan, const std::vector<HostFacts>& hosts) {
     row.set_reason_code(to_string(blocked.reason.code));
   }
   view.set_summary(count_of(plan.actions.size(), "action") + " now, " +
-                   count_of(plan.blocked.size(), "instance") + " wait" +
-                   (plan.blocked.size() == 1 ? "s" : ""));
+                   count_of(plan.blocked.size(), "instance") + " waiting");
   if (plan.actions.empty() && plan.blocked.empty()) view.set_summary("nothing to do");
   return view;
 }

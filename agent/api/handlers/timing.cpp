@@ -25,7 +25,7 @@ void set_timing(const Call& call, const TimingView& request) {
   TimingChange judged = validate_timing(request, before);
   if (!judged.errors.empty()) {
     return call.answer(refused("the cluster's timing was not changed", std::move(judged.errors),
-                               "see what is in force: agentctl cluster timing"));
+                               "show the current values with: agentctl cluster timing"));
   }
   ApplyAnswer accepted = accepted_answer();
   const auto old = timing_rows(before), wanted = timing_rows(judged.timing);
@@ -36,8 +36,8 @@ void set_timing(const Call& call, const TimingView& request) {
   }
   if (judged.timing.host_lease < before.host_lease) {
     accepted.add_warnings(
-        "after a change of leader a silent host is waited for as before: as long as the longest "
-        "permit that was ever in force here");
+        "after an election, failover still waits for the longest host_lease that this cluster has "
+        "ever used");
   }
   if (accepted.changes().empty())
     *accepted.add_changes() = change_row("timing", ChangeKind::unchanged);
@@ -48,23 +48,24 @@ void set_timing(const Call& call, const TimingView& request) {
   }
   // With a leader lease that is too short for the disks no leader could be elected to undo the
   // change. So the current timing is stored once more, to measure how long a write takes.
-  call.catalog.write(
-      {{election::timing_key, encode(before)}},
-      [call, asked = call.executor.now(), lease = judged.timing.leader_lease,
-       change = std::move(change),
-       accepted = std::move(accepted)](WriteOutcome outcome, const std::string& why) {
-        constexpr const char* as_before = "the cluster's timing was not changed";
-        if (outcome != WriteOutcome::committed) {
-          return call.answer(refused(as_before, {why}, "try again"));
-        }
-        const Duration took = call.executor.now() - asked;
-        if (took * stores_in_a_lease <= lease) return write_changes(call, change, accepted);
-        call.answer(refused(as_before,
-                            {"leader_lease: this cluster needs " + config::length(took) +
-                             " to store a change, and a lease must be " +
-                             std::to_string(stores_in_a_lease) + " times as long"},
-                            "put the agents' state on faster disks, or choose a longer lease"));
-      });
+  call.catalog.write({{election::timing_key, encode(before)}},
+                     [call, asked = call.executor.now(), lease = judged.timing.leader_lease,
+                      change = std::move(change), accepted = std::move(accepted)](
+                         WriteOutcome outcome, const std::string& why) {
+                       constexpr const char* as_before = "the cluster's timing was not changed";
+                       if (outcome != WriteOutcome::committed) {
+                         return call.answer(refused(as_before, {why}, "try again"));
+                       }
+                       const Duration took = call.executor.now() - asked;
+                       if (took * stores_in_a_lease <= lease)
+                         return write_changes(call, change, accepted);
+                       call.answer(refused(
+                           as_before,
+                           {"leader_lease: this cluster needs " + config::length(took) +
+                            " to store a change, and the lease must be at least " +
+                            std::to_string(stores_in_a_lease) + " times as long"},
+                           "move the state directories to faster disks, or choose a longer lease"));
+                     });
 }
 
 }  // namespace cierzo::api

@@ -24,34 +24,33 @@ constexpr std::size_t answer_max = 64 * 1024 * 1024;  // bytes: the status of th
 std::string who_may(const std::string& path) {
   struct stat found {};
   const bool by_group = ::stat(path.c_str(), &found) == 0 && (found.st_mode & S_IWGRP) != 0;
-  return by_group ? "run it as root, or have root add you to the socket's group (ls -l " + path +
-                        "), and log in again"
-                  : "run it as root: no group may use this socket; control.operators in the "
-                    "agent's file names some (agentd --help-config)";
+  return by_group
+             ? "run it as root, or join the socket's group (ls -l " + path + ") and log in again"
+             : "run it as root, or allow a group with control.operators in agentd.yaml";
 }
 
 Unreachable unreachable(const std::string& path, const error_code& error, bool sent) {
   const int number = error.category() == boost::system::system_category() ? error.value() : 0;
-  const std::string look = "is agentd running? look with: systemctl status agentd";
+  const std::string look = "check that agentd is running: systemctl status agentd";
   if (sent && error == beast::error::timeout) {
-    return {"the agent at " + path + " did not answer in time", "try again; see its log", true};
+    return {"the agent at " + path + " did not respond in time",
+            "try again, or see: journalctl -u agentd", true};
   }
   if (sent) {
-    return {"the agent at " + path + " closed the connection without an answer",
-            "it may have been restarted: try again", true};
+    return {"the agent at " + path + " closed the connection without a response",
+            "it may have been restarted; try again", true};
   }
   switch (number) {
     case ENOENT:
       return {"no agent: " + path + " does not exist", look, false};
     case ECONNREFUSED:
-      return {"no agent: nobody listens on " + path, look, false};
+      return {"no agent is listening on " + path, look, false};
     case EACCES:
-      return {"no permission to use " + path + ": it needs the role operator", who_may(path),
-              false};
+      return {"permission denied: " + path + " requires the role operator", who_may(path), false};
     case EAGAIN:
-      return {"the agent at " + path + " takes no more connections", "try again", false};
+      return {"the agent at " + path + " has too many connections", "try again", false};
     default:
-      return {"no agent at " + path + ": " + error.message(), look, false};
+      return {"cannot connect to the agent at " + path + ": " + error.message(), look, false};
   }
 }
 
@@ -91,8 +90,8 @@ struct Exchange {
 Reply ask(const std::string& socket_path, const std::string& method, const std::string& target,
           const std::string& body, Duration deadline) {
   if (socket_path.size() >= sizeof(sockaddr_un{}.sun_path)) {
-    return Unreachable{"no agent: the path of the socket is too long: " + socket_path,
-                       "use a shorter one with --socket", false};
+    return Unreachable{"the socket path is too long: " + socket_path,
+                       "give a shorter path with --socket", false};
   }
   Exchange exchange;
   exchange.request.version(11);

@@ -87,7 +87,7 @@ void Connection::on_request(error_code error) {
   if (error == http::error::body_limit) return refuse(too_large());
   if (error.category() == make_error_code(http::error::end_of_stream).category() &&
       error != http::error::end_of_stream && error != http::error::partial_message) {
-    return write(usage("no HTTP request: " + error.message()), false);
+    return write(usage("invalid HTTP request: " + error.message()), false);
   }
   close();  // The client has gone, or idled too long.
 }

@@ -26,7 +26,7 @@ void keep_latest(google::protobuf::RepeatedPtrField<EventRow>& events) {
   events.DeleteSubrange(0, std::max(0, events.size() - static_cast<int>(recent_max)));
 }
 
-const EventStream::Text still_here = std::make_shared<const std::string>(": still here\n\n");
+const EventStream::Text still_here = std::make_shared<const std::string>(": keep-alive\n\n");
 const EventStream::Text unchanged = frame("unchanged", "{}");
 
 }  // namespace
@@ -97,7 +97,7 @@ void EventStream::look() {
 }
 
 void EventStream::looked(const ApiResponse& response) {
-  const Text text = frame(response.status == 200 ? "status" : "trouble", response.body);
+  const Text text = frame(response.status == 200 ? "status" : "error", response.body);
   if (status_ && *status_ == *text) {
     tell(unchanged);
   } else {

@@ -35,11 +35,14 @@ constexpr auto accept_again = std::chrono::milliseconds(100);  // After "too man
 void refuse_taken_path(asio::io_context& io, const std::string& path) {
   struct stat found {};
   if (::lstat(path.c_str(), &found) != 0) return;
-  if (!S_ISSOCK(found.st_mode)) cannot_listen(path, "it exists and is no socket; remove it");
+  if (!S_ISSOCK(found.st_mode))
+    cannot_listen(path, "the file exists and is not a socket; remove it");
   Local::socket probe(io);
   error_code error;
   probe.connect(Local::endpoint(path), error);
-  if (!error) cannot_listen(path, "another agent listens there; stop it, or set another `socket`");
+  if (!error)
+    cannot_listen(path,
+                  "another agent is using it; stop that agent, or change `socket` in agentd.yaml");
 }
 
 // Under a temporary name until its mode is right, then renamed: at no moment can others connect,
@@ -47,7 +50,7 @@ void refuse_taken_path(asio::io_context& io, const std::string& path) {
 void listen_on(Acceptor& acceptor, const std::string& path, const SocketOwner& owner) {
   const std::string temporary = path + ".new";
   if (temporary.size() >= sizeof(sockaddr_un{}.sun_path)) {
-    cannot_listen(path, "the path is too long for a socket; set a shorter `socket`");
+    cannot_listen(path, "the path is too long for a socket; shorten `socket` in agentd.yaml");
   }
   ::unlink(temporary.c_str());
   error_code error;
@@ -55,7 +58,7 @@ void listen_on(Acceptor& acceptor, const std::string& path, const SocketOwner& o
   if (!error) acceptor.bind(Stream::endpoint(Local::endpoint(temporary)), error);
   if (error == boost::system::errc::no_such_file_or_directory) {
     const std::string folder = path.substr(0, path.rfind('/'));
-    cannot_listen(path, "its folder does not exist; make it: mkdir -p -m 0755 " + folder);
+    cannot_listen(path, "its directory does not exist; create it with: mkdir -p -m 0755 " + folder);
   }
   if (error) cannot_listen(path, error.message());
   if (owner.group && ::chown(temporary.c_str(), static_cast<uid_t>(-1), *owner.group) != 0) {
@@ -71,7 +74,7 @@ void listen_on(Acceptor& acceptor, const TcpEndpoint& place) {
   const std::string shown = place.address + ":" + std::to_string(place.port);
   error_code error;
   const auto address = asio::ip::make_address(place.address, error);
-  if (error) cannot_listen(shown, "that is no address");
+  if (error) cannot_listen(shown, "not a valid IP address");
   const asio::ip::tcp::endpoint endpoint(address, place.port);
   acceptor.open(Stream(endpoint.protocol()), error);
   if (!error) acceptor.set_option(asio::socket_base::reuse_address(true), error);
@@ -110,9 +113,9 @@ std::string user_of(int socket) {
 
 ApiResponse crowded(bool by_one) {
   return failure(429,
-                 by_one ? "too many connections of this user or address: at most " +
+                 by_one ? "too many connections from this user or address: at most " +
                               std::to_string(connections_of_one_max)
-                        : "too many connections of users other than root: at most " +
+                        : "too many connections from users other than root: at most " +
                               std::to_string(connections_of_others_max),
                  "try again in a moment");
 }
@@ -162,8 +165,8 @@ void Server::State::accept() {
     if (error == asio::error::operation_aborted) return;
     if (error) {
       if (!std::exchange(self->deaf_told, true)) {
-        log::warning("nobody can connect to the " +
-                     std::string(self->path.empty() ? "page" : "control socket") + ": " +
+        log::warning("cannot accept connections on the " +
+                     std::string(self->path.empty() ? "HTTP port" : "control socket") + ": " +
                      error.message());
       }
       self->retry.expires_after(accept_again);

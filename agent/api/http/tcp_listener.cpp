@@ -119,12 +119,12 @@ struct TcpListener::State {
       if (!config.tokens.empty()) access.tokens = api::read_tokens(config.tokens);
       const api::TcpEndpoint place{config.address, config.port, config.certificate, config.key};
       server = std::make_unique<api::Server>(*io, place, std::move(access), handler_here(), feed);
-      log::info("the page is at " + std::string(config.certificate.empty() ? "http" : "https") +
-                "://" + where);
+      log::info("serving the web page and metrics at " +
+                std::string(config.certificate.empty() ? "http" : "https") + "://" + where);
     } catch (const std::exception& error) {
       if (told != error.what()) {
-        log::warning("no page and no metrics: " + std::string(error.what()) +
-                     "; tried again every 10 s, or set http.listen in agentd.yaml");
+        log::warning("the web page and metrics are unavailable: " + std::string(error.what()) +
+                     "; retrying every 10 s. Check the http section of agentd.yaml");
       }
       told = error.what();
       retry.expires_after(try_again);

@@ -95,7 +95,8 @@ TEST_F(ChangeTest, WhatWasPlannedIsRefusedOnceTheResourceIsAnother) {
   change("POST", "/v1/resources/shop/stop");
   const auto refused = apply(planned);
   EXPECT_EQ(refused.status, 409);
-  EXPECT_NE(refused.body.find("shop: has changed since this was planned"), std::string::npos);
+  EXPECT_NE(refused.body.find("shop: the resource has changed since the plan was made"),
+            std::string::npos);
   planned.planned["shop"] = plan(plain("shop", "10.0.0.12")).changes().at(0).before();
   EXPECT_EQ(apply(planned).status, 200);
   // Planned as new, and there by now; or the other way round.
@@ -145,7 +146,7 @@ TEST_F(ChangeTest, RollbackHasItAsItWasWithTheSecretsOfToday) {
   back.rollback["shop"] = 9;
   const auto refused = apply(back);
   EXPECT_EQ(refused.status, 409);
-  EXPECT_NE(refused.body.find("shop: revision 9 is not kept; see: agentctl history cluster"),
+  EXPECT_NE(refused.body.find("shop: revision 9 is not in the history; see: agentctl history shop"),
             std::string::npos);
 }
 
@@ -166,8 +167,7 @@ TEST_F(ChangeTest, RollbackBringsNoSshBackWithoutItsKey) {
   apply(request);
   const auto refused = apply(back);
   EXPECT_EQ(refused.status, 409) << refused.body;
-  EXPECT_NE(refused.body.find("shop: its ssh_key is not kept: apply its manifest"),
-            std::string::npos)
+  EXPECT_NE(refused.body.find("shop: the history does not store the ssh_key"), std::string::npos)
       << refused.body;
 }
 

@@ -74,9 +74,10 @@ TEST(Access, a_group_that_does_not_exist_is_refused_unless_it_is_the_default) {
     (void)find_groups({"root", "no-such-group"}, false, {});
     FAIL() << "accepted";
   } catch (const std::runtime_error& error) {
-    EXPECT_STREQ(error.what(),
-                 "control.operators: there is no group 'no-such-group' here; make it: groupadd "
-                 "--system no-such-group");
+    EXPECT_STREQ(
+        error.what(),
+        "control.operators: the group 'no-such-group' does not exist; create it with: groupadd "
+        "--system no-such-group");
   }
   EXPECT_THROW((void)find_groups({}, true, {"no-such-group"}), std::runtime_error);
   EXPECT_EQ(find_groups({"root"}, false, {}).operators.at(0).id, 0U);
@@ -133,11 +134,12 @@ TEST_F(Roles, a_reader_looks_and_an_operator_acts) {
   EXPECT_EQ(refused.substr(0, 4), "403 ");
   const auto view = from_json<ErrorView>(refused.substr(4));
   ASSERT_TRUE(std::holds_alternative<ErrorView>(view)) << refused;
-  EXPECT_EQ(std::get<ErrorView>(view).error(),
-            "user 64900 may not DELETE /v1/resources/myweb: it needs the role operator, and user "
-            "64900 is a reader");
+  EXPECT_EQ(
+      std::get<ErrorView>(view).error(),
+      "user 64900 may not DELETE /v1/resources/myweb: this requires the role operator, and user "
+      "64900 is a reader");
   EXPECT_EQ(std::get<ErrorView>(view).hint(),
-            "run it as root, or have root add you to the group, and log in again: usermod -aG ops "
+            "run it as root, or join the group and log in again: usermod -aG ops "
             "user 64900");
 }
 
@@ -146,7 +148,8 @@ TEST_F(Roles, a_stranger_learns_nothing) {
   open_folder(server);
   for (const char* target : {"/v1/status", "/v1/version", "/no/such/path"}) {
     const std::string refused = asked_by({others}, server.socket(), "GET", target);
-    EXPECT_NE(refused.find("needs the role reader, and user 64900 has none"), std::string::npos)
+    EXPECT_NE(refused.find("requires the role reader, and user 64900 has no role"),
+              std::string::npos)
         << refused;
   }
 }
@@ -162,10 +165,10 @@ TEST_F(Roles, without_readers_the_kernel_keeps_strangers_out_and_the_client_says
   EXPECT_FALSE(std::filesystem::exists(server.socket() + ".new"));
   EXPECT_EQ(asked_by({operators}, server.socket(), "POST", "/v1/apply"), "200 \"POST /v1/apply\"");
   EXPECT_EQ(asked_by({others}, server.socket(), "GET", "/v1/status"),
-            "no permission to use " + server.socket() +
-                ": it needs the role operator; run it as root, or have root add you to the "
+            "permission denied: " + server.socket() +
+                " requires the role operator; run it as root, or join the "
                 "socket's group (ls -l " +
-                server.socket() + "), and log in again");
+                server.socket() + ") and log in again");
 }
 
 // One user who connects and says nothing must not keep the others out.
@@ -194,7 +197,7 @@ TEST_F(Roles, one_user_cannot_use_up_the_connections_of_others) {
   char c = 0;
   ASSERT_EQ(::read(ready[0], &c, 1), 1);
   const std::string refused = asked_by({others}, server.socket(), "GET", "/v1/status");
-  EXPECT_NE(refused.find("too many connections of this user"), std::string::npos) << refused;
+  EXPECT_NE(refused.find("too many connections from this user"), std::string::npos) << refused;
   const std::string answered =
       asked_by({readers}, server.socket(), "GET", "/v1/status", somebody + 1);
   EXPECT_EQ(answered.substr(0, 4), "200 ") << answered;

@@ -116,7 +116,7 @@ TEST_F(FeedTest, SaysThatItIsThereWhileTheLeaderIsSilent) {
   watch(told_);
   executor_.run_for(20s);
   EXPECT_EQ(count(told_, "event: status\n"), 0U);
-  EXPECT_GE(count(told_, ": still here\n\n"), 9U);
+  EXPECT_GE(count(told_, ": keep-alive\n\n"), 9U);
 }
 
 }  // namespace

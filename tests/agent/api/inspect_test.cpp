@@ -67,7 +67,7 @@ TEST_F(LookTest, AnExecGoesToTheHostOfItsInstanceAndBack) {
 TEST_F(LookTest, AHostThatDoesNotAnswerIsToldWithWhatMayHaveHappened) {
   const auto got = ask("POST", "/v1/instances/shop-app-1/exec?wait=5", "{}", 30s);
   EXPECT_TRUE(error(got).starts_with("504")) << error(got);
-  EXPECT_NE(error(got).find("shop-app-1 is on node2, which has not answered"), std::string::npos)
+  EXPECT_NE(error(got).find("shop-app-1 is on node2, which did not respond"), std::string::npos)
       << error(got);
   hosts_[1].state = HostState::lost;
   EXPECT_NE(error(ask("POST", "/v1/instances/shop-app-1/logs")).find("node2, which is lost"),
@@ -109,12 +109,13 @@ TEST_F(LookTest, DescribeSaysWhatIsKnownOfAnything) {
     facts += fact.subject() + "|" + fact.name() + "|" + fact.value() + "\n";
   }
   EXPECT_NE(facts.find("on node2|incarnation|5.1.1\n"), std::string::npos) << facts;
-  EXPECT_NE(facts.find("on node2|disk|here\n"), std::string::npos) << facts;
+  EXPECT_NE(facts.find("on node2|disk|present\n"), std::string::npos) << facts;
   EXPECT_NE(error(ask("GET", "/v1/describe/shop")).find("\"kind\":\"resource\""),
             std::string::npos);
   const std::string host = error(ask("GET", "/v1/describe/node2"));
   EXPECT_NE(host.find("\"kind\":\"host\""), std::string::npos) << host;
-  EXPECT_NE(host.find("\"name\":\"hypervisor\",\"value\":\"answers\""), std::string::npos) << host;
+  EXPECT_NE(host.find("\"name\":\"hypervisor\",\"value\":\"responding\""), std::string::npos)
+      << host;
   EXPECT_NE(error(ask("GET", "/v1/describe/shop-ap-1")).find("did you mean 'shop-app-1'?"),
             std::string::npos);
 }

@@ -137,7 +137,7 @@ TEST_F(RouterTest, RefuseWhatIsLate) {
     const auto* refused = std::get_if<ForwardAnswer>(&sent_.back().second);
     ASSERT_NE(refused, nullptr);
     EXPECT_EQ(refused->status, 503);
-    EXPECT_NE(refused->body.find("for too long: nothing was done"), std::string::npos);
+    EXPECT_NE(refused->body.find("too late; nothing was changed"), std::string::npos);
   }
   EXPECT_TRUE(written_.empty());
   sent_.clear();

@@ -353,7 +353,7 @@ TEST_F(RouterTest, WarnOfAPoolHostThatTheClusterDoesNotHave) {
   EXPECT_EQ(accepted->status, 200);
   const auto view = api::from_json<api::ApplyAnswer>(accepted->body);
   const std::vector<std::string> expected = {
-      "plain.shop.pool: 'nodde1' is no host of this cluster; did you mean 'node1'?"};
+      "plain.shop.pool: 'nodde1' is not a host of this cluster; did you mean 'node1'?"};
   EXPECT_EQ(test::texts(std::get<api::ApplyAnswer>(view).warnings()), expected);
 }
 
@@ -381,7 +381,7 @@ TEST_F(RouterTest, WarnOfAnImageThatNobodyHas) {
   leader_->report(report);
   EXPECT_EQ(warnings("wbe.qcow2"), none) << "node2 has not said: it may have it";
   EXPECT_EQ(warnings("wbe.qcow2", "node1"),
-            std::vector<std::string>{"plain.shop.app: no host that may run it has the image "
+            std::vector<std::string>{"plain.shop.app: no eligible host has the image "
                                      "'wbe.qcow2'; did you mean 'web.qcow2'?"});
   report.host = HostId{2};
   report.images = {{"db.qcow2", "1"}};
@@ -417,7 +417,7 @@ TEST_F(RouterTest, ConfirmTheLossOfHostsThatAreNotAlive) {
   };
   const auto alive = confirm({"node2", "node1"}, false);
   EXPECT_EQ(alive.status, 409);
-  EXPECT_NE(alive.body.find("node1: is alive"), std::string::npos) << alive.body;
+  EXPECT_NE(alive.body.find("node1 is online"), std::string::npos) << alive.body;
   const auto unknown = confirm({"node22"}, false);
   EXPECT_EQ(unknown.status, 409);
   EXPECT_NE(unknown.body.find("did you mean 'node2'?"), std::string::npos) << unknown.body;
@@ -425,7 +425,7 @@ TEST_F(RouterTest, ConfirmTheLossOfHostsThatAreNotAlive) {
   EXPECT_EQ(ask("POST", "/v1/confirm-lost", "[")->status, 400);
   const auto asked = confirm({"node2", "node3"}, true);
   EXPECT_EQ(asked.status, 200);
-  EXPECT_NE(asked.body.find("node3 is held"), std::string::npos) << asked.body;
+  EXPECT_NE(asked.body.find("node3 is not fenced"), std::string::npos) << asked.body;
   EXPECT_TRUE(confirmed_.empty()) << "so far only questions and refusals";
   const auto done = confirm({"node3", "node2"}, false);
   EXPECT_EQ(done.status, 200);
@@ -458,7 +458,7 @@ TEST_F(RouterTest, DoNotConfirmAHostThatAnswersAgain) {
   const std::string body = test::json<api::ConfirmRequest>(test::Texts{"node2"}, false);
   const auto answer = ask("POST", "/v1/confirm-lost", body);
   EXPECT_EQ(answer->status, 409);
-  EXPECT_NE(answer->body.find("node2: is alive"), std::string::npos) << answer->body;
+  EXPECT_NE(answer->body.find("node2 is online"), std::string::npos) << answer->body;
 }
 
 // Rule 14: what may have been stored is not said to have been refused.

@@ -192,7 +192,7 @@ std::string start_error(const std::string& path) {
 
 TEST(Api, DoesNotTakeTheSocketOfALivingAgent) {
   ApiServer server(echo);
-  EXPECT_NE(start_error(server.socket()).find("another agent listens there"), std::string::npos);
+  EXPECT_NE(start_error(server.socket()).find("another agent is using it"), std::string::npos);
   EXPECT_EQ(answer_of(ask(server.socket(), "GET", "/", "", timeout)).status, 200);
 }
 
@@ -205,7 +205,7 @@ TEST(Api, ReplacesASocketThatNobodyListensOn) {
   path.copy(address.sun_path, sizeof address.sun_path - 1);
   ASSERT_EQ(::bind(dead, reinterpret_cast<sockaddr*>(&address), sizeof address), 0);
   ::close(dead);  // As after kill -9: the file stays.
-  EXPECT_NE(silence_of(ask(path, "GET", "/", "", timeout)).error.find("nobody listens"),
+  EXPECT_NE(silence_of(ask(path, "GET", "/", "", timeout)).error.find("no agent is listening"),
             std::string::npos);
   EXPECT_EQ(start_error(path), "");
   EXPECT_FALSE(std::filesystem::exists(path)) << "a clean end removes it";
@@ -215,7 +215,7 @@ TEST(Api, SaysWhyItCannotListen) {
   const test::ScratchFolder folder;
   EXPECT_NE(start_error(folder.path + "/none/agent.sock").find("mkdir"), std::string::npos);
   std::ofstream(folder.path + "/file") << "precious";
-  EXPECT_NE(start_error(folder.path + "/file").find("is no socket"), std::string::npos);
+  EXPECT_NE(start_error(folder.path + "/file").find("is not a socket"), std::string::npos);
   EXPECT_TRUE(std::filesystem::exists(folder.path + "/file"));
   EXPECT_NE(start_error(folder.path + std::string(200, 'x')).find("too long"), std::string::npos);
 }
@@ -227,14 +227,14 @@ TEST(Api, TellsTheClientWhyNobodyAnswers) {
   EXPECT_FALSE(none.sent);
   ApiServer silent([](const ApiRequest&, const Answer&) {});
   const Unreachable late = silence_of(ask(silent.socket(), "POST", "/", "", 50ms));
-  EXPECT_EQ(late.error, "the agent at " + silent.socket() + " did not answer in time");
+  EXPECT_EQ(late.error, "the agent at " + silent.socket() + " did not respond in time");
   EXPECT_TRUE(late.sent);
   ApiServer* at = nullptr;
   ApiServer ending(
       [&](const ApiRequest&, const Answer&) { asio::post(at->io(), [&] { at->close_here(); }); });
   at = &ending;
   const Unreachable cut = silence_of(ask(ending.socket(), "POST", "/", "", timeout));
-  EXPECT_NE(cut.error.find("closed the connection without an answer"), std::string::npos);
+  EXPECT_NE(cut.error.find("closed the connection without a response"), std::string::npos);
 }
 
 std::string shown(const std::variant<Target, ApiResponse>& parsed) {

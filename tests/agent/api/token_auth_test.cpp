@@ -97,12 +97,13 @@ TEST(WebAccess, ReadsTokensThatNobodyElseCanRead) {
   };
   const std::string good = "# Prometheus\nreader " + reader + "\n\noperator " + admin + " # Ana\n";
   EXPECT_EQ(load_result(good, 0600), "2 tokens");
-  EXPECT_EQ(load_result(good, 0640), path + " may be read by others; run: chmod 600 " + path);
+  EXPECT_EQ(load_result(good, 0640),
+            path + " is accessible to other users; run: chmod 600 " + path);
   EXPECT_EQ(load_result("root " + admin, 0600),
             path + ":1: must be 'reader SECRET' or 'operator SECRET'");
   EXPECT_EQ(load_result("\nreader short", 0600),
-            path + ":2: the secret is too short; make one with: openssl rand -hex 32");
-  EXPECT_EQ(load_result("", 0600), path + " has no token");
+            path + ":2: the secret is too short; generate one with: openssl rand -hex 32");
+  EXPECT_EQ(load_result("", 0600), path + " contains no tokens");
 }
 
 }  // namespace

@@ -138,7 +138,7 @@ TEST_F(Joining, what_nobody_has_used_is_taken_back) {
   };
   const auto of_node7 = take_back("node7");
   ASSERT_EQ(of_node7.size(), 1);
-  EXPECT_TRUE(of_node7[0].starts_with("for node7, good until ")) << of_node7[0];
+  EXPECT_TRUE(of_node7[0].starts_with("for node7, valid until ")) << of_node7[0];
   const std::string other = generate_keys().public_key;
   expect_refused(join(named, "node7", other, "10.0.0.7"), "is unknown");
   EXPECT_EQ(take_back("").size(), 1);
@@ -183,7 +183,7 @@ TEST_F(Joining, what_is_not_stored_is_not_done) {
 TEST_F(Joining, invitations_are_bounded_and_the_old_ones_go) {
   for (std::size_t i = 0; i < invitations_max; ++i) invite("", 60);
   const auto request = test::make<api::InviteRequest>(machine_, "", 60);
-  expect_refused(post("/v1/cluster/invite", api::to_json(request)), "invitations are open");
+  expect_refused(post("/v1/cluster/invite", api::to_json(request)), "invitations are already open");
   wall_seconds_ += 61;
   invite();
   EXPECT_EQ(catalog_.entries.size(), 1U);

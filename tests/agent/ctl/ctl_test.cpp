@@ -162,7 +162,7 @@ TEST_F(Ctl, ApplySendsEverythingAndWaitsThroughALeaderChange) {
             "   0 s  mine-one-1: booting (node1)\n"
             "   0 s  mine-other-1: absent: waits for one\n"
             "   0 s  no leader now, waiting: missing: node2\n"
-            "   0 s  the leader changed; it may have been done; waiting\n"
+            "   0 s  the leader changed; the request may or may not have taken effect; waiting\n"
             "   0 s  mine-one-1: booting => running (node1)\n"
             "   0 s  mine-other-1: absent => starting\n"
             "   0 s  mine-other-1: starting => running\n"
@@ -229,7 +229,7 @@ TEST_F(Ctl, RefusalsCarryTheirReasonsAndCodes) {
   EXPECT_NE(err_.find("no leader: 1 of 3 voters reachable, 2 needed; missing: node2, node3"),
             std::string::npos);
   EXPECT_EQ(apply(api::outcome_unknown("the leader has not answered")), exit_failed);
-  EXPECT_NE(err_.find("it may have been done"), std::string::npos);
+  EXPECT_NE(err_.find("the request may or may not have taken effect"), std::string::npos);
   EXPECT_EQ(apply({500, "<html>"}), exit_failed);
 }
 

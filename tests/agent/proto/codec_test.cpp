@@ -75,7 +75,7 @@ TEST(Codec, what_is_stored_is_read_again) {
   fields::Filler().fill(breaker);
   EXPECT_EQ(decode_breaker(encode_breaker(breaker), error), breaker);
   EXPECT_FALSE(decode_breaker(encode_breaker({}), error));
-  EXPECT_EQ(error, "breaker: a part is missing");
+  EXPECT_EQ(error, "circuit breaker: a part is missing");
   DiskRecord disk;
   fields::Filler().fill(disk);
   EXPECT_EQ(decode_disk_record(encode_disk_record(disk), error), disk);
@@ -115,7 +115,7 @@ wire::Envelope envelope(const PeerMessage& message) {
 
 TEST(Codec, what_is_missing_unknown_or_too_long_is_refused_with_a_reason) {
   wire::Envelope bad;
-  EXPECT_EQ(refusal(bad), "it is of another version of the protocol");
+  EXPECT_EQ(refusal(bad), "incompatible protocol version");
   bad.set_version(wire_version);
   EXPECT_EQ(refusal(bad), "unknown kind of message");
 
@@ -159,12 +159,12 @@ TEST(Codec, millions_of_empty_parts_are_refused_before_they_are_taken_apart) {
   many.set_version(wire_version);
   wire::Report& report = *many.mutable_report();
   for (std::size_t i = 0; i <= message_parts_max; ++i) report.add_instances();
-  EXPECT_EQ(refusal(many), "it has too many parts");
+  EXPECT_EQ(refusal(many), "too many fields");
   report.clear_instances();
   for (std::size_t i = 0; i <= message_parts_max; ++i) report.add_networks();
-  EXPECT_EQ(refusal(many), "it has too many parts");
+  EXPECT_EQ(refusal(many), "too many fields");
   report.mutable_networks()->DeleteSubrange(0, 1000);
-  EXPECT_NE(refusal(many), "it has too many parts");
+  EXPECT_NE(refusal(many), "too many fields");
 }
 
 TEST(Codec, fields_of_a_later_version_are_ignored) {
@@ -182,7 +182,7 @@ TEST(Codec, an_unknown_drain_state_is_refused) {
   wire::Envelope bad = envelope(report);
   bad.mutable_report()->mutable_instances(0)->mutable_roles(0)->set_draining(
       static_cast<wire::Draining>(99));
-  EXPECT_EQ(refusal(bad), "report: unknown state of draining");
+  EXPECT_EQ(refusal(bad), "report: unknown drain state");
 }
 
 // Neither crashes nor accepts what it could not encode again.

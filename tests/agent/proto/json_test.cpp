@@ -126,7 +126,7 @@ TEST(CodecApi, RefusesMillionsOfEmptyParts) {
   for (int i = 0; i < 300'000; ++i) json += ",{}";
   const auto read = read_declarations(json + "]}");
   ASSERT_TRUE(std::holds_alternative<JsonError>(read));
-  EXPECT_EQ(std::get<JsonError>(read).text, "it has too many parts");
+  EXPECT_EQ(std::get<JsonError>(read).text, "too many elements");
 }
 
 TEST(CodecApi, CarriesResourcesAndTypesWhole) {

@@ -105,7 +105,7 @@ def test_failover_waits_for_the_fencing_status_that_each_vm_requires(cluster):
 def test_confirm_lost_requires_an_unreachable_host_and_a_confirmation(cluster):
     leader = cluster.leader()
     failed = expect_failure(cluster, leader, "confirm-lost", "--yes", "node4", leader.name)
-    assert failed.status == 2 and f"{leader.name}: is alive" in failed.errors
+    assert failed.status == 2 and f"{leader.name} is online" in failed.errors
     failed = expect_failure(cluster, leader, "confirm-lost", "node4")  # There is no terminal for the prompt.
     assert "confirm-lost --yes node4\n" in failed.errors and "run twice" in failed.errors
     assert "start iso-node-1" in failed.errors, "the prompt must list the VMs that will start"
@@ -142,7 +142,7 @@ def test_a_returning_host_clears_its_confirmation(cluster):
         assert qemu_pids() == elsewhere and watch.duplicates == []
     # A second confirmation again requires that the host is unreachable.
     failed = expect_failure(cluster, cluster.leader(), "confirm-lost", "--yes", "node4")
-    assert "node4: is alive" in failed.errors
+    assert "node4 is online" in failed.errors
 
 
 def test_mass_failure_protection_blocks_failover_until_the_hosts_are_confirmed_lost(cluster):

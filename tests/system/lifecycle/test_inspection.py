@@ -92,8 +92,8 @@ def test_describe_shows_the_vm_and_its_events(cluster, elsewhere):
     view = json.loads(cluster.agentctl(elsewhere, "--output", "json", "describe", NAME))
     facts = {(fact["subject"], fact["name"]): fact["value"] for fact in view["facts"]}
     host = view["resources"][0]["instances"][0]["host"]
-    assert facts[f"on {host}", "guest agent"] == "answers"
-    assert facts["role first", "check"] == "passing"
+    assert facts[f"on {host}", "guest agent"] == "responding"
+    assert facts["role first", "health check"] == "passing"
     assert any(": running on " in event["message"] for event in view["events"]), view["events"]
 
 

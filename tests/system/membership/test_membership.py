@@ -171,7 +171,7 @@ def test_cluster_recover_restores_the_quorum_lost_through_a_wrong_address(cluste
     before = qemu_pids_on(left)["one-node-1"]
     with pytest.raises(CommandFailed) as caught:
         recover(cluster, left)
-    assert "there is a leader" in caught.value.errors
+    assert "the cluster has a leader" in caught.value.errors
     try:  # The acknowledgment depends on which voter applies the change first.
         cluster.agentctl(left, "host", "set", left.name, "--address", "10.77.0.99:7400")
     except CommandFailed:
