@@ -510,7 +510,7 @@ std::string Scenario::agentctl(const test::Command& command) {
       setting.set_key(key);
       setting.set_value(value);
     }
-    return answer_of(cluster_->request(at, "POST", "/v1/site/timing", api::to_json(wanted)),
+    return answer_of(cluster_->request(at, "POST", "/v1/cluster/timing", api::to_json(wanted)),
                      subcommand);
   }
   if (subcommand == "recover") {

@@ -16,7 +16,7 @@ std::string show_timing(const api::TimingView& view) {
 
 int run_cluster_timing(Context& context, const std::vector<std::string>& settings) {
   if (settings.empty()) {
-    const auto answer = api_get<api::TimingView>(context, "/v1/site/timing");
+    const auto answer = api_get<api::TimingView>(context, "/v1/cluster/timing");
     return print_answer(context, answer, show_timing);
   }
   api::TimingView request;
@@ -29,7 +29,7 @@ int run_cluster_timing(Context& context, const std::vector<std::string>& setting
     setting.set_key(word.substr(0, equals));
     setting.set_value(word.substr(equals + 1));
   }
-  const auto answer = api_post(context, "/v1/site/timing", request);
+  const auto answer = api_post(context, "/v1/cluster/timing", request);
   return print_answer(context, answer, show_changes);
 }
 

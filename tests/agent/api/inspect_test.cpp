@@ -133,9 +133,9 @@ TEST_F(LookTest, EventsAreAskedForByNameAndTime) {
 
 TEST_F(RouterTest, TimingIsChangedByItsKeysAndKeptByTheCluster) {
   const auto set = [this](const std::string& key, const std::string& value) {
-    return *ask("POST", "/v1/site/timing", test::timing_json(key, value));
+    return *ask("POST", "/v1/cluster/timing", test::timing_json(key, value));
   };
-  EXPECT_NE(ask("GET", "/v1/site/timing")->body.find(R"({"key":"host_lease","value":"2s"})"),
+  EXPECT_NE(ask("GET", "/v1/cluster/timing")->body.find(R"({"key":"host_lease","value":"2s"})"),
             std::string::npos);
   EXPECT_EQ(set("host_lease", "2s").status, 200);
   EXPECT_TRUE(written_.empty()) << "it is so already";
@@ -164,13 +164,13 @@ TEST_F(RouterTest, TimingIsChangedByItsKeysAndKeptByTheCluster) {
 TEST_F(RouterTest, TimingGetsNoShorterThanTheDisksAllow) {
   const std::string shorter = test::timing_json("profile", "fast");
   slow_store_ = 60ms;
-  const auto slow = ask("POST", "/v1/site/timing", shorter);
+  const auto slow = ask("POST", "/v1/cluster/timing", shorter);
   EXPECT_EQ(slow->status, 409);
   EXPECT_NE(slow->body.find("needs 60ms to store a change"), std::string::npos) << slow->body;
   ASSERT_EQ(written_.size(), 1U);
   EXPECT_EQ(election::decode_timing(*written_[0][0].value), election::default_timing());
   slow_store_ = 20ms;
-  EXPECT_EQ(ask("POST", "/v1/site/timing", shorter)->status, 200);
+  EXPECT_EQ(ask("POST", "/v1/cluster/timing", shorter)->status, 200);
 }
 
 }  // namespace

@@ -178,12 +178,12 @@ TEST_F(Ctl, HandoverWaitsUntilThatHostLeads) {
 }
 
 TEST_F(Ctl, TimingIsShownAndChanged) {
-  script("GET /v1/site/timing",
+  script("GET /v1/cluster/timing",
          message<api::TimingView>(R"pb(settings { key: "host_lease" value: "2s" }
                                        settings { key: "leader_lease" value: "500ms" })pb"));
   EXPECT_EQ(run({"cluster", "timing"}), exit_done) << err_;
   EXPECT_EQ(out_, "KEY     VALUE\npermit  2s\nlease   500ms\n");
-  script("POST /v1/site/timing",
+  script("POST /v1/cluster/timing",
          message<api::ApplyAnswer>(
              R"pb(changes { name: "host_lease" change: updated details: "2s => 4s" })pb"));
   EXPECT_EQ(run({"cluster", "timing", "host_lease=4s"}), exit_done) << err_;

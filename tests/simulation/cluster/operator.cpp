@@ -97,7 +97,7 @@ void Operator::make_witness(HostId host) {
 void Operator::set_timing(const std::pair<std::string, std::string>& setting) {
   (void)ask(
       [&](HostId at) {
-        return cluster_.request(at, "POST", "/v1/site/timing",
+        return cluster_.request(at, "POST", "/v1/cluster/timing",
                                 test::timing_json(setting.first, setting.second));
       },
       change_limit);

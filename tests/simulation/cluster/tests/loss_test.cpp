@@ -118,7 +118,7 @@ class Loss : public testing::Test {
     return ask("POST", "/v1/hosts/change", api::to_json(change));
   }
   int set_timing(const std::string& key, const std::string& value) {
-    return ask("POST", "/v1/site/timing", test::timing_json(key, value)).status;
+    return ask("POST", "/v1/cluster/timing", test::timing_json(key, value)).status;
   }
   // How many machines run there.
   std::size_t domains(HostId host) {
