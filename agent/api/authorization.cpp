@@ -50,7 +50,7 @@ std::vector<Group> find_all(const std::vector<std::string>& names, const char* k
 
 }  // namespace
 
-// From the file alone: a name service may take seconds, and this is the main loop.
+// Reads only /etc/passwd, because a name service could block the main loop for seconds.
 std::string user_name(uid_t uid) {
   if (uid == static_cast<uid_t>(-1)) return "API token";
   struct Close {

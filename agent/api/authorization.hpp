@@ -1,10 +1,9 @@
-// Who may do what over the control socket. A reader sees everything and changes nothing; an
-// operator changes the whole cluster, so it is as good as root on every host of it.
+// Authorization on the control socket. A reader can see everything and change nothing. An operator
+// can change the whole cluster, which is equivalent to root on every host.
 //
-// Root, and the user the agent runs as, may all of that, and what concerns this host's own state;
-// others by the groups of their process, as
-// the kernel knows them (SO_PEERCRED, SO_PEERGROUPS): no name service is asked, which could block.
-// What the other hosts forward was judged there.
+// Root and the agent's own user may also manage this host's state. Other users get their role from
+// the groups of their process (SO_PEERCRED, SO_PEERGROUPS), so no name service can block the agent.
+// Forwarded requests were authorized by the host that received them.
 #pragma once
 
 #include <sys/types.h>
@@ -17,14 +16,14 @@
 
 namespace cierzo::api {
 
-// The process at the other end.
+// The credentials of the client's process.
 struct Caller {
   uid_t uid = static_cast<uid_t>(-1);
   gid_t gid = static_cast<gid_t>(-1);
-  std::vector<gid_t> groups{};  // Supplementary ones.
+  std::vector<gid_t> groups{};  // Supplementary groups.
 };
 
-// "alice"; "user 1234" where /etc/passwd does not have it; none is known of who comes over TCP.
+// Returns "alice", "user 1234" if /etc/passwd lacks the user, or "API token" for a TCP client.
 [[nodiscard]] std::string user_name(uid_t uid);
 
 struct Group {
@@ -36,26 +35,25 @@ struct Access {
   std::vector<Group> operators, readers;
 };
 
-// The groups of the configuration's `control:`, looked up once, at the start. One that does not
-// exist is refused (std::runtime_error with the next step) unless it is only the default
-// (`operators_optional`): then nobody but root operates.
+// Resolves the groups of the `control:` section at startup. Throws std::runtime_error if one does
+// not exist, unless it is the default operator group (`operators_optional`).
 [[nodiscard]] Access find_groups(const std::vector<std::string>& operators, bool operators_optional,
                                  const std::vector<std::string>& readers);
 
-// What the socket's file must let through: the kernel can keep out all others only where there is
-// no more than one group. Beyond that everybody may connect, and those without a role are told so.
+// The group and mode of the socket file. File permissions can express only one group. With more,
+// every user may connect, and users without a role get status 403.
 struct SocketOwner {
-  std::optional<gid_t> group;  // None: the agent's own.
+  std::optional<gid_t> group;  // Empty means the agent's own group.
   mode_t mode = 0600;
 };
 [[nodiscard]] SocketOwner socket_owner(const Access& access);
 
-// Nobody's where the kernel does not say.
+// Returns the peer's credentials, or a Caller without any role if the kernel has none.
 [[nodiscard]] Caller caller_of(int socket);
 
 [[nodiscard]] Role role_of(const Caller& caller, const Access& access);
 
-// 403: "alice may not stop: this needs the role operator, alice is a reader", and who can help.
+// Returns a 403 response that names the required role and how to get it.
 [[nodiscard]] ApiResponse forbidden(const Caller& caller, const Access& access,
                                     const std::string& what, Role needed);
 

@@ -17,8 +17,8 @@ constexpr int forward_leases = 11;
 // The leader begins a change only within this time plus one lease after the heartbeat that the
 // request names. That allows for the network, for pending writes and for the age of the heartbeat.
 constexpr Duration forward_valid = 3s;
-static_assert(forward_valid <
-              forward_timeout);            // Otherwise a change could begin after its timeout.
+// Otherwise a change could begin after its timeout.
+static_assert(forward_valid < forward_timeout);
 constexpr Duration host_timeout = 8s;      // In addition to the request's own `wait`.
 constexpr std::size_t forwards_max = 256;  // Pending in each direction.
 

@@ -13,7 +13,7 @@ std::optional<std::uint64_t> number(std::string_view text, int base = 10) {
   return value;
 }
 
-// "my%20web" -> "my web"; none where a percent sign is not followed by two hexadecimal digits.
+// Decodes "my%20web" to "my web". Returns nothing for an invalid escape.
 std::optional<std::string> decode_percent(std::string_view text) {
   std::string out;
   for (std::size_t i = 0; i < text.size(); ++i) {

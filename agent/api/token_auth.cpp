@@ -17,7 +17,7 @@ std::string without_port(std::string_view host) {
   return std::string(host.substr(0, host.find(':')));
 }
 
-// No DNS can give these to anybody.
+// Returns true for an IP literal, which DNS rebinding cannot affect.
 bool is_address(const std::string& name) {
   const bool v6 = name.find(':') != name.npos;
   return !name.empty() &&
@@ -30,7 +30,7 @@ bool is_ours(const WebAccess& access, const std::string& host) {
          std::find(access.names.begin(), access.names.end(), name) != access.names.end();
 }
 
-// Takes as long for a nearly right one as for any other.
+// Compares in constant time.
 bool same(std::string_view a, std::string_view b) {
   if (a.size() != b.size()) return false;
   unsigned difference = 0;
@@ -68,11 +68,11 @@ std::optional<ApiResponse> refusal(const WebAccess& access, const WebRequest& re
   const auto parsed = parse_target(request.method, request.target);
   const auto* target = std::get_if<Target>(&parsed);
   if (target != nullptr && target->route->path == page_path)
-    return std::nullopt;  // Nothing is in it.
+    return std::nullopt;  // The page itself contains no data.
   Role needed = target != nullptr ? target->route->role : Role::reader;
   const Role role = role_of(access, request.authorization);
   const bool anonymous = request.authorization.empty();
-  // Whatever a reader may: without a token only what is a GET, which browsers know to be harmless.
+  // Without a token only GET is allowed, because any web page can make a browser send a POST.
   if (anonymous && request.method != "GET") needed = std::max(needed, Role::operating);
   if (role >= needed) return std::nullopt;
   if (needed == Role::owner) {

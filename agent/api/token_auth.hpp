@@ -1,10 +1,9 @@
-// Who may do what over TCP, where the kernel does not say who asks: readers by the address they
-// come to, everybody else by a token. Pure but for read_tokens().
+// Authorization over TCP. Clients need a token, except for reads on a loopback listener without
+// tokens. Pure except for read_tokens().
 //
-// A browser on this host is not its user: pages of others make it ask, too. So a request must name
-// this host as people do (no name that somebody else's DNS gives to 127.0.0.1), come from this
-// host's own page if it comes from one, and carry a token if it changes anything; browsers send
-// none by themselves.
+// Any web page can make a browser on this host send requests. Therefore the Host header must name
+// this host (against DNS rebinding), the origin must be this host's own page, and a change needs a
+// token, which browsers never add by themselves.
 #pragma once
 #include <optional>
 #include <string>
@@ -21,24 +20,24 @@ struct Token {
 };
 
 struct WebAccess {
-  bool open = false;               // Readers need no token: only this host can reach it.
+  bool open = false;               // Readers need no token, because the listener is on loopback.
   std::vector<Token> tokens;       // Never logged.
-  std::vector<std::string> names;  // Beside addresses and localhost: what people call this host.
+  std::vector<std::string> names;  // Accepted host names besides IP addresses and localhost.
 };
 
-// The headers that matter, empty where there is none.
+// The request line and the relevant headers. A missing header is empty.
 struct WebRequest {
   std::string method, target;
   std::string host, origin, authorization;
   std::string fetch_site, fetch_mode;  // Sec-Fetch-*, which no page can forge.
 };
 
-// Why it is not answered; none: it is.
+// Returns the response that refuses the request, or nothing if it is authorized.
 [[nodiscard]] std::optional<ApiResponse> refusal(const WebAccess& access,
                                                  const WebRequest& request);
 
-// "reader SECRET" or "operator SECRET" a line, # begins a comment. Throws std::runtime_error with a
-// sentence where the file cannot be read, others may read it, or it is something else.
+// Reads lines of the form "reader SECRET" or "operator SECRET"; # starts a comment. Throws
+// std::runtime_error if the file is unreadable, invalid or accessible to other users.
 [[nodiscard]] std::vector<Token> read_tokens(const std::string& path);
 inline constexpr std::size_t token_length_min = 16;  // Characters.
 

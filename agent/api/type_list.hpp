@@ -1,4 +1,4 @@
-// The types that the folders of the configuration hold, as people see them.
+// Lists the types in the configured directories for `agentctl types`.
 #pragma once
 #include <string>
 #include <vector>
@@ -9,8 +9,8 @@ namespace api {
 class TypesView;
 }  // namespace api
 
-// Read now: an administrator drops a folder and it is there. Of types of one name the last folder
-// wins; a folder that is no usable type is shown with its mistake as its summary.
+// Reads the directories on each call, so that new types appear at once. A later directory overrides
+// an earlier one. An invalid type is listed with its error as the summary.
 [[nodiscard]] api::TypesView types_view(const std::vector<std::string>& folders);
 
 }  // namespace cierzo

@@ -1,4 +1,4 @@
-// The envelope of what agents say to one another.
+// The envelope of the messages between agents.
 #include "agent/proto/codec.hpp"
 
 #include <google/protobuf/io/coded_stream.h>
@@ -165,11 +165,11 @@ PeerMessage message_of(const wire::Envelope& from, Checker& check) {
 
 namespace pb = google::protobuf;
 
-constexpr std::size_t surely_few_bytes = 64 * 1024;  // Not worth counting.
-constexpr int depth_max = 32;                        // Of messages in messages: ours have 6.
+constexpr std::size_t surely_few_bytes = 64 * 1024;  // A smaller message cannot exceed the limit.
+constexpr int depth_max = 32;                        // Valid messages are nested at most 6 deep.
 
-// Takes the fields of a message, and of the messages in it, from `left`. False: there are more.
-// What is torn is not judged here: the parser will say so.
+// Subtracts the number of fields, including nested ones, from `left`. Returns false if there are
+// too many. Malformed data is left for the parser to reject.
 bool count_parts(std::string_view bytes, const pb::Descriptor* type, int depth, std::size_t& left) {
   using Wire = pb::internal::WireFormatLite;
   if (depth > depth_max) return false;
@@ -212,8 +212,7 @@ std::string encode(const PeerMessage& message) {
 }
 
 std::optional<PeerMessage> decode(std::string_view bytes, std::string& error) {
-  // protobuf would print to stderr what a stranger sends: what is wrong is in `error`, and is said
-  // once per peer.
+  // Protobuf would log every malformed message to stderr. The caller logs `error` once per peer.
   static const bool quiet = (google::protobuf::SetLogHandler(nullptr), true);
   (void)quiet;
   if (bytes.size() > INT_MAX || !few_parts(bytes)) {

@@ -58,7 +58,7 @@ wire::Member put(const Member& from) {
   return to;
 }
 
-// Its parts become words of a line that a guest's shell writes and reads.
+// The fields must be single words, because guest scripts store them in space-separated lines.
 Member get(const wire::Member& from, Checker& check) {
   const auto is_word = [](const std::string& text) {
     return !text.empty() && text.find_first_of(" \t\r\n/") == std::string::npos;
@@ -99,7 +99,7 @@ wire::Disposal put(Disposal value) {
                                               : wire::DISPOSAL_RETAIN;
 }
 
-// A value from a later release is taken for the one that keeps the most.
+// An unknown value from a later version is read as the one that retains the most.
 Disposal get(wire::Disposal from) {
   return from == wire::DISPOSAL_ERASE    ? Disposal::erase
          : from == wire::DISPOSAL_RETAIN ? Disposal::retain
@@ -163,7 +163,7 @@ ScriptInput get(const wire::ScriptInput& from, Checker& check) {
           check.name(from.digest(), "script: digest too long")};
 }
 
-// All kinds of work but RemoveDisk name an incarnation.
+// Every action on a VM names its incarnation.
 template <class From>
 Incarnation incarnation_of(const From& from, Checker& check) {
   check.require(from.has_incarnation(), "action: no incarnation");
@@ -282,8 +282,7 @@ wire::RoleCheck put(const RoleCheck& from) {
 }
 RoleCheck get(const wire::RoleCheck& from, Checker& check) {
   check.require(from.has_input() && !from.role().empty(), "health check: a part is missing");
-  // One without a pause between its runs, or failing before it ran, would be a busy loop on that
-  // host.
+  // An interval, timeout or failure threshold of zero would cause a busy loop on the host.
   check.require(from.every() > 0 && from.timeout() > 0 && from.failures() > 0,
                 "health check: impossible schedule");
   return {RoleName{check.name(from.role(), "health check: role name too long")},

@@ -24,8 +24,7 @@ AnswerKind get(wire::AnswerKind from, Checker& check) {
   return get_enum(from, put, AnswerKind::leader, check, "answer: unknown kind");
 }
 
-// One overload for each kind of message, both ways. The messages of the election all carry the
-// sender's term.
+// Each kind of message has one put() and one get(). Most of them carry the sender's term.
 
 template <class From>
 Term term_of(const From& from, Checker& check) {

@@ -1,4 +1,4 @@
-// Images: what they consist of, and how they travel.
+// Image contents and image transfers.
 #include <cstdlib>
 
 #include "agent/proto/codec_parts.hpp"
@@ -6,8 +6,8 @@
 namespace cierzo::codec {
 namespace {
 
-constexpr std::uint64_t file_bytes_max = 1ULL << 50;  // So that sums with it never overflow.
-constexpr int files_max = 3;                          // One of each part.
+constexpr std::uint64_t file_bytes_max = 1ULL << 50;  // Prevents overflow in sums.
+constexpr int files_max = 3;                          // Disk, kernel and initrd.
 constexpr const char* name_too_long = "image: name too long";
 constexpr const char* digest_too_long = "image: digest too long";
 

@@ -1,8 +1,7 @@
-// What the codec*.cpp files share. Gate file: protobuf's types stay in codec*.
+// Helpers for codec*.cpp, the only files that use the generated peer messages.
 //
-// For every structure there are put(structure) -> message and get(message, check) -> structure. A
-// get goes on after a mistake with whatever is there: the caller looks at the Checker once, at the
-// end.
+// Each structure has a put(), which makes its message, and a get(), which reads it. get() continues
+// after an error, and the caller consults the Checker once at the end.
 #pragma once
 #include <climits>
 #include <string>
@@ -15,14 +14,14 @@
 
 namespace cierzo::codec {
 
-inline constexpr std::size_t name_bytes_max = 255;  // Of names, ids, addresses and digests.
+inline constexpr std::size_t name_bytes_max = 255;  // For names, IDs, addresses and digests.
 inline constexpr Duration length_max{
-    1'000'000'000'000'000'000};  // 31 years: sums with it never overflow.
+    1'000'000'000'000'000'000};  // 31 years. Prevents overflow in sums.
 
 class Checker {
  public:
   explicit Checker(std::string& error) : error_(error) {}
-  // Keeps the first mistake. `what` is a literal: the place, as "heartbeat: no term".
+  // Records the first error. `what` is a literal such as "heartbeat: no term".
   void require(bool condition, const char* what) {
     if (!condition && ok_) {
       ok_ = false;
@@ -84,7 +83,7 @@ election::LongestLeases get(const wire::LongestLeases& from, Checker& check);
 election::Configuration get(const wire::Configuration& from, Checker& check);
 election::Catalog get(const wire::Catalog& from, Checker& check);
 election::CatalogDelta get(const wire::CatalogDelta& from, Checker& check);
-HostId get_host(std::uint32_t id, Checker& check, const char* what);  // Not nobody.
+HostId get_host(std::uint32_t id, Checker& check, const char* what);  // Rejects 0.
 Duration get_length(std::int64_t nanoseconds, Checker& check,
                     const char* what);  // 0 to length_max.
 

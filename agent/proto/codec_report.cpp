@@ -1,4 +1,4 @@
-// What hosts say about themselves.
+// The reports of hosts.
 #include <algorithm>
 #include <cstdlib>
 
@@ -7,8 +7,7 @@
 namespace cierzo::codec {
 namespace {
 
-// Times of a report are ages. Whatever a host says, an age is not so large that it could not be
-// subtracted.
+// The times in a report are ages. They are clamped, so that subtracting them cannot overflow.
 Time get_age(std::int64_t nanoseconds) {
   return std::clamp(Time(nanoseconds), Time(0), length_max);
 }
@@ -381,8 +380,8 @@ Report get(const wire::Report& from, Checker& check) {
   for (const wire::ImageCopy& copy : from.copies()) to.copies.push_back(get(copy, check));
   to.networks = get_names(from.networks(), check, "report: name of a network too long");
   for (const wire::Observed& observed : from.instances()) {
-    if (!check.ok()) break;  // Refused already; there may be many, and ours are larger.
-    // A host speaks for itself only: of another host's instances it knows nothing.
+    if (!check.ok()) break;  // Do not allocate many instances for a rejected report.
+    // A host may report only its own instances.
     check.require(observed.host() == from.host(), "report: an instance of another host");
     to.instances.push_back(get(observed, check));
   }

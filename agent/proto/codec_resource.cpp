@@ -1,4 +1,4 @@
-// What the catalog and the state database hold.
+// The records in the catalog and the state database.
 #include <cstdlib>
 #include <set>
 
@@ -63,7 +63,7 @@ void put_counts(const Resource& from, const RoleName& role, wire::RoleSlots& to)
   }
 }
 
-// Roles in `slots` and roles in `count` or `scaled` need not be the same ones.
+// A role may be in `count`, `scaled` or another map without being in `slots`.
 void put_roles(const Resource& from, wire::ResourceRecord& to) {
   for (const auto& [role, slots] : from.slots) {
     wire::RoleSlots& one = *to.add_roles();

@@ -1,4 +1,4 @@
-// What travels between the hypervisors of two hosts.
+// The messages of the migration tunnel.
 #include "agent/proto/codec_parts.hpp"
 
 namespace cierzo::codec {

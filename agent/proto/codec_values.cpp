@@ -59,12 +59,11 @@ wire::Timing put(const election::Timing& timing) {
   return to;
 }
 
-// The same conditions as for an operator's: a message must not make a timing that no configuration
-// could.
+// A received timing must meet the same conditions as a configured one.
 election::Timing get(const wire::Timing& from, Checker& check) {
   constexpr const char* impossible = "timing: impossible values";
   const auto length = [&check](std::int64_t nanoseconds) {
-    // A bound, so that their multiples do not overflow.
+    // The limit prevents overflow in multiples of these durations.
     check.require(Duration(nanoseconds) <= std::chrono::hours(24), impossible);
     return get_length(nanoseconds, check, impossible);
   };

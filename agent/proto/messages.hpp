@@ -1,5 +1,5 @@
-// What travels between agents beside the election's own messages. The sender is never in the
-// message: it is what the key proves. (TRAPS S5)
+// The messages between agents, apart from those of the election. No message names its sender, which
+// the connection's key identifies. (TRAPS S5)
 #pragma once
 #include <string>
 #include <variant>
@@ -22,42 +22,42 @@ struct Hello {
   bool answer = false;        // This is the answer to a Hello.
 };
 
-// Leader -> host. Refused where the term is old, the permit has ended (also if another was given
-// since) or is of another term, boot or state differ, or n is not above the mark. (rule 17)
+// Leader to host: performs an action. The host refuses it if the term is old, the host lease has
+// expired or is from another term or epoch, the boot or state ID differs, or n is not above the
+// highest n so far. (rule 17)
 struct Command {
-  Stamp id;  // (term, n), n rising for each host.
+  Stamp id;  // (term, n), where n increases for each host.
   std::string boot, state_id;
-  std::uint64_t lease_epoch = 0;  // The unbroken stretch of permits it was sent under.
+  std::uint64_t lease_epoch = 0;  // The host's lease epoch when the command was sent.
   Action action;
 };
 
-// Host -> leader: a hint. The next report is the truth.
+// Host to leader: the result of a command. It is only a hint; the next report is authoritative.
 struct CommandResult {
   Stamp id;
-  bool refused = false;  // It was not begun.
+  bool refused = false;  // The action was not started.
   bool ok = false;
   std::string error;
 };
 
-// Leader -> host: its digest of your report is not the one your acknowledgement carried, or it
-// wants to know of these images as well; say it again.
+// Leader to host: requests a new report, because the leader's copy is outdated or it needs
+// information about further images or storage.
 struct ReportRequest {
-  std::vector<std::string> images;     // Absolute paths, outside the images' folder or not.
+  std::vector<std::string> images;     // Absolute paths, inside or outside the image directory.
   std::vector<std::string> storage{};  // Sources to identify, sorted.
-  // Those among them that the catalog declares as external disks. Only these get a marker file: a
-  // user who may only read can make the leader ask about any path.
+  // The sources that the catalog declares as external disks. Only these get a marker file, because
+  // a reader can make the leader ask about any path.
   std::vector<std::string> marked{};
 };
 
-// Any agent -> leader and back: an HTTP request of the control socket that only the leader can
-// answer. A change is begun only by the leader in `term`, and at most `valid` after it had sent the
-// heartbeat that the sender heard last, by its own clock; so never after the sender has said that
-// nobody knows what became of it. (rule 10)
+// An API request that is forwarded to the leader. Only the leader of `term` may begin a change, and
+// only within `valid` after it sent the heartbeat `heard`, by its own clock. Thus a change never
+// begins after its sender has reported an unknown outcome. (rule 10)
 struct Forward {
-  std::string id;  // Random; matches the answer. Another each time that it is sent.
+  std::string id;  // Matches the response. Random, and new for each attempt.
   std::string method, target, body;
   Term term{};
-  Time heard{};  // election::Heartbeat::at of that one, given back.
+  Time heard{};  // Heartbeat::at of the sender's newest heartbeat from the leader.
   Duration valid{};
   std::string user{};  // api::ApiRequest::user
 };
@@ -65,71 +65,70 @@ struct ForwardAnswer {
   std::string id;
   int status = 200;
   std::string body;
-  // One that is too long for a message comes in several, from 0; `more`: this is not the last.
+  // A long response is split into parts, numbered from 0. `more` is false in the last one.
   std::uint32_t part = 0;
   bool more = false;
 };
-// Within message_bytes_max (net/transport.hpp); and so many for the longest answer there is: all
-// that a catalog holds, as JSON (GET /v1/catalog).
+// A part must fit into message_bytes_max (net/transport.hpp). All parts together must hold the
+// longest response, which is the export of a full catalog.
 inline constexpr std::size_t answer_part_bytes = 7 * 1024 * 1024;
 inline constexpr std::uint32_t answer_parts_max = 4;
 
-// Host that gets an image -> host that has it: what follows `offset`, please. The content is named
-// by digest_of(), so that what comes late, or from an image that has changed, is not taken for it.
+// Requests the bytes of an image from `offset` on. `digest` (from digest_of()) identifies the
+// content, so that late responses and changed images are detected.
 struct ImageRequest {
-  std::string image;  // The name of a file in the images' folder.
+  std::string image;  // A file name in the image directory.
   std::string digest;
   std::uint64_t offset = 0;
 };
-// The answer. It travels over a connection of its own: heartbeats do not wait behind it.
+// The response to an ImageRequest. It uses a separate connection, so that it delays no heartbeat.
 struct ImageBytes {
   std::string image, digest;
   std::uint64_t offset = 0;
   std::string bytes;
-  std::string error;  // Why there are none.
+  std::string error;  // Empty on success.
 };
-// Of one ImageBytes: at 100 Mbit/s one such part keeps the network busy for 10 ms.
+// The limit for one ImageBytes, which takes 10 ms at 100 Mbit/s.
 inline constexpr std::size_t image_bytes_max = 128 * 1024;
 
-// Host that a VM leaves while it runs -> host that it moves to: make ready for it. (rule 24) `id`
-// is the leader's command to the first.
+// Source to target of a live migration: prepares the target for the VM. `id` is the ID of the
+// leader's command to the source. (rule 24)
 struct ExpectVm {
   Stamp id;
   StartVm like;
   std::uint64_t disk_bytes = 0;
 };
-// The answer. `there`: as Migration::expect() gave it, for Migration::migrate().
+// The response to ExpectVm. `there` comes from Migration::expect() and goes to migrate().
 struct VmExpected {
   Stamp id;
   InstanceName instance;
-  std::string error;  // Why it will not be taken; empty: it is expected.
+  std::string error;  // Empty if the target is ready.
   std::string there;
 };
 
-// Voter -> voter: what happened, so that whoever leads next knows it as well
-// (event_replication.hpp). Best effort. `asks`: for what the sender does not know.
+// Voter to voter: replicates events for future leaders, on a best-effort basis
+// (event_replication.hpp). With `asks`, the sender requests the events that it lacks.
 struct ReplicatedEvents {
   std::vector<Event> events;
   std::vector<EventsKnown> known;
   bool asks = false;
 };
 
-// Between the hypervisors of two hosts while a domain moves (socket_tunnel.hpp): what one end of a
-// connection has said, and how much of the other end's words it has taken. It travels over a
-// connection of its own.
-enum class TunnelEndpoint { hypervisor, memory, disks };  // Of MigrationSockets.
+// A segment of the migration tunnel (socket_tunnel.hpp): data from one end of a stream, and an
+// acknowledgment of the other end's data. It uses a separate connection.
+enum class TunnelEndpoint { hypervisor, memory, disks };  // See MigrationSockets.
 struct TunnelPart {
-  std::uint64_t stream = 0;  // Random: which connection.
-  // Of the first part, from the host that the domain leaves. Then the others lack it.
+  std::uint64_t stream = 0;  // A random ID of the stream.
+  // Only the first segment from the source host has the instance and the endpoint.
   InstanceName instance{};
   TunnelEndpoint endpoint{};
-  std::uint64_t offset = 0;  // Of the first of the bytes. Where some are missing it is over.
+  std::uint64_t offset = 0;  // The position of `bytes` in the stream. A gap ends the stream.
   std::string bytes;
   std::uint64_t taken = 0;
   bool end = false;     // Nothing follows these bytes.
-  bool broken = false;  // It is over, both ways.
+  bool broken = false;  // The stream has failed in both directions.
 };
-// Of one TunnelPart: at 100 Mbit/s it keeps the network busy for 5 ms.
+// The limit for one TunnelPart, which takes 5 ms at 100 Mbit/s.
 inline constexpr std::size_t tunnel_bytes_max = 64 * 1024;
 
 using PeerMessage = std::variant<Hello, election::Message, Report, ReportRequest, Command,

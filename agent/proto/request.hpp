@@ -15,21 +15,19 @@ struct ApiRequest {
   std::string method;  // GET POST DELETE
   std::string target;  // "/v1/events?after=3&wait=10"
   std::string body;
-  std::uint32_t uid = 0, gid = 0;  // Of the process at the other end, as the kernel knows them.
-  std::string user{};  // Who that is; of what was forwarded also where: "alice on node2"
+  std::uint32_t uid = 0, gid = 0;  // The client's credentials from the kernel.
+  std::string user{};              // The client's name. The Router adds the host: "alice on node2".
 };
 
-// Statuses: 200; 400 usage; 403 not with this role; 404 unknown; 405 wrong method; 409 refused; 413
-// too large; 429 too many connections; 503 no leader; 504 the outcome is not known. Every one but
-// 200 has an ErrorView as its body.
+// docs/reference/http-api.md lists the statuses. Each one except 200 has an ErrorView as its body.
 struct ApiResponse {
   int status = 200;
   std::string body;
-  std::string type = "application/json";  // Of the body. Only JSON comes from other hosts.
+  std::string type = "application/json";  // The Content-Type. Forwarded responses are always JSON.
 };
 
-// To be called once, on the thread of the io_context, now or later; later calls do nothing, and so
-// does a call after the client or the server has gone.
+// Sends the response. Call it on the io_context's thread, now or later. A second call does nothing,
+// and neither does a call after the connection has closed.
 using Answer = std::function<void(ApiResponse)>;
 using Handler = std::function<void(ApiRequest, Answer)>;
 
@@ -42,14 +40,15 @@ inline constexpr Duration exec_wait_max = std::chrono::minutes(10);
 [[nodiscard]] ApiResponse failure(int status, const std::string& error, const std::string& next,
                                   const std::vector<std::string>& errors = {});
 
-// The answers that every handler needs. `next` is what to do about it.
+// These return the statuses 400, 404 and 409. `hint` says what to do.
 [[nodiscard]] ApiResponse usage(const std::string& error, const std::string& next = {});
 [[nodiscard]] ApiResponse not_found(const std::string& error, const std::string& next = {});
 [[nodiscard]] ApiResponse refused(const std::string& error, std::vector<std::string> errors,
                                   const std::string& next = {});
-// `who_is_missing`: "1 of 3 voters reachable, 2 needed; missing: node2, node3"
+// Returns status 503. `why` is such as "1 of 3 voters reachable, 2 needed; missing: node2, node3".
 [[nodiscard]] ApiResponse no_leader(const std::string& who_is_missing);
-// It may have been done. `why`: "the leader has not answered"
+// Returns status 504: the request may have taken effect. `why` is such as "the leader did not
+// respond".
 [[nodiscard]] ApiResponse outcome_unknown(const std::string& why);
 
 }  // namespace cierzo::api

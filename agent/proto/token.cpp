@@ -13,8 +13,8 @@ namespace cierzo {
 namespace {
 
 constexpr std::string_view token_begin = "cierzo1_";
-constexpr std::size_t token_most = 8192;  // Characters: some dozen hosts.
-constexpr std::size_t digest_length = 8;  // Of its hexadecimal digits: enough for what was torn.
+constexpr std::size_t token_most = 8192;  // Characters. Enough for dozens of hosts.
+constexpr std::size_t digest_length = 8;  // Hexadecimal digits. Enough to detect truncation.
 constexpr const char* torn =
     "the token is incomplete or damaged; copy all of it, starting with cierzo1_";
 

@@ -1,4 +1,4 @@
-// The text that `agentctl host invite` prints and `agentctl host join` takes. Pure.
+// The join token that `agentctl host invite` prints and `agentctl host join` reads. Pure.
 #pragma once
 #include <cstdint>
 #include <optional>
@@ -11,16 +11,17 @@ namespace api {
 class JoinToken;
 }
 
-// One word of letters, digits, '-' and '_', with a digest of itself: "cierzo1_...".
+// Returns "cierzo1_...": one word of letters, digits, '-' and '_' that includes a checksum.
 [[nodiscard]] std::string encode_token(const api::JoinToken& token);
-// None: `error` says what is wrong with it, without quoting it. Blanks around it do not count.
+// Ignores surrounding whitespace. On failure it sets `error`, which never quotes the token.
 [[nodiscard]] std::optional<api::JoinToken> decode_token(std::string_view text, std::string& error);
 
 struct Invitation {
   std::int64_t expires = 0;  // Seconds since 1970, by the wall clocks of the cluster's hosts.
-  std::string name;          // That the host must have; empty: any.
-  std::string key;           // Of the machine that has taken it; empty: none yet.
-  bool done = false;         // That machine was let in. Kept, so that it can be told again.
+  std::string name;          // The name that the host must have. Empty allows any.
+  std::string key;           // The public key of the host that has used it. Empty if unused.
+  // That host was admitted. The record stays, so that it can repeat its request.
+  bool done = false;
   bool operator==(const Invitation&) const = default;
 };
 

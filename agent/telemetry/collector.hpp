@@ -1,5 +1,5 @@
-// Collects what this agent and its leader do: counts it for /metrics, and runs the administrator's
-// hooks for the occurrences that docs/monitoring.md lists. Main loop only.
+// Collects the metrics of this agent and its leader, and runs the administrator's hooks for the
+// events in docs/reference/metrics.md. Main loop only.
 #pragma once
 #include <cstddef>
 #include <string>

@@ -19,13 +19,13 @@ namespace {
 
 namespace fs = std::filesystem;
 
-constexpr std::size_t lines_max = 20;  // Of what one run prints, in the log.
+constexpr std::size_t lines_max = 20;  // Lines of output that are logged for each run.
 
 bool left_behind(const std::string& name) {
   return name.starts_with('.') || name.ends_with('~') || name.find(".dpkg-") != name.npos;
 }
 
-// Whoever may write to it is as good as root here.
+// Hooks run as root, so any user who can write to one could become root.
 bool others_may_write(const std::string& path) {
   struct stat found {};
   if (::stat(path.c_str(), &found) != 0) return true;
@@ -132,7 +132,7 @@ EventHooks::~EventHooks() { programs_->stop(); }
 
 void EventHooks::run(const HookEvent& what) {
   if (!admit()) return;
-  // The folder may be on a disk that hangs: it is not read here.
+  // The directory is read on another thread, because its disk may hang.
   offload<std::vector<std::string>>(
       executor_, "hook ", hook_queue_timeout, [hooks = programs_] { return hooks->list(); },
       [this, what, weak = std::weak_ptr<bool>(alive_)](const auto& programs) {

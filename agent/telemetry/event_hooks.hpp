@@ -1,9 +1,8 @@
-// Programs of the administrator that run when something happens on this host or, while it leads, in
-// its cluster: every executable of one folder (/etc/cierzo/hooks.d), each time. docs/monitoring.md
-// is their manual.
+// Runs the administrator's hooks: every executable in one directory, on each event. See
+// docs/reference/metrics.md. Main loop only.
 //
-// Nothing they do can hold the agent up: they run on threads of their own, a few at once, each in a
-// process group of its own that is killed when its time is over. Main loop only.
+// Hooks cannot block the agent. They run on separate threads, a few at a time, each in a process
+// group that is killed on timeout.
 #pragma once
 #include <cstddef>
 #include <memory>
@@ -14,12 +13,13 @@
 
 namespace cierzo {
 
-inline constexpr Duration hook_limit = std::chrono::seconds(30);  // For one program, one event.
-inline constexpr Duration hook_queue_timeout = std::chrono::minutes(10);  // Then it does not begin.
-inline constexpr Duration hook_stop_grace = std::chrono::seconds(3);      // When the agent stops.
-inline constexpr std::size_t hooks_waiting_max = 1000;  // Beyond: not run, and that is logged.
+inline constexpr Duration hook_limit = std::chrono::seconds(30);  // The timeout of one run.
+// The longest wait in the queue.
+inline constexpr Duration hook_queue_timeout = std::chrono::minutes(10);
+inline constexpr Duration hook_stop_grace = std::chrono::seconds(3);  // When the agent stops.
+inline constexpr std::size_t hooks_waiting_max = 1000;  // Further runs are dropped and logged.
 
-// What a hook learns from its environment and its standard input. See HookView in api.proto.
+// The content of a hook's environment and standard input. See HookView in api.proto.
 struct HookEvent {
   std::string event{}, time{}, agent{};
   std::uint64_t term = 0;
@@ -28,7 +28,7 @@ struct HookEvent {
 
 struct HookResult {
   bool ok = false;
-  std::string output;  // What it printed, or why it failed.
+  std::string output;  // The hook's output, or the reason for its failure.
 };
 
 // The administrator's programs, or a fake. list() and run() are called on threads of the executor.
@@ -43,23 +43,23 @@ class HookPrograms {
   virtual void stop() {}
 };
 
-// The executables of `folder`, by name, but for hidden files and copies that editors and dpkg
-// leave. Those that others than root or the agent's own user may write to are left out, and logged.
+// Returns the executables in `directory`, sorted, without hidden and backup files. It logs and
+// skips those that are writable by users other than root and the agent's own.
 [[nodiscard]] std::vector<std::string> hook_programs(const std::string& folder);
-// The environment that a program gets: CIERZO_EVENT and the other fields, PATH, and nothing else.
+// Returns a hook's whole environment: PATH, LANG and the CIERZO_ variables.
 [[nodiscard]] std::vector<std::string> hook_environment(const HookEvent& what);
-// `over`: as ProgramOptions.
+// The hook is killed when `stop_fd` becomes readable.
 [[nodiscard]] HookResult run_hook(const std::string& program, const HookEvent& what, int over = -1);
 [[nodiscard]] std::shared_ptr<HookPrograms> hook_directory(const std::string& folder);
 
 class EventHooks {
  public:
   EventHooks(Executor& executor, std::shared_ptr<HookPrograms> programs);
-  ~EventHooks();  // What runs then has a moment to end: the agent does not wait for longer.
+  ~EventHooks();  // Running hooks get hook_stop_grace to finish.
   EventHooks(const EventHooks&) = delete;
   EventHooks& operator=(const EventHooks&) = delete;
 
-  // The same program never runs twice at once, and sees everything in the order of its happening.
+  // Queues the event for all hooks. Each hook receives its events one at a time and in order.
   void run(const HookEvent& what);
 
  private:
@@ -69,7 +69,7 @@ class EventHooks {
 
   Executor& executor_;
   const std::shared_ptr<HookPrograms> programs_;  // Shared with the calls that are running.
-  std::size_t waiting_ = 0;                       // Or running.
+  std::size_t waiting_ = 0;                       // Queued or running.
   std::size_t left_out_ = 0;
   std::shared_ptr<bool> alive_ = std::make_shared<bool>(true);
 };

@@ -10,12 +10,12 @@ namespace {
 
 unsigned digit(char c) { return static_cast<unsigned>(c <= '9' ? c - '0' : c - 'a' + 10); }
 
-// 'sha256-...', with the digest in Base64, as browsers want it.
+// Returns the CSP source 'sha256-...', with the digest in Base64.
 std::string source_of(std::string_view text) {
   constexpr char letters[] = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/";
-  const std::string hex = sha256(text) + "00";  // 32 bytes are ten threes and two.
+  const std::string hex = sha256(text) + "00";  // Pads 32 bytes to a multiple of three.
   std::string out = "'sha256-";
-  for (std::size_t i = 0; i < hex.size(); i += 3) {  // Three digits are two letters.
+  for (std::size_t i = 0; i < hex.size(); i += 3) {  // 12 bits make two characters.
     const unsigned bits = digit(hex[i]) << 8 | digit(hex[i + 1]) << 4 | digit(hex[i + 2]);
     out += letters[bits >> 6];
     out += letters[bits & 63];

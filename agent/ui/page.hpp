@@ -1,5 +1,5 @@
-// The page that shows the cluster in a browser: one document with its style and script inside,
-// which loads nothing but the agent's live view (event_stream.hpp).
+// The web page: one HTML document with inline style and script. It loads only the agent's live view
+// (event_stream.hpp).
 #pragma once
 #include <string>
 
@@ -9,7 +9,7 @@ inline constexpr const char* page_type = "text/html; charset=utf-8";
 
 [[nodiscard]] const std::string& page();
 
-// For Content-Security-Policy: only that style and that script run, whatever a name may hold.
+// Returns the Content-Security-Policy, which allows only the page's own style and script.
 [[nodiscard]] const std::string& page_policy();
 
 }  // namespace cierzo

@@ -1,13 +1,13 @@
 "use strict";
-// Draws what /v1/live says (agent/api/http/event_stream.hpp), and says so when it says nothing. Names and texts
-// come from users and guests: they become text nodes, never markup.
+// Renders the live view (agent/api/http/event_stream.hpp) and shows when the connection is lost. Names and texts
+// come from users and guests, so they become text nodes and never markup.
 (() => {
-const silence_ms = 7000;  // The agent says something every 2 s.
-const hidden_ms = 30000;  // Browsers open few connections to one host: a page nobody sees needs none.
-const events_max = 1000, events_shown = 150, wrong_shown = 8, vms_large = 40;
+const silence_ms = 7000;  // The agent sends a keep-alive every 2 s.
+const hidden_ms = 30000;  // A hidden page disconnects, because browsers limit the connections per host.
+const events_max = 1000, events_shown = 150, problems_shown = 8, vms_large = 40;
 
-const seen = {agent: null, status: null, status_at: 0, trouble: "", events: [], known: new Set()};
-let connected = false, opened = null;  // opened: [kind, name] of the details.
+const seen = {agent: null, status: null, status_at: 0, error: "", events: [], known: new Set()};
+let connected = false, opened = null;  // opened: the [kind, name] in the details dialog.
 
 // ---- Elements
 
@@ -31,8 +31,7 @@ function icon(name) {
 
 const state = (tone, word) => make("span", {class: "state " + tone}, icon(tone), word);
 
-// The children of `parent` become those of `items`, by key. What has not changed stays as it is, and
-// the keyboard stays where it was.
+// Updates the children of `parent` to match `items`, by key. Unchanged elements and the keyboard focus are kept.
 function draw(parent, items, build) {
   const old = new Map([...parent.children].map((child) => [child.dataset.key, child]));
   items.forEach((item, index) => {
@@ -58,16 +57,16 @@ function draw(parent, items, build) {
 const count = (number, what, many = what + "s") => `${number} ${number === 1 ? what : many}`;
 const clock = (time) => new Date(time).toLocaleTimeString([], {hour12: false});
 
-// ---- What things mean: each has a tone (ok busy warn bad off unseen) and a word
+// ---- States: each maps to a tone (ok busy warn bad off unseen) and a label
 
-const on_the_way = ["starting", "booting", "configuring", "draining", "stopping"];
+const transitional = ["starting", "booting", "configuring", "draining", "stopping"];
 
-function judge_vm(vm, resource, local) {
+function classify_vm(vm, resource, local) {
   if (vm.state === "failed") return ["bad", "failed"];
   if (vm.health === "failing") return ["bad", "unhealthy"];
   if (vm.health === "flapping") return ["bad", "flapping"];
   if (vm.state === "running") return ["ok", "running"];
-  if (on_the_way.includes(vm.state)) return ["busy", vm.state];
+  if (transitional.includes(vm.state)) return ["busy", vm.state];
   if (vm.state === "paused") return ["warn", "paused"];
   if (vm.state === "stopped") return ["off", "stopped"];
   if (vm.state !== "absent" || (local && !vm.host)) return local ? ["unseen", "unknown"] : ["warn", vm.state];
@@ -75,24 +74,24 @@ function judge_vm(vm, resource, local) {
   return resource.state === "converging" ? ["busy", "waiting"] : ["warn", "not running"];
 }
 
-function judge_host(host, local, self) {
+function classify_host(host, local, self) {
   if (local && host.name !== self) return ["unseen", "unknown"];
   if (host.state === "online") return host.reason && !host.healthy ? ["warn", "needs attention"] : ["ok", "online"];
   const words = {lost: ["bad", "lost"], unreachable: ["warn", "unreachable"], stopped: ["off", "stopped"]};
   return words[host.state] || ["warn", host.state];
 }
 
-// The whole cluster as values: hosts with their VMs, what is wrong, how much is under way.
-function picture(status, self) {
-  const local = status.local_view, hosts = new Map(), wrong = [];
+// Summarizes the status: hosts with their VMs, problems, and the number of VMs in transition.
+function summarize(status, self) {
+  const local = status.local_view, hosts = new Map(), problems = [];
   let vms = 0, busy = 0;
   for (const host of status.hosts) {
-    const [tone, word] = judge_host(host, local, self);
+    const [tone, word] = classify_host(host, local, self);
     const leads = status.leader?.name === host.name;
     const reason = tone === "unseen" ? "" : host.reason;
     hosts.set(host.name, {key: "host " + host.name, host, tone, word, leads, reason, vms: []});
     if (tone === "warn" || tone === "bad") {
-      wrong.push({key: host.name, tone, title: `${host.name} ${host.state === "online" ? word : "is " + word}`, text: reason});
+      problems.push({key: host.name, tone, title: `${host.name} ${host.state === "online" ? word : "is " + word}`, text: reason});
     }
   }
   const nowhere = {key: "nowhere", tone: local ? "unseen" : "busy", vms: [],
@@ -100,10 +99,10 @@ function picture(status, self) {
   for (const resource of status.resources) {
     for (const vm of resource.instances) {
       ++vms;
-      const [tone, word] = judge_vm(vm, resource, local);
+      const [tone, word] = classify_vm(vm, resource, local);
       if (tone === "busy") ++busy;
       if (tone === "warn" || tone === "bad") {
-        wrong.push({key: vm.name, tone, title: `${vm.name}: ${word}`, text: vm.reason});
+        problems.push({key: vm.name, tone, title: `${vm.name}: ${word}`, text: vm.reason});
         if (!vm.host) nowhere.tone = "warn";
       }
       const place = hosts.get(vm.host) || (tone === "off" ? null : nowhere);
@@ -112,15 +111,15 @@ function picture(status, self) {
       place?.vms.push({name: vm.name, short, of: resource.name, tone, word, roles: vm.roles.join(", ")});
     }
   }
-  wrong.sort((a, b) => (a.tone === "bad" ? 0 : 1) - (b.tone === "bad" ? 0 : 1));
-  return {hosts: [...hosts.values(), ...(nowhere.vms.length ? [nowhere] : [])], wrong, vms, busy, local};
+  problems.sort((a, b) => (a.tone === "bad" ? 0 : 1) - (b.tone === "bad" ? 0 : 1));
+  return {hosts: [...hosts.values(), ...(nowhere.vms.length ? [nowhere] : [])], problems, vms, busy, local};
 }
 
 function headline(cluster, status) {
   if (!connected) return ["bad", `No connection to ${seen.agent?.host || "the agent"}`];
   if (cluster.local) return ["bad", `${seen.agent?.host || "This host"} has no quorum`];
-  if (cluster.wrong.length === 1) return [cluster.wrong[0].tone, cluster.wrong[0].title];
-  if (cluster.wrong.length) return [cluster.wrong[0].tone, `${cluster.wrong.length} problems need attention`];
+  if (cluster.problems.length === 1) return [cluster.problems[0].tone, cluster.problems[0].title];
+  if (cluster.problems.length) return [cluster.problems[0].tone, `${cluster.problems.length} problems need attention`];
   if (cluster.busy) return ["busy", `Cluster healthy, ${count(cluster.busy, "VM")} in transition`];
   return ["ok", status.resources.length ? "Cluster healthy" : "Cluster healthy, no resources yet"];
 }
@@ -138,7 +137,7 @@ function draw_host(item) {
     const gib = (kib) => (kib / 1048576).toFixed(1);
     const bar = make("b");
     bar.style.setProperty("--used", 100 - 100 * host.memory_free_kib / host.memory_total_kib + "%");
-    card.append(make("div", {class: "room"}, make("i", {}, bar),
+    card.append(make("div", {class: "capacity"}, make("i", {}, bar),
       `${gib(host.memory_free_kib)} of ${gib(host.memory_total_kib)} GiB free, ${host.cpus_free} of ${host.cpus_total} CPUs`));
   }
   const list = make("ul", {class: "vms", "aria-label": host ? "VMs on " + host.name : item.title});
@@ -175,8 +174,8 @@ function banners(cluster, status) {
     list.push(banner("link", "bad", `The agent on ${self} is not responding. `,
       (seen.status_at ? `The page shows the state at ${clock(seen.status_at)}. ` : "") +
       "Reconnecting every few seconds. You can also open the page of another host."));
-  } else if (seen.trouble) {
-    list.push(banner("trouble", "warn", "The status is unavailable: ", seen.trouble));
+  } else if (seen.error) {
+    list.push(banner("error", "warn", "The status is unavailable: ", seen.error));
   }
   if (connected && cluster?.local) {
     list.push(banner("local", "bad", `${self} has no leader: `, `${status.no_leader}. ` +
@@ -187,8 +186,8 @@ function banners(cluster, status) {
 }
 
 function draw_favicon(tone) {
-  const colour = {ok: "%2322754f", busy: "%231f62a8", warn: "%23b97800", bad: "%23c0392b"}[tone];
-  const href = `data:image/svg+xml,<svg xmlns='http://www.w3.org/2000/svg' viewBox='0 0 16 16'><circle cx='8' cy='8' r='7' fill='${colour}'/></svg>`;
+  const color = {ok: "%2322754f", busy: "%231f62a8", warn: "%23b97800", bad: "%23c0392b"}[tone];
+  const href = `data:image/svg+xml,<svg xmlns='http://www.w3.org/2000/svg' viewBox='0 0 16 16'><circle cx='8' cy='8' r='7' fill='${color}'/></svg>`;
   const link = document.querySelector("link[rel=icon]");
   if (link.getAttribute("href") !== href) link.setAttribute("href", href);
 }
@@ -201,7 +200,7 @@ function show() {
   const late = connected && status && Date.now() - seen.status_at > silence_ms;
   const link = !connected ? ["bad", "disconnected"] : late ? ["busy", "waiting for the leader"] : ["ok", `live from ${agent?.host || "the agent"}`];
   draw(at("link"), [{key: "link", link}], () => make("span", {class: "state " + link[0]}, icon(link[0]), link[1]));
-  const cluster = status && picture(status, agent?.host);
+  const cluster = status && summarize(status, agent?.host);
   draw(at("banners"), banners(cluster, status), (b) => make("p", {class: "banner " + b.tone}, make("strong", {}, b.title), b.text));
   if (!cluster) return connected || set_text(at("headline"), headline(null, null)[1]);
 
@@ -213,19 +212,19 @@ function show() {
   draw(at("facts"), [facts], () => make("span", {}, facts.leader ? icon("leads") : "", facts.leader ? " " : "",
     facts.leader ? make("strong", {}, facts.leader.name) : "No leader", facts.leader ? ` is the leader (term ${facts.leader.term})` : "",
     ` · ${count(facts.hosts, "host")} · ${count(facts.vms, "VM")} in ${count(facts.resources, "resource")}`));
-  const wrong = cluster.local ? [] : cluster.wrong.slice(0, wrong_shown);
-  const more = cluster.local ? 0 : cluster.wrong.length - wrong.length;
-  if (more) wrong.push({key: "more", tone: "warn", title: `and ${more} more`, text: ""});
-  draw(at("wrong"), wrong, (w) => make("li", {class: w.tone}, icon(w.tone), make("strong", {}, w.title), w.text ? make("p", {}, w.text) : ""));
+  const problems = cluster.local ? [] : cluster.problems.slice(0, problems_shown);
+  const more = cluster.local ? 0 : cluster.problems.length - problems.length;
+  if (more) problems.push({key: "more", tone: "warn", title: `and ${more} more`, text: ""});
+  draw(at("wrong"), problems, (w) => make("li", {class: w.tone}, icon(w.tone), make("strong", {}, w.title), w.text ? make("p", {}, w.text) : ""));
   draw(at("hosts"), cluster.hosts, draw_host);
   at("resources-section").hidden = cluster.local || !status.resources.length;
   draw(at("resources"), status.resources.map((resource) => ({key: resource.name, resource})), draw_resource);
   if (opened) show_details();
 }
 
-// ---- What happened
+// ---- Events
 
-const steps = ["action", "start", "outputs"];  // Of interest when something does not go on.
+const steps = ["action", "start", "outputs"];  // Event kinds that are hidden by default.
 const event_tones = {"host-lost": "bad", "circuit-breaker": "warn", "mass-failure": "warn", fence: "warn", leader: "leader"};
 
 const names = (event, word) => `${event.subject} ${event.message} ${event.host}`.toLowerCase().includes(word);
@@ -251,7 +250,7 @@ function show_events() {
   show_strip();
 }
 
-// The last hour, two minutes a bar.
+// Draws the histogram of the last hour, with one bar for two minutes.
 function show_strip() {
   const bars = Array.from({length: 30}, () => ({number: 0, tone: "busy"}));
   for (const event of seen.events) {
@@ -280,7 +279,7 @@ function take_events(events) {
   show_events();
 }
 
-// ---- Details of a host or a machine
+// ---- Details of a host or a VM
 
 function details_of(kind, name) {
   if (kind === "host") {
@@ -322,7 +321,7 @@ at("details").addEventListener("click", (click) => {
 });
 at("details").addEventListener("close", () => { opened = null; });
 
-// Each host's machines are one stop of the Tab key; arrows go from one to the next.
+// The VMs of a host are one tab stop, and the arrow keys move between them.
 at("hosts").addEventListener("keydown", (key) => {
   const list = key.target.closest(".vms");
   const way = {ArrowRight: 1, ArrowDown: 1, ArrowLeft: -1, ArrowUp: -1}[key.key];
@@ -336,32 +335,32 @@ at("hosts").addEventListener("focusin", (focus) => {
   focus.target.tabIndex = 0;
 });
 
-// ---- The line to the agent
+// ---- The connection to the agent
 
 function take(message) {
   const lines = message.split("\n");
   const event = lines.find((line) => line.startsWith("event: "))?.slice(7);
   const data = lines.find((line) => line.startsWith("data: "))?.slice(6);
   if (!event || !data) return;
-  const said = JSON.parse(data);
-  if (event === "agent") seen.agent = said;
-  if (event === "events") return take_events(said.events);
+  const payload = JSON.parse(data);
+  if (event === "agent") seen.agent = payload;
+  if (event === "events") return take_events(payload.events);
   if (event === "agent") return;
-  connected = true;  // Not before it says how things are: one that ends at once again does not.
-  seen.trouble = event === "error" ? said.error : "";
-  if (event === "status") seen.status = said;
+  connected = true;  // Only now, so that a connection that closes at once does not count.
+  seen.error = event === "error" ? payload.error : "";
+  if (event === "status") seen.status = payload;
   if (event === "status" || event === "unchanged") seen.status_at = Date.now();
   show();
 }
 
-let hang_up = () => {}, call_again = () => {};
+let disconnect = () => {}, reconnect = () => {};
 
 async function follow() {
   const line = new AbortController();
   let timer;
-  const heard = () => { clearTimeout(timer); timer = setTimeout(() => line.abort(), silence_ms); };
-  hang_up = () => line.abort();
-  heard();
+  const reset_timeout = () => { clearTimeout(timer); timer = setTimeout(() => line.abort(), silence_ms); };
+  disconnect = () => line.abort();
+  reset_timeout();
   try {
     const token = sessionStorage.getItem("token");
     const answer = await fetch("v1/live", {signal: line.signal, cache: "no-store", headers: token ? {Authorization: "Bearer " + token} : {}});
@@ -375,7 +374,7 @@ async function follow() {
     for (let text = "";;) {
       const {value, done} = await reader.read();
       if (done) return true;
-      heard();
+      reset_timeout();
       text += value;
       if (!value.includes("\n")) continue;
       const messages = text.split("\n\n");
@@ -394,22 +393,22 @@ async function watch() {
     const allowed = await follow().catch(() => true);
     connected = false;
     if (Date.now() - began > 10000) pause = 500;
-    // An agent that is started again is back within a second: no need to alarm anybody.
+    // A restarted agent is back within a second, so the warning is delayed.
     setTimeout(() => { if (allowed && !connected && !document.hidden) show(); }, 1500);
     const wait = !allowed || document.hidden ? 2 ** 31 - 1 : pause;
-    await new Promise((resolve) => { call_again = resolve; setTimeout(resolve, wait); });
+    await new Promise((resolve) => { reconnect = resolve; setTimeout(resolve, wait); });
   }
 }
 
 document.addEventListener("visibilitychange", () => {
   clearTimeout(document.hiding);
-  if (document.hidden) document.hiding = setTimeout(() => hang_up(), hidden_ms);
-  else call_again();
+  if (document.hidden) document.hiding = setTimeout(() => disconnect(), hidden_ms);
+  else reconnect();
 });
 at("key").addEventListener("submit", (submit) => {
   submit.preventDefault();
   sessionStorage.setItem("token", at("token").value.trim());
-  call_again();
+  reconnect();
 });
 
 // ---- Light and dark

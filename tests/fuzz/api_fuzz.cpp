@@ -1,6 +1,5 @@
-// Any bytes, taken for a request of the control socket: the first line is its method and target,
-// the rest its body. Nothing crashes; what is accepted can be passed on to the leader and is the
-// same request there. Bodies are also read as the answers that agentctl reads.
+// Fuzzes API requests. The first line is the method and target, and the rest is the body, which is
+// also parsed as a response. Accepted input must survive a round trip.
 #include <cstdint>
 #include <cstdio>
 #include <cstdlib>
@@ -22,7 +21,7 @@ void check(bool holds, const char* what, const std::string& text) {
   std::abort();
 }
 
-// protobuf's maps have no order: of a request that has some the values are compared, not the text.
+// Compares values instead of JSON text, because protobuf's maps have no order.
 bool same(const ApplyRequest& first, const ApplyRequest& second) {
   std::string error;
   const auto a = cierzo::read_declarations(first, error),

@@ -1,5 +1,5 @@
-// Any bytes, read as agentd's configuration: nothing crashes, and what is accepted holds together,
-// so that an agent can be made of it; a file is refused with a reason or accepted, never both.
+// Fuzzes agentd's configuration. A file is either rejected with a reason, or accepted and
+// consistent.
 #include <cstdint>
 #include <cstdio>
 #include <cstdlib>
@@ -19,7 +19,7 @@ void check(bool holds, const char* what) {
   std::abort();
 }
 
-// The public half of it is the key of host 1 in the corpus.
+// The matching public key is that of host 1 in the corpus.
 std::string secret(const std::string&) { return "FuzzFuzzFuzzFuzzFuzzFuzzFuzzFuzzFuzzFuzz"; }
 
 void check_config(const Config& config) {

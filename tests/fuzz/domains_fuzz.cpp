@@ -1,6 +1,5 @@
-// Any bytes, taken for what libvirt says of a domain, and for what another host says that the
-// domain would be there: nothing crashes, a domain that is taken for ours has a name, and what is
-// read of it can be written and read again.
+// Fuzzes the domain XML from libvirt and from a migration target. Accepted metadata must have a
+// name and survive a round trip.
 #include <cstdint>
 #include <cstdio>
 #include <cstdlib>
@@ -51,7 +50,7 @@ std::string ordinary_domain() {
   return domain_xml(input);
 }
 
-// Whatever the other host says, what moves is still this domain.
+// The target's XML must never change the identity of the migrated domain.
 void check_move(const std::string& xml) {
   static const std::string ordinary = ordinary_domain();
   try {

@@ -1,6 +1,5 @@
-// Any bytes, taken for what a guest says: the answers of its agent and what our scripts printed in
-// it. Whoever owns a guest may say anything. Nothing crashes, what is passed on is readable text of
-// bounded length, and an exit status is one.
+// Fuzzes untrusted guest output: the guest agent's responses and the output of scripts. The results
+// must be readable text of bounded length, and valid exit statuses.
 #include <cstdint>
 #include <cstdio>
 #include <cstdlib>

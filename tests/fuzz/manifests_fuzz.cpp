@@ -1,5 +1,5 @@
-// Any bytes, read as Puppet and as YAML: nothing crashes, overflows or escapes as an exception, and
-// what is accepted can be printed in either syntax and read back as the same declarations.
+// Fuzzes the Puppet and YAML parsers. Accepted input must survive a round trip through either
+// syntax.
 #include <cstdint>
 #include <cstdio>
 #include <cstdlib>
@@ -21,8 +21,7 @@ void check(bool holds, const char* what, const std::string& text) {
 
 void check_roundtrip(const Parsed& parsed) {
   if (!parsed.ok()) return;
-  // Printing may take more room than the text did; what grows too long to be read again is no
-  // finding.
+  // The printed text may be longer than the input, and so exceed the parser's limit.
   const std::string puppet = cierzo::manifests::print_puppet(parsed.declarations);
   if (puppet.size() <= cierzo::manifests::text_max) {
     const Parsed again = cierzo::manifests::parse_puppet(puppet, "x.pp");
@@ -32,7 +31,7 @@ void check_roundtrip(const Parsed& parsed) {
   if (yaml.size() <= cierzo::manifests::text_max) {
     const Parsed again = cierzo::manifests::parse_yaml(yaml, "x.yaml");
     check(again.diagnostics.empty(), "yaml", yaml);
-    // YAML gathers the declarations of a type: compare what is printed from then on.
+    // YAML groups declarations by type, so compare the printed texts.
     check(cierzo::manifests::print_yaml(again.declarations) == yaml, "yaml again", yaml);
   }
 }

@@ -1,9 +1,7 @@
-// Any bytes, read as a manifest of the built-in types, whose files (addresses, images, templates)
-// are made of the same bytes: nothing crashes, and what is accepted expands to machines of which no
-// two have one name, address or MAC, and whose domains can be written.
+// Fuzzes manifests of the built-in types, with their address, image and template files. An accepted
+// manifest must expand to VMs with unique names and addresses, and with valid domain XML.
 //
-// The first line of an input that begins with a file's path ("== /ips") ends the manifest and
-// begins that file.
+// A line such as "== /ips" ends the manifest or the previous file, and begins the named file.
 #include <cstdint>
 #include <cstdio>
 #include <cstdlib>
@@ -25,7 +23,7 @@ namespace {
 
 using namespace cierzo;
 
-constexpr std::size_t domains_max = 3;  // of one resource: the others differ in figures only
+constexpr std::size_t domains_max = 3;  // Per resource. The others differ only in numbers.
 
 void check(bool holds, const char* what, const std::string& text) {
   if (holds) return;

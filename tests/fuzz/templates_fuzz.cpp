@@ -1,5 +1,5 @@
-// Any bytes, taken for a domain template: what is not refused can be filled in, whatever the values
-// are, and the result says whose domain it is.
+// Fuzzes domain templates. An accepted template must render with any values, and keep the
+// instance's name and metadata.
 #include <cstdint>
 #include <cstdio>
 #include <cstdlib>
@@ -22,7 +22,7 @@ extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size
   input.virtualization = "qemu";
   const std::string xml = domain_xml(input);
   const bool named = xml.find("<name>a-server-1</name>") != std::string::npos;
-  // Our metadata is what says that a domain is ours: it must be there, once.
+  // The metadata marks a domain as managed by Cierzo.
   const std::size_t ours = xml.find("<cierzo:instance");
   if (named && ours != std::string::npos) return 0;
   std::fprintf(stderr, "not the domain it should be:\n%s\n", xml.c_str());

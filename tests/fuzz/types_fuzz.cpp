@@ -1,5 +1,4 @@
-// Any bytes, read as a type.yaml: nothing crashes, every type that is accepted holds together, and
-// a type is refused with a reason or accepted, never both or neither.
+// Fuzzes type.yaml. A type is either rejected with a reason, or accepted and consistent.
 #include <cstdint>
 #include <cstdio>
 #include <cstdlib>
@@ -45,9 +44,9 @@ void check_roles(const Type& type) {
   }
 }
 
-// What is said about several roles is about roles that there are.
+// Relations between roles must name existing roles.
 void check_relations(const Type& type) {
-  if (type.roles.empty()) return;  // They come with a manifest.
+  if (type.roles.empty()) return;  // The manifest defines the roles.
   for (const auto& sets : {type.layouts, type.exclusive_roles}) {
     for (const auto& roles : sets) {
       check(!roles.empty(), "a set of roles has some");

@@ -1,6 +1,5 @@
-// Any bytes, taken for a message of another agent, and for what the catalog and the state database
-// hold: nothing crashes, what is refused is refused with a reason, and what is accepted can be sent
-// on unchanged.
+// Fuzzes peer messages and stored records. Input is either rejected with a reason, or survives a
+// round trip.
 #include <cstdint>
 #include <cstdio>
 #include <cstdlib>
@@ -23,8 +22,8 @@ void check(bool holds, const char* what, const std::string& error) {
   std::abort();
 }
 
-// The bytes need not be the ones that came: fields may stand in any order on the wire, and some may
-// be a later version's. From the first encoding on they are.
+// The first encoding may differ from the input, which can have reordered or unknown fields. Later
+// encodings must equal the first.
 template <class Decode, class Encode>
 void check_roundtrip(std::string_view bytes, const char* what, Decode decode, Encode encode) {
   std::string error;
@@ -37,7 +36,7 @@ void check_roundtrip(std::string_view bytes, const char* what, Decode decode, En
   check(encode(*again) == sent, what, "another message arrived");
 }
 
-// For the entries whose readers give no reason.
+// For decoders that return no error text.
 template <class Decode, class Encode>
 void check_entry(std::string_view bytes, const char* what, Decode decode, Encode encode) {
   const auto with_reason = [&](std::string_view text, std::string& error) {

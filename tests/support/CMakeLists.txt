@@ -1,4 +1,4 @@
-# Tools that several folders' tests share.
+# Helpers that the tests of several directories share.
 add_library(cierzo_test_support STATIC transcript.cpp)
 target_link_libraries(cierzo_test_support PUBLIC GTest::gtest PRIVATE cierzo_options)
 target_include_directories(cierzo_test_support PUBLIC ${CMAKE_SOURCE_DIR})

@@ -12,11 +12,11 @@ namespace cierzo::test {
 namespace {
 
 struct Block {
-  std::vector<std::string> head;  // Comments and commands, as they stand.
+  std::vector<std::string> head;  // The comment and command lines, verbatim.
   std::vector<std::string> commands;
   std::string expected;
   bool compares = false;  // It has a "----".
-  std::size_t line = 0;   // Of its first line, from 1.
+  std::size_t line = 0;   // The number of its first line, from 1.
 };
 
 std::vector<Block> read_blocks(std::istream& in) {

@@ -1,5 +1,5 @@
-// An executor with virtual time: nothing waits, everything happens in the order of its time, and a
-// call can be told to hang. For tests of the worker and the leader.
+// An executor with virtual time for tests. Callbacks run in time order without real waiting, and
+// offloaded calls can be made to hang.
 #pragma once
 #include <functional>
 #include <map>
@@ -47,7 +47,7 @@ class VirtualExecutor : public Executor {
     now_ = end;
   }
 
-  // True as soon as the condition holds; false when `limit` has passed without it.
+  // Returns true as soon as the condition holds, or false after `limit`.
   bool run_until(const std::function<bool()>& condition, Duration limit) {
     const Time end = now_ + limit;
     while (!condition()) {
@@ -58,7 +58,7 @@ class VirtualExecutor : public Executor {
   }
 
   std::set<std::string> hanging;  // Strands whose calls do not return.
-  int hung = 0;                   // How many there were.
+  int hung = 0;                   // The number of calls that have hung.
   Duration call_takes = std::chrono::milliseconds(1);
 
  private:

@@ -22,12 +22,12 @@
 namespace cierzo {
 namespace {
 
-// Addresses that no guest of this cluster can have, each with its place.
+// Adds an error, with its source location, for each address that a guest cannot use.
 void check_addresses(const Resource& resource, const Places& places,
                      const ClusterAddresses& cluster_addresses, std::vector<std::string>& errors) {
   if (resource.ensure == Ensure::absent) return;
   for (const auto& [role, slots] : resource.slots) {
-    std::string said;  // of a range, or of one entry of a file, one address is enough
+    std::string said;  // One error is enough for each range or file entry.
     for (const Slot& slot : slots) {
       const std::string why = address_error(cluster_addresses, slot.address);
       const auto found = places.addresses.find(slot.address);
@@ -40,8 +40,8 @@ void check_addresses(const Resource& resource, const Places& places,
   }
 }
 
-// Pool entries that are no host of this cluster. No mistake: the host may be added later; but a
-// typing error would show only when nothing else has room.
+// Warns of pool entries that name no host. The host may be added later, but a typo would otherwise
+// show only when the other hosts are full.
 void pool_warnings(const Resource& resource, const std::vector<HostView>& hosts,
                    std::vector<std::string>& warnings) {
   std::vector<std::string> names;
@@ -58,8 +58,7 @@ void pool_warnings(const Resource& resource, const std::vector<HostView>& hosts,
   }
 }
 
-// Names in `anti_affinity` that are nothing of this cluster: no mistake either, and nobody is kept
-// away.
+// Warns of `anti_affinity` entries that name no role or resource, and so have no effect.
 void rule_warnings(const DesiredResource& desired,
                    const std::map<ResourceName, ConflictCandidate>& all,
                    std::vector<std::string>& warnings) {
@@ -83,9 +82,8 @@ void rule_warnings(const DesiredResource& desired,
   }
 }
 
-// Has none of the hosts that it may run on the image of an instance, and no other from which it
-// could be copied? `known` gets what they have. One that has not said may have it: then nothing is
-// said.
+// Returns true if no eligible host has the instance's image and no other host can supply it. A host
+// that has not reported might have it. Adds the eligible hosts' images to `known`.
 bool nobody_has(const Instance& instance, const std::vector<HostView>& hosts,
                 std::set<std::string>& known) {
   bool any = false;
@@ -109,7 +107,7 @@ bool nobody_has(const Instance& instance, const std::vector<HostView>& hosts,
   return any;
 }
 
-// No mistake: it may be put there later; but until then nothing starts.
+// A missing image is only a warning, because it can be added later.
 void image_warnings(const DesiredResource& desired, const std::vector<HostView>& hosts,
                     std::vector<std::string>& warnings) {
   if (desired.resource->ensure != Ensure::running) return;
@@ -127,7 +125,7 @@ void image_warnings(const DesiredResource& desired, const std::vector<HostView>&
   }
 }
 
-// What becomes of one, where `before` is what the catalog has of that name or null.
+// Describes the change to one resource. `before` is the stored resource, or null.
 api::ChangeRow change_of(const DesiredResource* before, const DesiredResource& after) {
   api::ChangeRow row = api::change_row(
       after.resource->name.value, before ? api::ChangeKind::changed : api::ChangeKind::created);
@@ -279,8 +277,8 @@ Declared declared(const Declarations& request, const Desired& desired,
     check_addresses(changed, *places, cluster_addresses, made.errors);
     all[changed.name] = {&changed, places};
   }
-  // What is deleted has its addresses as long as it may run: on a host that is held, perhaps for
-  // hours.
+  // A deleted resource keeps its addresses while its VMs may still run. On a host whose agent is
+  // stopped, that can take hours.
   const StateIndex index(cluster);
   const auto may_run = [&](const ResourceName& name) {
     const auto before = known.find(name);

@@ -1,4 +1,4 @@
-// What a request to apply or to plan declares, beside what the catalog has. Pure.
+// Validates an apply or plan request against the catalog and the cluster. Pure.
 #pragma once
 
 #include <functional>
@@ -14,18 +14,18 @@
 
 namespace cierzo {
 
-// The resources and types of a request, checked again: what the catalog holds must be usable by
-// every leader.
+// The validated resources and types of a request. The leader checks them again, because every
+// future leader must be able to use the catalog.
 struct Declared {
   std::vector<DesiredResource> resources;
-  std::vector<api::ChangeRow> changes;  // Beside `resources`: what becomes of each.
+  std::vector<api::ChangeRow> changes;  // One for each element of `resources`.
   std::map<std::string, std::map<std::string, std::string>> type_files;  // By digest.
   std::vector<std::string> errors, warnings;
 };
 
-// With what stays of the resources that the catalog has: scaled numbers, secrets, what has been
-// said, what leaves. `world` is the cluster as it is now: what it lacks is warned of. A mistake,
-// too: what was planned when a resource was another, and disks that must not be put aside unasked.
+// Merges the request with the stored resources, which keep their scaled counts, secrets, outputs
+// and pending scale-in. Missing hosts and images cause warnings. An outdated plan is an error, and
+// so is replacing a stateful disk without --new-disks.
 [[nodiscard]] Declared declared(const Declarations& request, const Desired& desired,
                                 const ClusterAddresses& cluster_addresses,
                                 const ClusterState& cluster,

@@ -17,7 +17,7 @@
 namespace cierzo {
 namespace {
 
-constexpr int events_described = 10;  // The latest ones.
+constexpr int events_described = 10;
 
 std::string mib(std::uint64_t kib) { return std::to_string(kib / 1024) + " MiB"; }
 
@@ -66,7 +66,7 @@ class Describer {
     for (const HostView& one : cluster_.hosts) {
       if (one.name == name_) return host(one);
     }
-    // Those that run nothing are in no plan.
+    // Witnesses are not in the ClusterState.
     for (const api::HostRow& row : hosts_) {
       if (row.name() == name_) return host_row(row);
     }
@@ -110,7 +110,7 @@ class Describer {
     }
   }
 
-  // The rows of those instances, under their resources.
+  // Adds the instances that match the filter, grouped by resource.
   template <class Filter>
   void show_instances(Filter wanted) {
     for (const api::ResourceRow& row : resources_) {
@@ -199,7 +199,7 @@ class Describer {
     return std::move(view_);
   }
 
-  // What one host has of it: there can be two, of which the newer one is right.
+  // Adds the facts about the instance's VM or disk on one host. Several hosts may have one.
   void copy(const DesiredResource& desired, const Instance& it, const Observed& seen) {
     const std::string on = "on " + host_name(seen.host);
     const bool there = seen.presence == Presence::present;

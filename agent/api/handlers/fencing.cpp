@@ -1,4 +1,4 @@
-// Requests that change what is assumed about a silent host: that it is off, or only stopped.
+// Requests that record an unreachable host as powered off, or a stopping agent as stopped.
 #include <algorithm>
 #include <set>
 #include <utility>

@@ -37,7 +37,7 @@ const DesiredResource* resource_of(const ClusterState& cluster, const InstanceNa
   return nullptr;
 }
 
-// One that the plan says nothing of: only its disk is there, or it is on its way.
+// Describes an instance that the plan does not evacuate: it has left, or only its disk is there.
 api::EvacuationRow row_of(const ClusterState& cluster, const Plan& plan, const Observed& seen) {
   api::EvacuationRow row;
   row.set_instance(seen.name.value);
@@ -138,7 +138,7 @@ api::RebalanceView rebalance_view(const ClusterState& cluster, const Plan& plan,
   api::append(*view.mutable_pinned(), bound_by_storage(cluster));
   if (!cluster.move || plan.move_over) return view;
   view.set_current(cluster.move->instance.value);
-  view.clear_moves();  // Until it has come nobody knows what is best then.
+  view.clear_moves();  // The next moves are unknown until this one has finished.
   for (const Blocked& blocked : plan.blocked) {
     if (blocked.instance != cluster.move->instance) continue;
     view.set_reason(blocked.reason.text);

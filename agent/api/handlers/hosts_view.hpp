@@ -13,7 +13,7 @@ namespace cierzo {
 // Adds the host's drain and maintenance. `left` is the rest of the maintenance; zero means no end.
 void add_maintenance(api::HostRow& row, const HostMaintenance& maintenance, Duration left);
 
-// "maintenance: nothing is started, ... for another 2 h; to end it: agentctl maintenance off"
+// Returns the status line for maintenance of the whole cluster. Zero `left` means no end.
 [[nodiscard]] std::string cluster_in_maintenance(Duration left);
 
 // Lists the VMs and disks that are still on the host. `plan` must be the plan for `cluster`.
@@ -23,8 +23,8 @@ void add_maintenance(api::HostRow& row, const HostMaintenance& maintenance, Dura
 [[nodiscard]] api::RebalanceView rebalance_view(const ClusterState& cluster, const Plan& plan,
                                                 const std::vector<RebalanceMove>& better);
 
-// Returns an instance of a stopped resource for each drained host that has one's disk. If it were
-// started now, it would get an empty disk on another host.
+// Maps each drained host that has a disk of the stopped resource to one such instance. If the
+// resource were started now, that instance would get an empty disk on another host.
 [[nodiscard]] std::map<std::string, std::string> left_on_drained(const ClusterState& cluster,
                                                                  const ResourceName& resource);
 

@@ -13,9 +13,9 @@
 namespace cierzo::api {
 namespace {
 
-// Returns the instances that a lost host may still run: those that it reported, and those that it
-// was told to start since. Without a report that includes every declared instance that fencing does
-// not stop. (rule 14)
+// Returns the instances that a lost host may still run: those that it reported, and those whose
+// start was sent to it since. Without a report that includes every declared instance that fencing
+// does not stop. (rule 14)
 std::set<std::string> unproven_on(const ClusterState& cluster, const HostView& lost) {
   std::set<std::string> names;
   for (const Observed& observed : cluster.observed) {

@@ -1,5 +1,4 @@
-// Rebuilds the cluster from this host's state when no quorum of voters with state is left. (rule
-// 22)
+// Rebuilds the cluster from this host's state after a permanent loss of quorum. (rule 22)
 #include <algorithm>
 
 #include "agent/api/route_table.hpp"

@@ -149,7 +149,7 @@ api::HostRow host_row(const HostFacts& host, bool voter, const Report* report,
   row.set_state(from_word(api::HostState::Value_Parse, to_string(host.state)));
   const bool away = host.state == HostState::unreachable || host.state == HostState::lost;
   if (away && host.unjoined)
-    row.set_state(api::HostState::unjoined);  // However long it is silent. (rule 22)
+    row.set_state(api::HostState::unjoined);  // Even after its lease has expired. (rule 22)
   row.set_voter(voter);
   row.set_address(host.address);
   if (away) {

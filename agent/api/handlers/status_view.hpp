@@ -26,7 +26,7 @@ void add_hypervisor_error(api::HostRow& row, const PollError& error);
 [[nodiscard]] api::HostRow host_row(const HostFacts& host, bool voter, const Report* report,
                                     const PollError& hypervisor_error, Duration silent);
 
-// "copying web.qcow2 from node1, 45 % of 1.2 GiB", or why that has failed. `from` is its name.
+// Describes the progress or failure of an image copy. `from` is the name of the source host.
 [[nodiscard]] std::string describe_copy(const ImageCopy& copy, const std::string& from);
 
 // Describes the undeclared VMs that the host keeps after a recovery. May be empty. (rule 22)

@@ -18,9 +18,9 @@ namespace beast = boost::beast;
 namespace http = boost::beast::http;
 using boost::system::error_code;
 
-constexpr std::size_t answer_max = 64 * 1024 * 1024;  // bytes: the status of the largest cluster
+constexpr std::size_t answer_max = 64 * 1024 * 1024;  // Fits the status of the largest cluster.
 
-// Where the socket is its owner's alone there is no group to join.
+// Returns the hint for EACCES. It suggests a group only if the socket is group-writable.
 std::string who_may(const std::string& path) {
   struct stat found {};
   const bool by_group = ::stat(path.c_str(), &found) == 0 && (found.st_mode & S_IWGRP) != 0;
@@ -54,8 +54,8 @@ Unreachable unreachable(const std::string& path, const error_code& error, bool s
   }
 }
 
-// Connect, write, read: a chain of handlers on an io_context that nothing else uses, because only
-// asynchronous operations of a Beast stream have a time-out.
+// One request and its response. It runs on a private io_context, because only the asynchronous
+// operations of a Beast stream have a timeout.
 struct Exchange {
   asio::io_context io{1};
   beast::basic_stream<asio::local::stream_protocol> stream{io};

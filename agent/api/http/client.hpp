@@ -1,5 +1,4 @@
-// The other end of the control socket, for agentctl: one request, one answer, with a deadline.
-// Blocking, for any thread; each request is a connection of its own.
+// The HTTP client of agentctl. It blocks, is thread-safe, and opens one connection per request.
 #pragma once
 
 #include <string>
@@ -9,15 +8,15 @@
 
 namespace cierzo::api {
 
-// The agent gave no answer. `error` is one line, `next` what to do about it.
+// The agent did not respond. `error` is one line, and `next` is a hint.
 struct Unreachable {
   std::string error, next;
-  bool sent = false;  // The whole request had gone out: what it asks for may have been done.
+  bool sent = false;  // The request was sent completely, so it may have taken effect.
 };
 
 using Reply = std::variant<ApiResponse, Unreachable>;
 
-// `deadline` is for everything: connecting, sending, waiting, receiving.
+// `deadline` covers the whole exchange, from connecting to the end of the response.
 [[nodiscard]] Reply ask(const std::string& socket_path, const std::string& method,
                         const std::string& target, const std::string& body, Duration deadline);
 

@@ -22,7 +22,7 @@ ApiResponse too_large() {
                  "apply fewer files at once");
 }
 
-// Browsers take no answer for anything but what it is, show it in no other page, and keep no copy.
+// Sets the headers that forbid content sniffing, cross-origin embedding and caching.
 template <class Message>
 void protect(Message& message, const std::string& type) {
   message.set(http::field::content_type, type);
@@ -68,7 +68,7 @@ void Connection::read() {
   });
 }
 
-// Of who may not ask for that no body is kept.
+// Authorizes the request before reading its body, so that unauthorized clients use no memory.
 void Connection::on_header(error_code error) {
   if (error) return on_request(error);
   const std::shared_ptr<const Service> service = service_.lock();
@@ -89,7 +89,7 @@ void Connection::on_request(error_code error) {
       error != http::error::end_of_stream && error != http::error::partial_message) {
     return write(usage("invalid HTTP request: " + error.message()), false);
   }
-  close();  // The client has gone, or idled too long.
+  close();  // The client has disconnected or timed out.
 }
 
 void Connection::refuse(ApiResponse response) {
@@ -97,7 +97,8 @@ void Connection::refuse(ApiResponse response) {
   write(std::move(response), !unread_ && parser_->keep_alive());
 }
 
-// Many clients read no answer before they have sent everything, and none once they are hung up on.
+// Discards the rest of a refused request. Many clients read the response only after they have sent
+// everything, and would miss it if the connection were closed.
 void Connection::pass_over() {
   buffer_.clear();
   on_stream([&](auto& stream) {
@@ -125,16 +126,16 @@ void Connection::hand_over() {
   if (!service) return close();
   auto& request = parser_->get();
   const WebRequest asked = this->asked();
-  // An agent that stood still finds changes that were asked for long ago: who gave one up was told
-  // that nothing answers, and may have asked for something else. (rule 10)
+  // After a stall the agent may find old changes whose clients have timed out. Such a client may
+  // have sent another change since, so the old one must not begin. (rule 10)
   if (request.method() != http::verb::get && client_has_gone()) return close();
-  stream_.expires_never();  // It is the handler's time now.
+  stream_.expires_never();  // The handler has its own timeouts.
   const auto target = parse_target(asked.method, asked.target);
   const auto* known = std::get_if<Target>(&target);
   if (known != nullptr && known->route->path == live_path && service->feed)
     return live(*service->feed);
   waiting_ = true;
-  // Weak: an answer that never comes, or comes after everything here is gone, keeps nothing alive.
+  // The pointer is weak, so that a late or missing response does not keep the connection alive.
   service->handler({asked.method, asked.target, std::move(request.body()), caller_.uid, caller_.gid,
                     asked.method == "GET" ? "" : user_name(caller_.uid)},
                    [weak = weak_from_this(), number = ++requests_](ApiResponse response) {
@@ -171,7 +172,7 @@ void Connection::write(ApiResponse response, bool keep_alive) {
   });
 }
 
-// ---- The live view: an answer without an end
+// ---- The live view: an endless response
 
 void Connection::live(EventStream& feed) {
   http::response<http::empty_body> head;
@@ -180,15 +181,16 @@ void Connection::live(EventStream& feed) {
   head.keep_alive(false);
   std::ostringstream text;
   text << head.base();
-  watch_for_end();  // First, without an end to its time: what is set later is the writes' alone.
+  watch_for_end();  // It starts before any timeout is set, so that timeouts apply only to writes.
   push(std::make_shared<const std::string>(text.str()));
   subscription_ = feed.subscribe([weak = weak_from_this()](const EventStream::Text& said) {
     if (const auto self = weak.lock()) self->push(said);
   });
-  if (!closed_) feed.unsubscribe(*subscription_);  // It was too much at once.
+  if (!closed_) feed.unsubscribe(*subscription_);  // The initial data exceeded unsent_max.
 }
 
-// Who does not read is hung up on: it asks again, and begins with how things are then.
+// Queues text for the client. A client that reads too slowly is disconnected, and gets the current
+// state when it reconnects.
 void Connection::push(const EventStream::Text& text) {
   unsent_bytes_ += text->size();
   unsent_.push_back(text);
@@ -197,7 +199,7 @@ void Connection::push(const EventStream::Text& text) {
 }
 
 void Connection::write_next() {
-  stream_.expires_after(request_timeout);  // Of the write: the read that watches is under way.
+  stream_.expires_after(request_timeout);  // The pending read is not affected.
   on_stream([&](auto& stream) {
     asio::async_write(stream, asio::buffer(*unsent_.front()),
                       [self = shared_from_this()](error_code error, std::size_t) {
@@ -218,7 +220,7 @@ void Connection::watch_for_end() {
 }
 
 void Connection::close() {
-  const auto self = shared_from_this();  // closed_() may drop the last owner but this.
+  const auto self = shared_from_this();  // closed_() may release the last other owner.
   waiting_ = false;
   const auto service = service_.lock();
   if (const auto subscription = std::exchange(subscription_, std::nullopt);

@@ -1,6 +1,5 @@
-// One client of the server: reads a request, hands it on, waits for its answer, writes it, reads
-// the next; or, of the live view, writes what the feed says until one of them goes. For server.cpp
-// alone.
+// One client connection of the Server. It serves one request at a time, or streams the live view
+// until either side closes. Only server.cpp uses it.
 #pragma once
 #include <boost/beast/core/basic_stream.hpp>
 #include <boost/beast/core/flat_buffer.hpp>
@@ -20,24 +19,25 @@
 
 namespace cierzo::api {
 
-using Stream = asio::generic::stream_protocol;  // Of a Unix socket or of TCP.
+using Stream = asio::generic::stream_protocol;  // A Unix or TCP socket.
 
-// What the connections of a server have in common, and outlive.
+// The state that all connections of a server share. A connection may outlive it.
 struct Service {
   Handler handler;
-  // Why this one may not ask for that; none: it may.
+  // Returns the response that refuses a request, or nothing if the request is authorized.
   std::function<std::optional<ApiResponse>(const Caller&, const WebRequest&)> refusal;
-  std::shared_ptr<EventStream> feed;          // Null: there is no live view here.
-  std::shared_ptr<asio::ssl::context> tls{};  // Null: plain.
+  std::shared_ptr<EventStream> feed;          // Null if there is no live view.
+  std::shared_ptr<asio::ssl::context> tls{};  // Null without TLS.
 };
 
 class Connection : public std::enable_shared_from_this<Connection> {
  public:
-  // `who`: one of many that count together; empty: it counts with nobody. `closed` is called once.
+  // `client` is the key for the connection limits, or empty if it is exempt. `closed` is called
+  // once.
   Connection(Stream::socket socket, std::weak_ptr<const Service> service, std::string who,
              std::function<void(const std::shared_ptr<Connection>&)> closed);
 
-  // Says that to the first request, whatever it is, where there is something to say.
+  // Starts serving. With a `refusal`, it sends only that response and closes.
   void start(std::optional<ApiResponse> refusal);
   void close();
   [[nodiscard]] const std::string& who() const { return who_; }
@@ -46,7 +46,7 @@ class Connection : public std::enable_shared_from_this<Connection> {
   using Socket = boost::beast::basic_stream<Stream>;
   using error_code = boost::system::error_code;
 
-  // With the stream that HTTP is spoken on.
+  // Calls `function` with the TLS stream or the plain one.
   template <class Function>
   void on_stream(Function function) {
     tls_ ? function(*tls_) : function(stream_);
@@ -76,11 +76,11 @@ class Connection : public std::enable_shared_from_this<Connection> {
   boost::beast::flat_buffer buffer_;
   std::optional<boost::beast::http::request_parser<boost::beast::http::string_body>> parser_;
   boost::beast::http::response<boost::beast::http::string_body> response_;
-  std::uint64_t requests_ = 0;  // Numbers them, so that an answer given twice is given once.
-  bool waiting_ = false;        // For the handler's answer to request `requests_`.
-  bool unread_ = false;         // It was answered, and is still being sent.
-  std::optional<std::uint64_t> subscription_;  // Of the feed.
-  std::deque<EventStream::Text> unsent_;       // The first is being written.
+  std::uint64_t requests_ = 0;  // Numbers the requests, to ignore duplicate responses.
+  bool waiting_ = false;        // The handler has not yet responded to request `requests_`.
+  bool unread_ = false;         // The request was refused before its body was read.
+  std::optional<std::uint64_t> subscription_;
+  std::deque<EventStream::Text> unsent_;  // The first is being written.
   std::size_t unsent_bytes_ = 0;
 };
 

@@ -13,10 +13,10 @@ using namespace std::chrono_literals;
 
 constexpr Duration look_every = 1s;
 constexpr Duration look_at_news = 100ms;
-constexpr Duration listen_again = 200ms;  // What happens meanwhile comes together.
+constexpr Duration listen_again = 200ms;  // Batches the events of this interval.
 constexpr Duration beat_every = 2s;
 constexpr Duration after_failure = 1s;
-constexpr std::size_t bytes_per_second = 256 * 1024;  // Of the pictures of a large cluster.
+constexpr std::size_t bytes_per_second = 256 * 1024;  // Slows the polling of a large status.
 
 EventStream::Text frame(const std::string& event, const std::string& json) {
   return std::make_shared<const std::string>("event: " + event + "\ndata: " + json + "\n\n");
@@ -39,7 +39,7 @@ std::uint64_t EventStream::subscribe(const Sink& sink) {
   sinks_[subscription] = sink;
   if (agent_) sink(agent_);
   if (!agent_) ask("/v1/version", &EventStream::learnt);
-  // What was known when somebody last watched may be old: it is looked at anew first.
+  // The cached status is current only while it is being polled.
   if (looking_ && status_) sink(status_);
   if (!recent_->events().empty()) {
     recent_->set_source(source_);
@@ -67,11 +67,11 @@ void EventStream::later(Duration pause, void (EventStream::*then)()) {
 }
 
 void EventStream::tell(const Text& text) const {
-  const auto sinks = sinks_;  // One that cannot take it unsubscribes.
+  const auto sinks = sinks_;  // A sink may unsubscribe during the call.
   for (const auto& [subscription, sink] : sinks) sink(text);
 }
 
-// An answer may take long, where the leader is just being lost: this host is there all the same.
+// Shows that this agent is up even while a request waits for an unreachable leader.
 void EventStream::beat() {
   beating_ = !sinks_.empty();
   tell(still_here);
@@ -84,7 +84,7 @@ void EventStream::learnt(const ApiResponse& response) {
   tell(agent_);
 }
 
-// ---- How things are
+// ---- Status
 
 void EventStream::look() {
   if (sinks_.empty()) {
@@ -108,7 +108,7 @@ void EventStream::looked(const ApiResponse& response) {
   later((news_ ? look_at_news : look_every) + rest, &EventStream::look);
 }
 
-// ---- What happens
+// ---- Events
 
 void EventStream::listen() {
   if (sinks_.empty()) {
@@ -122,14 +122,14 @@ void EventStream::heard(const ApiResponse& response) {
   auto read = response.status == 200 ? from_json<EventsView>(response.body) : JsonError{};
   auto* view = std::get_if<EventsView>(&read);
   if (view == nullptr) return later(after_failure, &EventStream::listen);
-  // Another leader counts for itself: what it has is all new.
+  // Another leader has its own sequence numbers, so the stream starts again at 0.
   if (view->source() != source_) {
     source_ = view->source();
     if (std::exchange(seen_, 0) > 0) return listen();
   }
   auto& events = *view->mutable_events();
   if (!events.empty()) {
-    // They come by their time; what others have told may have been heard of later.
+    // Events are sorted by time, so the last one need not have the highest sequence number.
     for (const EventRow& event : events) seen_ = std::max(seen_, to_integer(event.sequence()));
     keep_latest(events);
     append(*recent_->mutable_events(), events);
@@ -137,7 +137,7 @@ void EventStream::heard(const ApiResponse& response) {
     news_ = true;
     tell(frame("events", to_json(*view)));
   }
-  // Without a leader an answer comes at once, whether there is something new or not.
+  // Without a leader the request returns at once, so an empty response needs a longer delay.
   later(events.empty() ? after_failure : listen_again, &EventStream::listen);
 }
 

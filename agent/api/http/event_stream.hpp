@@ -1,14 +1,14 @@
-// The live view: what GET /v1/status and GET /v1/events say, again and again while somebody
-// watches, as server-sent events. Any number of pages costs the cluster one question at a time.
+// The live view: polls GET /v1/status and GET /v1/events while there are subscribers, and sends the
+// results as server-sent events. All subscribers share one poll of each.
 //
-//     event: agent      VersionView: whose agent this is
-//     event: status     StatusView, when it has changed
-//     event: unchanged  {}: it was looked at again
-//     event: events     EventsView, what is new; at first the last ones
-//     event: trouble    ErrorView, instead of a status
-//     : comment         every 2 s, so that both ends know that the other lives
+// - `agent`: a VersionView of this agent
+// - `status`: a StatusView, when it has changed
+// - `unchanged`: {}, after a poll without changes
+// - `events`: an EventsView with new events, or recent ones for a new subscriber
+// - `error`: an ErrorView instead of a status
+// - a keep-alive comment every 2 s
 //
-// Knows no socket and no clock. Everything on one thread.
+// It uses no socket or clock, and runs on one thread.
 #pragma once
 #include <cstdint>
 #include <functional>
@@ -22,18 +22,18 @@ namespace cierzo::api {
 
 class EventsView;
 
-inline constexpr std::size_t recent_max = 300;  // Events that who comes anew is told.
+inline constexpr std::size_t recent_max = 300;  // Events replayed to a new subscriber.
 
 class EventStream {
  public:
   using Text = std::shared_ptr<const std::string>;
   using Sink = std::function<void(const Text&)>;
-  // Calls after so long.
+  // Schedules a callback after a delay.
   using After = std::function<void(Duration, std::function<void()>)>;
 
   EventStream(Handler ask, After after);
 
-  // At once what is known, then what happens. It may unsubscribe within the call.
+  // Sends the known state at once, and updates later. A sink may unsubscribe while it is called.
   std::uint64_t subscribe(const Sink& sink);
   void unsubscribe(std::uint64_t subscription) { sinks_.erase(subscription); }
 
@@ -52,11 +52,11 @@ class EventStream {
   const After after_;
   std::map<std::uint64_t, Sink> sinks_;
   std::uint64_t next_ = 1;
-  bool looking_ = false, listening_ = false, beating_ = false;  // Each while somebody watches.
-  bool news_ = false;  // Something has happened since it was looked last.
+  bool looking_ = false, listening_ = false, beating_ = false;  // Whether each loop is running.
+  bool news_ = false;  // An event has arrived since the last status poll.
   Text agent_, status_;
-  std::string source_;                  // Of the events,
-  std::uint64_t seen_ = 0;              // and the last of it.
+  std::string source_;                  // EventsView.source
+  std::uint64_t seen_ = 0;              // The highest sequence number from that source.
   std::shared_ptr<EventsView> recent_;  // The latest events, for new subscribers.
   std::shared_ptr<bool> alive_ = std::make_shared<bool>(true);
 };

@@ -29,9 +29,8 @@ constexpr auto accept_again = std::chrono::milliseconds(100);  // After "too man
   throw std::runtime_error("cannot listen on " + path + ": " + why);
 }
 
-// A socket file outlives a process that was killed. It is stale when nobody answers at it; while
-// somebody does, taking its place would leave two agents on one host, each believing to be the only
-// one.
+// Throws unless the path is free or a stale socket of a killed process. Replacing a live socket
+// would leave two agents on one host.
 void refuse_taken_path(asio::io_context& io, const std::string& path) {
   struct stat found {};
   if (::lstat(path.c_str(), &found) != 0) return;
@@ -45,8 +44,8 @@ void refuse_taken_path(asio::io_context& io, const std::string& path) {
                   "another agent is using it; stop that agent, or change `socket` in agentd.yaml");
 }
 
-// Under a temporary name until its mode is right, then renamed: at no moment can others connect,
-// and a stale socket is replaced in one step.
+// Binds to a temporary name, sets the permissions, and then renames the socket. Thus unauthorized
+// users can never connect, and a stale socket is replaced atomically.
 void listen_on(Acceptor& acceptor, const std::string& path, const SocketOwner& owner) {
   const std::string temporary = path + ".new";
   if (temporary.size() >= sizeof(sockaddr_un{}.sun_path)) {
@@ -96,7 +95,7 @@ std::shared_ptr<asio::ssl::context> make_tls(const TcpEndpoint& place) {
   return tls;
 }
 
-// Of the other end of a TCP connection.
+// Returns the peer's IP address.
 std::string address_of(int socket) {
   asio::ip::tcp::endpoint peer;
   auto size = static_cast<socklen_t>(peer.capacity());
@@ -105,7 +104,7 @@ std::string address_of(int socket) {
   return peer.address().to_string();
 }
 
-// Root, and the agent's own user, count with nobody.
+// Returns the key for the connection limits. It is empty for root and the agent's own user.
 std::string user_of(int socket) {
   const uid_t uid = caller_of(socket).uid;
   return uid == 0 || uid == ::geteuid() ? std::string() : "user " + std::to_string(uid);
@@ -120,7 +119,7 @@ ApiResponse crowded(bool by_one) {
                  "try again in a moment");
 }
 
-// A path that is none is for the handler to refuse, but a stranger does not even learn that.
+// An unknown path requires the reader role, so that users without a role cannot probe for paths.
 std::optional<ApiResponse> not_allowed(const Access& access, const Caller& caller,
                                        const WebRequest& request) {
   const auto target = parse_target(request.method, request.target);
@@ -146,15 +145,15 @@ struct Server::State : std::enable_shared_from_this<Server::State> {
 
   const std::shared_ptr<const Service> service;
   const std::function<std::string(int socket)> who_is;
-  std::string path;    // Of a Unix socket.
-  struct stat own {};  // Its file: only this one is removed on closing.
+  std::string path;    // Empty for TCP.
+  struct stat own {};  // Identifies the socket file, so that close() removes no other.
   Acceptor acceptor;
   asio::steady_timer retry;
   bool accepting = false;
-  bool deaf_told = false;  // That nobody can connect, since somebody last could.
+  bool deaf_told = false;  // Since the last successful accept.
   std::set<std::shared_ptr<Connection>> connections;
-  std::size_t of_others = 0;                  // Among them,
-  std::map<std::string, std::size_t> of_one;  // and each one's own.
+  std::size_t of_others = 0;                  // Connections that count toward the limits.
+  std::map<std::string, std::size_t> of_one;  // The same by user or address.
 };
 
 void Server::State::accept() {

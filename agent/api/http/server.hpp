@@ -1,8 +1,5 @@
-// HTTP/1.1 with JSON: on the control socket, for agentctl, scripts and `curl --unix-socket`, and
-// over TCP, for browsers and Prometheus. It knows nothing of the agent: requests go to one handler.
-//
-// Thread: everything on the io_context's one thread. Limits, beyond which it refuses or waits, are
-// the constants below. A connection stays open for further requests until it idles too long.
+// The HTTP/1.1 server for the control socket and for TCP. It passes all requests to one handler and
+// keeps connections alive until they time out. It runs on the io_context's single thread.
 #pragma once
 
 #include <chrono>
@@ -21,58 +18,54 @@ class io_context;
 
 namespace cierzo::api {
 
-// Bytes; beyond: 413. A request travels to the leader in one message (message_bytes_max, 8 MiB),
-// and what it declares is sent on to voters in one: half of that leaves room for what is around it.
+// A larger body gets status 413. A request must fit into one peer message (message_bytes_max, 8
+// MiB), both when it is forwarded and when it is replicated. The other half is for overhead.
 inline constexpr std::size_t body_max = 4 * 1024 * 1024;
-inline constexpr std::size_t header_max = 16 * 1024;  // bytes; beyond: the connection is closed
-// Beyond: further ones wait in the kernel's queue until one closes.
+inline constexpr std::size_t header_max = 16 * 1024;  // A larger header ends the connection.
+// Further connections wait in the kernel's queue.
 inline constexpr std::size_t connections_max = 64;
-// Of those, of users other than root and the agent's own, or over TCP; beyond: 429. So nobody keeps
-// root out.
+// The limit for TCP clients and for users other than root and the agent's own. Further ones get
+// status 429, so root can always connect.
 inline constexpr std::size_t connections_of_others_max = 48;
-// Of those, of any one of these users, or addresses; beyond: 429. So no reader keeps the others
-// out.
+// The limit for each such user or address, so that one client cannot lock out the others.
 inline constexpr std::size_t connections_of_one_max = 16;
-// For a whole request to arrive, from the first byte or since the last answer; and for an answer to
-// be taken.
+// The time limit for receiving a request, including idle time, and for sending a response.
 inline constexpr auto request_timeout = std::chrono::seconds(30);
 
-// Of the live view, in bytes: what one client has not taken yet. Beyond: it is hung up on.
+// A client of the live view is disconnected when more bytes than this are queued for it.
 inline constexpr std::size_t unsent_max = 8 * 1024 * 1024;
 
 class EventStream;
 
-// Where to listen over TCP. Port 0: any free one.
+// A TCP address to listen on. Port 0 means any free port.
 struct TcpEndpoint {
   std::string address;  // "127.0.0.1"
   std::uint16_t port = 0;
-  std::string certificate, key;  // Files, PEM; empty: without TLS.
+  std::string certificate, key;  // PEM files. Empty without TLS.
 };
 
 class Server {
  public:
-  // Listens on `path`; its group and mode are those of socket_owner(). What a caller's role does
-  // not allow is refused here (403) and never reaches the handler. A socket that nobody listens on
-  // any more is removed first. Throws std::runtime_error, with what to do, where another process
-  // listens or the path cannot be used.
+  // Listens on `path` with the permissions of socket_owner(), replacing a stale socket.
+  // Unauthorized requests get status 403 and never reach the handler. Throws std::runtime_error if
+  // another process listens there or the path is unusable.
   Server(boost::asio::io_context& io, std::string path, Access access, Handler handler);
-  // The same over TCP. `feed`: the live view; null: none.
+  // Listens on TCP. `feed` serves the live view and may be null.
   Server(boost::asio::io_context& io, const TcpEndpoint& place, WebAccess access, Handler handler,
          std::shared_ptr<EventStream> feed);
   ~Server();
   Server(const Server&) = delete;
   Server& operator=(const Server&) = delete;
 
-  // Accepts nothing more, closes every connection and removes the socket. Answers that come later
-  // go nowhere.
+  // Stops listening, closes all connections and removes the socket. Later responses are dropped.
   void close();
 
-  [[nodiscard]] std::uint16_t port() const;  // Over TCP.
+  [[nodiscard]] std::uint16_t port() const;  // TCP only.
 
-  struct State;  // In server.cpp, with the heavy headers.
+  struct State;  // Defined in server.cpp, which includes Asio.
 
  private:
-  std::shared_ptr<State> state_;  // Shared with what is under way on the io_context.
+  std::shared_ptr<State> state_;  // Shared with pending operations on the io_context.
 };
 
 }  // namespace cierzo::api

@@ -17,8 +17,8 @@ namespace {
 using namespace std::chrono_literals;
 
 constexpr auto try_again = 10s;
-// The leader may have made an answer, and nobody here knows how long that took: as long as so many
-// bytes take. All events of a busy cluster are some MiB.
+// Estimates the leader's work for a response from its size, because it cannot be measured here. The
+// events of a busy cluster have several MiB.
 constexpr std::size_t bytes_per_ms = 25'000;
 
 Time steady_now() { return std::chrono::steady_clock::now().time_since_epoch(); }
@@ -68,7 +68,8 @@ struct TcpListener::State {
     };
   }
 
-  // One question after the other goes to the main loop; their answers come back whenever they do.
+  // Passes the requests to the main loop one at a time, within the rate limit. It does not wait for
+  // their responses.
   void ask_next() {
     if (asking || waiting.empty()) return;
     asking = true;
@@ -77,7 +78,7 @@ struct TcpListener::State {
     after(pause, [this] { ask(); });
   }
 
-  // `this` is not touched on the main loop: it may be gone by then.
+  // The main loop must not dereference `this`, which may have been destroyed by then.
   void ask() {
     const Question question = std::move(waiting.front());
     waiting.pop_front();
@@ -136,15 +137,15 @@ struct TcpListener::State {
 
   const HttpConfig config;
   asio::io_context& main_loop;
-  const api::Handler answers;  // There.
+  const api::Handler answers;  // Runs on the main loop.
   const std::shared_ptr<asio::io_context> io;
   asio::steady_timer retry;
   std::deque<Question> waiting;
   bool asking = false;
-  RateLimiter allowance;  // Of the main loop's time.
+  RateLimiter allowance;  // Limits the use of the main loop's time.
   const std::shared_ptr<api::EventStream> feed;
   std::unique_ptr<api::Server> server;
-  std::string told;  // What is wrong, as it was logged last.
+  std::string told;  // The last error that was logged.
   std::thread thread;
 };
 

@@ -1,6 +1,5 @@
-// The agent's page, metrics and API over TCP (`http:` in the configuration), on a thread of its
-// own: whoever comes there, and however slowly he reads, the main loop only answers what it is
-// asked.
+// Serves the web page, metrics and API over TCP (`http:` in the configuration). It has its own
+// thread, so that slow clients cannot block the main loop.
 #pragma once
 #include <memory>
 
@@ -15,10 +14,10 @@ namespace cierzo {
 
 class TcpListener {
  public:
-  // `handler` is called on `loop`. Where the address cannot be had, or a file cannot be read, that
-  // is logged and tried again: an agent does not go down for its page.
+  // `handler` is called on `loop`. If the address or a file is unusable, the listener logs that and
+  // retries, so that the agent keeps running.
   TcpListener(boost::asio::io_context& loop, const HttpConfig& config, api::Handler handler);
-  ~TcpListener();  // Before `loop` and what `handler` needs.
+  ~TcpListener();  // Must run before `loop` and the handler's dependencies are destroyed.
   TcpListener(const TcpListener&) = delete;
   TcpListener& operator=(const TcpListener&) = delete;
 

@@ -1,5 +1,5 @@
-// A control socket in a scratch folder, with its io_context on a thread of its own: what clients
-// are tested against. The handler runs on that thread.
+// A control socket in a temporary directory, for tests of clients. The server and its handler run
+// on a separate thread.
 #pragma once
 
 #include <stdlib.h>
@@ -18,7 +18,7 @@ namespace cierzo::test {
 struct ScratchFolder {
   ScratchFolder() {
     const auto folder = std::filesystem::temp_directory_path();
-    std::string pattern = (folder / "cierzo-XXXXXX").string();  // mkdtemp() wants these.
+    std::string pattern = (folder / "cierzo-XXXXXX").string();
     path = ::mkdtemp(pattern.data());
   }
   ~ScratchFolder() { std::filesystem::remove_all(path); }
@@ -48,7 +48,7 @@ class ApiServer {
   }
   void close_here() { server_->close(); }  // On the server's thread.
 
-  // Runs it on the server's thread, and returns when it has run.
+  // Runs the function on the server's thread and waits for it.
   template <class Function>
   void on_loop(Function function) {
     std::promise<void> done;

@@ -1,5 +1,4 @@
-// Changes of what is declared, as the leader answers them: planned and then done, noted, gone back
-// on, saved.
+// The leader's handling of plan, apply, history, rollback and export.
 #include <gtest/gtest.h>
 
 #include "agent/cluster/revisions.hpp"
@@ -15,7 +14,7 @@ namespace {
 
 class ChangeTest : public test::RouterTest {
  protected:
-  // Asked over the control socket by this user; what is written is in the catalog then.
+  // Sends a request as `user`, and commits its writes to the catalog.
   api::ApiResponse change(const std::string& method, const std::string& target,
                           const std::string& body = "", const std::string& user = "alice") {
     std::optional<api::ApiResponse> answer;
@@ -87,7 +86,7 @@ TEST_F(ChangeTest, APlanSaysWhatChangesAndApplyTheSame) {
             test::texts(row.details()));
 }
 
-// Somebody else has changed it since: what was planned is not what would be done.
+// If another client has changed the resource, apply would not do what the plan showed.
 TEST_F(ChangeTest, WhatWasPlannedIsRefusedOnceTheResourceIsAnother) {
   apply(plain("shop", "10.0.0.11"));
   Declarations planned = plain("shop", "10.0.0.12");
@@ -99,7 +98,7 @@ TEST_F(ChangeTest, WhatWasPlannedIsRefusedOnceTheResourceIsAnother) {
             std::string::npos);
   planned.planned["shop"] = plan(plain("shop", "10.0.0.12")).changes().at(0).before();
   EXPECT_EQ(apply(planned).status, 200);
-  // Planned as new, and there by now; or the other way round.
+  // The plan showed a new resource, but it exists by now.
   planned.planned["shop"] = "";
   EXPECT_EQ(apply(planned).status, 409);
 }
@@ -150,7 +149,7 @@ TEST_F(ChangeTest, RollbackHasItAsItWasWithTheSecretsOfToday) {
             std::string::npos);
 }
 
-// A key for ssh is as secret as the others, and a machine without it could not be got into.
+// The history stores no SSH key, and the VM would be inaccessible without one.
 TEST_F(ChangeTest, RollbackBringsNoSshBackWithoutItsKey) {
   Declarations request = plain("shop", "10.0.0.11");
   Resource& resource = request.resources[0];
@@ -191,7 +190,7 @@ TEST_F(ChangeTest, HistoryIsBoundedInNumberAndInBytes) {
   EXPECT_EQ(history().size(), 3U) << "the newest that fit";
 }
 
-// What is declared goes before what was.
+// Resources take priority over their history.
 TEST_F(ChangeTest, HistoryMakesRoomForWhatIsDeclared) {
   apply(plain("shop", "10.0.0.11"));
   catalog_bytes_ = catalog_bytes_max;
@@ -201,7 +200,7 @@ TEST_F(ChangeTest, HistoryMakesRoomForWhatIsDeclared) {
   EXPECT_EQ(history().size(), 1U);
 }
 
-// A database that would begin with an empty disk is no matter of course.
+// A database must not restart on an empty disk without the administrator's consent.
 TEST_F(ChangeTest, AnotherImageForADiskThatHoldsDataNeedsAnExplicitWord) {
   const std::map<std::string, std::string> files = {
       {"type.yaml", "type: store\nroles:\n  data: {count: 1, stateful: true}\n"}};
@@ -211,7 +210,7 @@ TEST_F(ChangeTest, AnotherImageForADiskThatHoldsDataNeedsAnExplicitWord) {
   resource.type = "store";
   resource.type_digest = read_type(files, "store").type->digest;
   resource.slots = {{RoleName{"data"}, {{"10.0.0.11", "one.qcow2", 1}}}};
-  leader_hosts_ = hosts_;  // It has not reported: it may have the disk.
+  leader_hosts_ = hosts_;  // The host has not reported, so it may have the disk.
   EXPECT_EQ(apply(request).status, 200);
   resource.slots[RoleName{"data"}][0].image = "two.qcow2";
   const auto refused = apply(request);
@@ -222,11 +221,11 @@ TEST_F(ChangeTest, AnotherImageForADiskThatHoldsDataNeedsAnExplicitWord) {
   EXPECT_EQ(apply(request).status, 200);
 }
 
-// Deleted, declared again, and taken back: that must not delete it again.
+// A rollback of a recreated resource must not delete it again.
 TEST_F(ChangeTest, RollbackNeverGoesBackToADeletionUnlessItIsNamed) {
   apply(plain("shop", "10.0.0.11"));
   change("DELETE", "/v1/resources/shop");
-  catalog_.entries.erase("resource/shop");  // Nothing was left of it.
+  catalog_.entries.erase("resource/shop");  // The deletion has finished.
   leader_->catalog_changed(catalog_);
   apply(plain("shop", "10.0.0.12"));
   ASSERT_EQ(history().size(), 3U);
@@ -237,7 +236,7 @@ TEST_F(ChangeTest, RollbackNeverGoesBackToADeletionUnlessItIsNamed) {
   EXPECT_EQ(plan(back).changes().at(0).ensure(), api::DesiredState::absent);
 }
 
-// Those that an earlier change of the image was not to reach begin on fresh disks now, too.
+// Switching to rolling updates applies a deferred image change, which also replaces disks.
 TEST(DisksPutAside, AlsoByAChangeThatWasLeftForLater) {
   auto read = read_type(
       {{"type.yaml", "type: store\nroles:\n  data: {count: 1, stateful: true}\n"}}, "store");
@@ -265,7 +264,7 @@ TEST(DisksPutAside, AlsoByAChangeThatWasLeftForLater) {
   EXPECT_TRUE(instances_losing_disks(before, after, cluster).empty());
 }
 
-// What a backup has can be applied as it is, here or elsewhere.
+// An export can be applied unchanged, to the same cluster or another.
 TEST_F(ChangeTest, ABackupHasAllThatIsDeclared) {
   Declarations request = plain("shop", "10.0.0.11");
   request.resources[0].secrets["password"] = "word";
@@ -287,7 +286,7 @@ TEST_F(ChangeTest, ABackupHasAllThatIsDeclared) {
   EXPECT_EQ(change("GET", "/v1/catalog").status, 409) << "half a backup is none";
 }
 
-// Two machines with one address would run at once, on a host that is held perhaps for hours.
+// Otherwise two VMs would share an address, possibly for hours if the host's agent is stopped.
 TEST_F(ChangeTest, GivesAnAddressAwayOnlyWhenNothingOfADeletedResourceRuns) {
   leader_hosts_ = hosts_;
   Declarations going = plain("shop", "10.0.0.11");

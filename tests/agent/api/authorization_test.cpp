@@ -1,4 +1,4 @@
-// Who may use the control socket, and for what. The kernel says who asks.
+// Authorization on the control socket, by the client's credentials from the kernel.
 #include "agent/api/authorization.hpp"
 
 #include <grp.h>
@@ -58,8 +58,7 @@ TEST(Access, whatever_changes_something_needs_an_operator) {
   EXPECT_EQ(role("POST", "/v1/cluster/recover"), Role::owner);
 }
 
-// With one group the kernel keeps everybody else out. One file has one group: with more the roles
-// are all that does.
+// File permissions can restrict the socket to one group. With more groups only the roles do.
 TEST(Access, the_sockets_mode_is_as_narrow_as_the_groups_allow) {
   EXPECT_EQ(socket_owner({}).mode, 0600U);
   EXPECT_EQ(socket_owner({{{"ops", operators}}, {}}).mode, 0660U);
@@ -83,7 +82,7 @@ TEST(Access, a_group_that_does_not_exist_is_refused_unless_it_is_the_default) {
   EXPECT_EQ(find_groups({"root"}, false, {}).operators.at(0).id, 0U);
 }
 
-// A process of another user, with these groups, asks; returns "STATUS BODY".
+// Sends a request from a process with this user and these groups. Returns "STATUS BODY".
 std::string asked_by(std::vector<gid_t> groups, const std::string& socket,
                      const std::string& method, const std::string& target, uid_t user = somebody) {
   int pipes[2];
@@ -127,7 +126,7 @@ TEST_F(Roles, a_reader_looks_and_an_operator_acts) {
   open_folder(server);
   const std::string& path = server.socket();
   EXPECT_EQ(asked_by({readers}, path, "GET", "/v1/status"), "200 \"GET /v1/status\"");
-  // By a supplementary group, too.
+  // A supplementary group also gives the role.
   EXPECT_EQ(asked_by({others, operators}, path, "DELETE", "/v1/resources/myweb"),
             "200 \"DELETE /v1/resources/myweb\"");
   const std::string refused = asked_by({readers}, path, "DELETE", "/v1/resources/myweb");
@@ -171,7 +170,7 @@ TEST_F(Roles, without_readers_the_kernel_keeps_strangers_out_and_the_client_says
                 server.socket() + ") and log in again");
 }
 
-// One user who connects and says nothing must not keep the others out.
+// One user's idle connections must not lock out other users.
 TEST_F(Roles, one_user_cannot_use_up_the_connections_of_others) {
   ApiServer server(echo, cluster());
   open_folder(server);
@@ -205,7 +204,7 @@ TEST_F(Roles, one_user_cannot_use_up_the_connections_of_others) {
   ::waitpid(child, nullptr, 0);
 }
 
-// Strangers who connect and say nothing must not keep root out.
+// Idle connections of other users must not lock out root.
 TEST_F(Roles, others_cannot_use_up_the_connections) {
   ApiServer server(echo, cluster());
   open_folder(server);

@@ -1,4 +1,4 @@
-// The live view in virtual time: what somebody who watches is told, and how little is asked for it.
+// The live view in virtual time: the messages to subscribers, and the number of polls.
 #include "agent/api/http/event_stream.hpp"
 
 #include <gtest/gtest.h>
@@ -15,7 +15,7 @@ using namespace std::chrono_literals;
 
 class FeedTest : public testing::Test {
  protected:
-  // A cluster that answers at once, and events when there is one, or when the wait is over.
+  // Fakes the API. A request for events waits if there are none; all others return at once.
   void ask(const ApiRequest& request, const Answer& answer) {
     asked_.push_back(request.target);
     const auto target = std::get<Target>(parse_target(request.method, request.target));
@@ -89,7 +89,8 @@ TEST_F(FeedTest, AsksOnceHoweverManyWatchAndNotAtAllForNobody) {
   EXPECT_EQ(count(told_, "event: status\n"), 1U) << "it begins again";
 }
 
-// They come in the order of their time: what another host tells late has a higher number.
+// Events are sorted by time, so one that was replicated late has a higher number than its
+// successor.
 TEST_F(FeedTest, TellsNoEventTwice) {
   events_ = {test::make<EventRow>(3, "1", "node2", "host", "node2", "told late"),
              test::make<EventRow>(2, "2", "node1", "host", "node3", "node3 is alive")};
@@ -99,7 +100,7 @@ TEST_F(FeedTest, TellsNoEventTwice) {
   EXPECT_EQ(count(told_, "node3 is alive"), 1U);
 }
 
-// Another leader counts its events for itself, and may have fewer.
+// Another leader has its own sequence numbers, which may be lower.
 TEST_F(FeedTest, HearsAllOfAnotherLeader) {
   events_.push_back(test::make<EventRow>(2, "t", "node1", "host", "node3", "node3 is alive"));
   watch(told_);
@@ -110,7 +111,7 @@ TEST_F(FeedTest, HearsAllOfAnotherLeader) {
   EXPECT_EQ(count(told_, "node2 leads"), 1U);
 }
 
-// The page must be able to tell a silent leader from a dead agent.
+// The page must distinguish an unreachable leader from a dead agent.
 TEST_F(FeedTest, SaysThatItIsThereWhileTheLeaderIsSilent) {
   silent_ = true;
   watch(told_);

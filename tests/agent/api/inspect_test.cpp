@@ -1,4 +1,4 @@
-// Requests that look into the cluster, and their way to the host that has an instance.
+// Requests that inspect the cluster, and their routing to the host of an instance.
 #include <gtest/gtest.h>
 
 #include "agent/proto/json.hpp"
@@ -11,7 +11,7 @@ using namespace std::chrono_literals;
 using test::RouterTest;
 using test::term;
 
-// cluster-app-1 runs on node2, and the leader is node1.
+// shop-app-1 runs on node2, and the leader is node1.
 class LookTest : public RouterTest {
  protected:
   LookTest() {
@@ -80,7 +80,7 @@ TEST_F(LookTest, AnInstanceThatIsNoneIsRefusedWithWhatMayBeMeant) {
   EXPECT_NE(error(got).find("did you mean 'shop-app-1'?"), std::string::npos) << error(got);
 }
 
-// A host lets nobody but its leader into its guests, and nobody twice by one request.
+// A host accepts guest requests only from its leader, and runs each at most once.
 TEST_F(LookTest, AHostLetsItsLeaderIntoItsGuestsAlone) {
   leads_ = false;
   elsewhere_ = HostId{3};
@@ -150,7 +150,7 @@ TEST_F(RouterTest, TimingIsChangedByItsKeysAndKeptByTheCluster) {
   EXPECT_EQ(set("host_lease", "4").status, 409) << "without a unit";
   EXPECT_NE(set("permitt", "4s").body.find("did you mean 'permit'"), std::string::npos);
   EXPECT_NE(set("resync_interval", "4s").status, 200) << "each host's own";
-  // A host that is cut off goes by the old one.
+  // An isolated host would still use the old value.
   EXPECT_EQ(set("destroy_after", "4s").status, 409);
   EXPECT_EQ(set("profile", "fast").status, 200);
   const election::Timing fast = *election::decode_timing(*written_.back()[0].value);

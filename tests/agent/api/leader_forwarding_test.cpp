@@ -1,4 +1,4 @@
-// The way of a request to the leader and back: asked once, begun in time or not at all. (rule 10)
+// Forwarding to the leader: a change runs at most once, and begins in time or never. (rule 10)
 #include "tests/agent/api/router_fixture.hpp"
 
 namespace cierzo {
@@ -29,7 +29,7 @@ TEST_F(RouterTest, BelieveOnlyTheLeaderThatWasAsked) {
   EXPECT_EQ(answer->body, "real");
 }
 
-// All that a catalog holds is more than a message does, as JSON.
+// The JSON of a full catalog does not fit into one message.
 TEST_F(RouterTest, CarryAnAnswerThatIsLongerThanAMessage) {
   const std::string whole = std::string(answer_part_bytes, 'a') + std::string(5, 'b');
   leads_ = false;
@@ -52,7 +52,7 @@ TEST_F(RouterTest, CarryAnAnswerThatIsLongerThanAMessage) {
   EXPECT_FALSE(answer) << "its beginning is lost";
 }
 
-// A leader that still recovers its catalog says that it does not lead: that is no answer yet.
+// A new leader responds with 503 while it is still recovering the catalog.
 TEST_F(RouterTest, AskAgainWhereNobodyLeadsYet) {
   leads_ = false;
   elsewhere_ = HostId{2};
@@ -68,7 +68,7 @@ TEST_F(RouterTest, AskAgainWhereNobodyLeadsYet) {
   EXPECT_EQ(answer->body, "now");
 }
 
-// Rule 10: what was asked of a leader that is gone is unknown, never "refused" nor "done".
+// A change that was sent to a former leader has an unknown outcome. (rule 10)
 TEST_F(RouterTest, DoNotKnowWhatALostLeaderDid) {
   leads_ = false;
   elsewhere_ = HostId{2};
@@ -82,8 +82,8 @@ TEST_F(RouterTest, DoNotKnowWhatALostLeaderDid) {
   EXPECT_EQ(answer->status, 504);
 }
 
-// Rule 10: who does not hear the leader any more knows nothing of its end: it may still carry out
-// what it was asked. Only the next one's term is proof, the same host's too, or that it is too old.
+// An unreachable leader may still begin the change. Only a new term, even of the same host, or the
+// expiry of the request rules that out. (rule 10)
 TEST_F(RouterTest, DoNotSayUnknownWhileItMayStillBeBegun) {
   leads_ = false;
   elsewhere_ = HostId{2};
@@ -117,7 +117,7 @@ TEST_F(RouterTest, DoNotSayUnknownWhileItMayStillBeBegun) {
   EXPECT_EQ(answer->status, 504);
 }
 
-// Rule 10: the leader reckons from a heartbeat of its own, by its own clock.
+// The leader measures a request's age from its own heartbeat, on its own clock. (rule 10)
 TEST_F(RouterTest, NameTheLeadersNewestHeartbeatBesideARequest) {
   leads_ = false;
   elsewhere_ = HostId{2};
@@ -128,7 +128,7 @@ TEST_F(RouterTest, NameTheLeadersNewestHeartbeatBesideARequest) {
   EXPECT_EQ(forwards()[0].valid, Duration(3500ms));
 }
 
-// What has been on its way for too long is refused, and nothing is begun; its sender asks anew.
+// A late change is refused without any effect, and its sender retries.
 TEST_F(RouterTest, RefuseWhatIsLate) {
   store(plain("shop", "10.0.0.11"));
   in_time_ = false;
@@ -146,7 +146,7 @@ TEST_F(RouterTest, RefuseWhatIsLate) {
   EXPECT_EQ(std::get<ForwardAnswer>(sent_[0].second).status, 200);
 }
 
-// It may become too late while another change is being stored.
+// A request can expire while it waits for another write.
 TEST_F(RouterTest, RefuseWhatBecomesLateWhileItWaits) {
   store(plain("shop", "10.0.0.11"));
   writing_ = true;
@@ -161,7 +161,7 @@ TEST_F(RouterTest, RefuseWhatBecomesLateWhileItWaits) {
   EXPECT_TRUE(written_.empty());
 }
 
-// Its sender told its client what it knew when another began to lead: nobody may take it there.
+// The sender has already reported an unknown outcome, so the next leader must not get the request.
 TEST_F(RouterTest, SendNothingOnToTheNextLeader) {
   store(plain("shop", "10.0.0.11"));
   writing_ = true;
@@ -174,7 +174,7 @@ TEST_F(RouterTest, SendNothingOnToTheNextLeader) {
   EXPECT_EQ(std::get<ForwardAnswer>(sent_[0].second).status, 503);
 }
 
-// A leader that is asked too late leaves it to the sender, which asks again while it may.
+// The sender retries a request that was refused as late, until its own timeout.
 TEST_F(RouterTest, AskAnewWhatWasTooLate) {
   leads_ = false;
   elsewhere_ = HostId{2};
@@ -191,7 +191,7 @@ TEST_F(RouterTest, AskAnewWhatWasTooLate) {
   EXPECT_EQ(answer->body, "late");
 }
 
-// An agent that was started again since must not be held by the word of the one before.
+// A request from an earlier run of an agent must not mark the current run as stopped.
 TEST_F(RouterTest, HoldOnlyTheRunThatAsked) {
   reported(HostId{2});
   router_.forwarded(HostId{2}, {"one", "HOLD", "/v1/hosts/self", "another"});
@@ -201,7 +201,7 @@ TEST_F(RouterTest, HoldOnlyTheRunThatAsked) {
   EXPECT_EQ(written_.size(), 1U);
 }
 
-// A network may deliver a message twice: a repeated delete must not end what was applied since.
+// The network may duplicate a message. A repeated delete must not remove what was applied since.
 TEST_F(RouterTest, TakeAForwardedChangeOnce) {
   store(plain("shop", "10.0.0.11"));
   router_.forwarded(HostId{2}, {"one", "POST", "/v1/resources/shop/stop", ""});
@@ -214,8 +214,7 @@ TEST_F(RouterTest, TakeAForwardedChangeOnce) {
   EXPECT_EQ(written_.size(), 3U) << "asked anew";
 }
 
-// Who did not lead has refused it, and its sender may have asked anew: a copy of it that comes
-// later is not taken any more.
+// The sender may have retried a refused request under another ID, so a duplicate must be ignored.
 TEST_F(RouterTest, TakeNothingThatWasRefusedBefore) {
   store(plain("shop", "10.0.0.11"));
   leads_ = false;

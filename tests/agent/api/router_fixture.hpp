@@ -135,7 +135,7 @@ class RouterTest : public ::testing::Test,
     leader_->catalog_changed(catalog_);
   }
 
-  // It has told this leader that it runs nothing.
+  // Delivers a report without VMs from the host.
   void reported(HostId host) {
     Report report;
     report.host = host;
@@ -172,7 +172,7 @@ class RouterTest : public ::testing::Test,
   FakeCluster leader_cluster_;
   std::vector<HostFacts>& leader_hosts_ = leader_cluster_.hosts_;
   std::vector<std::vector<HostId>> confirmed_;
-  std::vector<std::string> asked_guests_;  // Of this host.
+  std::vector<std::string> asked_guests_;  // The local instances that received a request.
   std::unique_ptr<Leader> leader_;
   api::Router router_;
 };

@@ -1,5 +1,4 @@
-// Who answers a request of the control socket, and what it changes: no socket, no network, virtual
-// time.
+// The routing and the effects of API requests, in virtual time and without sockets.
 #include "agent/api/router.hpp"
 
 #include <gtest/gtest.h>
@@ -18,7 +17,7 @@ using namespace std::chrono_literals;
 using test::RouterTest;
 using test::term;
 
-// Rule 21: without a leader changes are refused, with who is missing, and reads are labelled.
+// The refusal names the missing voters. (rule 21)
 TEST_F(RouterTest, RefuseChangesWithoutALeaderAndLabelReads) {
   leads_ = false;
   const auto stop = ask("POST", "/v1/resources/shop/stop");
@@ -79,8 +78,8 @@ TEST_F(RouterTest, DecideChangesOnWhatIsStoredNotOnWhatWas) {
   EXPECT_EQ(written_.size(), 1U);
 }
 
-// Each of them writes the whole resource: made from what is about to change, the later of two that
-// come at once would undo the earlier one.
+// Each of these requests writes the whole resource. Without waiting, the second of two concurrent
+// requests would undo the first.
 TEST_F(RouterTest, MakeEveryChangeOfAResourceOnWhatIsStored) {
   store(plain("shop", "10.0.0.11"));
   writing_ = true;
@@ -140,7 +139,7 @@ TEST_F(RouterTest, ScaleKeepsTheNumberBesideTheManifests) {
   EXPECT_EQ(stored->scaled, (std::map<RoleName, int>{{RoleName{"app"}, 0}}));
   EXPECT_TRUE(stored->count.empty());
 
-  // The same manifest again, for whatever reason: it stays, and that is said.
+  // Applying the same manifest keeps the scaled count, with a warning.
   Declarations scaled = request;
   scaled.resources[0] = *stored;
   store(scaled);
@@ -148,7 +147,7 @@ TEST_F(RouterTest, ScaleKeepsTheNumberBesideTheManifests) {
   ASSERT_EQ(again->status, 200);
   EXPECT_NE(again->body.find("stays scaled to 0"), std::string::npos) << again->body;
   EXPECT_EQ(written_.size(), 1U) << "nothing has changed";
-  // One that says something else of the role takes its place.
+  // A manifest with another count overrides it.
   Declarations other = request;
   other.resources[0].count[RoleName{"app"}] = 2;
   const auto plan = ask("POST", "/v1/plan", test::json(other));
@@ -219,7 +218,7 @@ TEST_F(RouterTest, OutputsAreShownButForSecrets) {
   EXPECT_TRUE(rows[2].secret());
 }
 
-// Every user of a host may ask for these, at port 7480 unless tokens are set.
+// Unless tokens are configured, every local user can read these paths on port 7480.
 TEST_F(RouterTest, WhatReadersAskForHasNoSecret) {
   Declarations request = telling("10.0.0.11");
   for (const char* secret : {"hush-before", "hush"}) {
@@ -274,8 +273,7 @@ TEST_F(RouterTest, SayUnknownWhereTheOutcomeIs) {
   EXPECT_EQ(ask("POST", "/v1/resources/shop/stop")->status, 504);
 }
 
-// Rule 14: the mark names the run, and the record lists what may run there, starts under way
-// included.
+// The marker names the agent's run, and the record includes VMs that are being started. (rule 14)
 TEST_F(RouterTest, HoldAHostWithAllThatItMayRun) {
   Report report;
   report.host = HostId{2};
@@ -318,7 +316,7 @@ TEST_F(RouterTest, FollowersOfEventsWaitAndAreForgotten) {
   ASSERT_TRUE(nothing) << "the wait is over";
 }
 
-// What only the cluster knows is refused by the leader with the places that came with the request.
+// Only the leader knows the networks. Its errors use the source locations from the request.
 TEST_F(RouterTest, RefuseAddressesThatGuestsOfThisClusterCannotHave) {
   addresses_.networks = {{"lab", "10.0.0.0/24", "br0", "10.0.0.254", {}}};
   addresses_.hosts = {{"10.0.0.2", "node2"}};
@@ -357,7 +355,7 @@ TEST_F(RouterTest, WarnOfAPoolHostThatTheClusterDoesNotHave) {
   EXPECT_EQ(test::texts(std::get<api::ApplyAnswer>(view).warnings()), expected);
 }
 
-// Said where it is certain: of every host that may run it, and none has it.
+// The warning appears only when every eligible host has reported that it lacks the image.
 TEST_F(RouterTest, WarnOfAnImageThatNobodyHas) {
   const auto warnings = [this](const std::string& image, const std::string& pool = "") {
     Declarations request = plain("shop", "10.0.0.1");
@@ -406,7 +404,7 @@ TEST_F(RouterTest, NameWhatTheClusterHasAlready) {
                                 "already, and by new-app-1"}));
 }
 
-// Rule 14: an administrator's word; all of the hosts that were named are noted, or none.
+// Either all named hosts are recorded as lost, or none. (rule 14)
 TEST_F(RouterTest, ConfirmTheLossOfHostsThatAreNotAlive) {
   hosts_.push_back({HostId{2}, "node2", "", HostState::lost, {}});
   hosts_.push_back({HostId{3}, "node3", "", HostState::stopped, {}});
@@ -440,8 +438,8 @@ TEST_F(RouterTest, ConfirmTheLossOfHostsThatAreNotAlive) {
   EXPECT_EQ(confirm({"node2"}, false).status, 503);
 }
 
-// Rule 14: a request that reaches the next leader before the host's report does. With an empty list
-// all that runs there would be started elsewhere, too.
+// The request may reach a new leader before the host's report. An empty record would make the
+// host's running VMs fail over. (rule 14)
 TEST_F(RouterTest, HoldNobodyWhoHasNotReported) {
   router_.forwarded(HostId{2}, {"one", "HOLD", "/v1/hosts/self", "run"});
   EXPECT_TRUE(written_.empty());
@@ -451,7 +449,7 @@ TEST_F(RouterTest, HoldNobodyWhoHasNotReported) {
   EXPECT_EQ(written_.size(), 1U);
 }
 
-// It is back; the mark of its loss is only not yet taken off: no word makes it lost.
+// The host is back, although its fencing record has not been removed yet.
 TEST_F(RouterTest, DoNotConfirmAHostThatAnswersAgain) {
   hosts_.push_back({HostId{2}, "node2", "", HostState::unreachable, {}});
   hosts_[1].confirmed_lost = hosts_[1].returning = true;
@@ -461,7 +459,7 @@ TEST_F(RouterTest, DoNotConfirmAHostThatAnswersAgain) {
   EXPECT_NE(answer->body.find("node2 is online"), std::string::npos) << answer->body;
 }
 
-// Rule 14: what may have been stored is not said to have been refused.
+// A record that may have been stored is not reported as refused. (rule 14)
 TEST_F(RouterTest, KnowWhatIsNotKnownOfAHold) {
   reported(HostId{1});
   std::optional<api::Router::Hold> outcome;
@@ -476,7 +474,7 @@ TEST_F(RouterTest, KnowWhatIsNotKnownOfAHold) {
   EXPECT_EQ(hold(WriteOutcome::refused), api::Router::Hold::refused);
 }
 
-// Rule 10: what was not stored for certain is not said to be.
+// A write with an unknown outcome is not reported as successful. (rule 10)
 TEST_F(RouterTest, DoNotSayConfirmedBeforeItIsStored) {
   hosts_.push_back({HostId{2}, "node2", "", HostState::lost, {}});
   done_ = WriteOutcome::unknown;

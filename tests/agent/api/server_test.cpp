@@ -1,5 +1,4 @@
-// The control socket, over a real Unix socket: requests come through as they were sent, answers
-// come back once, limits hold, and nobody takes the socket of a living agent.
+// The HTTP server on a real Unix socket: requests, responses, limits and socket ownership.
 #include <gtest/gtest.h>
 #include <sys/socket.h>
 #include <sys/stat.h>
@@ -42,7 +41,7 @@ Unreachable silence_of(const Reply& reply) {
   return std::get<Unreachable>(reply);
 }
 
-// A client that can do what a good one would not.
+// A raw client, for sending invalid or unusual requests.
 class RawClient {
  public:
   explicit RawClient(const std::string& path) : fd_(::socket(AF_UNIX, SOCK_STREAM, 0)) {
@@ -58,7 +57,7 @@ class RawClient {
   RawClient& operator=(const RawClient&) = delete;
 
   void send(const std::string& text) const { ::send(fd_, text.data(), text.size(), MSG_NOSIGNAL); }
-  // Reads until `text` has come, or the end.
+  // Reads until `text` has arrived or the connection closes.
   [[nodiscard]] std::string until(const std::string& text) const {
     std::string got;
     char c = 0;
@@ -96,14 +95,14 @@ TEST(Api, AnswersLaterAndOnlyOnce) {
   ApiServer server([&](const ApiRequest&, const Answer& answer) {
     kept.push_back(answer);
     asio::post(at->io(), [&kept, index = kept.size() - 1] {
-      if (index > 0) kept[0]({200, "stale"});  // Of a request that has been answered already.
+      if (index > 0) kept[0]({200, "stale"});  // Responds to an earlier request.
       kept[index]({503, "later"});
       kept[index]({200, "twice"});
     });
   });
   at = &server;
   RawClient client(server.socket());
-  for (int i = 0; i < 3; ++i) {  // On one connection: a second answer would be the next one's.
+  for (int i = 0; i < 3; ++i) {  // A duplicate would become the next request's response.
     client.send("GET / HTTP/1.1\r\nHost: x\r\n\r\n");
     const std::string answer = client.until("later");
     EXPECT_EQ(answer.rfind("HTTP/1.1 503 ", 0), 0u) << answer;
@@ -136,7 +135,7 @@ TEST(Api, RefusesWhatIsNoHttpAndWhatIsTooLarge) {
   EXPECT_EQ(answer_of(ask(server.socket(), "POST", "/", most, timeout)).status, 200);
 }
 
-// The agent stood still; its clients have sent what they wanted, and one has given up meanwhile.
+// Two clients send a change while the agent is stalled, and one of them disconnects.
 TEST(Api, DoesNotBeginTheChangeOfAClientThatHasGone) {
   std::vector<std::string> begun;
   ApiServer server([&begun](const ApiRequest& request, const Answer& answer) {
@@ -148,7 +147,7 @@ TEST(Api, DoesNotBeginTheChangeOfAClientThatHasGone) {
   };
   auto gone = std::make_unique<RawClient>(server.socket());
   const RawClient there(server.socket());
-  server.on_loop([&] {  // Nothing is read before this has returned.
+  server.on_loop([&] {  // The server reads nothing until this returns.
     gone->send(request("DELETE /given-up"));
     gone.reset();
     there.send(request("DELETE /waited-for"));
@@ -160,7 +159,7 @@ TEST(Api, DoesNotBeginTheChangeOfAClientThatHasGone) {
   });
 }
 
-// Whichever agent is asked, the request must reach the one that leads.
+// Any agent must be able to forward the largest request to the leader.
 TEST(Api, ARequestFitsIntoOneMessageBetweenAgents) {
   const Forward most{std::string(64, 'i'), "POST", std::string(header_max, 't'),
                      std::string(body_max, '\xff')};
@@ -172,7 +171,7 @@ TEST(Api, MakesFurtherClientsWaitAtTheLimitAndServesThemThen) {
   std::vector<std::unique_ptr<RawClient>> idle;
   for (std::size_t i = 0; i < connections_max; ++i) {
     idle.push_back(std::make_unique<RawClient>(server.socket()));
-    idle.back()->send("GET / HTTP/1.1\r\nHost: x\r\n\r\n");  // Answered: so it was accepted.
+    idle.back()->send("GET / HTTP/1.1\r\nHost: x\r\n\r\n");  // A response proves the accept.
     EXPECT_NE(idle.back()->until("GET / "), "");
   }
   EXPECT_NE(silence_of(ask(server.socket(), "GET", "/", "", 200ms)).error, "");
@@ -204,7 +203,7 @@ TEST(Api, ReplacesASocketThatNobodyListensOn) {
   address.sun_family = AF_UNIX;
   path.copy(address.sun_path, sizeof address.sun_path - 1);
   ASSERT_EQ(::bind(dead, reinterpret_cast<sockaddr*>(&address), sizeof address), 0);
-  ::close(dead);  // As after kill -9: the file stays.
+  ::close(dead);  // The file stays, as after kill -9.
   EXPECT_NE(silence_of(ask(path, "GET", "/", "", timeout)).error.find("no agent is listening"),
             std::string::npos);
   EXPECT_EQ(start_error(path), "");

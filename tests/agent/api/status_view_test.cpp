@@ -47,7 +47,7 @@ TEST(HostRow, NamesAStorageErrorByItsFieldAndNotByItsText) {
   EXPECT_EQ(hypervisor.reason_code(), api::HostReason::hypervisor_unavailable);
 }
 
-// Such a host is silent but runs VMs. Advice to confirm it as lost would start them twice.
+// Such a host is unreachable but runs VMs. Advice to confirm it as lost would start them twice.
 TEST(HostRow, ARivalClusterOutranksEveryOtherReason) {
   api::HostRow row = row_in(HostState::lost);
   add_reason(row, api::HostReason::rival_cluster, rival_cluster("node2"));

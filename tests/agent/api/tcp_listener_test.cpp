@@ -1,4 +1,4 @@
-// The server over TCP, with a client that is a browser, Prometheus, or neither.
+// The HTTP server over TCP: headers, tokens, limits, TLS and the live view.
 #include <arpa/inet.h>
 #include <gtest/gtest.h>
 #include <sys/socket.h>
@@ -39,7 +39,7 @@ class WebServer {
     });
     thread_.join();
   }
-  // All that the live view has put off happens now; returns how much of it comes again.
+  // Runs the live view's pending timers. Returns the number of timers that they set.
   std::size_t go_on() {
     std::promise<std::size_t> again;
     asio::post(io_, [&] {
@@ -105,7 +105,7 @@ TEST(TcpListener, AnswersAndTellsBrowsersToKeepItToThemselves) {
   EXPECT_TRUE(client.ask("POST /v1/apply").starts_with("HTTP/1.1 401 ")) << "on one connection";
 }
 
-// Strangers cannot have the agent keep what they send.
+// Unauthorized clients must not make the agent buffer their data.
 TEST(TcpListener, ChecksTheTokenBeforeItReadsABody) {
   const WebServer server;
   const std::string large = "POST /v1/apply HTTP/1.1\r\nContent-Length: 4000000\r\nX-Line:";
@@ -114,7 +114,7 @@ TEST(TcpListener, ChecksTheTokenBeforeItReadsABody) {
 
 TEST(TcpListener, StreamsTheLiveViewUntilSomebodyGoes) {
   const WebServer server;
-  for (int i = 0; i < 100; ++i) {  // More than there may be at once: those that went do not count.
+  for (int i = 0; i < 100; ++i) {  // More than the limit: closed connections do not count.
     const Client client(server.port);
     const std::string told = client.ask("GET /v1/live", "event: status\ndata: {\"asked\"");
     ASSERT_NE(told.find("Content-Type: text/event-stream\r\n"), told.npos) << told;
@@ -122,7 +122,7 @@ TEST(TcpListener, StreamsTheLiveViewUntilSomebodyGoes) {
   }
 }
 
-// Else every page that was ever open would have the cluster asked for ever.
+// Otherwise every page that was ever opened would keep polling the cluster.
 TEST(TcpListener, AsksNothingForWhoHasGone) {
   WebServer server;
   {
@@ -147,7 +147,7 @@ TEST(TcpListener, LetsNoAddressKeepTheOthersOut) {
   EXPECT_TRUE(Client(server.port).ask("GET /v1/status").starts_with("HTTP/1.1 429 "));
 }
 
-// The main loop has more to do than to answer whoever can reach the page.
+// TCP clients must not starve the main loop.
 TEST(RateLimiter, IsATenthHoweverMuchIsAsked) {
   RateLimiter allowance;
   Time now = 1000s;

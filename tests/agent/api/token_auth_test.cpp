@@ -1,5 +1,4 @@
-// Who is answered over TCP, and who is not: people, Prometheus, and the pages of others that a
-// browser on the host may have open.
+// Authorization over TCP: tokens, host names and cross-origin requests.
 #include "agent/api/token_auth.hpp"
 
 #include <gtest/gtest.h>
@@ -31,7 +30,7 @@ TEST(WebAccess, AnswersOnlyUnderNamesThatAreItsOwn) {
                            "10.77.0.11", "cierzo.example", "cierzo.example:80"}) {
     EXPECT_EQ(status(here, get(host)), 200) << host;
   }
-  // A name that somebody's DNS gives to 127.0.0.1 makes his page one of this host for a browser.
+  // DNS rebinding: an attacker's name that resolves to 127.0.0.1 would pass the same-origin policy.
   for (const char* host :
        {"evil.example:7480", "127.0.0.1.evil.example", "localhost.evil.example", "cafe.de", ""}) {
     EXPECT_EQ(status(here, get(host)), 421) << host;
@@ -50,7 +49,7 @@ TEST(WebAccess, RefusesThePagesOfOthers) {
   request.fetch_site = "cross-site";
   request.fetch_mode = "no-cors";  // <img src="http://localhost:7480/v1/status">
   EXPECT_EQ(status(here, request), 403);
-  request.fetch_mode = "navigate";  // Somebody follows a link to the page.
+  request.fetch_mode = "navigate";  // The user follows a link to the page.
   EXPECT_EQ(status(here, request), 200);
 }
 

@@ -1,5 +1,4 @@
-// What is encoded is decoded, every field of it; and what could not have been encoded is refused
-// with a reason.
+// Every field survives encoding and decoding, and invalid messages are rejected with a reason.
 #include "agent/proto/codec.hpp"
 
 #include <gtest/gtest.h>
@@ -126,7 +125,7 @@ TEST(Codec, what_is_missing_unknown_or_too_long_is_refused_with_a_reason) {
   bad.mutable_election()->mutable_heartbeat()->clear_term();
   EXPECT_EQ(refusal(bad), "election: a message without its term");
 
-  // A timing that no configuration could make: a lease for ever would be a leader for ever.
+  // A timing must also be valid on the wire. An endless lease would keep a leader forever.
   bad = envelope(heartbeat);
   bad.mutable_election()->mutable_heartbeat()->mutable_timing()->set_leader_lease(INT64_MAX);
   EXPECT_EQ(refusal(bad), "timing: impossible values");
@@ -153,7 +152,7 @@ TEST(Codec, what_is_missing_unknown_or_too_long_is_refused_with_a_reason) {
   EXPECT_EQ(refusal(envelope(report)), "report: an instance of another host");
 }
 
-// Two bytes each on the wire, hundreds in memory: 8 MiB of them would take gigabytes.
+// An empty field has two bytes on the wire and hundreds in memory, so 8 MiB would take gigabytes.
 TEST(Codec, millions_of_empty_parts_are_refused_before_they_are_taken_apart) {
   wire::Envelope many;
   many.set_version(wire_version);
@@ -168,7 +167,7 @@ TEST(Codec, millions_of_empty_parts_are_refused_before_they_are_taken_apart) {
 }
 
 TEST(Codec, fields_of_a_later_version_are_ignored) {
-  // Field 1000 of the envelope, a text.
+  // Appends an unknown string field with the number 1000.
   std::string bytes = encode(Hello{});
   bytes += "\xc2\x3e\x03new";
   std::string error;
@@ -185,7 +184,7 @@ TEST(Codec, an_unknown_drain_state_is_refused) {
   EXPECT_EQ(refusal(bad), "report: unknown drain state");
 }
 
-// Neither crashes nor accepts what it could not encode again.
+// The decoder never crashes, and everything that it accepts can be encoded again.
 TEST(Codec, any_bytes_are_refused_or_sound) {
   std::mt19937 random(7);
   const std::vector<PeerMessage> samples = one_of_each();
@@ -216,8 +215,8 @@ TEST(Codec, any_bytes_are_refused_or_sound) {
   }
 }
 
-// tests/fuzz/wire_fuzz.cpp begins with these: a kind that none of them has is one that the fuzzer
-// would have to guess. CIERZO_REWRITE=1 writes them anew.
+// tests/fuzz/wire_fuzz.cpp starts from these seeds, and would have to guess a missing kind.
+// CIERZO_REWRITE=1 regenerates them.
 TEST(Codec, the_fuzzers_seeds_hold_every_kind) {
   const std::filesystem::path folder = CIERZO_SOURCE_DIR "/tests/agent/corpus/wire";
   if (std::getenv("CIERZO_REWRITE") != nullptr) {
@@ -248,7 +247,7 @@ Value filled() {
   return value;
 }
 
-// The same for what is stored. Entries that are text have seeds written by hand.
+// The same for stored records. Text entries have handwritten seeds.
 TEST(Codec, the_fuzzers_seeds_of_records_are_accepted) {
   const auto seed = [](const char* name, const std::string& fresh, auto read) {
     const auto file = std::filesystem::path(CIERZO_SOURCE_DIR "/tests/agent/corpus/records") / name;

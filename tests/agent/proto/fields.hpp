@@ -1,6 +1,5 @@
-// Looks at every field of our structures, so that a test of the codec cannot forget one: a field
-// that is added to a structure does not compile here until its number is corrected, and then the
-// codec's test fails until it is carried.
+// Visits every field of the encoded structures, so that the codec test cannot miss one. A new field
+// fails to compile here until its count is corrected, and then the test fails until it is encoded.
 #pragma once
 #include <sstream>
 #include <tuple>
@@ -211,7 +210,8 @@ auto all(T& x) {
     return std::tie(settings_of(x), x.name, x.type, x.type_digest, x.ensure, x.slots, x.count,
                     x.scaled, x.spared, x.leaving, x.first_mac, x.update, x.rules, x.priority,
                     x.revision, x.attributes, x.secrets);
-  } else if constexpr (std::is_same_v<std::remove_const_t<T>, RunScript>) {  // Nor is `repairs`.
+  // `repairs` is not sent.
+  } else if constexpr (std::is_same_v<std::remove_const_t<T>, RunScript>) {
     return std::tie(x.incarnation, x.role, x.kind, x.text, x.input, x.timeout, x.member);
   } else if constexpr (n == 1) { auto& [a] = x; return std::tie(a); }
   else if constexpr (n == 2) { auto& [a, b] = x; return std::tie(a, b); }
@@ -276,14 +276,14 @@ auto all(T& x) {
   // clang-format on
 }
 
-// Gives every field a value that nothing else has, none of them the default.
+// Gives every field a unique value that is not its default.
 class Filler {
  public:
   void fill(bool& x) { x = true; }
   void fill(double& x) { x = 0.25; }
   void fill(std::string& x) { x = "text-" + std::to_string(++last_); }
   void fill(Duration& x) { x = Duration(++last_); }
-  // A timing must be a possible one, on the wire as in a file.
+  // The decoder accepts only valid timings.
   void fill(election::Timing& x) {
     x = election::fast_timing();
     x.host_lease += Duration(++last_);
@@ -291,12 +291,12 @@ class Filler {
     x.guard_delay += Duration(++last_);
     x.drift = 0.02;
   }
-  // One that is about a member: others have none.
+  // Only join and leave scripts have a member.
   void fill(ScriptKind& x) { x = ScriptKind::join; }
   template <class T>
   requires std::is_integral_v<T>
   void fill(T& x) { x = static_cast<T>(++last_); }
-  // The last enumerator known to all of these; 1 is never a default here.
+  // All of these enumerations have the value 1, and it is never their default.
   template <class T>
   requires std::is_enum_v<T>
   void fill(T& x) { x = static_cast<T>(1); }
@@ -340,7 +340,7 @@ class Filler {
   int last_ = 0;
 };
 
-// Everything in a value, as text.
+// Prints all fields of a value.
 class Dump {
  public:
   template <class T>

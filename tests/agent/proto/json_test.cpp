@@ -1,4 +1,4 @@
-// The JSON of the control socket: its names and kinds of values are a promise to scripts.
+// The JSON of the API. Scripts depend on its field names and types.
 #include "agent/proto/json.hpp"
 
 #include <gtest/gtest.h>
@@ -86,7 +86,7 @@ TEST(CodecApi, HasTheSameFieldsInYaml) {
   EXPECT_EQ(to_yaml(StatusView{}).rfind("leader: null\nhosts: []\n", 0), 0u);
 }
 
-// What a script printed goes into `reason`, and may be anything.
+// A `reason` may include the output of a script, which can be any bytes.
 TEST(CodecApi, MakesTextValid) {
   const std::vector<std::pair<std::string, std::string>> cases = {
       {"caf\xc3\xa9 \xe2\x82\xac \xf0\x9f\x92\xa8", "caf\xc3\xa9 \xe2\x82\xac \xf0\x9f\x92\xa8"},
@@ -162,7 +162,7 @@ TEST(CodecApi, RefusesWhatIsNotTheRightJson) {
   EXPECT_TRUE(std::holds_alternative<JsonError>(read_declarations("")));
   EXPECT_TRUE(std::holds_alternative<JsonError>(read_declarations("{\"resources\": 3}")));
   EXPECT_TRUE(std::holds_alternative<JsonError>(read_declarations("{\"resources\": [{}]}")));
-  // A newer program's field is no mistake.
+  // An unknown field from a newer program is ignored.
   EXPECT_TRUE(std::holds_alternative<ErrorView>(from_json<ErrorView>(R"({"error":"a","x":[1]})")));
 }
 

@@ -1,4 +1,4 @@
-// One message of each kind, every field of it filled: what tests of the wire begin with.
+// Sample peer messages for the codec and transport tests.
 #pragma once
 #include <string>
 #include <variant>
@@ -8,12 +8,12 @@
 
 namespace cierzo::samples {
 
-// A report's instances are its own.
+// A host may report only its own instances.
 inline void make_consistent(Report& report) {
   for (Observed& observed : report.instances) observed.host = report.host;
 }
 
-// One of each kind, every field of it filled.
+// Returns one message of each kind, with all fields set.
 inline std::vector<PeerMessage> one_of_each() {
   std::vector<PeerMessage> all;
   const auto add = [&all](auto message) {
@@ -23,8 +23,7 @@ inline std::vector<PeerMessage> one_of_each() {
   add(Hello{});
   add(ReportRequest{});
   add(CommandResult{});
-  std::get<CommandResult>(all.back()).ok =
-      false;  // Refused and done is a contradiction, and refused as one.
+  std::get<CommandResult>(all.back()).ok = false;  // A refused command cannot be ok.
   add(Forward{});
   add(ForwardAnswer{});
   std::get<ForwardAnswer>(all.back()).status = 404;
@@ -86,7 +85,7 @@ inline std::vector<PeerMessage> one_of_each() {
   return all;
 }
 
-// "1", "1.5" or "4.2": which message, and which body or work of it.
+// Returns "1", "1.5" or "4.2": the index of the message and of its body or action.
 inline std::string kind_of(const PeerMessage& message) {
   std::string kind = std::to_string(message.index());
   if (const auto* election = std::get_if<election::Message>(&message)) {

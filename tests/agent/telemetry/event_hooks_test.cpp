@@ -1,5 +1,4 @@
-// Programs of hooks.d: which run, in which order, what they are told; and that none of them,
-// however bad, holds anything up.
+// Hooks: which ones run, their order and input, and that a faulty one blocks nothing.
 #include "agent/telemetry/event_hooks.hpp"
 
 #include <gtest/gtest.h>
@@ -61,7 +60,7 @@ TEST_F(HooksTest, OneThatHangsKeepsNoOtherAndNothingGrowsWithoutEnd) {
   EXPECT_GT(std::count(ran_.begin(), ran_.end(), "/h/page host-lost"), 900);
   EXPECT_LE(executor_.hung, static_cast<int>(hooks_waiting_max));
   executor_.hanging.clear();
-  executor_.run_for(hook_queue_timeout);  // It is over, and what comes then runs again.
+  executor_.run_for(hook_queue_timeout);  // The queue empties, so new events run again.
   ran_.clear();
   hooks_.run({.event = "host-lost"});
   executor_.run_for(1s);
@@ -85,7 +84,7 @@ TEST(HookPrograms, AreThoseThatAnAdministratorMeant) {
   folder.put(".hidden", "");
   folder.put("a~", "");
   folder.put("a.dpkg-old", "");
-  folder.put("anybody", "", 0777);  // Whoever can write it would be root.
+  folder.put("anybody", "", 0777);  // A world-writable hook would give anyone root.
   EXPECT_EQ(hook_programs(folder.path), (std::vector<std::string>{a, b}));
   ::chmod(folder.path.c_str(), 0777);
   EXPECT_TRUE(hook_programs(folder.path).empty());
@@ -114,7 +113,7 @@ TEST(HookPrograms, GetWhatHappenedAsVariablesAndAsJson) {
   EXPECT_EQ(run_hook(folder.put("fails", "exit 3"), {.event = "elected"}).output, "exit status 3");
 }
 
-// Whatever a program does, it and all that it has started are gone when its time is over.
+// A hook and all its child processes are killed at the timeout.
 TEST(HookPrograms, EndWithAllThatTheyHaveStarted) {
   const Folder folder;
   const std::string mark = "29." + std::to_string(::getpid());
@@ -122,17 +121,17 @@ TEST(HookPrograms, EndWithAllThatTheyHaveStarted) {
   const auto began = std::chrono::steady_clock::now();
   const std::vector<std::pair<std::string, bool>> cases = {
       {"sleep " + mark, false},                                   // It hangs.
-      {"exec >&- 2>&-; sleep " + mark, false},                    // And says no more.
-      {"trap '' TERM; sleep " + mark + " & wait", false},         // It does not want to go.
-      {"sleep " + mark + " & echo started", true},                // It leaves somebody behind,
-      {"sleep " + mark + " >/dev/null 2>&1 & echo quiet", true},  // who holds nothing of it.
+      {"exec >&- 2>&-; sleep " + mark, false},                    // It closes its output and hangs.
+      {"trap '' TERM; sleep " + mark + " & wait", false},         // It ignores SIGTERM.
+      {"sleep " + mark + " & echo started", true},                // It leaves a child behind.
+      {"sleep " + mark + " >/dev/null 2>&1 & echo quiet", true},  // The child has no pipe.
   };
   for (const auto& [script, ok] : cases) {
     const ProgramResult end =
         run_program({folder.put("bad", script)}, 1s, {}, {.low_priority = true});
     EXPECT_EQ(end.ok, ok) << script;
     EXPECT_EQ(end.timed_out, !ok) << script;
-    // Killed is not yet gone.
+    // A killed process takes a moment to exit.
     const auto until = std::chrono::steady_clock::now() + 10s;
     while (left() && std::chrono::steady_clock::now() < until) continue;
     EXPECT_FALSE(left()) << script;
@@ -140,8 +139,7 @@ TEST(HookPrograms, EndWithAllThatTheyHaveStarted) {
   EXPECT_LT(std::chrono::steady_clock::now() - began, 25s);
 }
 
-// What runs when the agent stops may end by itself; what does not is gone before systemd loses its
-// patience.
+// When the agent stops, a hook may finish, or else is killed before systemd's stop timeout.
 TEST(HookPrograms, HoldUpNoAgentThatStops) {
   const Folder folder;
   const std::string mark = "28." + std::to_string(::getpid());
@@ -160,7 +158,7 @@ TEST(HookPrograms, HoldUpNoAgentThatStops) {
   executor.reset();
   EXPECT_LT(std::chrono::steady_clock::now() - began, hook_stop_grace + 2s);
   EXPECT_TRUE(there("done"));
-  // Killed is not yet gone.
+  // A killed process takes a moment to exit.
   const auto left = [&] { return run_program({"pgrep", "-f", "sleep " + mark}, 10s).ok; };
   const auto until = std::chrono::steady_clock::now() + 10s;
   while (left() && std::chrono::steady_clock::now() < until) continue;

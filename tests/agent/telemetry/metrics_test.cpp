@@ -1,4 +1,4 @@
-// What Prometheus reads, to the letter, and what is counted.
+// The Prometheus text format and the metrics registry.
 #include "monitor/metrics/prometheus.hpp"
 
 #include <gtest/gtest.h>
@@ -49,7 +49,7 @@ TEST(Metrics, AHistogramCountsWhatIsAtMostEachBound) {
             "cierzo_delay_seconds_count 3\n");
 }
 
-// However many instances there are, the lines are as many as roles and states.
+// The number of series depends on roles and states, not on the number of instances.
 TEST(Metrics, CountInstancesByRoleAndState) {
   Exposition out;
   add_resources(out, {web(ResourceState::degraded)});
@@ -88,7 +88,7 @@ TEST(Metrics, TellRepairsFromOtherActions) {
   EXPECT_EQ(meter.restarts, 1U);
 }
 
-// Who looks every minute sees a bad moment in between.
+// A scrape once a minute must still see a brief dip.
 TEST(Metrics, RememberTheLowestForAMinuteOrTwo) {
   Lowest slack;
   slack.add(100s, 2.0);
