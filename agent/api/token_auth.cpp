@@ -24,14 +24,14 @@ bool is_address(const std::string& name) {
          name.find_first_not_of(v6 ? "0123456789abcdefABCDEF:." : "0123456789.") == name.npos;
 }
 
-bool is_ours(const WebAccess& access, const std::string& host) {
+bool is_own_host(const WebAccess& access, const std::string& host) {
   const std::string name = without_port(host);
   return is_address(name) || name == "localhost" ||
          std::find(access.names.begin(), access.names.end(), name) != access.names.end();
 }
 
 // Compares in constant time.
-bool same(std::string_view a, std::string_view b) {
+bool equals_constant_time(std::string_view a, std::string_view b) {
   if (a.size() != b.size()) return false;
   unsigned difference = 0;
   for (std::size_t i = 0; i < a.size(); ++i) {
@@ -46,7 +46,7 @@ Role role_of(const WebAccess& access, const std::string& authorization) {
   if (!authorization.starts_with(bearer)) return role;
   const std::string_view given = std::string_view(authorization).substr(bearer.size());
   for (const Token& token : access.tokens) {
-    if (same(token.secret, given)) role = std::max(role, token.role);
+    if (equals_constant_time(token.secret, given)) role = std::max(role, token.role);
   }
   return role;
 }
@@ -54,7 +54,7 @@ Role role_of(const WebAccess& access, const std::string& authorization) {
 }  // namespace
 
 std::optional<ApiResponse> refusal(const WebAccess& access, const WebRequest& request) {
-  if (!is_ours(access, request.host)) {
+  if (!is_own_host(access, request.host)) {
     return failure(421, "'" + without_port(request.host) + "' is not a known name of this host",
                    "use the IP address, or add the name to http.names in agentd.yaml");
   }

@@ -14,8 +14,8 @@ std::string count_of(const RoleType& role) {
 
 }  // namespace
 
-api::TypesView types_view(const std::vector<std::string>& folders) {
-  const TypesRead read = load_types(folders);
+api::TypesView types_view(const std::vector<std::string>& directories) {
+  const TypesRead read = load_types(directories);
   api::TypesView view;
   for (const auto& [name, type] : read.types) {
     api::TypeRow& row = *view.add_types();

@@ -58,9 +58,9 @@ void put(const ForwardAnswer& from, wire::Envelope& to) {
 }
 
 void put(const ReplicatedEvents& from, wire::Envelope& to) {
-  wire::Told& told = *to.mutable_told();
+  wire::ReplicatedEvents& message = *to.mutable_replicated_events();
   for (const Event& event : from.events) {
-    wire::Event& made = *told.add_events();
+    wire::Event& made = *message.add_events();
     made.set_process(event.process);
     made.set_number(event.number);
     made.set_host(event.host);
@@ -70,14 +70,14 @@ void put(const ReplicatedEvents& from, wire::Envelope& to) {
     made.set_message(event.message);
   }
   for (const EventsKnown& known : from.known) {
-    wire::EventsKnown& made = *told.add_known();
+    wire::EventsKnown& made = *message.add_known();
     made.set_process(known.process);
     made.set_up_to(known.up_to);
   }
-  told.set_asks(from.asks);
+  message.set_asks(from.asks);
 }
 
-ReplicatedEvents get(const wire::Told& from, Checker& check) {
+ReplicatedEvents get(const wire::ReplicatedEvents& from, Checker& check) {
   ReplicatedEvents to;
   for (const wire::Event& event : from.events()) {
     check.require(!event.process().empty() && event.number() != 0,
@@ -144,8 +144,8 @@ PeerMessage message_of(const wire::Envelope& from, Checker& check) {
       return get(from.forward(), check);
     case Case::kForwardAnswer:
       return get(from.forward_answer(), check);
-    case Case::kTold:
-      return get(from.told(), check);
+    case Case::kReplicatedEvents:
+      return get(from.replicated_events(), check);
     case Case::kImageRequest:
       return codec::get(from.image_request(), check);
     case Case::kImageBytes:
@@ -165,12 +165,14 @@ PeerMessage message_of(const wire::Envelope& from, Checker& check) {
 
 namespace pb = google::protobuf;
 
-constexpr std::size_t surely_few_bytes = 64 * 1024;  // A smaller message cannot exceed the limit.
-constexpr int depth_max = 32;                        // Valid messages are nested at most 6 deep.
+constexpr std::size_t uncounted_bytes_max =
+    64 * 1024;                 // A smaller message cannot exceed the limit.
+constexpr int depth_max = 32;  // Valid messages are nested at most 6 deep.
 
 // Subtracts the number of fields, including nested ones, from `left`. Returns false if there are
 // too many. Malformed data is left for the parser to reject.
-bool count_parts(std::string_view bytes, const pb::Descriptor* type, int depth, std::size_t& left) {
+bool count_fields(std::string_view bytes, const pb::Descriptor* type, int depth,
+                  std::size_t& left) {
   using Wire = pb::internal::WireFormatLite;
   if (depth > depth_max) return false;
   pb::io::CodedInputStream in(reinterpret_cast<const std::uint8_t*>(bytes.data()),
@@ -189,17 +191,17 @@ bool count_parts(std::string_view bytes, const pb::Descriptor* type, int depth, 
     const auto* field = type->FindFieldByNumber(Wire::GetTagFieldNumber(tag));
     const bool message = field != nullptr && field->type() == pb::FieldDescriptor::TYPE_MESSAGE;
     if (message &&
-        !count_parts(bytes.substr(begin, length), field->message_type(), depth + 1, left))
+        !count_fields(bytes.substr(begin, length), field->message_type(), depth + 1, left))
       return false;
     if (!in.Skip(static_cast<int>(length))) return true;
   }
   return true;
 }
 
-bool few_parts(std::string_view bytes) {
+bool within_field_limit(std::string_view bytes) {
   std::size_t left = message_parts_max;
-  return bytes.size() <= surely_few_bytes ||
-         count_parts(bytes, wire::Envelope::descriptor(), 0, left);
+  return bytes.size() <= uncounted_bytes_max ||
+         count_fields(bytes, wire::Envelope::descriptor(), 0, left);
 }
 
 }  // namespace
@@ -215,7 +217,7 @@ std::optional<PeerMessage> decode(std::string_view bytes, std::string& error) {
   // Protobuf would log every malformed message to stderr. The caller logs `error` once per peer.
   static const bool quiet = (google::protobuf::SetLogHandler(nullptr), true);
   (void)quiet;
-  if (bytes.size() > INT_MAX || !few_parts(bytes)) {
+  if (bytes.size() > INT_MAX || !within_field_limit(bytes)) {
     error = "too many fields";
     return std::nullopt;
   }

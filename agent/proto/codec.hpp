@@ -89,7 +89,7 @@ struct Revision {
 [[nodiscard]] std::string encode_revision(const Revision& revision);
 [[nodiscard]] std::optional<Revision> decode_revision(std::string_view bytes, std::string& error);
 
-[[nodiscard]] std::string encode_outputs(const RoleOutputs& said);
+[[nodiscard]] std::string encode_outputs(const RoleOutputs& record);
 [[nodiscard]] std::optional<RoleOutputs> decode_outputs(std::string_view bytes, std::string& error);
 [[nodiscard]] std::string encode_disk_record(const DiskRecord& record);
 [[nodiscard]] std::optional<DiskRecord> decode_disk_record(std::string_view bytes,

@@ -258,15 +258,15 @@ void put(const RunScript& from, wire::Action& to) {
 RunScript get(const wire::RunScript& from, Checker& check) {
   check.require(from.has_input() && !from.role().empty(), "script: a part is missing");
   const ScriptKind kind = get(from.kind(), check);
-  const bool tells = kind == ScriptKind::join || kind == ScriptKind::leave;
-  check.require(from.has_member() == tells, "script: a member is missing or unexpected");
+  const bool has_member = kind == ScriptKind::join || kind == ScriptKind::leave;
+  check.require(from.has_member() == has_member, "script: a member is missing or unexpected");
   return {incarnation_of(from, check),
           RoleName{check.name(from.role(), "script: role name too long")},
           kind,
           from.text(),
           get(from.input(), check),
           get_length(from.timeout(), check, "script: an impossible length"),
-          tells ? codec::get(from.member(), check) : Member{}};
+          has_member ? codec::get(from.member(), check) : Member{}};
 }
 
 wire::RoleCheck put(const RoleCheck& from) {
@@ -295,13 +295,13 @@ RoleCheck get(const wire::RoleCheck& from, Checker& check) {
 }
 
 void put(const SetHealthChecks& from, wire::Action& to) {
-  wire::Attend& attend = *to.mutable_attend();
-  *attend.mutable_incarnation() = codec::put(from.incarnation);
-  attend.set_digest(from.digest);
-  for (const RoleCheck& one : from.checks) *attend.add_checks() = put(one);
-  for (const RoleCheck& one : from.metrics) *attend.add_metrics() = put(one);
+  wire::SetHealthChecks& message = *to.mutable_set_health_checks();
+  *message.mutable_incarnation() = codec::put(from.incarnation);
+  message.set_digest(from.digest);
+  for (const RoleCheck& one : from.checks) *message.add_checks() = put(one);
+  for (const RoleCheck& one : from.metrics) *message.add_metrics() = put(one);
 }
-SetHealthChecks get(const wire::Attend& from, Checker& check) {
+SetHealthChecks get(const wire::SetHealthChecks& from, Checker& check) {
   SetHealthChecks to{incarnation_of(from, check),
                      {},
                      check.name(from.digest(), "health checks: digest too long"),
@@ -354,8 +354,8 @@ ActionSpec work_of(const wire::Action& from, Checker& check) {
       return get(from.configure(), check);
     case Case::kRunScript:
       return get(from.run_script(), check);
-    case Case::kAttend:
-      return get(from.attend(), check);
+    case Case::kSetHealthChecks:
+      return get(from.set_health_checks(), check);
     case Case::kForgetFailures:
       return get(from.forget_failures(), check);
     case Case::kCopyImage:

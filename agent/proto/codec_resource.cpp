@@ -323,12 +323,12 @@ std::optional<CircuitBreaker> decode_breaker(std::string_view bytes, std::string
   });
 }
 
-std::string encode_outputs(const RoleOutputs& said) {
+std::string encode_outputs(const RoleOutputs& record) {
   wire::OutputsRecord to;
-  to.set_resource(said.resource.value);
-  to.set_instance(said.key.first.value);
-  to.set_role(said.key.second.value);
-  codec::put_pairs(said.outputs, *to.mutable_outputs());
+  to.set_resource(record.resource.value);
+  to.set_instance(record.key.first.value);
+  to.set_role(record.key.second.value);
+  codec::put_pairs(record.outputs, *to.mutable_outputs());
   return to.SerializeAsString();
 }
 

@@ -7,31 +7,31 @@
 
 namespace cierzo::api {
 
-ApiResponse failure(int status, const std::string& error, const std::string& next,
+ApiResponse failure(int status, const std::string& error, const std::string& hint,
                     const std::vector<std::string>& errors) {
   ErrorView view;
   view.set_error(error);
   append(*view.mutable_errors(), errors);
-  view.set_hint(next);
+  view.set_hint(hint);
   return {status, to_json(view)};
 }
 
-ApiResponse usage(const std::string& error, const std::string& next) {
-  return failure(400, error, next);
+ApiResponse usage(const std::string& error, const std::string& hint) {
+  return failure(400, error, hint);
 }
 
-ApiResponse not_found(const std::string& error, const std::string& next) {
-  return failure(404, error, next);
+ApiResponse not_found(const std::string& error, const std::string& hint) {
+  return failure(404, error, hint);
 }
 
 ApiResponse refused(const std::string& error, std::vector<std::string> errors,
-                    const std::string& next) {
-  return failure(409, error, next, std::move(errors));
+                    const std::string& hint) {
+  return failure(409, error, hint, std::move(errors));
 }
 
-ApiResponse no_leader(const std::string& who_is_missing) {
+ApiResponse no_leader(const std::string& why) {
   return failure(
-      status_unavailable, "no leader: " + who_is_missing,
+      status_unavailable, "no leader: " + why,
       "try again when the cluster has quorum; to find the missing voters, run: agentctl hosts");
 }
 

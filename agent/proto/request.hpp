@@ -37,16 +37,16 @@ inline constexpr Duration events_wait_max = std::chrono::seconds(30);
 inline constexpr Duration exec_wait_max = std::chrono::minutes(10);
 
 // Returns a response with an ErrorView.
-[[nodiscard]] ApiResponse failure(int status, const std::string& error, const std::string& next,
+[[nodiscard]] ApiResponse failure(int status, const std::string& error, const std::string& hint,
                                   const std::vector<std::string>& errors = {});
 
 // These return the statuses 400, 404 and 409. `hint` says what to do.
-[[nodiscard]] ApiResponse usage(const std::string& error, const std::string& next = {});
-[[nodiscard]] ApiResponse not_found(const std::string& error, const std::string& next = {});
+[[nodiscard]] ApiResponse usage(const std::string& error, const std::string& hint = {});
+[[nodiscard]] ApiResponse not_found(const std::string& error, const std::string& hint = {});
 [[nodiscard]] ApiResponse refused(const std::string& error, std::vector<std::string> errors,
-                                  const std::string& next = {});
+                                  const std::string& hint = {});
 // Returns status 503. `why` is such as "1 of 3 voters reachable, 2 needed; missing: node2, node3".
-[[nodiscard]] ApiResponse no_leader(const std::string& who_is_missing);
+[[nodiscard]] ApiResponse no_leader(const std::string& why);
 // Returns status 504: the request may have taken effect. `why` is such as "the leader did not
 // respond".
 [[nodiscard]] ApiResponse outcome_unknown(const std::string& why);

@@ -13,9 +13,9 @@ namespace cierzo {
 namespace {
 
 constexpr std::string_view token_begin = "cierzo1_";
-constexpr std::size_t token_most = 8192;  // Characters. Enough for dozens of hosts.
-constexpr std::size_t digest_length = 8;  // Hexadecimal digits. Enough to detect truncation.
-constexpr const char* torn =
+constexpr std::size_t token_length_max = 8192;  // Characters. Enough for dozens of hosts.
+constexpr std::size_t digest_length = 8;        // Hexadecimal digits. Enough to detect truncation.
+constexpr const char* damaged =
     "the token is incomplete or damaged; copy all of it, starting with cierzo1_";
 
 }  // namespace
@@ -46,12 +46,12 @@ std::optional<api::JoinToken> decode_token(std::string_view text, std::string& e
   constexpr const char* blanks = " \t\r\n";
   text.remove_prefix(std::min(text.find_first_not_of(blanks), text.size()));
   text = text.substr(0, text.find_last_not_of(blanks) + 1);
-  if (!text.starts_with(token_begin) || text.size() > token_most) {
+  if (!text.starts_with(token_begin) || text.size() > token_length_max) {
     error = "this is not a join token; create one on a cluster member with: agentctl host invite";
     return std::nullopt;
   }
   text.remove_prefix(token_begin.size());
-  error = torn;
+  error = damaged;
   std::string bytes;
   if (!google::protobuf::WebSafeBase64Unescape({text.data(), text.size()}, &bytes) ||
       bytes.size() <= digest_length) {

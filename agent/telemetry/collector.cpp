@@ -42,9 +42,9 @@ void TelemetryCollector::sample_timer(Time due) {
 }
 
 std::string TelemetryCollector::render_metrics(const Leader* leader, std::size_t forwarded_requests,
-                                               bool guard_alive) const {
+                                               bool guard_up) const {
   Exposition out;
-  const double slack = lease_seconds_left();
+  const double remaining = lease_seconds_left();
   const bool leads = leader != nullptr;
   const auto term = node_.leader();
   out.family("build_info", "gauge", "Always 1. The label is the agent's version.");
@@ -58,12 +58,11 @@ std::string TelemetryCollector::render_metrics(const Leader* leader, std::size_t
               registry_.leader_changes);
   out.counter("elections_won_total", "Elections won by this host.", registry_.elections_won);
   out.gauge("host_lease_remaining_seconds",
-            "Time until the host lease expires and the guard fences this host's VMs.", slack);
+            "Time until the host lease expires and the guard fences this host's VMs.", remaining);
   out.gauge("host_lease_remaining_min_seconds",
             "Lowest remaining host lease in the last one to two minutes.",
-            std::min(registry_.host_lease_remaining.value(), slack));
-  out.gauge("guard_up", "1 if the guard is running on this host, otherwise 0.",
-            guard_alive ? 1 : 0);
+            std::min(registry_.host_lease_remaining.value(), remaining));
+  out.gauge("guard_up", "1 if the guard is running on this host, otherwise 0.", guard_up ? 1 : 0);
   out.histogram("loop_delay_seconds", "Delay of timers in the agent's main loop.",
                 registry_.loop_delay);
   out.family("queue_length", "gauge",
@@ -127,8 +126,8 @@ void TelemetryCollector::action_issued(const Action& action) {
              .message = to_string(action, host)});
 }
 
-void TelemetryCollector::action_failed(const std::string& verb, bool refused) {
-  ++(refused ? registry_.refusals : registry_.failures)[verb];
+void TelemetryCollector::action_failed(const std::string& action, bool refused) {
+  ++(refused ? registry_.refusals : registry_.failures)[action];
 }
 
 void TelemetryCollector::circuit_breaker_opened(const CircuitBreaker& breaker) {

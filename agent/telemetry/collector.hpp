@@ -26,7 +26,7 @@ class TelemetryCollector final : public LeaderObserver {
   // Returns the text of /metrics. Every agent reports on itself, but only the leader reports on the
   // cluster, so that nothing is counted twice. `leader` is null unless this host leads and may act.
   [[nodiscard]] std::string render_metrics(const Leader* leader, std::size_t forwarded_requests,
-                                           bool guard_alive) const;
+                                           bool guard_up) const;
 
   // Measures the main loop's delay for a timer that was due at `due`, and the remaining host lease.
   void sample_timer(Time due);
@@ -36,7 +36,7 @@ class TelemetryCollector final : public LeaderObserver {
   void host_lost(const std::string& name);
 
   void action_issued(const Action& action) override;
-  void action_failed(const std::string& verb, bool refused) override;
+  void action_failed(const std::string& action, bool refused) override;
   void circuit_breaker_opened(const CircuitBreaker& breaker) override;
   void status_computed(std::vector<ResourceStatus> status) override;
 

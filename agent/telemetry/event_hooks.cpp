@@ -21,7 +21,7 @@ namespace fs = std::filesystem;
 
 constexpr std::size_t lines_max = 20;  // Lines of output that are logged for each run.
 
-bool left_behind(const std::string& name) {
+bool is_ignored_name(const std::string& name) {
   return name.starts_with('.') || name.ends_with('~') || name.find(".dpkg-") != name.npos;
 }
 
@@ -33,15 +33,15 @@ bool others_may_write(const std::string& path) {
   return !ours || (found.st_mode & (S_IWGRP | S_IWOTH)) != 0;
 }
 
-void tell(const std::string& program, const HookEvent& what, const HookResult& end) {
+void log_result(const std::string& program, const HookEvent& event, const HookResult& end) {
   const std::string name = fs::path(program).filename();
-  const log::Fields fields = {{"hook", name}, {"event", what.event}};
+  const log::Fields fields = {{"hook", name}, {"event", event.event}};
   std::istringstream lines(end.output);
   std::string line;
   for (std::size_t i = 0; i < lines_max && std::getline(lines, line); ++i) {
     log::info("hook " + name + ": " + line, fields);
   }
-  if (!end.ok) log::warning("hook " + name + " failed on event " + what.event, fields);
+  if (!end.ok) log::warning("hook " + name + " failed on event " + event.event, fields);
 }
 
 class HookDirectory final : public HookPrograms {
@@ -70,16 +70,16 @@ class HookDirectory final : public HookPrograms {
 
 }  // namespace
 
-std::vector<std::string> hook_programs(const std::string& folder) {
+std::vector<std::string> hook_programs(const std::string& directory) {
   std::vector<std::string> found;
   std::error_code error;
-  for (fs::directory_iterator entry(folder, error), end; !error && entry != end;
+  for (fs::directory_iterator entry(directory, error), end; !error && entry != end;
        entry.increment(error)) {
     const std::string path = entry->path();
     std::error_code ignored;
-    if (left_behind(entry->path().filename()) || !entry->is_regular_file(ignored)) continue;
+    if (is_ignored_name(entry->path().filename()) || !entry->is_regular_file(ignored)) continue;
     if (::access(path.c_str(), X_OK) != 0) continue;
-    if (others_may_write(path) || others_may_write(folder)) {
+    if (others_may_write(path) || others_may_write(directory)) {
       log::warning("hook " + path +
                    " is skipped because it or its directory is writable by users other than root; "
                    "fix that with chown root and chmod go-w");
@@ -91,38 +91,38 @@ std::vector<std::string> hook_programs(const std::string& folder) {
   return found;
 }
 
-std::vector<std::string> hook_environment(const HookEvent& what) {
+std::vector<std::string> hook_environment(const HookEvent& event) {
   return {"PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin",
           "LANG=C.UTF-8",
-          "CIERZO_EVENT=" + what.event,
-          "CIERZO_TIME=" + what.time,
-          "CIERZO_AGENT=" + what.agent,
-          "CIERZO_TERM=" + std::to_string(what.term),
-          "CIERZO_HOST=" + what.host,
-          "CIERZO_INSTANCE=" + what.instance,
-          "CIERZO_ROLE=" + what.role,
-          "CIERZO_MESSAGE=" + what.message};
+          "CIERZO_EVENT=" + event.event,
+          "CIERZO_TIME=" + event.time,
+          "CIERZO_AGENT=" + event.agent,
+          "CIERZO_TERM=" + std::to_string(event.term),
+          "CIERZO_HOST=" + event.host,
+          "CIERZO_INSTANCE=" + event.instance,
+          "CIERZO_ROLE=" + event.role,
+          "CIERZO_MESSAGE=" + event.message};
 }
 
-HookResult run_hook(const std::string& program, const HookEvent& what, int over) {
+HookResult run_hook(const std::string& program, const HookEvent& event, int stop_fd) {
   api::HookView input;
-  input.set_event(what.event);
-  input.set_time(what.time);
-  input.set_agent(what.agent);
-  input.set_term(api::to_number(what.term));
-  input.set_host(what.host);
-  input.set_instance(what.instance);
-  input.set_role(what.role);
-  input.set_message(what.message);
-  const ProgramResult end =
-      run_program({program}, hook_limit, api::to_json(input) + "\n",
-                  {.environment = hook_environment(what), .low_priority = true, .cancel_fd = over});
+  input.set_event(event.event);
+  input.set_time(event.time);
+  input.set_agent(event.agent);
+  input.set_term(api::to_number(event.term));
+  input.set_host(event.host);
+  input.set_instance(event.instance);
+  input.set_role(event.role);
+  input.set_message(event.message);
+  const ProgramResult end = run_program(
+      {program}, hook_limit, api::to_json(input) + "\n",
+      {.environment = hook_environment(event), .low_priority = true, .cancel_fd = stop_fd});
   if (end.ok || !end.output.empty()) return {end.ok, end.output};
   return {false, "exit status " + std::to_string(end.status)};
 }
 
-std::shared_ptr<HookPrograms> hook_directory(const std::string& folder) {
-  return std::make_shared<HookDirectory>(folder);
+std::shared_ptr<HookPrograms> hook_directory(const std::string& directory) {
+  return std::make_shared<HookDirectory>(directory);
 }
 
 EventHooks::EventHooks(Executor& executor, std::shared_ptr<HookPrograms> programs)
@@ -130,29 +130,29 @@ EventHooks::EventHooks(Executor& executor, std::shared_ptr<HookPrograms> program
 
 EventHooks::~EventHooks() { programs_->stop(); }
 
-void EventHooks::run(const HookEvent& what) {
+void EventHooks::run(const HookEvent& event) {
   if (!admit()) return;
   // The directory is read on another thread, because its disk may hang.
   offload<std::vector<std::string>>(
       executor_, "hook ", hook_queue_timeout, [hooks = programs_] { return hooks->list(); },
-      [this, what, weak = std::weak_ptr<bool>(alive_)](const auto& programs) {
+      [this, event, weak = std::weak_ptr<bool>(alive_)](const auto& programs) {
         if (!weak.lock()) return;
         ended();
         if (!programs) return;
-        for (const std::string& program : *programs) begin(program, what);
+        for (const std::string& program : *programs) begin(program, event);
       });
 }
 
-void EventHooks::begin(const std::string& program, const HookEvent& what) {
+void EventHooks::begin(const std::string& program, const HookEvent& event) {
   if (!admit()) return;
   offload<HookResult>(
       executor_, "hook " + program, hook_queue_timeout,
-      [hooks = programs_, program, what] { return hooks->run(program, what); },
-      [this, program, what,
+      [hooks = programs_, program, event] { return hooks->run(program, event); },
+      [this, program, event,
        weak = std::weak_ptr<bool>(alive_)](const std::optional<HookResult>& end) {
         if (!weak.lock()) return;
         ended();
-        tell(program, what, end ? *end : HookResult{false, "timed out in the queue"});
+        log_result(program, event, end ? *end : HookResult{false, "timed out in the queue"});
       });
 }
 
@@ -161,7 +161,7 @@ bool EventHooks::admit() {
     ++waiting_;
     return true;
   }
-  if (left_out_++ == 0) {
+  if (dropped_++ == 0) {
     log::warning("hooks: " + std::to_string(waiting_) +
                  " runs are queued; further runs are dropped");
   }
@@ -169,8 +169,8 @@ bool EventHooks::admit() {
 }
 
 void EventHooks::ended() {
-  if (--waiting_ > 0 || left_out_ == 0) return;
-  log::warning("hooks: " + std::to_string(std::exchange(left_out_, 0)) + " runs were dropped");
+  if (--waiting_ > 0 || dropped_ == 0) return;
+  log::warning("hooks: " + std::to_string(std::exchange(dropped_, 0)) + " runs were dropped");
 }
 
 }  // namespace cierzo

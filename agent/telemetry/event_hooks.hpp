@@ -45,12 +45,13 @@ class HookPrograms {
 
 // Returns the executables in `directory`, sorted, without hidden and backup files. It logs and
 // skips those that are writable by users other than root and the agent's own.
-[[nodiscard]] std::vector<std::string> hook_programs(const std::string& folder);
+[[nodiscard]] std::vector<std::string> hook_programs(const std::string& directory);
 // Returns a hook's whole environment: PATH, LANG and the CIERZO_ variables.
-[[nodiscard]] std::vector<std::string> hook_environment(const HookEvent& what);
+[[nodiscard]] std::vector<std::string> hook_environment(const HookEvent& event);
 // The hook is killed when `stop_fd` becomes readable.
-[[nodiscard]] HookResult run_hook(const std::string& program, const HookEvent& what, int over = -1);
-[[nodiscard]] std::shared_ptr<HookPrograms> hook_directory(const std::string& folder);
+[[nodiscard]] HookResult run_hook(const std::string& program, const HookEvent& event,
+                                  int stop_fd = -1);
+[[nodiscard]] std::shared_ptr<HookPrograms> hook_directory(const std::string& directory);
 
 class EventHooks {
  public:
@@ -60,17 +61,17 @@ class EventHooks {
   EventHooks& operator=(const EventHooks&) = delete;
 
   // Queues the event for all hooks. Each hook receives its events one at a time and in order.
-  void run(const HookEvent& what);
+  void run(const HookEvent& event);
 
  private:
   bool admit();
   void ended();
-  void begin(const std::string& program, const HookEvent& what);
+  void begin(const std::string& program, const HookEvent& event);
 
   Executor& executor_;
   const std::shared_ptr<HookPrograms> programs_;  // Shared with the calls that are running.
   std::size_t waiting_ = 0;                       // Queued or running.
-  std::size_t left_out_ = 0;
+  std::size_t dropped_ = 0;
   std::shared_ptr<bool> alive_ = std::make_shared<bool>(true);
 };
 

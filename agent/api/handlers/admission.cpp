@@ -27,13 +27,13 @@ void check_addresses(const Resource& resource, const Places& places,
                      const ClusterAddresses& cluster_addresses, std::vector<std::string>& errors) {
   if (resource.ensure == Ensure::absent) return;
   for (const auto& [role, slots] : resource.slots) {
-    std::string said;  // One error is enough for each range or file entry.
+    std::string reported;  // One error is enough for each range or file entry.
     for (const Slot& slot : slots) {
       const std::string why = address_error(cluster_addresses, slot.address);
       const auto found = places.addresses.find(slot.address);
       const std::string place = found == places.addresses.end() ? "" : found->second + ": ";
-      if (why.empty() || (!place.empty() && place == said)) continue;
-      said = place;
+      if (why.empty() || (!place.empty() && place == reported)) continue;
+      reported = place;
       errors.push_back(place + resource.type + "." + resource.name.value + "." + role.value + ": " +
                        slot.address + " " + why);
     }
@@ -84,8 +84,8 @@ void rule_warnings(const DesiredResource& desired,
 
 // Returns true if no eligible host has the instance's image and no other host can supply it. A host
 // that has not reported might have it. Adds the eligible hosts' images to `known`.
-bool nobody_has(const Instance& instance, const std::vector<HostView>& hosts,
-                std::set<std::string>& known) {
+bool is_image_missing(const Instance& instance, const std::vector<HostView>& hosts,
+                      std::set<std::string>& known) {
   bool any = false;
   for (const HostView& host : hosts) {
     if (host.state == HostState::lost) continue;
@@ -95,10 +95,10 @@ bool nobody_has(const Instance& instance, const std::vector<HostView>& hosts,
       if (!is_path && host.images.contains(instance.image)) return false;
       continue;
     }
-    const bool said =
+    const bool reported =
         StateIndex::answers(host) &&
         (!is_path || std::find(asked.begin(), asked.end(), instance.image) != asked.end());
-    if (!said || host.images.contains(instance.image)) return false;
+    if (!reported || host.images.contains(instance.image)) return false;
     for (const auto& [image, digest] : host.images) {
       if (!image.starts_with('/')) known.insert(image);
     }
@@ -111,13 +111,13 @@ bool nobody_has(const Instance& instance, const std::vector<HostView>& hosts,
 void image_warnings(const DesiredResource& desired, const std::vector<HostView>& hosts,
                     std::vector<std::string>& warnings) {
   if (desired.resource->ensure != Ensure::running) return;
-  std::set<std::string> told;
+  std::set<std::string> checked;
   for (const Instance& instance : desired.instances) {
-    if (!told.insert(instance.image).second) continue;
+    if (!checked.insert(instance.image).second) continue;
     const std::string difference = image_difference(hosts, instance.image);
     if (!difference.empty()) warnings.push_back(difference + "; see: agentctl images");
     std::set<std::string> known;
-    if (!nobody_has(instance, hosts, known)) continue;
+    if (!is_image_missing(instance, hosts, known)) continue;
     const auto near = manifests::nearest(instance.image, {known.begin(), known.end()});
     warnings.push_back(desired.type->name + "." + desired.resource->name.value + "." +
                        instance.roles.front().value + ": no eligible host has the image '" +
@@ -206,7 +206,7 @@ std::vector<std::string> storage_to_probe(const Declarations& request, const Des
 
 Declared declared(const Declarations& request, const Desired& desired,
                   const ClusterAddresses& cluster_addresses, const ClusterState& cluster,
-                  const std::function<std::string()>& fresh_secret) {
+                  const std::function<std::string()>& generate_secret) {
   Declared made;
   std::map<std::string, std::shared_ptr<const Type>> types;
   for (const auto& [name, files] : request.types) {
@@ -240,7 +240,7 @@ Declared declared(const Declarations& request, const Desired& desired,
     const auto before = known.find(resource.name);
     const Resource* stored = before == known.end() ? nullptr : before->second.resource.get();
     merged.revision = stored ? stored->revision : 0;
-    fill_secrets(merged, *type, stored, fresh_secret);
+    fill_secrets(merged, *type, stored, generate_secret);
     if (stored != nullptr) {
       std::ranges::move(carry_over_scaling(*stored, merged, *type),
                         std::back_inserter(made.warnings));
@@ -254,10 +254,10 @@ Declared declared(const Declarations& request, const Desired& desired,
     check_planned(request, made.changes.back(), made.errors);
     if (!request.new_disks) check_disks(was, made.resources.back(), cluster, made.errors);
   }
-  static const Places nowhere;
+  static const Places no_locations;
   const auto places_of = [&](const ResourceName& name) {
     const auto found = request.places.find(name.value);
-    return found == request.places.end() ? &nowhere : &found->second;
+    return found == request.places.end() ? &no_locations : &found->second;
   };
   std::map<ResourceName, ConflictCandidate> all;
   for (const auto& [name, resource] : known) all[name] = {resource.resource.get(), nullptr};

@@ -29,7 +29,7 @@ struct Declared {
 [[nodiscard]] Declared declared(const Declarations& request, const Desired& desired,
                                 const ClusterAddresses& cluster_addresses,
                                 const ClusterState& cluster,
-                                const std::function<std::string()>& fresh_secret);
+                                const std::function<std::string()>& generate_secret);
 
 // The sources of the request's external disks and base images that hosts must identify before
 // declared() can find every disk that two VMs would share.

@@ -66,14 +66,14 @@ std::vector<std::string> add_rollbacks(Declarations& request, const election::Ca
   return errors;
 }
 
-std::string what_of(const Declarations& request, const ChangeRow& row) {
+std::string revision_change(const Declarations& request, const ChangeRow& row) {
   const auto back = request.rollback.find(row.name());
   if (back == request.rollback.end()) return word(row.change());
   return "rolled back to " + std::to_string(back->second);
 }
 
 // Warns of placement rules and failover capacity in the cluster as it will be after the change.
-void warn_of_cluster(const Leader& leader, Declared& made) {
+void add_cluster_warnings(const Leader& leader, Declared& made) {
   ClusterState cluster = leader.cluster(made.resources);
   for (const std::string& broken : affinity_violations(cluster)) {
     made.warnings.push_back(broken + "; to fix it, run: agentctl rebalance");
@@ -82,10 +82,10 @@ void warn_of_cluster(const Leader& leader, Declared& made) {
   if (!lacking.empty()) made.warnings.push_back(std::move(lacking));
 }
 
-// Adds the rollbacks to `asked`, and checks the whole against the cluster.
-Declared admit(const Call& call, const Leader& leader, Declarations& asked) {
-  const auto errors = add_rollbacks(asked, call.cluster.committed(), leader.desired());
-  Declared made = declared(asked, leader.desired(), call.cluster.addresses(), leader.cluster(),
+// Adds the rollbacks to `requested`, and checks the whole against the cluster.
+Declared admit(const Call& call, const Leader& leader, Declarations& requested) {
+  const auto errors = add_rollbacks(requested, call.cluster.committed(), leader.desired());
+  Declared made = declared(requested, leader.desired(), call.cluster.addresses(), leader.cluster(),
                            [&call] { return call.host.random_secret(); });
   made.errors.insert(made.errors.begin(), errors.begin(), errors.end());
   return made;
@@ -104,22 +104,22 @@ bool probe_external_disks(const Call& call, Leader& leader) {
 void plan_changes(const Call& call, Leader& leader, const Declarations& declarations) {
   Declared request;
   if (!call.request.body.empty()) {
-    Declarations asked = declarations;
-    request = admit(call, leader, asked);
+    Declarations requested = declarations;
+    request = admit(call, leader, requested);
   }
   if (!request.errors.empty()) {
     return call.answer(refused("the manifest was rejected", std::move(request.errors)));
   }
   PlanView view = plan_view(cierzo::plan(leader.cluster(request.resources)), call.cluster.hosts());
-  warn_of_cluster(leader, request);
+  add_cluster_warnings(leader, request);
   append(*view.mutable_warnings(), request.warnings);
   append(*view.mutable_changes(), request.changes);
   call.reply(view);
 }
 
 void apply_changes(const Call& call, Leader& leader, const Declarations& declarations) {
-  Declarations asked = declarations;
-  Declared made = admit(call, leader, asked);
+  Declarations requested = declarations;
+  Declared made = admit(call, leader, requested);
   if (!made.errors.empty()) {
     return call.answer(refused("nothing was changed", std::move(made.errors)));
   }
@@ -133,13 +133,13 @@ void apply_changes(const Call& call, Leader& leader, const Declarations& declara
     }
     if (row.change() == ChangeKind::unchanged) continue;
     if (resource.ensure == Ensure::running && !leader.desired().maintenance().drained.empty()) {
-      const auto left = left_on_drained(leader.cluster(), resource.name);
+      const auto left = disks_on_drained_hosts(leader.cluster(), resource.name);
       if (!left.empty()) return call.answer(would_lose_disks(left));
     }
     changed.push_back({0,
                        wall_clock(),
                        call.request.user,
-                       what_of(asked, row),
+                       revision_change(requested, row),
                        {row.details().begin(), row.details().end()},
                        resource});
     if (const auto files = made.type_files.find(resource.type_digest);
@@ -154,7 +154,7 @@ void apply_changes(const Call& call, Leader& leader, const Declarations& declara
   }
   std::vector<election::CatalogChange> changes;
   for (auto& [key, value] : values) changes.push_back({key, std::move(value)});
-  warn_of_cluster(leader, made);
+  add_cluster_warnings(leader, made);
   ApplyAnswer accepted = accepted_answer();
   append(*accepted.mutable_warnings(), made.warnings);
   append(*accepted.mutable_changes(), made.changes);

@@ -17,7 +17,7 @@
 namespace cierzo {
 namespace {
 
-constexpr int events_described = 10;
+constexpr int latest_events_max = 10;
 
 std::string mib(std::uint64_t kib) { return std::to_string(kib / 1024) + " MiB"; }
 
@@ -74,7 +74,7 @@ class Describer {
   }
 
   // Returns the hint for a name that no object has.
-  [[nodiscard]] std::string may_mean() const {
+  [[nodiscard]] std::string suggest_name() const {
     std::vector<std::string> known;
     for (const api::ResourceRow& resource : resources_) {
       known.push_back(resource.name());
@@ -187,7 +187,7 @@ class Describer {
     std::set<std::string> shown;
     for (const Observed& seen : cluster_.observed) {
       if (seen.name != it.name) continue;
-      copy(desired, it, seen);
+      add_vm_facts(desired, it, seen);
       if (shown.insert(host_name(seen.host)).second) show_host(host_name(seen.host));
     }
     breakers([&](const InstanceName& name) { return name == it.name; }, it.resource);
@@ -200,7 +200,7 @@ class Describer {
   }
 
   // Adds the facts about the instance's VM or disk on one host. Several hosts may have one.
-  void copy(const DesiredResource& desired, const Instance& it, const Observed& seen) {
+  void add_vm_facts(const DesiredResource& desired, const Instance& it, const Observed& seen) {
     const std::string on = "on " + host_name(seen.host);
     const bool there = seen.presence == Presence::present;
     if (seen.presence == Presence::unknown) {
@@ -229,11 +229,12 @@ class Describer {
     if (!there) return;
     for (const RoleName& name : it.roles) {
       const auto role = seen.roles.find(name);
-      if (role != seen.roles.end()) role_of(desired, name, role->second);
+      if (role != seen.roles.end()) add_role_facts(desired, name, role->second);
     }
   }
 
-  void role_of(const DesiredResource& desired, const RoleName& name, const RoleObserved& role) {
+  void add_role_facts(const DesiredResource& desired, const RoleName& name,
+                      const RoleObserved& role) {
     const std::string about = "role " + name.value;
     const RoleType* type = desired.type->role(name);
     fact(about, "services", role.configured_digest.empty() ? "not started" : "started");
@@ -307,10 +308,10 @@ void api::describe_object(const Call& call, Leader& leader) {
   auto view = describer.describe();
   if (!view)
     return call.answer(not_found("there is no resource, instance or host named " + call.target.name,
-                                 describer.may_mean()));
+                                 describer.suggest_name()));
   auto& latest = *view->mutable_events();
   latest = list_events(call, call.target.name).events();
-  latest.DeleteSubrange(0, std::max(0, latest.size() - events_described));
+  latest.DeleteSubrange(0, std::max(0, latest.size() - latest_events_max));
   call.reply(*view);
 }
 

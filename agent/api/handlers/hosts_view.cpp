@@ -147,8 +147,8 @@ api::RebalanceView rebalance_view(const ClusterState& cluster, const Plan& plan,
   return view;
 }
 
-std::map<std::string, std::string> left_on_drained(const ClusterState& cluster,
-                                                   const ResourceName& resource) {
+std::map<std::string, std::string> disks_on_drained_hosts(const ClusterState& cluster,
+                                                          const ResourceName& resource) {
   std::map<std::string, std::string> left;
   for (const Observed& seen : cluster.observed) {
     const DesiredResource* desired = resource_of(cluster, seen.name);

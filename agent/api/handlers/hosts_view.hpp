@@ -25,8 +25,8 @@ void add_maintenance(api::HostRow& row, const HostMaintenance& maintenance, Dura
 
 // Maps each drained host that has a disk of the stopped resource to one such instance. If the
 // resource were started now, that instance would get an empty disk on another host.
-[[nodiscard]] std::map<std::string, std::string> left_on_drained(const ClusterState& cluster,
-                                                                 const ResourceName& resource);
+[[nodiscard]] std::map<std::string, std::string> disks_on_drained_hosts(
+    const ClusterState& cluster, const ResourceName& resource);
 
 // Returns the refusal to start these instances.
 [[nodiscard]] api::ApiResponse would_lose_disks(const std::map<std::string, std::string>& left);

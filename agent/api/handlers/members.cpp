@@ -16,7 +16,7 @@ namespace {
 // Returns the instances that a lost host may still run: those that it reported, and those whose
 // start was sent to it since. Without a report that includes every declared instance that fencing
 // does not stop. (rule 14)
-std::set<std::string> unproven_on(const ClusterState& cluster, const HostView& lost) {
+std::set<std::string> unfenced_on(const ClusterState& cluster, const HostView& lost) {
   std::set<std::string> names;
   for (const Observed& observed : cluster.observed) {
     const bool ran = observed.host == lost.id && observed.presence != Presence::absent;
@@ -57,7 +57,7 @@ HostUsage usage_of(const Leader& leader, const std::vector<HostFacts>& hosts, Ho
     ties.alive = ties.known && view.hypervisor_answers;
     if (!ties.lost) continue;
     ties.disks = instances_awaiting(cluster, host);
-    names = unproven_on(cluster, view);
+    names = unfenced_on(cluster, view);
     ties.instances.assign(names.begin(), names.end());
     return ties;
   }
@@ -84,11 +84,11 @@ void change_host(const Call& call, Leader& leader, const HostChange& change) {
   // A pending promotion would give the host a vote against this request, so it is deleted first.
   const election::Members known = call.cluster.members();
   for (const election::Member& member : known.all()) {
-    const std::string waits = vote_key(member.id);
-    const bool never =
+    const std::string promotion = vote_key(member.id);
+    const bool denies_vote =
         change.action() == "set" && change.voter() == "no" && member.name == change.name();
-    if (!never || !call.cluster.committed().entries.contains(waits)) continue;
-    return call.catalog.write({{waits, std::nullopt}},
+    if (!denies_vote || !call.cluster.committed().entries.contains(promotion)) continue;
+    return call.catalog.write({{promotion, std::nullopt}},
                               [call, change](WriteOutcome outcome, const std::string& why) {
                                 Leader* still = call.cluster.active_leader();
                                 const bool stored = outcome == WriteOutcome::committed && still;

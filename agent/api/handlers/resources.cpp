@@ -70,7 +70,7 @@ void set_ensure(const Call& call, Leader& leader, Ensure wanted) {
   if (resource.ensure == wanted)
     return call.reply(accepted_answer(name.value, ChangeKind::unchanged));
   if (wanted == Ensure::running && !leader.desired().maintenance().drained.empty()) {
-    const auto left = left_on_drained(leader.cluster(), resource.name);
+    const auto left = disks_on_drained_hosts(leader.cluster(), resource.name);
     if (!left.empty()) return call.answer(would_lose_disks(left));
   }
   resource.ensure = wanted;

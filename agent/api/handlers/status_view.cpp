@@ -31,8 +31,8 @@ api::Fencing::Value fencing_status_of(const HostFacts& host) {
 }
 
 // Adds the reason of a host that is unreachable or lost.
-void explain_absence(api::HostRow& row, const HostFacts& host, const Report* report,
-                     Duration silent) {
+void explain_unreachable(api::HostRow& row, const HostFacts& host, const Report* report,
+                         Duration unreachable_for) {
   if (host.added) {
     return add_reason(
         row, api::HostReason::never_seen,
@@ -48,7 +48,7 @@ void explain_absence(api::HostRow& row, const HostFacts& host, const Report* rep
   const auto add = [&row](const std::string& text) {
     add_reason(row, api::HostReason::unreachable, text);
   };
-  const auto seconds = std::chrono::duration_cast<std::chrono::seconds>(silent).count();
+  const auto seconds = std::chrono::duration_cast<std::chrono::seconds>(unreachable_for).count();
   add(seconds > 0 ? "no heartbeat for " + std::to_string(seconds) + " s"
                   : "no heartbeat since the last election");
   if (host.state == HostState::unreachable && report != nullptr && !report->guard_error.empty()) {
@@ -142,19 +142,20 @@ void add_hypervisor_error(api::HostRow& row, const PollError& error) {
 }
 
 api::HostRow host_row(const HostFacts& host, bool voter, const Report* report,
-                      const PollError& hypervisor_error, Duration silent) {
+                      const PollError& hypervisor_error, Duration unreachable_for) {
   api::HostRow row;
   row.set_id(host.id.value);
   row.set_name(host.name);
   row.set_state(from_word(api::HostState::Value_Parse, to_string(host.state)));
-  const bool away = host.state == HostState::unreachable || host.state == HostState::lost;
-  if (away && host.unjoined)
+  const bool unreachable_or_lost =
+      host.state == HostState::unreachable || host.state == HostState::lost;
+  if (unreachable_or_lost && host.unjoined)
     row.set_state(api::HostState::unjoined);  // Even after its lease has expired. (rule 22)
   row.set_voter(voter);
   row.set_address(host.address);
-  if (away) {
+  if (unreachable_or_lost) {
     row.set_fencing_status(fencing_status_of(host));
-    explain_absence(row, host, report, silent);
+    explain_unreachable(row, host, report, unreachable_for);
   } else if (host.state == HostState::stopped) {
     add_reason(row, api::HostReason::agent_stopped, "its agent was stopped; its VMs keep running");
   } else if (report != nullptr ? !report->hypervisor_answers : !hypervisor_error.text.empty()) {

@@ -22,9 +22,9 @@ void add_hypervisor_error(api::HostRow& row, const PollError& error);
 [[nodiscard]] std::string rival_cluster(const std::string& host);
 
 // `report` is the host's last report, or null. `hypervisor_error` says why there is no current one.
-// `silent` is how long the host has been unreachable, or zero if that is unknown.
+// `unreachable_for` is how long the host has been unreachable, or zero if that is unknown.
 [[nodiscard]] api::HostRow host_row(const HostFacts& host, bool voter, const Report* report,
-                                    const PollError& hypervisor_error, Duration silent);
+                                    const PollError& hypervisor_error, Duration unreachable_for);
 
 // Describes the progress or failure of an image copy. `from` is the name of the source host.
 [[nodiscard]] std::string describe_copy(const ImageCopy& copy, const std::string& from);

@@ -10,7 +10,7 @@ namespace cierzo::api {
 namespace {
 
 // Within one leader lease a candidate must store twice and receive the answers of the voters.
-constexpr int stores_in_a_lease = 3;
+constexpr int writes_per_lease = 3;
 
 }  // namespace
 
@@ -52,18 +52,18 @@ void set_timing(const Call& call, const TimingView& request) {
                      [call, asked = call.executor.now(), lease = judged.timing.leader_lease,
                       change = std::move(change), accepted = std::move(accepted)](
                          WriteOutcome outcome, const std::string& why) {
-                       constexpr const char* as_before = "the cluster's timing was not changed";
+                       constexpr const char* not_changed = "the cluster's timing was not changed";
                        if (outcome != WriteOutcome::committed) {
-                         return call.answer(refused(as_before, {why}, "try again"));
+                         return call.answer(refused(not_changed, {why}, "try again"));
                        }
                        const Duration took = call.executor.now() - asked;
-                       if (took * stores_in_a_lease <= lease)
+                       if (took * writes_per_lease <= lease)
                          return write_changes(call, change, accepted);
                        call.answer(refused(
-                           as_before,
+                           not_changed,
                            {"leader_lease: this cluster needs " + config::length(took) +
                             " to store a change, and the lease must be at least " +
-                            std::to_string(stores_in_a_lease) + " times as long"},
+                            std::to_string(writes_per_lease) + " times as long"},
                            "move the state directories to faster disks, or choose a longer lease"));
                      });
 }

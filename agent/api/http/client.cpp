@@ -18,10 +18,10 @@ namespace beast = boost::beast;
 namespace http = boost::beast::http;
 using boost::system::error_code;
 
-constexpr std::size_t answer_max = 64 * 1024 * 1024;  // Fits the status of the largest cluster.
+constexpr std::size_t response_max = 64 * 1024 * 1024;  // Fits the status of the largest cluster.
 
 // Returns the hint for EACCES. It suggests a group only if the socket is group-writable.
-std::string who_may(const std::string& path) {
+std::string permission_hint(const std::string& path) {
   struct stat found {};
   const bool by_group = ::stat(path.c_str(), &found) == 0 && (found.st_mode & S_IWGRP) != 0;
   return by_group
@@ -31,7 +31,7 @@ std::string who_may(const std::string& path) {
 
 Unreachable unreachable(const std::string& path, const error_code& error, bool sent) {
   const int number = error.category() == boost::system::system_category() ? error.value() : 0;
-  const std::string look = "check that agentd is running: systemctl status agentd";
+  const std::string check_agent = "check that agentd is running: systemctl status agentd";
   if (sent && error == beast::error::timeout) {
     return {"the agent at " + path + " did not respond in time",
             "try again, or see: journalctl -u agentd", true};
@@ -42,15 +42,17 @@ Unreachable unreachable(const std::string& path, const error_code& error, bool s
   }
   switch (number) {
     case ENOENT:
-      return {"no agent: " + path + " does not exist", look, false};
+      return {"no agent: " + path + " does not exist", check_agent, false};
     case ECONNREFUSED:
-      return {"no agent is listening on " + path, look, false};
+      return {"no agent is listening on " + path, check_agent, false};
     case EACCES:
-      return {"permission denied: " + path + " requires the role operator", who_may(path), false};
+      return {"permission denied: " + path + " requires the role operator", permission_hint(path),
+              false};
     case EAGAIN:
       return {"the agent at " + path + " has too many connections", "try again", false};
     default:
-      return {"cannot connect to the agent at " + path + ": " + error.message(), look, false};
+      return {"cannot connect to the agent at " + path + ": " + error.message(), check_agent,
+              false};
   }
 }
 
@@ -66,7 +68,7 @@ struct Exchange {
   bool sent = false;
 
   void run(const std::string& path, Duration deadline) {
-    answer.body_limit(answer_max);
+    answer.body_limit(response_max);
     stream.expires_after(deadline);
     stream.async_connect(asio::local::stream_protocol::endpoint(path),
                          [this](error_code error) { error ? fail(error) : write(); });

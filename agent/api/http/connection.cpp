@@ -14,7 +14,7 @@ namespace {
 namespace beast = boost::beast;
 namespace http = boost::beast::http;
 
-constexpr std::size_t passed_over_at_once = 64 * 1024;
+constexpr std::size_t discard_chunk_bytes = 64 * 1024;
 
 ApiResponse too_large() {
   return failure(413,
@@ -24,7 +24,7 @@ ApiResponse too_large() {
 
 // Sets the headers that forbid content sniffing, cross-origin embedding and caching.
 template <class Message>
-void protect(Message& message, const std::string& type) {
+void set_security_headers(Message& message, const std::string& type) {
   message.set(http::field::content_type, type);
   message.set(http::field::cache_control, "no-store");
   message.set("X-Content-Type-Options", "nosniff");
@@ -34,12 +34,13 @@ void protect(Message& message, const std::string& type) {
 
 }  // namespace
 
-Connection::Connection(Stream::socket socket, std::weak_ptr<const Service> service, std::string who,
+Connection::Connection(Stream::socket socket, std::weak_ptr<const Service> service,
+                       std::string client,
                        std::function<void(const std::shared_ptr<Connection>&)> closed)
     : stream_(std::move(socket)),
       service_(std::move(service)),
       tls_context_(service_.lock()->tls),
-      who_(std::move(who)),
+      client_(std::move(client)),
       closed_(std::move(closed)),
       caller_(caller_of(stream_.socket().native_handle())) {
   if (tls_context_) tls_.emplace(stream_, *tls_context_);
@@ -73,8 +74,8 @@ void Connection::on_header(error_code error) {
   if (error) return on_request(error);
   const std::shared_ptr<const Service> service = service_.lock();
   if (!service) return close();
-  if (auto refusal = service->refusal(caller_, asked())) return refuse(std::move(*refusal));
-  if (parser_->is_done()) return hand_over();
+  if (auto refusal = service->refusal(caller_, web_request())) return refuse(std::move(*refusal));
+  if (parser_->is_done()) return dispatch();
   on_stream([&](auto& stream) {
     http::async_read(
         stream, buffer_, *parser_,
@@ -83,7 +84,7 @@ void Connection::on_header(error_code error) {
 }
 
 void Connection::on_request(error_code error) {
-  if (!error) return hand_over();
+  if (!error) return dispatch();
   if (error == http::error::body_limit) return refuse(too_large());
   if (error.category() == make_error_code(http::error::end_of_stream).category() &&
       error != http::error::end_of_stream && error != http::error::partial_message) {
@@ -99,17 +100,17 @@ void Connection::refuse(ApiResponse response) {
 
 // Discards the rest of a refused request. Many clients read the response only after they have sent
 // everything, and would miss it if the connection were closed.
-void Connection::pass_over() {
+void Connection::discard_body() {
   buffer_.clear();
   on_stream([&](auto& stream) {
-    stream.async_read_some(buffer_.prepare(passed_over_at_once),
+    stream.async_read_some(buffer_.prepare(discard_chunk_bytes),
                            [self = shared_from_this()](error_code error, std::size_t) {
-                             error ? self->close() : self->pass_over();
+                             error ? self->close() : self->discard_body();
                            });
   });
 }
 
-WebRequest Connection::asked() const {
+WebRequest Connection::web_request() const {
   const auto& request = parser_->get();
   const auto header = [&request](auto name) { return std::string(request[name]); };
   return {std::string(request.method_string()),
@@ -121,29 +122,29 @@ WebRequest Connection::asked() const {
           header("Sec-Fetch-Mode")};
 }
 
-void Connection::hand_over() {
+void Connection::dispatch() {
   const std::shared_ptr<const Service> service = service_.lock();
   if (!service) return close();
   auto& request = parser_->get();
-  const WebRequest asked = this->asked();
+  const WebRequest header = web_request();
   // After a stall the agent may find old changes whose clients have timed out. Such a client may
   // have sent another change since, so the old one must not begin. (rule 10)
-  if (request.method() != http::verb::get && client_has_gone()) return close();
+  if (request.method() != http::verb::get && client_disconnected()) return close();
   stream_.expires_never();  // The handler has its own timeouts.
-  const auto target = parse_target(asked.method, asked.target);
+  const auto target = parse_target(header.method, header.target);
   const auto* known = std::get_if<Target>(&target);
   if (known != nullptr && known->route->path == live_path && service->feed)
     return live(*service->feed);
   waiting_ = true;
   // The pointer is weak, so that a late or missing response does not keep the connection alive.
-  service->handler({asked.method, asked.target, std::move(request.body()), caller_.uid, caller_.gid,
-                    asked.method == "GET" ? "" : user_name(caller_.uid)},
+  service->handler({header.method, header.target, std::move(request.body()), caller_.uid,
+                    caller_.gid, header.method == "GET" ? "" : user_name(caller_.uid)},
                    [weak = weak_from_this(), number = ++requests_](ApiResponse response) {
                      if (const auto self = weak.lock()) self->answer(number, std::move(response));
                    });
 }
 
-bool Connection::client_has_gone() {
+bool Connection::client_disconnected() {
   char next = 0;
   return ::recv(stream_.socket().native_handle(), &next, 1, MSG_PEEK | MSG_DONTWAIT) == 0;
 }
@@ -158,7 +159,7 @@ void Connection::write(ApiResponse response, bool keep_alive) {
   response_ = {};
   response_.version(11);
   response_.result(static_cast<unsigned>(response.status));
-  protect(response_, response.type);
+  set_security_headers(response_, response.type);
   response_.keep_alive(keep_alive);
   response_.body() = std::move(response.body);
   response_.prepare_payload();
@@ -167,7 +168,7 @@ void Connection::write(ApiResponse response, bool keep_alive) {
     http::async_write(stream, response_,
                       [self = shared_from_this(), keep_alive](error_code error, std::size_t) {
                         if (!error && keep_alive) return self->read();
-                        !error && self->unread_ ? self->pass_over() : self->close();
+                        !error && self->unread_ ? self->discard_body() : self->close();
                       });
   });
 }
@@ -177,14 +178,14 @@ void Connection::write(ApiResponse response, bool keep_alive) {
 void Connection::live(EventStream& feed) {
   http::response<http::empty_body> head;
   head.version(11);
-  protect(head, "text/event-stream");
+  set_security_headers(head, "text/event-stream");
   head.keep_alive(false);
   std::ostringstream text;
   text << head.base();
   watch_for_end();  // It starts before any timeout is set, so that timeouts apply only to writes.
   push(std::make_shared<const std::string>(text.str()));
-  subscription_ = feed.subscribe([weak = weak_from_this()](const EventStream::Text& said) {
-    if (const auto self = weak.lock()) self->push(said);
+  subscription_ = feed.subscribe([weak = weak_from_this()](const EventStream::Text& text_frame) {
+    if (const auto self = weak.lock()) self->push(text_frame);
   });
   if (!closed_) feed.unsubscribe(*subscription_);  // The initial data exceeded unsent_max.
 }

@@ -34,13 +34,13 @@ class Connection : public std::enable_shared_from_this<Connection> {
  public:
   // `client` is the key for the connection limits, or empty if it is exempt. `closed` is called
   // once.
-  Connection(Stream::socket socket, std::weak_ptr<const Service> service, std::string who,
+  Connection(Stream::socket socket, std::weak_ptr<const Service> service, std::string client,
              std::function<void(const std::shared_ptr<Connection>&)> closed);
 
   // Starts serving. With a `refusal`, it sends only that response and closes.
   void start(std::optional<ApiResponse> refusal);
   void close();
-  [[nodiscard]] const std::string& who() const { return who_; }
+  [[nodiscard]] const std::string& client() const { return client_; }
 
  private:
   using Socket = boost::beast::basic_stream<Stream>;
@@ -55,10 +55,10 @@ class Connection : public std::enable_shared_from_this<Connection> {
   void on_header(error_code error);
   void on_request(error_code error);
   void refuse(ApiResponse response);
-  void pass_over();
-  void hand_over();
-  [[nodiscard]] WebRequest asked() const;
-  [[nodiscard]] bool client_has_gone();
+  void discard_body();
+  void dispatch();
+  [[nodiscard]] WebRequest web_request() const;
+  [[nodiscard]] bool client_disconnected();
   void answer(std::uint64_t request, ApiResponse response);
   void write(ApiResponse response, bool keep_alive);
   void live(EventStream& feed);
@@ -70,7 +70,7 @@ class Connection : public std::enable_shared_from_this<Connection> {
   std::optional<asio::ssl::stream<Socket&>> tls_;
   const std::weak_ptr<const Service> service_;
   const std::shared_ptr<asio::ssl::context> tls_context_;  // It must outlive the stream.
-  const std::string who_;
+  const std::string client_;
   std::function<void(const std::shared_ptr<Connection>&)> closed_;
   const Caller caller_;
   boost::beast::flat_buffer buffer_;

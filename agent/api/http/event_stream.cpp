@@ -11,11 +11,11 @@ namespace {
 
 using namespace std::chrono_literals;
 
-constexpr Duration look_every = 1s;
-constexpr Duration look_at_news = 100ms;
-constexpr Duration listen_again = 200ms;  // Batches the events of this interval.
-constexpr Duration beat_every = 2s;
-constexpr Duration after_failure = 1s;
+constexpr Duration status_interval = 1s;
+constexpr Duration status_interval_after_event = 100ms;
+constexpr Duration events_interval = 200ms;  // Batches the events of this interval.
+constexpr Duration keep_alive_interval = 2s;
+constexpr Duration retry_interval = 1s;
 constexpr std::size_t bytes_per_second = 256 * 1024;  // Slows the polling of a large status.
 
 EventStream::Text frame(const std::string& event, const std::string& json) {
@@ -26,7 +26,7 @@ void keep_latest(google::protobuf::RepeatedPtrField<EventRow>& events) {
   events.DeleteSubrange(0, std::max(0, events.size() - static_cast<int>(recent_max)));
 }
 
-const EventStream::Text still_here = std::make_shared<const std::string>(": keep-alive\n\n");
+const EventStream::Text keep_alive_frame = std::make_shared<const std::string>(": keep-alive\n\n");
 const EventStream::Text unchanged = frame("unchanged", "{}");
 
 }  // namespace
@@ -38,16 +38,16 @@ std::uint64_t EventStream::subscribe(const Sink& sink) {
   const std::uint64_t subscription = next_++;
   sinks_[subscription] = sink;
   if (agent_) sink(agent_);
-  if (!agent_) ask("/v1/version", &EventStream::learnt);
+  if (!agent_) ask("/v1/version", &EventStream::on_version);
   // The cached status is current only while it is being polled.
-  if (looking_ && status_) sink(status_);
+  if (polling_status_ && status_) sink(status_);
   if (!recent_->events().empty()) {
     recent_->set_source(source_);
     sink(frame("events", to_json(*recent_)));
   }
-  if (!std::exchange(looking_, true)) look();
-  if (!std::exchange(listening_, true)) listen();
-  if (!std::exchange(beating_, true)) beat();
+  if (!std::exchange(polling_status_, true)) poll_status();
+  if (!std::exchange(polling_events_, true)) poll_events();
+  if (!std::exchange(keeping_alive_, true)) send_keep_alive();
   return subscription;
 }
 
@@ -66,66 +66,67 @@ void EventStream::later(Duration pause, void (EventStream::*then)()) {
   });
 }
 
-void EventStream::tell(const Text& text) const {
+void EventStream::broadcast(const Text& text) const {
   const auto sinks = sinks_;  // A sink may unsubscribe during the call.
   for (const auto& [subscription, sink] : sinks) sink(text);
 }
 
 // Shows that this agent is up even while a request waits for an unreachable leader.
-void EventStream::beat() {
-  beating_ = !sinks_.empty();
-  tell(still_here);
-  if (beating_) later(beat_every, &EventStream::beat);
+void EventStream::send_keep_alive() {
+  keeping_alive_ = !sinks_.empty();
+  broadcast(keep_alive_frame);
+  if (keeping_alive_) later(keep_alive_interval, &EventStream::send_keep_alive);
 }
 
-void EventStream::learnt(const ApiResponse& response) {
+void EventStream::on_version(const ApiResponse& response) {
   if (response.status != 200) return;
   agent_ = frame("agent", response.body);
-  tell(agent_);
+  broadcast(agent_);
 }
 
 // ---- Status
 
-void EventStream::look() {
+void EventStream::poll_status() {
   if (sinks_.empty()) {
-    looking_ = false;
+    polling_status_ = false;
     status_.reset();
     return;
   }
-  news_ = false;
-  ask("/v1/status", &EventStream::looked);
+  new_events_ = false;
+  ask("/v1/status", &EventStream::on_status);
 }
 
-void EventStream::looked(const ApiResponse& response) {
+void EventStream::on_status(const ApiResponse& response) {
   const Text text = frame(response.status == 200 ? "status" : "error", response.body);
   if (status_ && *status_ == *text) {
-    tell(unchanged);
+    broadcast(unchanged);
   } else {
     status_ = text;
-    tell(text);
+    broadcast(text);
   }
   const Duration rest = 1s * (response.body.size() / bytes_per_second);
-  later((news_ ? look_at_news : look_every) + rest, &EventStream::look);
+  later((new_events_ ? status_interval_after_event : status_interval) + rest,
+        &EventStream::poll_status);
 }
 
 // ---- Events
 
-void EventStream::listen() {
+void EventStream::poll_events() {
   if (sinks_.empty()) {
-    listening_ = false;
+    polling_events_ = false;
     return;
   }
-  ask("/v1/events?after=" + std::to_string(seen_) + "&wait=5", &EventStream::heard);
+  ask("/v1/events?after=" + std::to_string(seen_) + "&wait=5", &EventStream::on_events);
 }
 
-void EventStream::heard(const ApiResponse& response) {
+void EventStream::on_events(const ApiResponse& response) {
   auto read = response.status == 200 ? from_json<EventsView>(response.body) : JsonError{};
   auto* view = std::get_if<EventsView>(&read);
-  if (view == nullptr) return later(after_failure, &EventStream::listen);
+  if (view == nullptr) return later(retry_interval, &EventStream::poll_events);
   // Another leader has its own sequence numbers, so the stream starts again at 0.
   if (view->source() != source_) {
     source_ = view->source();
-    if (std::exchange(seen_, 0) > 0) return listen();
+    if (std::exchange(seen_, 0) > 0) return poll_events();
   }
   auto& events = *view->mutable_events();
   if (!events.empty()) {
@@ -134,11 +135,11 @@ void EventStream::heard(const ApiResponse& response) {
     keep_latest(events);
     append(*recent_->mutable_events(), events);
     keep_latest(*recent_->mutable_events());
-    news_ = true;
-    tell(frame("events", to_json(*view)));
+    new_events_ = true;
+    broadcast(frame("events", to_json(*view)));
   }
   // Without a leader the request returns at once, so an empty response needs a longer delay.
-  later(events.empty() ? after_failure : listen_again, &EventStream::listen);
+  later(events.empty() ? retry_interval : events_interval, &EventStream::poll_events);
 }
 
 }  // namespace cierzo::api

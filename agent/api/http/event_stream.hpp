@@ -40,20 +40,21 @@ class EventStream {
  private:
   void ask(const std::string& target, void (EventStream::*then)(const ApiResponse&));
   void later(Duration pause, void (EventStream::*then)());
-  void look();
-  void looked(const ApiResponse& response);
-  void listen();
-  void heard(const ApiResponse& response);
-  void beat();
-  void learnt(const ApiResponse& response);
-  void tell(const Text& text) const;
+  void poll_status();
+  void on_status(const ApiResponse& response);
+  void poll_events();
+  void on_events(const ApiResponse& response);
+  void send_keep_alive();
+  void on_version(const ApiResponse& response);
+  void broadcast(const Text& text) const;
 
   const Handler ask_;
   const After after_;
   std::map<std::uint64_t, Sink> sinks_;
   std::uint64_t next_ = 1;
-  bool looking_ = false, listening_ = false, beating_ = false;  // Whether each loop is running.
-  bool news_ = false;  // An event has arrived since the last status poll.
+  bool polling_status_ = false, polling_events_ = false,
+       keeping_alive_ = false;  // Whether each loop is running.
+  bool new_events_ = false;     // An event has arrived since the last status poll.
   Text agent_, status_;
   std::string source_;                  // EventsView.source
   std::uint64_t seen_ = 0;              // The highest sequence number from that source.

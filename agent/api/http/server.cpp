@@ -23,7 +23,7 @@ using Local = asio::local::stream_protocol;
 using Acceptor = asio::basic_socket_acceptor<Stream>;
 using boost::system::error_code;
 
-constexpr auto accept_again = std::chrono::milliseconds(100);  // After "too many open files".
+constexpr auto accept_retry_delay = std::chrono::milliseconds(100);  // After "too many open files".
 
 [[noreturn]] void cannot_listen(const std::string& path, const std::string& why) {
   throw std::runtime_error("cannot listen on " + path + ": " + why);
@@ -56,8 +56,9 @@ void listen_on(Acceptor& acceptor, const std::string& path, const SocketOwner& o
   acceptor.open(Stream(Local()), error);
   if (!error) acceptor.bind(Stream::endpoint(Local::endpoint(temporary)), error);
   if (error == boost::system::errc::no_such_file_or_directory) {
-    const std::string folder = path.substr(0, path.rfind('/'));
-    cannot_listen(path, "its directory does not exist; create it with: mkdir -p -m 0755 " + folder);
+    const std::string directory = path.substr(0, path.rfind('/'));
+    cannot_listen(path,
+                  "its directory does not exist; create it with: mkdir -p -m 0755 " + directory);
   }
   if (error) cannot_listen(path, error.message());
   if (owner.group && ::chown(temporary.c_str(), static_cast<uid_t>(-1), *owner.group) != 0) {
@@ -110,18 +111,18 @@ std::string user_of(int socket) {
   return uid == 0 || uid == ::geteuid() ? std::string() : "user " + std::to_string(uid);
 }
 
-ApiResponse crowded(bool by_one) {
+ApiResponse too_many_connections(bool by_one_client) {
   return failure(429,
-                 by_one ? "too many connections from this user or address: at most " +
-                              std::to_string(connections_of_one_max)
-                        : "too many connections from users other than root: at most " +
-                              std::to_string(connections_of_others_max),
+                 by_one_client ? "too many connections from this user or address: at most " +
+                                     std::to_string(client_connections_max)
+                               : "too many connections from users other than root: at most " +
+                                     std::to_string(non_root_connections_max),
                  "try again in a moment");
 }
 
 // An unknown path requires the reader role, so that users without a role cannot probe for paths.
-std::optional<ApiResponse> not_allowed(const Access& access, const Caller& caller,
-                                       const WebRequest& request) {
+std::optional<ApiResponse> check_access(const Access& access, const Caller& caller,
+                                        const WebRequest& request) {
   const auto target = parse_target(request.method, request.target);
   const auto* known = std::get_if<Target>(&target);
   const Role needed = known != nullptr ? known->route->role : Role::reader;
@@ -132,9 +133,9 @@ std::optional<ApiResponse> not_allowed(const Access& access, const Caller& calle
 }  // namespace
 
 struct Server::State : std::enable_shared_from_this<Server::State> {
-  State(asio::io_context& io, Service what, std::function<std::string(int socket)> who)
+  State(asio::io_context& io, Service what, std::function<std::string(int socket)> client)
       : service(std::make_shared<const Service>(std::move(what))),
-        who_is(std::move(who)),
+        identify(std::move(client)),
         acceptor(io),
         retry(io) {}
 
@@ -144,16 +145,16 @@ struct Server::State : std::enable_shared_from_this<Server::State> {
   void close();
 
   const std::shared_ptr<const Service> service;
-  const std::function<std::string(int socket)> who_is;
+  const std::function<std::string(int socket)> identify;
   std::string path;    // Empty for TCP.
   struct stat own {};  // Identifies the socket file, so that close() removes no other.
   Acceptor acceptor;
   asio::steady_timer retry;
   bool accepting = false;
-  bool deaf_told = false;  // Since the last successful accept.
+  bool error_logged = false;  // Since the last successful accept.
   std::set<std::shared_ptr<Connection>> connections;
-  std::size_t of_others = 0;                  // Connections that count toward the limits.
-  std::map<std::string, std::size_t> of_one;  // The same by user or address.
+  std::size_t limited = 0;                       // Connections that count toward the limits.
+  std::map<std::string, std::size_t> by_client;  // The same by user or address.
 };
 
 void Server::State::accept() {
@@ -163,32 +164,33 @@ void Server::State::accept() {
     self->accepting = false;
     if (error == asio::error::operation_aborted) return;
     if (error) {
-      if (!std::exchange(self->deaf_told, true)) {
+      if (!std::exchange(self->error_logged, true)) {
         log::warning("cannot accept connections on the " +
                      std::string(self->path.empty() ? "HTTP port" : "control socket") + ": " +
                      error.message());
       }
-      self->retry.expires_after(accept_again);
+      self->retry.expires_after(accept_retry_delay);
       self->retry.async_wait([self](error_code cancelled) {
         if (!cancelled) self->accept();
       });
       return;
     }
-    self->deaf_told = false;
+    self->error_logged = false;
     self->take(std::move(socket));
     self->accept();
   });
 }
 
 void Server::State::take(Stream::socket socket) {
-  std::string who = who_is(socket.native_handle());
+  std::string client = identify(socket.native_handle());
   std::optional<ApiResponse> refusal;
-  if (!who.empty()) {
-    const bool by_one = ++of_one[who] > connections_of_one_max;
-    if (++of_others > connections_of_others_max || by_one) refusal = crowded(by_one);
+  if (!client.empty()) {
+    const bool by_one_client = ++by_client[client] > client_connections_max;
+    if (++limited > non_root_connections_max || by_one_client)
+      refusal = too_many_connections(by_one_client);
   }
   const auto connection = std::make_shared<Connection>(
-      std::move(socket), service, std::move(who),
+      std::move(socket), service, std::move(client),
       [weak = weak_from_this()](const std::shared_ptr<Connection>& closed) {
         if (const auto self = weak.lock()) self->forget(closed);
       });
@@ -197,9 +199,9 @@ void Server::State::take(Stream::socket socket) {
 }
 
 void Server::State::forget(const std::shared_ptr<Connection>& connection) {
-  if (connections.erase(connection) > 0 && !connection->who().empty()) {
-    --of_others;
-    if (--of_one[connection->who()] == 0) of_one.erase(connection->who());
+  if (connections.erase(connection) > 0 && !connection->client().empty()) {
+    --limited;
+    if (--by_client[connection->client()] == 0) by_client.erase(connection->client());
   }
   accept();
 }
@@ -221,8 +223,9 @@ void Server::State::close() {
 Server::Server(asio::io_context& io, std::string path, Access access, Handler handler) {
   refuse_taken_path(io, path);
   const SocketOwner owner = socket_owner(access);
-  const auto refusal = [access = std::move(access)](const Caller& caller, const WebRequest& asked) {
-    return not_allowed(access, caller, asked);
+  const auto refusal = [access = std::move(access)](const Caller& caller,
+                                                    const WebRequest& request) {
+    return check_access(access, caller, request);
   };
   state_ = std::make_shared<State>(io, Service{std::move(handler), refusal, nullptr}, user_of);
   state_->path = std::move(path);
@@ -233,8 +236,8 @@ Server::Server(asio::io_context& io, std::string path, Access access, Handler ha
 
 Server::Server(asio::io_context& io, const TcpEndpoint& place, WebAccess access, Handler handler,
                std::shared_ptr<EventStream> feed) {
-  const auto refused = [access = std::move(access)](const Caller&, const WebRequest& asked) {
-    return refusal(access, asked);
+  const auto refused = [access = std::move(access)](const Caller&, const WebRequest& request) {
+    return refusal(access, request);
   };
   state_ = std::make_shared<State>(
       io, Service{std::move(handler), refused, std::move(feed), make_tls(place)}, address_of);

@@ -26,9 +26,9 @@ inline constexpr std::size_t header_max = 16 * 1024;  // A larger header ends th
 inline constexpr std::size_t connections_max = 64;
 // The limit for TCP clients and for users other than root and the agent's own. Further ones get
 // status 429, so root can always connect.
-inline constexpr std::size_t connections_of_others_max = 48;
+inline constexpr std::size_t non_root_connections_max = 48;
 // The limit for each such user or address, so that one client cannot lock out the others.
-inline constexpr std::size_t connections_of_one_max = 16;
+inline constexpr std::size_t client_connections_max = 16;
 // The time limit for receiving a request, including idle time, and for sending a response.
 inline constexpr auto request_timeout = std::chrono::seconds(30);
 

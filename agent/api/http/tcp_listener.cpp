@@ -16,7 +16,7 @@ namespace {
 
 using namespace std::chrono_literals;
 
-constexpr auto try_again = 10s;
+constexpr auto listen_retry_delay = 10s;
 // Estimates the leader's work for a response from its size, because it cannot be measured here. The
 // events of a busy cluster have several MiB.
 constexpr std::size_t bytes_per_ms = 25'000;
@@ -26,7 +26,7 @@ Time steady_now() { return std::chrono::steady_clock::now().time_since_epoch(); 
 }  // namespace
 
 struct TcpListener::State {
-  struct Question {
+  struct PendingRequest {
     api::ApiRequest request;
     api::Answer answer;
   };
@@ -34,10 +34,10 @@ struct TcpListener::State {
   State(asio::io_context& loop, HttpConfig wanted, api::Handler handler)
       : config(std::move(wanted)),
         main_loop(loop),
-        answers(std::move(handler)),
+        main_handler(std::move(handler)),
         io(std::make_shared<asio::io_context>(1)),
         retry(*io),
-        feed(std::make_shared<api::EventStream>(handler_here(),
+        feed(std::make_shared<api::EventStream>(queueing_handler(),
                                                 [this](Duration pause, std::function<void()> then) {
                                                   after(pause, std::move(then));
                                                 })) {
@@ -61,54 +61,55 @@ struct TcpListener::State {
     });
   }
 
-  api::Handler handler_here() {
+  api::Handler queueing_handler() {
     return [this](const api::ApiRequest& request, const api::Answer& answer) {
       waiting.push_back({request, answer});
-      ask_next();
+      dispatch_next();
     };
   }
 
   // Passes the requests to the main loop one at a time, within the rate limit. It does not wait for
   // their responses.
-  void ask_next() {
-    if (asking || waiting.empty()) return;
-    asking = true;
-    const Duration pause = allowance.wait(steady_now());
-    if (pause <= Duration::zero()) return ask();
-    after(pause, [this] { ask(); });
+  void dispatch_next() {
+    if (dispatching || waiting.empty()) return;
+    dispatching = true;
+    const Duration pause = limiter.wait(steady_now());
+    if (pause <= Duration::zero()) return dispatch();
+    after(pause, [this] { dispatch(); });
   }
 
   // The main loop must not dereference `this`, which may have been destroyed by then.
-  void ask() {
-    const Question question = std::move(waiting.front());
+  void dispatch() {
+    const PendingRequest pending = std::move(waiting.front());
     waiting.pop_front();
     const std::weak_ptr own = io;
     const api::Answer back = [this, own,
-                              answer = question.answer](const api::ApiResponse& response) {
+                              answer = pending.answer](const api::ApiResponse& response) {
       const auto here = own.lock();
       if (!here) return;
       asio::post(*here, [this, answer, response] {
-        answered(response.body.size());
+        on_response(response.body.size());
         answer(response);
       });
     };
-    asio::post(main_loop, [this, own, answer_it = answers, request = question.request, back] {
+    asio::post(main_loop, [this, own, handle = main_handler, request = pending.request, back] {
       const Time began = steady_now();
-      answer_it(request, back);
+      handle(request, back);
       const auto here = own.lock();
-      if (here) asio::post(*here, [this, began, ended = steady_now()] { asked(began, ended); });
+      if (here)
+        asio::post(*here, [this, began, ended = steady_now()] { on_dispatched(began, ended); });
     });
   }
 
-  void asked(Time began, Time ended) {
-    allowance.spend(ended, ended - began);
-    asking = false;
-    ask_next();
+  void on_dispatched(Time began, Time ended) {
+    limiter.spend(ended, ended - began);
+    dispatching = false;
+    dispatch_next();
   }
 
-  void answered(std::size_t bytes) {
+  void on_response(std::size_t bytes) {
     const Duration cost = std::chrono::milliseconds(bytes / bytes_per_ms);
-    if (cost > RateLimiter::cost_min) allowance.spend(steady_now(), cost);
+    if (cost > RateLimiter::cost_min) limiter.spend(steady_now(), cost);
   }
 
   void serve() {
@@ -119,16 +120,17 @@ struct TcpListener::State {
       access.names = config.names;
       if (!config.tokens.empty()) access.tokens = api::read_tokens(config.tokens);
       const api::TcpEndpoint place{config.address, config.port, config.certificate, config.key};
-      server = std::make_unique<api::Server>(*io, place, std::move(access), handler_here(), feed);
+      server =
+          std::make_unique<api::Server>(*io, place, std::move(access), queueing_handler(), feed);
       log::info("serving the web page and metrics at " +
                 std::string(config.certificate.empty() ? "http" : "https") + "://" + where);
     } catch (const std::exception& error) {
-      if (told != error.what()) {
+      if (last_error != error.what()) {
         log::warning("the web page and metrics are unavailable: " + std::string(error.what()) +
                      "; retrying every 10 s. Check the http section of agentd.yaml");
       }
-      told = error.what();
-      retry.expires_after(try_again);
+      last_error = error.what();
+      retry.expires_after(listen_retry_delay);
       retry.async_wait([this](boost::system::error_code cancelled) {
         if (!cancelled) serve();
       });
@@ -137,15 +139,15 @@ struct TcpListener::State {
 
   const HttpConfig config;
   asio::io_context& main_loop;
-  const api::Handler answers;  // Runs on the main loop.
+  const api::Handler main_handler;  // Runs on the main loop.
   const std::shared_ptr<asio::io_context> io;
   asio::steady_timer retry;
-  std::deque<Question> waiting;
-  bool asking = false;
-  RateLimiter allowance;  // Limits the use of the main loop's time.
+  std::deque<PendingRequest> waiting;
+  bool dispatching = false;
+  RateLimiter limiter;  // Limits the use of the main loop's time.
   const std::shared_ptr<api::EventStream> feed;
   std::unique_ptr<api::Server> server;
-  std::string told;  // The last error that was logged.
+  std::string last_error;  // The last error that was logged.
   std::thread thread;
 };
 
