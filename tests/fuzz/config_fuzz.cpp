@@ -47,7 +47,8 @@ extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size
       read_config({reinterpret_cast<const char*>(data), size}, "agentd.yaml", secret);
   check(read.config.has_value() != manifests::has_errors(read.diagnostics),
         "refused with a reason");
-  for (const auto& error : read.diagnostics) check(!to_string(error).empty(), "a mistake");
+  for (const auto& error : read.diagnostics)
+    check(!to_string(error).empty(), "a diagnostic has text");
   if (read.config) check_config(*read.config);
   return 0;
 }

@@ -34,7 +34,7 @@ void check_metadata(const std::string& xml) {
 
 void check_running(const std::string& xml) {
   for (const BridgePort& plug : bridge_ports(xml))
-    check(!plug.interface.empty() && !plug.bridge.empty(), "half a plug", xml);
+    check(!plug.interface.empty() && !plug.bridge.empty(), "an incomplete interface", xml);
   (void)guest_agent_connected(xml);
   (void)console_device(xml);
 }

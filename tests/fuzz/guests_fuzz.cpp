@@ -24,16 +24,16 @@ void check(bool holds, const char* what) {
 }  // namespace
 
 extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size) {
-  const std::string_view said(reinterpret_cast<const char*>(data), size);
-  (void)read_exec(said);
-  if (const auto status = read_status(said)) {
+  const std::string_view input(reinterpret_cast<const char*>(data), size);
+  (void)read_exec(input);
+  if (const auto status = read_status(input)) {
     check(status->exit_code >= 0 && status->exit_code <= 255, "an exit status");
     (void)output_of(*status, "token");
     (void)read_probe(status->output);
     check(manifests::is_utf8(last_lines(status->output)), "the last lines");
   }
-  (void)decode_base64(said);
-  const ProbeResult known = read_probe(said);
+  (void)decode_base64(input);
+  const ProbeResult known = read_probe(input);
   check(known.joined.size() <= 1024, "a list of members");
   for (const Joined& joined : known.joined) {
     // They become words and file names of scripts, and parts of a report.
@@ -48,9 +48,9 @@ extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size
     check(outputs.size() <= 32, "outputs of a role");
     for (const auto& [key, value] : outputs) check(key.size() + value.size() < 1200, "an output");
   }
-  (void)script_purpose(said);
-  const std::string lines = last_lines(said);
+  (void)script_purpose(input);
+  const std::string lines = last_lines(input);
   check(manifests::is_utf8(lines) && lines.size() <= 4096, "the last lines");
-  check(manifests::is_utf8(readable(said)), "readable text");
+  check(manifests::is_utf8(readable(input)), "readable text");
   return 0;
 }

@@ -58,13 +58,13 @@ Input split(std::string_view text) {
   return input;
 }
 
-void check_machines(const Resource& resource, const Type& type) {
+void check_vms(const Resource& resource, const Type& type) {
   std::set<std::string> seen;
   std::size_t domains = 0;
   for (const Instance& instance : expand(resource, type)) {
-    check(seen.insert(instance.name.value).second, "two machines of one name", instance.name.value);
-    check(seen.insert(instance.address).second, "two machines of one address", instance.address);
-    check(!instance.roles.empty(), "a machine without a role", instance.name.value);
+    check(seen.insert(instance.name.value).second, "two VMs with one name", instance.name.value);
+    check(seen.insert(instance.address).second, "two VMs with one address", instance.address);
+    check(!instance.roles.empty(), "a VM without a role", instance.name.value);
     if (++domains > domains_max) continue;
     DomainInput input;
     input.instance = instance;
@@ -93,8 +93,7 @@ extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size
     if (type == types().end()) continue;
     all.push_back(read_resource(declaration, type->second, reader));
     const ResourceRead& read = all.back();
-    if (read.resource)
-      check_machines(*read.resource, read.own_type ? *read.own_type : type->second);
+    if (read.resource) check_vms(*read.resource, read.own_type ? *read.own_type : type->second);
   }
   std::vector<ConflictCandidate> claimants;
   for (const ResourceRead& each : all) claimants.push_back({&each.draft, &each.places});

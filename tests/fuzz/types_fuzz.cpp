@@ -27,7 +27,7 @@ void check_roles(const Type& type) {
   check(type.roles.empty() == type.roles_in_manifest, "roles of its own, or the manifest's");
   for (const RoleType& role : type.roles) {
     check(type.role(role.name) != nullptr, "a role is found by its name");
-    check(!role.most || *role.most >= role.least, "at least as many at most");
+    check(!role.most || *role.most >= role.least, "the maximum is at least the minimum");
     for (const RoleName& other : role.after) check(type.role(other) != nullptr, "after a role");
     for (const RoleName& other : role.subscribe) check(type.role(other) != nullptr, "reads a role");
     for (const RoleName& part : role.composed_of) check(type.role(part) != nullptr, "a part");
@@ -38,7 +38,7 @@ void check_roles(const Type& type) {
       check(type.role(edge.on) != nullptr, "an edge to a role");
       for (const auto& program : {edge.join, edge.leave}) check_program(type, program);
     }
-    check(role.outputs.empty() || role.start, "outputs that a start says");
+    check(role.outputs.empty() || role.start, "outputs require a start script");
     check(!role.check || (type.scripts.contains(role.check->script) && role.check->failures > 0),
           "a check of a role");
   }
@@ -55,9 +55,9 @@ void check_relations(const Type& type) {
   }
   for (const auto& [name, attribute] : type.attributes) {
     check(!attribute.max_from_role || type.role(*attribute.max_from_role) != nullptr,
-          "machines of a role");
+          "the role of max_from_role exists");
     check(!attribute.max_from_role || attribute.kind == AttributeKind::integer,
-          "a number of machines");
+          "max_from_role is on an integer");
   }
 }
 

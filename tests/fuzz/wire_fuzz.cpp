@@ -33,7 +33,7 @@ void check_roundtrip(std::string_view bytes, const char* what, Decode decode, En
   const std::string sent = encode(*got);
   const auto again = decode(sent, error);
   check(again.has_value(), what, error);
-  check(encode(*again) == sent, what, "another message arrived");
+  check(encode(*again) == sent, what, "the round trip changed it");
 }
 
 // For decoders that return no error text.
@@ -69,6 +69,6 @@ extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size
   const auto as_text = [](const auto& value) { return election::encode(value); };
   check_entry(bytes, "members", election::decode_members, as_text);
   check_entry(bytes, "timing", election::decode_timing, as_text);
-  check_entry(bytes, "lost mark", election::decode_fencing_record, as_text);
+  check_entry(bytes, "fencing record", election::decode_fencing_record, as_text);
   return 0;
 }

@@ -101,9 +101,9 @@ void run_transcript(const std::filesystem::path& file, const CommandHandler& han
   if (rewriting) rewrite(file, blocks, printed);
 }
 
-std::vector<std::filesystem::path> transcripts_in(const std::string& folder) {
+std::vector<std::filesystem::path> transcripts_in(const std::string& directory) {
   std::vector<std::filesystem::path> files;
-  const auto root = std::filesystem::path(CIERZO_SOURCE_DIR) / folder;
+  const auto root = std::filesystem::path(CIERZO_SOURCE_DIR) / directory;
   for (const auto& entry : std::filesystem::recursive_directory_iterator(root))
     if (entry.path().extension() == ".txt" && entry.path().filename() != "CMakeLists.txt")
       files.push_back(entry.path());

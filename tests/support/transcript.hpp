@@ -36,7 +36,7 @@ using CommandHandler = std::function<std::string(const Command&)>;
 void run_transcript(const std::filesystem::path& file, const CommandHandler& handler);
 
 // Returns the sorted *.txt files below a source directory, such as "tests/election/scenarios".
-std::vector<std::filesystem::path> transcripts_in(const std::string& folder);
+std::vector<std::filesystem::path> transcripts_in(const std::string& directory);
 
 // Converts a file name to a test name for INSTANTIATE_TEST_SUITE_P.
 std::string transcript_name(const std::filesystem::path& file);

@@ -17,8 +17,8 @@ namespace cierzo::test {
 
 struct ScratchFolder {
   ScratchFolder() {
-    const auto folder = std::filesystem::temp_directory_path();
-    std::string pattern = (folder / "cierzo-XXXXXX").string();
+    const auto directory = std::filesystem::temp_directory_path();
+    std::string pattern = (directory / "cierzo-XXXXXX").string();
     path = ::mkdtemp(pattern.data());
   }
   ~ScratchFolder() { std::filesystem::remove_all(path); }
@@ -41,7 +41,7 @@ class ApiServer {
   ApiServer(const ApiServer&) = delete;
   ApiServer& operator=(const ApiServer&) = delete;
 
-  [[nodiscard]] std::string socket() const { return folder_.path + "/agent.sock"; }
+  [[nodiscard]] std::string socket() const { return directory_.path + "/agent.sock"; }
   [[nodiscard]] asio::io_context& io() { return io_; }
   void close() {
     on_loop([this] { close_here(); });
@@ -60,7 +60,7 @@ class ApiServer {
   }
 
  private:
-  ScratchFolder folder_;
+  ScratchFolder directory_;
   asio::io_context io_{1};
   asio::executor_work_guard<asio::io_context::executor_type> work_ = asio::make_work_guard(io_);
   std::unique_ptr<api::Server> server_;

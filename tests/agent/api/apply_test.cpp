@@ -65,7 +65,7 @@ TEST_F(ChangeTest, ANewImageRemovesNoDisk) {
   EXPECT_NE(row.effects().at(0).find("the former retained: cluster-app-1"), std::string::npos);
 }
 
-TEST_F(ChangeTest, APlanSaysWhatChangesAndApplyTheSame) {
+TEST_F(ChangeTest, PlanAndApplyReportTheSameChanges) {
   Declarations request = plain("shop", "10.0.0.11");
   const auto created = plan(request).changes();
   ASSERT_EQ(created.size(), 1);
@@ -87,7 +87,7 @@ TEST_F(ChangeTest, APlanSaysWhatChangesAndApplyTheSame) {
 }
 
 // If another client has changed the resource, apply would not do what the plan showed.
-TEST_F(ChangeTest, WhatWasPlannedIsRefusedOnceTheResourceIsAnother) {
+TEST_F(ChangeTest, RefusesAnOutdatedPlan) {
   apply(plain("shop", "10.0.0.11"));
   Declarations planned = plain("shop", "10.0.0.12");
   planned.planned["shop"] = plan(planned).changes().at(0).before();
@@ -103,7 +103,7 @@ TEST_F(ChangeTest, WhatWasPlannedIsRefusedOnceTheResourceIsAnother) {
   EXPECT_EQ(apply(planned).status, 409);
 }
 
-TEST_F(ChangeTest, HistorySaysWhoWhatAndHowAndNoSecret) {
+TEST_F(ChangeTest, HistoryRecordsUserAndChangeButNoSecrets) {
   Declarations request = plain("shop", "10.0.0.11");
   request.resources[0].secrets["password"] = "first-word";
   apply(request);
@@ -126,7 +126,7 @@ TEST_F(ChangeTest, HistorySaysWhoWhatAndHowAndNoSecret) {
   }
 }
 
-TEST_F(ChangeTest, RollbackHasItAsItWasWithTheSecretsOfToday) {
+TEST_F(ChangeTest, RollbackKeepsTheCurrentSecrets) {
   Declarations request = plain("shop", "10.0.0.11");
   request.resources[0].secrets["password"] = "old";
   apply(request);
@@ -150,7 +150,7 @@ TEST_F(ChangeTest, RollbackHasItAsItWasWithTheSecretsOfToday) {
 }
 
 // The history stores no SSH key, and the VM would be inaccessible without one.
-TEST_F(ChangeTest, RollbackBringsNoSshBackWithoutItsKey) {
+TEST_F(ChangeTest, RefusesARollbackThatLacksTheSshKey) {
   Declarations request = plain("shop", "10.0.0.11");
   Resource& resource = request.resources[0];
   resource.network = NetworkBy::image;
@@ -160,7 +160,7 @@ TEST_F(ChangeTest, RollbackBringsNoSshBackWithoutItsKey) {
   apply(request);
   Declarations back;
   back.rollback["shop"] = 1;
-  EXPECT_EQ(apply(back).status, 200) << "today's is used";
+  EXPECT_EQ(apply(back).status, 200) << "the current key is used";
   resource.network = NetworkBy::agent;
   resource.ssh = {};
   apply(request);
@@ -191,7 +191,7 @@ TEST_F(ChangeTest, HistoryIsBoundedInNumberAndInBytes) {
 }
 
 // Resources take priority over their history.
-TEST_F(ChangeTest, HistoryMakesRoomForWhatIsDeclared) {
+TEST_F(ChangeTest, DropsHistoryWhenTheCatalogIsFull) {
   apply(plain("shop", "10.0.0.11"));
   catalog_bytes_ = catalog_bytes_max;
   EXPECT_EQ(apply(plain("shop", "10.0.0.12")).status, 409) << "too little is freed";
@@ -201,7 +201,7 @@ TEST_F(ChangeTest, HistoryMakesRoomForWhatIsDeclared) {
 }
 
 // A database must not restart on an empty disk without the administrator's consent.
-TEST_F(ChangeTest, AnotherImageForADiskThatHoldsDataNeedsAnExplicitWord) {
+TEST_F(ChangeTest, ANewImageForAStatefulRoleRequiresNewDisks) {
   const std::map<std::string, std::string> files = {
       {"type.yaml", "type: store\nroles:\n  data: {count: 1, stateful: true}\n"}};
   Declarations request = plain("shop", "10.0.0.11");
@@ -222,7 +222,7 @@ TEST_F(ChangeTest, AnotherImageForADiskThatHoldsDataNeedsAnExplicitWord) {
 }
 
 // A rollback of a recreated resource must not delete it again.
-TEST_F(ChangeTest, RollbackNeverGoesBackToADeletionUnlessItIsNamed) {
+TEST_F(ChangeTest, RollbackSkipsADeletionUnlessItIsNamed) {
   apply(plain("shop", "10.0.0.11"));
   change("DELETE", "/v1/resources/shop");
   catalog_.entries.erase("resource/shop");  // The deletion has finished.
@@ -237,7 +237,7 @@ TEST_F(ChangeTest, RollbackNeverGoesBackToADeletionUnlessItIsNamed) {
 }
 
 // Switching to rolling updates applies a deferred image change, which also replaces disks.
-TEST(DisksPutAside, AlsoByAChangeThatWasLeftForLater) {
+TEST(ReplacedDisks, IncludeThoseOfADeferredUpdate) {
   auto read = read_type(
       {{"type.yaml", "type: store\nroles:\n  data: {count: 1, stateful: true}\n"}}, "store");
   const auto type = std::make_shared<const Type>(std::move(*read.type));
@@ -259,13 +259,13 @@ TEST(DisksPutAside, AlsoByAChangeThatWasLeftForLater) {
   EXPECT_EQ(instances_losing_disks(before, after, cluster),
             std::vector<std::string>{"shop-data-1"});
   EXPECT_TRUE(instances_losing_disks(before, before, cluster).empty())
-      << "it is left as it runs still";
+      << "a manual update restarts nothing";
   seen.spec_digest = after.instances[0].spec_digest;
   EXPECT_TRUE(instances_losing_disks(before, after, cluster).empty());
 }
 
 // An export can be applied unchanged, to the same cluster or another.
-TEST_F(ChangeTest, ABackupHasAllThatIsDeclared) {
+TEST_F(ChangeTest, TheExportContainsAllResources) {
   Declarations request = plain("shop", "10.0.0.11");
   request.resources[0].secrets["password"] = "word";
   apply(request);
@@ -283,11 +283,11 @@ TEST_F(ChangeTest, ABackupHasAllThatIsDeclared) {
   EXPECT_EQ(leader_->desired().resources().size(), 1U);
   catalog_.entries["resource/broken"] = "no resource";
   leader_->catalog_changed(catalog_);
-  EXPECT_EQ(change("GET", "/v1/catalog").status, 409) << "half a backup is none";
+  EXPECT_EQ(change("GET", "/v1/catalog").status, 409) << "an incomplete export must be refused";
 }
 
 // Otherwise two VMs would share an address, possibly for hours if the host's agent is stopped.
-TEST_F(ChangeTest, GivesAnAddressAwayOnlyWhenNothingOfADeletedResourceRuns) {
+TEST_F(ChangeTest, ReusesAnAddressOnlyAfterTheDeletedVmHasStopped) {
   leader_hosts_ = hosts_;
   Declarations going = plain("shop", "10.0.0.11");
   going.resources[0].ensure = Ensure::absent;

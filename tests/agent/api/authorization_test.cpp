@@ -24,7 +24,7 @@ using namespace std::chrono_literals;
 using test::ApiServer;
 
 constexpr gid_t operators = 64901, readers = 64902, others = 64903;
-constexpr uid_t somebody = 64900;  // No entry in /etc/passwd.
+constexpr uid_t some_user = 64900;  // No entry in /etc/passwd.
 
 Access cluster() { return {{{"ops", operators}}, {{"eyes", readers}}}; }
 
@@ -35,13 +35,13 @@ void echo(const ApiRequest& request, const Answer& answer) {
 TEST(Access, groups_give_roles_and_root_needs_none) {
   EXPECT_EQ(role_of({0, 0, {}}, {}), Role::owner);
   EXPECT_EQ(role_of({::geteuid(), others, {}}, {}), Role::owner);
-  EXPECT_EQ(role_of({somebody, others, {}}, cluster()), Role::none);
-  EXPECT_EQ(role_of({somebody, others, {readers}}, cluster()), Role::reader);
-  EXPECT_EQ(role_of({somebody, readers, {others, operators}}, cluster()), Role::operating);
-  EXPECT_EQ(role_of({}, cluster()), Role::none) << "nobody knows who it is";
+  EXPECT_EQ(role_of({some_user, others, {}}, cluster()), Role::none);
+  EXPECT_EQ(role_of({some_user, others, {readers}}, cluster()), Role::reader);
+  EXPECT_EQ(role_of({some_user, readers, {others, operators}}, cluster()), Role::operating);
+  EXPECT_EQ(role_of({}, cluster()), Role::none) << "unknown credentials";
 }
 
-TEST(Access, whatever_changes_something_needs_an_operator) {
+TEST(Access, changes_require_an_operator) {
   const auto role = [](const std::string& method, const std::string& path) {
     return std::get<Target>(parse_target(method, path)).route->role;
   };
@@ -84,7 +84,7 @@ TEST(Access, a_group_that_does_not_exist_is_refused_unless_it_is_the_default) {
 
 // Sends a request from a process with this user and these groups. Returns "STATUS BODY".
 std::string asked_by(std::vector<gid_t> groups, const std::string& socket,
-                     const std::string& method, const std::string& target, uid_t user = somebody) {
+                     const std::string& method, const std::string& target, uid_t user = some_user) {
   int pipes[2];
   EXPECT_EQ(::pipe(pipes), 0);
   const pid_t child = ::fork();
@@ -115,15 +115,15 @@ class Roles : public testing::Test {
   void SetUp() override {
     if (::geteuid() != 0) GTEST_SKIP() << "needs root, to be another user";  // CI runs as root.
   }
-  static void open_folder(const ApiServer& server) {
+  static void open_directory(const ApiServer& server) {
     std::filesystem::permissions(std::filesystem::path(server.socket()).parent_path(),
                                  std::filesystem::perms(0755));
   }
 };
 
-TEST_F(Roles, a_reader_looks_and_an_operator_acts) {
+TEST_F(Roles, a_reader_may_read_and_an_operator_may_change) {
   ApiServer server(echo, cluster());
-  open_folder(server);
+  open_directory(server);
   const std::string& path = server.socket();
   EXPECT_EQ(asked_by({readers}, path, "GET", "/v1/status"), "200 \"GET /v1/status\"");
   // A supplementary group also gives the role.
@@ -142,9 +142,9 @@ TEST_F(Roles, a_reader_looks_and_an_operator_acts) {
             "user 64900");
 }
 
-TEST_F(Roles, a_stranger_learns_nothing) {
+TEST_F(Roles, a_user_without_a_role_is_refused_on_every_path) {
   ApiServer server(echo, cluster());
-  open_folder(server);
+  open_directory(server);
   for (const char* target : {"/v1/status", "/v1/version", "/no/such/path"}) {
     const std::string refused = asked_by({others}, server.socket(), "GET", target);
     EXPECT_NE(refused.find("requires the role reader, and user 64900 has no role"),
@@ -153,9 +153,9 @@ TEST_F(Roles, a_stranger_learns_nothing) {
   }
 }
 
-TEST_F(Roles, without_readers_the_kernel_keeps_strangers_out_and_the_client_says_why) {
+TEST_F(Roles, without_readers_the_socket_mode_refuses_other_users) {
   ApiServer server(echo, {{{"ops", operators}}, {}});
-  open_folder(server);
+  open_directory(server);
   struct stat found {};
   ASSERT_EQ(::stat(server.socket().c_str(), &found), 0);
   EXPECT_EQ(found.st_mode & 0777U, 0660U);
@@ -173,15 +173,15 @@ TEST_F(Roles, without_readers_the_kernel_keeps_strangers_out_and_the_client_says
 // One user's idle connections must not lock out other users.
 TEST_F(Roles, one_user_cannot_use_up_the_connections_of_others) {
   ApiServer server(echo, cluster());
-  open_folder(server);
+  open_directory(server);
   int ready[2], done[2];
   ASSERT_EQ(::pipe(ready), 0);
   ASSERT_EQ(::pipe(done), 0);
   const pid_t child = ::fork();
   if (child == 0) {
     ::close(done[1]);
-    if (::setgid(others) != 0 || ::setuid(somebody) != 0) _exit(1);
-    for (std::size_t i = 0; i < connections_of_others_max; ++i) {
+    if (::setgid(others) != 0 || ::setuid(some_user) != 0) _exit(1);
+    for (std::size_t i = 0; i < non_root_connections_max; ++i) {
       const int fd = ::socket(AF_UNIX, SOCK_STREAM, 0);
       sockaddr_un address{};
       address.sun_family = AF_UNIX;
@@ -198,7 +198,7 @@ TEST_F(Roles, one_user_cannot_use_up_the_connections_of_others) {
   const std::string refused = asked_by({others}, server.socket(), "GET", "/v1/status");
   EXPECT_NE(refused.find("too many connections from this user"), std::string::npos) << refused;
   const std::string answered =
-      asked_by({readers}, server.socket(), "GET", "/v1/status", somebody + 1);
+      asked_by({readers}, server.socket(), "GET", "/v1/status", some_user + 1);
   EXPECT_EQ(answered.substr(0, 4), "200 ") << answered;
   for (const int fd : {ready[0], ready[1], done[0], done[1]}) ::close(fd);
   ::waitpid(child, nullptr, 0);
@@ -207,14 +207,14 @@ TEST_F(Roles, one_user_cannot_use_up_the_connections_of_others) {
 // Idle connections of other users must not lock out root.
 TEST_F(Roles, others_cannot_use_up_the_connections) {
   ApiServer server(echo, cluster());
-  open_folder(server);
+  open_directory(server);
   int ready[2], done[2];
   ASSERT_EQ(::pipe(ready), 0);
   ASSERT_EQ(::pipe(done), 0);
   const pid_t child = ::fork();
   if (child == 0) {
     ::close(done[1]);
-    if (::setgid(others) != 0 || ::setuid(somebody) != 0) _exit(1);
+    if (::setgid(others) != 0 || ::setuid(some_user) != 0) _exit(1);
     for (std::size_t i = 0; i < 2 * connections_max; ++i) {
       const int fd = ::socket(AF_UNIX, SOCK_STREAM, 0);
       sockaddr_un address{};

@@ -13,7 +13,7 @@ namespace {
 
 using namespace std::chrono_literals;
 
-class FeedTest : public testing::Test {
+class EventStreamTest : public testing::Test {
  protected:
   // Fakes the API. A request for events waits if there are none; all others return at once.
   void ask(const ApiRequest& request, const Answer& answer) {
@@ -35,13 +35,14 @@ class FeedTest : public testing::Test {
     });
   }
 
-  std::uint64_t watch(std::vector<std::string>& told) {
-    return feed_.subscribe([&told](const EventStream::Text& text) { told.push_back(*text); });
+  std::uint64_t watch(std::vector<std::string>& received) {
+    return feed_.subscribe(
+        [&received](const EventStream::Text& text) { received.push_back(*text); });
   }
 
-  static std::size_t count(const std::vector<std::string>& told, const std::string& what) {
+  static std::size_t count(const std::vector<std::string>& received, const std::string& what) {
     return static_cast<std::size_t>(
-        std::count_if(told.begin(), told.end(),
+        std::count_if(received.begin(), received.end(),
                       [&](const std::string& text) { return text.find(what) != text.npos; }));
   }
 
@@ -51,7 +52,7 @@ class FeedTest : public testing::Test {
   std::vector<EventRow> events_ = {
       test::make<EventRow>(1, "t", "node1", "leader", "node1", "node1 leads")};
   bool silent_ = false;
-  std::vector<std::string> asked_, told_;
+  std::vector<std::string> asked_, received_;
   EventStream feed_{
       [this](const ApiRequest& request, const Answer& answer) { ask(request, answer); },
       [this](Duration pause, std::function<void()> then) {
@@ -59,65 +60,67 @@ class FeedTest : public testing::Test {
       }};
 };
 
-TEST_F(FeedTest, TellsHowThingsAreAndThenWhatChanges) {
-  watch(told_);
-  EXPECT_EQ(count(told_, "event: agent\ndata: {\"software\":\"1\",\"host\":\"node1\"}\n\n"), 1U);
-  EXPECT_EQ(count(told_, "event: status\n"), 1U);
-  EXPECT_EQ(count(told_, "node1 leads"), 1U);
+TEST_F(EventStreamTest, SendsTheStatusAndThenItsChanges) {
+  watch(received_);
+  EXPECT_EQ(count(received_, "event: agent\ndata: {\"software\":\"1\",\"host\":\"node1\"}\n\n"),
+            1U);
+  EXPECT_EQ(count(received_, "event: status\n"), 1U);
+  EXPECT_EQ(count(received_, "node1 leads"), 1U);
   executor_.run_for(3s);
-  EXPECT_EQ(count(told_, "event: status\n"), 1U) << "nothing has changed";
-  EXPECT_GE(count(told_, "event: unchanged\n"), 2U);
-  status_.set_mass_failure("2 of 3 hosts are away");
+  EXPECT_EQ(count(received_, "event: status\n"), 1U) << "nothing has changed";
+  EXPECT_GE(count(received_, "event: unchanged\n"), 2U);
+  status_.set_mass_failure("2 of 3 hosts are lost");
   executor_.run_for(1s);
-  EXPECT_EQ(count(told_, "2 of 3 hosts are away"), 1U);
+  EXPECT_EQ(count(received_, "2 of 3 hosts are lost"), 1U);
 }
 
-TEST_F(FeedTest, AsksOnceHoweverManyWatchAndNotAtAllForNobody) {
+TEST_F(EventStreamTest, SharesOnePollAndStopsWithoutSubscribers) {
   std::vector<std::vector<std::string>> pages(20);
   std::vector<std::uint64_t> watching;
   for (auto& page : pages) watching.push_back(watch(page));
   asked_.clear();
   executor_.run_for(10s);
   EXPECT_LE(asked_.size(), 12U);
-  EXPECT_EQ(count(pages.back(), "event: status\n"), 1U) << "who comes later is told as well";
+  EXPECT_EQ(count(pages.back(), "event: status\n"), 1U)
+      << "a later subscriber also gets the status";
   for (const std::uint64_t one : watching) feed_.unsubscribe(one);
   executor_.run_for(30s);
   asked_.clear();
   executor_.run_for(5min);
   EXPECT_TRUE(asked_.empty());
-  watch(told_);
-  EXPECT_EQ(count(told_, "event: status\n"), 1U) << "it begins again";
+  watch(received_);
+  EXPECT_EQ(count(received_, "event: status\n"), 1U) << "polling restarts";
 }
 
 // Events are sorted by time, so one that was replicated late has a higher number than its
 // successor.
-TEST_F(FeedTest, TellsNoEventTwice) {
-  events_ = {test::make<EventRow>(3, "1", "node2", "host", "node2", "told late"),
-             test::make<EventRow>(2, "2", "node1", "host", "node3", "node3 is alive")};
-  watch(told_);
+TEST_F(EventStreamTest, SendsNoEventTwice) {
+  events_ = {test::make<EventRow>(3, "1", "node2", "host", "node2", "replicated late"),
+             test::make<EventRow>(2, "2", "node1", "host", "node3", "node3 is online")};
+  watch(received_);
   executor_.run_for(20s);
-  EXPECT_EQ(count(told_, "told late"), 1U);
-  EXPECT_EQ(count(told_, "node3 is alive"), 1U);
+  EXPECT_EQ(count(received_, "replicated late"), 1U);
+  EXPECT_EQ(count(received_, "node3 is online"), 1U);
 }
 
 // Another leader has its own sequence numbers, which may be lower.
-TEST_F(FeedTest, HearsAllOfAnotherLeader) {
-  events_.push_back(test::make<EventRow>(2, "t", "node1", "host", "node3", "node3 is alive"));
-  watch(told_);
+TEST_F(EventStreamTest, RestartsTheSequenceForANewLeader) {
+  events_.push_back(test::make<EventRow>(2, "t", "node1", "host", "node3", "node3 is online"));
+  watch(received_);
   executor_.run_for(1s);
   source_ = "two";
   events_ = {test::make<EventRow>(1, "t", "node2", "leader", "node2", "node2 leads")};
   executor_.run_for(30s);
-  EXPECT_EQ(count(told_, "node2 leads"), 1U);
+  EXPECT_EQ(count(received_, "node2 leads"), 1U);
 }
 
 // The page must distinguish an unreachable leader from a dead agent.
-TEST_F(FeedTest, SaysThatItIsThereWhileTheLeaderIsSilent) {
+TEST_F(EventStreamTest, SendsKeepAlivesWhileTheLeaderIsUnreachable) {
   silent_ = true;
-  watch(told_);
+  watch(received_);
   executor_.run_for(20s);
-  EXPECT_EQ(count(told_, "event: status\n"), 0U);
-  EXPECT_GE(count(told_, ": keep-alive\n\n"), 9U);
+  EXPECT_EQ(count(received_, "event: status\n"), 0U);
+  EXPECT_GE(count(received_, ": keep-alive\n\n"), 9U);
 }
 
 }  // namespace

@@ -12,9 +12,9 @@ using test::RouterTest;
 using test::term;
 
 // shop-app-1 runs on node2, and the leader is node1.
-class LookTest : public RouterTest {
+class InspectTest : public RouterTest {
  protected:
-  LookTest() {
+  InspectTest() {
     hosts_ = {{HostId{1}, "node1", "", HostState::online, {}},
               {HostId{2}, "node2", "", HostState::online, {}}};
     leader_hosts_ = hosts_;
@@ -49,7 +49,7 @@ class LookTest : public RouterTest {
   }
 };
 
-TEST_F(LookTest, AnExecGoesToTheHostOfItsInstanceAndBack) {
+TEST_F(InspectTest, AnExecGoesToTheHostOfItsInstanceAndBack) {
   std::optional<api::ApiResponse> got;
   const std::string body = test::json<api::ExecRequest>(test::Texts{"id"}, "input");
   router_.handle({"POST", "/v1/instances/shop-app-1/exec?wait=60", body, 0, 0},
@@ -64,7 +64,7 @@ TEST_F(LookTest, AnExecGoesToTheHostOfItsInstanceAndBack) {
   EXPECT_EQ(got->body, "done");
 }
 
-TEST_F(LookTest, AHostThatDoesNotAnswerIsToldWithWhatMayHaveHappened) {
+TEST_F(InspectTest, AHostTimeoutHasAnUnknownOutcome) {
   const auto got = ask("POST", "/v1/instances/shop-app-1/exec?wait=5", "{}", 30s);
   EXPECT_TRUE(error(got).starts_with("504")) << error(got);
   EXPECT_NE(error(got).find("shop-app-1 is on node2, which did not respond"), std::string::npos)
@@ -74,14 +74,14 @@ TEST_F(LookTest, AHostThatDoesNotAnswerIsToldWithWhatMayHaveHappened) {
             std::string::npos);
 }
 
-TEST_F(LookTest, AnInstanceThatIsNoneIsRefusedWithWhatMayBeMeant) {
+TEST_F(InspectTest, SuggestsANameForAnUnknownInstance) {
   const auto got = ask("POST", "/v1/instances/shop-ap-1/exec");
   EXPECT_TRUE(error(got).starts_with("404")) << error(got);
   EXPECT_NE(error(got).find("did you mean 'shop-app-1'?"), std::string::npos) << error(got);
 }
 
 // A host accepts guest requests only from its leader, and runs each at most once.
-TEST_F(LookTest, AHostLetsItsLeaderIntoItsGuestsAlone) {
+TEST_F(InspectTest, OnlyTheLeaderMayAccessGuests) {
   leads_ = false;
   elsewhere_ = HostId{3};
   Forward forward{"id", "POST", "/v1/instances/x-app-1/exec", "{}", {}, {}, {}};
@@ -94,7 +94,7 @@ TEST_F(LookTest, AHostLetsItsLeaderIntoItsGuestsAlone) {
   EXPECT_EQ(asked_guests_, std::vector<std::string>{"x-app-1"});
 }
 
-TEST_F(LookTest, DescribeSaysWhatIsKnownOfAnything) {
+TEST_F(InspectTest, DescribesInstancesResourcesAndHosts) {
   events_.add("instance", "shop-app-1", "shop-app-1: booting => running (node2, 3 s)");
   const auto instance = ask("GET", "/v1/describe/shop-app-1");
   ASSERT_TRUE(instance);
@@ -120,25 +120,25 @@ TEST_F(LookTest, DescribeSaysWhatIsKnownOfAnything) {
             std::string::npos);
 }
 
-TEST_F(LookTest, EventsAreAskedForByNameAndTime) {
-  events_.add("host", "node2", "host node2: suspect");
-  events_.add("host", "node1", "host node1: suspect");
+TEST_F(InspectTest, FiltersEventsBySubjectAndTime) {
+  events_.add("host", "node2", "host node2: unreachable");
+  events_.add("host", "node1", "host node1: unreachable");
   const std::string about = error(ask("GET", "/v1/events?subject=node2"));
-  EXPECT_NE(about.find("node2: suspect"), std::string::npos);
-  EXPECT_EQ(about.find("node1: suspect"), std::string::npos);
+  EXPECT_NE(about.find("node2: unreachable"), std::string::npos);
+  EXPECT_EQ(about.find("node1: unreachable"), std::string::npos);
   const std::string later = error(ask("GET", "/v1/events?since=99999999999"));
-  EXPECT_EQ(later.find("suspect"), std::string::npos) << later;
+  EXPECT_EQ(later.find("unreachable"), std::string::npos) << later;
   EXPECT_TRUE(error(ask("GET", "/v1/events?subject=%zz")).starts_with("400"));
 }
 
-TEST_F(RouterTest, TimingIsChangedByItsKeysAndKeptByTheCluster) {
+TEST_F(RouterTest, ValidatesAndStoresTimingChanges) {
   const auto set = [this](const std::string& key, const std::string& value) {
     return *ask("POST", "/v1/cluster/timing", test::timing_json(key, value));
   };
   EXPECT_NE(ask("GET", "/v1/cluster/timing")->body.find(R"({"key":"host_lease","value":"2s"})"),
             std::string::npos);
   EXPECT_EQ(set("host_lease", "2s").status, 200);
-  EXPECT_TRUE(written_.empty()) << "it is so already";
+  EXPECT_TRUE(written_.empty()) << "the value is unchanged";
   const api::ApiResponse longer = set("host_lease", "4s");
   EXPECT_EQ(longer.status, 200);
   EXPECT_NE(longer.body.find(R"(2s =\u003e 4s)"), std::string::npos) << longer.body;
@@ -148,20 +148,19 @@ TEST_F(RouterTest, TimingIsChangedByItsKeysAndKeptByTheCluster) {
 
   EXPECT_EQ(set("host_lease", "1s").status, 409) << "less than three leases";
   EXPECT_EQ(set("host_lease", "4").status, 409) << "without a unit";
-  EXPECT_NE(set("permitt", "4s").body.find("did you mean 'permit'"), std::string::npos);
-  EXPECT_NE(set("resync_interval", "4s").status, 200) << "each host's own";
+  EXPECT_NE(set("host_leese", "4s").body.find("did you mean 'host_lease'"), std::string::npos);
+  EXPECT_NE(set("resync_interval", "4s").status, 200) << "not a cluster-wide setting";
   // An isolated host would still use the old value.
   EXPECT_EQ(set("destroy_after", "4s").status, 409);
   EXPECT_EQ(set("profile", "fast").status, 200);
   const election::Timing fast = *election::decode_timing(*written_.back()[0].value);
   EXPECT_EQ(fast.host_lease, election::fast_timing().host_lease);
   EXPECT_EQ(fast.destroy_after, election::default_timing().destroy_after);
-  EXPECT_EQ(set("clock_drift", "3%").status, 409) << "likewise";
-  EXPECT_EQ(set("answer_timeout", "1ms").status, 409)
-      << "nobody could be elected, nor change it back";
+  EXPECT_EQ(set("clock_drift", "3%").status, 409) << "an isolated host would use the old value";
+  EXPECT_EQ(set("answer_timeout", "1ms").status, 409) << "no leader could be elected to undo it";
 }
 
-TEST_F(RouterTest, TimingGetsNoShorterThanTheDisksAllow) {
+TEST_F(RouterTest, RefusesALeaseThatIsTooShortForTheDisks) {
   const std::string shorter = test::timing_json("profile", "fast");
   slow_store_ = 60ms;
   const auto slow = ask("POST", "/v1/cluster/timing", shorter);

@@ -8,7 +8,7 @@ using namespace std::chrono_literals;
 using test::RouterTest;
 using test::term;
 
-TEST_F(RouterTest, GoToTheLeaderWhereverItIs) {
+TEST_F(RouterTest, ForwardsToTheLeader) {
   leads_ = false;
   elsewhere_ = HostId{2};
   EXPECT_FALSE(ask("GET", "/v1/status", "", 100ms));
@@ -16,7 +16,7 @@ TEST_F(RouterTest, GoToTheLeaderWhereverItIs) {
   EXPECT_EQ(forwards()[0].target, "/v1/status");
 }
 
-TEST_F(RouterTest, BelieveOnlyTheLeaderThatWasAsked) {
+TEST_F(RouterTest, IgnoresAResponseFromAnotherHost) {
   leads_ = false;
   elsewhere_ = HostId{2};
   std::optional<api::ApiResponse> answer;
@@ -30,7 +30,7 @@ TEST_F(RouterTest, BelieveOnlyTheLeaderThatWasAsked) {
 }
 
 // The JSON of a full catalog does not fit into one message.
-TEST_F(RouterTest, CarryAnAnswerThatIsLongerThanAMessage) {
+TEST_F(RouterTest, ReassemblesALongResponse) {
   const std::string whole = std::string(answer_part_bytes, 'a') + std::string(5, 'b');
   leads_ = false;
   elsewhere_ = HostId{2};
@@ -49,11 +49,11 @@ TEST_F(RouterTest, CarryAnAnswerThatIsLongerThanAMessage) {
   EXPECT_TRUE(answer->body == whole);
   id = ask_again();
   router_.forward_answered(HostId{2}, {id, 200, "the end", 1, false});
-  EXPECT_FALSE(answer) << "its beginning is lost";
+  EXPECT_FALSE(answer) << "the first part is missing";
 }
 
 // A new leader responds with 503 while it is still recovering the catalog.
-TEST_F(RouterTest, AskAgainWhereNobodyLeadsYet) {
+TEST_F(RouterTest, RetriesWhileTheLeaderIsNotReady) {
   leads_ = false;
   elsewhere_ = HostId{2};
   std::optional<api::ApiResponse> answer;
@@ -69,7 +69,7 @@ TEST_F(RouterTest, AskAgainWhereNobodyLeadsYet) {
 }
 
 // A change that was sent to a former leader has an unknown outcome. (rule 10)
-TEST_F(RouterTest, DoNotKnowWhatALostLeaderDid) {
+TEST_F(RouterTest, ReportsAnUnknownOutcomeAfterALeaderChange) {
   leads_ = false;
   elsewhere_ = HostId{2};
   std::optional<api::ApiResponse> answer;
@@ -84,7 +84,7 @@ TEST_F(RouterTest, DoNotKnowWhatALostLeaderDid) {
 
 // An unreachable leader may still begin the change. Only a new term, even of the same host, or the
 // expiry of the request rules that out. (rule 10)
-TEST_F(RouterTest, DoNotSayUnknownWhileItMayStillBeBegun) {
+TEST_F(RouterTest, WaitsWhileAChangeMayStillBegin) {
   leads_ = false;
   elsewhere_ = HostId{2};
   std::optional<api::ApiResponse> answer;
@@ -100,7 +100,7 @@ TEST_F(RouterTest, DoNotSayUnknownWhileItMayStillBeBegun) {
   EXPECT_FALSE(answer);
   elsewhere_ = HostId{2};
   router_.leader_changed();
-  EXPECT_FALSE(answer) << "the same one, in the same term";
+  EXPECT_FALSE(answer) << "the same leader in the same term";
   elsewhere_term_ = 10;
   router_.leader_changed();
   ASSERT_TRUE(answer);
@@ -118,7 +118,7 @@ TEST_F(RouterTest, DoNotSayUnknownWhileItMayStillBeBegun) {
 }
 
 // The leader measures a request's age from its own heartbeat, on its own clock. (rule 10)
-TEST_F(RouterTest, NameTheLeadersNewestHeartbeatBesideARequest) {
+TEST_F(RouterTest, SendsTheNewestHeartbeatWithARequest) {
   leads_ = false;
   elsewhere_ = HostId{2};
   EXPECT_FALSE(ask("POST", "/v1/resources/shop/stop", "", 100ms));
@@ -129,7 +129,7 @@ TEST_F(RouterTest, NameTheLeadersNewestHeartbeatBesideARequest) {
 }
 
 // A late change is refused without any effect, and its sender retries.
-TEST_F(RouterTest, RefuseWhatIsLate) {
+TEST_F(RouterTest, RefusesALateChange) {
   store(plain("shop", "10.0.0.11"));
   in_time_ = false;
   for (const std::string method : {"POST", "HOLD"}) {
@@ -142,12 +142,12 @@ TEST_F(RouterTest, RefuseWhatIsLate) {
   EXPECT_TRUE(written_.empty());
   sent_.clear();
   router_.forwarded(HostId{2}, {"read", "GET", "/v1/status", ""});
-  ASSERT_EQ(sent_.size(), 1U) << "reading does no harm";
+  ASSERT_EQ(sent_.size(), 1U) << "a late read is still served";
   EXPECT_EQ(std::get<ForwardAnswer>(sent_[0].second).status, 200);
 }
 
 // A request can expire while it waits for another write.
-TEST_F(RouterTest, RefuseWhatBecomesLateWhileItWaits) {
+TEST_F(RouterTest, RefusesAChangeThatExpiresWhileItWaits) {
   store(plain("shop", "10.0.0.11"));
   writing_ = true;
   router_.forwarded(HostId{2}, {"one", "POST", "/v1/resources/shop/stop", ""});
@@ -162,7 +162,7 @@ TEST_F(RouterTest, RefuseWhatBecomesLateWhileItWaits) {
 }
 
 // The sender has already reported an unknown outcome, so the next leader must not get the request.
-TEST_F(RouterTest, SendNothingOnToTheNextLeader) {
+TEST_F(RouterTest, DoesNotForwardAgainToTheNextLeader) {
   store(plain("shop", "10.0.0.11"));
   writing_ = true;
   router_.forwarded(HostId{2}, {"one", "POST", "/v1/resources/shop/stop", ""});
@@ -175,7 +175,7 @@ TEST_F(RouterTest, SendNothingOnToTheNextLeader) {
 }
 
 // The sender retries a request that was refused as late, until its own timeout.
-TEST_F(RouterTest, AskAnewWhatWasTooLate) {
+TEST_F(RouterTest, RetriesALateChangeWithANewId) {
   leads_ = false;
   elsewhere_ = HostId{2};
   std::optional<api::ApiResponse> answer;
@@ -192,7 +192,7 @@ TEST_F(RouterTest, AskAnewWhatWasTooLate) {
 }
 
 // A request from an earlier run of an agent must not mark the current run as stopped.
-TEST_F(RouterTest, HoldOnlyTheRunThatAsked) {
+TEST_F(RouterTest, RecordsAStopOnlyForTheCurrentRun) {
   reported(HostId{2});
   router_.forwarded(HostId{2}, {"one", "HOLD", "/v1/hosts/self", "another"});
   EXPECT_TRUE(written_.empty());
@@ -202,20 +202,20 @@ TEST_F(RouterTest, HoldOnlyTheRunThatAsked) {
 }
 
 // The network may duplicate a message. A repeated delete must not remove what was applied since.
-TEST_F(RouterTest, TakeAForwardedChangeOnce) {
+TEST_F(RouterTest, IgnoresADuplicateChange) {
   store(plain("shop", "10.0.0.11"));
   router_.forwarded(HostId{2}, {"one", "POST", "/v1/resources/shop/stop", ""});
   ASSERT_EQ(written_.size(), 1U);
   router_.forwarded(HostId{2}, {"one", "POST", "/v1/resources/shop/stop", ""});
   EXPECT_EQ(written_.size(), 1U);
   router_.forwarded(HostId{3}, {"one", "POST", "/v1/resources/shop/stop", ""});
-  EXPECT_EQ(written_.size(), 2U) << "another host's, though it calls it the same";
+  EXPECT_EQ(written_.size(), 2U) << "the same ID from another host";
   router_.forwarded(HostId{2}, {"two", "POST", "/v1/resources/shop/stop", ""});
-  EXPECT_EQ(written_.size(), 3U) << "asked anew";
+  EXPECT_EQ(written_.size(), 3U) << "a new ID";
 }
 
 // The sender may have retried a refused request under another ID, so a duplicate must be ignored.
-TEST_F(RouterTest, TakeNothingThatWasRefusedBefore) {
+TEST_F(RouterTest, IgnoresADuplicateOfARefusedChange) {
   store(plain("shop", "10.0.0.11"));
   leads_ = false;
   router_.forwarded(HostId{2}, {"one", "POST", "/v1/resources/shop/stop", ""});

@@ -33,7 +33,7 @@ TEST(RouteTable, OnlyKnownPostsAreReads) {
   }
 }
 
-TEST(RouteTable, SaysWhatElseIsAccepted) {
+TEST(RouteTable, SuggestsValidPathsAndMethods) {
   const auto refusal = [](const std::string& method, const std::string& path) {
     const auto view = from_json<ErrorView>(std::get<ApiResponse>(parse_target(method, path)).body);
     return std::get<ErrorView>(view).error() + "|" + std::get<ErrorView>(view).hint();

@@ -18,7 +18,7 @@ using test::RouterTest;
 using test::term;
 
 // The refusal names the missing voters. (rule 21)
-TEST_F(RouterTest, RefuseChangesWithoutALeaderAndLabelReads) {
+TEST_F(RouterTest, RefusesChangesAndLabelsReadsWithoutALeader) {
   leads_ = false;
   const auto stop = ask("POST", "/v1/resources/shop/stop");
   ASSERT_TRUE(stop);
@@ -32,7 +32,7 @@ TEST_F(RouterTest, RefuseChangesWithoutALeaderAndLabelReads) {
   EXPECT_NE(status->body.find("\"leader\":null"), std::string::npos);
 }
 
-TEST_F(RouterTest, WaitAMomentForALeader) {
+TEST_F(RouterTest, WaitsBrieflyForALeader) {
   leads_ = false;
   executor_.after(1s, [this] { leads_ = true; });
   const auto status = ask("GET", "/v1/status");
@@ -40,7 +40,7 @@ TEST_F(RouterTest, WaitAMomentForALeader) {
   EXPECT_NE(status->body.find("\"local_view\":false"), std::string::npos);
 }
 
-TEST_F(RouterTest, StoreWhatIsAppliedWithItsType) {
+TEST_F(RouterTest, StoresAResourceWithItsType) {
   const auto applied = ask("POST", "/v1/apply", test::json(plain("shop", "10.0.0.11")));
   ASSERT_TRUE(applied);
   EXPECT_EQ(applied->status, 200) << applied->body;
@@ -51,7 +51,7 @@ TEST_F(RouterTest, StoreWhatIsAppliedWithItsType) {
   EXPECT_TRUE(written_[0][2].key.starts_with("type/"));
 }
 
-TEST_F(RouterTest, StoreNothingWhereNothingChanges) {
+TEST_F(RouterTest, StoresNothingForAnUnchangedResource) {
   store(plain("shop", "10.0.0.11"));
   const auto again = ask("POST", "/v1/apply", test::json(plain("shop", "10.0.0.11")));
   ASSERT_TRUE(again);
@@ -59,7 +59,7 @@ TEST_F(RouterTest, StoreNothingWhereNothingChanges) {
   EXPECT_TRUE(written_.empty());
 }
 
-TEST_F(RouterTest, RefuseAnAddressThatAnotherResourceHas) {
+TEST_F(RouterTest, RefusesAnAddressOfAnotherResource) {
   store(plain("shop", "10.0.0.11"));
   const auto other = ask("POST", "/v1/apply", test::json(plain("other", "10.0.0.11")));
   ASSERT_TRUE(other);
@@ -68,7 +68,7 @@ TEST_F(RouterTest, RefuseAnAddressThatAnotherResourceHas) {
   EXPECT_TRUE(written_.empty());
 }
 
-TEST_F(RouterTest, DecideChangesOnWhatIsStoredNotOnWhatWas) {
+TEST_F(RouterTest, DelaysAChangeUntilPendingWritesFinish) {
   store(plain("shop", "10.0.0.11"));
   writing_ = true;
   EXPECT_FALSE(ask("POST", "/v1/resources/shop/stop", "", 500ms));
@@ -80,7 +80,7 @@ TEST_F(RouterTest, DecideChangesOnWhatIsStoredNotOnWhatWas) {
 
 // Each of these requests writes the whole resource. Without waiting, the second of two concurrent
 // requests would undo the first.
-TEST_F(RouterTest, MakeEveryChangeOfAResourceOnWhatIsStored) {
+TEST_F(RouterTest, EveryResourceChangeWaitsForPendingWrites) {
   store(plain("shop", "10.0.0.11"));
   writing_ = true;
   const std::vector<std::pair<std::string, std::string>> changes = {
@@ -94,7 +94,7 @@ TEST_F(RouterTest, MakeEveryChangeOfAResourceOnWhatIsStored) {
   EXPECT_TRUE(written_.empty());
 }
 
-TEST_F(RouterTest, KeepTheCatalogSmallEnoughToBeFetched) {
+TEST_F(RouterTest, LimitsTheSizeOfTheCatalog) {
   catalog_bytes_ = catalog_bytes_max - 10;
   const auto applied = ask("POST", "/v1/apply", test::json(plain("shop", "10.0.0.11")));
   ASSERT_TRUE(applied);
@@ -102,7 +102,7 @@ TEST_F(RouterTest, KeepTheCatalogSmallEnoughToBeFetched) {
   EXPECT_TRUE(written_.empty());
 }
 
-TEST_F(RouterTest, StopTwiceIsNoMistakeAndAnUnknownNameIs) {
+TEST_F(RouterTest, StopIsIdempotentAndRefusesAnUnknownName) {
   store(plain("shop", "10.0.0.11"));
   EXPECT_EQ(ask("POST", "/v1/resources/shop/stop")->status, 200);
   Declarations stopped = plain("shop", "10.0.0.11");
@@ -112,10 +112,11 @@ TEST_F(RouterTest, StopTwiceIsNoMistakeAndAnUnknownNameIs) {
   EXPECT_EQ(written_.size(), 1U);
   const auto unknown = ask("POST", "/v1/resources/other/stop");
   EXPECT_EQ(unknown->status, 404);
-  EXPECT_NE(unknown->body.find("shop"), std::string::npos) << "it names what there is";
+  EXPECT_NE(unknown->body.find("shop"), std::string::npos)
+      << "the hint lists the existing resources";
 }
 
-TEST_F(RouterTest, ScaleKeepsTheNumberBesideTheManifests) {
+TEST_F(RouterTest, ScaleOverridesTheCountOfTheManifest) {
   Declarations request = plain("shop", "10.0.0.11");
   auto& slots = request.resources[0].slots[RoleName{"app"}];
   slots.push_back({"10.0.0.12", "app.qcow2", 2});
@@ -129,7 +130,7 @@ TEST_F(RouterTest, ScaleKeepsTheNumberBesideTheManifests) {
   EXPECT_EQ(scale("nothing", "app", 1)->status, 404);
   EXPECT_EQ(scale("shop", "app", 4)->status, 409);
   EXPECT_EQ(scale("shop", "ap", 1)->status, 409);
-  EXPECT_EQ(scale("shop", "app", 3)->status, 200) << "as it is";
+  EXPECT_EQ(scale("shop", "app", 3)->status, 200) << "the count is unchanged";
   EXPECT_TRUE(written_.empty());
   ASSERT_EQ(scale("shop", "app", 0)->status, 200);
   ASSERT_EQ(written_.size(), 1U);
@@ -161,25 +162,25 @@ TEST_F(RouterTest, ScaleKeepsTheNumberBesideTheManifests) {
   }
 }
 
-const std::map<std::string, std::string> telling_files = {
+const std::map<std::string, std::string> outputs_type_files = {
     {"type.yaml",
-     "type: telling\nattributes: {key: {generate: secret}}\n"
+     "type: outputs\nattributes: {key: {generate: secret}}\n"
      "roles:\n  app: {count: 1.., start: go, outputs: {port: {}, token: {secret: true}}}\n"},
     {"go", "true"}};
 
-Declarations telling(const std::string& address) {
+Declarations with_outputs(const std::string& address) {
   Declarations request;
   Resource resource;
   resource.name = ResourceName{"shop"};
-  resource.type = "telling";
-  resource.type_digest = read_type(telling_files, "telling").type->digest;
+  resource.type = "outputs";
+  resource.type_digest = read_type(outputs_type_files, "outputs").type->digest;
   resource.slots[RoleName{"app"}] = {{address, "app.qcow2", 1}};
   request.resources.push_back(resource);
-  request.types["telling"] = telling_files;
+  request.types["outputs"] = outputs_type_files;
   return request;
 }
 
-TEST_F(RouterTest, ASecretIsMadeUpOnceAndNeverShown) {
+TEST_F(RouterTest, ASecretIsGeneratedOnceAndNeverShown) {
   const auto apply = [this](const Declarations& request) {
     EXPECT_EQ(ask("POST", "/v1/apply", test::json(request))->status, 200);
     for (const election::CatalogChange& change : written_.back()) {
@@ -189,23 +190,24 @@ TEST_F(RouterTest, ASecretIsMadeUpOnceAndNeverShown) {
     const auto& stored = leader_->desired().resources().at(ResourceName{"shop"});
     return stored.resource->secrets.at("key");
   };
-  EXPECT_EQ(apply(telling("10.0.0.11")), "secret-1");
-  EXPECT_EQ(apply(telling("10.0.0.12")), "secret-1") << "another manifest, the same secret";
-  Declarations given = telling("10.0.0.12");
+  EXPECT_EQ(apply(with_outputs("10.0.0.11")), "secret-1");
+  EXPECT_EQ(apply(with_outputs("10.0.0.12")), "secret-1") << "another manifest, the same secret";
+  Declarations given = with_outputs("10.0.0.12");
   given.resources[0].secrets["key"] = "mine";
   EXPECT_EQ(apply(given), "mine");
-  EXPECT_EQ(apply(telling("10.0.0.13")), "mine");
+  EXPECT_EQ(apply(with_outputs("10.0.0.13")), "mine");
   EXPECT_EQ(ask("GET", "/v1/status")->body.find("mine"), std::string::npos);
 }
 
-TEST_F(RouterTest, OutputsAreShownButForSecrets) {
+TEST_F(RouterTest, ShowsOutputsExceptSecrets) {
   EXPECT_EQ(ask("GET", "/v1/resources/shop/outputs")->status, 404);
-  const Declarations request = telling("10.0.0.11");
-  const RoleOutputs said{
+  const Declarations request = with_outputs("10.0.0.11");
+  const RoleOutputs outputs{
       {"shop"}, {{"shop-app-1"}, {"app"}}, {{"port", "80"}, {"token", "hush"}, {"old", "hush"}}};
   catalog_.entries[resource_key(ResourceName{"shop"})] = encode_resource(request.resources[0]);
-  catalog_.entries[type_key(request.resources[0].type_digest)] = encode_type_files(telling_files);
-  catalog_.entries[outputs_key(said.key)] = encode_outputs(said);
+  catalog_.entries[type_key(request.resources[0].type_digest)] =
+      encode_type_files(outputs_type_files);
+  catalog_.entries[outputs_key(outputs.key)] = encode_outputs(outputs);
   leader_->catalog_changed(catalog_);
   const auto answer = ask("GET", "/v1/resources/shop/outputs");
   ASSERT_EQ(answer->status, 200);
@@ -213,14 +215,14 @@ TEST_F(RouterTest, OutputsAreShownButForSecrets) {
   const auto parsed = api::from_json<api::OutputsView>(answer->body);
   const auto& rows = std::get<api::OutputsView>(parsed).outputs();
   ASSERT_EQ(rows.size(), 3);
-  EXPECT_TRUE(rows[0].secret()) << "what its type does not name any more";
+  EXPECT_TRUE(rows[0].secret()) << "an undeclared output counts as secret";
   EXPECT_EQ(rows[1].key() + "=" + rows[1].value(), "port=80");
   EXPECT_TRUE(rows[2].secret());
 }
 
 // Unless tokens are configured, every local user can read these paths on port 7480.
-TEST_F(RouterTest, WhatReadersAskForHasNoSecret) {
-  Declarations request = telling("10.0.0.11");
+TEST_F(RouterTest, ReaderRoutesRevealNoSecrets) {
+  Declarations request = with_outputs("10.0.0.11");
   for (const char* secret : {"hush-before", "hush"}) {
     request.resources[0].secrets["key"] = secret;
     request.resources[0].cloud_init.user_data = secret;
@@ -229,9 +231,9 @@ TEST_F(RouterTest, WhatReadersAskForHasNoSecret) {
     for (const election::CatalogChange& change : written_.back()) {
       catalog_.entries[change.key] = change.value.value_or("");
     }
-    const RoleOutputs said{
+    const RoleOutputs outputs{
         {"shop"}, {{"shop-app-1"}, {"app"}}, {{"token", secret}, {"old", secret}}};
-    catalog_.entries[outputs_key(said.key)] = encode_outputs(said);
+    catalog_.entries[outputs_key(outputs.key)] = encode_outputs(outputs);
     leader_->catalog_changed(catalog_);
   }
   for (const char* path :
@@ -244,7 +246,7 @@ TEST_F(RouterTest, WhatReadersAskForHasNoSecret) {
   }
 }
 
-TEST_F(RouterTest, ResetMarksWhatIsOpen) {
+TEST_F(RouterTest, RetryResetsOpenCircuitBreakers) {
   store(plain("shop", "10.0.0.11"));
   const auto reset = [this](const std::string& name, const std::string& instance) {
     return ask("POST", "/v1/resources/" + name + "/retry", test::json<api::RetryRequest>(instance));
@@ -267,14 +269,14 @@ TEST_F(RouterTest, ResetMarksWhatIsOpen) {
   EXPECT_TRUE(stored->reset);
 }
 
-TEST_F(RouterTest, SayUnknownWhereTheOutcomeIs) {
+TEST_F(RouterTest, ReportsAnUnknownWriteOutcome) {
   store(plain("shop", "10.0.0.11"));
   done_ = WriteOutcome::unknown;
   EXPECT_EQ(ask("POST", "/v1/resources/shop/stop")->status, 504);
 }
 
 // The marker names the agent's run, and the record includes VMs that are being started. (rule 14)
-TEST_F(RouterTest, HoldAHostWithAllThatItMayRun) {
+TEST_F(RouterTest, RecordsAllInstancesOfAStoppedHost) {
   Report report;
   report.host = HostId{2};
   report.term = term;
@@ -302,22 +304,22 @@ TEST_F(RouterTest, HoldAHostWithAllThatItMayRun) {
   ASSERT_TRUE(held) << error;
   EXPECT_EQ(held->instances.size(), 3U);
   EXPECT_EQ(written_[0][2].key, election::lost_key(HostId{2}));
-  EXPECT_FALSE(written_[0][2].value) << "it speaks: proof of its loss must not end what is held";
+  EXPECT_FALSE(written_[0][2].value) << "the fencing record must be deleted";
 }
 
-TEST_F(RouterTest, FollowersOfEventsWaitAndAreForgotten) {
+TEST_F(RouterTest, AnEventsRequestWaitsAndTimesOut) {
   EXPECT_FALSE(ask("GET", "/v1/events?after=0&wait=5", "", 1s));
-  events_.add("host", "node2", "host node2: alive");
+  events_.add("host", "node2", "host node2: online");
   executor_.run_for(1ms);
-  const auto told = ask("GET", "/v1/events?after=0&wait=5");
-  ASSERT_TRUE(told);
-  EXPECT_NE(told->body.find("host node2: alive"), std::string::npos);
+  const auto received = ask("GET", "/v1/events?after=0&wait=5");
+  ASSERT_TRUE(received);
+  EXPECT_NE(received->body.find("host node2: online"), std::string::npos);
   const auto nothing = ask("GET", "/v1/events?after=1&wait=2", "", 3s);
-  ASSERT_TRUE(nothing) << "the wait is over";
+  ASSERT_TRUE(nothing) << "the wait has timed out";
 }
 
 // Only the leader knows the networks. Its errors use the source locations from the request.
-TEST_F(RouterTest, RefuseAddressesThatGuestsOfThisClusterCannotHave) {
+TEST_F(RouterTest, RefusesUnusableGuestAddresses) {
   addresses_.networks = {{"lab", "10.0.0.0/24", "br0", "10.0.0.254", {}}};
   addresses_.hosts = {{"10.0.0.2", "node2"}};
   Declarations request = plain("shop", "10.0.0.1");
@@ -342,7 +344,7 @@ TEST_F(RouterTest, RefuseAddressesThatGuestsOfThisClusterCannotHave) {
   EXPECT_EQ(ask("POST", "/v1/apply", test::json(plain("shop", "10.0.0.1")))->status, 200);
 }
 
-TEST_F(RouterTest, WarnOfAPoolHostThatTheClusterDoesNotHave) {
+TEST_F(RouterTest, WarnsOfAnUnknownPoolHost) {
   leader_hosts_ = hosts_;
   Declarations request = plain("shop", "10.0.0.1");
   request.resources.at(0).pool = {"node1", "nodde1"};
@@ -356,7 +358,7 @@ TEST_F(RouterTest, WarnOfAPoolHostThatTheClusterDoesNotHave) {
 }
 
 // The warning appears only when every eligible host has reported that it lacks the image.
-TEST_F(RouterTest, WarnOfAnImageThatNobodyHas) {
+TEST_F(RouterTest, WarnsOfAMissingImage) {
   const auto warnings = [this](const std::string& image, const std::string& pool = "") {
     Declarations request = plain("shop", "10.0.0.1");
     request.resources.at(0).slots.begin()->second.at(0).image = image;
@@ -377,7 +379,7 @@ TEST_F(RouterTest, WarnOfAnImageThatNobodyHas) {
   report.images = {{"web.qcow2", "1"}};
   report.images_asked = {"/srv/web.img"};
   leader_->report(report);
-  EXPECT_EQ(warnings("wbe.qcow2"), none) << "node2 has not said: it may have it";
+  EXPECT_EQ(warnings("wbe.qcow2"), none) << "node2 has not reported and may have the image";
   EXPECT_EQ(warnings("wbe.qcow2", "node1"),
             std::vector<std::string>{"plain.shop.app: no eligible host has the image "
                                      "'wbe.qcow2'; did you mean 'web.qcow2'?"});
@@ -386,12 +388,12 @@ TEST_F(RouterTest, WarnOfAnImageThatNobodyHas) {
   leader_->report(report);
   EXPECT_EQ(warnings("wbe.qcow2").size(), 1U);
   EXPECT_EQ(warnings("web.qcow2"), none);
-  EXPECT_EQ(warnings("web.qcow2", "node2"), none) << "it is copied there";
-  EXPECT_EQ(warnings("/srv/web.img").size(), 1U) << "both were asked for it, and have it not";
-  EXPECT_EQ(warnings("/srv/other.img"), none) << "nobody was asked for it yet";
+  EXPECT_EQ(warnings("web.qcow2", "node2"), none) << "the image can be copied to node2";
+  EXPECT_EQ(warnings("/srv/web.img").size(), 1U) << "both hosts reported that they lack it";
+  EXPECT_EQ(warnings("/srv/other.img"), none) << "no host has checked this path";
 }
 
-TEST_F(RouterTest, NameWhatTheClusterHasAlready) {
+TEST_F(RouterTest, NamesTheInstanceThatHasTheAddress) {
   store(plain("old", "10.0.0.1"));
   Declarations request = plain("new", "10.0.0.1");
   request.places["new"].addresses = {{"10.0.0.1", "m.yaml:4:9"}};
@@ -405,7 +407,7 @@ TEST_F(RouterTest, NameWhatTheClusterHasAlready) {
 }
 
 // Either all named hosts are recorded as lost, or none. (rule 14)
-TEST_F(RouterTest, ConfirmTheLossOfHostsThatAreNotAlive) {
+TEST_F(RouterTest, ConfirmsOnlyHostsThatAreNotOnline) {
   hosts_.push_back({HostId{2}, "node2", "", HostState::lost, {}});
   hosts_.push_back({HostId{3}, "node3", "", HostState::stopped, {}});
   const auto confirm = [this](const std::vector<std::string>& names, bool dry_run) {
@@ -424,7 +426,7 @@ TEST_F(RouterTest, ConfirmTheLossOfHostsThatAreNotAlive) {
   const auto asked = confirm({"node2", "node3"}, true);
   EXPECT_EQ(asked.status, 200);
   EXPECT_NE(asked.body.find("node3 is not fenced"), std::string::npos) << asked.body;
-  EXPECT_TRUE(confirmed_.empty()) << "so far only questions and refusals";
+  EXPECT_TRUE(confirmed_.empty()) << "refusals and dry runs store nothing";
   const auto done = confirm({"node3", "node2"}, false);
   EXPECT_EQ(done.status, 200);
   ASSERT_EQ(confirmed_.size(), 1U);
@@ -440,7 +442,7 @@ TEST_F(RouterTest, ConfirmTheLossOfHostsThatAreNotAlive) {
 
 // The request may reach a new leader before the host's report. An empty record would make the
 // host's running VMs fail over. (rule 14)
-TEST_F(RouterTest, HoldNobodyWhoHasNotReported) {
+TEST_F(RouterTest, RecordsNoStopBeforeTheHostHasReported) {
   router_.forwarded(HostId{2}, {"one", "HOLD", "/v1/hosts/self", "run"});
   EXPECT_TRUE(written_.empty());
   EXPECT_EQ(std::get<ForwardAnswer>(sent_.back().second).status, 409);
@@ -450,7 +452,7 @@ TEST_F(RouterTest, HoldNobodyWhoHasNotReported) {
 }
 
 // The host is back, although its fencing record has not been removed yet.
-TEST_F(RouterTest, DoNotConfirmAHostThatAnswersAgain) {
+TEST_F(RouterTest, DoesNotConfirmAReturningHost) {
   hosts_.push_back({HostId{2}, "node2", "", HostState::unreachable, {}});
   hosts_[1].confirmed_lost = hosts_[1].returning = true;
   const std::string body = test::json<api::ConfirmRequest>(test::Texts{"node2"}, false);
@@ -460,7 +462,7 @@ TEST_F(RouterTest, DoNotConfirmAHostThatAnswersAgain) {
 }
 
 // A record that may have been stored is not reported as refused. (rule 14)
-TEST_F(RouterTest, KnowWhatIsNotKnownOfAHold) {
+TEST_F(RouterTest, ReportsTheOutcomeOfRecordingAStop) {
   reported(HostId{1});
   std::optional<api::Router::Hold> outcome;
   const auto hold = [&](WriteOutcome stored) {
@@ -475,14 +477,14 @@ TEST_F(RouterTest, KnowWhatIsNotKnownOfAHold) {
 }
 
 // A write with an unknown outcome is not reported as successful. (rule 10)
-TEST_F(RouterTest, DoNotSayConfirmedBeforeItIsStored) {
+TEST_F(RouterTest, ConfirmsOnlyAfterTheWriteIsCommitted) {
   hosts_.push_back({HostId{2}, "node2", "", HostState::lost, {}});
   done_ = WriteOutcome::unknown;
   const std::string body = test::json<api::ConfirmRequest>(test::Texts{"node2"}, false);
   EXPECT_EQ(ask("POST", "/v1/confirm-lost", body)->status, 504);
 }
 
-TEST_F(RouterTest, WarnOfALossThatWouldFindNoRoom) {
+TEST_F(RouterTest, WarnsOfMissingFailoverCapacity) {
   hosts_.push_back({HostId{2}, "node2", "", HostState::online, {}});
   hosts_.push_back({HostId{3}, "node3", "", HostState::online, {}});
   leader_hosts_ = hosts_;
@@ -520,10 +522,10 @@ TEST_F(RouterTest, WarnOfALossThatWouldFindNoRoom) {
   const auto apply = ask("POST", "/v1/apply", test::json(declared));
   const auto applied = std::get<api::ApplyAnswer>(api::from_json<api::ApplyAnswer>(apply->body));
   EXPECT_EQ(test::texts(applied.warnings()), std::vector<std::string>{warning})
-      << "and it is done all the same";
+      << "apply succeeds with the warning";
 }
 
-TEST_F(RouterTest, ShowTheBrake) {
+TEST_F(RouterTest, ShowsMassFailureProtection) {
   hosts_.push_back({HostId{2}, "node2", "", HostState::lost, {}});
   hosts_.push_back({HostId{3}, "node3", "", HostState::lost, {}});
   leader_hosts_ = hosts_;

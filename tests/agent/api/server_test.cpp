@@ -33,7 +33,7 @@ ApiResponse answer_of(const Reply& reply) {
   return std::get<ApiResponse>(reply);
 }
 
-Unreachable silence_of(const Reply& reply) {
+Unreachable failure_of(const Reply& reply) {
   if (const auto* answer = std::get_if<ApiResponse>(&reply)) {
     ADD_FAILURE() << "answered " << answer->status << " " << answer->body;
     return {};
@@ -73,7 +73,7 @@ void echo(const ApiRequest& request, const Answer& answer) {
   answer({200, request.method + " " + request.target + " " + request.body});
 }
 
-TEST(Api, HandsOnARequestAndItsAnswer) {
+TEST(Api, PassesARequestAndItsResponse) {
   ApiServer server(echo);
   const ApiResponse answer =
       answer_of(ask(server.socket(), "POST", "/v1/apply?x=1", "{\"a\":1}", timeout));
@@ -81,7 +81,7 @@ TEST(Api, HandsOnARequestAndItsAnswer) {
   EXPECT_EQ(answer.body, "POST /v1/apply?x=1 {\"a\":1}");
 }
 
-TEST(Api, KnowsWhoAsksFromTheKernel) {
+TEST(Api, GetsTheUserFromTheKernel) {
   ApiServer server([](const ApiRequest& request, const Answer& answer) {
     answer({200, std::to_string(request.uid)});
   });
@@ -115,18 +115,18 @@ TEST(Api, AnswersLaterAndOnlyOnce) {
 TEST(Api, SurvivesAnAnswerThatComesTooLate) {
   std::promise<Answer> kept;
   ApiServer server([&](const ApiRequest&, const Answer& answer) { kept.set_value(answer); });
-  EXPECT_TRUE(silence_of(ask(server.socket(), "GET", "/", "", 100ms)).sent);
+  EXPECT_TRUE(failure_of(ask(server.socket(), "GET", "/", "", 100ms)).sent);
   const Answer late = kept.get_future().get();
   server.on_loop([&] { late({200, "nobody reads this"}); });
   server.close();
   server.on_loop([&] { late({200, "nor this"}); });
 }
 
-TEST(Api, RefusesWhatIsNoHttpAndWhatIsTooLarge) {
+TEST(Api, RefusesInvalidAndOversizedRequests) {
   ApiServer server(echo);
-  RawClient rubbish(server.socket());
-  rubbish.send("good morning\r\n\r\n");
-  EXPECT_EQ(rubbish.until("\r\n"), "HTTP/1.1 400 Bad Request\r\n");
+  RawClient invalid(server.socket());
+  invalid.send("good morning\r\n\r\n");
+  EXPECT_EQ(invalid.until("\r\n"), "HTTP/1.1 400 Bad Request\r\n");
   RawClient large(server.socket());
   large.send("POST / HTTP/1.1\r\nHost: x\r\nContent-Length: " + std::to_string(body_max + 1) +
              "\r\n\r\n");
@@ -136,7 +136,7 @@ TEST(Api, RefusesWhatIsNoHttpAndWhatIsTooLarge) {
 }
 
 // Two clients send a change while the agent is stalled, and one of them disconnects.
-TEST(Api, DoesNotBeginTheChangeOfAClientThatHasGone) {
+TEST(Api, DropsTheChangeOfADisconnectedClient) {
   std::vector<std::string> begun;
   ApiServer server([&begun](const ApiRequest& request, const Answer& answer) {
     begun.push_back(request.method + " " + request.target);
@@ -166,7 +166,7 @@ TEST(Api, ARequestFitsIntoOneMessageBetweenAgents) {
   EXPECT_LE(encode(most).size(), message_bytes_max);
 }
 
-TEST(Api, MakesFurtherClientsWaitAtTheLimitAndServesThemThen) {
+TEST(Api, QueuesClientsAtTheConnectionLimit) {
   ApiServer server(echo);
   std::vector<std::unique_ptr<RawClient>> idle;
   for (std::size_t i = 0; i < connections_max; ++i) {
@@ -174,7 +174,7 @@ TEST(Api, MakesFurtherClientsWaitAtTheLimitAndServesThemThen) {
     idle.back()->send("GET / HTTP/1.1\r\nHost: x\r\n\r\n");  // A response proves the accept.
     EXPECT_NE(idle.back()->until("GET / "), "");
   }
-  EXPECT_NE(silence_of(ask(server.socket(), "GET", "/", "", 200ms)).error, "");
+  EXPECT_NE(failure_of(ask(server.socket(), "GET", "/", "", 200ms)).error, "");
   idle.pop_back();
   EXPECT_EQ(answer_of(ask(server.socket(), "GET", "/", "", timeout)).status, 200);
 }
@@ -189,50 +189,51 @@ std::string start_error(const std::string& path) {
   return "";
 }
 
-TEST(Api, DoesNotTakeTheSocketOfALivingAgent) {
+TEST(Api, DoesNotTakeTheSocketOfARunningAgent) {
   ApiServer server(echo);
   EXPECT_NE(start_error(server.socket()).find("another agent is using it"), std::string::npos);
   EXPECT_EQ(answer_of(ask(server.socket(), "GET", "/", "", timeout)).status, 200);
 }
 
-TEST(Api, ReplacesASocketThatNobodyListensOn) {
-  const test::ScratchFolder folder;
-  const std::string path = folder.path + "/agent.sock";
+TEST(Api, ReplacesAStaleSocket) {
+  const test::ScratchFolder directory;
+  const std::string path = directory.path + "/agent.sock";
   const int dead = ::socket(AF_UNIX, SOCK_STREAM, 0);
   sockaddr_un address{};
   address.sun_family = AF_UNIX;
   path.copy(address.sun_path, sizeof address.sun_path - 1);
   ASSERT_EQ(::bind(dead, reinterpret_cast<sockaddr*>(&address), sizeof address), 0);
   ::close(dead);  // The file stays, as after kill -9.
-  EXPECT_NE(silence_of(ask(path, "GET", "/", "", timeout)).error.find("no agent is listening"),
+  EXPECT_NE(failure_of(ask(path, "GET", "/", "", timeout)).error.find("no agent is listening"),
             std::string::npos);
   EXPECT_EQ(start_error(path), "");
-  EXPECT_FALSE(std::filesystem::exists(path)) << "a clean end removes it";
+  EXPECT_FALSE(std::filesystem::exists(path)) << "a clean shutdown removes the socket";
 }
 
-TEST(Api, SaysWhyItCannotListen) {
-  const test::ScratchFolder folder;
-  EXPECT_NE(start_error(folder.path + "/none/agent.sock").find("mkdir"), std::string::npos);
-  std::ofstream(folder.path + "/file") << "precious";
-  EXPECT_NE(start_error(folder.path + "/file").find("is not a socket"), std::string::npos);
-  EXPECT_TRUE(std::filesystem::exists(folder.path + "/file"));
-  EXPECT_NE(start_error(folder.path + std::string(200, 'x')).find("too long"), std::string::npos);
+TEST(Api, ExplainsWhyItCannotListen) {
+  const test::ScratchFolder directory;
+  EXPECT_NE(start_error(directory.path + "/none/agent.sock").find("mkdir"), std::string::npos);
+  std::ofstream(directory.path + "/file") << "precious";
+  EXPECT_NE(start_error(directory.path + "/file").find("is not a socket"), std::string::npos);
+  EXPECT_TRUE(std::filesystem::exists(directory.path + "/file"));
+  EXPECT_NE(start_error(directory.path + std::string(200, 'x')).find("too long"),
+            std::string::npos);
 }
 
-TEST(Api, TellsTheClientWhyNobodyAnswers) {
-  const test::ScratchFolder folder;
-  const Unreachable none = silence_of(ask(folder.path + "/none", "GET", "/", "", timeout));
-  EXPECT_EQ(none.error, "no agent: " + folder.path + "/none does not exist");
+TEST(Api, TheClientExplainsAMissingResponse) {
+  const test::ScratchFolder directory;
+  const Unreachable none = failure_of(ask(directory.path + "/none", "GET", "/", "", timeout));
+  EXPECT_EQ(none.error, "no agent: " + directory.path + "/none does not exist");
   EXPECT_FALSE(none.sent);
   ApiServer silent([](const ApiRequest&, const Answer&) {});
-  const Unreachable late = silence_of(ask(silent.socket(), "POST", "/", "", 50ms));
+  const Unreachable late = failure_of(ask(silent.socket(), "POST", "/", "", 50ms));
   EXPECT_EQ(late.error, "the agent at " + silent.socket() + " did not respond in time");
   EXPECT_TRUE(late.sent);
   ApiServer* at = nullptr;
   ApiServer ending(
       [&](const ApiRequest&, const Answer&) { asio::post(at->io(), [&] { at->close_here(); }); });
   at = &ending;
-  const Unreachable cut = silence_of(ask(ending.socket(), "POST", "/", "", timeout));
+  const Unreachable cut = failure_of(ask(ending.socket(), "POST", "/", "", timeout));
   EXPECT_NE(cut.error.find("closed the connection without a response"), std::string::npos);
 }
 
@@ -250,7 +251,7 @@ std::string shown(const std::variant<Target, ApiResponse>& parsed) {
   return out;
 }
 
-TEST(Api, KnowsItsPaths) {
+TEST(Api, MatchesRoutes) {
   const std::vector<std::pair<std::string, std::string>> cases = {
       {"GET /v1/status", "status"},
       {"GET /v1/hosts", "hosts"},

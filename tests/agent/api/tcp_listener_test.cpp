@@ -40,7 +40,7 @@ class WebServer {
     thread_.join();
   }
   // Runs the live view's pending timers. Returns the number of timers that they set.
-  std::size_t go_on() {
+  std::size_t run_timers() {
     std::promise<std::size_t> again;
     asio::post(io_, [&] {
       for (const auto& then : std::exchange(due_, {})) then();
@@ -95,7 +95,7 @@ class Client {
   int fd_;
 };
 
-TEST(TcpListener, AnswersAndTellsBrowsersToKeepItToThemselves) {
+TEST(TcpListener, RespondsWithSecurityHeaders) {
   const WebServer server;
   const Client client(server.port);
   const std::string answer = client.ask("GET /v1/status");
@@ -112,35 +112,35 @@ TEST(TcpListener, ChecksTheTokenBeforeItReadsABody) {
   EXPECT_TRUE(Client(server.port).ask(large).starts_with("HTTP/1.1 401 "));
 }
 
-TEST(TcpListener, StreamsTheLiveViewUntilSomebodyGoes) {
+TEST(TcpListener, StreamsTheLiveViewUntilTheClientDisconnects) {
   const WebServer server;
   for (int i = 0; i < 100; ++i) {  // More than the limit: closed connections do not count.
     const Client client(server.port);
-    const std::string told = client.ask("GET /v1/live", "event: status\ndata: {\"asked\"");
-    ASSERT_NE(told.find("Content-Type: text/event-stream\r\n"), told.npos) << told;
-    ASSERT_NE(told.find("event: status\n"), told.npos) << told;
+    const std::string received = client.ask("GET /v1/live", "event: status\ndata: {\"asked\"");
+    ASSERT_NE(received.find("Content-Type: text/event-stream\r\n"), received.npos) << received;
+    ASSERT_NE(received.find("event: status\n"), received.npos) << received;
   }
 }
 
 // Otherwise every page that was ever opened would keep polling the cluster.
-TEST(TcpListener, AsksNothingForWhoHasGone) {
+TEST(TcpListener, StopsPollingAfterADisconnect) {
   WebServer server;
   {
     const Client client(server.port);
     ASSERT_NE(client.ask("GET /v1/live", "event: status\n").find("event: status"),
               std::string::npos);
-    EXPECT_GT(server.go_on(), 0U);
+    EXPECT_GT(server.run_timers(), 0U);
   }
   const auto deadline = std::chrono::steady_clock::now() + 20s;
-  while (server.go_on() > 0 && std::chrono::steady_clock::now() < deadline) {
+  while (server.run_timers() > 0 && std::chrono::steady_clock::now() < deadline) {
   }
-  EXPECT_EQ(server.go_on(), 0U);
+  EXPECT_EQ(server.run_timers(), 0U);
 }
 
-TEST(TcpListener, LetsNoAddressKeepTheOthersOut) {
+TEST(TcpListener, LimitsConnectionsPerAddress) {
   const WebServer server;
   std::vector<std::unique_ptr<Client>> clients;
-  for (std::size_t i = 0; i < connections_of_one_max; ++i) {
+  for (std::size_t i = 0; i < client_connections_max; ++i) {
     clients.push_back(std::make_unique<Client>(server.port));
     EXPECT_TRUE(clients.back()->ask("GET /v1/status").starts_with("HTTP/1.1 200 "));
   }
@@ -148,29 +148,30 @@ TEST(TcpListener, LetsNoAddressKeepTheOthersOut) {
 }
 
 // TCP clients must not starve the main loop.
-TEST(RateLimiter, IsATenthHoweverMuchIsAsked) {
-  RateLimiter allowance;
+TEST(RateLimiter, AllowsATenthOfTheTime) {
+  RateLimiter limiter;
   Time now = 1000s;
   Duration taken{};
   std::size_t cheap = 0;
   while (now < 1100s) {
-    now += allowance.wait(now) + 20ms;
-    allowance.spend(now, 20ms);
+    now += limiter.wait(now) + 20ms;
+    limiter.spend(now, 20ms);
     taken += 20ms;
   }
   EXPECT_LT(taken, 11s);
   EXPECT_GT(taken, 9s);
   for (; now < 1200s; ++cheap) {
-    now += allowance.wait(now) + 1us;
-    allowance.spend(now, 1us);
+    now += limiter.wait(now) + 1us;
+    limiter.spend(now, 1us);
   }
   EXPECT_LT(cheap, 2200U) << "20 a second";
-  EXPECT_EQ(allowance.wait(now + 1min), 0s);
+  EXPECT_EQ(limiter.wait(now + 1min), 0s);
 }
 
-TEST(TcpListener, SpeaksTlsWhereItHasACertificate) {
-  const test::ScratchFolder folder;
-  const std::string key = folder.path + "/key.pem", certificate = folder.path + "/certificate.pem";
+TEST(TcpListener, UsesTlsWithACertificate) {
+  const test::ScratchFolder directory;
+  const std::string key = directory.path + "/key.pem",
+                    certificate = directory.path + "/certificate.pem";
   const ProgramResult made = run_program(
       {"openssl", "req", "-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:prime256v1",
        "-nodes", "-subj", "/CN=localhost", "-keyout", key, "-out", certificate},
@@ -179,9 +180,9 @@ TEST(TcpListener, SpeaksTlsWhereItHasACertificate) {
   const WebServer server({true, {}, {}}, certificate, key);
 
   asio::io_context io;
-  asio::ssl::context trusts(asio::ssl::context::tls_client);
-  trusts.load_verify_file(certificate);
-  asio::ssl::stream<asio::ip::tcp::socket> stream(io, trusts);
+  asio::ssl::context client_context(asio::ssl::context::tls_client);
+  client_context.load_verify_file(certificate);
+  asio::ssl::stream<asio::ip::tcp::socket> stream(io, client_context);
   stream.set_verify_mode(asio::ssl::verify_peer);
   stream.next_layer().connect({asio::ip::address_v4::loopback(), server.port});
   stream.handshake(asio::ssl::stream_base::client);

@@ -25,7 +25,7 @@ WebRequest get(const std::string& host, const std::string& target = "/v1/status"
 const WebAccess here{true, {}, {"cierzo.example"}};
 const WebAccess closed{false, {{Role::reader, reader}, {Role::operating, admin}}, {}};
 
-TEST(WebAccess, AnswersOnlyUnderNamesThatAreItsOwn) {
+TEST(WebAccess, AcceptsOnlyItsOwnHostNames) {
   for (const char* host : {"127.0.0.1:7480", "localhost:7480", "localhost", "[::1]:7480",
                            "10.77.0.11", "cierzo.example", "cierzo.example:80"}) {
     EXPECT_EQ(status(here, get(host)), 200) << host;
@@ -37,7 +37,7 @@ TEST(WebAccess, AnswersOnlyUnderNamesThatAreItsOwn) {
   }
 }
 
-TEST(WebAccess, RefusesThePagesOfOthers) {
+TEST(WebAccess, RefusesCrossOriginRequests) {
   WebRequest request = get("localhost:7480");
   request.origin = "http://localhost:7480";
   EXPECT_EQ(status(here, request), 200);
@@ -63,7 +63,7 @@ TEST(WebAccess, ChangesNothingWithoutAToken) {
   EXPECT_NE(status(here, get("localhost", "/v1/resources/myweb/outputs")), 200) << "for operators";
 }
 
-TEST(WebAccess, KnowsWhoeverHasAToken) {
+TEST(WebAccess, GivesEachTokenItsRole) {
   const auto with = [](WebRequest request, const std::string& token) {
     request.authorization = "Bearer " + token;
     return status(closed, request);
@@ -79,12 +79,12 @@ TEST(WebAccess, KnowsWhoeverHasAToken) {
   EXPECT_EQ(with(change, reader), 403);
   EXPECT_EQ(with(change, admin), 200);
   change.target = "/v1/cluster/recover";
-  EXPECT_EQ(with(change, admin), 403) << "root's alone, on the host itself";
+  EXPECT_EQ(with(change, admin), 403) << "only root may recover, on the control socket";
 }
 
-TEST(WebAccess, ReadsTokensThatNobodyElseCanRead) {
-  const test::ScratchFolder folder;
-  const std::string path = folder.path + "/tokens";
+TEST(WebAccess, ReadsOnlyValidPrivateTokenFiles) {
+  const test::ScratchFolder directory;
+  const std::string path = directory.path + "/tokens";
   const auto load_result = [&](const std::string& text, mode_t mode) -> std::string {
     std::ofstream(path) << text;
     ::chmod(path.c_str(), mode);

@@ -41,7 +41,7 @@ TEST(Codec, a_message_of_defaults_arrives) {
   EXPECT_EQ(Dump::of(*got), Dump::of(PeerMessage(heartbeat)));
 }
 
-TEST(Codec, what_is_stored_is_read_again) {
+TEST(Codec, stored_records_survive_a_round_trip) {
   std::string error;
   Resource resource;
   Filler().fill(resource);
@@ -112,7 +112,7 @@ wire::Envelope envelope(const PeerMessage& message) {
   return to;
 }
 
-TEST(Codec, what_is_missing_unknown_or_too_long_is_refused_with_a_reason) {
+TEST(Codec, invalid_messages_are_rejected_with_a_reason) {
   wire::Envelope bad;
   EXPECT_EQ(refusal(bad), "incompatible protocol version");
   bad.set_version(wire_version);
@@ -153,7 +153,7 @@ TEST(Codec, what_is_missing_unknown_or_too_long_is_refused_with_a_reason) {
 }
 
 // An empty field has two bytes on the wire and hundreds in memory, so 8 MiB would take gigabytes.
-TEST(Codec, millions_of_empty_parts_are_refused_before_they_are_taken_apart) {
+TEST(Codec, too_many_fields_are_rejected_before_parsing) {
   wire::Envelope many;
   many.set_version(wire_version);
   wire::Report& report = *many.mutable_report();
@@ -185,7 +185,7 @@ TEST(Codec, an_unknown_drain_state_is_refused) {
 }
 
 // The decoder never crashes, and everything that it accepts can be encoded again.
-TEST(Codec, any_bytes_are_refused_or_sound) {
+TEST(Codec, corrupted_messages_are_rejected_or_valid) {
   std::mt19937 random(7);
   const std::vector<PeerMessage> samples = one_of_each();
   for (int round = 0; round < 20000; ++round) {
@@ -218,20 +218,20 @@ TEST(Codec, any_bytes_are_refused_or_sound) {
 // tests/fuzz/wire_fuzz.cpp starts from these seeds, and would have to guess a missing kind.
 // CIERZO_REWRITE=1 regenerates them.
 TEST(Codec, the_fuzzers_seeds_hold_every_kind) {
-  const std::filesystem::path folder = CIERZO_SOURCE_DIR "/tests/agent/corpus/wire";
+  const std::filesystem::path directory = CIERZO_SOURCE_DIR "/tests/agent/corpus/wire";
   if (std::getenv("CIERZO_REWRITE") != nullptr) {
-    std::filesystem::create_directories(folder);
+    std::filesystem::create_directories(directory);
     for (const PeerMessage& message : one_of_each()) {
-      std::ofstream(folder / kind_of(message), std::ios::binary) << encode(message);
+      std::ofstream(directory / kind_of(message), std::ios::binary) << encode(message);
     }
   }
   std::set<std::string> seen;
-  for (const auto& file : std::filesystem::directory_iterator(folder)) {
+  for (const auto& file : std::filesystem::directory_iterator(directory)) {
     std::ostringstream bytes;
     bytes << std::ifstream(file.path(), std::ios::binary).rdbuf();
     std::string error;
     const auto message = decode(bytes.str(), error);
-    EXPECT_TRUE(message) << file.path() << ": " << error << "; write it anew: CIERZO_REWRITE=1";
+    EXPECT_TRUE(message) << file.path() << ": " << error << "; regenerate it with CIERZO_REWRITE=1";
     if (message) seen.insert(kind_of(*message));
   }
   for (const PeerMessage& message : one_of_each()) {
@@ -256,7 +256,7 @@ TEST(Codec, the_fuzzers_seeds_of_records_are_accepted) {
     bytes << std::ifstream(file, std::ios::binary).rdbuf();
     std::string error;
     EXPECT_TRUE(!bytes.str().empty() && read(bytes.str(), error))
-        << file << ": " << error << "; write it anew: CIERZO_REWRITE=1";
+        << file << ": " << error << "; regenerate it with CIERZO_REWRITE=1";
   };
   const auto resource = filled<Resource>();
   const InstanceName instance{"web-server-1"};

@@ -44,7 +44,7 @@ TEST(CodecApi, KeepsTheNamesAndKindsOfStatus) {
       R"("failover_capacity":"","failover_capacity_code":""})");
 }
 
-TEST(CodecApi, SaysThatThereIsNoLeader) {
+TEST(CodecApi, WritesAMissingLeaderAsNull) {
   StatusView view;
   view.set_local_view(true);
   view.set_no_leader("1 of 3 voters reachable, 2 needed; missing: node2, node3");
@@ -59,7 +59,7 @@ TEST(CodecApi, SaysThatThereIsNoLeader) {
   EXPECT_FALSE(std::get<StatusView>(back).has_leader());
 }
 
-TEST(CodecApi, ReadsWhatItWrites) {
+TEST(CodecApi, SurvivesARoundTrip) {
   const auto back = from_json<StatusView>(to_json(cluster()));
   ASSERT_TRUE(std::holds_alternative<StatusView>(back));
   EXPECT_EQ(to_json(std::get<StatusView>(back)), to_json(cluster()));
@@ -158,7 +158,7 @@ TEST(CodecApi, CarriesResourcesAndTypesWhole) {
   EXPECT_EQ(places.addresses, request.places.at("myweb").addresses);
 }
 
-TEST(CodecApi, RefusesWhatIsNotTheRightJson) {
+TEST(CodecApi, RefusesInvalidJson) {
   EXPECT_TRUE(std::holds_alternative<JsonError>(read_declarations("")));
   EXPECT_TRUE(std::holds_alternative<JsonError>(read_declarations("{\"resources\": 3}")));
   EXPECT_TRUE(std::holds_alternative<JsonError>(read_declarations("{\"resources\": [{}]}")));

@@ -75,7 +75,7 @@ inline std::vector<PeerMessage> one_of_each() {
   add_work(CopyImage{});
   add_work(MigrateVm{});
   add_work(RestoreDisk{});
-  static_assert(std::variant_size_v<ActionSpec> == 12, "a new kind of work: add it above");
+  static_assert(std::variant_size_v<ActionSpec> == 12, "a new kind of action: add it above");
   add(ImageRequest{});
   add(ImageBytes{});
   add(ExpectVm{});

@@ -40,7 +40,7 @@ class HooksTest : public testing::Test {
   EventHooks hooks_;
 };
 
-TEST_F(HooksTest, EveryProgramIsToldEverything) {
+TEST_F(HooksTest, EveryHookGetsEveryEvent) {
   hooks_.run({.event = "elected"});
   hooks_.run({.event = "demoted"});
   executor_.run_for(1s);
@@ -49,7 +49,7 @@ TEST_F(HooksTest, EveryProgramIsToldEverything) {
                                             "/h/page elected"}));
 }
 
-TEST_F(HooksTest, OneThatHangsKeepsNoOtherAndNothingGrowsWithoutEnd) {
+TEST_F(HooksTest, AHangingHookBlocksNoOtherAndTheQueueIsBounded) {
   executor_.hanging.insert("hook /h/mail");
   const std::size_t many = hooks_waiting_max + 500;
   for (std::size_t i = 0; i < many; ++i) {
@@ -69,7 +69,7 @@ TEST_F(HooksTest, OneThatHangsKeepsNoOtherAndNothingGrowsWithoutEnd) {
 
 // ---- With real programs
 
-struct Folder : test::ScratchFolder {
+struct HookDirectoryFixture : test::ScratchFolder {
   std::string put(const std::string& name, const std::string& script, mode_t mode = 0755) const {
     std::ofstream(path + "/" + name) << "#!/bin/sh\n" << script << "\n";
     ::chmod((path + "/" + name).c_str(), mode);
@@ -77,24 +77,24 @@ struct Folder : test::ScratchFolder {
   }
 };
 
-TEST(HookPrograms, AreThoseThatAnAdministratorMeant) {
-  const Folder folder;
-  const std::string b = folder.put("b.sh", ""), a = folder.put("a", "");
-  folder.put("README", "", 0644);
-  folder.put(".hidden", "");
-  folder.put("a~", "");
-  folder.put("a.dpkg-old", "");
-  folder.put("anybody", "", 0777);  // A world-writable hook would give anyone root.
-  EXPECT_EQ(hook_programs(folder.path), (std::vector<std::string>{a, b}));
-  ::chmod(folder.path.c_str(), 0777);
-  EXPECT_TRUE(hook_programs(folder.path).empty());
-  EXPECT_TRUE(hook_programs(folder.path + "/none").empty());
+TEST(HookPrograms, SkipBackupsAndUnsafeFiles) {
+  const HookDirectoryFixture directory;
+  const std::string b = directory.put("b.sh", ""), a = directory.put("a", "");
+  directory.put("README", "", 0644);
+  directory.put(".hidden", "");
+  directory.put("a~", "");
+  directory.put("a.dpkg-old", "");
+  directory.put("anybody", "", 0777);  // A world-writable hook would give anyone root.
+  EXPECT_EQ(hook_programs(directory.path), (std::vector<std::string>{a, b}));
+  ::chmod(directory.path.c_str(), 0777);
+  EXPECT_TRUE(hook_programs(directory.path).empty());
+  EXPECT_TRUE(hook_programs(directory.path + "/none").empty());
 }
 
-TEST(HookPrograms, GetWhatHappenedAsVariablesAndAsJson) {
-  const Folder folder;
+TEST(HookPrograms, GetTheEventAsVariablesAndAsJson) {
+  const HookDirectoryFixture directory;
   const std::string program =
-      folder.put("show", "env | grep CIERZO | sort | head -n 3; cat; ls /proc/self/fd | wc -l");
+      directory.put("show", "env | grep CIERZO | sort | head -n 3; cat; ls /proc/self/fd | wc -l");
   const HookResult end = run_hook(program, {.event = "instance-replaced",
                                             .time = "now",
                                             .agent = "node2",
@@ -109,13 +109,14 @@ TEST(HookPrograms, GetWhatHappenedAsVariablesAndAsJson) {
             R"("instance":"myweb-server-1","role":"",)"
             R"x("message":"host \"node1\" lost\n$(reboot)"})x"
             "\n4")
-      << "and no descriptor of the agent's";
-  EXPECT_EQ(run_hook(folder.put("fails", "exit 3"), {.event = "elected"}).output, "exit status 3");
+      << "the hook must inherit no descriptor";
+  EXPECT_EQ(run_hook(directory.put("fails", "exit 3"), {.event = "elected"}).output,
+            "exit status 3");
 }
 
 // A hook and all its child processes are killed at the timeout.
-TEST(HookPrograms, EndWithAllThatTheyHaveStarted) {
-  const Folder folder;
+TEST(HookPrograms, AreKilledWithTheirChildren) {
+  const HookDirectoryFixture directory;
   const std::string mark = "29." + std::to_string(::getpid());
   const auto left = [&] { return run_program({"pgrep", "-f", "sleep " + mark}, 10s).ok; };
   const auto began = std::chrono::steady_clock::now();
@@ -128,7 +129,7 @@ TEST(HookPrograms, EndWithAllThatTheyHaveStarted) {
   };
   for (const auto& [script, ok] : cases) {
     const ProgramResult end =
-        run_program({folder.put("bad", script)}, 1s, {}, {.low_priority = true});
+        run_program({directory.put("bad", script)}, 1s, {}, {.low_priority = true});
     EXPECT_EQ(end.ok, ok) << script;
     EXPECT_EQ(end.timed_out, !ok) << script;
     // A killed process takes a moment to exit.
@@ -140,17 +141,17 @@ TEST(HookPrograms, EndWithAllThatTheyHaveStarted) {
 }
 
 // When the agent stops, a hook may finish, or else is killed before systemd's stop timeout.
-TEST(HookPrograms, HoldUpNoAgentThatStops) {
-  const Folder folder;
+TEST(HookPrograms, DoNotDelayAStoppingAgent) {
+  const HookDirectoryFixture directory;
   const std::string mark = "28." + std::to_string(::getpid());
-  folder.put("slow", "sleep 1; touch " + folder.path + "/done");
-  folder.put("slower", "touch " + folder.path + "/begun; sleep " + mark + " & wait");
+  directory.put("slow", "sleep 1; touch " + directory.path + "/done");
+  directory.put("slower", "touch " + directory.path + "/begun; sleep " + mark + " & wait");
   asio::io_context io;
   std::optional<AsioExecutor> executor(io);
-  std::optional<EventHooks> hooks(std::in_place, *executor, hook_directory(folder.path));
+  std::optional<EventHooks> hooks(std::in_place, *executor, hook_directory(directory.path));
   hooks->run({.event = "host-lost"});
   const auto there = [&](const char* name) {
-    return std::filesystem::exists(folder.path + "/" + name);
+    return std::filesystem::exists(directory.path + "/" + name);
   };
   while (!there("begun")) io.run_for(10ms);
   const auto began = std::chrono::steady_clock::now();

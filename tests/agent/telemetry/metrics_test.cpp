@@ -26,7 +26,7 @@ bool has(const std::string& text, const std::string& line) {
   return ("\n" + text).find("\n" + line + "\n") != std::string::npos;
 }
 
-TEST(Metrics, AreWrittenAsPrometheusReadsThem) {
+TEST(Metrics, UseThePrometheusTextFormat) {
   Exposition out;
   out.gauge("term", "Term.", 7);
   out.family("hosts", "gauge", "Hosts.");
@@ -37,7 +37,7 @@ TEST(Metrics, AreWrittenAsPrometheusReadsThem) {
             "cierzo_hosts{a=\"1\",b=\"say \\\"\\\\\\n\"} 0.5\n");
 }
 
-TEST(Metrics, AHistogramCountsWhatIsAtMostEachBound) {
+TEST(Metrics, HistogramBucketsAreCumulative) {
   Histogram seen({0.1, 1});
   for (const double value : {0.1, 0.5, 3.0}) seen.add(value);
   Exposition out;
@@ -60,45 +60,45 @@ TEST(Metrics, CountInstancesByRoleAndState) {
   EXPECT_EQ(out.text().find("myweb"), std::string::npos) << "no name is ever a label";
 }
 
-TEST(Metrics, TimeAResourceFromItsFirstStepAwayToBeingSettled) {
-  MetricsRegistry meter;
-  meter.seen(10s, {web(ResourceState::running)});
-  meter.seen(20s, {web(ResourceState::converging)});
-  meter.seen(25s, {web(ResourceState::degraded)});
-  meter.seen(32s, {web(ResourceState::running)});
-  EXPECT_EQ(meter.convergence.count, 1U);
-  EXPECT_DOUBLE_EQ(meter.convergence.sum, 12);
-  meter.seen(40s, {web(ResourceState::converging)});
-  meter.seen(50s, {});  // It was deleted.
-  meter.seen(60s, {web(ResourceState::running)});
-  EXPECT_EQ(meter.convergence.count, 1U);
+TEST(Metrics, MeasureConvergenceTime) {
+  MetricsRegistry registry;
+  registry.seen(10s, {web(ResourceState::running)});
+  registry.seen(20s, {web(ResourceState::converging)});
+  registry.seen(25s, {web(ResourceState::degraded)});
+  registry.seen(32s, {web(ResourceState::running)});
+  EXPECT_EQ(registry.convergence.count, 1U);
+  EXPECT_DOUBLE_EQ(registry.convergence.sum, 12);
+  registry.seen(40s, {web(ResourceState::converging)});
+  registry.seen(50s, {});  // It was deleted.
+  registry.seen(60s, {web(ResourceState::running)});
+  EXPECT_EQ(registry.convergence.count, 1U);
 }
 
-TEST(Metrics, TellRepairsFromOtherActions) {
-  MetricsRegistry meter;
+TEST(Metrics, CountRepairsSeparately) {
+  MetricsRegistry registry;
   StartVm start;
-  meter.issued({{}, {}, start, ""}, "start");
+  registry.issued({{}, {}, start, ""}, "start");
   start.replaces = true;
-  meter.issued({{}, {}, start, ""}, "start");
+  registry.issued({{}, {}, start, ""}, "start");
   RunScript script;
   script.repairs = true;
-  meter.issued({{}, {}, script, ""}, "start-role");
-  EXPECT_EQ(meter.actions["start"], 2U);
-  EXPECT_EQ(meter.replacements, 1U);
-  EXPECT_EQ(meter.restarts, 1U);
+  registry.issued({{}, {}, script, ""}, "start-role");
+  EXPECT_EQ(registry.actions["start"], 2U);
+  EXPECT_EQ(registry.replacements, 1U);
+  EXPECT_EQ(registry.restarts, 1U);
 }
 
 // A scrape once a minute must still see a brief dip.
 TEST(Metrics, RememberTheLowestForAMinuteOrTwo) {
-  Lowest slack;
-  slack.add(100s, 2.0);
-  slack.add(101s, 0.2);
-  slack.add(102s, 2.0);
-  EXPECT_DOUBLE_EQ(slack.value(), 0.2);
-  slack.add(161s, 1.9);
-  EXPECT_DOUBLE_EQ(slack.value(), 0.2);
-  slack.add(222s, 1.9);
-  EXPECT_DOUBLE_EQ(slack.value(), 1.9);
+  Lowest remaining;
+  remaining.add(100s, 2.0);
+  remaining.add(101s, 0.2);
+  remaining.add(102s, 2.0);
+  EXPECT_DOUBLE_EQ(remaining.value(), 0.2);
+  remaining.add(161s, 1.9);
+  EXPECT_DOUBLE_EQ(remaining.value(), 0.2);
+  remaining.add(222s, 1.9);
+  EXPECT_DOUBLE_EQ(remaining.value(), 1.9);
 }
 
 }  // namespace
