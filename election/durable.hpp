@@ -1,7 +1,7 @@
-// What a host must still know after a crash, and how it is written.
+// The election state that must survive a crash.
 //
-// The shell keeps two things: one record (written as a whole, a few hundred bytes) and the
-// catalog's entries (written as changes). Both parts of one Persist are one transaction.
+// The caller stores a record of a few hundred bytes, which is written whole, and the catalog, which
+// is written as deltas. Both parts of a Persist must be written in one transaction.
 #pragma once
 #include <map>
 #include <optional>
@@ -15,23 +15,24 @@
 namespace cierzo::election {
 
 struct Record {
-  std::string cluster;  // Empty: this host does not know yet where it belongs. (rule 22)
-  // Nothing that this host promised or stored is forgotten: it started the cluster, or was let in.
-  // A voter without that has lost its state, or never had one, and does not vote. (rule 22)
+  std::string cluster;  // The cluster ID. Empty until this host has joined a cluster. (rule 22)
+  // True if this host founded the cluster or was admitted to it, and so remembers all its promises.
+  // Otherwise it has lost its state, or never had any, and must not vote. (rule 22)
   bool votes = false;
-  std::string state_id;  // Random, made with the state directory. (rules 17, 22)
-  Term promised;         // The highest term promised; its owner is to whom. (rule 4)
-  Term promised_before;  // What was promised before it. (rule 15)
-  Term last_led;         // The highest term a heartbeat was heard from. (rules 12, 15, 17)
-  std::uint64_t host_lease_interruptions = 0;  // Of the permits of last_led's term. (rule 17)
+  std::string state_id;  // Random, created with the state directory. (rules 17, 22)
+  Term promised;         // The highest promised term. Its owner got the promise. (rule 4)
+  Term promised_before;  // The previous promise. (rule 15)
+  Term last_led;         // The highest term of a received heartbeat. (rules 12, 15, 17)
+  std::uint64_t host_lease_interruptions = 0;  // Counted in the term `last_led`. (rule 17)
   LongestLeases longest;
-  std::optional<Timing> timing;            // The one last in force here; none: never heard.
-  std::map<HostId, std::string> founding;  // The founder's: whom it still owes Found. (rule 22)
-  // The members heard of from others, while they are newer than those of the catalog stored here:
-  // a host without a vote stores none. (rule 23)
+  std::optional<Timing> timing;  // The last timing in use on this host, if any.
+  // On the founder: the voters that still need Found, with their state IDs. (rule 22)
+  std::map<HostId, std::string> founding;
+  // The membership learned from other hosts, while it is newer than that of the local catalog. A
+  // non-voter stores no catalog. (rule 23)
   Configuration members;
-  // Clusters that were made out of this one while somebody led this host in it: calls from there
-  // are nothing to it, also when its leader has gone since. (rule 22)
+  // Clusters that were recovered from this one while this host had a leader. The host ignores their
+  // calls to join, even after that leader is gone. (rule 22)
   std::vector<std::string> rivals;
   bool operator==(const Record&) const = default;
 };

@@ -1,4 +1,5 @@
-// Rules that a test can switch off, to show that a test notices. Production code never sets one.
+// Mutations: switches that disable one rule each, to show that a test detects its absence.
+// Production code never sets one.
 #pragma once
 #include <bitset>
 #include <optional>
@@ -8,38 +9,38 @@
 namespace cierzo::election {
 
 enum class Mutation {
-  rule_4,                // accepts a Coordinator while holding a grant to someone else
-  rule_4_own,            // the candidate's own acceptance is not checked again
-  rule_5,                // leads with its own catalog instead of the majority's newest
-  rule_7,                // a restarted voter does not wait
-  rule_8,                // a Release cancels a grant of any term
-  rule_8_deadline,       // a Release leaves the host's own deadline as it was
-  rule_8_every_term,     // a failed candidate that still leads an older term goes on leading it
-  rule_9_granted,        // every acknowledgement counts as a vote
-  rule_10_late,          // what was forwarded is begun however long it was on its way
-  rule_12,               // permits run from the receipt of a heartbeat, not from the echoed stamp
-  rule_12_boot,          // echoes of another boot count
-  rule_14,               // a host is lost when it is silent, not when its bound has passed
-  rule_14_stopped,       // held hosts are lost by time
-  rule_14_seen_since,    // a lost mark goes on counting when the host was heard since
-  rule_15,               // a new leader assumes that silent hosts have no permit
-  rule_15_last_led,      // the shorter bound goes to the leader last promised, not last heard
-  rule_16,               // of two copies the lower incarnation wins
-  rule_17,               // commands at or below the high-water mark are executed
-  rule_17_boot,          // commands for another boot or state are executed
-  rule_17_epoch,         // commands from before the permit was interrupted are executed
-  rule_20,               // a voter takes a Store below its promise
-  rule_20_follows,       // a Store applies to whatever is there
-  rule_22,               // a voter that lost its state votes
-  rule_22_unjoined,      // a host that has not joined the recovered cluster is lost by time
-  rule_22_alone,         // a host joins the recovered cluster while it is led in the former one
-  rule_22_suffice,       // recovered is also where the others could elect a leader
-  rule_22_called,        // a host that is called into the recovered cluster votes in the former one
-  rule_22_led,           // a call that came while it was led counts when it is led no more
-  rule_23_both_quorums,  // a change of voters needs only a majority of the new ones
-  rule_23_one_at_a_time,    // the next change begins while one is not committed
-  rule_23_committed_first,  // a new leader finishes a change before it has committed anything
-  rule_23_newest_seen,      // a candidate goes by the members it knew, whatever it hears
+  rule_4,                   // a voter accepts a Coordinator despite a grant to another host
+  rule_4_own,               // the candidate does not recheck its own vote
+  rule_5,                   // the leader uses its own catalog instead of the quorum's newest
+  rule_7,                   // a restarted voter does not wait
+  rule_8,                   // a Release cancels a grant of any term
+  rule_8_deadline,          // a Release does not lower the host's own deadline
+  rule_8_every_term,        // a failed candidate keeps leading its older term
+  rule_9_granted,           // every acknowledgment counts as a vote
+  rule_10_late,             // a forwarded change is begun however old it is
+  rule_12,                  // a host lease runs from receipt, not from the echoed stamp
+  rule_12_boot,             // echoes of another boot count
+  rule_14,                  // a host is lost when it is unreachable, not when its bound has passed
+  rule_14_stopped,          // stopped hosts become lost by timeout
+  rule_14_seen_since,       // a fencing record stays valid after its host has answered
+  rule_15,                  // a new leader assumes that unreachable hosts have no lease
+  rule_15_last_led,         // the shorter bound goes to the last promised leader
+  rule_16,                  // the lower of two incarnations wins
+  rule_17,                  // commands at or below the high-water mark are executed
+  rule_17_boot,             // commands for another boot or state are executed
+  rule_17_epoch,            // commands of an earlier lease epoch are executed
+  rule_20,                  // a voter applies a Store below its promise
+  rule_20_follows,          // a Store applies to any catalog
+  rule_22,                  // a voter that lost its state votes
+  rule_22_unjoined,         // a host that has not joined the recovered cluster is lost by timeout
+  rule_22_alone,            // a host joins the recovered cluster although it has a leader
+  rule_22_suffice,          // recovery is allowed although the other voters have a quorum
+  rule_22_called,           // a host that is called to join keeps voting in the former cluster
+  rule_22_led,              // a host that was called while it had a leader joins later
+  rule_23_both_quorums,     // a change of voters needs only a quorum of the new voters
+  rule_23_one_at_a_time,    // a change begins before the previous one is committed
+  rule_23_committed_first,  // a new leader finishes a change before its first commit
+  rule_23_newest_seen,      // a candidate ignores newer memberships
   count
 };
 
@@ -49,7 +50,7 @@ inline bool has(const Mutations& mutations, Mutation mutation) {
   return mutations.test(static_cast<std::size_t>(mutation));
 }
 
-// "4-own" and back.
+// Convert between a mutation and its name, such as "4-own".
 std::string to_string(Mutation mutation);
 std::optional<Mutation> mutation_named(const std::string& name);
 std::vector<Mutation> all_mutations();

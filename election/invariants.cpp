@@ -11,7 +11,7 @@ struct Inspection {
   static const Node::State& of(const Node& node) { return *node.state_; }
 };
 
-// One sentence per broken invariant; empty: all hold.
+// Returns a description of each violated invariant.
 static std::vector<std::string> broken_invariants(const Node& node, Time now) {
   std::vector<std::string> broken;
   const auto& s = Inspection::of(node);

@@ -1,11 +1,11 @@
-// What must hold inside one Node after every step. Cheap, so on in release as well: a broken one
-// aborts with the state printed, because acting on it could run something twice.
+// The invariants of a Node, checked after every step. They are cheap, so release builds check them
+// too: acting on a corrupt state could run a VM twice.
 #pragma once
 #include "election/node.hpp"
 
 namespace cierzo::election {
 
-// Aborts if one is broken. Nodes with mutations are left alone: tests watch those from outside.
+// Prints the state and aborts if an invariant is violated. Skips nodes with mutations.
 void check_invariants(const Node& node, Time now);
 
 }  // namespace cierzo::election

@@ -1,11 +1,10 @@
-// What agents say to one another to elect, hold authority, give permits and keep the catalog.
+// The messages for elections, leases and catalog replication. See "Messages" in LEADERSHIP.md.
 //
-// Plain structs; LEADERSHIP.md, "Messages". The names are the bully algorithm's where it has one.
-// Losing, doubling, delaying and reordering any of them is normal. The sender is not in a message:
-// it is what the transport has proved, and is passed to Node::step beside it.
+// Any message may be lost, duplicated, delayed or reordered. A message does not name its sender:
+// the transport authenticates the sender and passes it to Node::step().
 //
-// Times inside a message are readings of the clock of the host that first wrote them: only that
-// host computes with them, everybody else gives them back as they are. Durations are nanoseconds.
+// A time in a message is a reading of one host's clock. Only that host computes with it; the others
+// return it unchanged. Durations are in nanoseconds.
 #pragma once
 #include <optional>
 #include <string>
@@ -18,99 +17,100 @@
 
 namespace cierzo::election {
 
-// A voter without an unexpired grant asks all voters: to lower ids the bully's challenge, to the
-// others a probe. Promises nothing. (rule 2)
+// Sent to all voters by a voter without an unexpired grant. It is the challenge to lower IDs and a
+// probe to the others, and promises nothing. (rule 2)
 struct Election {
-  Term term;        // The highest the sender has seen.
-  Time at{};        // The sender's clock: names this election, and measures the round trip.
-  Stamp members{};  // Configuration::as_of of the sender's. (rule 23)
+  Term term;        // The highest term that the sender has seen.
+  Time at{};        // The sender's clock. Identifies the round and measures the round trip.
+  Stamp members{};  // The sender's Configuration::as_of. (rule 23)
 };
 
 enum class AnswerKind {
-  ok,      // No leader known here, and the asker has the better id.
-  stand,   // No leader known here, and I have the better id: I stand myself.
-  leader,  // I hold an unexpired grant: there is a leader, so no.
+  ok,      // The sender knows no leader, and the candidate has the lower ID.
+  stand,   // The sender knows no leader, has the lower ID, and stands itself.
+  leader,  // The sender holds an unexpired grant to a leader.
 };
 
 struct Answer {
   AnswerKind kind = AnswerKind::ok;
-  Term term;  // The highest the sender has seen.
-  Time at{};  // Election::at, given back.
+  Term term;  // The highest term that the sender has seen.
+  Time at{};  // Echoes Election::at.
 };
 
-// "I lead in this term, if a majority accepts." Its sending is when authority begins. (rules 4, 5)
+// Asks for votes in `term`. The leader lease runs from its first sending. (rules 4, 5)
 struct Coordinator {
   Term term;
   Timing timing;
-  Configuration members{};  // That the sender goes by; without its text. (rule 23)
+  Configuration members{};  // The sender's membership, without the text. (rule 23)
 };
 
 struct Accept {
-  Term term;             // The accepted one.
-  Stamp catalog;         // Stamp of the sender's catalog. (rule 5)
-  Term last_led;         // The last leader the sender heard a heartbeat from. (rule 15)
-  Term promised_before;  // What it had promised before `term`; the same in duplicates. (rule 15)
+  Term term;             // The accepted term.
+  Stamp catalog;         // The stamp of the sender's catalog. (rule 5)
+  Term last_led;         // The term of the last heartbeat that the sender received. (rule 15)
+  Term promised_before;  // The promise before `term`. Duplicates repeat it. (rule 15)
   LongestLeases longest;
-  Configuration members{};  // That the sender goes by; text only of another version. (rule 23)
-  std::string key{};        // The sender's own: who it is, whatever its id. (rule 22)
+  Configuration members{};  // The sender's; with the text if the versions differ. (rule 23)
+  std::string key{};        // The sender's public key, which identifies its machine. (rule 22)
 };
 
-// No to a Coordinator, a Heartbeat or a Store.
+// Rejects a Coordinator, a Heartbeat or a Store.
 struct Refuse {
-  Term term;      // The refused one.
-  Term promised;  // What stands against it, if higher.
-  HostId leader;  // To whom the sender holds an unexpired grant; 0: to nobody.
+  Term term;      // The refused term.
+  Term promised;  // The sender's highest term.
+  HostId leader;  // The holder of the sender's unexpired grant, or 0.
   Duration grant_left{};
 };
 
 struct Heartbeat {
   Term term;
-  std::uint64_t seq = 0;         // Rising within the term; the Coordinator counts as 0. (rule 9)
-  std::optional<BootTime> echo;  // The receiver's newest stamp, given back: a permit. (rule 12)
-  Stamp committed;               // Of the newest committed catalog. (rule 20)
+  std::uint64_t seq = 0;         // Rises within the term. The Coordinator is 0. (rule 9)
+  std::optional<BootTime> echo;  // The receiver's newest stamp. Grants a host lease. (rule 12)
+  Stamp committed;               // The stamp of the newest committed catalog. (rule 20)
   Timing timing;
-  Time at{};  // The leader's clock at sending: comes back with what is forwarded to it. (rule 10)
+  Time at{};  // The leader's clock at sending. Forwarded requests echo it. (rule 10)
 };
 
 struct HeartbeatAck {
   Term term;
   std::uint64_t seq = 0;
-  bool granted = false;           // Only these count for authority. (rule 9)
-  BootTime stamp;                 // The sender's clock at sending; zero: it asks for no permit,
-                                  // since no guard would end it. (rules 12, 13)
-  Term promised;                  // Lets a leader meet a higher promise. (rule 12)
+  bool granted = false;  // Only granted acknowledgments renew the leader lease. (rule 9)
+  // The sender's clock at sending. A host without a guard sends zero, and so gets no host lease.
+  // (rules 12, 13)
+  BootTime stamp;
+  Term promised;                  // Lets the leader outbid a higher promise. (rule 12)
   Stamp catalog;                  // Lets the leader bring a voter up to date.
-  Term host_lease_term;           // From which term the sender holds a valid permit; zero: none.
-  std::uint64_t lease_epoch = 0;  // Which unbroken stretch of permits; 0: none. (rule 17)
-  bool has_state = false;         // False: it cannot vote; as a voter it must be let in. (rule 22)
-  std::string state_id;           // Random, made with the sender's state directory. (rules 17, 22)
-  std::string run;                // Random, made at the start of the sender's agent. (rule 14)
-  std::string inventory_digest;   // Opaque here.
-  Stamp members;                  // Members::version() of what the sender goes by. (rule 23)
+  Term host_lease_term;           // The term of the sender's valid host lease, or zero.
+  std::uint64_t lease_epoch = 0;  // 0 without a valid host lease. (rule 17)
+  bool has_state = false;        // If false, the sender must be admitted before it votes. (rule 22)
+  std::string state_id;          // Random, created with the state directory. (rules 17, 22)
+  std::string run;               // Random, created at each start of the agent. (rule 14)
+  std::string inventory_digest;  // Opaque here.
+  Stamp members;                 // The sender's Members::version(). (rule 23)
 };
 
-// A write, or the re-stamping of a new leader. (rules 5, 20)
+// Replicates a write, or a new leader's re-stamped catalog. (rules 5, 20)
 struct Store {
   Term term;
   CatalogDelta delta;
-  std::string admits;  // Not empty: lets in the host whose state id this is. (rules 22, 23)
+  std::string admits;  // If set, admits the host with this state ID. (rules 22, 23)
 };
 
 struct Stored {
   Term term;
-  Stamp catalog;              // What the sender now has, durably.
-  bool whole_wanted = false;  // It did not follow from what the sender has: send the whole.
+  Stamp catalog;              // The stamp of the sender's durable catalog.
+  bool whole_wanted = false;  // The delta did not apply, so the sender needs the whole catalog.
 };
 
-// The sender gives up this term for ever. (rule 8)
+// The sender gives up this term forever. (rule 8)
 struct Release {
   Term term;
-  // Who is to lead next: the other voters leave it a lease to be elected. Only their own patience
-  // hangs on it. 0: whoever wins.
+  // The preferred next leader, or 0. The other voters wait one leader lease before they stand.
+  // Safety does not depend on it.
   HostId successor{};
 };
 
-// A new leader asks a voter that accepted it for its catalog. (rule 5)
+// A new leader requests the catalog of a voter that accepted it. (rule 5)
 struct Fetch {
   Term term;
 };
@@ -120,33 +120,33 @@ struct FetchReply {
   Catalog catalog;
 };
 
-// A voter without state asks the others whether they have one (rule 22); and whoever has heard of
-// no leader for long, whether the members are others by now. (rule 23)
+// Asks whether the receiver has state (rule 22), and for a newer membership (rule 23). Sent by a
+// voter without state, and by any host that has had no leader for a while.
 struct StateQuery {
-  Time at{};                   // As Election::at.
-  std::vector<HostId> voters;  // As the sender's file lists them.
-  Configuration members{};     // That the sender goes by; without its text. (rule 23)
+  Time at{};                   // Identifies the round, like Election::at.
+  std::vector<HostId> voters;  // The voters in the sender's configuration file.
+  Configuration members{};     // The sender's membership, without the text. (rule 23)
 };
 
 struct StateAnswer {
-  Time at{};  // StateQuery::at, given back.
+  Time at{};  // Echoes StateQuery::at.
   bool has_state = false;
-  bool same_voters = false;  // The sender's file lists the same voters.
+  bool same_voters = false;  // The sender's configuration lists the same voters.
   std::string state_id;
-  Configuration members{};  // Newer ones than the asker's; as of zero: none. (rule 23)
+  Configuration members{};  // Set if the sender's membership is newer. (rule 23)
 };
 
-// The lowest voter starts the cluster: all voters have answered that they have no state. Binds the
-// receiver only if its state id is still the one that answered. (rule 22)
+// The lowest voter has founded the cluster, because no voter had state. Applies only if the
+// receiver still has the state ID with which it answered. (rule 22)
 struct Found {
   std::string state_id;
 };
 
-// The committed members, for a host that stores no catalog, or is no member any more. (rule 23)
+// The committed membership, for a host that stores no catalog or was removed. (rule 23)
 struct MembersNews {
   Term term;
   Configuration members;
-  // The clusters that this one was recovered from: hosts of those join it. (rule 22)
+  // The clusters that this one was recovered from. It calls their hosts to join. (rule 22)
   std::vector<std::string> former{};
 };
 
@@ -154,8 +154,7 @@ using Body =
     std::variant<Election, Answer, Coordinator, Accept, Refuse, Heartbeat, HeartbeatAck, Store,
                  Stored, Release, Fetch, FetchReply, StateQuery, StateAnswer, Found, MembersNews>;
 
-// A message of another cluster is dropped; one without a cluster comes from a host that has no
-// state yet.
+// Messages of another cluster are dropped. A host without state sends an empty cluster ID.
 struct Message {
   std::string cluster;
   Body body;

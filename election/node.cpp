@@ -9,7 +9,7 @@
 namespace cierzo::election {
 namespace {
 
-// The term a message speaks for, where only the term's owner may send it.
+// Returns the term of a message that only the term's owner may send, or null.
 const Term* owned_term(const Body& body) {
   if (const auto* m = std::get_if<Coordinator>(&body)) return &m->term;
   if (const auto* m = std::get_if<Heartbeat>(&body)) return &m->term;
@@ -20,7 +20,8 @@ const Term* owned_term(const Body& body) {
   return nullptr;
 }
 
-// Is any host held, lost by proof, or not joined? Seldom: asked once, and not of each.
+// True if any host has a stopped, fencing or unjoined record. That is rare, so hosts() checks once
+// instead of per host.
 bool has_any_host_record(const Catalog& catalog) {
   const auto has_prefix_of = [&](const std::string& key) {  // "held/0"
     const std::string prefix = key.substr(0, key.find('/') + 1);
@@ -57,7 +58,7 @@ Node::State::State(Config given, Durable durable, Time now)
   observe_term(record.promised);
   observe_term(record.last_led);
   observe_term(catalog.stamp.term);
-  // Whatever it granted before the restart has ended on every clock by then. (rule 7)
+  // Wait until the grants from before the restart have expired on every clock. (rule 7)
   wait_until = now;
   if (!is_disabled(Mutation::rule_7)) wait_until += timing.at_most(record.longest.leader_lease);
 }
@@ -68,15 +69,15 @@ bool Node::State::accepts_message(HostId from, const Message& message) {
     record.cluster = message.cluster;
     record.votes = true;
   }
-  // Where it does not know yet where it belongs, only what can tell is understood. (rule 22)
+  // A host without a cluster ID accepts only the messages that can give it one. (rule 22)
   if (record.cluster.empty())
     return is_one_of<StateQuery, StateAnswer, Found, Heartbeat, Store, MembersNews>(message.body);
   const bool here =
       message.cluster == record.cluster ||
       (message.cluster.empty() && is_one_of<StateQuery, HeartbeatAck>(message.body)) ||
       is_from_recovered_cluster(message);
-  // A leader may be one of whom this host has not heard: what says so is a majority, not this
-  // host's list. Who may speak at all is the transport's to know. (rule 23)
+  // A leader may be missing from this host's membership, because a quorum decides who leads. The
+  // transport has already authenticated the sender. (rule 23)
   return here && (members.is_member(from) ||
                   is_one_of<Election, Coordinator, Heartbeat, Store, Release, Fetch, MembersNews>(
                       message.body));
@@ -88,9 +89,9 @@ void Node::State::step(Time now, HostId from, const Message& message) {
   if (const Term* term = owned_term(message.body)) {
     if (term->owner != from) return;
     const auto released = released_terms.find(from);
-    // A released term is dead: every later message of it is ignored. (rule 8)
+    // Ignore all later messages of a released term. (rule 8)
     if (released != released_terms.end() && term->counter <= released->second) return;
-    // Not of another cluster: terms of the former one must stay below those of the recovered. (rule
+    // Do not adopt a recovered cluster's terms; the former cluster's must stay below them. (rule
     // 22)
     if (message.cluster == record.cluster || record.cluster.empty() || message.cluster.empty())
       observe_term(*term);
@@ -102,10 +103,10 @@ void Node::State::step(Time now, HostId from, const Message& message) {
   std::visit([&](const auto& body) { on(now, from, body); }, message.body);
 }
 
-// Ends what time has ended, before anything else looks at it: what arrives later counts no more.
+// Applies all expirations. It runs before any event is handled, so late messages renew nothing.
 void Node::State::expire(Time now) {
   last_now = now;
-  // Steps down when authority ends, for ever in this term. (rules 8, 10)
+  // Step down for good in this term when the leader lease has ended. (rules 8, 10)
   if (lead && !has_leader_lease(now)) give_up(now);
   if (candidacy && now >= candidacy->deadline) end_candidacy(now);
   if (!lead && known_leader && now >= known_until) set_leader(std::nullopt, now);
@@ -116,10 +117,10 @@ void Node::State::advance(Time now) {
   if (voter && !has_state()) ask_for_state(now);
   if (!voter || has_state()) ask_for_members(now);
   if (!record.founding.empty()) repeat_found(now);
-  // A restarted agent that was the leader, or stood, gives that term up. Repeated, because
-  // connections are young; harmless, because it names one dead term. (rule 8)
+  // A restarted leader or candidate releases its old term. It repeats the Release, because its
+  // connections may not be up yet. That is harmless, since the term is dead. (rule 8)
   if (record.promised.owner == config.self && now < wait_until && now >= next_release) {
-    if (next_release == Time{}) lower_own_deadline(now);  // Later permits are a new leader's.
+    if (next_release == Time{}) lower_own_deadline(now);  // Only once: a new leader may renew it.
     send_to_all(Release{record.promised});
     next_release = now + timing.heartbeat;
   }
@@ -160,7 +161,7 @@ void Node::State::schedule(Time now) {
 
 Output Node::State::finish() {
   if (record.host_lease_interruptions !=
-      host_lease.interruptions()) {  // On disk before reported. (rule 17)
+      host_lease.interruptions()) {  // Persist it before it is reported. (rule 17)
     record.host_lease_interruptions = host_lease.interruptions();
     record_changed = true;
   }
@@ -194,18 +195,19 @@ void Node::State::use_timing(const Timing& in_force) {
 void Node::State::change_catalog(const CatalogDelta& delta) {
   apply(catalog, delta);
   update_members_from_catalog();
-  // Two changes in one Output are written as their result.
+  // A second change in the same Output makes the caller write the whole catalog.
   out.persist.catalog = out.persist.catalog ? whole_of(catalog) : delta;
   for (const CatalogChange& change : delta.changes) {
     if (change.key != timing_key || !change.value) continue;
-    // Known to a majority as a length that may be in use, before it is in use. (rules 7, 14, 15)
+    // A quorum must know a lease length before that length is used. (rules 7, 14, 15)
     if (const auto decoded = decode_timing(*change.value);
         decoded && record.longest.include(*decoded))
       record_changed = true;
   }
 }
 
-// Of the present voters; of those before while the change of voters waits for them. (rule 23)
+// Describes the present voters, or the former ones if a change of voters lacks their quorum. (rule
+// 21)
 QuorumStatus Node::State::quorum_status(Time now) const {
   const auto among = [&](const std::vector<HostId>& voters) {
     QuorumStatus quorum_status;
@@ -300,7 +302,7 @@ void Node::set_guarded(bool guarded) { state_->guarded = guarded; }
 void Node::set_inventory_digest(std::string digest) { state_->digest = std::move(digest); }
 
 Output Node::connection_broken(Time now, HostId peer) {
-  // Only a round that would start anyway starts now; grants run on. (rule 11)
+  // Only start a pending round early. Grants are not shortened. (rule 11)
   if (state_->members.is_voter(peer)) state_->retry_at = now;
   return tick(now);
 }

@@ -1,32 +1,27 @@
-// One host's part in the election, as a pure state machine: who leads, with which authority, which
-// permits are given, and what the catalog holds.
+// One host's part of the election, as a pure state machine. It tracks the leader, the leader lease,
+// the host leases and the catalog. Comments cite the rules of LEADERSHIP.md by number.
 //
-// It reads no clock, sends nothing and writes nothing: events go in with the time, an Output comes
-// back. Read LEADERSHIP.md first: comments cite its rules by number.
+// A Node reads no clock and does no I/O. The caller passes each event with the time, and gets an
+// Output back. A Node is not thread-safe. Times are in nanoseconds.
 //
-// How to drive it
-//  * Construct it from what is on disk, then call tick(now) at once, and again whenever
-//    next_tick() is reached. Calling tick too early or too often does no harm; late costs liveness.
-//  * Call step for every message, with the time read AFTER it was received, and the sender that the
-//    transport has proved.
-//  * `now` never goes back. It is the clock of LEADERSHIP.md, "Words": counts suspend, never
-//  slewed.
-//  * Handle Outputs in the order in which they were returned, one queue, first in first out:
-//      1. write deadline() to the guard's page (when there is a guard), if it has fallen;
-//      2. make `persist` durable (synced);
-//      3. write deadline() to the page, if it has risen;
-//      4. send `messages`;
-//      5. act on `facts`.
-//    While a persist is under way later Outputs wait in the queue; step and tick may go on being
-//    called. That is enough: a promise counts from its check in memory, and nothing that depends on
-//    it leaves before it is on disk. Never drop an Output that has a persist; messages alone may be
-//    dropped.
-//  * Before each effect (command sent, write acknowledged, read answered) ask has_leader_lease with
-//  a
-//    fresh clock. (rule 10) A write is acknowledged by the fact WriteCommitted, and only if
-//    has_leader_lease(now) is still true when it is handled; otherwise its outcome is unknown.
+// The caller must follow this contract:
+// - Construct the Node from the stored state. Call tick() at once, and again at next_tick(). An
+//   early tick is harmless; a late one costs liveness.
+// - Call step() for every message, with the authenticated sender and a time read AFTER receipt.
+// - Use the clock that LEADERSHIP.md describes under "Clock". `now` must never go back.
+// - Check has_leader_lease() with a fresh clock before each effect: sending a command,
+//   acknowledging a write, answering a read. A WriteCommitted that is handled after the lease has
+//   ended has an unknown outcome. (rule 10)
+// - Handle Outputs first in, first out, each in this order:
+//     1. If deadline() has fallen, pass it to the guard.
+//     2. Write and sync `persist`.
+//     3. If deadline() has risen, pass it to the guard.
+//     4. Send `messages`.
+//     5. Act on `facts`.
 //
-// One thread. Time is nanoseconds.
+// Later Outputs wait in the queue during a sync, but step() and tick() may be called meanwhile.
+// That is safe, because a promise takes effect in memory and no message that depends on it is sent
+// before it is on disk. Messages may be dropped, but `persist` must never be.
 #pragma once
 #include <memory>
 #include <optional>
@@ -46,22 +41,21 @@
 namespace cierzo::election {
 
 using WriteId =
-    Id<struct WriteTag, std::uint64_t>;  // The caller's name for a write; unique per Node.
+    Id<struct WriteTag, std::uint64_t>;  // The caller's ID for a write, unique per Node.
 
 struct Config {
   HostId self;
-  // For the first start: later the catalog's are in force. validate(members) is empty, and self is
-  // one of them.
+  // The initial members, until the catalog has some. The list must be valid and include `self`.
   std::vector<Member> members;
-  std::string key;   // This host's own public key: Member::key.
-  Timing timing;     // For the first start: later the catalog's is in force.
-  std::string boot;  // This boot's id.
-  // Random, made by the caller at each start. The first is used if this host starts the cluster,
-  // the second if it has no state yet, the third names this start of the agent. (rules 14, 17, 22)
+  std::string key;   // This host's public key, as in Member::key.
+  Timing timing;     // The initial timing, until the catalog has one.
+  std::string boot;  // The host's boot ID.
+  // Random IDs that the caller creates at each start. The first is used if this host founds the
+  // cluster, the second if it has no state yet. The third identifies this run. (rules 14, 17, 22)
   std::string fresh_cluster_id;
   std::string fresh_state_id;
   std::string run;
-  Time guard_deadline{};  // What the guard's page still holds from an earlier run; zero: nothing.
+  Time guard_deadline{};  // The guard's deadline from an earlier run, or zero.
   Mutations mutations{};  // For tests only.
 };
 
@@ -70,9 +64,9 @@ struct Send {
   Message message;
 };
 
-// Why there is no leader to ask, or why a write is refused. (rule 21)
+// Explains why there is no leader, or why a write was refused. (rule 21)
 struct QuorumStatus {
-  std::size_t reachable = 0;  // Voters heard lately, this host included if it votes.
+  std::size_t reachable = 0;  // Voters that sent a message recently, including this host.
   std::size_t needed = 0;
   std::size_t voters = 0;
   std::vector<HostId> missing;
@@ -80,16 +74,16 @@ struct QuorumStatus {
 // "1 of 3 voters reachable, 2 needed; missing: node2, node3"
 std::string to_string(const QuorumStatus& quorum_status, const Members& members);
 
-// Facts: what changed, in the order in which it did.
+// Facts are the state changes that a Node reports, in the order in which they happened.
 struct LeaderChanged {
   std::optional<Term> leader;
-};  // Term::owner leads, as far as this host knows.
+};  // The term's owner leads, as far as this host knows.
 struct LeaderLeaseBegan {
   Term term;
-};  // This host leads; the catalog is not recovered yet.
+};  // This host leads, but has not recovered the catalog yet.
 struct LeadershipReady {
   Term term;
-};  // It is recovered: now the leader acts. (rule 5)
+};  // The catalog is recovered, so the leader may act. (rule 5)
 struct LeaderLeaseEnded {
   Term term;
 };
@@ -104,15 +98,15 @@ struct WriteCommitted {
 };
 struct WriteUnknown {
   WriteId write;
-};  // Authority ended while it was stored: may or may not be. (rule 10)
+};  // The leader lease ended during the write, which may or may not be stored. (rule 10)
 enum class RefusalReason {
   not_leader,
   recovering,
   too_many,
-  changing,           // Another change of the members is not finished. (rule 23)
-  invalid,            // errors_of_change(), or a write of members_key by propose().
-  voter_unreachable,  // The host that is to vote does not answer, or cannot be given the catalog.
-  no_quorum,          // Too few of the voters that would be needed answer.
+  changing,           // Another membership change is in progress. (rule 23)
+  invalid,            // errors_of_change() failed, or propose() was given members_key.
+  voter_unreachable,  // The future voter does not answer or cannot be admitted.
+  no_quorum,          // Too few of the required voters answer.
 };
 struct WriteRefused {
   WriteId write;
@@ -137,65 +131,64 @@ struct HostLost {
 struct InventoryDigest {
   HostId host;
   std::string digest;
-};  // It changed, or the permit that the host acknowledges; or it is the first of the term.
+};  // The digest or the host's lease epoch changed, or this is the first digest of the term.
 struct MembersChanged {
   Members members;
-};  // Node::members() did: whom to listen to, and where they are.
+};  // Node::members() changed, so the transport needs the new peers.
 struct ClusterFounded {
   std::string cluster;
-};  // This host started the cluster. (rule 22)
+};  // This host founded the cluster. (rule 22)
 struct StateJoined {
   std::string cluster;
   Stamp catalog;
-};  // This host got its state. (rule 22)
+};  // This host was admitted and now has state. (rule 22)
 struct ClusterRecovered {
   std::string former, cluster;
-  bool here = false;  // By this host; otherwise it has joined what another made anew.
-};                    // This host belongs to another cluster now. (rule 22)
+  bool here = false;  // True if this host ran the recovery, false if it joined.
+};                    // This host has moved to a recovered cluster. (rule 22)
 struct RivalCluster {
   HostId by;
   std::string cluster;
-};  // `by` leads a cluster that was made out of this one, which lives. Told once. (rule 22)
+  // `by` leads a cluster that was recovered from this one while it was alive. Reported once. (rule
+  // 22)
+};
 using Fact = std::variant<LeaderChanged, LeaderLeaseBegan, LeadershipReady, LeaderLeaseEnded,
                           CatalogCommitted, WriteCommitted, WriteUnknown, WriteRefused, HostOnline,
                           HostUnreachable, HostStopped, HostLost, InventoryDigest, MembersChanged,
                           ClusterFounded, StateJoined, ClusterRecovered, RivalCluster>;
 
 struct Output {
-  Persist persist;  // persist.empty(): nothing to write.
+  Persist persist;  // Empty if there is nothing to write.
   std::vector<Send> messages;
   std::vector<Fact> facts;
 };
 
 enum class Role { stateless, waiting, follower, candidate, leader };
 
-// What a host without its state knows of the others. (rule 22)
+// What a host without state knows about the other voters. (rule 22)
 struct StateStatus {
   bool has_state = true;
-  std::vector<HostId>
-      silent;  // Voters that have not answered lately: all must, to start a cluster.
-  std::vector<HostId>
-      with_state;                // So the cluster exists: wait for its leader to let this host in.
-  std::vector<HostId> disagree;  // Their file lists other voters.
+  std::vector<HostId> silent;      // No recent answer. Founding a cluster needs all voters.
+  std::vector<HostId> with_state;  // The cluster exists, and its leader must admit this host.
+  std::vector<HostId> disagree;    // Their configuration lists different voters.
 };
 
-// The cluster is made anew from what one voter has stored. (rule 22)
+// A request to recover the cluster from one voter's state. (rule 22)
 struct Recovery {
-  std::string cluster;          // The new id, random.
-  std::vector<Member> members;  // The present ones; only their addresses may be others.
-  std::set<HostId> lost;        // Gone for good, or without their state: an administrator's word.
+  std::string cluster;          // The new, random cluster ID.
+  std::vector<Member> members;  // The current members. Only their addresses may differ.
+  std::set<HostId> lost;  // The hosts that the administrator confirms as gone or without state.
 };
 
 enum class RecoveryRefusal {
-  no_vote,              // It has no vote, or has lost its state: another voter has more than it.
-  has_leader,           // There is a leader.
-  had_leader_recently,  // There was one, or this agent started, less than a permit ago.
-  others_have_quorum,   // Those that are not lost could elect a leader without this host.
+  no_vote,  // This host is no voter, or has lost its state.
+  has_leader,
+  had_leader_recently,  // Less than a host lease has passed since the last leader or the start.
+  others_have_quorum,   // The remaining voters could elect a leader without this host.
 };
 
-// A heartbeat that was heard: of which term, and the leader's clock when it was sent. Whoever asks
-// a leader for something names the newest: then the leader knows by its own clock how old that
-// can be at most. (rule 10)
+// The term and sending time of a received heartbeat. A forwarded request names the newest one, so
+// the leader can bound the request's age by its own clock. (rule 10)
 struct HeartbeatStamp {
   Term term;
   Time at{};
@@ -210,78 +203,79 @@ class Node {
 
   [[nodiscard]] Output step(Time now, HostId from, const Message& message);
   [[nodiscard]] Output tick(Time now);
-  Time next_tick() const;  // Time::max(): only a message can change anything.
+  Time next_tick() const;  // Time::max() if no timer is pending.
 
-  // Every key at most once in one write. Answered by exactly one of WriteCommitted, WriteRefused
-  // and WriteUnknown, in this Output or a later one; writes are committed in the order proposed.
+  // Proposes a write in which each key appears at most once. Exactly one WriteCommitted,
+  // WriteRefused or WriteUnknown follows, in this Output or a later one. Writes commit in the order
+  // proposed.
   [[nodiscard]] Output propose(Time now, WriteId write, std::vector<CatalogChange> changes);
 
-  // Makes these the members; answered as a write. Committed: the change is finished, but for one
-  // that removes this host's own vote: then its successor finishes it. (rule 23)
+  // Proposes a new membership, and is answered like a write. WriteCommitted means that the change
+  // is finished, unless it removes this host's vote; then the next leader finishes it. (rule 23)
   [[nodiscard]] Output change_members(Time now, WriteId write, std::vector<Member> members);
 
-  // Why this host may not recover the cluster; none: it may. (rule 22)
+  // Returns why this host may not recover the cluster, or nothing if it may. (rule 22)
   std::optional<RecoveryRefusal> recovery_refused(Time now, const std::set<HostId>& lost) const;
-  // Only where it may, in the same instant. This host then votes alone and leads; the hosts in
-  // `lost` count as confirmed lost, all others as unknown until they have joined.
+  // Makes this host the only voter of a new cluster. recovery_refused() must have allowed it at the
+  // same `now`. The hosts in `lost` are confirmed lost; the others are unknown until they join.
   [[nodiscard]] Output recover(Time now, const Recovery& recovery);
 
-  // That host leads a cluster that was made out of this one, which lives, and called lately. (rule
-  // 22)
+  // True if the host leads a rival cluster and has called this host recently. (rule 22)
   bool is_rival(HostId host, Time now) const;
 
-  // Gives up leading or standing, so that the others elect without waiting; after it this host only
-  // follows: for a clean stop. (rule 8)
+  // Steps down for a clean stop, so that the other voters elect a leader without waiting. This host
+  // only follows afterward. (rule 8)
   [[nodiscard]] Output release(Time now);
 
-  // As a leader: gives up in favour of that voter, so that the others let it be elected. Nothing
-  // else is different from any other election; where it does not stand the others do. (rule 8)
+  // Steps down as the leader in favor of `successor`. The other voters defer to it in an otherwise
+  // normal election, and stand themselves if it does not. (rule 8)
   [[nodiscard]] Output hand_over(Time now, HostId successor);
 
-  // Does a live guard look after this host's VMs? Without one no stamp leaves and the leader's own
-  // host gets no permit either; those that were given run out. True at first. (rule 13)
+  // Sets whether a live guard manages this host's VMs; initially true. An unguarded host sends no
+  // stamps, so its host lease expires even if it is the leader. (rule 13)
   void set_guarded(bool guarded);
 
-  // Goes out with every HeartbeatAck from now on; opaque.
+  // Sets the opaque digest that every HeartbeatAck carries.
   void set_inventory_digest(std::string digest);
 
-  // A broken connection is a hint: a voter without a grant probes at once. Shortens nothing. (rule
-  // 11)
+  // Makes a voter without a grant probe at once. It never shortens a grant. (rule 11)
   [[nodiscard]] Output connection_broken(Time now, HostId peer);
 
-  // Who leads
+  // ---- Leadership
   Role role() const;
-  std::optional<Term> leader() const;     // As far as known here; its owner leads.
-  Term term() const;                      // The highest this host has promised or heard.
-  bool has_leader_lease(Time now) const;  // Ask with a fresh clock, at each effect. (rule 10)
-  bool ready(Time now) const;             // Authority, and the catalog recovered: may act. (rule 5)
-  Time leader_lease_until() const;        // Zero: none.
-  std::optional<HeartbeatStamp> last_heartbeat() const;  // Of leader(), where it is another host.
-  // Since that one was sent, as the leader in its term; none: it is not of this leadership.
+  std::optional<Term> leader() const;     // The leader's term, as far as this host knows.
+  Term term() const;                      // The highest term promised or seen in a heartbeat.
+  bool has_leader_lease(Time now) const;  // Call it with a fresh clock. (rule 10)
+  bool ready(Time now) const;             // Has the lease and the catalog. (rule 5)
+  Time leader_lease_until() const;        // Zero unless this host leads.
+  // The newest heartbeat of leader(), if that is another host.
+  std::optional<HeartbeatStamp> last_heartbeat() const;
+  // Returns the age of one of this leader's heartbeats, or nothing if it is not from this term.
   std::optional<Duration> age_of(const HeartbeatStamp& beat, Time now) const;
-  QuorumStatus quorum_status(Time now) const;  // Who can be heard, of how many needed. (rule 21)
-  const Members& members() const;              // In force here; maybe not committed yet. (rule 23)
-  const Timing& timing() const;                // In force.
+  QuorumStatus quorum_status(Time now) const;  // (rule 21)
+  const Members& members() const;              // The members in use, maybe uncommitted. (rule 23)
+  const Timing& timing() const;
 
-  // This host's permit
+  // ---- This host's lease
   bool host_lease_valid(
-      Time now) const;           // Of the highest term heard, by a fresh clock. (rules 12, 17)
-  Term host_lease_term() const;  // The highest term a heartbeat was heard from. (rule 12)
-  std::uint64_t lease_epoch(Time now) const;  // Which unbroken stretch; 0: none. (rule 17)
-  Time deadline() const;  // Until when its VMs may run: for the guard. (rules 12, 13)
+      // True if the lease of the highest term is valid. Call it with a fresh clock. (rules 12, 17)
+      Time now) const;
+  Term host_lease_term() const;               // The highest term of a received heartbeat. (rule 12)
+  std::uint64_t lease_epoch(Time now) const;  // 0 without a valid lease. (rule 17)
+  Time deadline() const;  // When the guard must pause this host's VMs. (rules 12, 13)
 
-  // The other hosts, as the leader sees them; empty without authority. Every member but this host.
+  // Returns the leader's view of all other members. Empty without the leader lease.
   std::vector<HostStatus> hosts(Time now) const;
   HostStatus host(HostId id, Time now) const;
-  // The held mark of `host`, written by the agent started as `stopped_run`, may be deleted: a later
-  // start of its agent reports a permit of this term. (rule 14)
+  // True if the stopped record that the agent run `stopped_run` wrote may be deleted, because a
+  // later run reports a host lease of this term. (rule 14)
   bool may_clear_stopped(HostId host, const std::string& stopped_run, Time now) const;
 
-  // The catalog
-  const Catalog& committed() const;   // The leader's, once ready: what reads return. (rule 20)
-  const Catalog& local_view() const;  // What is stored here; label it as such. (rule 21)
+  // ---- The catalog
+  const Catalog& committed() const;   // What reads return, once ready(). (rule 20)
+  const Catalog& local_view() const;  // The local copy, which must be labeled as such. (rule 21)
 
-  const Record& record() const;              // As it is, or is about to be, on disk.
+  const Record& record() const;              // Includes changes that are not synced yet.
   StateStatus state_status(Time now) const;  // (rule 22)
 
  private:

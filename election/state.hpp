@@ -1,15 +1,15 @@
-// The inside of Node, for its own .cpp files, invariants and nobody else.
+// The private state of Node, for the files of election/ only.
 //
-// One handler per kind of message; each entry point of Node is: expire what has ended, handle the
-// event, advance everything that time or the event has made due. Output is collected on the way.
-//   node.cpp                        entry points, queries
-//   bully/candidate.cpp             rounds, candidacy (rules 1-6)
-//   bully/voter.cpp                 promises, leader lease grants, stores (rules 4, 7-9, 12, 20)
-//   bully/leader.cpp                leader lease, heartbeats, host leases (rules 8-10, 12, 15)
-//   catalog/replication.cpp         catalog recovery, writes (rules 5, 20)
-//   membership/bootstrap.cpp        starting a cluster, lost state (rule 22)
-//   membership/recovery.cpp         recovering a cluster from one voter (rule 22)
-//   membership/reconfiguration.cpp  membership changes (rule 23)
+// Each entry point of Node applies expirations, handles its event, and then advances whatever has
+// become due. There is one handler per message type, and `out` collects the Output.
+//     node.cpp                        entry points, queries
+//     bully/candidate.cpp             rounds, candidacy (rules 1-6)
+//     bully/voter.cpp                 promises, lease grants, stores (rules 4, 7-9, 12, 20)
+//     bully/leader.cpp                leader lease, heartbeats, host leases (rules 8-10, 12, 15)
+//     catalog/replication.cpp         catalog recovery, writes (rules 5, 20)
+//     membership/bootstrap.cpp        starting a cluster, lost state (rule 22)
+//     membership/recovery.cpp         recovering a cluster from one voter (rule 22)
+//     membership/reconfiguration.cpp  membership changes (rule 23)
 #pragma once
 #include <algorithm>
 #include <deque>
@@ -22,23 +22,24 @@
 
 namespace cierzo::election {
 
-// Writes that wait behind the one under way, and how many of them one Store takes.
+// Limits on the queue of writes, and on the writes in one Store.
 inline constexpr std::size_t writes_pending_max = 1000;
 inline constexpr std::size_t writes_per_store_max = 64;
 
-// From sending a Coordinator to a majority of Accepts. (rules 4, 5)
+// A candidacy lasts from sending Coordinator until a quorum has accepted. (rules 4, 5)
 struct Candidacy {
   Term term;
-  Time sent{};      // When the Coordinator was first sent: authority will begin there.
-  Time deadline{};  // Then it has failed.
-  Time repeat{};    // When it is sent again to those that have not answered, or refused.
-  Timing timing;    // The one it named.
-  std::map<HostId, Accept> accepts;  // This host's own included.
+  Time sent{};      // When Coordinator was first sent. The leader lease runs from then.
+  Time deadline{};  // When the candidacy fails.
+  Time repeat{};    // When Coordinator is resent to the voters that have not accepted.
+  Timing timing;    // The timing that Coordinator named.
+  std::map<HostId, Accept> accepts;  // Includes this host's own.
   std::set<HostId> refused;
-  std::set<HostId> responsive;  // Answered the round without naming a leader, this host included.
+  // This host, and the voters that answered the round without naming a leader.
+  std::set<HostId> responsive;
 };
 
-// One Store under way: the re-stamping of a new leader, or writes.
+// A Store in flight: a new leader's re-stamping, or a batch of writes.
 struct Batch {
   CatalogDelta delta;
   std::vector<WriteId> writes;
@@ -49,57 +50,59 @@ struct PendingWrite {
   std::vector<CatalogChange> changes;
 };
 
-// A change of the members that has not begun: the host that is to vote is let in first. (rule 23)
+// A membership change that waits until its new voter is admitted. (rule 23)
 struct PendingChange {
   WriteId write;
   std::vector<Member> members;
   Time give_up{};
 };
 
-enum class Phase { fetching, storing, ready };  // Of the catalog's recovery. (rule 5)
+enum class Phase { fetching, storing, ready };  // The phases of catalog recovery. (rule 5)
 
-// What a leader knows, in one term.
+// The leader's state in one term.
 struct Leadership {
   Leadership(Term t, const Members& members, HostId self) : term(t), leader_lease(members, self) {}
 
   Term term;
   LeaderLease leader_lease;
-  Time elected_at{};          // When the majority was complete. (rule 15)
-  std::set<HostId> accepted;  // The others get the Coordinator again.
+  Time elected_at{};          // When the quorum of Accepts was complete. (rule 15)
+  std::set<HostId> accepted;  // The other voters get Coordinator again.
   std::uint64_t seq = 0;
   Time next_heartbeat{};
-  Time next_term_bump{};  // Not more often is a higher promise met by a new Coordinator.
+  Time next_term_bump{};  // Limits how often a higher promise is outbid.
 
   HostLeaseLedger host_leases;
-  std::map<HostId, Liveness> reported;  // The last fact about each host.
-  Timing former;                        // Before it got shorter: silence is judged by it until
-  Time former_until{};                  // everybody was asked at the new pace.
+  std::map<HostId, Liveness> reported;  // The last reported state of each host.
+  // The previous timing. Liveness uses its leases if they are longer, until all hosts have had
+  // heartbeats at the new interval.
+  Timing former;
+  Time former_until{};
   Time liveness_due{};
 
   Phase phase = Phase::fetching;
-  Stamp target;                 // The newest catalog among the majority.
-  std::vector<HostId> holders;  // Who has it; asked in turn.
+  Stamp target;                 // The newest catalog in the quorum.
+  std::vector<HostId> holders;  // The voters that have it, asked in turn.
   std::size_t asked = 0;
   Time recover_by{};
-  std::map<HostId, Stamp> stamps;     // What each voter has stored.
-  std::map<HostId, Time> whole_sent;  // When it was last sent everything.
-  std::uint64_t sequence = 0;         // Of the last Store.
+  std::map<HostId, Stamp> stamps;     // The stamp of each voter's catalog.
+  std::map<HostId, Time> whole_sent;  // When each voter last got the whole catalog.
+  std::uint64_t sequence = 0;         // The sequence number of the last Store.
   std::optional<Batch> in_flight;
   std::deque<PendingWrite> pending;
   Catalog committed;
 
   std::optional<PendingChange> change;
-  Stamp members_version;              // Of the committed members, once no change is under way.
-  std::vector<HostId> removed_hosts;  // Removed by the change that is being finished.
-  Time leave_at = Time::max();        // Its own vote was removed: hands over then. (rule 23)
-  Time next_call{};    // Of the hosts that have not joined the recovered cluster, (rule 22)
-  unsigned calls = 0;  // and how often that was done.
+  Stamp members_version;  // The version of the committed members, once no change is in progress.
+  std::vector<HostId> removed_hosts;  // The hosts that the finishing change removes.
+  Time leave_at = Time::max();        // When to hand over after losing its vote. (rule 23)
+  Time next_call{};  // When to call the hosts that have not joined the recovered cluster. (rule 22)
+  unsigned calls = 0;
 };
 
-// What the others said about their state, for a host without one. (rule 22)
+// A round of StateQuery by a voter without state. (rule 22)
 struct StateRound {
   Time at{};
-  std::map<HostId, StateAnswer> answers;  // The newest of each voter.
+  std::map<HostId, StateAnswer> answers;  // The newest answer of each voter.
   Time next{};
 };
 
@@ -127,7 +130,8 @@ struct Node::State {
   void observe_term(Term term) { seen_counter = std::max(seen_counter, term.counter); }
   void set_leader(std::optional<Term> term, Time until);
   void use_timing(const Timing& in_force);
-  Timing liveness_timing(Time now) const;  // By which a leader judges who is silent.
+  // The timing by which the leader decides that a host is unreachable.
+  Timing liveness_timing(Time now) const;
   void change_catalog(const CatalogDelta& delta);
   QuorumStatus quorum_status(Time now) const;
 
@@ -234,21 +238,21 @@ struct Node::State {
 
   Config config;
   Members members;
-  Stamp members_as_of;  // Of the catalog that they are in. Zero: they are the file's.
-  bool voter = false;   // Of either set. (rule 23)
+  Stamp members_as_of;  // The stamp of the members' catalog. Zero for the configuration file.
+  bool voter = false;   // In either set of voters. (rule 23)
   Time started{};
-  Time wait_until{};                   // A restarted voter has forgotten its grants. (rule 7)
-  std::map<HostId, Time> rivals_seen;  // Leaders of record.rivals.
-  Time suspended_until{};  // Called into a recovered cluster: neither stands nor votes. (rule 22)
+  Time wait_until{};                   // The end of the wait after a restart. (rule 7)
+  std::map<HostId, Time> rivals_seen;  // When each leader of record.rivals last called.
+  Time suspended_until{};  // A called host neither stands nor votes until then. (rule 22)
 
   Record record;
   bool record_changed = false;
-  Catalog catalog;  // What is stored here; ahead of what is committed, at times.
-  Timing timing;    // In force.
+  Catalog catalog;  // The local copy, which may be ahead of the committed catalog.
+  Timing timing;
 
-  std::uint64_t seen_counter = 0;  // Of any term in any message.
+  std::uint64_t seen_counter = 0;  // The highest term counter in any message.
   std::map<HostId, std::uint64_t>
-      released_terms;  // By owner: terms up to this counter were released. (rule 8)
+      released_terms;  // By owner: the highest released term counter. (rule 8)
   std::map<HostId, Time> last_seen;
   ElectionTimeouts timeouts;
   LeaseGrant grant;
@@ -256,20 +260,20 @@ struct Node::State {
   bool guarded = true;
   std::optional<Term> known_leader;
   Time known_until{};
-  HeartbeatStamp last_heartbeat;  // Of whatever leader.
+  HeartbeatStamp last_heartbeat;  // From any leader.
   std::string digest;
-  std::string cluster_of_message;  // Of the message being handled.
+  std::string cluster_of_message;  // The cluster ID of the message being handled.
 
   std::optional<Round> round;
   Time last_round{};
-  std::map<HostId, Time> stood;  // Lower ids that stand, since the suspicion began. (rule 6)
-  Time retry_at{};               // No new round before.
+  std::map<HostId, Time> stood;  // When each lower ID began to stand in this election. (rule 6)
+  Time retry_at{};               // The earliest start of a new round.
   std::optional<Candidacy> candidacy;
-  int failures = 0;  // Candidacies since the last leader.
+  int failures = 0;  // Failed candidacies since the last leader.
   std::optional<Leadership> lead;
-  Time yield_until{};     // Another was named to lead next: until then it does not stand.
-  bool stopping = false;  // Released for a clean stop: stands no more. (rule 8)
-  Time next_release{};    // A restarted leader's Release is repeated while it waits. (rule 8)
+  Time yield_until{};     // This host defers to a named successor until then.
+  bool stopping = false;  // release() was called, so this host never stands again. (rule 8)
+  Time next_release{};    // When a restarted leader repeats its Release. (rule 8)
   StateRound state_round;
   Time members_asked{};  // (rule 23)
   Time next_found{};

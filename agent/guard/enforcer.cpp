@@ -17,11 +17,11 @@ namespace {
 using namespace std::chrono_literals;
 using Order = Process::Order;
 
-// How long an agent's main loop may stand still. A fraction of the permit, so that the next agent
-// keeps it; but not less than a busy host needs to schedule it.
+// The minimum time that the agent's main loop may stall. The timeout is half the host lease, so
+// that the next agent can keep the lease, but a busy host needs at least this long.
 constexpr Duration agent_hangs_after = 1s;
-// One that starts has files to open first, on a host that may be booting. Killed for that it would
-// begin again and again; and until it has had a permit nothing runs that waits for the next one.
+// A starting agent opens files on a host that may be booting, and killing it would only cause a
+// restart loop. Before its first host lease, no running VM depends on it.
 constexpr Duration agent_starts_within = 30s;
 constexpr Duration start_agent_again = 1s;
 
@@ -61,15 +61,15 @@ Enforcer::~Enforcer() {
   if (agent_pidfd_ >= 0) close(agent_pidfd_);
 }
 
-// What an earlier guard held. One that died at any instant leaves nothing running that the page
-// calls stopped: it writes first. The other way round is seen here: a process that stands still
-// although nobody says so is counted as paused, so that a command can resume it.
+// Takes over the processes of an earlier guard. A guard records a pause before it sends the signal,
+// so no process is stopped by it unrecorded. A process that is stopped without a record counts as
+// paused, so that a command can resume it.
 void Enforcer::take_over() {
   memory_ = {shm_.generation, shm_.late_seen, Time{shm_.paused_at.load()}, shm_.pausing != 0};
   for (std::size_t i = 0; i < slots_max; ++i) {
     Slot& slot = shm_.slots[i];
     if (slot.state != SlotState::held) continue;
-    // One that died in apply_orders() may have used a number that it had not noted yet.
+    // A guard that died in apply_orders() may have used a generation that it had not stored yet.
     memory_.generation = std::max<Generation>(memory_.generation, slot.stopped_under);
     pidfds_[i] = open_process(slot.process.pid, slot.process.started);
     if (pidfds_[i] < 0) {
@@ -81,11 +81,11 @@ void Enforcer::take_over() {
   shm_.generation = memory_.generation;
 }
 
-// ---- Looking
+// ---- Enforcement
 
 LeaseState Enforcer::lease_state() const {
   LeaseState lease_state;
-  lease_state.deadline = Time{shm_.deadline.load()};  // First. (page.hpp)
+  lease_state.deadline = Time{shm_.deadline.load()};  // Read first; see shared_memory.hpp.
   lease_state.late = shm_.late;
   lease_state.host_lease = Duration{shm_.host_lease.load()};
   lease_state.destroy_after = Duration{shm_.destroy_after.load()};
@@ -124,10 +124,10 @@ void Enforcer::enforce() {
   next_ = seen.next;
 }
 
-// The page first, then the signals. (rules.hpp)
+// Writes the shared memory first, and then sends the signals. See evaluate().
 void Enforcer::apply_orders() {
-  // In this order: until every process is noted as stopped, the next guard must see what this one
-  // saw, and pause again.
+  // The order matters: until every process is recorded as paused, the next guard must find the old
+  // state and pause again.
   for (std::size_t n = 0; n < slots_.size(); ++n) {
     shm_.slots[slots_[n]].stopped_under = processes_[n].stopped_under;
   }
@@ -145,21 +145,21 @@ void Enforcer::apply_orders() {
     } else if (order == Order::resume) {
       send_signal(pidfd, SIGCONT);
     } else if (processes_[n].stopped_under != 0) {
-      // Also what is stopped already: others may have continued it. Only the guard does.
+      // Repeat the signal for paused processes, in case another program has resumed them.
       send_signal(pidfd, SIGSTOP);
     }
     if (order != Order::none) ++shm_.changes;
-    // Only the request that was looked at: another may have come since.
+    // Clear only the request that was evaluated; a new one may have arrived.
     Generation asked = asked_[n];
     if (asked != 0 && slot.continue_under.compare_exchange_strong(asked, 0)) answered = true;
   }
   if (answered) futex_wake(shm_.answers);
 }
 
-// ---- Processes that come and go
+// ---- Managed processes
 
-// They count from before anybody is told that they are held: whoever lets them run after that finds
-// them stopped if the permit has ended. (rule 17)
+// Takes over newly offered processes. It enforces the deadline before it acknowledges them, so a
+// process offered after the lease expired is already paused. (rule 17)
 void Enforcer::adopt() {
   offered_.clear();
   for (std::size_t i = 0; i < slots_max; ++i) {
@@ -169,7 +169,7 @@ void Enforcer::adopt() {
     slot.stopped_under = 0;
     slot.continue_under = 0;
     pidfds_[i] = open_process(slot.process.pid, slot.process.started);
-    // A guard before this one may have stopped it, and died before it could say so.
+    // An earlier guard may have stopped the process and died before recording it.
     if (pidfds_[i] >= 0 && read_process_stat(slot.process.pid).state == 'T') {
       slot.stopped_under = ++memory_.generation;
     }
@@ -204,7 +204,7 @@ void Enforcer::reap() {
 void Enforcer::run_once() {
   const std::uint32_t rung = shm_.doorbell;
   enforce();
-  // Whoever offers a process rings after that; and the slots are more than a cache holds.
+  // Scan the slots only after the doorbell rang, because they do not fit into the CPU cache.
   if (std::exchange(adopted_, rung) != rung) adopt();
   reap();
   const Time now = clock_.now();
@@ -232,13 +232,13 @@ void Enforcer::watch_agent(Time now) {
     agent_killed_ = false;
     agent_silent_ = {};
   }
-  if (pid == 0) return;  // It was stopped on purpose.
+  if (pid == 0) return;  // The agent was stopped cleanly.
   if (agent_pidfd_ < 0 || has_ended(agent_pidfd_)) return start_agent(now);
   const std::int64_t beat = shm_.agent_beat;
   agent_silent_ = beat == std::exchange(agent_beat_, beat) ? agent_silent_ + passed : Duration{};
-  const bool other = pid == other_agent_;  // It knows another page only: the permit does not wait.
+  const bool other = pid == other_agent_;  // It uses another layout, so it cannot renew the lease.
   if ((agent_silent_ < agent_timeout(shm_) && !other) || agent_killed_) return;
-  // Its successor begins only once it is gone: it is awaited above. (rule 8)
+  // The next agent starts only after this one has exited; see above. (rule 8)
   agent_killed_ = send_signal(agent_pidfd_, SIGKILL);
   logger_.write_line(other ? "the agent is of another version: killed" : "the agent hangs: killed");
 }
@@ -253,7 +253,7 @@ void Enforcer::start_agent(Time now) {
   const pid_t child = fork();
   if (child > 0) child_ = child;
   if (child != 0) return;
-  // It has nothing of the guard's but its standard streams. (The priority: see main.cpp)
+  // The agent inherits only the standard streams. SCHED_RESET_ON_FORK resets its priority.
   setsid();
   if (FILE* const score = std::fopen("/proc/self/oom_score_adj", "we")) {
     std::fputs("0", score);

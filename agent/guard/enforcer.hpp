@@ -1,6 +1,6 @@
-// The guard at work: looks at the page again and again, and sends signals. Everything it needs was
-// allocated and opened before: a look takes no memory, no lock, no libvirtd, and no file but those
-// of /proc where it takes over a process.
+// The guard's main loop, which polls the shared memory and sends signals. Everything is allocated
+// up front: a pass needs no allocation, lock or libvirtd, and reads /proc only to take over a
+// process.
 #pragma once
 #include <array>
 #include <optional>
@@ -15,28 +15,27 @@ namespace cierzo::guard {
 
 struct EnforcerConfig {
   std::string shared_memory = default_shared_memory;
-  // Starts the agent again where nothing else does (systemd does): a program and its words. Empty:
-  // not this guard's business.
+  // The command that restarts the agent on hosts without systemd. If empty, the guard starts no
+  // agent.
   std::vector<std::string> agent;
   std::uint32_t version = layout_version;  // See MappedMemory.
 };
 
 class Enforcer {
  public:
-  // Takes the page and what an earlier guard left in it. Throws std::runtime_error with a sentence.
+  // Opens the shared memory and takes over an earlier guard's state. Throws std::runtime_error.
   explicit Enforcer(EnforcerConfig config);
   Enforcer(const Enforcer&) = delete;
   Enforcer& operator=(const Enforcer&) = delete;
   ~Enforcer();
 
-  // One look at everything; then waits until there is more to do, or a signal arrives, or
-  // `check_interval` has passed.
+  // Runs one pass, and then waits for more work, a signal, or check_interval.
   void run_once();
 
-  // The guard ends for good: what is paused is killed, unless it stands down. (rule 13)
+  // Shuts the guard down. Kills the paused VMs unless the guard is disarmed. (rule 13)
   void end();
 
-  // How often it looks, whatever happens; its beat in the page.
+  // The longest time between two passes, and so between two beats.
   static constexpr Duration check_interval = std::chrono::milliseconds(20);
 
  private:
@@ -48,7 +47,7 @@ class Enforcer {
   void reap();
   void release(std::size_t which);
 
-  // The agent (rules 8, 13): one that hangs is killed, and started again.
+  // Kill a hung agent and start a new one. (rules 8, 13)
   void watch_agent(Time now);
   void start_agent(Time now);
 
@@ -57,22 +56,22 @@ class Enforcer {
   Clock clock_;
   MappedMemory mapped_{config_.version};
   SharedMemory& shm_;
-  std::array<int, slots_max> pidfds_{};  // -1: none.
-  // What the rules are about: the slots that are held, and which those are.
+  std::array<int, slots_max> pidfds_{};  // -1 for an unused slot.
+  // The input of evaluate(): one entry per managed slot. slots_ has their indexes.
   std::vector<Process> processes_;
-  std::vector<Generation> asked_;  // What each was asked to continue under, beside them.
+  std::vector<Generation> asked_;  // The resume request of each entry in processes_.
   std::vector<std::size_t> slots_, offered_;
-  std::optional<std::uint32_t> adopted_;  // The doorbell when offers were looked for last.
+  std::optional<std::uint32_t> adopted_;  // The doorbell's value at the last scan for offers.
   PauseState memory_;
   Time next_{};
 
   int agent_pidfd_ = -1;
   std::int64_t agent_pid_ = 0;
   std::int64_t agent_beat_ = 0;
-  Duration agent_silent_{};  // While this guard looked: a host that was frozen blames nobody.
+  Duration agent_silent_{};  // Excludes time during which the whole host was frozen.
   bool agent_killed_ = false;
-  std::int64_t other_agent_ = 0;       // It was named by the page of another version; 0: none was.
-  std::optional<std::int64_t> child_;  // An agent that this guard has started.
+  std::int64_t other_agent_ = 0;  // The agent's PID from shared memory of another version, or 0.
+  std::optional<std::int64_t> child_;  // The agent that this guard started.
   Time last_check_{}, start_agent_at_{};
 };
 

@@ -1,5 +1,5 @@
-// cierzo-guard: pauses this host's VMs when its permit ends, whatever becomes of the agent and of
-// libvirtd (rule 13). Links next to nothing and does next to nothing, so that little can stop it.
+// cierzo-guard, the self-fencing watchdog. It pauses this host's VMs when the host lease expires,
+// even if the agent or libvirtd hangs (rule 13). It is minimal, so that little can stop it.
 #include <sched.h>
 #include <sys/mman.h>
 #include <sys/resource.h>
@@ -17,7 +17,7 @@
 namespace {
 
 constexpr int exit_usage = 1, exit_failed = 2;
-constexpr int priority = 10;  // Above everything that is not real-time; below the kernel's own.
+constexpr int priority = 10;  // Real-time, but below the kernel's own threads.
 constexpr const char* usage =
     "cierzo-guard [--shared-memory FILE] [-- AGENT ARGUMENT...]\n"
     "\n"
@@ -31,8 +31,7 @@ constexpr const char* usage =
 
 volatile std::sig_atomic_t stop_wanted = 0;
 
-// What keeps it in time on a host that is short of memory or CPU. It does its work without, and
-// says what to allow.
+// Keeps the guard punctual on a host that is short of memory or CPU. Failures are only logged.
 void claim_resources(const cierzo::guard::StderrLog& logger) {
   if (mlockall(MCL_CURRENT | MCL_FUTURE) != 0) {
     logger.write_line("its memory is not locked: ", std::strerror(errno),
@@ -40,7 +39,7 @@ void claim_resources(const cierzo::guard::StderrLog& logger) {
   }
   sched_param wanted{};
   wanted.sched_priority = priority;
-  // What it starts (the agent) is an ordinary process again.
+  // A restarted agent must not inherit the real-time priority.
   if (sched_setscheduler(0, SCHED_FIFO | SCHED_RESET_ON_FORK, &wanted) != 0) {
     logger.write_line("it has no real-time priority, so a busy host may pause its VMs late: ",
                       std::strerror(errno), "; allow it: CAP_SYS_NICE, or LimitRTPRIO=10");

@@ -28,8 +28,7 @@ std::optional<Mutation> mutation_named(std::string_view name) {
 bool is_expired(const LeaseState& lease_state, Time now, const Mutations& mutations) {
   if (lease_state.deadline == disarmed) return false;
   if (lease_state.deadline <= now) return true;
-  // Nobody gives a permit of that length: whoever wrote it is wrong, and what it stands for is
-  // unknown. The safe side is a pause.
+  // A deadline beyond the longest host lease is invalid, so pause to be safe.
   return lease_state.deadline > now + lease_state.host_lease + max_clock_skew &&
          !off(mutations, Mutation::beyond);
 }
@@ -38,15 +37,14 @@ Evaluation evaluate(const LeaseState& lease_state, Time now, PauseState& memory,
                     std::span<Process> processes, const Mutations& mutations) {
   Evaluation result;
   const bool over = is_expired(lease_state, now, mutations) && !off(mutations, Mutation::pause);
-  // Extensions that came after their deadline had passed. The one that ends the pause which this
-  // guard is in begins no other; every further one means that a deadline passed unseen (the whole
-  // host was frozen): what ran then may have been replaced elsewhere, so it stops all the same, and
-  // what was commanded then must not count any more.
+  // Count the extensions that were written after their deadline. One of them may end the current
+  // pause. Any other means that a deadline passed unseen while the host was frozen. The VMs may
+  // have been replaced then, so pause them and invalidate earlier resume commands.
   const std::uint64_t late =
       off(mutations, Mutation::thaw) ? 0 : lease_state.late - memory.late_seen;
   memory.late_seen = lease_state.late;
-  // Others have the shared disks of a host that was silent for so long, whatever it is permitted
-  // since. (rule 14)
+  // After destroy_after, other hosts may use the shared disks, even if the lease was renewed. (rule
+  // 14)
   const bool too_late = late > 0 && now >= memory.paused_at + lease_state.destroy_after;
   const bool ends_this_one = memory.pausing && !over && late == 1;
   if ((late > 0 && !ends_this_one) || (over && !memory.pausing)) {
@@ -55,7 +53,7 @@ Evaluation evaluate(const LeaseState& lease_state, Time now, PauseState& memory,
         lease_state.deadline > Time{} && lease_state.deadline <= now ? lease_state.deadline : now;
     result.paused = true;
   }
-  // The next look may find only that this one has passed.
+  // Remember the deadline, because the next pass may see it only after it was replaced.
   if (!over) memory.paused_at = std::min(lease_state.deadline, now + lease_state.host_lease);
   memory.pausing = over;
   const Time destroy_at = memory.paused_at + lease_state.destroy_after;
@@ -68,7 +66,7 @@ Evaluation evaluate(const LeaseState& lease_state, Time now, PauseState& memory,
     if (result.paused) {
       stop(process, memory.generation);
     } else if (over && process.stopped_under == 0 && !off(mutations, Mutation::starting)) {
-      stop(process, memory.generation);  // It was being started at that moment.
+      stop(process, memory.generation);  // The process was registered during the pause.
     } else if (!over && wanted != 0 && process.stopped_under != 0 &&
                (wanted == process.stopped_under || off(mutations, Mutation::generation))) {
       process.stopped_under = 0;

@@ -33,17 +33,17 @@ void* map_file(int fd) {
   void* const memory =
       mmap(nullptr, sizeof(SharedMemory), PROT_READ | PROT_WRITE, MAP_SHARED, fd, 0);
   if (memory == MAP_FAILED) return nullptr;
-  // A child would keep the open file by its copy of the mapping, and with it the guard's lock.
+  // A child process would otherwise keep the file, and the guard's lock, open through the mapping.
   madvise(memory, sizeof(SharedMemory), MADV_DONTFORK);
   return memory;
 }
 
 struct Verdict {
   enum class Is { ours, of_another_version, of_another_boot, invalid } is;
-  std::string why;  // Where it is not ours: "is torn ...".
+  std::string why;  // The reason, unless the file is ours.
 };
 
-// What the open file is for us, whatever anybody wrote there.
+// Validates the header of the open file, whose content is untrusted.
 Verdict inspect_file(int fd, const std::string& boot, std::uint32_t version) {
   using Is = Verdict::Is;
   struct stat file {};
@@ -74,8 +74,8 @@ Verdict inspect_file(int fd, const std::string& boot, std::uint32_t version) {
   return {Is::ours, {}};
 }
 
-// Everything but what either side says of itself: beats, and who rings. The agent is named all the
-// same: it goes on with the other page, so the guard replaces it.
+// Copies the state of another version, except for the beats and futexes. The agent's PID is copied
+// so that the guard kills that agent, which still uses the old file.
 void copy_common(const SharedMemory& other, SharedMemory& mine) {
   mine.generation = other.generation.load();
   mine.late_seen = other.late_seen.load();
@@ -94,7 +94,7 @@ void copy_common(const SharedMemory& other, SharedMemory& mine) {
     const Slot& from = slot_of(other, i);
     const SlotState state = from.state;
     if (state != SlotState::offered && state != SlotState::held) continue;
-    // One that does not fit would be nobody's: then not all that may run is here.
+    // A process that does not fit is unmanaged, so the list is no longer complete.
     if (next == slots_max) {
       mine.complete = 0;
       return;
@@ -111,8 +111,8 @@ void copy_common(const SharedMemory& other, SharedMemory& mine) {
   }
 }
 
-// Of guards that start at once one makes the page: each step below would find the other's half.
-// The folder is locked meanwhile, which outlives every page in it.
+// Locks the directory, so that only one of several starting guards creates the file. The file
+// itself cannot carry this lock, because it is replaced.
 class CreationLock {
  public:
   explicit CreationLock(const std::string& path) {
@@ -144,7 +144,7 @@ MappedMemory::~MappedMemory() { close(); }
 void MappedMemory::close() {
   if (shm_ != nullptr) munmap(shm_, sizeof(SharedMemory));
   if (other_ != nullptr) munmap(const_cast<SharedMemory*>(other_), other_size_);
-  if (fd_ >= 0) ::close(fd_);  // And with it the lock of the guard.
+  if (fd_ >= 0) ::close(fd_);  // This releases the guard's lock.
   shm_ = nullptr;
   other_ = nullptr;
   fd_ = -1;
@@ -170,7 +170,7 @@ std::string MappedMemory::map_other(int fd) {
   return {};
 }
 
-// A whole one takes the place of what is there: nobody ever sees half a page.
+// Creates the file under a temporary name and renames it, so readers never see it half written.
 void MappedMemory::make(const std::string& path, const std::string& boot,
                         const SharedMemory* other) {
   const std::string made = path + ".new";
@@ -204,7 +204,7 @@ void MappedMemory::create(const std::string& path, const std::string& boot) {
     case Verdict::Is::ours:
       if (const std::string why = map(fd); !why.empty()) refuse(path, why);
       return;
-    case Verdict::Is::of_another_boot:  // No process of it lives.
+    case Verdict::Is::of_another_boot:  // None of its processes is alive.
       ::close(fd);
       return make(path, boot);
     case Verdict::Is::of_another_version:
@@ -216,7 +216,8 @@ void MappedMemory::create(const std::string& path, const std::string& boot) {
   }
 }
 
-// With the other one locked until this one is there: its guard, if it is started again, finds this.
+// Keeps the old file locked until the new one is in place, so a restarted old guard finds the new
+// one.
 void MappedMemory::take_over(const std::string& path, const std::string& boot, int fd) {
   MappedMemory other(version_);
   if (const std::string why = other.map_other(fd); !why.empty()) refuse(path, why);
@@ -240,7 +241,7 @@ std::string MappedMemory::open(const std::string& path, const std::string& boot,
   }
   std::string next = start_hint();
   if (verdict.is == Verdict::Is::of_another_version) {
-    // Kept: what may run is in it, and until when.
+    // Keep the mapping, because it has the running VMs and their deadline.
     if (const std::string why = map_other(fd); !why.empty()) verdict.why = why;
     const bool is_older = other_ != nullptr && other_->version < version_;
     if (is_older) older = {other_->guard.pid, other_->guard.started};
@@ -282,7 +283,7 @@ ProcessStat read_process_stat(std::int64_t pid) {
   ::close(fd);
   if (length <= 0) return {};
   text[length] = '\0';
-  // "PID (NAME) STATE ..." where the name may hold anything; the start is the 22nd field.
+  // The format is "PID (NAME) STATE ...". NAME may contain anything. The start time is field 22.
   const char* at = std::strrchr(text, ')');
   if (at == nullptr || at[1] != ' ') return {};
   ProcessStat seen;
@@ -300,7 +301,7 @@ int open_process(std::int64_t pid, std::uint64_t started) {
   if (pid <= 0) return -1;
   const int fd = static_cast<int>(syscall(SYS_pidfd_open, static_cast<pid_t>(pid), 0));
   if (fd < 0) return -1;
-  // Looked at after it was opened: what is seen now is what the descriptor names, or has ended.
+  // Check the start time after opening, so that the pidfd cannot refer to a reused PID.
   const ProcessStat seen = read_process_stat(pid);
   if (seen.started == started && seen.state != 'Z' && seen.state != 'X') return fd;
   ::close(fd);

@@ -10,9 +10,9 @@
 
 namespace cierzo::guard {
 
-// O_NONBLOCK belongs to the open file, which is shared with whoever else writes there: so it is set
-// on another one. A socket (journald's) cannot be opened again, but has send(). For a regular file
-// there is no such thing as waiting for a reader.
+// O_NONBLOCK applies to the open file, which other processes share, so reopen stderr to set it. A
+// socket (journald) cannot be reopened, but send() has MSG_DONTWAIT. A regular file never waits for
+// a reader.
 StderrLog::StderrLog() {
   struct stat target {};
   if (fstat(STDERR_FILENO, &target) != 0) return;

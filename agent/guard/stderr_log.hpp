@@ -1,5 +1,5 @@
-// What the guard says, on standard error. It never waits for whoever reads that: a pipe that is
-// full, a stopped journald or a terminal on hold lose lines, and hold up no pause.
+// The guard's logger, on standard error. It never blocks: a full pipe, a stopped journald or a
+// paused terminal loses lines, but cannot delay self-fencing.
 #pragma once
 
 namespace cierzo::guard {
@@ -11,11 +11,12 @@ class StderrLog {
   StderrLog& operator=(const StderrLog&) = delete;
   ~StderrLog();
 
-  // "cierzo-guard: ..." and a newline. A line that finds no room is lost. Takes no memory.
+  // Writes "cierzo-guard: ..." and a newline, or drops the line if it would block. Allocates
+  // nothing.
   void write_line(const char* what, const char* about = "", const char* hint = "") const;
 
  private:
-  int own_ = -1;  // Standard error once more, as a description of its own that does not block.
+  int own_ = -1;  // A non-blocking descriptor for standard error.
   bool socket_ = false;
 };
 

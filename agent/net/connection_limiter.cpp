@@ -20,8 +20,7 @@ std::optional<int> ConnectionLimiter::accepted(int connection, std::string addre
       std::max_element(silent.begin(), silent.end(), [](const auto& a, const auto& b) {
         return a.second < b.second;
       })->second;
-  // Of several addresses with as many, whichever has waited longest: nobody is favoured by what his
-  // address is.
+  // Break ties between addresses by age, so that no address is favored.
   auto oldest = open_.end();
   for (auto it = open_.begin(); it != open_.end(); ++it) {
     if (it->second.host || silent.at(it->second.address) != most) continue;
@@ -32,7 +31,7 @@ std::optional<int> ConnectionLimiter::accepted(int connection, std::string addre
 
 std::optional<int> ConnectionLimiter::authenticated(int connection, HostId from, Instant now) {
   const auto known = open_.find(connection);
-  // One that was hung up on, or that nobody told of: what it said before is still read.
+  // A dropped or unknown connection may still deliver queued messages.
   if (known == open_.end() || known->second.host == from) return std::nullopt;
   known->second.host = from;
   known->second.since = now;

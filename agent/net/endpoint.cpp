@@ -3,8 +3,8 @@
 namespace cierzo {
 namespace {
 
-// None is there: false. Of a message with too many frames the rest is read and thrown away, so that
-// what is kept is bounded; the receiver sees that there were too many.
+// Receives one message, or returns false if there is none. It keeps at most frames_max + 1 frames,
+// so that memory is bounded and the receiver can see the excess.
 bool receive(zmq::socket_t& socket, Endpoint::Frames& frames) {
   zmq::message_t frame;
   const auto next = [&] { return socket.recv(frame, zmq::recv_flags::dontwait).has_value(); };

@@ -1,6 +1,5 @@
-// One receiving ZeroMQ socket on the main loop. Its descriptor is edge-triggered and only a hint:
-// look first, sleep only when there is nothing. (TRAPS Z1-Z5, Z9) Gate file: libzmq's types stay in
-// this folder.
+// A receiving ZeroMQ socket on the main loop. Its descriptor is edge-triggered and only a hint, so
+// Endpoint polls the socket before it sleeps (TRAPS Z1-Z5, Z9). Include this only in agent/net.
 #pragma once
 #include <chrono>
 #include <functional>
@@ -12,38 +11,36 @@
 
 namespace cierzo {
 
-// Not thread-safe, on purpose: everything happens on one loop (Z6).
+// Not thread-safe: everything runs on one loop (Z6).
 class Endpoint : public std::enable_shared_from_this<Endpoint> {
  public:
   using Frames = std::vector<zmq::message_t>;
 
-  // on_message must not throw. It may get fewer frames than were sent, never more than frames_max
-  // + 1.
+  // `on_message` must not throw. It gets at most frames_max + 1 frames of a message.
   Endpoint(asio::io_context& io, zmq::socket_t socket, std::function<void(Frames)> on_message);
   ~Endpoint();
   Endpoint(const Endpoint&) = delete;
   Endpoint& operator=(const Endpoint&) = delete;
 
   static constexpr std::size_t frames_max = 16;
-  // Read at one go; then timers and other sockets have a turn (Z4), however long the messages are.
+  // Limits on one batch of reads, after which timers and other sockets get their turn (Z4).
   static constexpr int batch_max = 64;
   static constexpr std::size_t batch_bytes_max = 1024 * 1024;
-  // Some messages are questions whose answers take long, and others decide how many of them come.
+  // Some requests take long to answer, and peers decide how many of them arrive.
   static constexpr std::chrono::milliseconds batch_time_max{20};
 
   void start() { pump(); }
-  // Closes the socket at once, so that the context can end; handlers that are under way find
-  // nothing to do.
+  // Closes the socket at once, so that the context can terminate. Pending handlers do nothing.
   void stop();
 
-  // False: the queue is full or nobody is there.
+  // Returns false if the queue is full or no peer is connected.
   bool send(Frames frames);
 
   [[nodiscard]] zmq::socket_t& socket() { return socket_; }
 
  private:
   [[nodiscard]] bool readable();
-  [[nodiscard]] bool drain();  // True when it stopped at the limit of a batch: there may be more.
+  [[nodiscard]] bool drain();  // True if a batch limit was reached, so more may be queued.
   void drain_soon();
   void pump();
 
@@ -53,7 +50,7 @@ class Endpoint : public std::enable_shared_from_this<Endpoint> {
   bool stopped_ = false;
 };
 
-// What libzmq throws when a signal arrived, repeated; everything else passes through.
+// Calls libzmq and retries on EINTR.
 template <class Call>
 auto uninterrupted(Call call) {
   while (true) {

@@ -18,16 +18,17 @@ namespace {
 using namespace std::chrono_literals;
 
 constexpr std::chrono::seconds connected_within{3};
-constexpr std::chrono::seconds reply_connection_timeout{7};  // Invited has 5 s to reach us.
+// JoinListener has 5 s to connect back.
+constexpr std::chrono::seconds reply_connection_timeout{7};
 constexpr std::chrono::seconds answered_within{45};
 constexpr std::chrono::seconds ask_every{1};
 constexpr Duration join_link_timeout = 2s;
 constexpr int no_leader_status = 503, unknown_status = 504;
-// A voter learns of a new invitation within a moment.
+// Retry, because a voter may not have received a new invitation yet.
 constexpr int rounds = 3;
 constexpr std::chrono::seconds round_pause{1};
 
-// The two frames of an answer. What members that know us already say to an agent is something else.
+// Parses the two frames of a reply. Ignores peer messages from members that already know this host.
 std::optional<api::ApiResponse> answer_of(const Endpoint::Frames& frames) {
   if (frames.size() != 2 || frames[0].size() != 3) return std::nullopt;
   const std::string digits = frames[0].to_string();
@@ -72,7 +73,7 @@ class JoinClient {
     const std::shared_ptr<Endpoint> watch = watched(socket);
     socket.connect(endpoint);
     const Outcome outcome = wait(socket, text);
-    // The watching ends before its reader does. (TRAPS Z10)
+    // Stop the monitor before its reader. (TRAPS Z10)
     zmq_socket_monitor(socket.handle(), nullptr, 0);
     watch->stop();
     return outcome;
@@ -159,7 +160,7 @@ api::ApiResponse ask_to_join(const api::JoinToken& token, const api::JoinRequest
           continue;
         }
         last = client.answer();
-        // Nobody leads now, or it is not known whether it was stored: asked again it goes on there.
+        // Retry if there is no leader or the outcome is unknown; the request is idempotent.
         if (last->status != no_leader_status && last->status != unknown_status) return *last;
       }
     }

@@ -1,5 +1,5 @@
-// The other side of join_listener.hpp: a host that has a token and no agent yet asks the cluster to
-// let it in. Blocks; for agentctl.
+// The client for join_listener.hpp: agentctl uses it to join a host to a cluster with a join token.
+// It blocks.
 #pragma once
 #include <functional>
 #include <string>
@@ -14,10 +14,9 @@ namespace api {
 class JoinRequest;
 }  // namespace api
 
-// Listens where the host's agent will, asks one after the other of those whom the token names, and
-// waits for the answer of one of them: that of the leader, or a refusal in the same form. 503: none
-// could be asked, or none has answered; then it may be asked again with the same keys.
-// `progress`: what is being done, for people.
+// Listens on the future agent's address and asks the token's members in turn. Returns the leader's
+// reply, or a failure in the same form. Status 503 means that no member answered; the request may
+// then be repeated with the same keys. `progress` receives lines for the user.
 [[nodiscard]] api::ApiResponse ask_to_join(const api::JoinToken& token,
                                            const api::JoinRequest& request,
                                            const std::string& listen, const KeyPair& own,

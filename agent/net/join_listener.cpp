@@ -12,10 +12,10 @@ using namespace std::chrono_literals;
 
 constexpr std::chrono::seconds reached_within{5};
 constexpr std::chrono::seconds answer_timeout{60};
-constexpr std::chrono::seconds linger{2};  // For the answer to leave.
+constexpr std::chrono::seconds linger{2};  // Time for the reply to be sent.
 
 bool push(zmq::socket_t& socket, int status, const std::string& body) {
-  // The first part decides: libzmq takes the rest of a message that it has begun to take.
+  // libzmq queues all frames of a message once it has queued the first.
   return try_send(socket, std::to_string(status), zmq::send_flags::sndmore) &&
          try_send(socket, body);
 }
@@ -29,10 +29,10 @@ bool JoinListener::on_request(const std::string& key, const Endpoint::Frames& fr
   if (request == nullptr) return false;
   const auto endpoint = endpoint_of(request->address());
   if (!endpoint || host_of(*endpoint) == "*" || key_error(request->key())) return false;
-  // It says so again and again until it hears something; of several machines with one token the
-  // first is answered first.
+  // The client repeats its request until it gets a reply. If several machines use one token, the
+  // first one is served first.
   if (joiners_.contains(key) || joiners_.size() >= joiners_max) return true;
-  request->set_invitation(key);  // What is proven, whatever it says.
+  request->set_invitation(key);  // Use the authenticated key, not the request's claim.
   try {
     zmq::socket_t socket = sending_socket(shared_.context, *endpoint, request->key(),
                                           {shared_.public_key, shared_.config.secret_key},
@@ -69,7 +69,7 @@ void JoinListener::tick(Instant now) {
   }
 }
 
-// A guest that has gone asks again, with the same result.
+// A client that missed the reply asks again and gets the same result.
 void JoinListener::answer(const std::string& key, int status, const std::string& body) {
   const auto found = joiners_.find(key);
   if (found == joiners_.end() || found->second.answered) return;

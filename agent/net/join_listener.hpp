@@ -1,8 +1,7 @@
-// Those who are no hosts of the cluster and have an open invitation
-// (agent/cluster/join_tokens.hpp). Each may say one thing, a JoinRequest, and is answered over a
-// connection of our own, to the address and under the key that it named: so whoever is let in
-// listens there and has that key, and nobody else can read the answer. Nothing is asked of the
-// leader before that connection stands. Gate file: libzmq's types stay in this folder.
+// Serves join requests from hosts that hold an open invitation (agent/cluster/join_tokens.hpp). The
+// reply goes over a new connection to the address and key in the request. That proves that the new
+// host listens there and owns the key, and keeps the reply private. The leader is asked only after
+// that connection is up. Include this only in agent/net.
 #pragma once
 #include <functional>
 #include <map>
@@ -18,19 +17,19 @@ class JoinListener {
  public:
   using Asked = std::function<void(const api::JoinRequest&, const JoinReply&)>;
 
-  static constexpr std::size_t bytes_max = 4096;  // Of what a guest says.
-  static constexpr std::size_t joiners_max = 8;   // That are being answered at once.
-  // Said when the connection to the guest stands: the rest may take a while. (102 Processing)
+  static constexpr std::size_t bytes_max = 4096;  // The size limit of a request.
+  static constexpr std::size_t joiners_max = 8;   // Concurrent requests.
+  // The interim status, sent when the reply connection is up.
   static constexpr int status_processing = 102;
 
   // `shared` outlives this.
   JoinListener(PeerConnection::Shared& shared, Asked asked)
       : shared_(shared), asked_(std::move(asked)) {}
 
-  // `key` is what the guest has proven. False: it is nothing that a guest may say.
+  // Handles a message from the authenticated `key`. Returns false if it is no valid JoinRequest.
   [[nodiscard]] bool on_request(const std::string& key, const Endpoint::Frames& frames,
                                 Instant now);
-  // To be called every PeerConnection::tick_every while not calm.
+  // Call it every PeerConnection::tick_every unless is_idle().
   void tick(Instant now);
   [[nodiscard]] bool is_idle() const { return joiners_.empty(); }
   void clear() { joiners_.clear(); }
@@ -47,7 +46,7 @@ class JoinListener {
 
   PeerConnection::Shared& shared_;
   Asked asked_;
-  std::map<std::string, Joiner> joiners_;  // By their invitations.
+  std::map<std::string, Joiner> joiners_;  // By invitation key.
   std::shared_ptr<bool> alive_ = std::make_shared<bool>(true);
 };
 

@@ -12,14 +12,14 @@ namespace {
 
 using std::chrono::milliseconds;
 
-// While a Hello is not answered: the first new attempt, and the longest pause between two. A socket
-// that is being made anew loses nothing: `immediate` keeps nothing for peers that are not there.
+// The backoff between reconnects while Hello is unanswered. Recreating the socket loses nothing,
+// because `immediate` queues nothing for a disconnected peer.
 constexpr milliseconds pause_min{1000};
 constexpr milliseconds pause_max{8000};
-// A peer that says Hello is there: then it is worth to try at once, but not over and over.
+// The minimum time between reconnects that a peer's Hello triggers.
 constexpr milliseconds pause_after_hello{300};
-constexpr milliseconds hello_every{5000};    // While up.
-constexpr milliseconds answer_within{2000};  // Then the link is down.
+constexpr milliseconds hello_every{5000};    // While the link is up.
+constexpr milliseconds answer_within{2000};  // After this, the link is down.
 // A refused peer repeats its Hello. After this much silence, its agent is probably stopped.
 constexpr milliseconds version_refusal_lasts{30'000};
 constexpr int ticks_until_down = 2;
@@ -27,9 +27,9 @@ constexpr std::uint64_t malformed_log_interval = 1000;
 constexpr std::uint64_t malformed_in_a_row_max = 64;
 constexpr std::uint64_t unread_log_interval = 100'000;
 constexpr int bulk_queued_max =
-    4;  // The next is asked for when one has come: more are repetitions.
-constexpr milliseconds tunnel_linger{1000};        // For the last words to leave.
-constexpr milliseconds bulk_idle_timeout{10'000};  // Then its connection is closed.
+    4;  // Image chunks are requested one at a time, so more would be duplicates.
+constexpr milliseconds tunnel_linger{1000};  // Time for the last data to be sent.
+constexpr milliseconds bulk_idle_timeout{10'000};
 
 // Querying the events also makes libzmq update the queue's fill level, which send() does only
 // occasionally.
@@ -56,7 +56,7 @@ zmq::socket_t PeerConnection::socket_to(const std::string& endpoint) const {
 
 void PeerConnection::connect(Instant now) {
   const std::string endpoint = endpoint_of(peer_.address).value_or("");
-  // A closed socket's monitor lives on for a moment: names are not used twice.
+  // A closed socket's monitor lingers, so every monitor needs a new name.
   const std::string events = "inproc://cierzo.link." + std::to_string(++shared_.monitors);
   disconnect();
   broken_ = false;
@@ -66,7 +66,7 @@ void PeerConnection::connect(Instant now) {
     socket_->connect(endpoint);
     connect_error_logged_ = false;
   } catch (const zmq::error_t& error) {
-    // No descriptors are left, for instance: the other links go on, and this one is tried again.
+    // For example, descriptors ran out. Other links are unaffected, and this one is retried.
     disconnect();
     if (!std::exchange(connect_error_logged_, true)) {
       shared_.log("warning: cannot connect to " + peer_.name + ": " + error.what() +
@@ -79,8 +79,8 @@ void PeerConnection::connect(Instant now) {
   next_hello_ = now;
 }
 
-// libzmq's only I/O thread waits, for good, until an event that it was told to watch is taken: so
-// the watching ends before its reader does. (TRAPS Z10)
+// Stops the monitor before its reader. Otherwise libzmq's only I/O thread would block forever on an
+// unread event. (TRAPS Z10)
 void PeerConnection::disconnect() {
   if (socket_) zmq_socket_monitor(socket_->handle(), nullptr, 0);
   if (monitor_) {
@@ -108,7 +108,7 @@ bool PeerConnection::send(const std::string& bytes, Instant now) {
   }
   ++link_.unsent;
   if (link_.up) {
-    next_hello_ = std::min(next_hello_, now);  // Ask soon whether it is still there.
+    next_hello_ = std::min(next_hello_, now);  // Probe the peer soon.
     shared_.request_tick();
   }
   return false;
@@ -119,24 +119,24 @@ bool PeerConnection::send_bulk(const std::string& bytes, Instant now) {
     if (!bulk_) {
       const std::string endpoint = endpoint_of(peer_.address).value_or("");
       bulk_ = socket_to(endpoint);
-      // What is sent first waits for the connection: late or twice, it does no harm.
+      // Queue until connected. Late or duplicate image chunks are harmless.
       bulk_->set(zmq::sockopt::immediate, 0);
       bulk_->set(zmq::sockopt::sndhwm, bulk_queued_max);
       bulk_->connect(endpoint);
     }
-  } catch (const zmq::error_t&) {  // No descriptors are left: it will be asked for again.
+  } catch (const zmq::error_t&) {  // Out of descriptors. The peer will ask again.
     bulk_.reset();
     return false;
   }
   bulk_used_ = now;
   shared_.request_tick();
   if (is_writable(*bulk_) && try_send(*bulk_, bytes)) return true;
-  bulk_.reset();  // Nobody reads, or this one was refused once (S7): the next begins anew.
+  bulk_.reset();  // The peer does not read, or refused the connection (S7). Reconnect next time.
   return false;
 }
 
 void PeerConnection::set_tunnel_open(bool is, Instant now) {
-  if (is && tunnel_ && !tunnel_closed_at_) return;  // For another domain.
+  if (is && tunnel_ && !tunnel_closed_at_) return;  // Already open for another VM.
   rate_limit_ = is ? RateLimit::for_tunnel(now) : RateLimit::for_host(now);
   tunnel_closed_at_.reset();
   if (!is) {
@@ -148,7 +148,7 @@ void PeerConnection::set_tunnel_open(bool is, Instant now) {
     tunnel_ = socket_to(endpoint);
     tunnel_->set(zmq::sockopt::immediate, 0);
     tunnel_->connect(endpoint);
-  } catch (const zmq::error_t&) {  // No descriptors are left: nothing passes, and that is noticed.
+  } catch (const zmq::error_t&) {  // Out of descriptors. The migration will time out.
     tunnel_.reset();
   }
 }
@@ -157,8 +157,8 @@ bool PeerConnection::send_tunnel(const std::string& bytes) {
   return tunnel_ && is_writable(*tunnel_) && try_send(*tunnel_, bytes);
 }
 
-// A mistake of ours, and one that repetition does not mend: it must not look like a slow peer. Told
-// once, since senders repeat themselves; the count goes on.
+// An oversized message is a bug that retries cannot fix, so it must not look like a slow peer. It
+// is logged once and then only counted.
 void PeerConnection::refuse_oversized(std::size_t bytes) {
   ++link_.unsent;
   if (std::exchange(oversized_logged_, true)) return;
@@ -187,7 +187,7 @@ void PeerConnection::tick(Instant now) {
     set_link_up(false);
     pause_ = pause_min;
     next_connect_ =
-        silent ? now : now + pause_;  // Without a connection libzmq is already making a new one.
+        silent ? now : now + pause_;  // If disconnected, libzmq is already reconnecting.
     next_hello_ = now;
   }
   if (!link_.up && now >= next_connect_) connect(now);
@@ -231,8 +231,7 @@ void PeerConnection::on_hello(const Hello& hello, Instant now) {
   }
   if (restarted) next_hello_ = now;
   owes_answer_ = !send_hello(true);
-  // It can reach us, so it is worth to try again at once; and its list of keys may have changed
-  // meanwhile.
+  // The peer is reachable and may have reloaded its keys, so reconnect at once.
   if (owes_answer_ && !link_.up && now - connected_at_ >= pause_after_hello) connect(now);
 }
 
@@ -255,10 +254,10 @@ void PeerConnection::watch_events(const std::string& name) {
                       ZMQ_EVENT_HANDSHAKE_FAILED_NO_DETAIL | ZMQ_EVENT_HANDSHAKE_FAILED_PROTOCOL;
   zmq::socket_t events(shared_.context, zmq::socket_type::pair);
   events.set(zmq::sockopt::linger, 0);
-  // No limit: the I/O thread would wait for this loop, which may just wait for it in disconnect().
+  // No limit, or the I/O thread could deadlock with disconnect().
   events.set(zmq::sockopt::rcvhwm, 0);
   if (zmq_socket_monitor(socket_->handle(), name.c_str(), watched) != 0) {
-    // The link works without: tick() finds out, later. Told once, since it befalls every link.
+    // The link still works, because tick() detects failures later. Log once for all links.
     if (std::exchange(shared_.monitor_error_logged, true)) return;
     return shared_.log("warning: libzmq cannot watch the connection to " + peer_.name + ": " +
                        zmq_strerror(zmq_errno()) +
@@ -271,7 +270,7 @@ void PeerConnection::watch_events(const std::string& name) {
   monitor_->start();
 }
 
-// Two frames: number of the event, address.
+// A monitor event has two frames: the event number and the address.
 void PeerConnection::take_event(const Endpoint::Frames& frames) {
   if (frames.size() != 2 || frames[0].size() < sizeof(std::uint16_t)) return;
   const auto kind = *frames[0].data<std::uint16_t>();

@@ -1,10 +1,10 @@
-// The way to one peer: a PUSH socket, and what is known of it. Gate file: libzmq's types stay in
-// this folder.
+// The outgoing connection to one peer: a PUSH socket and its link state. Include this only in
+// agent/net.
 //
-// libzmq reconnects by itself, but a peer that was refused once never comes back (TRAPS S7), and
-// nothing tells a sender that nobody reads. So a Hello goes out until it is answered, and from time
-// to time after that; while it is not answered the socket is made anew, at growing intervals. Who
-// is in `hosts:` of only one side is found here too.
+// libzmq reconnects by itself, but not after the peer has refused it (TRAPS S7), and a sender
+// cannot see that its messages go unread. So Hello is sent until it is answered, and periodically
+// afterward. While it is unanswered, the socket is recreated with backoff. This also detects a host
+// that only one side lists in `hosts:`.
 #pragma once
 #include <chrono>
 #include <functional>
@@ -18,23 +18,23 @@
 
 namespace cierzo {
 
-// Of this process: Asio's timers run on it. It only spaces attempts; nothing safe depends on it.
+// The clock of Asio's timers. It only paces retries; safety does not depend on it.
 using Instant = std::chrono::steady_clock::time_point;
 
 class PeerConnection {
  public:
-  struct Shared {  // The same for every link of a transport; outlives them.
+  struct Shared {  // Shared by all links of a transport, and outlives them.
     asio::io_context& io;
     zmq::context_t context;
     TransportConfig config;
-    std::string public_key;  // Our own.
+    std::string public_key;  // This host's key.
     std::string process;     // Random for each start.
     std::function<void(const std::string&)> log;
     std::function<void(HostId, bool up)> changed;
     std::function<void(HostId, const std::string& reason)> refused;
-    std::function<void()> request_tick;  // A link is not calm any more: tick soon.
-    std::uint64_t monitors = 0;          // Made so far.
-    bool monitor_error_logged = false;   // That libzmq cannot watch a connection.
+    std::function<void()> request_tick;  // Called when a link stops being idle.
+    std::uint64_t monitors = 0;          // The number of monitors created so far.
+    bool monitor_error_logged = false;
   };
 
   PeerConnection(Shared& shared, Peer peer, Instant now);
@@ -43,26 +43,24 @@ class PeerConnection {
   PeerConnection& operator=(const PeerConnection&) = delete;
 
   bool send(const std::string& bytes, Instant now);
-  // Over a connection of its own, which is made when it is needed and closed when it has rested:
-  // what is sent by send() does not wait behind it.
+  // Sends over a separate, on-demand connection, so that send() does not wait behind bulk data.
   bool send_bulk(const std::string& bytes, Instant now);
-  // Between set_tunnel_open(true) and set_tunnel_open(false), over a third one, in order. False:
-  // there is no room now. What is lost with the connection is lost.
+  // Sends in order over the migration tunnel's connection, while the tunnel is open. Returns false
+  // if the queue is full. Data in flight is lost if the connection breaks.
   bool send_tunnel(const std::string& bytes);
-  // A domain moves between the two hosts: far more is read of the peer, until it is over.
+  // Opens or closes the migration tunnel. The peer has a much higher rate limit while it is open.
   void set_tunnel_open(bool is, Instant now);
-  // Answers, says Hello, gives up, connects anew. Called every tick_every; every tick_every_idle
-  // will do while the link is is_idle().
+  // Sends Hello, detects timeouts and reconnects. Call it every tick_every, or every
+  // tick_every_idle while is_idle().
   void tick(Instant now);
-  // It is up and nothing is awaited: what happens to it is told by libzmq (a connection that
-  // breaks) or noticed by who sends.
+  // True if the link is up and nothing is pending. libzmq or a failed send reports any change.
   [[nodiscard]] bool is_idle() const;
   void on_hello(const Hello& hello, Instant now);
-  // A message of so many bytes came; `admitted`: its connection's own share suffices. False: it is
-  // beyond what is read of a peer; do not even decode it, and hang up.
+  // Counts a received message; `admitted` is the verdict of its connection's own rate limit.
+  // Returns false if the peer's rate limit is exceeded too, so the message must not be decoded.
   [[nodiscard]] bool received(std::size_t bytes, bool admitted, Instant now);
   void on_valid_message() { malformed_in_a_row_ = 0; }
-  // True: it says nothing else any more; hang up.
+  // Counts a malformed message. Returns true if the connection must be dropped.
   [[nodiscard]] bool malformed(const std::string& why);
 
   [[nodiscard]] const Peer& peer() const { return peer_; }
@@ -86,21 +84,21 @@ class PeerConnection {
   Shared& shared_;
   Peer peer_;
   Link link_;
-  std::optional<zmq::socket_t> socket_;  // None: it could not be made.
-  std::optional<zmq::socket_t> bulk_;    // None: nothing went over it lately.
+  std::optional<zmq::socket_t> socket_;  // Empty if it could not be created.
+  std::optional<zmq::socket_t> bulk_;    // Empty unless used recently.
   Instant bulk_used_{};
   std::optional<zmq::socket_t> tunnel_;
-  std::optional<Instant> tunnel_closed_at_;  // Since when nothing passes any more.
-  std::shared_ptr<Endpoint> monitor_;        // What libzmq tells of the socket.
-  bool broken_ = false;                      // Its connection broke since the last tick.
-  Instant connected_at_{};                   // When the socket was made.
+  std::optional<Instant> tunnel_closed_at_;
+  std::shared_ptr<Endpoint> monitor_;  // Receives libzmq's events for socket_.
+  bool broken_ = false;                // The connection broke since the last tick.
+  Instant connected_at_{};             // When the socket was created.
   Instant next_hello_{};
-  Instant next_connect_{};             // While not up.
-  std::optional<Instant> asked_;       // The first Hello since the last answer.
-  std::chrono::milliseconds pause_{};  // Before the next attempt; doubles.
+  Instant next_connect_{};             // Used while the link is down.
+  std::optional<Instant> asked_;       // When the first unanswered Hello was sent.
+  std::chrono::milliseconds pause_{};  // The backoff before the next reconnect.
   int ticks_unconnected_ = 0;
   bool owes_answer_ = false;
-  bool refusal_logged_ = false;  // Since it was last up.
+  bool refusal_logged_ = false;  // Since the link was last up.
   std::string version_refusal_;  // Why the peer's protocol version is refused; empty: it is not.
   Instant version_refused_at_{};
   bool oversized_logged_ = false;

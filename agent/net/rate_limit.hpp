@@ -1,9 +1,9 @@
-// How much of one peer is read. An agent sends tens of messages a second, and megabytes only where
-// somebody lacks the catalog; who sends more than this is broken or hostile, and what is beyond is
-// not even decoded, so that the others are heard in time.
+// A token bucket that limits the traffic read from one peer. An agent sends tens of messages a
+// second, and megabytes only to transfer the catalog. Traffic beyond the limit comes from a broken
+// or hostile peer and is not decoded, so that it cannot delay other peers.
 //
-// A host has one budget, however often it connects, and each of its connections a small one of its
-// own besides: so an agent is heard although somebody floods with its key over another connection.
+// Each host has one bucket, however often it connects. Each connection also has a small one, so an
+// agent gets through even if an attacker floods with its key over another connection.
 #pragma once
 #include <algorithm>
 #include <chrono>
@@ -21,11 +21,11 @@ class RateLimit {
   static constexpr double mib = 1024.0 * 1024;
   static constexpr Rates of_host{1000, 4000, 32 * mib, 128 * mib};
   static constexpr Rates of_connection{200, 200, mib, 8 * mib};
-  // While a domain comes from it or goes there: what 10 Gbit/s carry.
+  // During a live migration: the capacity of a 10 Gbit/s link.
   static constexpr Rates tunnel_rates{40'000, 40'000, 1250 * mib, 1250 * mib};
 
-  // A host begins with its whole burst. A connection begins with nothing, or connecting again and
-  // again would be worth it.
+  // A host starts with a full bucket. A connection starts empty, so that reconnecting gains
+  // nothing.
   [[nodiscard]] static RateLimit for_host(Instant now) {
     return {now, of_host, of_host.messages_burst, of_host.bytes_burst};
   }
@@ -34,7 +34,7 @@ class RateLimit {
   }
   [[nodiscard]] static RateLimit for_connection(Instant now) { return {now, of_connection, 0, 0}; }
 
-  // False: it is beyond, and costs nothing more.
+  // Returns false if the message exceeds the limit. A rejected message takes no tokens.
   [[nodiscard]] bool admit(std::size_t bytes, Instant now) {
     const double seconds = std::chrono::duration<double>(now - filled_).count();
     filled_ = now;

@@ -5,7 +5,7 @@
 
 namespace cierzo {
 
-// Opened, not duplicated: it must count as a file of its own in the system's table, too (ENFILE).
+// Open a file instead of using dup(), so that it also reserves a system-wide entry (ENFILE).
 bool ReservedDescriptor::take() {
   if (fd_ < 0) fd_ = ::open("/dev/null", O_RDONLY | O_CLOEXEC);
   return fd_ >= 0;

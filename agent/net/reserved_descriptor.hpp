@@ -1,8 +1,7 @@
-// A descriptor that is kept for the moment when there are no more of them. libzmq has no answer to
-// accept() that fails with EMFILE: the connection stays in the kernel's queue, the socket stays
-// readable, and its I/O thread turns at full speed until somebody closes something. Giving this one
-// up lets it take that connection in, which can then be hung up on; what it had is the next one's.
-// (The remedy of libev's manual, "The special problem of accept()ing when you can't".)
+// A file descriptor reserved for when the process runs out of them. If accept() fails with EMFILE,
+// the connection stays queued and libzmq's I/O thread spins. Releasing this descriptor lets libzmq
+// accept the connection, which can then be dropped. See "The special problem of accept()ing when
+// you can't" in libev's manual.
 #pragma once
 
 namespace cierzo {
@@ -14,8 +13,7 @@ class ReservedDescriptor {
   ReservedDescriptor(const ReservedDescriptor&) = delete;
   ReservedDescriptor& operator=(const ReservedDescriptor&) = delete;
 
-  // True: it is held, since before or since now. False: there is still none to be had, neither for
-  // this process nor, where the system itself is out of them, for any.
+  // Reserves the descriptor unless it is held already. Returns false if none is available.
   [[nodiscard]] bool take();
   void give_up();
 

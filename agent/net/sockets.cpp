@@ -10,10 +10,10 @@ namespace {
 
 using std::chrono::milliseconds;
 
-constexpr int sockets_max = 8192;  // Of a context: two for each of 1,000 peers, and some.
-// Milliseconds; who connects and says nothing is thrown out.
+constexpr int sockets_max = 8192;  // Per context: two for each of 1,000 peers, with headroom.
+// The handshake timeout in milliseconds.
 constexpr int handshake_within = 5000;
-// In the kernel, before libzmq has accepted them.
+// The kernel's listen backlog.
 constexpr int connections_waiting = 512;
 // ZMQ_ZAP_ENFORCE_DOMAIN: Debian's zmq.h hides it, the library has it (S2).
 constexpr int zap_enforce_domain = 93;
@@ -28,7 +28,7 @@ int count(milliseconds length) { return static_cast<int>(length.count()); }
 zmq::context_t new_context() {
   zmq::context_t context;
   context.set(zmq::ctxopt::max_sockets, sockets_max);
-  context.set(zmq::ctxopt::blocky, false);  // Its end never waits for messages (Z7).
+  context.set(zmq::ctxopt::blocky, false);  // Termination never waits for messages (Z7).
   return context;
 }
 
@@ -43,7 +43,7 @@ zmq::socket_t receiving_socket(zmq::context_t& context, const std::string& endpo
   socket.set(zmq::sockopt::ipv6, endpoint.find('[') != std::string::npos);
   socket.set(zmq::sockopt::curve_server, true);
   socket.set(zmq::sockopt::curve_secretkey, secret_key);
-  // Without this a missing handler would mean: let everybody in (S1).
+  // Without this, a missing ZAP handler would admit every client (S1).
   socket.set(zmq::sockopt::zap_domain, zap_domain);
   const int one = 1;
   if (zmq_setsockopt(socket.handle(), zap_enforce_domain, &one, sizeof one) != 0) {
@@ -59,21 +59,21 @@ zmq::socket_t sending_socket(zmq::context_t& context, const std::string& endpoin
   zmq::socket_t socket(context, zmq::socket_type::push);
   // Closing never waits for a peer (Z7).
   socket.set(zmq::sockopt::linger, 0);
-  // Not connected: refuse, do not queue. Old messages must not arrive later.
+  // Do not queue while disconnected, because old messages must not arrive later.
   socket.set(zmq::sockopt::immediate, 1);
   socket.set(zmq::sockopt::sndhwm, queued_messages_max);
   socket.set(zmq::sockopt::maxmsgsize, static_cast<std::int64_t>(message_bytes_max));
-  // A peer whose host went dark and came back must be reached again well within a second: TCP alone
-  // would wait for its next retransmission, which may be many seconds away.
+  // A host that comes back must be reachable well within a second. TCP alone would wait for its
+  // next retransmission, which may be many seconds away.
   const auto timeout = std::chrono::duration_cast<milliseconds>(link_timeout);
   socket.set(zmq::sockopt::connect_timeout, count(connect_timeout));
   socket.set(zmq::sockopt::reconnect_ivl, count(reconnect_first));
   socket.set(zmq::sockopt::reconnect_ivl_max, count(reconnect_max));
-  // A ping is due after two thirds and must be answered within as long: few of them, since each
-  // wakes a thread on either side, and a silent peer is found out after 1.3 timeouts at the latest.
+  // Pings are infrequent, because each wakes a thread on both sides. A dead peer is still detected
+  // within 4/3 of the timeout.
   socket.set(zmq::sockopt::heartbeat_ivl, count(timeout * 2 / 3));
   socket.set(zmq::sockopt::heartbeat_timeout, count(timeout * 2 / 3));
-  // The other side forgets the connection, too, when two pings are missing.
+  // The other side also closes the connection after two missed pings.
   socket.set(zmq::sockopt::heartbeat_ttl, count(timeout * 4 / 3));
   socket.set(zmq::sockopt::tcp_maxrt, count(timeout));
   socket.set(zmq::sockopt::ipv6, endpoint.find('[') != std::string::npos);

@@ -1,5 +1,4 @@
-// Every socket between hosts is made here, with each option that matters and its reason. Gate file:
-// libzmq's types stay in this folder.
+// Creates all sockets between hosts, with their options. Include this only in agent/net.
 #pragma once
 #include <string>
 
@@ -11,11 +10,11 @@ namespace cierzo {
 
 [[nodiscard]] zmq::context_t new_context();
 
-// PULL, not bound yet. Whoever connects must pass the context's Zap, which must be there before.
+// Returns an unbound PULL socket. The context's Zap, which authenticates clients, must exist first.
 [[nodiscard]] zmq::socket_t receiving_socket(zmq::context_t& context, const std::string& endpoint,
                                              const std::string& secret_key);
 
-// PUSH, not connected yet, to whoever has the secret half of `server_key`, as `own`.
+// Returns an unconnected PUSH socket that authenticates as `own` to the owner of `server_key`.
 [[nodiscard]] zmq::socket_t sending_socket(zmq::context_t& context, const std::string& endpoint,
                                            const std::string& server_key, const KeyPair& own,
                                            Duration link_timeout);

@@ -27,7 +27,7 @@ namespace {
 constexpr std::uint64_t dropped_log_interval = 10'000;
 constexpr std::chrono::minutes shortage_log_interval{1};
 
-// The port and the other side's address of a TCP connection; none: it is no such thing any more.
+// The local port and the remote address of a TCP connection.
 struct Ends {
   std::uint16_t port = 0;
   std::string far;
@@ -54,7 +54,7 @@ std::optional<Ends> ends_of(int fd) {
   return ends;
 }
 
-// Debian's Asio timers run on the same clock.
+// Asio's timers use the same clock.
 Instant instant_now() { return std::chrono::steady_clock::now(); }
 
 }  // namespace
@@ -62,7 +62,8 @@ Instant instant_now() { return std::chrono::steady_clock::now(); }
 class Transport::Impl : public std::enable_shared_from_this<Transport::Impl> {
  public:
   Impl(asio::io_context& io, TransportConfig config, Events events);
-  // Second stage, since handlers hold `this`: when it throws, stop() must follow.
+  // Separate from the constructor, because handlers need shared_from_this(). If it throws, call
+  // stop().
   void start(std::vector<Peer> peers);
   void stop();
   bool send(HostId to, const PeerMessage& message);
@@ -87,17 +88,17 @@ class Transport::Impl : public std::enable_shared_from_this<Transport::Impl> {
     if (events_.log) events_.log(text);
   }
 
-  // First, so that its number is low: it is of use below a limit that was lowered meanwhile, too.
+  // Declared first to get a low number, which stays usable if the limit is lowered later.
   ReservedDescriptor reserved_descriptor_;
   asio::io_context& io_;
   Events events_;
-  // In the order of their making, and destroyed in the opposite one: the handler before any server
-  // socket (S3).
+  // The order matters: the ZAP handler must be created before any server socket and outlive it
+  // (S3).
   PeerConnection::Shared shared_;
   Zap zap_;
   std::shared_ptr<Endpoint> receiver_;
   ConnectionLimiter limiter_;
-  std::shared_ptr<Endpoint> listener_events_;  // What libzmq tells of the receiver's connections.
+  std::shared_ptr<Endpoint> listener_events_;  // libzmq's events for receiver_.
   std::optional<Instant> shortage_logged_at_;
   std::uint64_t dropped_ = 0;
   std::map<HostId, PeerConnection> links_;
@@ -127,9 +128,9 @@ Transport::Impl::Impl(asio::io_context& io, TransportConfig config, Events event
       tick_(io) {
   shared_.public_key = public_key_of(shared_.config.secret_key);
   shared_.log = [this](const std::string& text) { log(text); };
-  // No sooner than after tick_every, so that what is torn down and up again costs no loop.
+  // The tick comes after tick_every at the earliest, so a flapping link cannot cause a busy loop.
   shared_.request_tick = [this] { schedule_tick(); };
-  // Posted: it happens amid a walk over the links, and whoever is told may change them.
+  // Posted, because this happens while iterating over the links, which the callback may change.
   shared_.changed = [this](HostId id, bool up) {
     asio::post(io_, [self = shared_from_this(), id, up] {
       if (!self->stopped_ && self->events_.link) self->events_.link(id, up);
@@ -151,7 +152,7 @@ void Transport::Impl::bind() {
   const auto endpoint = endpoint_of(shared_.config.listen);
   if (!endpoint) throw std::runtime_error("listen: '" + shared_.config.listen + "' is no address");
   zmq::socket_t socket = receiving_socket(shared_.context, *endpoint, shared_.config.secret_key);
-  watch_connections(socket);  // Before anybody can come in.
+  watch_connections(socket);  // Before any client can connect.
   try {
     socket.bind(*endpoint);
   } catch (const zmq::error_t& error) {
@@ -167,7 +168,7 @@ void Transport::Impl::bind() {
 void Transport::Impl::stop() {
   stopped_ = true;
   tick_.cancel();
-  // As of a link (Z10): the watching ends before its reader does.
+  // Stop the monitor before its reader (Z10).
   if (receiver_) zmq_socket_monitor(receiver_->socket().handle(), nullptr, 0);
   if (listener_events_) listener_events_->stop();
   if (receiver_) receiver_->stop();
@@ -185,14 +186,14 @@ void Transport::Impl::tick() {
   schedule_tick();
 }
 
-// Seldom while all is calm; what ends the calm asks for a tick itself.
+// Ticks rarely while all links are idle. A link that stops being idle requests a tick.
 void Transport::Impl::schedule_tick() {
   const bool is_idle =
       joiners_.is_idle() && std::all_of(links_.begin(), links_.end(),
                                         [](const auto& entry) { return entry.second.is_idle(); });
   const Instant next =
       instant_now() + (is_idle ? PeerConnection::tick_every_idle : PeerConnection::tick_every);
-  if (next >= tick_at_) return;  // It comes sooner anyway.
+  if (next >= tick_at_) return;  // An earlier tick is already scheduled.
   tick_at_ = next;
   tick_.expires_at(next);
   tick_.async_wait([self = shared_from_this()](boost::system::error_code error) {
@@ -205,7 +206,7 @@ void Transport::Impl::on_frames(Endpoint::Frames frames) {
   try {
     if (!frames.empty()) key = frames.front().gets("User-Id");
   } catch (const zmq::error_t&) {
-    key = nullptr;  // libzmq's way to say that there is none (S5).
+    key = nullptr;  // libzmq throws if the property is missing (S5).
   }
   const auto known = key == nullptr ? by_key_.end() : by_key_.find(key);
   const int connection = frames.empty() ? -1 : zmq_msg_get(frames.front().handle(), ZMQ_SRCFD);
@@ -240,7 +241,7 @@ void Transport::Impl::on_frames(Endpoint::Frames frames) {
   events_.message(from, std::move(*message));
 }
 
-// Its connection stays one of a stranger: it is hung up on after some seconds. (ConnectionLimiter)
+// The connection stays unauthenticated, so ConnectionLimiter drops it after a few seconds.
 void Transport::Impl::on_join_request(const std::string& key, int connection,
                                       const Endpoint::Frames& frames) {
   const bool valid = joiners_.on_request(key, frames, instant_now());
@@ -264,8 +265,8 @@ void Transport::Impl::watch_connections(zmq::socket_t& socket) {
   listener_events_->start();
 }
 
-// Two frames: number and value of the event, address. The value is the connection's descriptor, or
-// why there is none.
+// A monitor event has two frames: the event's number and value, and the address. The value is the
+// connection's descriptor, or errno if accept() failed.
 void Transport::Impl::connection_event(const Endpoint::Frames& frames) {
   std::uint16_t kind = 0;
   std::int32_t connection = -1;
@@ -278,11 +279,11 @@ void Transport::Impl::connection_event(const Endpoint::Frames& frames) {
     return;
   }
   if (kind == ZMQ_EVENT_ACCEPT_FAILED) return on_accept_failed(connection);
-  // Where the spare one cannot be had back, it is he who has it, or what was left of somebody
-  // before him; when he has gone the next one can come in.
+  // If the reserved descriptor is not available, this connection has used it. Drop the connection
+  // to free it for the next one.
   if (!reserved_descriptor_.take()) return drop(connection);
   const auto ends = ends_of(connection);
-  if (!ends) return;  // It has gone already; its end will be told.
+  if (!ends) return;  // Already closed; the event will follow.
   const auto leaves = limiter_.accepted(connection, ends->far, instant_now());
   if (leaves && ++dropped_ % dropped_log_interval == 1) {
     log("warning: too many connections over which nobody says who he is, now from " + ends->far +
@@ -292,7 +293,7 @@ void Transport::Impl::connection_event(const Endpoint::Frames& frames) {
   drop(leaves);
 }
 
-// libzmq tells it again and again, and does nothing else meanwhile.
+// libzmq retries accept() in a loop and does nothing else until it succeeds.
 void Transport::Impl::on_accept_failed(int error) {
   if (error != EMFILE && error != ENFILE) return;
   reserved_descriptor_.give_up();
@@ -305,8 +306,8 @@ void Transport::Impl::on_accept_failed(int error) {
       "hosts try again by themselves; LimitNOFILE= of the unit sets how many files may be open");
 }
 
-// libzmq sees the end and closes it. The number may be another's by now: of whatever is no
-// connection to our port nothing is touched, and what is one will be made anew.
+// Shuts the connection down; libzmq then closes it. The descriptor may have been reused, so only
+// connections to our port are touched. A peer that is dropped by accident reconnects.
 void Transport::Impl::drop(std::optional<int> connection) {
   if (!connection || *connection < 0) return;
   const auto ends = ends_of(*connection);
@@ -337,7 +338,7 @@ void Transport::Impl::set_tunnel_open(HostId other, bool is) {
 void Transport::Impl::set_peers(std::vector<Peer> peers) {
   std::map<HostId, Peer> wanted;
   for (Peer& peer : peers) {
-    // Whoever has our own key is us: it is not let in from outside.
+    // This host is not its own peer, so its key is not accepted from outside.
     if (peer.id != shared_.config.self) wanted.emplace(peer.id, std::move(peer));
   }
   std::erase_if(links_, [&](const auto& entry) {
@@ -348,8 +349,6 @@ void Transport::Impl::set_peers(std::vector<Peer> peers) {
   unknown_key_logged_ = false;
   for (auto& [id, peer] : wanted) {
     by_key_.emplace(peer.public_key, id);
-    // The address and key were checked with the configuration; a link to neither is not worth a
-    // socket.
     links_.try_emplace(id, shared_, peer, instant_now());
   }
   allow();

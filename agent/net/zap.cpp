@@ -7,7 +7,7 @@
 namespace cierzo {
 namespace {
 
-// Keys of strangers that are remembered to say each only once.
+// How many unknown keys are remembered, so that each is logged only once.
 constexpr std::size_t refused_logged_max = 256;
 
 // The frames of a request, RFC 27.
@@ -16,7 +16,7 @@ enum Frame { version, request_id, domain, address, identity, mechanism, credenti
 zmq::socket_t handler_socket(zmq::context_t& context) {
   zmq::socket_t socket(context, zmq::socket_type::rep);
   socket.set(zmq::sockopt::linger,
-             0);  // Or the context's end would wait for an answer nobody wants (Z7).
+             0);  // Otherwise the context's termination would wait for an unread reply (Z7).
   socket.bind("inproc://zeromq.zap.01");
   return socket;
 }
@@ -45,8 +45,7 @@ void Zap::allow(std::set<std::string> public_keys) {
 }
 
 void Zap::answer(Endpoint::Frames request) {
-  // libzmq itself asks, over inproc: what is not a proper question about CURVE is denied like an
-  // unknown key.
+  // Deny anything that is not a well-formed CURVE request, like an unknown key.
   const bool valid = request.size() == frame_count && request[version].to_string_view() == "1.0" &&
                      request[domain].to_string_view() == zap_domain &&
                      request[mechanism].to_string_view() == "CURVE";

@@ -1,10 +1,8 @@
-// Who may connect: the ZAP handler of the transport's context. Denies by default; a pure look-up on
-// the main loop, since a handler that blocks holds up every handshake (TRAPS S8). Gate file:
-// libzmq's types stay in this folder.
+// The ZAP handler, which decides which keys may connect. It denies by default and never blocks,
+// because that would stall every handshake (TRAPS S8). Include this only in agent/net.
 //
-// The user id it gives is the proven public key itself, not a host's id: what a key may be is
-// looked up for every message, so a connection that outlives its entry in the list speaks for
-// nobody (S5).
+// The user ID that it assigns is the public key, not a host ID. The key is looked up for every
+// message, so a connection whose key was removed delivers nothing (S5).
 #pragma once
 #include <functional>
 #include <memory>
@@ -19,9 +17,9 @@ inline constexpr const char* zap_domain = "cierzo.agents";
 
 class Zap {
  public:
-  // Must be made before any server socket of the context is bound, and stopped after all are closed
-  // (S3). `refused` is called once for each unknown key until the list changes: its first
-  // characters, and from where.
+  // Create it before any server socket of the context is bound, and stop it after all are closed
+  // (S3). `refused` gets the prefix and address of an unknown key, once per key until the list
+  // changes.
   Zap(asio::io_context& io, zmq::context_t& context,
       std::function<void(const std::string& key, const std::string& address)> refused);
   ~Zap() { stop(); }
@@ -35,7 +33,7 @@ class Zap {
   void answer(Endpoint::Frames request);
 
   std::set<std::string> allowed_;
-  std::set<std::string> refused_;  // Told already.
+  std::set<std::string> refused_;  // Already logged.
   std::function<void(const std::string&, const std::string&)> on_refused_;
   std::shared_ptr<Endpoint> endpoint_;
 };

@@ -5,11 +5,11 @@
 namespace cierzo::election {
 
 namespace {
-constexpr int failures_max = 4;  // More do not make it more patient.
+constexpr int failures_max = 4;  // More failures do not lengthen the timeout.
 }
 
 void ElectionTimeouts::measured(Duration round_trip, const Timing& timing) {
-  // It may contain a pause of a process, which says nothing about the network.
+  // Cap the sample, because it may include a process pause, which is not network delay.
   round_trip = std::min(round_trip, timing.leader_lease / 4);
   round_trip_ = round_trip_ == Duration{0} ? round_trip : (7 * round_trip_ + round_trip) / 8;
 }
@@ -42,8 +42,8 @@ RoundDecision decide(const Round& round, const RoundContext& context, Time now) 
     if (!answered && voter < context.self && voter != context.just_expired)
       wait_until(round.at + context.timeouts.answer(context.timing));
   }
-  // Each that stands gets its time, one after the other: so two that wait for the same one do not
-  // collide.
+  // Lower IDs that stand get their turns one after another, so that two candidates waiting for the
+  // same voter do not collide.
   int turn = 0;
   const Duration timeout = context.timeouts.standing(context.timing, context.failures);
   for (const auto& [voter, since] : context.stood)

@@ -1,6 +1,5 @@
-// The bully's challenge: one round of asking all voters, and when its candidate may go on.
-//
-// Pure decisions of rules 2, 3 and 6; Node sends the messages.
+// One round of the bully algorithm's challenge, and the decision whether the candidate may proceed
+// (rules 2, 3 and 6). These are pure functions; Node sends the messages.
 #pragma once
 #include <map>
 
@@ -9,38 +8,37 @@
 
 namespace cierzo::election {
 
-// When a candidate has waited long enough. Grows with the network's round trip, so that a slow
-// network does not make every candidate impatient.
+// A candidate's timeouts. They grow with the measured round trip, to suit slow networks.
 class ElectionTimeouts {
  public:
   void measured(Duration round_trip, const Timing& timing);
-  Duration answer(const Timing& timing) const;  // How long for an answer. (rule 3)
-  // How long for a Coordinator of one that stands; longer after candidacies of this host that
-  // failed, so that two candidates cannot go on colliding. (rule 6)
+  Duration answer(const Timing& timing) const;  // The wait for an Answer. (rule 3)
+  // The wait for the Coordinator of a lower ID that stands. It grows with this host's failed
+  // candidacies, so that two candidates cannot keep colliding. (rule 6)
   Duration standing(const Timing& timing, int failures) const;
-  Duration round(const Timing& timing) const;  // Then all are asked again: messages get lost.
+  Duration round(const Timing& timing) const;  // The wait before Election is resent.
 
  private:
   Duration round_trip_{};
 };
 
 struct Round {
-  Time at{};  // When it began; names it in the messages.
+  Time at{};  // The start time, which also identifies the round in messages.
   std::map<HostId, AnswerKind> answers;
 };
 
 struct RoundContext {
   const Members& members;
   HostId self;
-  HostId just_expired;  // The leader whose grant ran out: it had a whole lease to speak. (rule 3)
+  HostId just_expired;  // The leader whose grant expired. The round does not wait for it. (rule 3)
   const std::map<HostId, Time>&
-      stood;  // Since when each lower id stands, in this election. (rule 6)
+      stood;  // When each lower ID began to stand in this election. (rule 6)
   const Timing& timing;
   const ElectionTimeouts& timeouts;
-  int failures = 0;  // Candidacies of this host since the last leader.
+  int failures = 0;  // This host's failed candidacies since the last leader.
 };
 
-// True: the candidate goes on. Otherwise `again` is when to look again if nothing arrives.
+// If `go` is false, `again` is the time to decide again unless a message arrives first.
 struct RoundDecision {
   bool go = false;
   Time again = Time::max();

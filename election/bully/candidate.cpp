@@ -1,4 +1,4 @@
-// Suspecting, challenging, standing, being elected. (rules 1-6, 15)
+// The candidate's side of an election: challenge, candidacy and taking office. (rules 1-6, 15)
 #include <algorithm>
 
 #include "election/state.hpp"
@@ -7,7 +7,7 @@ namespace cierzo::election {
 
 void Node::State::campaign(Time now) {
   if (!can_vote(now) || lead || candidacy || stopping || now < may_stand_from()) return;
-  // A voter suspects when it holds no unexpired grant; no random timeout. (rule 1)
+  // A voter campaigns when it holds no unexpired grant. There is no random timeout. (rule 1)
   if (grant.held(now) && !is_disabled(Mutation::rule_4_own)) return;
   if (!round) {
     if (grant.held(now) || now < retry_at) return;
@@ -19,32 +19,32 @@ void Node::State::campaign(Time now) {
   if (now >= round->at + timeouts.round(timing)) start_round(now);
 }
 
-// Challenge and probe in one message to all voters. (rule 2)
+// Sends Election to all voters, as both challenge and pre-vote. (rule 2)
 void Node::State::start_round(Time now) {
-  last_round = std::max(now, last_round + Duration{1});  // Each round has a name of its own.
+  last_round = std::max(now, last_round + Duration{1});  // Every round needs a unique time.
   round = Round{last_round, {}};
   send_to_voters(Election{Term{seen_counter, HostId{}}, last_round, members_as_of});
 }
 
 void Node::State::on(Time now, HostId from, const Answer& message) {
   observe_term(message.term);
-  // An answer to an earlier round still tells how slow the network is. (rule 3)
+  // An answer to an earlier round is still a valid round-trip sample. (rule 3)
   if (message.at >= started && message.at <= now) timeouts.measured(now - message.at, timing);
   if (!round || message.at != round->at || !members.is_voter(from)) return;
   round->answers[from] = message.kind;
-  // One that says so stands, and is waited for, once in this election. Its own Election alone
-  // proves nothing: it may be deaf. (rule 6)
+  // Wait once per election for a lower ID that answers `stand`. Its own Election message does not
+  // count, because that host may be unable to receive. (rule 6)
   if (message.kind == AnswerKind::stand && from < config.self) stood.try_emplace(from, now);
 }
 
-// Sends the Coordinator: in a term above every one seen, and of its own. (rule 3)
+// Starts a candidacy by sending Coordinator with a term above every term seen. (rule 3)
 void Node::State::stand(Time now) {
   std::set<HostId> responsive{config.self};
   if (round)
     for (const auto& [voter_id, answer] : round->answers)
       if (answer != AnswerKind::leader) responsive.insert(voter_id);
   round.reset();
-  // The candidate's own acceptance obeys rule 4 at the same instant: a heartbeat may have landed.
+  // The candidate's own vote obeys rule 4 too, because a heartbeat may have arrived meanwhile.
   if (grant.held_by_other(config.self, now) && !is_disabled(Mutation::rule_4_own)) return;
   const Term term{++seen_counter, config.self};
   promise(term);
@@ -69,8 +69,8 @@ Accept Node::State::own_accept(const Stamp& peer_version) const {
           config.key};
 }
 
-// Accepted, by the machine that is this voter in the members in force now: another one under its id
-// is nobody. (rules 5, 22)
+// True if the voter accepted under the key that the current membership lists for it. Another
+// machine with the same ID does not count. (rules 5, 22)
 bool Node::State::is_accepted_by(HostId from) const {
   const auto accept = candidacy->accepts.find(from);
   return accept != candidacy->accepts.end() && accept->second.key == members.key(from);
@@ -78,15 +78,15 @@ bool Node::State::is_accepted_by(HostId from) const {
 
 void Node::State::on(Time now, HostId from, const Accept& message) {
   if (candidacy && message.term == candidacy->term) {
-    // The newest members heard are the ones whose majority counts. (rule 23)
+    // The quorum is that of the newest membership received. (rule 23)
     if (!is_disabled(Mutation::rule_23_newest_seen) && !learn_members(message.members)) return;
-    if (!candidacy) return;                     // It is no voter any more.
+    if (!candidacy) return;                     // This host has lost its vote.
     candidacy->accepts.emplace(from, message);  // Once per voter. (rule 5)
     candidacy->refused.erase(from);
     check_elected(now);
   } else if (lead && message.term == lead->term && members.is_voter(from) &&
              message.key == members.key(from)) {
-    // Late, or an answer to a repeated Coordinator: a grant from seq 0 on. (rule 9)
+    // A late Accept, or the reply to a repeated Coordinator, counts as a grant of seq 0. (rule 9)
     lead->accepted.insert(from);
     lead->leader_lease.granted(from, 0);
     Stamp& stamp = lead->stamps[from];
@@ -100,8 +100,8 @@ void Node::State::on(Time now, HostId from, const Refuse& message) {
   observe_term(message.promised);
   if (candidacy && message.term == candidacy->term && members.is_voter(from)) {
     if (candidacy->accepts.count(from) == 0) candidacy->refused.insert(from);
-    // Failed as soon as a majority has become impossible: of those that answered in the round,
-    // where there was one, because a silent voter is not going to accept. (rule 4)
+    // Fail as soon as a quorum is impossible. After a round, only the voters that answered it are
+    // expected to accept. (rule 4)
     const bool possible = members.has_quorum([&](HostId id) {
       const bool responsive = lead || candidacy->responsive.count(id) > 0;
       return candidacy->accepts.count(id) > 0 || (responsive && candidacy->refused.count(id) == 0);
@@ -112,15 +112,15 @@ void Node::State::on(Time now, HostId from, const Refuse& message) {
   }
 }
 
-// The Coordinator may be lost, or have met a grant that has ended since. Authority counts from when
-// it was first sent, whichever copy is accepted. (rule 5)
+// Resends Coordinator, which may have been lost or refused because of a grant that has since
+// expired. The leader lease still runs from the first sending. (rule 5)
 void Node::State::repeat_coordinator(Time now) {
   if (now < candidacy->repeat) return;
   candidacy->repeat = now + timeouts.answer(timing);
   for (const HostId id : members.voters())
     if (candidacy->accepts.count(id) == 0)
       send(id, Coordinator{candidacy->term, candidacy->timing,
-                           configuration(members.version())});  // Not to itself: it accepted.
+                           configuration(members.version())});  // This host has accepted already.
 }
 
 void Node::State::check_elected(Time now) {
@@ -130,7 +130,7 @@ void Node::State::check_elected(Time now) {
 void Node::State::elected(Time now) {
   const Candidacy won = *candidacy;
   Leadership next_lead(won.term, members, config.self);
-  // Authority begins from when the Coordinator was first sent: it is seq 0 of rule 9. (rule 5)
+  // The leader lease runs from the first sending of Coordinator, which is seq 0. (rules 5, 9)
   next_lead.leader_lease.sent(0, won.sent, won.timing);
   for (const auto& [voter_id, accept] : won.accepts)
     if (accept.key == members.key(voter_id)) next_lead.leader_lease.granted(voter_id, 0);
@@ -139,7 +139,7 @@ void Node::State::elected(Time now) {
   candidacy.reset();
   failures = 0;
   if (lead)
-    end_leadership(now);  // Led an older term until now, and met a higher promise. (rule 12)
+    end_leadership(now);  // This host led an older term and outbid a higher promise. (rule 12)
   stop_suspecting();
   lead.emplace(std::move(next_lead));
   lead->elected_at = now;
@@ -155,7 +155,7 @@ void Node::State::elected(Time now) {
   record_changed = true;
 
   grant = {won.term, lead->leader_lease.until()};
-  // Before the first heartbeat leaves, and never raising it thereby. (rule 15)
+  // Lower this host's deadline before the first heartbeat is sent. (rule 15)
   host_lease.on_heartbeat(won.term, std::nullopt, Duration{0}, now, config.mutations);
   host_lease.lower(lead->leader_lease.until() +
                    timing.at_least(timing.host_lease - timing.leader_lease));
@@ -164,8 +164,8 @@ void Node::State::elected(Time now) {
   recover(now, won);
 }
 
-// A new leader knows nothing of the permits that others gave: every host, silent or not, has at
-// least the bound that the longest permit of the last leader can reach. (rule 15)
+// Gives every host the bound of the longest host lease that an earlier leader may have granted,
+// because a new leader does not know those leases. (rule 15)
 void Node::State::assume_host_leases(Time now, const Candidacy& won) {
   Term last_led;
   Term promised_before;
@@ -173,8 +173,8 @@ void Node::State::assume_host_leases(Time now, const Candidacy& won) {
     last_led = std::max(last_led, accept.last_led);
     promised_before = std::max(promised_before, accept.promised_before);
   }
-  // The exception: the last leader's host followed its authority, if it was heard to lead and
-  // nobody promised anything above it since. When in doubt, no exception.
+  // The former leader's host gets a shorter bound, because its deadline followed its leader lease.
+  // This holds only if the quorum received its heartbeats and no voter has promised a higher term.
   HostId former_leader;
   if (promised_before <= last_led) former_leader = last_led.owner;
   if (is_disabled(Mutation::rule_15_last_led)) former_leader = promised_before.owner;

@@ -1,11 +1,12 @@
-// Holding authority, giving it up, and the permits it gives. (rules 8-10, 12, 14, 15)
+// The leader's side: renewing and releasing the leader lease, and granting host leases.
+// (rules 8-10, 12, 14, 15)
 #include <algorithm>
 
 #include "election/state.hpp"
 
 namespace cierzo::election {
 
-// Ends this host's authority in every term before the first Release leaves. (rule 8)
+// Ends this host's leader lease and candidacy in every term, and then sends Release. (rule 8)
 void Node::State::give_up(Time now, HostId successor) {
   std::vector<Term> given_up;
   if (candidacy) {
@@ -18,10 +19,10 @@ void Node::State::give_up(Time now, HostId successor) {
   lower_own_deadline(now);
   if (grant.term.owner == config.self) grant.until = std::min(grant.until, now);
   retry_at = now + timeouts.answer(timing);
-  stop_suspecting();  // The next election waits for a better id again: once in each. (rule 6)
+  stop_suspecting();  // The next election waits for lower IDs again. (rule 6)
   if (successor != HostId{}) yield_until = now + timing.leader_lease;
   for (const Term term : given_up) {
-    // The successor last: those it asks for their votes are to know by then.
+    // Notify the successor last, so that the other voters know before it asks for their votes.
     for (const Member& member : members.all()) {
       if (member.id != config.self && member.id != successor) {
         send(member.id, Release{term, successor});
@@ -46,7 +47,7 @@ void Node::State::end_leadership(Time now) {
   const Leadership ended = std::move(*lead);
   lead.reset();
   emit(LeaderLeaseEnded{ended.term});
-  // What was sent to a voter may be stored there: unknown, not refused. (rule 10)
+  // A voter may have stored these writes, so their outcome is unknown, not refused. (rule 10)
   if (ended.in_flight)
     for (const WriteId write : ended.in_flight->writes) emit(WriteUnknown{write});
   for (const PendingWrite& pending : ended.pending)
@@ -56,15 +57,14 @@ void Node::State::end_leadership(Time now) {
   set_leader(std::nullopt, now);
 }
 
-// Authority may have grown: the grant to oneself and the own host's deadline follow it. (rules 9,
-// 15)
+// Makes the leader's own grant and its host's deadline follow the leader lease. (rules 9, 15)
 void Node::State::leader_lease_moved() {
   const Time until = lead->leader_lease.until();
   const bool moved = until > known_until;
   if (moved) known_until = until;
   if (moved && grant.term == lead->term) grant.until = until;
-  // No later than a permit from now, since it may have begun under a longer lease: until that has
-  // ended authority does not move, and the deadline does.
+  // Cap the deadline at one host lease from now. The leader lease may date from a longer timing;
+  // until it ends, it does not advance but the deadline does.
   const Time deadline =
       std::min(known_until + timing.at_least(timing.host_lease - timing.leader_lease),
                last_now + timing.at_least(timing.host_lease));
@@ -91,11 +91,11 @@ void Node::State::heartbeat(Time now) {
   const Stamp committed = lead->committed.stamp;
   for (const Member& member : members.all()) {
     if (member.id == config.self) continue;
-    // Echoes, that is permits, only with authority; this runs right after it was checked. (rule 12)
+    // An echo grants a host lease. The caller has just checked the leader lease. (rule 12)
     send(member.id, Heartbeat{lead->term, lead->seq, lead->host_leases.echo(member.id, timing),
                               committed, timing, now});
     if (!members.is_voter(member.id)) continue;
-    // A lost Coordinator is repeated to those that have not accepted. (rule 5)
+    // Repeat Coordinator to the voters that have not accepted it. (rule 5)
     if (lead->accepted.count(member.id) == 0)
       send(member.id, Coordinator{lead->term, timing, configuration(members.version())});
     store_again(now, member.id);
@@ -106,7 +106,7 @@ void Node::State::heartbeat(Time now) {
 
 void Node::State::on(Time now, HostId from, const HeartbeatAck& message) {
   if (!lead || message.term != lead->term) return;
-  // An acknowledgement of a host as a host is not a vote. (rule 9)
+  // Only an acknowledgment with `granted` is a vote. (rule 9)
   if (message.granted || is_disabled(Mutation::rule_9_granted)) {
     lead->leader_lease.granted(from, message.seq);
     leader_lease_moved();
@@ -121,8 +121,7 @@ void Node::State::on(Time now, HostId from, const HeartbeatAck& message) {
   status.has_state = message.has_state;
   status.inventory_digest = message.inventory_digest;
   const HostStatus before = host_status(now, from, std::nullopt);
-  if (!lead->host_leases.record_ack(now, message.seq, status))
-    return;  // Older than one already here.
+  if (!lead->host_leases.record_ack(now, message.seq, status)) return;  // A newer one has arrived.
 
   const auto reported = lead->reported.find(from);
   const bool known = reported != lead->reported.end() && reported->second == Liveness::online;
@@ -143,8 +142,8 @@ void Node::State::on(Time now, HostId from, const HeartbeatAck& message) {
       try_commit(now);
     } else {
       lead->stamps.erase(from);
-      // Let in only by a leader that a majority without it grants authority: then nothing that it
-      // may have promised and forgotten can be under way. (rule 22)
+      // Admit a voter without state only if the leader lease holds without it. Then no promise that
+      // the voter has forgotten can still matter. (rule 22)
       const auto sent = lead->whole_sent.find(from);
       const bool again =
           sent == lead->whole_sent.end() || now >= sent->second + timing.leader_lease;
@@ -157,8 +156,8 @@ void Node::State::on(Time now, HostId from, const HeartbeatAck& message) {
   }
 }
 
-// A voter that promised more, to a candidate that failed, could never grant to this leader again:
-// so it is asked for a promise above that. (rule 12)
+// Stands for a higher term. A voter that promised a higher term to a failed candidate could
+// otherwise never grant to this leader again. (rule 12)
 void Node::State::outbid_higher_promise(Time now, Term promised) {
   observe_term(promised);
   if (promised <= lead->term || candidacy || now < lead->next_term_bump) return;
@@ -166,7 +165,7 @@ void Node::State::outbid_higher_promise(Time now, Term promised) {
   stand(now);
 }
 
-// None while the catalog is not recovered: the marks are not known yet. (rule 14)
+// Returns nothing until the catalog is recovered, because the records are unknown. (rule 14)
 std::optional<HostRecords> Node::State::host_records(HostId host) const {
   if (lead->phase != Phase::ready) return std::nullopt;
   const auto& entries = lead->committed.entries;
@@ -192,7 +191,7 @@ HostStatus Node::State::host_status(Time now, HostId host,
 
 void Node::State::review_host(Time now, HostId host) {
   const HostStatus status = host_status(now, host, host_records(host));
-  // A host of which a new leader has not heard gets a lease to speak.
+  // A new leader gives every host one leader lease to answer.
   if (!status.seen && status.liveness == Liveness::unreachable &&
       now < lead->elected_at + timing.leader_lease)
     return;
@@ -201,7 +200,7 @@ void Node::State::review_host(Time now, HostId host) {
   reported->second = status.liveness;
   switch (status.liveness) {
     case Liveness::online:
-      break;  // Said when it is heard.
+      break;  // Reported when the acknowledgment arrives.
     case Liveness::unreachable:
       emit(HostUnreachable{host});
       break;

@@ -1,4 +1,4 @@
-// The voter's and the host's side: promises, grants, permits, stores. (rules 2, 4, 8, 9, 12, 20)
+// The follower's side: promises, lease grants, host leases and stores. (rules 2, 4, 8, 9, 12, 20)
 #include <algorithm>
 
 #include "election/state.hpp"
@@ -17,7 +17,7 @@ void Node::State::stop_suspecting() {
   stood.clear();
 }
 
-// Extends, never shortens. False: another's grant still stands.
+// Extends the grant and never shortens it. Returns false if another host holds the grant.
 bool Node::State::extend_grant(Time now, Term term, Duration lease) {
   if (grant.held_by_other(term.owner, now) && !is_disabled(Mutation::rule_4)) return false;
   const Time so_far = grant.term.owner == term.owner ? grant.until : Time{};
@@ -27,15 +27,15 @@ bool Node::State::extend_grant(Time now, Term term, Duration lease) {
 
 void Node::State::on(Time now, HostId from, const Election& message) {
   observe_term(message.term);
-  // A voter that waits, or has no state, leaves elections unanswered. (rules 2, 7, 22)
+  // A voter that is waiting or has no state does not answer. (rules 2, 7, 22)
   if (!can_vote(now) || !may_ask_for_votes(from, message.members)) return;
   AnswerKind kind = AnswerKind::ok;
   if (grant.held_by_other(from, now)) {
-    kind = AnswerKind::leader;  // A better id that comes back does not depose. (rule 2)
+    kind = AnswerKind::leader;  // A returning lower ID does not depose the leader. (rule 2)
   } else if (from > config.self && !grant.held(now) && !stopping && may_lead() &&
              now >= yield_until) {
     kind = AnswerKind::stand;
-    // Starts its own election; one in which it heard of a leader that is gone by now starts anew.
+    // Start this host's own election. Discard a round whose answers name the former leader.
     if (round && std::any_of(round->answers.begin(), round->answers.end(), [](const auto& answer) {
           return answer.second == AnswerKind::leader;
         }))
@@ -47,7 +47,7 @@ void Node::State::on(Time now, HostId from, const Election& message) {
 
 void Node::State::on(Time now, HostId from, const Coordinator& message) {
   if (!can_vote(now) || !may_ask_for_votes(from, message.members.as_of)) return;  // (rules 7, 22)
-  // Both halves of rule 4. Equal terms: a duplicate of the one accepted, accepted again.
+  // These are the two conditions of rule 4. A duplicate of the accepted term is accepted again.
   const bool granted_elsewhere = grant.held_by_other(from, now) && !is_disabled(Mutation::rule_4);
   if (message.term < record.promised || granted_elsewhere) return refuse(now, from, message.term);
   promise(message.term);
@@ -67,14 +67,13 @@ void Node::State::refuse(Time now, HostId to, Term term) {
 }
 
 void Node::State::on(Time now, HostId from, const Heartbeat& message) {
-  // Permits and commands follow the highest term a heartbeat was heard from, not the highest
-  // promised. (rule 12)
+  // Host leases and commands follow the highest term of a heartbeat, not the highest promised term.
+  // (rule 12)
   if (message.term < record.last_led) return refuse(now, from, message.term);
-  // Only an elected leader sends heartbeats: what this host tried below that term has failed. (rule
-  // 9)
+  // Only an elected leader sends heartbeats, so this host's lower terms have failed. (rule 9)
   if ((lead && lead->term < message.term) || (candidacy && candidacy->term < message.term))
     give_up(now);
-  if (!voter && record.cluster.empty()) {  // A host without a vote just learns where it belongs.
+  if (!voter && record.cluster.empty()) {  // A non-voter adopts the cluster ID of its leader.
     record.cluster = cluster_of_message;
     record_changed = true;
   }
@@ -92,9 +91,9 @@ void Node::State::on(Time now, HostId from, const Heartbeat& message) {
   host_lease.on_heartbeat(message.term, message.echo, message.timing.host_lease, now,
                           config.mutations);
 
-  // A grant comes from the promise to exactly this term; during rule 7's wait too: a heartbeat of
-  // the promised term takes nothing from anybody else. (rules 7, 9)
-  // One that is about to become a voter grants too: only who counts it must know. (rule 23)
+  // A grant requires a promise to exactly this term. It is safe during the wait of rule 7, because
+  // it takes nothing from another leader. (rules 7, 9)
+  // A future voter grants too; the leader decides whether that counts. (rule 23)
   bool granted = record.votes && record.promised == message.term;
   granted = granted && extend_grant(now, message.term, message.timing.leader_lease);
   if (granted && !is_disabled(Mutation::rule_4_own)) stop_suspecting();
@@ -109,7 +108,7 @@ void Node::State::acknowledge(Time now, HostId to, const Heartbeat& heartbeat, b
   ack.seq = heartbeat.seq;
   ack.granted = granted;
   ack.stamp.boot = config.boot;
-  if (guarded) ack.stamp.at = now;  // Without a live guard no stamp, so no permit. (rule 13)
+  if (guarded) ack.stamp.at = now;  // Without a guard, request no host lease. (rule 13)
   ack.promised = record.promised;
   ack.catalog = catalog.stamp;
   if (host_lease.valid(now)) ack.host_lease_term = host_lease.term();
@@ -128,7 +127,7 @@ void Node::State::on(Time now, HostId from, const Store& message) {
     return refuse(now, from, message.term);
   if ((lead && lead->term < message.term) || (candidacy && candidacy->term < message.term))
     give_up(now);
-  // Above the promise it is a promise too, in the same transaction; a grant it is not. (rule 20)
+  // A Store above the promise is also a promise, in the same transaction, but no grant. (rule 20)
   promise(message.term);
   const CatalogDelta& delta = message.delta;
   const bool follows =
@@ -140,7 +139,7 @@ void Node::State::on(Time now, HostId from, const Store& message) {
 void Node::State::on(Time now, HostId from, const Release& message) {
   std::uint64_t& released = released_terms[from];
   released = std::max(released, message.term.counter);
-  // Cancels a grant to its sender in exactly that term, no other. (rule 8)
+  // Cancel only a grant to the sender in exactly that term. (rule 8)
   const bool same = grant.term == message.term ||
                     (is_disabled(Mutation::rule_8) && grant.term.owner == message.term.owner);
   if (same && grant.held(now)) {

@@ -53,7 +53,7 @@ std::optional<Term> first_term(const Catalog& catalog) {
   char dot = 0;
   std::istringstream in(entry->second);
   in >> term.counter >> dot >> term.owner.value;
-  // Whatever cannot be read says all the same that there was a recovery: nothing is older.
+  // An unreadable entry still shows that there was a recovery, so return the highest term.
   if (!in || dot != '.') return Term{UINT64_MAX, HostId{UINT32_MAX}};
   return term;
 }

@@ -1,9 +1,8 @@
-// The catalog: the cluster's desired state as opaque bytes by key, with the stamp of its last
+// The catalog: the cluster's desired state as opaque values by key, with the stamp of its last
 // write.
 //
-// election/ knows these keys: timing_key and members_key (members.hpp), the marks of rule 14 (held
-// and lost), and what a recovered cluster leaves (rule 22): former_key, first_term_key, unjoined
-// and settled.
+// election/ interprets only timing_key and members_key (members.hpp), the stopped and fencing
+// records (rule 14), and the entries that a cluster recovery writes (rule 22).
 #pragma once
 #include <cstdint>
 #include <map>
@@ -17,22 +16,22 @@ namespace cierzo::election {
 
 struct CatalogChange {
   std::string key;
-  std::optional<std::string> value;  // None deletes the key.
+  std::optional<std::string> value;  // No value deletes the key.
   bool operator==(const CatalogChange&) const = default;
 };
 
 struct Catalog {
-  Stamp stamp;  // Of the last write; all zero: never written.
+  Stamp stamp;  // Identifies the last write. Zero if the catalog was never written.
   std::map<std::string, std::string> entries;
   bool operator==(const Catalog&) const = default;
 };
 
-// From one catalog to the next. `whole` replaces all entries, otherwise it applies only to exactly
-// the catalog stamped `follows`. (rule 20)
+// A change of the catalog. With `whole` it replaces all entries. Otherwise it applies only to the
+// catalog whose stamp is `follows`. (rule 20)
 struct CatalogDelta {
   bool whole = false;
-  Stamp follows;  // Not used when whole.
-  Stamp stamp;    // Of the result.
+  Stamp follows;  // Unused with `whole`.
+  Stamp stamp;    // The stamp of the result.
   std::vector<CatalogChange> changes;
   bool operator==(const CatalogDelta&) const = default;
 };
@@ -40,24 +39,25 @@ struct CatalogDelta {
 void apply(Catalog& catalog, const CatalogDelta& delta);
 CatalogDelta whole_of(const Catalog& catalog);
 
-// The held mark of rule 14: the host was stopped cleanly with its VMs running; it is never lost by
-// time. The value is the `run` of the agent that stopped (Config::run), see
-// Node::may_clear_stopped.
+// The key of a host's stopped record: its agent was stopped cleanly with its VMs running, so the
+// host never becomes lost by timeout. The value is that agent's Config::run. See
+// Node::may_clear_stopped(). (rule 14)
 std::string stopped_key(HostId host);
 
-// Rule 14: proof that a host is off. It is about the host as it was last heard: one that is heard
-// later has disproved it. From its proposal until it is removed again the host gets no command, so
-// that what a mark proves stays all that can be there.
+// Confirms that a host is off. The record is void once the host acknowledges a later heartbeat. The
+// host gets no commands from the record's proposal until its removal, so that no VM starts there
+// unknown to the record. (rule 14)
 struct FencingRecord {
-  bool fenced = false;    // A fence program cut its power; otherwise an administrator's word.
-  Term term;              // Of the leader that wrote it,
-  std::uint64_t seq = 0;  // and the last heartbeat that the host had acknowledged in it; 0: none.
-  std::string boot;       // Which boot and which machine, where that was known. For people.
+  // True if a fence program cut the power, false if an administrator confirmed.
+  bool fenced = false;
+  Term term;              // The term of the leader that wrote the record.
+  std::uint64_t seq = 0;  // The last heartbeat of that term that the host acknowledged, or 0.
+  std::string boot;       // The boot ID and state ID, if known. Only for display.
   std::string state_id;
-  // Confirmed while the brake held many hosts: it stays in the brake's count until nobody else is
-  // away. (rule 19)
+  // The host was confirmed lost during mass-failure protection. It keeps counting as failed until
+  // no other host is away. (rule 19)
   bool in_mass_failure = false;
-  bool added = false;  // Neither: it is new among the members, so nothing was ever started there.
+  bool added = false;  // The host is a new member, so no VM was ever started on it.
   bool operator==(const FencingRecord&) const = default;
 };
 std::string lost_key(HostId host);
@@ -65,25 +65,25 @@ std::string encode(const FencingRecord& fencing_record);  // "confirmed|fenced|a
                                                           // boot=... state=..."
 std::optional<FencingRecord> decode_fencing_record(const std::string& text);
 
-// The ids of the clusters that this one was recovered from, oldest first. (rule 22)
+// The IDs of the clusters that this one was recovered from, oldest first. (rule 22)
 inline constexpr const char* former_key = "site/former";
 std::string encode_former(const std::vector<std::string>& clusters);
 std::vector<std::string> former_clusters(const Catalog& catalog);
 
-// The recovered cluster's first term. What was made under an older one may have been declared in
-// the former cluster by a change that this catalog never had. (rule 22)
+// The first term of a recovered cluster. A VM of an older term may have been declared by a change
+// that this catalog never received. (rule 22)
 inline constexpr const char* first_term_key = "site/first-term";
 std::string encode(const Term& term);                    // "1000003.1"
-std::optional<Term> first_term(const Catalog& catalog);  // None: it was never recovered.
+std::optional<Term> first_term(const Catalog& catalog);  // Nothing if never recovered.
 
-// A resource of which an administrator has said since the recovery what it is to be: what it does
-// not declare of it is not wanted any more. (rule 22)
+// The key that records that an administrator has applied the resource since the recovery. VMs that
+// the resource does not declare may then be removed. (rule 22)
 std::string settled_key(const std::string& resource);
 inline constexpr const char* settled_prefix = "settled/";
 
-// A member of the cluster before its recovery of which nobody said that it is gone. Until it is
-// heard in this cluster it may run anything, under whomever: never lost by time, only by proof.
-// (rule 22)
+// The key that records a member of the former cluster that has neither joined nor been confirmed
+// lost. It may be running any VM under another leader, so it never becomes lost by timeout. (rule
+// 22)
 std::string unjoined_key(HostId host);
 
 }  // namespace cierzo::election

@@ -1,15 +1,15 @@
-// The leader's catalog: recovery, and writes on a majority. (rules 5, 20, 22)
+// Catalog replication on the leader: recovery after an election, and writes. (rules 5, 20, 22)
 #include <algorithm>
 
 #include "election/state.hpp"
 
 namespace cierzo::election {
 namespace {
-// A leader that cannot get the newest catalog gives up after this many leases. (rule 5)
+// A leader that cannot fetch the newest catalog steps down after this many leases. (rule 5)
 constexpr int recover_leases = 4;
 }  // namespace
 
-// Takes the highest stamp among the majority; fetches it if it is not its own. (rule 5)
+// Finds the newest catalog in the quorum, and fetches it unless this host has it. (rule 5)
 void Node::State::recover(Time now, const Candidacy& won) {
   lead->recover_by = now + recover_leases * timing.leader_lease;
   for (const auto& [voter_id, accept] : won.accepts)
@@ -32,18 +32,17 @@ void Node::State::on(Time now, HostId from, const FetchReply& message) {
   restamp(now);
 }
 
-// Makes what it found its own term's, on a majority, before it acts: an older leader's half-stored
-// write is thereby either taken over or dead. (rule 5)
+// Stores the recovered catalog on a quorum under this term, before the leader acts. An earlier
+// leader's uncommitted write is then either committed or lost for good. (rule 5)
 void Node::State::restamp(Time now) {
   lead->phase = Phase::storing;
   CatalogDelta delta{false, catalog.stamp, {lead->term, 0}, {}};
-  // The first leader of the cluster puts its file's timing where it belongs.
+  // The cluster's first leader stores the timing and the members of its configuration file.
   if (catalog.entries.count(timing_key) == 0) delta.changes.push_back({timing_key, encode(timing)});
-  if (catalog.entries.count(members_key) == 0)  // And its members.
+  if (catalog.entries.count(members_key) == 0)
     delta.changes.push_back({members_key, encode(Members(members.all(), {}, delta.stamp))});
-  // Elected by members that it only heard of, newer than the newest catalog: that change was never
-  // committed, and is taken over like any half-stored write. Dropped, it may drop this leader's
-  // vote.
+  // This leader was elected by a membership that is newer than the newest catalog. Commit that
+  // change like any other uncommitted write, because dropping it could remove this leader's vote.
   if (members_as_of > catalog.stamp)
     delta.changes.push_back(
         {members_key, encode(Members(members.all(), members.before(), delta.stamp))});
@@ -73,8 +72,7 @@ void Node::State::begin_next_batch(Time now) {
   begin_batch(now, std::move(delta), std::move(writes));
 }
 
-// Committed when a majority of voters has it, under this term, and authority still holds. (rules
-// 10, 20)
+// Commits the batch if a quorum has stored it and the leader lease still holds. (rules 10, 20)
 void Node::State::try_commit(Time now) {
   if (!lead || !lead->in_flight || !has_leader_lease(now)) return;
   const Stamp wanted = lead->in_flight->delta.stamp;
@@ -93,7 +91,7 @@ void Node::State::commit(Time now) {
   if (first) {
     lead->committed = catalog;
     lead->phase = Phase::ready;
-    if (!record.founding.empty()) {  // The rest are let in by the leader from now on. (rule 22)
+    if (!record.founding.empty()) {  // From now on, the leader admits the other voters. (rule 22)
       record.founding.clear();
       record_changed = true;
     }
@@ -106,7 +104,7 @@ void Node::State::commit(Time now) {
   members_committed();
   const bool finishing = finish_change(now, done.writes);
   for (const WriteId write : done.writes) emit(WriteCommitted{write, done.delta.stamp});
-  lead->liveness_due = now;  // Held marks may have changed. (rule 14)
+  lead->liveness_due = now;  // Host records may have changed. (rule 14)
 
   const auto entry = lead->committed.entries.find(timing_key);
   if (entry != lead->committed.entries.end())
@@ -127,11 +125,11 @@ void Node::State::on(Time now, HostId from, const Stored& message) {
   Stamp& stamp = lead->stamps[from];
   stamp = std::max(stamp, message.catalog);
   if (message.whole_wanted && message.catalog < catalog.stamp)
-    send_whole(now, from, "");  // It follows from nothing it has: the whole. (rule 20)
+    send_whole(now, from, "");  // The delta does not apply to the voter's catalog. (rule 20)
   try_commit(now);
 }
 
-// What a voter lacks is sent again with the heartbeats, while it is heard.
+// Resends what a reachable voter is missing. Called with every heartbeat.
 void Node::State::store_again(Time now, HostId voter_id) {
   if (lead->phase == Phase::fetching) return;
   const auto stamp = lead->stamps.find(voter_id);
@@ -156,7 +154,8 @@ void Node::State::propose(Time now, WriteId write, std::vector<CatalogChange> ch
   };
   if (!has_leader_lease(now)) return refuse_write(RefusalReason::not_leader);  // (rule 21)
   for (const CatalogChange& change : changes)
-    if (change.key == members_key) return refuse_write(RefusalReason::invalid);  // change_members()
+    // Use change_members().
+    if (change.key == members_key) return refuse_write(RefusalReason::invalid);
   if (lead->phase != Phase::ready) return refuse_write(RefusalReason::recovering);
   if (lead->pending.size() >= writes_pending_max) return refuse_write(RefusalReason::too_many);
   lead->pending.push_back({write, std::move(changes)});

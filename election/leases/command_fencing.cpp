@@ -28,7 +28,7 @@ CommandVerdict check_at_begin(const CommandHeader& header, const CommandContext&
   }
   if (header.term < context.leader_term || header.term < context.high_water.term)
     return CommandVerdict::old_term;
-  // Also when the command's term is above the heard one: its permit has not arrived yet.
+  // A command of a higher term is refused too, because that term's host lease has not arrived yet.
   if (header.term != context.leader_term || !context.host_lease_valid)
     return CommandVerdict::no_host_lease;
   if (header.lease_epoch != context.lease_epoch && !has(mutations, Mutation::rule_17_epoch))
@@ -55,7 +55,7 @@ CommandHeader CommandLedger::issue(HostId host, std::string boot, std::string st
 void CommandLedger::answered(HostId host, std::uint64_t number) { hosts_[host].open.erase(number); }
 
 void CommandLedger::inventory(HostId host, Term term, std::uint64_t number) {
-  if (term != term_) return;  // Of another term: says nothing about this one's commands.
+  if (term != term_) return;  // An inventory of another term does not cover these commands.
   std::set<std::uint64_t>& open = hosts_[host].open;
   open.erase(open.begin(), open.upper_bound(number));
 }

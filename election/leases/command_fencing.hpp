@@ -1,7 +1,6 @@
-// Commands: whether a host may obey one, what the leader must assume of one without an answer, and
-// the numbers of incarnations. Pure values; the shell keeps the host's mark on disk.
-//
-// LEADERSHIP rules 16 and 17.
+// Command fencing: whether a host may execute a command, what the leader must assume about
+// unanswered commands, and the numbering of incarnations (rules 16 and 17). These are pure values;
+// the caller stores the host's high-water mark.
 #pragma once
 #include <cstdint>
 #include <map>
@@ -14,21 +13,20 @@
 
 namespace cierzo::election {
 
-// On every command. `number` rises per host within a term.
+// The header of every command. `number` rises per host within a term.
 struct CommandHeader {
   Term term;
   std::uint64_t number = 0;
-  std::string boot;      // Of the host it is meant for; as in its HeartbeatAck.
-  std::string state_id;  // The same.
-  // The stretch of permits that the host reported, as in its HeartbeatAck. A host whose permit has
-  // ended may have been lost and its instances started elsewhere: what was sent before must not be
-  // obeyed when it comes back in the same term, however late it arrives.
+  std::string boot;  // The target host's boot ID and state ID, from its HeartbeatAck.
+  std::string state_id;
+  // The lease epoch from the host's HeartbeatAck. A host whose lease expired may have been lost and
+  // its instances replaced. If it returns in the same term, it must refuse the earlier commands.
   std::uint64_t lease_epoch = 0;
   Stamp stamp() const { return {term, number}; }
 };
 
-// What the host knows when it decides. The mark is durable: it and the unfinished entry are written
-// in one transaction at receipt, before the command has any effect.
+// The host's state when it checks a command. The high-water mark is durable: it is written in one
+// transaction with the unfinished entry, before the command has any effect.
 struct CommandContext {
   std::string boot;
   std::string state_id;
@@ -41,14 +39,14 @@ struct CommandContext {
 enum class CommandVerdict { accepted, other_boot, other_state, old_term, no_host_lease, repeated };
 std::string to_string(CommandVerdict verdict);
 
-// At receipt. (rule 17)
+// Checks a command when it arrives. (rule 17)
 CommandVerdict check_at_receipt(const CommandHeader& header, const CommandContext& context,
                                 const Mutations& mutations = {});
-// Again when the call begins: the mark has been passed, term and permit must still hold. (rule 17)
+// Checks it again just before it is executed, without the high-water mark. (rule 17)
 CommandVerdict check_at_begin(const CommandHeader& header, const CommandContext& context,
                               const Mutations& mutations = {});
 
-// The leader's side, one object per term of leadership.
+// The leader's record of the commands that it sent in one term.
 class CommandLedger {
  public:
   explicit CommandLedger(Term term) : term_(term) {}
@@ -56,13 +54,13 @@ class CommandLedger {
   CommandHeader issue(HostId host, std::string boot, std::string state_id,
                       std::uint64_t lease_epoch);
   void answered(HostId host, std::uint64_t number);
-  // The host reported an inventory of this term, at or above `number`: it knows of all up to it.
+  // Records that the host's inventory covers all commands up to `number`.
   void inventory(HostId host, Term term, std::uint64_t number);
   void lost(HostId host);
-  // Without an answer they count as executed. (rule 17)
+  // Returns the unanswered commands, which count as executed. (rule 17)
   const std::set<std::uint64_t>& outstanding(HostId host) const;
 
-  // Numbers the start of a domain. (rule 16)
+  // Returns the incarnation for the next start of a VM. (rule 16)
   Incarnation next_incarnation() { return {term_, ++incarnations_}; }
 
  private:
@@ -75,8 +73,8 @@ class CommandLedger {
   std::map<HostId, Host> hosts_;
 };
 
-// Of two copies of an instance the one with the higher incarnation is right: negative, zero or
-// positive as `a` is the wrong one, the same one, or the right one. (rule 16)
+// Compares two VMs of one instance; the higher incarnation is the valid one. Returns a positive
+// number if `a` is valid, a negative number if `b` is, and zero if they are the same. (rule 16)
 int compare_incarnations(Incarnation a, Incarnation b, const Mutations& mutations = {});
 
 }  // namespace cierzo::election

@@ -4,7 +4,7 @@
 
 namespace cierzo::election {
 
-// A newer term commands from now on; the deadline already given stands.
+// Switches to a newer term. The deadline from earlier terms remains.
 void HostLease::observe_term(Term term) {
   if (term <= term_) return;
   term_ = term;
@@ -18,8 +18,8 @@ void HostLease::on_heartbeat(Term term, const std::optional<BootTime>& echo, Dur
   observe_term(term);
   if (!echo || echo->at > now) return;
   if (echo->boot != boot_ && !has(mutations, Mutation::rule_12_boot)) return;
-  // From when this host wrote the stamp: however long the echo was under way, the leader's bound,
-  // which starts when it received the stamp, is later. (rule 12)
+  // The lease runs from when this host wrote the stamp. The leader's bound runs from when it
+  // received the stamp, so the bound is later however long the echo was delayed. (rule 12)
   const Time from = has(mutations, Mutation::rule_12) ? now : echo->at;
   if (from + host_lease <= now) return;
   if (!valid(now) && held_) ++interruptions_;
@@ -69,7 +69,8 @@ bool HostLeaseLedger::record_ack(Time now, std::uint64_t seq, const HostStatus& 
 std::optional<BootTime> HostLeaseLedger::echo(HostId host, const Timing& timing) {
   const auto found = hosts_.find(host);
   if (found == hosts_.end() || !found->second.last.seen) return std::nullopt;
-  if (found->second.last.stamp.at == Time{}) return std::nullopt;  // It has no guard. (rule 13)
+  // The host has no guard. (rule 13)
+  if (found->second.last.stamp.at == Time{}) return std::nullopt;
   HostStatus& last = found->second.last;
   last.bound = std::max(last.bound, last.last_seen + timing.at_most(timing.host_lease));
   return last.stamp;
@@ -86,7 +87,7 @@ HostStatus HostLeaseLedger::status(HostId host, Time now, const Timing& timing,
   if (host_records && host_records->lost) {
     status.has_fencing_record = true;
     const auto fencing_record = decode_fencing_record(*host_records->lost);
-    // Heard since: whoever said that it is off was wrong, or it is on again. (rule 14)
+    // A later acknowledgment voids the record: it was wrong, or the host is on again. (rule 14)
     const bool stands =
         fencing_record &&
         (!status.seen ||
@@ -100,7 +101,7 @@ HostStatus HostLeaseLedger::status(HostId host, Time now, const Timing& timing,
   }
   status.liveness = Liveness::unreachable;
   if (!host_records) return status;
-  // Others may lead it, in the cluster that it has not left. (rule 22)
+  // The host may still follow a leader of the former cluster. (rule 22)
   status.unjoined = host_records->unjoined && !status.seen && !status.fencing_record &&
                     !has(mutations, Mutation::rule_22_unjoined);
   if (status.unjoined) return status;
@@ -110,17 +111,18 @@ HostStatus HostLeaseLedger::status(HostId host, Time now, const Timing& timing,
     return status;
   }
   const bool silent_is_lost = status.seen && has(mutations, Mutation::rule_14);
-  // An administrator's word does not shorten the wait: whoever mistakes a host that is cut off for
-  // a dead one must not thereby run what its guard would have paused. A power cut is a fact; but a
-  // new leader, that has heard nobody yet, hears the others first, so that its brake knows them.
+  // An administrator's confirmation does not shorten the wait, because the host may only be cut off
+  // and its guard needs the time to pause the VMs. A power cut by a fence program does. A new
+  // leader still waits if it has not seen the host, so that mass-failure protection sees the others
+  // first.
   const bool fenced = status.fencing_record && status.fencing_record->fenced && status.seen;
-  // Without a guard nobody pauses its VMs in time: then time alone proves nothing. (rules 13, 14)
+  // Without a guard, the VMs are not paused in time, so a timeout proves nothing. (rules 13, 14)
   const bool unguarded = status.seen && status.stamp.at == Time{} && !status.fencing_record;
   const bool bound_passed = now >= status.bound + timing.at_most(timing.guard_delay);
   if (fenced || silent_is_lost || (bound_passed && !unguarded)) {
     status.liveness = Liveness::lost;
   } else if (unguarded) {
-    // It is waited for as long as one with a guard: a false alarm must not cost its VMs.
+    // Wait as long as for a guarded host before fencing, so that a false alarm costs no VMs.
     const Time silent_for_a_host_lease = status.last_seen + timing.at_most(timing.host_lease);
     status.fencing_due =
         std::max(status.bound, silent_for_a_host_lease) + timing.at_most(timing.guard_delay);

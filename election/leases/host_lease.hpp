@@ -1,6 +1,5 @@
-// Permits: a host's right to let its VMs run unpaused. The host's side and the leader's ledger.
-//
-// Pure bookkeeping of rules 12, 14 and 15; Node drives both.
+// Host leases: a host's right to let its VMs run unpaused. This is the pure bookkeeping of rules
+// 12, 14 and 15, for both the host and the leader. Node drives it.
 #pragma once
 #include <map>
 #include <optional>
@@ -13,10 +12,10 @@
 
 namespace cierzo::election {
 
-// The host's side. (rule 12)
+// The lease as its host sees it. (rule 12)
 class HostLease {
  public:
-  // As left by an earlier run: it may have held permits of the term last heard.
+  // Restores the state of an earlier run, which may have held a lease in that term.
   HostLease(std::string boot, Time deadline, Term heard, std::uint64_t interruptions)
       : boot_(std::move(boot)),
         term_(heard),
@@ -24,94 +23,96 @@ class HostLease {
         interruptions_(interruptions),
         held_(true) {}
 
-  // A heartbeat of `term` at least as high as any heard was received.
+  // Handles a heartbeat whose term is at least as high as any received before.
   void on_heartbeat(Term term, const std::optional<BootTime>& echo, Duration host_lease, Time now,
                     const Mutations& mutations);
-  // The leader's own host follows its authority. (rule 15)
+  // Sets the deadline of the leader's own host, which follows the leader lease. (rule 15)
   void follow(Term term, Time deadline, Time now);
-  // The term was released: it commands here no more; the deadline already given stands. (rule 8)
+  // Refuses further commands of a released term. The deadline remains. (rule 8)
   void end(Term term);
-  // Never raises. (rules 8, 15)
+  // Lowers the deadline and never raises it. (rules 8, 15)
   void lower(Time deadline);
-  Time deadline() const { return deadline_; }  // What the guard gets: of whatever term.
+  Time deadline() const { return deadline_; }  // The guard's deadline, from any term.
   bool valid(Time now) const { return now < until_in_term_ && now < deadline_; }
   Term term() const { return term_; }
-  // How often the permits of the term heard were interrupted; durable. (rule 17)
+  // How often the lease was interrupted in the current term. Durable. (rule 17)
   std::uint64_t interruptions() const { return interruptions_; }
-  // Names the unbroken stretch of permits that holds now; 0: none does. (rule 17)
+  // Returns the current lease epoch, or 0 without a valid lease. (rule 17)
   std::uint64_t epoch(Time now) const { return valid(now) ? interruptions_ + 1 : 0; }
 
  private:
   void observe_term(Term term);
 
   std::string boot_;
-  Term term_;             // The highest term a heartbeat was heard from.
-  Time until_in_term_{};  // How far the permits given in that term reach.
-  Time deadline_{};       // How far any permit reaches.
+  Term term_;             // The highest term of a received heartbeat.
+  Time until_in_term_{};  // The end of the leases of that term.
+  Time deadline_{};       // The end of the leases of all terms.
   std::uint64_t interruptions_ = 0;
-  bool held_ = false;  // A permit of that term, at some time.
+  bool held_ = false;  // The host has held a lease in that term.
 };
 
 enum class Liveness {
-  online,       // Acknowledged within the last lease.
-  unreachable,  // Silent, but its permit may still be valid: unknown is not down. (rule 18)
-  lost,     // Its permit has certainly ended and the guard has paused: start elsewhere. (rule 14)
-  stopped,  // Stopped cleanly with its VMs running: never lost by time. (rule 14)
+  online,       // Acknowledged a heartbeat within the last leader lease.
+  unreachable,  // Does not answer, but its host lease may still be valid. (rule 18)
+  lost,         // Its lease has expired and its guard has paused its VMs. (rule 14)
+  stopped,      // Stopped cleanly with its VMs running. Never lost by timeout. (rule 14)
 };
 
-// What the leader knows of one host in its term.
+// The leader's view of one host in the current term.
 struct HostStatus {
   HostId id;
   Liveness liveness = Liveness::unreachable;
-  Time bound{};       // The latest instant at which one of its permits can be valid.
-  bool seen = false;  // In this term; the rest is empty otherwise.
+  Time bound{};       // The latest instant at which the host's lease can be valid.
+  bool seen = false;  // It has answered in this term. Otherwise the other fields are empty.
   Time last_seen{};
-  BootTime stamp;  // A new boot id proves that the old one's VMs are gone. (rule 14)
+  BootTime stamp;  // A new boot ID proves that the VMs of the old boot are gone. (rule 14)
   std::string state_id;
   std::string run;
-  Term host_lease_term;  // Commands need it to be the leader's, and the spell in their header.
-                         // (rule 17)
+  // Commands need this to be the leader's term, and carry the epoch. (rule 17)
+  Term host_lease_term;
   std::uint64_t lease_epoch = 0;
   bool has_state = false;
   std::string inventory_digest;
-  std::uint64_t seq = 0;     // The newest heartbeat that it has acknowledged.
-  Time disks_released_at{};  // When its shared disks are certainly let go of, if it stays silent.
-  // Silent, and when it was heard last nobody guarded its VMs: time proves nothing of it, and this
-  // is from when a fence program shall. Zero: it is not so. (rules 13, 14)
+  std::uint64_t seq = 0;  // The newest heartbeat that the host has acknowledged.
+  // When its shared disks are certainly released, if it stays unreachable.
+  Time disks_released_at{};
+  // When to run the fence program for an unreachable host that last reported no guard, and that
+  // therefore never becomes lost by timeout. Zero for other hosts. (rules 13, 14)
   Time fencing_due{};
-  bool has_fencing_record = false;  // A lost mark stands, disproved or not: it gets no command.
+  bool has_fencing_record = false;  // A record exists, valid or void, so the host gets no commands.
   std::optional<FencingRecord>
-      fencing_record;  // The same where the host was not heard since: proof.
+      fencing_record;  // The record, unless the host has answered since it was written.
   bool unjoined =
-      false;  // Not heard since the cluster was recovered: unknown, however long. (rule 22)
+      // The host has not answered since the cluster's recovery, so its state stays unknown. (rule
+      // 22)
+      false;
 };
 
-// What the committed catalog says of a host. (rule 14)
+// A host's records in the committed catalog. (rule 14)
 struct HostRecords {
-  Term term;                        // The leader's.
-  bool stopped = false;             // Stopped cleanly: not lost by time,
-  std::optional<std::string> lost;  // but by proof: the text of its lost mark.
-  bool unjoined = false;            // It has not been heard since the cluster's recovery. (rule 22)
+  Term term;                        // The leader's term.
+  bool stopped = false;             // The host was stopped cleanly.
+  std::optional<std::string> lost;  // The encoded FencingRecord.
+  bool unjoined = false;            // The host has not joined the recovered cluster. (rule 22)
 };
 
-// The leader's ledger. (rules 12, 14, 15)
+// The leader's record of all host leases. (rules 12, 14, 15)
 class HostLeaseLedger {
  public:
-  // `bound` is rule 15's for a host that this leader has not heard yet.
+  // Starts to track a host, with the initial bound of rule 15.
   void begin(HostId host, Time bound);
   bool knows(HostId host) const { return hosts_.count(host) > 0; }
-  // An acknowledgement of heartbeat `seq`. Of several the highest seq is the newest, also across a
-  // reboot: boot ids have no order. False: an older one.
+  // Records an acknowledgment of heartbeat `seq`, or returns false if a newer one is known. The
+  // order is by `seq` even across reboots, because boot IDs have no order.
   bool record_ack(Time now, std::uint64_t seq, const HostStatus& status);
-  // The echo for the host's next heartbeat; notes the bound that it creates. (rule 12)
+  // Returns the echo for the host's next heartbeat and records the resulting bound. (rule 12)
   std::optional<BootTime> echo(HostId host, const Timing& timing);
 
-  // `host_records` are the committed ones; none while the catalog is not recovered: then nobody is
-  // lost.
+  // `host_records` is empty until the catalog is recovered, and until then no host is lost.
   HostStatus status(HostId host, Time now, const Timing& timing,
                     const std::optional<HostRecords>& host_records,
                     const Mutations& mutations) const;
-  // When `status` may next change by time alone.
+  // Returns when status() may next change without a message.
   Time next_change(HostId host, Time now, const Timing& timing) const;
 
  private:

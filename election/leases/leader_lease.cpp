@@ -3,7 +3,7 @@
 namespace cierzo::election {
 
 void LeaderLease::sent(std::uint64_t seq, Time at, const Timing& timing) {
-  // What has ended can add nothing any more.
+  // Drop expired entries, which cannot extend the lease any more.
   while (!ends_.empty() && ends_.begin()->second <= at) ends_.erase(ends_.begin());
   ends_[seq] = at + timing.at_least(timing.leader_lease);
   granted(self_, seq);

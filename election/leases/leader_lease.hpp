@@ -1,4 +1,4 @@
-// Grants and the authority that a majority of them makes. Pure arithmetic of rules 4, 8 and 9.
+// Lease grants, and the leader lease that a quorum of them forms. (rules 4, 8, 9)
 #pragma once
 #include <map>
 
@@ -7,8 +7,8 @@
 
 namespace cierzo::election {
 
-// A voter's promise to the owner of `term` not to accept another before `until`. Only in memory: a
-// restart forgets it, which is why rule 7 waits.
+// A voter's commitment to the owner of `term` not to accept another leader before `until`. It is
+// kept only in memory, which is why a restarted voter waits. (rule 7)
 struct LeaseGrant {
   Term term;
   Time until{};
@@ -17,33 +17,33 @@ struct LeaseGrant {
   bool held_by_other(HostId host, Time now) const { return held(now) && term.owner != host; }
 };
 
-// What a leader holds in one term while a majority's grants are certainly unexpired. (rule 9)
+// The lease of one term, valid while the grants of a quorum are certainly unexpired. (rule 9)
 class LeaderLease {
  public:
   LeaderLease(const Members& members, HostId self) : members_(&members), self_(self) {}
 
-  // Something that asks for grants of `lease` leaves now, or never: what counts is when it was
-  // sent. Seq 0 is the Coordinator. The leader's own grant comes with it.
+  // Records that heartbeat `seq` is sent at `at` or later, and adds the leader's own grant. Seq 0
+  // is the Coordinator.
   void sent(std::uint64_t seq, Time at, const Timing& timing);
-  // A host granted `seq`; counted once, at the newest, and only while it is a voter.
+  // Records a grant. Only a host's newest grant counts, and only while the host is a voter.
   void granted(HostId host, std::uint64_t seq);
-  // Its machine was replaced. (rule 22)
+  // Drops the grants of a host whose machine was replaced. (rule 22)
   void forget(HostId host) { granted_.erase(host); }
-  // The members have changed. (rule 23)
+  // Recomputes the lease after a membership change. (rule 23)
   void recount();
 
   Time until() const { return until_; }
-  // The same, were that voter's grants not there. (rule 22)
+  // Returns when the lease would end without the grants of `voter`. (rule 22)
   Time until_without(HostId voter) const;
-  // The same, were these the members. (rule 23)
+  // Returns when the lease would end with these members. (rule 23)
   Time until_under(const Members& members) const;
 
  private:
   const Members* members_;
   HostId self_;
   Time until_{};
-  std::map<std::uint64_t, Time> ends_;  // By seq: sent_at + lease x (1 - drift)
-  std::map<HostId, Time> granted_;      // By host: the end of the newest it granted.
+  std::map<std::uint64_t, Time> ends_;  // By seq: sent_at + leader_lease x (1 - drift)
+  std::map<HostId, Time> granted_;      // By host: the end of its newest grant.
 };
 
 }  // namespace cierzo::election

@@ -1,13 +1,12 @@
-// Starting a cluster, and a voter that lost its state. (rule 22)
+// Bootstrap of a cluster, and readmission of a voter that lost its state. (rule 22)
 //
-// A voter without state asks all the others. The file's `hosts:` start a cluster only when every
-// listed voter answers, in one round, that it has no state: then the lowest id makes the cluster
-// and tells the others. Found names the state id of its receiver, so that it never reaches a disk
-// that came later; the founder keeps on disk whom it still owes it, so that its restart strands
-// nobody.
+// A voter without state queries all other voters. If every voter in `hosts:` answers in one round
+// that it has no state, the lowest ID founds the cluster and sends Found. Found names its
+// receiver's state ID, so it never applies to a replaced disk. The founder stores which voters
+// still need it, so that its own restart strands none of them.
 //
-// A voter that has no state while others do is let in by a leader's whole Store that names its
-// state id.
+// If other voters have state, the leader admits the voter with a whole Store that names its state
+// ID.
 #include <algorithm>
 
 #include "election/state.hpp"
@@ -19,10 +18,11 @@ void Node::State::ask_for_state(Time now) {
   state_round.at = std::max(now, state_round.at + Duration{1});
   state_round.next = now + std::max(timing.heartbeat, timeouts.round(timing));
   send_to_voters(StateQuery{state_round.at, members.voters(), configuration(members.version())});
-  consider_founding();  // A single voter has nobody to ask.
+  consider_founding();  // A single voter gets no answers.
 }
 
-// It may know only members that are none any more, so that it believes no leader. (rule 23)
+// Asks for a newer membership. This host may know only former members, and so accept no leader.
+// (rule 23)
 void Node::State::ask_for_members(Time now) {
   if (lead || known_leader || now < ask_members_at()) return;
   members_asked = now;
@@ -45,7 +45,7 @@ void Node::State::on(Time now, HostId from, const StateAnswer& message) {
   (void)learn_members(message.members);
   if (has_state() || !members.is_voter(from)) return;
   if (message.at >= started && message.at <= now) timeouts.measured(now - message.at, timing);
-  // Only of this round: an answer to an earlier boot of this host may carry any time.
+  // Only answers to this round count, because an answer to an earlier boot may carry any time.
   if (message.at != state_round.at) return;
   state_round.answers[from] = message;
   consider_founding();
@@ -86,8 +86,8 @@ void Node::State::on(Time, HostId from, const Found& message) {
 
 void Node::State::handle_admission(Time now, HostId from, const std::string& cluster,
                                    const Store& store) {
-  // What it granted before it lost its state has ended by then: also under the lease in force,
-  // which its file may not have, and a heartbeat has told. (rule 7)
+  // Wait until the grants from before the loss of state have expired. Use the lease length that
+  // heartbeats have carried, which may be longer than the configured one. (rule 7)
   const Time forgotten = started + timing.at_most(record.longest.leader_lease);
   if (now < wait_until || (now < forgotten && !is_disabled(Mutation::rule_7)) || cluster.empty())
     return;

@@ -69,7 +69,7 @@ std::optional<Timing> decode_timing(const std::string& text) {
     std::int64_t value = 0;
     std::istringstream number(word.substr(equals + 1));
     if (!(number >> value) || !number.eof()) return std::nullopt;
-    // As on the wire, so that multiples of it do not overflow.
+    // The same limit as on the wire, so that multiples do not overflow.
     if (value < 0 || Duration{value} > std::chrono::hours(24)) return std::nullopt;
     const std::string name = word.substr(0, equals);
     if (name == "heartbeat")

@@ -1,4 +1,4 @@
-// Members: who votes, what a majority is while voters change, and how a change is judged. (rule 23)
+// Members: quorum arithmetic, text encoding, and validation of changes. (rule 23)
 #include <algorithm>
 #include <functional>
 #include <set>
@@ -9,7 +9,7 @@
 namespace cierzo::election {
 namespace {
 
-constexpr const char* nothing = "-";  // An empty word of the text.
+constexpr const char* nothing = "-";  // Encodes an empty field.
 
 std::string word(const std::string& text) { return text.empty() ? nothing : text; }
 std::string unword(std::string text) { return text == nothing ? std::string() : text; }
@@ -48,7 +48,7 @@ const Member* find_in(const std::vector<Member>& members, HostId id) {
   return nullptr;
 }
 
-// The voters of `all` that are none in `other`, or are other machines there.
+// Returns the voters of `all` that `other` lacks, lists as non-voters, or lists with another key.
 std::vector<HostId> voters_missing(const std::vector<Member>& all,
                                    const std::vector<Member>& other) {
   std::vector<HostId> missing;
@@ -201,7 +201,7 @@ Members joint(const Members& from, std::vector<Member> to, Stamp version) {
     return Members(std::move(to), {}, version);
   std::vector<HostId> before;
   for (const HostId id : from.present()) {
-    // Another machine under the same id must not speak for the one that voted before.
+    // A new machine with the same ID must not vote in place of the old one.
     const Member* same = find_in(to, id);
     const bool replaced = same != nullptr && same->key != from.key(id);
     before.push_back(replaced ? HostId{} : id);

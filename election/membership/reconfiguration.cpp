@@ -1,16 +1,15 @@
-// Membership changes: which members are in force here, and how a leader changes them. (rule 23)
+// Membership changes by joint consensus. (rule 23)
 //
-// The members are one entry of the catalog, so everything that keeps the catalog safe keeps them. A
-// change of voters takes two writes. The first holds the new members and the voters before: from
-// the moment at which a host has stored it, accepts, grants and stores need a majority of both.
-// Once that is committed the second drops the voters before. So of two hosts that go by different
-// members one always needs a majority that includes somebody who knows the other's; the newest
-// heard wins, by the stamp of the catalog that it is in. What was stored and never committed is
-// overwritten like every such write, and with it the members.
+// The membership is a catalog entry, so it is as safe as the catalog. A change of voters takes two
+// writes. The first holds the new members and the former voters. As soon as a host has stored it,
+// Accepts, grants and Stores need a majority of both sets. When it is committed, the second write
+// drops the former voters. If two hosts use different memberships, the quorum of one therefore
+// includes a voter that knows the other's, and the membership with the newer catalog stamp wins. An
+// uncommitted change is overwritten like any uncommitted write.
 //
-// A host that is to vote is let in first (rule 22): it has the catalog and grants heartbeats before
-// any majority needs it. A leader whose own vote is removed hands over when the first write is
-// committed, and its successor, one that stays, writes the second.
+// A future voter is admitted first (rule 22), so it has the catalog and grants leases before any
+// quorum needs it. A leader that loses its own vote hands over when the first write is committed,
+// and its successor makes the second write.
 #include <algorithm>
 #include <utility>
 
@@ -18,13 +17,13 @@
 
 namespace cierzo::election {
 namespace {
-// A change that cannot begin, because those it needs do not answer, is refused after so long.
+// A change is refused after this many leader leases if the voters that it needs do not answer.
 constexpr int change_leases = 10;
-// A voter that leaves stands when for so long nobody that stays was elected.
+// A leaving voter stands if no other voter was elected within this many leader leases.
 constexpr int leaving_leases = 2;
 }  // namespace
 
-// At the start, from what is on disk: the catalog's members, newer ones heard, or the file's.
+// Loads the newest membership at startup: from the record, the catalog or the configuration file.
 void Node::State::load_members() {
   voter = members.is_voter(config.self) && members.key(config.self) == config.key;
   const auto entry = catalog.entries.find(members_key);
@@ -35,10 +34,10 @@ void Node::State::load_members() {
     if (auto known = decode_members(record.members.text))
       use_members(record.members.as_of, std::move(*known));
   }
-  out = {};  // Nobody has heard of others yet.
+  out = {};  // The initial membership is not a change to report.
 }
 
-// The catalog stored here has changed; a newer one that was heard of still wins.
+// Adopts the membership of the changed catalog, unless this host has learned a newer one.
 void Node::State::update_members_from_catalog() {
   const auto entry = catalog.entries.find(members_key);
   if (entry == catalog.entries.end() || catalog.stamp < members_as_of) return;
@@ -49,7 +48,7 @@ void Node::State::update_members_from_catalog() {
   if (auto known = decode_members(entry->second)) use_members(catalog.stamp, std::move(*known));
 }
 
-// False: it means a version that is not in force here any more, and must be told again.
+// Adopts a newer membership. Returns false if its text is needed but missing or invalid.
 bool Node::State::learn_members(const Configuration& heard) {
   if (heard.as_of <= members_as_of) return true;
   if (heard.text.empty()) {
@@ -69,12 +68,12 @@ void Node::State::use_members(Stamp as_of, Members in_force) {
   members_as_of = as_of;
   if (in_force.version() == members.version() && in_force.version() != Stamp{}) return;
   const Members former = std::exchange(members, std::move(in_force));
-  // Under another key its place was given to another machine. (rule 22)
+  // A different key means that another machine has replaced this one. (rule 22)
   voter = members.is_voter(config.self) && members.key(config.self) == config.key;
   if (former.all() != members.all() || former.before() != members.before())
-    emit(MembersChanged{members});  // Not only their version: who leads first writes the file's.
+    emit(MembersChanged{members});  // A new version alone is not a change.
   if (!voter) stop_suspecting();
-  if (candidacy) {  // They are asked too, and may all accept.
+  if (candidacy) {  // New voters are asked too, and may all accept.
     candidacy->responsive.insert(members.voters().begin(), members.voters().end());
     candidacy->repeat = last_now;
     if (!lead && !voter) end_candidacy(last_now);
@@ -86,39 +85,39 @@ void Node::State::apply_members_to_leadership(const Members& former) {
   for (const Member& member : members.all()) {
     if (member.id == config.self) continue;
     const bool replaced = former.is_member(member.id) && former.key(member.id) != member.key;
-    if (replaced) {  // What the other machine granted and stored is nothing to this one.
+    if (replaced) {  // The old machine's grants and stores do not count for the new one.
       lead->leader_lease.forget(member.id);
       lead->accepted.erase(member.id);
       lead->stamps.erase(member.id);
     }
-    // Nothing is known of permits that others may have given it.
+    // Other leaders may have granted this host a lease.
     if (replaced || !lead->host_leases.knows(member.id))
       lead->host_leases.begin(member.id, last_now + timing.at_most(record.longest.host_lease));
   }
   std::erase_if(lead->reported, [this](const auto& it) { return !members.is_member(it.first); });
   lead->liveness_due = last_now;
-  // Under other voters authority may end sooner; the own host's deadline follows it. (rule 15)
+  // The leader lease may end sooner with these voters, and this host's deadline too. (rule 15)
   lead->leader_lease.recount();
   known_until = Time{};
   leader_lease_moved();
 }
 
-// `peer_version`: what the receiver goes by, which then needs no text.
+// Omits the text if the receiver already has this version.
 Configuration Node::State::configuration(const Stamp& peer_version) const {
   const bool same = peer_version == members.version();
   return {members_as_of, members.version(), same ? std::string() : encode(members)};
 }
 
-// One that leaves may be the only one that knows of the change, so it must be able to lead until
-// the others know too; but it should be one that stays. (rule 23)
+// Returns when this host may stand. A leaving voter defers to the others, but must be able to lead,
+// because it may be the only one that knows of the change. (rule 23)
 Time Node::State::may_stand_from() const {
   if (may_lead()) return yield_until;
   if (!voter) return Time::max();
   return std::max(grant.until, wait_until) + leaving_leases * timing.leader_lease;
 }
 
-// Between voters; and by one that knows newer members, of which this host may be: its answer says
-// what it knows itself. One that was removed and has not heard of it is ignored. (rule 23)
+// True between voters, and for a sender with a newer membership, in which this host may be a voter.
+// A removed voter that does not know of its removal is ignored. (rule 23)
 bool Node::State::may_ask_for_votes(HostId from, const Stamp& as_of) const {
   return as_of > members_as_of || (voter && members.is_voter(from));
 }
@@ -127,7 +126,8 @@ void Node::State::on(Time now, HostId from, const MembersNews& message) {
   const bool elsewhere = !record.cluster.empty() && cluster_of_message != record.cluster;
   if (elsewhere && ignores_call(now, from)) return;
   if (elsewhere && !join_recovered(now)) return suspend_voting(now);
-  // A host without a cluster may be of none of those in its file: this is where it belongs.
+  // A host without a cluster ID accepts the news too, because its configured members may be
+  // outdated.
   (void)learn_members(message.members);
 }
 
@@ -136,7 +136,7 @@ void Node::State::propose_members(Time now, WriteId write, std::vector<Member> t
     emit(WriteRefused{write, reason, quorum_status(now)});
   };
   if (!has_leader_lease(now)) return refuse_write(RefusalReason::not_leader);  // (rule 21)
-  // A leader has committed something in its own term first. (rule 23)
+  // A leader must commit something in its own term first. (rule 23)
   if (lead->phase != Phase::ready) return refuse_write(RefusalReason::recovering);
   if (lead->change || (members.changing() && !is_disabled(Mutation::rule_23_one_at_a_time)))
     return refuse_write(RefusalReason::changing);
@@ -149,7 +149,7 @@ void Node::State::propose_members(Time now, WriteId write, std::vector<Member> t
   begin_change(now);
 }
 
-// Is to vote when the change that waits has begun.
+// True if the pending change makes the host a voter.
 bool Node::State::is_pending_voter(HostId host) const {
   if (!lead || !lead->change || members.is_voter(host)) return false;
   const auto& to = lead->change->members;
@@ -185,14 +185,14 @@ void Node::State::begin_change(Time now) {
   for (const Member& member : then.all()) {
     if (members.is_member(member.id) && members.key(member.id) == member.key) continue;
     delta.changes.push_back({stopped_key(member.id), std::nullopt});
-    // The former cluster may have had it, by a change that this catalog never had. (rule 22)
+    // The host may have joined the former cluster by a change that this catalog lacks. (rule 22)
     const std::vector<std::string> former = former_clusters(lead->committed);
     if (!members.is_member(member.id) && !former.empty()) {
       delta.changes.push_back({lost_key(member.id), std::nullopt});
       delta.changes.push_back({unjoined_key(member.id), former.back()});
       continue;
     }
-    // A new machine: until it is heard it is known that nothing is there. (rule 14)
+    // A new machine runs no VMs until it has answered. (rule 14)
     FencingRecord fencing_record;
     fencing_record.added = true;
     delta.changes.push_back({lost_key(member.id), encode(fencing_record)});
@@ -201,12 +201,12 @@ void Node::State::begin_change(Time now) {
   begin_batch(now, std::move(delta), {write});
 }
 
-// The voters before are not needed any more. True: written, and `writes` are answered when that is
-// committed.
+// Starts the second write, which drops the former voters. Returns true if it did; `writes` are then
+// answered when that write is committed.
 bool Node::State::finish_change(Time now, std::vector<WriteId>& writes) {
   if (!lead || !members.changing()) return false;
   if (!may_lead()) {
-    lead->leave_at = std::min(lead->leave_at, now + timing.heartbeat);  // Answers its writes first.
+    lead->leave_at = std::min(lead->leave_at, now + timing.heartbeat);  // Answer the writes first.
     return false;
   }
   CatalogDelta delta{false, catalog.stamp, {lead->term, ++lead->sequence}, {}};
@@ -217,7 +217,7 @@ bool Node::State::finish_change(Time now, std::vector<WriteId>& writes) {
   return true;
 }
 
-// Hosts that store no catalog hear of the members once no change is under way.
+// Publishes the membership to hosts without a catalog, once no change is in progress.
 void Node::State::members_committed() {
   if (members.changing()) return;
   lead->members_version = members.version();

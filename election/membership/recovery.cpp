@@ -1,17 +1,15 @@
-// A cluster made anew from one voter, where no majority with state is left. (rule 22)
+// Recovery of a cluster from one voter, after the quorum was lost for good. (rule 22)
 //
-// An administrator says which hosts are gone for good. Recovered is only where the others could
-// not elect a leader without this host: then nobody leads the former cluster again, if he is right.
-// If he is not, his word counts for the hosts that he named and for no other: of each of those
-// nothing is known until it is heard in the new cluster (unjoined_key), so nothing that it may run
-// is started elsewhere, whoever leads it.
+// The administrator names the lost hosts. Recovery is allowed only if the remaining voters cannot
+// elect a leader without this host, so the former cluster is dead if the administrator is right.
+// The confirmation covers only the named hosts. Every other host stays unknown until it joins
+// (unjoined_key), so none of its VMs is started elsewhere.
 //
-// The new cluster has another id, so its messages and those of the former one are nothing to one
-// another. A host of the former cluster joins when it is called by a leader of the new one and
-// nobody has led it for as long as a permit. One that is called while it is led knows better than
-// he: it hears no call of that cluster any more, so that no restart of a leader ends a cluster that
-// works. It brings neither its vote nor what it stored: a vote it gets like any host, one at a
-// time. (rule 23)
+// The recovered cluster has a new ID, so the two clusters ignore each other's messages. A host of
+// the former cluster joins when the new leader calls it and it has had no leader for one host
+// lease. A host that is called while it has a leader ignores that cluster from then on, so that a
+// restart of its leader cannot end a working cluster. A joining host keeps neither its vote nor its
+// catalog, and is promoted like any other host. (rule 23)
 #include <algorithm>
 
 #include "election/state.hpp"
@@ -19,25 +17,24 @@
 namespace cierzo::election {
 namespace {
 
-// Beyond whatever term the lost voters may have reached unseen: what they commanded must be older
-// than what is commanded from now on. (rules 16, 17)
+// Skip beyond any term that the lost voters may have reached, so that their commands are older than
+// all new ones. (rules 16, 17)
 constexpr std::uint64_t terms_skipped = 1'000'000;
-constexpr std::size_t former_max = 16;  // Clusters that are remembered,
-constexpr std::size_t rivals_max = 16;  // and those that are not joined.
-constexpr int calls_per_lease = 4;  // More than one while a voter waits after its start. (rule 7)
+constexpr std::size_t former_max = 16;  // Remembered former clusters.
+constexpr std::size_t rivals_max = 16;  // Remembered rival clusters.
+constexpr int calls_per_lease = 4;      // Several calls arrive during a voter's wait. (rule 7)
 constexpr unsigned calls_per_text = 8;
 
 }  // namespace
 
-// Nobody leads this host, or has for as long as the longest permit: whatever it was given by then
-// has ended.
+// True if this host has had no leader for the longest host lease, so all its leases have expired.
 bool Node::State::is_leaderless(Time now) const {
   const Time since = std::max(known_until, started);
   return !lead && !known_leader && !grant.held_by_other(config.self, now) &&
          now >= since + timing.at_most(record.longest.host_lease);
 }
 
-// A leader of the cluster that was made out of this host's.
+// True if the message comes from the leader of a cluster that was recovered from this host's.
 bool Node::State::is_from_recovered_cluster(const Message& message) const {
   const auto* news = std::get_if<MembersNews>(&message.body);
   if (news == nullptr || message.cluster.empty()) return false;
@@ -49,7 +46,7 @@ std::optional<RecoveryRefusal> Node::State::recovery_refused(Time now,
   if (!voter || !record.votes) return RecoveryRefusal::no_vote;
   if (lead || known_leader) return RecoveryRefusal::has_leader;
   if (!is_leaderless(now)) return RecoveryRefusal::had_leader_recently;
-  // While voters change nobody knows by which set the others go: either may be enough. (rule 23)
+  // During a change of voters, the others may be using either set. (rule 23)
   const auto suffice = [&](const std::vector<HostId>& voters) {
     const auto others = std::count_if(voters.begin(), voters.end(), [&](HostId id) {
       return id != config.self && lost.count(id) == 0;
@@ -62,7 +59,7 @@ std::optional<RecoveryRefusal> Node::State::recovery_refused(Time now,
   return std::nullopt;
 }
 
-// Whatever was promised and stored for the former cluster is nothing to the new one.
+// Switches to a new cluster ID and drops the election state of the former cluster.
 void Node::State::leave_cluster(Time now, const std::string& cluster) {
   if (candidacy) give_up(now);
   stop_suspecting();
@@ -80,14 +77,14 @@ void Node::State::recover_cluster(Time now, const Recovery& recovery) {
   leave_cluster(now, recovery.cluster);
   seen_counter += terms_skipped;
   const Term term{++seen_counter, config.self};
-  promise(term);  // Above the last leader that was heard: no exception for its host. (rule 15)
+  promise(term);  // A promise above last_led disables the exception of rule 15.
   CatalogDelta delta{false, catalog.stamp, {term, 0}, {}};
   std::vector<Member> all = recovery.members;
   for (Member& member : all) {
     member.voter = member.id == config.self;
     member.leaving = false;
     if (member.voter) continue;
-    // Marks of the former cluster may be older than what its last leader knew.
+    // The former cluster's host records may be outdated in this catalog.
     delta.changes.push_back({stopped_key(member.id), std::nullopt});
     if (recovery.lost.count(member.id) > 0) {
       delta.changes.push_back({lost_key(member.id), encode(FencingRecord{})});
@@ -111,16 +108,15 @@ void Node::State::recover_cluster(Time now, const Recovery& recovery) {
   emit(ClusterRecovered{former, record.cluster, true});
 }
 
-// Whoever is led knows that its cluster lives, and that the other was made by mistake. It must
-// remember that: its leader may have just restarted when the next call comes, and with a majority
-// that joined then, what the former cluster has stored would be gone. (S3)
+// Returns true if a call to join must be ignored. A host with a leader knows that its cluster is
+// alive and that the recovery was an error. It stores that, because the next call may come while
+// its leader restarts. If a quorum joined then, the former cluster's writes would be lost. (S3)
 bool Node::State::ignores_call(Time now, HostId from) {
   if (is_disabled(Mutation::rule_22_led)) return false;
   std::vector<std::string>& rivals = record.rivals;
   const bool known = std::find(rivals.begin(), rivals.end(), cluster_of_message) != rivals.end();
-  // The heartbeat of a dead leader may have been long on its way, or have waited for a host that
-  // stood still. A permit proves that the leader has lately heard this host (rule 12); only where
-  // no guard asks for one does any heartbeat have to do.
+  // A dead leader's heartbeat may have been delayed, or queued on a frozen host. A valid host lease
+  // proves that the leader was alive recently (rule 12). An unguarded host has only the heartbeat.
   const bool led = lead || (known_leader && (host_lease.valid(now) || !guarded));
   if (!known && !led) return false;
   rivals_seen[from] = now;
@@ -132,25 +128,24 @@ bool Node::State::ignores_call(Time now, HostId from) {
   return true;
 }
 
-// Called while it is not led, or is led no more: until it may join it stays still. Of hosts that
-// were called lost and are switched on together a majority of the former cluster would otherwise
-// elect a leader, before any of them has been left alone for long enough to join.
+// Stops a called host from voting until it may join. Otherwise, supposedly lost hosts that boot
+// together could elect a leader of the former cluster before any of them may join.
 void Node::State::suspend_voting(Time now) {
-  const bool led = lead || known_leader;  // Then it ignores the call, but where 22-led is off.
+  const bool led = lead || known_leader;  // Possible only with the mutation 22-led.
   if (led || is_disabled(Mutation::rule_22_called)) return;
   if (candidacy) end_candidacy(now);
   stop_suspecting();
   suspended_until = std::max(suspended_until, now + timing.at_most(record.longest.host_lease));
 }
 
-// False: this host is led, or was a moment ago.
+// Joins the recovered cluster. Returns false if this host has, or recently had, a leader.
 bool Node::State::join_recovered(Time now) {
   const bool ignores_leader = is_disabled(Mutation::rule_22_alone) && !lead && !candidacy;
   if (!is_leaderless(now) && !ignores_leader) return false;
   const std::string former = record.cluster;
   leave_cluster(now, cluster_of_message);
   record.votes = false;
-  members_as_of = Stamp{};  // The new cluster's are in force, whatever this host had heard.
+  members_as_of = Stamp{};  // Any membership of the new cluster replaces the old one.
   emit(ClusterRecovered{former, record.cluster});
   return true;
 }
@@ -161,8 +156,8 @@ void Node::State::call_former_members(Time now) {
   const bool known =
       lead->members_version != Stamp{} && lead->committed.entries.count(members_key) > 0;
   if (lead->phase != Phase::ready || !known) return;
-  // The members' text, which may be long, only now and then: but with it, since an address of this
-  // host that is wrong in the former cluster's is one reason to recover.
+  // The membership text may be long, so only some calls carry it. It is needed because the former
+  // cluster may have a wrong address for this host.
   const bool with_text = lead->calls++ % calls_per_text == 0;
   const MembersNews call{lead->term,
                          {lead->committed.stamp, lead->members_version,

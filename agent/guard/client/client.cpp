@@ -17,16 +17,16 @@ using namespace std::chrono_literals;
 using guard::SharedMemory;
 using guard::SlotState;
 
-// A guard looks 50 times a second. Stamps are withheld after this: long before a permit could end
-// that nobody watches.
+// The guard beats 50 times a second. After this much silence the host sends no stamps, long before
+// an unenforced lease could expire.
 constexpr Duration guard_timeout = 250ms;
-// One that is silent for so long hangs: it is killed, so that another can take its place.
+// A guard that is silent for this long is killed, so that a new one can start.
 constexpr Duration guard_hangs_after = 2s;
 constexpr Duration start_guard_again = 1s;
 constexpr Duration answer_limit = 1s;
 constexpr const char* start_hint = "start it: systemctl start cierzo-guard";
 
-// Until `done`, at most answer_limit.
+// Waits for `done`, at most for answer_limit.
 template <class Done>
 bool await_answer(SharedMemory& shm, Done done) {
   const auto give_up = std::chrono::steady_clock::now() + answer_limit;
@@ -57,8 +57,8 @@ Outcome refused(const InstanceName& name) {
 
 GuardClient::GuardClient(GuardClientConfig config) : config_(std::move(config)) { open(); }
 
-// The page keeps all of it for the next agent. One that ends without standing down leaves its id
-// there: the guard sees that it has died.
+// The shared memory keeps the state for the next agent. An agent that exits without disarming
+// leaves its PID there, so the guard sees that it has died.
 GuardClient::~GuardClient() = default;
 
 void GuardClient::open() {
@@ -69,7 +69,7 @@ void GuardClient::open() {
   const std::lock_guard lock(mutex_);
   slots_.clear();
   why_not_open_ = std::move(why);
-  // Where there is none, or it is torn: what the last one said must end as it said.
+  // If the file is missing or corrupt, keep the old mapping: its deadline must still be enforced.
   if (mapped->seen() != nullptr) seen_ = mapped;
   mapped_ = why_not_open_.empty() ? std::move(mapped) : nullptr;
   ++mapping_id_;
@@ -80,7 +80,7 @@ void GuardClient::open() {
   read_slots();
 }
 
-// What an earlier agent has handed over.
+// Indexes the processes that an earlier agent registered.
 void GuardClient::read_slots() {
   for (std::size_t i = 0; i < guard::slots_max; ++i) {
     const guard::Slot& slot = shm()->slots[i];
@@ -103,27 +103,26 @@ void GuardClient::beat(Time now) {
     const std::int64_t seen = shm()->guard_beat, who = shm()->guard.pid;
     const bool silent = seen == std::exchange(guard_beat_, seen);
     guard_silent_ = silent ? guard_silent_ + passed : Duration::zero();
-    // One that has just begun does not hang, however long there was none before it.
+    // A guard that has just started does not hang, however long there was no guard before it.
     const bool same = who == std::exchange(guard_pid_, who);
     guard_hangs_ = silent && same ? guard_hangs_ + passed : Duration::zero();
     if (guard_silent_ < guard_timeout) return;
   }
-  // None, or it has died, or it hangs. Another one may have made another page.
+  // The guard is missing, dead or hung. A new guard may have created a new file.
   if (shm() == nullptr || !mapped_->is_at(config_.shared_memory)) open();
   replace_guard(now);
   pause_unguarded(now);
 }
 
-// Nobody else would: the guard is away, and others may be starting these VMs elsewhere now. Only
-// the guard continues a process; the next one finds them standing still, and takes them for paused.
-// Also where there is no page to work with, but another version's or the last one: nobody writes a
-// later deadline to it.
+// Pauses the VMs in place of a missing guard, because the leader may be starting them elsewhere.
+// The next guard finds them stopped and treats them as paused; only a guard resumes them. This also
+// covers an outdated mapping or one of another version, whose deadline is never extended.
 void GuardClient::pause_unguarded(Time now) {
   const guard::SharedMemory* const shm = seen();
   if (shm == nullptr) return;
   const Time deadline{shm->deadline.load()};
   if (deadline == guard::disarmed || deadline > now) return;
-  // Zero is no deadline: there was no permit yet, and so no time since which it is over. (rule 14)
+  // A zero deadline means that there never was a lease, so destroy_after has no start. (rule 14)
   const bool lets_go = deadline > Time{} && now >= deadline + Duration{shm->destroy_after.load()};
   for (std::size_t i = 0; i < shm->slot_count; ++i) {
     const guard::Slot& slot = guard::slot_of(*shm, i);
@@ -165,7 +164,7 @@ void GuardClient::replace_older(const guard::OlderGuard& older) {
   close(pidfd);
 }
 
-// In a session of its own, with nothing of this agent's but its standard streams: it outlives it.
+// Starts the guard in its own session with only the standard streams, so it outlives the agent.
 void GuardClient::start_guard() {
   std::string program = config_.program, option = "--shared-memory", file = config_.shared_memory;
   char* words[] = {program.data(), option.data(), file.data(), nullptr};
@@ -204,8 +203,8 @@ Time GuardClient::deadline() const {
 
 void GuardClient::set_deadline(Time deadline, Time now) {
   if (shm() == nullptr) return;
-  // Read before it is written over: the guard may not have looked in between. Where both clocks
-  // differ by a little the guard has seen it for itself, or the extension was in time.
+  // Count a late extension before overwriting the deadline, which the guard may not have seen pass.
+  // If the two clocks differ slightly, either the guard saw it pass or the extension was in time.
   if (Time{shm()->deadline.load()} <= now) ++shm()->late;
   shm()->deadline = deadline.count();
   guard::futex_wake(shm()->doorbell);
@@ -264,7 +263,7 @@ guard::Slot* GuardClient::free_slot() const {
 
 void GuardClient::put(const ManagedVm& domain, guard::Slot& slot) {
   const auto index = static_cast<std::size_t>(&slot - shm()->slots.data());
-  // Of whoever had it before: otherwise that name would stand for this process, too.
+  // Forget the slot's previous instance, or its name would refer to the new process.
   std::erase_if(slots_, [index](const auto& entry) { return entry.second == index; });
   slot.state = SlotState::empty;
   slot.flags = (domain.ignore ? guard::flag_ignore : 0U) |
@@ -313,15 +312,15 @@ Outcome GuardClient::resume(const InstanceName& name, guard::Generation generati
   if (slot->stopped_under == 0) return {};
   if (generation == 0) return refused(name);
   const auto mapped = mapped_;
-  // With the mutex held, as long as it is known whose slot this is: many that were stopped together
-  // have the same generation.
+  // Write the request under the mutex, while the slot still belongs to this instance. VMs that were
+  // paused together share a generation.
   const std::uint64_t serial = slot->serial;
   slot->continue_under = generation;
   lock.unlock();
   guard::futex_wake(mapped->get()->doorbell);
   const auto answered = [&] { return slot->continue_under == 0 || slot->serial != serial; };
   if (!await_answer(*mapped->get(), answered)) {
-    // Taken back, so that it is not granted after it was reported as failed; unless it just was.
+    // Withdraw the request, so that it is not granted after it was reported as failed.
     guard::Generation asked = generation;
     if (slot->continue_under.compare_exchange_strong(asked, 0)) return no_answer();
   }

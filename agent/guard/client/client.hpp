@@ -1,4 +1,4 @@
-// The agent's end of the page that it shares with the guard process.
+// The agent's client for the guard process, over shared memory.
 #pragma once
 #include <sys/types.h>
 
@@ -16,8 +16,7 @@ namespace cierzo {
 struct GuardClientConfig {
   std::string shared_memory = guard::default_shared_memory;
   std::string boot;
-  // Starts the guard where nothing else does (systemd does): this program with --shared-memory.
-  // Empty: not this agent's business.
+  // The guard program to start on hosts without systemd. If empty, the agent starts no guard.
   std::string program;
   std::uint32_t version = guard::layout_version;  // See MappedMemory.
 };
@@ -46,7 +45,7 @@ class GuardClient : public Guard {
   void open();
   void read_slots();
   [[nodiscard]] guard::SharedMemory* shm() const { return mapped_ ? mapped_->get() : nullptr; }
-  // What is known of the page where it cannot be worked with: another version's, or the last one.
+  // The read-only view, which may be outdated or of another version.
   [[nodiscard]] const guard::SharedMemory* seen() const { return seen_ ? seen_->seen() : nullptr; }
   void put(const ManagedVm& domain, guard::Slot& slot);
   [[nodiscard]] guard::Slot* find(const InstanceName& name) const;
@@ -57,21 +56,20 @@ class GuardClient : public Guard {
   void pause_unguarded(Time now);
 
   const GuardClientConfig config_;
-  // Only the main loop maps another page; pool threads take this one along while they wait for an
-  // answer, and nobody waits with the mutex held.
+  // Only the main loop replaces the mapping. Pool threads copy the pointer before they wait for an
+  // answer, and no thread waits with the mutex held.
   mutable std::mutex mutex_;
   std::shared_ptr<guard::MappedMemory> mapped_;
-  std::shared_ptr<guard::MappedMemory>
-      seen_;  // The main loop's alone. mapped_, where there is one.
+  std::shared_ptr<guard::MappedMemory> seen_;  // Main loop only. Equal to mapped_ if that is set.
   std::string why_not_open_;
-  std::uint64_t mapping_id_ = 0;               // Of pages taken.
-  std::map<InstanceName, std::size_t> slots_;  // By the newest process of each instance.
-  std::int64_t guard_beat_ = 0;  // The one seen last, and for how long it has been that one.
+  std::uint64_t mapping_id_ = 0;               // Counts the attempts to map the file.
+  std::map<InstanceName, std::size_t> slots_;  // The slot of each instance's newest process.
+  std::int64_t guard_beat_ = 0;  // The guard's last beat, and how long it has been unchanged.
   Duration guard_silent_{};
-  std::int64_t guard_pid_ = 0;  // Likewise of the guard that is there now.
+  std::int64_t guard_pid_ = 0;  // The current guard process, and how long it has been silent.
   Duration guard_hangs_{};
   Time beat_at_{}, start_guard_at_{};
-  std::optional<pid_t> child_;  // A guard that this agent has started.
+  std::optional<pid_t> child_;  // The guard that this agent started.
   bool replaced_older_ = false;
 };
 

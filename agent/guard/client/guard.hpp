@@ -1,5 +1,5 @@
-// The agent's side of the guard (rules 12 to 17): the seam. client.hpp is the one of a real host,
-// where the guard is a process of its own; the simulated cluster has another.
+// The agent's interface to the guard (rules 12 to 17). GuardClient implements it for a real host,
+// and the cluster simulator has its own implementation.
 #pragma once
 #include <cstdint>
 #include <string>
@@ -9,7 +9,7 @@
 
 namespace cierzo {
 
-// A process to be looked after.
+// A VM process that the guard must manage.
 struct ManagedVm {
   InstanceName name;
   HypervisorProcess process;
@@ -24,54 +24,55 @@ class Guard {
   Guard& operator=(const Guard&) = delete;
   virtual ~Guard() = default;
 
-  // ---- Main loop. None of these waits.
+  // ---- Main loop. These calls never block.
 
-  // The agent lives. Called every beat_every, at least; an agent that does not is killed.
+  // Signals that the agent is alive. The guard kills an agent that stops calling it every
+  // beat_every.
   virtual void beat(Time now) = 0;
-  // Does the guard live? A host without a live one sends no stamps. (rule 13)
+  // True if the guard is running. A host without a guard sends no stamps. (rule 13)
   [[nodiscard]] virtual bool alive(Time now) const = 0;
-  // Why not, and what to do about it; for people. Empty where it lives.
+  // Returns why the host is unguarded and what to do about it, or an empty string.
   [[nodiscard]] virtual std::string error(Time now) const = 0;
 
-  // Until when the page, also one of another version, lets VMs run. Zero: there was no permit yet,
-  // or the guard stands down.
+  // Returns until when VMs may run, even from shared memory of another version. Zero if there was
+  // no host lease yet or the guard is disarmed.
   [[nodiscard]] virtual Time deadline() const = 0;
-  // `now`, read just before: tells an extension that comes too late.
+  // `now` must be a fresh reading. It detects an extension that comes too late.
   virtual void set_deadline(Time deadline, Time now) = 0;
   virtual void set_durations(Duration host_lease, Duration destroy_after) = 0;
   virtual void disarm() = 0;
 
-  // Has every domain of ours that may run been handed to the guard since the host was booted? What
-  // runs is known to be complete once a survey has been through, and stays so: nothing is let run
-  // before the guard has it. Until then the host sends no stamps.
+  // True if the guard manages every VM that may be running. This holds after the first full poll of
+  // libvirt since boot, and stays true because no VM runs before the guard has it. Until then the
+  // host sends no stamps.
   [[nodiscard]] virtual bool complete() const = 0;
-  // Any thread. `mapping_id`: mapping_id() from before that survey began. It means nothing for a
-  // page that has taken the place of the one that was filled.
+  // Any thread. Records a full poll, if the mapping has not changed since the poll began with this
+  // `mapping_id`.
   virtual void set_complete(std::uint64_t mapping_id) = 0;
-  // Any thread. Rises with every page that is taken.
+  // Any thread. Rises whenever the shared memory is mapped again.
   [[nodiscard]] virtual std::uint64_t mapping_id() const = 0;
 
-  // Rises whenever a process was stopped or continued.
+  // Rises whenever a process is paused or resumed.
   [[nodiscard]] virtual std::uint64_t changes() const = 0;
 
   // ---- Any thread.
 
-  // The pause that holds the process of this instance; 0: none.
+  // Returns the generation under which the instance is paused, or 0.
   [[nodiscard]] virtual guard::Generation stopped_under(const InstanceName& name) const = 0;
 
-  // Returns once the guard holds the process (or has held it before), by a pidfd of its own. A
-  // process that has ended meanwhile is `not_found`. Waits for the guard, at most about a second.
+  // Registers the process and waits about a second at most until the guard has a pidfd for it.
+  // Fails with `not_found` if the process has exited.
   [[nodiscard]] virtual Outcome manage(const ManagedVm& domain) = 0;
-  // Asks the guard to continue what it stopped under `generation`; returns once it has, or has
-  // refused. Success where it runs already. What the guard does not hold must not run (rule 17): it
-  // is refused as `not_found`, and manage() comes first.
+  // Asks the guard to resume a process that it paused under `generation`, and waits for the answer.
+  // Succeeds if the process is already running. Fails with `not_found` unless manage() was called
+  // first, because an unmanaged VM must not run. (rule 17)
   [[nodiscard]] virtual Outcome resume(const InstanceName& name, guard::Generation generation) = 0;
 
   static constexpr Duration beat_every = std::chrono::milliseconds(100);
 };
 
-// For hosts that are not guarded: `guard: {require: false}`, and tests that are not about it. Such
-// a host keeps its VMs running while others may have replaced them.
+// The implementation for `guard: {require: false}` and for tests. Such a host does not self-fence:
+// its VMs keep running even after they were replaced elsewhere.
 class NoGuard : public Guard {
  public:
   void beat(Time) override {}
