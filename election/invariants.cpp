@@ -21,27 +21,30 @@ static std::vector<std::string> broken_invariants(const Node& node, Time now) {
   const Record& record = s.record;
   require(record.promised_before <= record.promised, "promised_before is above promised (rule 15)");
   require(!s.has_state() || s.catalog.stamp.term <= record.promised || !s.voter,
-          "the catalog is of a term above the promise (rule 20)");
+          "the catalog's term is above the promise (rule 20)");
   require(!s.grant.held(now) || s.grant.term <= record.promised,
-          "a grant in a term that is not promised (rule 4)");
+          "the lease grant's term is above the promise (rule 4)");
   require(s.host_lease.term() <= record.last_led,
-          "a permit of a leader that was not heard (rule 12)");
+          "the host lease's term is above last_led (rule 12)");
   require(s.host_lease.deadline() <= now + record.longest.host_lease + s.timing.leader_lease ||
               s.host_lease.deadline() <= s.config.guard_deadline,
-          "a deadline further away than the longest permit (rule 12)");
+          "the deadline is beyond the longest host lease (rule 12)");
   require(!s.candidacy || s.candidacy->term.owner == s.config.self,
-          "stands in a term of somebody else (rule 3)");
-  require(!s.voter || s.members.is_member(s.config.self), "votes without being a member (rule 23)");
+          "the candidacy uses another host's term (rule 3)");
+  require(!s.voter || s.members.is_member(s.config.self), "a voter is not a member (rule 23)");
   if (s.lead) {
     const Leadership& lead = *s.lead;
-    require(s.has_state() && s.voter, "leads without a vote (rule 22)");
-    require(lead.term.owner == s.config.self, "leads in a term of somebody else (rule 5)");
-    require(lead.term <= record.promised, "leads above its own promise (rule 4)");
-    require(!s.grant.held_by_other(s.config.self, now), "leads and grants to another (rule 9)");
-    require(lead.committed.stamp <= s.catalog.stamp, "committed what is not stored (rule 20)");
-    require(s.catalog.stamp.term <= lead.term, "the catalog is ahead of its leader (rule 20)");
+    require(s.has_state() && s.voter, "the leader has no vote (rule 22)");
+    require(lead.term.owner == s.config.self, "the leader uses another host's term (rule 5)");
+    require(lead.term <= record.promised, "the leader's term is above its promise (rule 4)");
+    require(!s.grant.held_by_other(s.config.self, now),
+            "the leader grants to another host (rule 9)");
+    require(lead.committed.stamp <= s.catalog.stamp,
+            "the committed catalog is not stored (rule 20)");
+    require(s.catalog.stamp.term <= lead.term,
+            "the catalog's term is above the leader's (rule 20)");
     require(lead.phase != Phase::ready || lead.committed.stamp.term == lead.term,
-            "acts on a catalog that is not re-stamped (rule 5)");
+            "the leader acts before re-stamping the catalog (rule 5)");
   }
   return broken;
 }
@@ -52,7 +55,7 @@ void check_invariants(const Node& node, Time now) {
   if (broken.empty()) return;
   const auto& s = Inspection::of(node);
   for (const std::string& message_text : broken)
-    std::fprintf(stderr, "host %u: invariant broken: %s\n", s.config.self.value,
+    std::fprintf(stderr, "host %u: invariant violated: %s\n", s.config.self.value,
                  message_text.c_str());
   std::fprintf(stderr, "  promised (%llu,%u), last led (%llu,%u), now %lld ns\n",
                static_cast<unsigned long long>(s.record.promised.counter),

@@ -118,7 +118,7 @@ void Enforcer::enforce() {
     seen = guard::evaluate(wanted, now, memory_, processes_);
     apply_orders();
     if (seen.paused && !slots_.empty()) {
-      logger_.write_line("the permit has ended: this host's VMs are paused");
+      logger_.write_line("self-fencing: the host lease has expired, pausing the VMs");
     }
   } while (seen.again);
   next_ = seen.next;
@@ -240,7 +240,8 @@ void Enforcer::watch_agent(Time now) {
   if ((agent_silent_ < agent_timeout(shm_) && !other) || agent_killed_) return;
   // The next agent starts only after this one has exited; see above. (rule 8)
   agent_killed_ = send_signal(agent_pidfd_, SIGKILL);
-  logger_.write_line(other ? "the agent is of another version: killed" : "the agent hangs: killed");
+  logger_.write_line(other ? "killed the agent because it has a different version"
+                           : "killed the agent because it hangs");
 }
 
 void Enforcer::start_agent(Time now) {

@@ -19,37 +19,37 @@ namespace {
 constexpr int exit_usage = 1, exit_failed = 2;
 constexpr int priority = 10;  // Real-time, but below the kernel's own threads.
 constexpr const char* usage =
-    "cierzo-guard [--shared-memory FILE] [-- AGENT ARGUMENT...]\n"
+    "Usage: cierzo-guard [--shared-memory FILE] [-- AGENT ARGUMENT...]\n"
     "\n"
-    "Pauses this host's VMs when the agent's permit to run them ends.\n"
+    "Self-fencing watchdog: pause this host's VMs when its host lease expires.\n"
     "\n"
-    "  --shared-memory FILE  what it shares with the agent (guard.shared_memory of its "
-    "configuration);\n"
-    "               default: /run/cierzo/guard.shm\n"
-    "  -- AGENT...  start the agent again by this command when it has died or hangs; without it\n"
-    "               somebody else does (systemd)\n";
+    "  --shared-memory FILE  File shared with the agent; must match\n"
+    "                        guard.shared_memory in agentd.yaml\n"
+    "                        (default: /run/cierzo/guard.shm)\n"
+    "  -- AGENT ARGUMENT...  Command that restarts a dead or hung agent, for hosts\n"
+    "                        without systemd\n";
 
 volatile std::sig_atomic_t stop_wanted = 0;
 
 // Keeps the guard punctual on a host that is short of memory or CPU. Failures are only logged.
 void claim_resources(const cierzo::guard::StderrLog& logger) {
   if (mlockall(MCL_CURRENT | MCL_FUTURE) != 0) {
-    logger.write_line("its memory is not locked: ", std::strerror(errno),
-                      "; allow it: CAP_IPC_LOCK, or LimitMEMLOCK=infinity");
+    logger.write_line("cannot lock memory: ", std::strerror(errno),
+                      "; grant CAP_IPC_LOCK or set LimitMEMLOCK=infinity");
   }
   sched_param wanted{};
   wanted.sched_priority = priority;
   // A restarted agent must not inherit the real-time priority.
   if (sched_setscheduler(0, SCHED_FIFO | SCHED_RESET_ON_FORK, &wanted) != 0) {
-    logger.write_line("it has no real-time priority, so a busy host may pause its VMs late: ",
-                      std::strerror(errno), "; allow it: CAP_SYS_NICE, or LimitRTPRIO=10");
+    logger.write_line("cannot get real-time priority, so self-fencing may be late under load: ",
+                      std::strerror(errno), "; grant CAP_SYS_NICE or set LimitRTPRIO=10");
     setpriority(PRIO_PROCESS, 0, -20);
   }
   if (FILE* const score = std::fopen("/proc/self/oom_score_adj", "we")) {
     std::fputs("-1000", score);
     if (std::fclose(score) != 0) {
-      logger.write_line("it may be killed when memory runs out: ", std::strerror(errno),
-                        "; allow it: OOMScoreAdjust=-1000");
+      logger.write_line("cannot exempt the guard from the OOM killer: ", std::strerror(errno),
+                        "; set OOMScoreAdjust=-1000");
     }
   }
 }
@@ -73,7 +73,7 @@ int main(int count, char** words) {
       break;
     }
     if (word != "--shared-memory" || i + 1 == count) {
-      std::fprintf(stderr, "cierzo-guard: %s: unknown, or its value is missing\n%s", words[i],
+      std::fprintf(stderr, "cierzo-guard: %s: unknown option or missing value\n%s", words[i],
                    usage);
       return exit_usage;
     }
@@ -89,7 +89,7 @@ int main(int count, char** words) {
   try {
     cierzo::guard::Enforcer enforcer(std::move(config));
     claim_resources(logger);
-    logger.write_line(CIERZO_VERSION " looks after this host's VMs");
+    logger.write_line("version " CIERZO_VERSION " is guarding this host's VMs");
     while (stop_wanted == 0) enforcer.run_once();
     enforcer.end();
   } catch (const std::exception& error) {

@@ -24,10 +24,10 @@ constexpr std::array<char, 8> layout_magic = {'c', 'i', 'e', 'r', 'z', 'o', 'G',
 std::string reason() { return std::strerror(errno); }
 
 [[noreturn]] void refuse(const std::string& path, const std::string& why) {
-  throw std::runtime_error("the guard's page " + path + " " + why);
+  throw std::runtime_error("the guard's shared memory " + path + " " + why);
 }
 
-std::string start_hint() { return "start the guard: systemctl start cierzo-guard"; }
+std::string start_hint() { return "run: systemctl start cierzo-guard"; }
 
 void* map_file(int fd) {
   void* const memory =
@@ -47,30 +47,31 @@ struct Verdict {
 Verdict inspect_file(int fd, const std::string& boot, std::uint32_t version) {
   using Is = Verdict::Is;
   struct stat file {};
-  if (fstat(fd, &file) != 0) return {Is::invalid, "cannot be looked at: " + reason()};
+  if (fstat(fd, &file) != 0) return {Is::invalid, "cannot be read: " + reason()};
   SharedMemory header;
   constexpr auto length = offsetof(SharedMemory, guard_beat);
   static_assert(length < 128);
   if (pread(fd, static_cast<void*>(&header), length, 0) != static_cast<ssize_t>(length) ||
       header.magic != layout_magic) {
-    return {Is::invalid, "is something else, or torn"};
+    return {Is::invalid, "is corrupt or belongs to another program"};
   }
-  const std::string versions = "is of version " + std::to_string(header.version) +
-                               ", and this program knows version " + std::to_string(version);
+  const std::string versions = "has layout version " + std::to_string(header.version) +
+                               ", but this program needs version " + std::to_string(version);
   if (header.version < oldest_layout_version) return {Is::invalid, versions};
   const std::uint64_t end =
       header.slots_at + std::uint64_t{header.slot_size} * std::uint64_t{header.slot_count};
   if (file.st_size != static_cast<off_t>(header.size) || end > header.size ||
       header.slots_at < common_header_size || header.slots_at % alignof(Slot) != 0 ||
       header.slot_size < common_slot_size || header.slot_size % alignof(Slot) != 0) {
-    return {Is::invalid, "is torn: it has another size than it says"};
+    return {Is::invalid, "is corrupt: its size does not match its header"};
   }
   const std::size_t size = strnlen(header.boot.data(), header.boot.size());
   if (boot != std::string(header.boot.data(), size)) {
-    return {Is::of_another_boot, "is of another boot of this host"};
+    return {Is::of_another_boot, "is from an earlier boot"};
   }
   if (header.version != version) return {Is::of_another_version, versions};
-  if (header.size != sizeof(SharedMemory)) return {Is::invalid, "is torn: it has another size"};
+  if (header.size != sizeof(SharedMemory))
+    return {Is::invalid, "is corrupt: it has the wrong size"};
   return {Is::ours, {}};
 }
 
@@ -119,10 +120,10 @@ class CreationLock {
     const std::size_t name = path.rfind('/');
     const std::string directory = name == std::string::npos ? "." : path.substr(0, name + 1);
     fd_ = ::open(directory.c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-    if (fd_ < 0) refuse(path, "cannot be made: " + directory + ": " + reason());
+    if (fd_ < 0) refuse(path, "cannot be created: " + directory + ": " + reason());
     if (flock(fd_, LOCK_EX | LOCK_NB) == 0) return;
     ::close(fd_);
-    refuse(path, "is being made by another guard");
+    refuse(path, "is being created by another guard");
   }
   CreationLock(const CreationLock&) = delete;
   CreationLock& operator=(const CreationLock&) = delete;
@@ -176,8 +177,9 @@ void MappedMemory::make(const std::string& path, const std::string& boot,
   const std::string made = path + ".new";
   unlink(made.c_str());
   const int fd = ::open(made.c_str(), O_RDWR | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
-  if (fd < 0) refuse(path, "cannot be made: " + made + ": " + reason());
-  if (ftruncate(fd, sizeof(SharedMemory)) != 0 || !map(fd).empty()) refuse(path, "cannot be made");
+  if (fd < 0) refuse(path, "cannot be created: " + made + ": " + reason());
+  if (ftruncate(fd, sizeof(SharedMemory)) != 0 || !map(fd).empty())
+    refuse(path, "cannot be created");
   if (flock(fd, LOCK_EX | LOCK_NB) != 0) refuse(path, "cannot be locked: " + reason());
   shm_->magic = layout_magic;
   shm_->version = version_;
@@ -187,7 +189,8 @@ void MappedMemory::make(const std::string& path, const std::string& boot,
   shm_->slot_count = slots_max;
   if (other != nullptr) copy_common(*other, *shm_);
   boot.copy(shm_->boot.data(), shm_->boot.size() - 1);
-  if (rename(made.c_str(), path.c_str()) != 0) refuse(path, "cannot be put there: " + reason());
+  if (rename(made.c_str(), path.c_str()) != 0)
+    refuse(path, "cannot be moved into place: " + reason());
 }
 
 void MappedMemory::create(const std::string& path, const std::string& boot) {
@@ -197,7 +200,7 @@ void MappedMemory::create(const std::string& path, const std::string& boot) {
   if (fd < 0) refuse(path, "cannot be opened: " + reason());
   if (flock(fd, LOCK_EX | LOCK_NB) != 0) {
     ::close(fd);
-    refuse(path, "has a guard already");
+    refuse(path, "is in use by another guard");
   }
   const Verdict verdict = inspect_file(fd, boot, version_);
   switch (verdict.is) {
@@ -212,7 +215,8 @@ void MappedMemory::create(const std::string& path, const std::string& boot) {
     case Verdict::Is::invalid:
       ::close(fd);
       refuse(path, verdict.why +
-                       "; where no VM of the cluster runs, remove it and start the guard again");
+                       "; make sure that no Cierzo VM runs on this host, then remove the file and "
+                       "restart the guard");
   }
 }
 
@@ -232,7 +236,7 @@ std::string MappedMemory::open(const std::string& path, const std::string& boot,
   const int fd = ::open(path.c_str(), O_RDWR | O_CLOEXEC | O_NOFOLLOW);
   if (fd < 0) {
     const std::string why = errno == ENOENT ? std::string() : " (" + path + ": " + reason() + ")";
-    return "no guard runs" + why + "; " + start_hint();
+    return "the guard is not running" + why + "; " + start_hint();
   }
   Verdict verdict = inspect_file(fd, boot, version_);
   if (verdict.is == Verdict::Is::ours) {
@@ -245,11 +249,10 @@ std::string MappedMemory::open(const std::string& path, const std::string& boot,
     if (const std::string why = map_other(fd); !why.empty()) verdict.why = why;
     const bool is_older = other_ != nullptr && other_->version < version_;
     if (is_older) older = {other_->guard.pid, other_->guard.started};
-    next = is_older ? "start the installed guard: systemctl restart cierzo-guard"
-                    : "start the installed agent: systemctl restart agentd";
+    next = is_older ? "run: systemctl restart cierzo-guard" : "run: systemctl restart agentd";
   }
   ::close(fd);
-  return "the guard's page " + path + " " + verdict.why + "; " + next;
+  return "the guard's shared memory " + path + " " + verdict.why + "; " + next;
 }
 
 bool MappedMemory::is_at(const std::string& path) const {

@@ -153,7 +153,7 @@ api::ApiResponse ask_to_join(const api::JoinToken& token, const api::JoinRequest
     for (int round = 0; round < rounds; ++round) {
       if (round > 0) client.run(round_pause);
       for (const api::MemberRow& member : token.members()) {
-        progress("asking " + member.name() + " (" + member.address() + ")");
+        progress("contacting " + member.name() + " (" + member.address() + ")");
         const Outcome outcome = client.ask(member, invitation, text);
         if (outcome != Outcome::answered) {
           seen.insert(outcome);
@@ -167,26 +167,24 @@ api::ApiResponse ask_to_join(const api::JoinToken& token, const api::JoinRequest
   } catch (const zmq::error_t& error) {
     return api::failure(
         409, "this host cannot listen on " + listen + ": " + error.what(),
-        "stop what listens there: an agent of another cluster? (systemctl stop agentd)");
+        "stop the program that uses this port; for an old agent, run: systemctl stop agentd");
   }
   if (last) return *last;
   if (seen.contains(Outcome::no_reply_connection)) {
-    return api::failure(
-        503, "the cluster does not reach this host at " + request.address(),
-        "is that its address (--address), and does its firewall let the others in?");
+    return api::failure(503, "the cluster cannot reach this host at " + request.address(),
+                        "check --address and this host's firewall");
   }
   if (seen.contains(Outcome::silent)) {
-    return api::failure(503, "nobody in the cluster could decide",
-                        "see there: agentctl hosts; then again");
+    return api::failure(503, "the cluster did not answer the join request in time",
+                        "check the quorum with agentctl hosts on a cluster host, then try again");
   }
   if (seen.contains(Outcome::refused)) {
-    return api::failure(409,
-                        "the cluster does not let this token in: it was used, has expired, or is "
-                        "another cluster's",
-                        "on a host of the cluster: agentctl host invite");
+    return api::failure(
+        409, "the cluster rejected the join token: it is used, expired or from another cluster",
+        "create a new token on a cluster host: agentctl host invite");
   }
-  return api::failure(503, "no host of the cluster is reached at " + list_of(token),
-                      "is the network up, and do their firewalls let this host in?");
+  return api::failure(503, "cannot reach any cluster host at " + list_of(token),
+                      "check the network and the firewalls of those hosts");
 }
 
 }  // namespace cierzo

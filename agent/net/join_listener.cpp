@@ -41,7 +41,7 @@ bool JoinListener::on_request(const std::string& key, const Endpoint::Frames& fr
     joiners_.emplace(key,
                      Joiner{std::make_shared<api::JoinRequest>(*request), std::move(socket), now});
   } catch (const zmq::error_t& error) {
-    shared_.log("warning: cannot connect to a new host: " + std::string(error.what()));
+    shared_.log("warning: cannot connect to a joining host: " + std::string(error.what()));
   }
   return true;
 }
@@ -58,9 +58,8 @@ void JoinListener::tick(Instant now) {
         if (alive.lock()) answer(key, status, body);
       });
     } else if (!joiner.asked && age > reached_within) {
-      shared_.log("a new host asked to be let in, but is not reached at " +
-                  joiner.request->address() +
-                  ": is that its address, and does a firewall let this host through?");
+      shared_.log("cannot reach a joining host at " + joiner.request->address() +
+                  "; check its address and its firewall");
       entry = joiners_.erase(entry);
       continue;
     }

@@ -69,8 +69,7 @@ void PeerConnection::connect(Instant now) {
     // For example, descriptors ran out. Other links are unaffected, and this one is retried.
     disconnect();
     if (!std::exchange(connect_error_logged_, true)) {
-      shared_.log("warning: cannot connect to " + peer_.name + ": " + error.what() +
-                  "; it is tried again");
+      shared_.log("warning: cannot connect to " + peer_.name + ": " + error.what() + "; retrying");
     }
   }
   connected_at_ = now;
@@ -163,8 +162,8 @@ void PeerConnection::refuse_oversized(std::size_t bytes) {
   ++link_.unsent;
   if (std::exchange(oversized_logged_, true)) return;
   shared_.log("a message of " + std::to_string(bytes) + " bytes to " + peer_.name +
-              " was not sent: at most " + std::to_string(message_bytes_max) +
-              " bytes fit; further ones are only counted");
+              " was not sent: the limit is " + std::to_string(message_bytes_max) +
+              " bytes; further cases are not logged");
 }
 
 bool PeerConnection::send_hello(bool answer) {
@@ -242,7 +241,7 @@ void PeerConnection::set_link_up(bool up) {
   ticks_unconnected_ = 0;
   if (up) {
     refusal_logged_ = false;
-    shared_.log(peer_.name + " is connected, version " + link_.software);
+    shared_.log("connected to " + peer_.name + " (version " + link_.software + ")");
   } else {
     shared_.log("lost the connection to " + peer_.name);
   }
@@ -259,10 +258,10 @@ void PeerConnection::watch_events(const std::string& name) {
   if (zmq_socket_monitor(socket_->handle(), name.c_str(), watched) != 0) {
     // The link still works, because tick() detects failures later. Log once for all links.
     if (std::exchange(shared_.monitor_error_logged, true)) return;
-    return shared_.log("warning: libzmq cannot watch the connection to " + peer_.name + ": " +
-                       zmq_strerror(zmq_errno()) +
-                       "; broken ones are noticed only after seconds, " +
-                       "and why a peer refuses us is not told");
+    return shared_.log(
+        "warning: libzmq cannot monitor the connection to " + peer_.name + ": " +
+        zmq_strerror(zmq_errno()) +
+        "; broken connections are detected late, and handshake errors are not logged");
   }
   events.connect(name);
   const auto take = [this](const Endpoint::Frames& frames) { take_event(frames); };
@@ -281,12 +280,12 @@ void PeerConnection::take_event(const Endpoint::Frames& frames) {
   if (std::exchange(refusal_logged_, true)) return;
   const std::string at = " at " + peer_.address;
   if (kind == ZMQ_EVENT_HANDSHAKE_FAILED_AUTH) {
-    shared_.log(peer_.name + at + " does not accept our key: add " + shared_.public_key +
+    shared_.log(peer_.name + at + " rejected this host's key; add " + shared_.public_key +
                 " as the key of host " + std::to_string(shared_.config.self.value) +
                 " in its configuration");
   } else {
     shared_.log("the handshake with " + peer_.name + at +
-                " failed: is the key listed for it here its own?");
+                " failed; check that the public key listed for it is correct");
   }
 }
 
@@ -294,9 +293,8 @@ bool PeerConnection::received(std::size_t bytes, bool admitted, Instant now) {
   ++link_.received;
   if (admitted || rate_limit_.admit(bytes, now)) return true;
   if (++link_.unread % unread_log_interval == 1) {
-    shared_.log("warning: " + peer_.name + " sends far more than an agent does: hung up, and " +
-                std::to_string(link_.unread) +
-                " of its messages left unread so far; look at that host");
+    shared_.log("warning: " + peer_.name + " exceeds the rate limit: " +
+                std::to_string(link_.unread) + " messages dropped so far; check that host");
   }
   return false;
 }
@@ -304,7 +302,7 @@ bool PeerConnection::received(std::size_t bytes, bool admitted, Instant now) {
 bool PeerConnection::malformed(const std::string& why) {
   ++link_.malformed;
   if (link_.malformed % malformed_log_interval == 1) {
-    shared_.log("dropped a message of " + peer_.name + ": " + why +
+    shared_.log("dropped a malformed message from " + peer_.name + ": " + why +
                 (link_.malformed > 1 ? " (" + std::to_string(link_.malformed) + " so far)"
                                      : std::string()));
   }

@@ -48,7 +48,7 @@ zmq::socket_t receiving_socket(zmq::context_t& context, const std::string& endpo
   const int one = 1;
   if (zmq_setsockopt(socket.handle(), zap_enforce_domain, &one, sizeof one) != 0) {
     throw std::runtime_error(
-        "this libzmq cannot enforce authentication: install Debian's libzmq5, 4.3 or later");
+        "this libzmq cannot enforce authentication; install Debian's libzmq5, 4.3 or later");
   }
   return socket;
 }

@@ -119,7 +119,7 @@ Transport::Impl::Impl(asio::io_context& io, TransportConfig config, Events event
       shared_{io, new_context(), std::move(config), {}, random_id(), {}, {}, {}, {}, 0, false},
       zap_(io, shared_.context,
            [this](const std::string& key, const std::string& address) {
-             log("refused " + address + ": its key " + key + "... is no host's");
+             log("refused a connection from " + address + ": unknown key " + key + "...");
            }),
       joiners_(shared_,
                [this](const api::JoinRequest& request, const JoinReply& answer) {
@@ -150,7 +150,8 @@ void Transport::Impl::start(std::vector<Peer> peers) {
 
 void Transport::Impl::bind() {
   const auto endpoint = endpoint_of(shared_.config.listen);
-  if (!endpoint) throw std::runtime_error("listen: '" + shared_.config.listen + "' is no address");
+  if (!endpoint)
+    throw std::runtime_error("listen: '" + shared_.config.listen + "' is not a valid address");
   zmq::socket_t socket = receiving_socket(shared_.context, *endpoint, shared_.config.secret_key);
   watch_connections(socket);  // Before any client can connect.
   try {
@@ -216,7 +217,7 @@ void Transport::Impl::on_frames(Endpoint::Frames frames) {
   if (known == by_key_.end()) {
     drop(connection);
     if (!std::exchange(unknown_key_logged_, true))
-      log("dropped a message over a connection whose key is on the list no more");
+      log("closed a connection whose key is no longer authorized");
     return;
   }
   const HostId from = known->second;
@@ -229,7 +230,7 @@ void Transport::Impl::on_frames(Endpoint::Frames frames) {
     if (limiter_.unread(connection)) drop(connection);
     return;
   }
-  std::string error = "it has more than one part";
+  std::string error = "it has more than one frame";
   std::optional<PeerMessage> message;
   if (frames.size() == 1) message = decode(frames.front().to_string_view(), error);
   if (!message) {
@@ -256,7 +257,7 @@ void Transport::Impl::watch_connections(zmq::socket_t& socket) {
   events.set(zmq::sockopt::rcvhwm, 0);  // Or the I/O thread would wait for this loop (Z10).
   const int watched = ZMQ_EVENT_ACCEPTED | ZMQ_EVENT_ACCEPT_FAILED | ZMQ_EVENT_DISCONNECTED;
   if (zmq_socket_monitor(socket.handle(), name, watched) != 0) {
-    throw std::runtime_error(std::string("libzmq cannot watch its connections: ") +
+    throw std::runtime_error(std::string("libzmq cannot monitor connections: ") +
                              zmq_strerror(zmq_errno()));
   }
   events.connect(name);
@@ -286,9 +287,9 @@ void Transport::Impl::connection_event(const Endpoint::Frames& frames) {
   if (!ends) return;  // Already closed; the event will follow.
   const auto leaves = limiter_.accepted(connection, ends->far, instant_now());
   if (leaves && ++dropped_ % dropped_log_interval == 1) {
-    log("warning: too many connections over which nobody says who he is, now from " + ends->far +
-        ": hung up on " + std::to_string(dropped_) +
-        " so far; only hosts of the cluster should reach " + "port " + std::to_string(port_));
+    log("warning: too many unauthenticated connections, the latest from " + ends->far +
+        ": closed " + std::to_string(dropped_) +
+        " so far; allow only cluster hosts to reach port " + std::to_string(port_));
   }
   drop(leaves);
 }
@@ -300,10 +301,9 @@ void Transport::Impl::on_accept_failed(int error) {
   const Instant now = instant_now();
   if (shortage_logged_at_ && now - *shortage_logged_at_ < shortage_log_interval) return;
   shortage_logged_at_ = now;
-  log(std::string("warning: ") + std::strerror(error) + ": who connects to port " +
+  log(std::string("warning: ") + std::strerror(error) + ": closing new connections to port " +
       std::to_string(port_) +
-      " is hung up on until there is room; connections that are open stay, "
-      "hosts try again by themselves; LimitNOFILE= of the unit sets how many files may be open");
+      "  until file descriptors are free; raise LimitNOFILE= in the agentd unit");
 }
 
 // Shuts the connection down; libzmq then closes it. The descriptor may have been reused, so only

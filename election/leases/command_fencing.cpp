@@ -7,15 +7,15 @@ std::string to_string(CommandVerdict verdict) {
     case CommandVerdict::accepted:
       return "accepted";
     case CommandVerdict::other_boot:
-      return "meant for another boot of this host";
+      return "the command is for another boot of this host";
     case CommandVerdict::other_state:
-      return "meant for another state directory of this host";
+      return "the command is for another state directory of this host";
     case CommandVerdict::old_term:
-      return "of an older term than this host has seen";
+      return "the command is from an earlier leader term";
     case CommandVerdict::no_host_lease:
-      return "this host holds no valid permit of that term";
+      return "the host lease for this command is missing or has expired";
     case CommandVerdict::repeated:
-      return "at or below the highest command received";
+      return "the command is a duplicate or arrived out of order";
   }
   return "";
 }

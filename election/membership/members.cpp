@@ -35,17 +35,18 @@ std::vector<std::string> validate(const Timing& timing) {
   const auto require = [&](bool holds, const char* message_text) {
     if (!holds) found.emplace_back(message_text);
   };
-  require(timing.heartbeat > Duration{0}, "heartbeat: must be above 0");
-  require(timing.answer > Duration{0}, "answer_timeout: must be above 0");
+  require(timing.heartbeat > Duration{0}, "heartbeat: must be greater than 0");
+  require(timing.answer > Duration{0}, "answer_timeout: must be greater than 0");
   require(timing.drift >= 0 && timing.drift < 0.5, "clock_drift: must be at least 0 and below 0.5");
   require(timing.guard_delay >= Duration{0}, "guard_delay: must not be negative");
   require(timing.destroy_after >= Duration{0}, "destroy_after: must not be negative");
   require(timing.leader_lease >= 3 * timing.heartbeat,
-          "leader_lease: must be at least 3 heartbeats, so that one lost message costs no leader");
+          "leader_lease: must be at least 3 times heartbeat, so that one lost message causes no "
+          "election");
   require(timing.answer * 4 <= timing.leader_lease,
-          "answer_timeout: must be at most a quarter of lease");
+          "answer_timeout: must be at most a quarter of leader_lease");
   require(timing.host_lease >= 3 * timing.leader_lease,
-          "host_lease: must be at least 3 leases, so that a change of leader pauses no VM");
+          "host_lease: must be at least 3 times leader_lease, so that an election pauses no VM");
   return found;
 }
 

@@ -170,7 +170,7 @@ std::vector<std::string> validate(const std::vector<Member>& members) {
     for (std::size_t j = 0; j < i; ++j) {
       const Member& other = members[j];
       const auto report_duplicate = [&](const std::string& what) {
-        found.push_back(member.name + ": " + what + " is " + other.name + "'s");
+        found.push_back(member.name + ": " + what + " is already used by " + other.name);
       };
       if (other.id == member.id) report_duplicate("id " + std::to_string(member.id.value));
       if (!member.address.empty() && other.address == member.address)
@@ -178,7 +178,7 @@ std::vector<std::string> validate(const std::vector<Member>& members) {
       if (!member.key.empty() && other.key == member.key) report_duplicate("key " + member.key);
     }
   }
-  if (voters_of(members).empty()) found.push_back("no host is a voter: at least 1 must be");
+  if (voters_of(members).empty()) found.push_back("the cluster needs at least one voter");
   return found;
 }
 
@@ -187,7 +187,7 @@ std::vector<std::string> errors_of_change(const Members& from, const std::vector
   for (std::size_t i = 0; i < to.size(); ++i)
     for (std::size_t j = 0; j < i; ++j)
       if (to[i].name == to[j].name && to[i].id != to[j].id)
-        found.push_back("the name " + to[i].name + " is taken by host " +
+        found.push_back("the name " + to[i].name + " is already used by host " +
                         std::to_string(to[j].id.value));
   const std::size_t added = voters_missing(to, from.all()).size();
   const std::size_t removed = voters_missing(from.all(), to).size();

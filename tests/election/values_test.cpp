@@ -24,8 +24,9 @@ TEST(MembersTest, AMajorityIsMoreThanHalfOfTheVoters) {
 TEST(MembersTest, AllMistakesAreNamedAtOnce) {
   const auto found =
       validate({{HostId{0}, "a", false}, {HostId{2}, "b", false}, {HostId{2}, "c", false}});
-  EXPECT_EQ(found, (std::vector<std::string>{"a: id must be at least 1, got 0", "c: id 2 is b's",
-                                             "no host is a voter: at least 1 must be"}));
+  EXPECT_EQ(found, (std::vector<std::string>{"a: id must be at least 1, got 0",
+                                             "c: id 2 is already used by b",
+                                             "the cluster needs at least one voter"}));
 }
 
 TEST(TimingTest, TheProfilesHaveNoMistakes) {

@@ -24,7 +24,7 @@ constexpr Duration guard_timeout = 250ms;
 constexpr Duration guard_hangs_after = 2s;
 constexpr Duration start_guard_again = 1s;
 constexpr Duration answer_limit = 1s;
-constexpr const char* start_hint = "start it: systemctl start cierzo-guard";
+constexpr const char* start_hint = "run: systemctl start cierzo-guard";
 
 // Waits for `done`, at most for answer_limit.
 template <class Done>
@@ -40,17 +40,17 @@ bool await_answer(SharedMemory& shm, Done done) {
 }
 
 Outcome no_answer() {
-  return {FailureKind::unreachable, std::string("the guard does not answer; ") + start_hint};
+  return {FailureKind::unreachable, std::string("the guard does not respond; ") + start_hint};
 }
 
 Outcome not_held(const InstanceName& name) {
   return {FailureKind::not_found,
-          "the guard does not hold the process of " + name.value + ", so it must not run"};
+          "cannot resume " + name.value + ": the guard does not manage its process"};
 }
 
 Outcome refused(const InstanceName& name) {
-  return {FailureKind::other,
-          "the guard refuses to resume " + name.value + ": the permit has ended since"};
+  return {FailureKind::other, "the guard refused to resume " + name.value +
+                                  ": the host lease has expired since the command was sent"};
 }
 
 }  // namespace
@@ -190,8 +190,8 @@ bool GuardClient::alive(Time now) const {
 
 std::string GuardClient::error(Time now) const {
   if (shm() == nullptr) return why_not_open_;
-  if (!alive(now)) return std::string("its guard does not run, or hangs; ") + start_hint;
-  if (!complete()) return "its guard does not hold every VM yet: libvirtd has not named them";
+  if (!alive(now)) return std::string("the guard is not running or hangs; ") + start_hint;
+  if (!complete()) return "the guard is waiting for libvirtd to list the running VMs";
   return {};
 }
 
@@ -289,7 +289,7 @@ Outcome GuardClient::manage(const ManagedVm& domain) {
     slot = free_slot();
     if (slot == nullptr) {
       return {FailureKind::no_capacity,
-              "the guard holds " + std::to_string(guard::slots_max) + " VMs already, and no more"};
+              "the guard cannot manage more than " + std::to_string(guard::slots_max) + " VMs"};
     }
     put(domain, *slot);
   }
@@ -301,7 +301,7 @@ Outcome GuardClient::manage(const ManagedVm& domain) {
   const auto decided = [&] { return slot->state != SlotState::offered || slot->serial != serial; };
   if (!await_answer(shared, decided)) return no_answer();
   if (slot->state == SlotState::held && slot->serial == serial) return {};
-  return {FailureKind::not_found, "the process of " + domain.name.value + " has ended"};
+  return {FailureKind::not_found, "the process of " + domain.name.value + " has exited"};
 }
 
 Outcome GuardClient::resume(const InstanceName& name, guard::Generation generation) {

@@ -135,7 +135,7 @@ TEST_F(MembershipTest, TheLastVoterStays) {
   api::HostChange change = on("set", "node1");
   change.set_voter("no");
   EXPECT_EQ(judge(change).errors,
-            (std::vector<std::string>{"no host is a voter: at least 1 must be"}));
+            (std::vector<std::string>{"the cluster needs at least one voter"}));
 }
 
 TEST_F(MembershipTest, AHostThatRunsSomethingIsNotRemoved) {

@@ -327,7 +327,7 @@ TEST(Config, an_even_number_of_voters_is_worth_a_warning_not_more) {
 TEST(Config, timing_that_promises_too_much_is_refused) {
   const std::string told =
       errors_of(cluster() + "timing: {host_lease: 1s, resync_interval: 100ms}\n");
-  EXPECT_NE(told.find("agentd.yaml:7:10: timing.host_lease: must be at least 3 leases"),
+  EXPECT_NE(told.find("agentd.yaml:7:10: timing.host_lease: must be at least 3 times leader_lease"),
             std::string::npos)
       << told;
   EXPECT_NE(told.find("timing.resync_interval: must not be shorter than leader_lease"),

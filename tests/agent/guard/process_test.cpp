@@ -311,29 +311,29 @@ TEST_F(GuardProcess, that_hangs_is_killed_and_one_that_begins_is_not) {
 
 TEST_F(GuardProcess, there_is_one_guard_at_a_time) {
   start();
-  EXPECT_NE(refusal().find("has a guard already"), std::string::npos) << refusal();
+  EXPECT_NE(refusal().find("is in use by another guard"), std::string::npos) << refusal();
 }
 
 TEST_F(GuardProcess, refuses_pages_that_are_none_and_says_what_to_do) {
   const std::size_t size = sizeof(guard::SharedMemory);
   write_shm(0, 'x', size);
-  EXPECT_NE(refusal().find("something else, or torn"), std::string::npos) << refusal();
-  EXPECT_NE(refusal().find("remove it"), std::string::npos);
+  EXPECT_NE(refusal().find("belongs to another program"), std::string::npos) << refusal();
+  EXPECT_NE(refusal().find("remove the file"), std::string::npos);
   std::filesystem::remove(shm_);
   write_shm(0, 'c', size - 1);
-  EXPECT_NE(refusal().find("torn"), std::string::npos) << refusal();
+  EXPECT_NE(refusal().find("is corrupt"), std::string::npos) << refusal();
   std::filesystem::remove(shm_);
   write_shm(8, 1, size);
-  EXPECT_NE(refusal().find("is of version 1"), std::string::npos) << refusal();
+  EXPECT_NE(refusal().find("has layout version 1"), std::string::npos) << refusal();
   const GuardClient link(link_config());
-  EXPECT_NE(link.error(clock_.now()).find("is of version 1"), std::string::npos);
+  EXPECT_NE(link.error(clock_.now()).find("has layout version 1"), std::string::npos);
   EXPECT_FALSE(link.alive(clock_.now()));
 }
 
 TEST_F(GuardProcess, a_page_of_another_boot_is_made_anew) {
   write_shm(16, 'x', sizeof(guard::SharedMemory));  // The first character of the boot id.
   const GuardClient link(link_config());
-  EXPECT_NE(link.error(clock_.now()).find("another boot"), std::string::npos);
+  EXPECT_NE(link.error(clock_.now()).find("earlier boot"), std::string::npos);
   EXPECT_EQ(refusal(), "");
 }
 

@@ -101,7 +101,7 @@ class GuardProgram : public GuardProcess {
     std::string said;
     EXPECT_TRUE(within(10s, [&] {
       said += read_log();
-      return said.find("looks after this host's VMs\n") != said.npos;
+      return said.find("is guarding this host's VMs\n") != said.npos;
     })) << said;
     return said;
   }
@@ -127,17 +127,18 @@ TEST_F(GuardProgram, is_locked_in_memory_and_runs_in_real_time_unless_it_says_ot
   const Program program(shm_, pipe_[1]);
   const std::string said = first_words();
   const int policy = sched_getscheduler(program.pid());
-  EXPECT_EQ(policy == (SCHED_FIFO | SCHED_RESET_ON_FORK), said.find("no real-time") == said.npos)
+  EXPECT_EQ(policy == (SCHED_FIFO | SCHED_RESET_ON_FORK),
+            said.find("cannot get real-time") == said.npos)
       << said;
-  EXPECT_EQ(locked_kib(program.pid()) > 0, said.find("is not locked") == said.npos) << said;
+  EXPECT_EQ(locked_kib(program.pid()) > 0, said.find("cannot lock memory") == said.npos) << said;
 }
 
 TEST_F(GuardProgram, without_rights_says_what_to_allow_and_pauses_all_the_same) {
   (void)read_log();
   const Program program(shm_, pipe_[1], Rights::none);
   const std::string said = first_words();
-  EXPECT_NE(said.find("allow it: CAP_IPC_LOCK"), said.npos) << said;
-  EXPECT_NE(said.find("allow it: CAP_SYS_NICE"), said.npos) << said;
+  EXPECT_NE(said.find("grant CAP_IPC_LOCK"), said.npos) << said;
+  EXPECT_NE(said.find("grant CAP_SYS_NICE"), said.npos) << said;
   connect_when_it_looks();
   const Child child;
   host_lease(300ms);

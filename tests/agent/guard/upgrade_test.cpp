@@ -296,7 +296,7 @@ TEST_F(GuardUpgrade, refuses_a_page_whose_slots_are_not_in_it) {
   guard_.reset();
   becomes_version(3);
   std::filesystem::resize_file(shm_, std::filesystem::file_size(shm_) - 8);
-  EXPECT_NE(refusal().find("torn"), std::string::npos) << refusal();
+  EXPECT_NE(refusal().find("is corrupt"), std::string::npos) << refusal();
 }
 
 }  // namespace

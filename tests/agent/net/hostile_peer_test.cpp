@@ -96,9 +96,9 @@ TEST_F(Hostile, connections_that_never_say_who_they_are_are_hung_up_on) {
       io_, [&] { return descriptors() - before - all.size() < 50; }, 4s))
       << descriptors() - before - all.size() << " of libzmq's";
   expect_others_are_heard([] {}, "beside four hundred");
-  EXPECT_TRUE(host_.has_said("too many connections over which nobody says who he is"));
+  EXPECT_TRUE(host_.has_said("too many unauthenticated connections"));
   const auto lines = std::count_if(host_.said.begin(), host_.said.end(), [](const auto& line) {
-    return line.find("too many connections") != std::string::npos;
+    return line.find("too many unauthenticated") != std::string::npos;
   });
   EXPECT_EQ(lines, 1) << "who connects must not fill the disk with our log";
 }
@@ -296,7 +296,7 @@ TEST_F(Hostile, a_host_that_sends_nothing_but_rubbish_is_hung_up_on) {
     return link_of_two().malformed > 1000;
   }));
   const auto lines = std::count_if(host_.said.begin(), host_.said.end(), [](const auto& line) {
-    return line.find("dropped a message of node2") != std::string::npos;
+    return line.find("dropped a malformed message from node2") != std::string::npos;
   });
   EXPECT_LE(lines, 3);
 }
@@ -337,7 +337,7 @@ TEST_F(Hostile, a_host_that_floods_is_read_only_so_far) {
   }
   over = true;
   for (std::thread* one : {&first, &second, &third}) one->join();
-  EXPECT_TRUE(host_.has_said("node2 sends far more than an agent does"));
+  EXPECT_TRUE(host_.has_said("node2 exceeds the rate limit"));
   EXPECT_LT(resident_mib(), before + 400);
 }
 

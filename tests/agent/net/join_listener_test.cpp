@@ -88,7 +88,7 @@ TEST_F(GuestsTest, without_an_open_invitation_nobody_is_heard) {
   transport_->set_invited({});
   const auto answer = ask(machine_);
   EXPECT_EQ(answer.status, 409);
-  EXPECT_NE(answer.body.find("does not let this token in"), std::string::npos) << answer.body;
+  EXPECT_NE(answer.body.find("rejected the join token"), std::string::npos) << answer.body;
   EXPECT_TRUE(asked_.empty());
 }
 
@@ -96,7 +96,7 @@ TEST_F(GuestsTest, without_an_open_invitation_nobody_is_heard) {
 TEST_F(GuestsTest, a_host_that_is_not_where_it_says_is_not_let_in) {
   const auto answer = ask(machine_, where(17401));
   EXPECT_EQ(answer.status, 503);
-  EXPECT_NE(answer.body.find("does not reach this host"), std::string::npos) << answer.body;
+  EXPECT_NE(answer.body.find("cannot reach this host"), std::string::npos) << answer.body;
   EXPECT_TRUE(asked_.empty());
 }
 

@@ -51,7 +51,8 @@ TEST_F(TransportTest, nobody_without_a_listed_key_gets_a_message_through) {
   ASSERT_TRUE(eventually(io_, [&] { return host.has("good"); }));
   run_for(io_, 500ms);  // As long again as the good one took, and more.
   EXPECT_FALSE(host.has("evil"));
-  EXPECT_TRUE(host.has_said("refused 127.0.0.1: its key " + unlisted.public_key.substr(0, 8)));
+  EXPECT_TRUE(host.has_said("refused a connection from 127.0.0.1: unknown key " +
+                            unlisted.public_key.substr(0, 8)));
 }
 
 TEST_F(TransportTest, a_listed_key_cannot_speak_as_another_host) {
@@ -130,14 +131,14 @@ TEST_F(TransportTest, a_key_that_is_taken_off_the_list_is_dumb_at_once) {
 
   host.transport->set_peers({});
   say(socket, encode(result("after")));
-  EXPECT_TRUE(eventually(io_, [&] { return host.has_said("on the list no more"); }));
+  EXPECT_TRUE(eventually(io_, [&] { return host.has_said("no longer authorized"); }));
   EXPECT_FALSE(host.has("after"));
 }
 
 TEST_F(TransportTest, a_refused_peer_comes_back_by_itself_when_its_key_is_listed) {
   Host first(io_, one, keys_one_, {});
   Host second(io_, two, keys_two_, {peer(one, keys_one_, first.transport->endpoint())});
-  ASSERT_TRUE(eventually(io_, [&] { return second.has_said("does not accept our key"); }));
+  ASSERT_TRUE(eventually(io_, [&] { return second.has_said("rejected this host's key"); }));
   run_for(io_, 1500ms);
   EXPECT_FALSE(second.up());
 
@@ -193,7 +194,7 @@ TEST_F(TransportTest, rubbish_is_dropped_and_counted_and_harms_nobody) {
   EXPECT_EQ(host.link().malformed, 4U);
   EXPECT_FALSE(host.has("in parts"));
   const auto lines = std::count_if(host.said.begin(), host.said.end(), [](const std::string& line) {
-    return line.find("dropped a message of node2") != std::string::npos;
+    return line.find("dropped a malformed message from node2") != std::string::npos;
   });
   EXPECT_EQ(lines, 1);  // Whoever sends rubbish does not fill the disk with our log.
 }
@@ -219,9 +220,10 @@ TEST_F(TransportTest, an_oversized_message_is_not_sent_and_said_once) {
   EXPECT_EQ(host.link().unsent, 2U);
   ASSERT_EQ(host.said.size(), 1U);
   const std::string bytes = std::to_string(encode(oversized).size());
-  EXPECT_EQ(host.said[0], "a message of " + bytes +
-                              " bytes to node2 was not sent: at most 8388608 bytes fit; further "
-                              "ones are only counted");
+  EXPECT_EQ(
+      host.said[0],
+      "a message of " + bytes +
+          " bytes to node2 was not sent: the limit is 8388608 bytes; further cases are not logged");
 }
 
 // The sums hold for whatever a full catalog is made of.

@@ -41,7 +41,7 @@ void SimulatedGuard::beat(Time now) {
   }
 }
 
-std::string SimulatedGuard::error(Time) const { return running_ ? "" : "its guard does not run"; }
+std::string SimulatedGuard::error(Time) const { return running_ ? "" : "the guard is not running"; }
 
 Time SimulatedGuard::deadline() const {
   return lease_state_.deadline == guard::disarmed ? Time{} : lease_state_.deadline;
@@ -89,7 +89,7 @@ void SimulatedGuard::forget_ended() {
 }
 
 Outcome SimulatedGuard::manage(const ManagedVm& domain) {
-  if (!running_) return {FailureKind::unreachable, "the guard does not answer"};
+  if (!running_) return {FailureKind::unreachable, "the guard does not respond"};
   forget_ended();
   if (find(domain.name) == slots_.size()) {
     // A permit that came too late says nothing of what is offered now: as the real one, it looks
@@ -106,15 +106,16 @@ Outcome SimulatedGuard::manage(const ManagedVm& domain) {
 }
 
 Outcome SimulatedGuard::resume(const InstanceName& name, guard::Generation generation) {
-  if (!running_) return {FailureKind::unreachable, "the guard does not answer"};
+  if (!running_) return {FailureKind::unreachable, "the guard does not respond"};
   forget_ended();
   const std::size_t which = find(name);
-  if (which == slots_.size()) return {FailureKind::not_found, "the guard does not hold it"};
+  if (which == slots_.size())
+    return {FailureKind::not_found, "the guard does not manage its process"};
   if (processes_[which].stopped_under == 0) return {};
   processes_[which].continue_under = generation;
   look();
   if (processes_[which].stopped_under == 0) return {};
-  return {FailureKind::other, "the guard refuses: the permit has ended, or ended again since"};
+  return {FailureKind::other, "the guard refused to resume it: the host lease has expired"};
 }
 
 // At `clock`, as this host reads it, and a little later: it is a process like others.

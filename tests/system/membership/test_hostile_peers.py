@@ -82,11 +82,11 @@ def has_output(process):
 
 
 @pytest.mark.parametrize("kind, seconds, line", [
-    ("idle", 4, "connections over which nobody says who he is"),
+    ("idle", 4, "too many unauthenticated connections"),
     ("garbage", 3, None),
     ("announce", 4, None),
-    ("rubbish", 3, "dropped a message of node"),
-    ("flood", 3, "sends far more than an agent does"),
+    ("rubbish", 3, "dropped a malformed message from node"),
+    ("flood", 3, "exceeds the rate limit"),
     ("large", 5, None)])
 def test_an_attack_on_the_leader_disturbs_nothing(running, kind, seconds, line):
     """The attack lasts at least `seconds`, until `line` is logged and all connections are open."""
@@ -127,8 +127,8 @@ def test_an_attack_on_the_leader_disturbs_nothing(running, kind, seconds, line):
 def test_the_log_is_not_flooded(running):
     """Tens of thousands of connections and messages cause only a few log lines."""
     log = log_of(running.leader())
-    for line in ("connections over which nobody says who he is", "dropped a message of node",
-                 "sends far more than an agent does"):
+    for line in ("too many unauthenticated connections", "dropped a malformed message from node",
+                 "exceeds the rate limit"):
         assert log.count(line) <= 30, (line, log.count(line))
     assert len(log) < 100_000
 

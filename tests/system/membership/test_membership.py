@@ -63,7 +63,7 @@ def test_a_host_that_was_not_added_is_not_admitted(cluster):
     assert "is host 1" not in host_command_errors(cluster, "remove", "node9")
     assert "there is no host named node9" in host_command_errors(cluster, "remove", "node9")
     words = add_words(cluster, cluster.host(NEW))
-    assert "node1's" in host_command_errors(cluster, *words[:3], 1, *words[4:])
+    assert "already used by node1" in host_command_errors(cluster, *words[:3], 1, *words[4:])
 
 
 def test_a_fourth_host_is_added_and_votes(cluster):
