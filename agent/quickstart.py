@@ -1,8 +1,8 @@
-"""The quickstart's story, told while it happens. Started by agent/quickstart, which says how.
+"""The quickstart demo. agent/quickstart starts it and has the usage text.
 
-Outside an enclosure this builds programs and images and then runs itself inside one (tests/system/
-harness/enclosure.py), where no process, namespace, mount or address can outlive it. The hosts are the
-test bed's: what is shown here is what the system tests test.
+It builds the programs and images, then runs itself again in an enclosure (see
+tests/system/harness/enclosure.py), which no process, namespace, mount or address can outlive. The
+hosts are those of the system tests.
 """
 
 import argparse
@@ -28,12 +28,13 @@ MANIFEST = "manifests/examples/web.yaml"
 RESOURCE = "myweb"
 DATABASE = "myweb-database-1"
 PAGE = "http://10.77.1.10/"  # The balancer's address in the manifest.
-UP_SECONDS = 180  # For four machines to boot and be configured under emulation, on two slow cores.
+UP_SECONDS = 180  # Enough to boot and configure four emulated VMs on two slow cores.
 RECOVERY_SECONDS = 180
+ROUTINE_REASONS = ("action_planned", "action_in_progress", "guest_booting")  # These repeat the state.
 
 
 class Reporter:
-    """Says what happens, in plain words, each line with the seconds since the story began."""
+    """Prints progress lines, each with the seconds since the demo started."""
 
     def __init__(self, stream):
         self.stream = stream
@@ -44,33 +45,33 @@ class Reporter:
         return f"\033[{code}m{text}\033[0m" if self._color else text
 
     def heading(self, text):
-        """What is about to happen, and why."""
+        """Prints the title of the next step."""
         print(f"\n{self._colorize('1', text)}", file=self.stream, flush=True)
 
     def info(self, text, mark="   "):
-        """Something that happened."""
+        """Prints a progress line."""
         seconds = f"{time.monotonic() - self._start:7.1f} s"
         print(f"{self._colorize('2', seconds)} {mark} {text}", file=self.stream, flush=True)
 
     def success(self, text):
-        """Something that was hoped for."""
+        """Prints a line marked "ok"."""
         self.info(text, self._colorize("32", "ok "))
 
     def failure(self, text):
-        """Something that was not."""
-        self.info(text, self._colorize("31", "no "))
+        """Prints a line marked "ERR"."""
+        self.info(text, self._colorize("31", "ERR"))
 
     def show(self, text):
-        """What a command or a page said, word for word."""
+        """Prints the output of a command or a web page verbatim."""
         for line in text.rstrip("\n").splitlines():
             print(f"            | {line}", file=self.stream, flush=True)
 
 
-# Before the enclosure: what needs the network and stays for the next run.
+# Outside the enclosure: steps that need the network and whose results are kept.
 
 def prepare(reporter):
-    """Builds the programs and the images; a second time this takes a moment."""
-    reporter.heading("Building agentd and agentctl, and the guest images (the first time: about 7 minutes)")
+    """Builds the programs and the images, unless they are up to date."""
+    reporter.heading("Building the programs and guest images (about 7 minutes on the first run)")
     out = sys.stderr if reporter.stream is sys.stderr else sys.stdout
     for command in (["cmake", "--preset", "release", "--log-level=WARNING"],
                     ["ninja", "-C", "build", "agentd", "cierzo-guard", "agentctl"],
@@ -79,16 +80,16 @@ def prepare(reporter):
     reporter.success("programs are in build/bin, images in build/images")
 
 
-# Inside.
+# Inside the enclosure.
 
 def fetch():
-    """The page as the balancer serves it, as text; OSError when it is not served."""
+    """Returns the web page from the load balancer. Raises OSError if it is unavailable."""
     with urllib.request.urlopen(PAGE, timeout=2) as answer:
         return answer.read().decode()
 
 
 def served():
-    """The page, where all three tiers answered for it; else None."""
+    """Returns the web page if all three tiers contributed to it, otherwise None."""
     try:
         page = fetch()
     except (OSError, urllib.error.URLError):
@@ -103,7 +104,7 @@ def visit_count(page):
 
 
 def instances(status):
-    """The instances of our resource, by name."""
+    """Returns the instances of the demo resource by name."""
     for resource in status.get("resources", []):
         if resource["name"] == RESOURCE:
             return {instance["name"]: instance for instance in resource["instances"]}
@@ -111,75 +112,74 @@ def instances(status):
 
 
 def resource_state(status):
-    """The state of our resource; None before it is known."""
+    """Returns the state of the demo resource, or None if it does not exist yet."""
     return next((resource["state"] for resource in status.get("resources", [])
                  if resource["name"] == RESOURCE), None)
 
 
 def seconds_of(text):
-    """Seconds since the epoch of an RFC 3339 time, as events have it."""
+    """Converts the RFC 3339 time of an event to seconds since the epoch."""
     return datetime.datetime.fromisoformat(text.replace("Z", "+00:00")).timestamp()
 
 
 class Demo:
-    """The steps, in order; `result` is what --output json prints."""
+    """The steps of the demo, in order. --output json prints `result`."""
 
     def __init__(self, cluster, reporter):
         self.cluster, self.reporter = cluster, reporter
         self.result = {"served": False}
-        self._reported = {}  # Instance -> what was last said of it.
+        self._reported = {}  # The last printed state and host of each instance.
 
     def _follow(self, status):
-        """Says what has changed in the instances since the last look."""
+        """Prints one line for each instance whose state or host has changed."""
         for name, instance in instances(status).items():
-            now = (instance["state"], instance["host"], instance["health"])
-            before = self._reported.get(name)
-            if now == before:
+            now = (instance["state"], instance["host"])
+            if now == self._reported.get(name):
                 continue
             self._reported[name] = now
-            if before is None or now[:2] != before[:2]:
-                where = f" on {instance['host']}" if instance["host"] else ""
-                why = f" ({instance['reason']})" if instance["reason"] else ""
-                self.reporter.info(f"{name}: {instance['state']}{where}{why}")
+            where = f" on {instance['host']}" if instance["host"] else ""
+            notable = instance["reason"] and instance["reason_code"] not in ROUTINE_REASONS
+            why = f": {instance['reason']}" if notable else ""
+            self.reporter.info(f"{name}: {instance['state']}{where}{why}")
 
     def _running(self):
-        """Follows along; true when the resource runs."""
+        """Prints the progress. Returns the status once the resource is running."""
         status = self.cluster.status()
         self._follow(status)
         return resource_state(status) == "running" and status
 
     def _status_table(self):
         leader = self.cluster.leader()
-        self.reporter.info(f"$ agentctl status                    (asked on {leader.name})")
+        self.reporter.info(f"$ agentctl status                    (on {leader.name})")
         self.reporter.show(self.cluster.agentctl(leader, "status"))
 
     def bring_up(self):
-        """Three hosts, a leader."""
-        how = {"kvm": "KVM", "qemu": "QEMU's emulation: no guest boots under KVM here"}
-        self.reporter.heading("A cluster of three hosts: node1, node2, node3")
-        self.reporter.success("each has a network, mounts, processes and a libvirtd of its own; guests "
-                       f"run under {how[self.cluster.virtualization]}")
+        """Starts the agents and waits until all three hosts are online."""
+        how = {"kvm": "KVM", "qemu": "QEMU emulation, because KVM is not usable here"}
+        self.reporter.heading("Starting a cluster of three hosts: node1, node2, node3")
+        self.reporter.success("each host has its own network, mounts, processes and libvirtd; "
+                              f"VMs run under {how[self.cluster.virtualization]}")
         self.cluster.start_agents()
-        self.reporter.info("an agent (agentd) starts on each; they elect a leader")
-        self.reporter.success(f"{self.cluster.leader().name} leads")
+        self.reporter.info("started agentd on each host; waiting for the leader election")
+        self.reporter.success(f"{self.cluster.leader().name} is the leader")
         # The VMs are spread over several hosts only if those hosts are online at apply time.
         self.cluster.wait_until(
             lambda: {host["state"] for host in self.cluster.status()["hosts"]} == {"online"}, 30,
             "all hosts are online")
 
     def apply(self):
-        """The manifest becomes a running web site."""
-        self.reporter.heading(f"Applying {MANIFEST}: a balancer, two web servers and a database")
+        """Applies the manifest and waits until the web page is served."""
+        self.reporter.heading(f"Applying {MANIFEST}: a load balancer, two web servers and a database")
         self.reporter.show((REPOSITORY / MANIFEST).read_text(encoding="utf-8"))
         applied_at = time.monotonic()
         self.cluster.agentctl(self.cluster.leader(), "apply", "--no-wait", MANIFEST)
-        self.reporter.info("stored by a majority; the leader starts machines and configures them")
+        self.reporter.info("a quorum has stored the manifest; the leader is starting the VMs")
         self.cluster.wait_until(self._running, UP_SECONDS, f"{RESOURCE} runs", poll=0.3)
         page = self.cluster.wait_until(served, 30, "the page is served", poll=0.2)
         self.result["served"] = True
         self.result["first_served_s"] = round(time.monotonic() - applied_at, 3)
-        self.reporter.success(f"{PAGE} answers, {self.result['first_served_s']:.1f} s after apply; "
-                       "all three tiers took part:")
+        self.reporter.success(f"{PAGE} is up {self.result['first_served_s']:.1f} s after apply, "
+                              "with a response from all three tiers:")
         self.reporter.show(page)
         self._status_table()
 
@@ -192,7 +192,7 @@ class Demo:
         self.reporter.heading("Choosing a host to fail: one that does not run the database")
         self.reporter.info(f"The database is stateful, and its only disk is on {database_host}.")
         self.reporter.info(f"If {database_host} failed, the database would wait for it instead of "
-                      "starting on an empty disk.")
+                           "starting on an empty disk.")
         if not candidates:
             raise RuntimeError(f"all VMs run on {database_host}, so no failover can be shown")
         leader = self.cluster.leader()
@@ -200,28 +200,28 @@ class Demo:
             self.reporter.info(f"$ agentctl leader handover {min(candidates)}")
             self.reporter.show(self.cluster.agentctl(leader, "leader", "handover", min(candidates)))
         self.cluster.wait_until(lambda: resource_state(self.cluster.status()) == "running", 30,
-                             f"the leader reports {RESOURCE} as running")
+                                f"the leader reports {RESOURCE} as running")
 
     def power_off_leader(self):
-        """Power off the host that leads; measure how the cluster heals."""
+        """Powers off the leader's host and measures the failover."""
         visits = [visit_count(self.cluster.wait_until(served, 30, "the page is served", poll=0.2))]
         before = self.cluster.status()
         leader = self.cluster.host(before["leader"]["name"])
         lost = sorted(name for name, instance in instances(before).items()
                       if instance["host"] == leader.name)
         self.result["leader_before"] = leader.name
-        self.reporter.heading(f"Cutting the power of {leader.name}: it leads, and it runs "
-                          f"{', '.join(lost) or 'no machine'}")
-        cut_time = time.time()  # Before the cut: every duration counts a little too much, not less.
+        self.reporter.heading(f"Cutting the power of {leader.name}, which is the leader and runs "
+                              f"{', '.join(lost) or 'no VM'}")
+        cut_time = time.time()  # Taken before the power cut, so no duration is understated.
         cut_at = leader.power_cut()
-        self.reporter.info(f"{leader.name}: link down, then every process killed")
+        self.reporter.info(f"{leader.name}: link is down and all processes are killed")
 
         def successor():
             now = self.cluster.status().get("leader")
             return now and now["name"] != leader.name and now["name"]
-        after = self.cluster.wait_until(successor, 30, "another host leads", poll=0.02)
+        after = self.cluster.wait_until(successor, 30, "another host is the leader", poll=0.02)
         self.result["leader_after"] = after
-        self.reporter.success(f"{after} leads now")
+        self.reporter.success(f"{after} is the new leader")
 
         last_failure, first_success = cut_at, None
 
@@ -247,9 +247,9 @@ class Demo:
         self.reporter.show(page)
         self._check_visits(visits)
         self._status_table()
-        self.reporter.info(f"no leader for {self.result['leaderless_ms']} ms; every replacement ordered "
-                      f"within {self.result['replace_issued_ms']} ms; the page served again "
-                      f"{self.result['served_again_s']:.1f} s after the power cut")
+        self.reporter.info(f"leader elected after {self.result['leaderless_ms']} ms; "
+                           f"failover started after {self.result['replace_issued_ms']} ms; "
+                           f"page available after {self.result['served_again_s']:.1f} s")
 
     def _check_visits(self, visits):
         """Fails unless the visit counter rose with every page, from before the power cut until now."""
@@ -260,16 +260,16 @@ class Demo:
         self.reporter.success(f"no data was lost: the visit counter rose from {visits[0]} to {visits[-1]}")
 
     def _measure(self, cut_time, lost, served_again):
-        """Takes the times of the new leader's events: no polling can be as exact."""
+        """Computes the timings from the event log, which is more exact than polling."""
         events = [event for event in self.cluster.events(self.cluster.leader())
                   if seconds_of(event["time"]) >= cut_time]
 
         def first(kind, subject, words=""):
-            """Seconds from the cut to the first such event."""
+            """Returns the seconds from the power cut to the first matching event."""
             return next(seconds_of(event["time"]) for event in events
                         if event["kind"] == kind and event["subject"] == subject
                         and words in event["message"]) - cut_time
-        # The same kind tells that no leader is known; only the words differ.
+        # The loss of the leader is an event of the same kind, with another message.
         self.result["leaderless_ms"] = round(
             1000 * first("leader", self.result["leader_after"], " leads"))
         self.result["replaced"] = lost
@@ -279,14 +279,14 @@ class Demo:
 
 
 COMMANDS = """\
-  page                      fetch the page through the balancer
+  page                      fetch the web page through the load balancer
   cut node2                 cut the power of a host
-  boot node2                give it power again
-  isolate node3             cut a host off the network: its guard pauses its machines
-  connect node3             plug it in again
+  boot node2                power the host on again
+  isolate node3             disconnect a host from the network; its guard pauses its VMs
+  connect node3             reconnect the host
   on node3 agentctl status  run a command on a host
-  exit                      take everything down (Ctrl-D or Ctrl-C do too)
-Everything else is agentctl's, for example:
+  exit                      stop and remove the cluster (also Ctrl-D or Ctrl-C)
+Other commands are passed to agentctl, for example:
   status    hosts    events    plan    types
   stop myweb    start myweb    apply manifests/examples/web.yaml
   drain node2    undrain node2    disk list
@@ -294,9 +294,9 @@ Everything else is agentctl's, for example:
 
 
 def run_prompt(cluster, reporter):
-    """A prompt to try things at, until the end of input."""
+    """Reads and runs commands until the end of the input."""
     import readline  # noqa: F401  pylint: disable=unused-import,import-outside-toplevel  (history)
-    reporter.heading("The cluster is yours now. Commands:")
+    reporter.heading("The cluster is still running. Try these commands:")
     print(COMMANDS)
     isolated = set()
     while True:
@@ -307,24 +307,24 @@ def run_prompt(cluster, reporter):
             return
         try:
             words = shlex.split(line)
-            if words[:1] == ["agentctl"]:  # As its own hints spell what to do next.
+            if words[:1] == ["agentctl"]:  # Hints can be pasted as they are.
                 del words[0]
             if words == ["exit"]:
                 return
             if words:
                 run_prompt_command(cluster, words, isolated)
         except KeyboardInterrupt:
-            print()  # It ended the command, not the cluster.
+            print()  # Ctrl-C ends only the current command.
         except urllib.error.URLError as error:
-            print(f"the balancer gives no page: {error.reason}; look with: status")
+            print(f"the page is unavailable: {error.reason}; try: status")
         except (CommandFailed, RuntimeError, OSError, LookupError, ValueError) as error:
             print(error)
         except StopIteration:
-            print("there are node1, node2 and node3")
+            print("unknown host; use node1, node2 or node3")
 
 
 def run_prompt_command(cluster, words, isolated):
-    """One line of the prompt; `isolated` keeps the names of the hosts that are cut off."""
+    """Runs one command of the prompt. `isolated` has the names of the disconnected hosts."""
     command, rest = words[0], words[1:]
     if command == "page":
         print(fetch(), end="")
@@ -333,7 +333,7 @@ def run_prompt_command(cluster, words, isolated):
         if host.powered:
             host.power_cut()
         isolated.discard(host.name)  # It boots with a new link.
-        print(f"{host.name} has no power")
+        print(f"{host.name} is powered off")
     elif command == "boot" and len(rest) == 1:
         host = cluster.host(rest[0])
         if not host.powered:
@@ -341,13 +341,13 @@ def run_prompt_command(cluster, words, isolated):
             cluster.wait_until(lambda: cluster.status(host), 30, f"the agent of {host.name} answers")
         print(f"{host.name} is up")
     elif command in ("isolate", "connect", "on") and rest and not cluster.host(rest[0]).powered:
-        print(f"{rest[0]} has no power; try: boot {rest[0]}")
+        print(f"{rest[0]} is powered off; try: boot {rest[0]}")
     elif command == "isolate" and len(rest) == 1:
         host = cluster.host(rest[0])
         cluster.switch.link(host.number, up=False)
         isolated.add(host.name)
-        print(f"{host.name} is cut off. libvirt does not notice a pause by the guard; ps does, "
-              f"with state T:\n  on {host.name} ps -o state,comm -C qemu-system-x86")
+        print(f"{host.name} is disconnected. libvirt does not report VMs that the guard has paused, "
+              f"but ps shows them in state T:\n  on {host.name} ps -o state,comm -C qemu-system-x86")
     elif command == "connect" and len(rest) == 1:
         host = cluster.host(rest[0])
         cluster.switch.link(host.number, up=True)
@@ -362,14 +362,14 @@ def run_prompt_command(cluster, words, isolated):
     else:
         powered = [host for host in cluster.hosts if host.powered]
         if not powered:
-            print("no host has power; try: boot node1")
+            print("all hosts are powered off; try: boot node1")
             return
         target = min(powered, key=lambda host: host.name in isolated)
         subprocess.run(cluster.agentctl_command(target, *words), check=False)
 
 
 def run_demo(options, reporter):
-    """Inside the enclosure: the whole story; the exit status."""
+    """Runs the whole demo inside the enclosure. Returns the exit status."""
     demo = None
     try:
         with Cluster(hosts=3) as cluster:
@@ -383,15 +383,15 @@ def run_demo(options, reporter):
                 cluster.save_logs(BUILD / "logs" / "quickstart")
                 reporter.failure("the hosts' logs are in build/logs/quickstart")
                 raise
-            reporter.heading("All of it happened.")
+            reporter.heading("The demo succeeded.")
             if not options.once:
                 run_prompt(cluster, reporter)
-        reporter.success("everything is taken down")
+        reporter.success("the cluster is removed")
         return 0
     except KeyboardInterrupt:
-        reporter.info("interrupted; everything is taken down")
+        reporter.info("interrupted; the cluster is removed")
         return 130
-    except Exception as error:  # pylint: disable=broad-except  (whatever it is, it is told)
+    except Exception as error:  # pylint: disable=broad-except  (every failure is reported)
         reporter.failure(f"{error}")
         if demo is not None:
             demo.result["error"] = str(error).partition("\n---")[0]  # Without the logs.
@@ -402,28 +402,28 @@ def run_demo(options, reporter):
 
 
 def main():
-    """Outside: prepare and enter; inside: the story. Returns the exit status."""
+    """Builds and enters the enclosure, or runs the demo if already inside. Returns the exit status."""
     parser = argparse.ArgumentParser(prog="agent/quickstart")
     parser.add_argument("--once", action="store_true")
     parser.add_argument("--output", choices=["text", "json"], default="text")
     parser.add_argument("--inside", action="store_true", help=argparse.SUPPRESS)
     options = parser.parse_args()
     if options.output == "json" and not options.once:
-        parser.error("--output json goes with --once")
+        parser.error("--output json requires --once")
     reporter = Reporter(sys.stderr if options.output == "json" else sys.stdout)
     if not sys.stdin.isatty() and not options.once:
         options.once = True
-        reporter.info("no terminal to play at: running once, as with --once")
+        reporter.info("standard input is not a terminal, so --once is implied")
     if options.inside:
         return run_demo(options, reporter)
     if os.geteuid() != 0:
-        print("quickstart failed: it makes namespaces and virtual machines; run it as root",
+        print("quickstart failed: run it as root, because it creates namespaces and VMs",
               file=sys.stderr)
         return 2
     try:
         prepare(reporter)
     except subprocess.CalledProcessError as error:
-        print(f"quickstart failed: {' '.join(error.cmd)} ended with {error.returncode}",
+        print(f"quickstart failed: {' '.join(error.cmd)} exited with status {error.returncode}",
               file=sys.stderr)
         return 2
     except KeyboardInterrupt:

@@ -68,5 +68,5 @@ def test_the_page_is_served_again(run):
 def test_the_output_has_no_colors_without_a_terminal(run):
     _, _, narration = run
     assert "\033" not in narration
-    for word in ("leads", "power", "agentctl status", "All of it happened"):
+    for word in ("is the new leader", "power", "agentctl status", "The demo succeeded"):
         assert word in narration
