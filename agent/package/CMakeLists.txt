@@ -1,11 +1,10 @@
-# The Debian package: `ninja -C build package_deb` makes build/cierzo_VERSION_amd64.deb.
+# The Debian package: `ninja -C build package_deb` creates build/cierzo_VERSION_amd64.deb.
 #
-# One package. agentctl speaks to the agent of its own host and to no other, over a socket that knows no
-# other version; the guard and the agent replace one another's page: apart they would only be a way to
-# install what does not fit together.
+# All three programs are in one package, because the control socket and the shared memory of the guard
+# require matching versions.
 set(pages ${CMAKE_CURRENT_BINARY_DIR}/pages)
 
-# Prints the pages that are made from the program's own tables. Not installed.
+# Prints the generated pages. It is not installed.
 add_executable(cierzo_pages EXCLUDE_FROM_ALL pages.cpp)
 target_link_options(cierzo_pages PRIVATE -Wl,--as-needed)
 target_link_libraries(cierzo_pages PRIVATE cierzo_ctl_commands)
@@ -14,7 +13,7 @@ add_custom_command(
   OUTPUT ${pages}/done
   COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/make-pages ${CMAKE_RUNTIME_OUTPUT_DIRECTORY} ${pages} ${PROJECT_VERSION}
   DEPENDS make-pages cierzo_pages agentd cierzo-guard man/agentd.md man/cierzo-guard.md
-    ${CMAKE_SOURCE_DIR}/docs/manifests.md
+    ${CMAKE_SOURCE_DIR}/docs/reference/manifests.md
   VERBATIM)
 add_custom_target(package_deb
   COMMAND ${CMAKE_CPACK_COMMAND} --config ${CMAKE_BINARY_DIR}/CPackConfig.cmake -B ${CMAKE_BINARY_DIR}
@@ -22,7 +21,7 @@ add_custom_target(package_deb
   WORKING_DIRECTORY ${CMAKE_BINARY_DIR}
   USES_TERMINAL VERBATIM)
 
-# Debian's places, whatever prefix this was configured with.
+# Use Debian's paths regardless of the configured prefix.
 set(doc /usr/share/doc/cierzo)
 install(TARGETS agentd agentctl cierzo-guard DESTINATION /usr/bin)
 install(FILES agentd.service cierzo-guard.service DESTINATION /lib/systemd/system)
@@ -36,7 +35,6 @@ install(FILES copyright agentd.yaml ${CMAKE_SOURCE_DIR}/README.md ${CMAKE_SOURCE
 install(FILES ${pages}/changelog.gz DESTINATION ${doc})
 install(DIRECTORY ${pages}/man DESTINATION /usr/share)
 install(DIRECTORY ${CMAKE_SOURCE_DIR}/manifests/examples ${CMAKE_SOURCE_DIR}/docs DESTINATION ${doc})
-install(FILES ${CMAKE_SOURCE_DIR}/resources/types/README.md DESTINATION ${doc}/resources/types)
 install(DIRECTORY ${CMAKE_SOURCE_DIR}/resources/types ${CMAKE_SOURCE_DIR}/resources/images
   DESTINATION /usr/share/cierzo USE_SOURCE_PERMISSIONS PATTERN README.md EXCLUDE)
 install(DIRECTORY DESTINATION /etc/cierzo/hooks.d)
@@ -44,13 +42,13 @@ install(DIRECTORY DESTINATION /etc/cierzo/hooks.d)
 set(CPACK_GENERATOR DEB)
 set(CPACK_PACKAGE_NAME cierzo)
 set(CPACK_PACKAGE_CONTACT "Cierzo's maintainers <cierzo@localhost.localdomain>")
-set(CPACK_PACKAGE_DESCRIPTION_SUMMARY "manager of distributed resources on hosts with libvirt")
-# Lines of at most 80 characters, as dpkg shows them.
+set(CPACK_PACKAGE_DESCRIPTION_SUMMARY "high-availability manager for libvirt/KVM clusters")
+# dpkg shows these lines as they are, so each has at most 80 characters.
 string(JOIN "\n" CPACK_PACKAGE_DESCRIPTION
-  "Runs whole services (a web site, a batch cluster) as virtual machines on a few"
-  "to many hosts, keeps them as they were declared, and starts those of a lost"
-  "host elsewhere. An agent on every host takes part in electing a leader: there"
-  "is no server beside them, and no fencing hardware is needed.")
+  "Cierzo deploys a multi-VM service from one manifest, monitors it with health"
+  "checks and fails it over when a host dies. The agents on the hosts elect a"
+  "leader by quorum and fence themselves, so a cluster needs no management server"
+  "and no fencing hardware.")
 set(CPACK_SET_DESTDIR ON)
 set(CPACK_INSTALL_PREFIX /usr)
 set(CPACK_STRIP_FILES ON)
@@ -63,8 +61,7 @@ set(CPACK_DEBIAN_PACKAGE_SHLIBDEPS ON)
 set(CPACK_DEBIAN_PACKAGE_CONTROL_STRICT_PERMISSION ON)
 set(CPACK_DEBIAN_PACKAGE_DEPENDS "debconf (>= 0.5) | debconf-2.0, systemd | systemd-standalone-sysusers, \
 systemd | systemd-standalone-tmpfiles")
-# A witness runs no VMs and needs none of them. The last four are for images/build, with which a first
-# cluster begins; nothing there says so before it fails.
+# A witness runs no VMs and needs none of these. resources/images/build needs the last four.
 set(CPACK_DEBIAN_PACKAGE_RECOMMENDS "libvirt-daemon-system, qemu-system-x86, qemu-utils, mtools, \
 cpio, e2fsprogs, kmod, lz4")
 set(CPACK_DEBIAN_PACKAGE_SUGGESTS "fence-agents")

@@ -1,5 +1,5 @@
 # shellcheck shell=bash
-# agentctl itself knows what may follow: its verbs and options, and the names that its agent knows.
+# Shell completion. agentctl lists the candidates: subcommands, options and names from its agent.
 _agentctl() {
   local word
   COMPREPLY=()

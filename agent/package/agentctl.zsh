@@ -1,5 +1,5 @@
 #compdef agentctl
-# agentctl itself knows what may follow: its verbs and options, and the names that its agent knows.
+# Shell completion. agentctl lists the candidates: subcommands, options and names from its agent.
 local -a found
 found=("${(@f)$("${words[1]}" complete "${(@)words[2,CURRENT]}" 2>/dev/null)}")
 if [[ ${found[1]} == :files ]]; then
