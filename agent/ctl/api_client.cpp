@@ -38,13 +38,12 @@ std::variant<std::string, Refusal> ask_text(const Context& context, const std::s
   api::Reply reply = api::ask(context.socket, method, target, body, deadline);
   if (const auto* silent = std::get_if<api::Unreachable>(&reply)) {
     std::string error = silent->error;
-    if (silent->sent && method != "GET") error += "; it may have been done";
+    if (silent->sent && method != "GET") error += "; the request may or may not have taken effect";
     std::string next = silent->next;
     if (!silent->sent && has_no_cluster(context)) {
       next =
-          "this host belongs to no cluster yet; make one: agentctl cluster init, or join one: "
-          "agentctl "
-          "host join";
+          "this host is not in a cluster; create one with: agentctl cluster init; or join one "
+          "with: agentctl host join";
     }
     return Refusal{exit_unreachable, error, next};
   }
@@ -54,10 +53,10 @@ std::variant<std::string, Refusal> ask_text(const Context& context, const std::s
   if (auto* error = std::get_if<api::ErrorView>(&view)) {
     return to_refusal(exit_of(response.status), *error);
   }
-  return Refusal{
-      exit_failed,
-      context.socket + " answers with status " + std::to_string(response.status) + " and no reason",
-      "see whether it is an agent's socket"};
+  return Refusal{exit_failed,
+                 context.socket + " returned HTTP status " + std::to_string(response.status) +
+                     " without an error message",
+                 "check that it is the control socket of agentd"};
 }
 
 Refusal to_refusal(int exit, const api::ErrorView& error) {

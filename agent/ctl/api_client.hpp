@@ -48,7 +48,7 @@ template <class View>
   auto view = api::from_json<View>(std::get<std::string>(text));
   if (auto* good = std::get_if<View>(&view)) return std::move(*good);
   return Refusal{exit_failed,
-                 "the agent's answer is not understood: " + std::get<api::JsonError>(view).text,
+                 "cannot parse the agent's response: " + std::get<api::JsonError>(view).text,
                  "compare the versions with: agentctl version"};
 }
 

@@ -8,25 +8,22 @@
 
 #include "agent/ctl/api_client.hpp"
 #include "agent/ctl/complete.hpp"
+#include "agent/ctl/manual.hpp"
+#include "manifests/join.hpp"
 #include "manifests/nearest.hpp"
 
 namespace cierzo::ctl {
 namespace {
 
-constexpr const char* program_summary =
-    "agentctl: control a Cierzo cluster through the agent of this host";
-constexpr const char* program_footer = R"(Examples:
-  agentctl cluster init
-  agentctl apply web.yaml
-  agentctl status
-  agentctl status myweb --output json
-  agentctl events --follow
-  agentctl stop myweb && agentctl delete --yes myweb
+constexpr const char* program_description = R"(
+agentctl talks to the agent on this host, which forwards requests to the leader.
+Root and the groups in `control.operators` (default: cierzo) may make changes.
+The groups in `control.readers` have read-only access, without logs.
 
-Exit codes: 0 done, 1 usage, 2 refused or failed, 3 agent unreachable,
-4 no leader now (try again).
-FILE is a manifest (.pp, .yaml), a folder of them, or - for standard input;
-several are one apply, which is stored as a whole or not at all.)";
+A subcommand that needs confirmation asks on a terminal, and otherwise fails
+unless `--yes` is given. TIME is in seconds or has a unit: 90s, 10m, 1h. After a
+timeout the change stays stored, and the cluster keeps working on it.
+)";
 
 struct GlobalOptions {
   std::string socket = default_socket;
@@ -35,18 +32,23 @@ struct GlobalOptions {
 };
 
 Subcommand make_table(const std::shared_ptr<GlobalOptions>& globals) {
-  Subcommand table{{0, "agentctl", program_summary, program_footer}};
+  Subcommand table{
+      {.name = "",
+       .summary = "Manage a Cierzo high-availability cluster",
+       .description = program_description,
+       .examples = {"agentctl cluster init", "agentctl apply web.yaml", "agentctl status"}}};
   table.variables = globals;
   table.options = {
-      Option("--socket PATH", &globals->socket, "the agent's control socket")
+      Option("--socket PATH", &globals->socket,
+             "Control socket of the agent; also read from CIERZO_SOCKET")
           .read_environment("CIERZO_SOCKET")
           .show_default(globals->socket),
-      Option("--output FORMAT", &globals->output, "table, json or yaml")
+      Option("--output FORMAT", &globals->output, "Output format: table, json or yaml")
           .accept({"table", "json", "yaml", "dot"})
           .show_default(globals->output),
-      Option("--types DIR", &globals->types, "folder of further types; for apply, plan, validate")
+      Option("--types DIR", &globals->types, "Additional directory of resource types (repeatable)")
           .accept_directory(),
-      Option("--version", {}, "print the version of agentctl")};
+      Option("--version", {}, "Print the version of agentctl")};
   table.subcommands = registered_subcommands();
   return table;
 }
@@ -84,12 +86,11 @@ CLI::Validator time_converter(const std::string& suffixes) {
   const std::map<char, Number> seconds = {{'s', 1}, {'m', 60}, {'h', 3600}, {'d', 86400}};
   std::map<std::string, Number> units;
   for (const char suffix : suffixes) units[std::string(1, suffix)] = seconds.at(suffix);
-  return CLI::AsNumberWithUnit(units).description("");
+  return CLI::AsNumberWithUnit(units);
 }
 
 void bind_option(CLI::App& app, const Option& option) {
   CLI::Option* bound = std::visit(TargetBinder{app, option}, option.target);
-  if (!option.placeholder().empty()) bound->type_name(option.value_name);
   if (option.required) bound->required();
   if (option.missing) {
     app.callback([&option] {
@@ -103,13 +104,10 @@ void bind_option(CLI::App& app, const Option& option) {
     bound->transform(wide ? time_converter<std::uint64_t>(option.time_units)
                           : time_converter<int>(option.time_units));
   }
-  // An empty description keeps a check out of the help text.
-  const auto check = [bound](const CLI::Validator& test) { bound->check(test.description("")); };
-  if (!option.choices.empty()) check(CLI::IsMember(option.choices));
-  if (option.range) check(CLI::Range(option.range->first, option.range->second));
-  if (option.positive) check(CLI::PositiveNumber);
-  if (option.directory) check(CLI::ExistingDirectory);
-  if (!option.default_text.empty()) bound->default_str(option.default_text);
+  if (!option.choices.empty()) bound->check(CLI::IsMember(option.choices));
+  if (option.range) bound->check(CLI::Range(option.range->first, option.range->second));
+  if (option.positive) bound->check(CLI::PositiveNumber);
+  if (option.directory) bound->check(CLI::ExistingDirectory);
   if (!option.environment.empty()) bound->envname(option.environment);
   if (!option.needs.empty()) bound->needs(option.needs);
   for (const std::string& other : option.excludes) bound->excludes(other);
@@ -118,36 +116,52 @@ void bind_option(CLI::App& app, const Option& option) {
 // `subcommand` must outlive `app`.
 void bind_subcommand(CLI::App& app, const Subcommand& subcommand) {
   app.fallthrough();  // The global options are also accepted after a subcommand.
+  app.formatter_fn([&subcommand](auto&&...) { return help_text(subcommand); });
   if (!subcommand.subcommands.empty()) app.require_subcommand(1);
   for (const Option& option : subcommand.options) bind_option(app, option);
   for (const Subcommand& member : subcommand.subcommands) {
-    CLI::App* child = app.add_subcommand(member.name(), std::string(member.info.help));
-    child->footer("Also: --socket, --output, --types; see agentctl --help.\nExample:\n  " +
-                  std::string(member.info.example));
-    bind_subcommand(*child, member);
+    bind_subcommand(*app.add_subcommand(member.name()), member);
   }
 }
 
 struct Parser {
-  Parser() {
-    app.footer(program_footer);
-    bind_subcommand(app, table);
-  }
+  Parser() { bind_subcommand(app, table); }
 
   const std::shared_ptr<GlobalOptions> globals = std::make_shared<GlobalOptions>();
   const Subcommand table = make_table(globals);
-  CLI::App app{program_summary, "agentctl"};
+  CLI::App app{"", "agentctl"};
 };
 
-void report_unknown_subcommand(Terminal& terminal, const Subcommand& table,
+// Returns the full names of the subcommands in `group` that resemble `word`: by a typo, as an
+// abbreviation, or without their group ("join" for "host join").
+std::vector<std::string> find_similar(const Subcommand& group, const std::string& word) {
+  std::vector<std::string> found;
+  for (const Subcommand& member : group.subcommands) {
+    if (member.name().starts_with(word) || manifests::nearest(word, {member.name()})) {
+      found.push_back("'" + std::string(member.info.name) + "'");
+    }
+    std::ranges::copy(find_similar(member, word), std::back_inserter(found));
+  }
+  return found;
+}
+
+void report_unknown_subcommand(Terminal& terminal, const Subcommand& group,
                                const std::string& word) {
-  // The first of several equally near names is suggested: "help", then in alphabetical order.
-  std::vector<std::string> known = {"help"};
-  for (const Subcommand& member : table.subcommands) known.push_back(member.name());
-  std::sort(known.begin() + 1, known.end());
-  const auto near = manifests::nearest(word, known);
-  terminal.err << "agentctl: unknown verb '" << word << "'"
-               << (near ? "; did you mean '" + *near + "'?" : "; see: agentctl --help") << "\n";
+  const std::vector<std::string> similar = find_similar(group, word);
+  terminal.err << command_name(group) << ": unknown subcommand '" << word << "'; "
+               << (similar.empty() ? "see: " + command_name(group) + " --help"
+                                   : "did you mean " + manifests::join(similar, " or ") + "?")
+               << "\n";
+}
+
+// Returns the innermost subcommand or group that the parser has recognized.
+const Subcommand& selected_subcommand(const Parser& parser) {
+  const Subcommand* selected = &parser.table;
+  for (const CLI::App* app = &parser.app; !app->get_subcommands().empty();) {
+    app = app->get_subcommands().front();
+    selected = selected->find_subcommand(app->get_name());
+  }
+  return *selected;
 }
 
 int run_subcommand(Context& context, const std::function<int(Context&)>& function) {
@@ -161,21 +175,16 @@ int run_subcommand(Context& context, const std::function<int(Context&)>& functio
   }
 }
 
-void report_usage_error(Terminal& terminal, const Parser& parser, const CLI::ParseError& error,
-                        const std::vector<std::string>& words) {
-  const auto parsed = parser.app.get_subcommands();
-  // CLI11 would call an unknown subcommand an unexpected argument.
-  for (std::size_t i = 0; parsed.empty() && i < words.size(); ++i) {
-    const Option* option = parser.table.find_option(words[i]);
-    if (option != nullptr && !option->value_name.empty()) {
-      ++i;
-    } else if (!words[i].empty() && !words[i].starts_with('-')) {
-      report_unknown_subcommand(terminal, parser.table, words[i]);
-      return;
-    }
+void report_usage_error(Terminal& terminal, const Parser& parser, const CLI::ParseError& error) {
+  const Subcommand& selected = selected_subcommand(parser);
+  // CLI11 would call an unknown subcommand a missing one.
+  for (const std::string& word : parser.app.remaining(true)) {
+    if (selected.subcommands.empty() || word.empty() || word.starts_with('-')) continue;
+    report_unknown_subcommand(terminal, selected, word);
+    return;
   }
-  terminal.err << "agentctl: " << error.what() << "\nsee: agentctl "
-               << (parsed.empty() ? "" : parsed.front()->get_name() + " ") << "--help\n";
+  terminal.err << "agentctl: " << error.what() << "\nsee: " << command_name(selected)
+               << " --help\n";
 }
 
 }  // namespace
@@ -198,25 +207,19 @@ std::variant<std::function<int()>, int> parse_command_line(int argc, const char*
   } catch (const CLI::Success& help) {
     return parser.app.exit(help, terminal.out, terminal.err);
   } catch (const CLI::ParseError& error) {
-    report_usage_error(terminal, parser, error, words);
+    report_usage_error(terminal, parser, error);
     return exit_usage;
   }
-  const Subcommand* selected = &parser.table;
-  for (const CLI::App* app = &parser.app; !selected->subcommands.empty();) {
-    app = app->get_subcommands().front();
-    selected = selected->find_subcommand(app->get_name());
-  }
-  const SubcommandInfo& info = selected->info;
-  context.subcommand = info.failure_name.empty() ? info.name : info.failure_name;
+  const Subcommand& selected = selected_subcommand(parser);
+  context.subcommand = selected.info.name;
   context.socket = parser.globals->socket;
   context.output = output_named(parser.globals->output);
   context.types = parser.globals->types;
-  if (context.output == Output::dot && !info.accepts_dot) {
-    terminal.err << "agentctl: --output dot is for graph alone; accepted: table, json, yaml\n";
+  if (context.output == Output::dot && !selected.info.accepts_dot) {
+    terminal.err << "agentctl: --output dot works only with graph; use table, json or yaml\n";
     return exit_usage;
   }
-  return
-      [context, function = selected->run]() mutable { return run_subcommand(context, function); };
+  return [context, function = selected.run]() mutable { return run_subcommand(context, function); };
 }
 
 int run(int argc, const char* const* argv, Terminal& terminal) {
@@ -226,21 +229,18 @@ int run(int argc, const char* const* argv, Terminal& terminal) {
 }
 
 int print_help(Terminal& terminal, const std::vector<std::string>& words) {
-  const Parser parser;
-  if (!words.empty() && parser.table.find_subcommand(words.front()) == nullptr) {
-    report_unknown_subcommand(terminal, parser.table, words.front());
+  const Subcommand table = command_table();
+  if (!words.empty() && table.find_subcommand(words.front()) == nullptr) {
+    report_unknown_subcommand(terminal, table, words.front());
     return exit_usage;
   }
-  const CLI::App* app = &parser.app;
-  std::string parents;
+  const Subcommand* selected = &table;
   for (const std::string& word : words) {
-    const auto found =
-        app->get_subcommands([&](const CLI::App* member) { return member->get_name() == word; });
-    if (found.empty()) break;  // The help of the group lists its members.
-    parents += (parents.empty() ? "" : " ") + app->get_name();
-    app = found.front();
+    const Subcommand* member = selected->find_subcommand(word);
+    if (member == nullptr) break;  // The help of the group lists its members.
+    selected = member;
   }
-  terminal.out << app->help(parents);
+  terminal.out << help_text(*selected);
   return exit_done;
 }
 

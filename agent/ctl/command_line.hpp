@@ -10,8 +10,7 @@
 
 namespace cierzo::ctl {
 
-// Returns the whole program as a group: the global options and all subcommands. The group's
-// `example` is the text at the end of `agentctl --help`.
+// Returns the whole program as a group: the global options and all subcommands. Its name is empty.
 [[nodiscard]] Subcommand command_table();
 
 // Returns a function that runs the selected subcommand. Returns an exit code instead if the work is

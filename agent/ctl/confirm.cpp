@@ -32,16 +32,15 @@ Goals goals_of(const Changes& changes, const Declarations& request) {
 
 Option new_disks_option(bool& new_disks) {
   return {"--new-disks", &new_disks,
-          "let stateful VMs restart on new, empty disks; the old disks are retained"};
+          "Allow stateful VMs to restart on empty disks; the old disks are retained"};
 }
 
 Stored store_declarations(Context& context, const ChangeOptions& options, Declarations request,
                           const std::string& command) {
   bool shown = false;
   if (!context.interactive && !options.yes && !command.empty()) {
-    throw Refusal{exit_failed,
-                  "it asks before it changes anything, and there is no terminal to ask on",
-                  "to do it without a question: " + command_hint(context, command)};
+    throw Refusal{exit_failed, "confirmation is required, but there is no terminal",
+                  "to confirm, run: " + command_hint(context, command)};
   }
   if (context.interactive && !options.yes) {
     const auto view = api_post<api::PlanView>(context, "/v1/plan", to_request(request));
@@ -52,8 +51,9 @@ Stored store_declarations(Context& context, const ChangeOptions& options, Declar
       shown = true;
       const bool removes =
           std::ranges::any_of(view.changes(), [](const auto& row) { return row.removes_disks(); });
-      require_confirmation(context,
-                           removes ? "disks are removed for good. Change this?" : "change this?");
+      require_confirmation(context, removes
+                                        ? "Disks will be deleted permanently. Apply these changes?"
+                                        : "Apply these changes?");
     }
   }
   auto accepted = api_post(context, "/v1/apply", to_request(request));

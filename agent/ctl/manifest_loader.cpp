@@ -45,7 +45,8 @@ std::vector<std::string> manifests_of(const std::string& argument, LoadedManifes
     if (entry.is_regular_file(error)) found.push_back(entry.path().string());
   }
   std::sort(found.begin(), found.end());
-  if (found.empty()) out.errors.push_back(argument + ": no manifests in this folder (.pp, .yaml)");
+  if (found.empty())
+    out.errors.push_back(argument + ": the directory contains no manifests (.pp, .yaml)");
   return found;
 }
 
@@ -71,9 +72,9 @@ void read_one(const Declaration& declaration, const TypesRead& types, const File
   const auto type = types.types.find(declaration.type);
   if (type == types.types.end()) {
     if (types.unusable.contains(declaration.type)) {
-      sort_into({manifests::error_at(declaration.at, declaration.type,
-                                     "this type cannot be used: see its own mistakes")},
-                out);
+      sort_into(
+          {manifests::error_at(declaration.at, declaration.type, "the type definition has errors")},
+          out);
       return;
     }
     std::vector<std::string> known;
@@ -107,7 +108,7 @@ void read_one(const Declaration& declaration, const TypesRead& types, const File
 }  // namespace
 
 Option manifests_argument(std::vector<std::string>& files) {
-  return {"FILE", &files, "manifests, folders, or -"};
+  return {"FILE", &files, "Manifest, directory of manifests, or - for standard input"};
 }
 
 std::vector<std::string> type_roots(const Context& context) {
@@ -122,7 +123,7 @@ std::optional<std::string> read_text(const std::string& file, std::istream& in, 
   if (file != "-") {
     std::error_code ignored;
     if (fs::is_directory(file, ignored)) {
-      error = "is a folder";
+      error = "is a directory";
       return std::nullopt;
     }
     opened.open(file, std::ios::binary);
@@ -191,7 +192,7 @@ void require_valid(Context& context, const LoadedManifests& declared) {
   for (const std::string& warning : declared.warnings) context.err << warning << "\n";
   if (declared.errors.empty()) return;
   throw Refusal{exit_failed,
-                counted(declared.errors.size(), "mistake") + " in " + named(declared.files) +
+                counted(declared.errors.size(), "error") + " in " + named(declared.files) +
                     "; nothing was changed",
                 {},
                 declared.errors};

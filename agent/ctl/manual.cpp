@@ -1,83 +1,251 @@
 #include "agent/ctl/manual.hpp"
 
+#include <fmt/core.h>
+
+#include <algorithm>
+#include <map>
+
+#include "agent/config/keys.hpp"
+#include "agent/ctl/output/wrap.hpp"
+#include "manifests/join.hpp"
+
 namespace cierzo::ctl {
 namespace {
+
+constexpr std::size_t help_columns = 80;
+constexpr const char* generated_notice =
+    "<!-- Generated from {}. To update it, run ctl_test with CIERZO_REWRITE=1. -->\n";
+
+// A term and its meaning.
+using Definitions = std::vector<std::pair<std::string, std::string>>;
+
+const Definitions exit_codes = {
+    {"0", "Success"},
+    {"1", "Usage error"},
+    {"2", "The request was refused, failed or timed out"},
+    {"3", "The agent is unreachable"},
+    {"4", "No leader; try again. `status` and `hosts` show the local view"},
+    {"124", "`exec` only: the command timed out"},
+    {"125", "`exec` only: the command did not run, or its result is unknown"}};
+
+const char* category_title(Category category) {
+  switch (category) {
+    case Category::manifests:
+      return "Deploy from manifests";
+    case Category::resources:
+      return "Manage resources";
+    case Category::monitoring:
+      return "Monitor the cluster";
+    case Category::vms:
+      return "Access VMs";
+    case Category::maintenance:
+      return "Maintain hosts";
+    case Category::cluster:
+      return "Set up the cluster";
+    case Category::recovery:
+      return "Recover data and hosts";
+    case Category::other:
+      break;
+  }
+  return "Other";
+}
+
+std::map<Category, std::vector<const Subcommand*>> by_category(const Subcommand& table) {
+  std::map<Category, std::vector<const Subcommand*>> categories;
+  for (const Subcommand* leaf : table.leaves()) categories[leaf->info.category].push_back(leaf);
+  return categories;
+}
+
+// Returns "agentctl scale [OPTIONS] NAME ROLE=N...".
+std::string synopsis(const Subcommand& subcommand) {
+  std::string options, arguments = subcommand.subcommands.empty() ? "" : " SUBCOMMAND";
+  for (const Option& option : subcommand.options) {
+    if (option.is_positional()) {
+      const std::string value = option.name + (option.is_repeated() ? "..." : "");
+      arguments += option.required ? " " + value : " [" + value + "]";
+    } else {
+      options = " [OPTIONS]";
+    }
+  }
+  return command_name(subcommand) + options + arguments;
+}
+
+Definitions option_definitions(const Subcommand& subcommand) {
+  Definitions items;
+  for (const Option& option : subcommand.options) {
+    std::string help = option.help;
+    if (!option.default_text.empty()) help += " (default: " + option.default_text + ")";
+    if (option.required && !option.is_positional()) help += " (required)";
+    items.emplace_back(option.name + (option.value_name.empty() ? "" : " ") + option.value_name,
+                       help);
+  }
+  return items;
+}
+
+// Returns the summary and the description as paragraphs.
+std::string introduction(const Subcommand& subcommand) {
+  return fmt::format("{}.\n{}", subcommand.info.summary, subcommand.info.description);
+}
+
+std::string example_lines(const Subcommand& subcommand, std::string_view indent) {
+  return manifests::join(subcommand.info.examples, "", [&](std::string_view example) {
+    return fmt::format("{}{}\n", indent, example);
+  });
+}
+
+std::string help_section(const std::string& title, const Definitions& items,
+                         std::size_t term_width = 0) {
+  if (items.empty()) return {};
+  for (const auto& [term, meaning] : items) term_width = std::max(term_width, term.size());
+  std::string out = "\n" + title + ":\n";
+  for (const auto& [term, meaning] : items) {
+    out += wrap_text(fmt::format("  {:{}}  ", term, term_width), meaning, help_columns, 0);
+  }
+  return out;
+}
+
+// Lists all subcommands by category, in columns that line up across the categories.
+std::string help_overview(const Subcommand& table) {
+  std::size_t name_width = 0;
+  for (const Subcommand* leaf : table.leaves())
+    name_width = std::max(name_width, leaf->info.name.size());
+  std::string out;
+  for (const auto& [category, leaves] : by_category(table)) {
+    Definitions items;
+    for (const Subcommand* leaf : leaves) items.emplace_back(leaf->info.name, leaf->info.summary);
+    out += help_section(category_title(category), items, name_width);
+  }
+  return out;
+}
 
 // Escapes backslashes, dashes, and lines that man(7) would take for a request.
 std::string escape_roff(std::string_view text) {
   std::string out;
   for (const char c : text) {
-    const bool begins = out.empty() || out.back() == '\n';
-    if (begins && (c == '.' || c == '\'')) out += "\\&";
+    const bool line_start = out.empty() || out.back() == '\n';
+    if (line_start && (c == '.' || c == '\'')) out += "\\&";
     if (c == '\\') {
       out += "\\e";
     } else if (c == '-') {
       out += "\\-";
-    } else {
+    } else if (c != '`') {
       out += c;
     }
   }
   return out;
 }
 
-std::string bold(const std::string& text) { return "\\fB" + escape_roff(text) + "\\fR"; }
-std::string italic(const std::string& text) { return "\\fI" + escape_roff(text) + "\\fR"; }
-
-// Returns a tagged paragraph.
-std::string item(const std::string& term, const std::string& meaning) {
-  return ".TP\n" + term + "\n" + escape_roff(meaning) + "\n";
+std::string roff_list(const Definitions& items) {
+  return manifests::join(items, "", [](const auto& item) {
+    return fmt::format(".TP\n\\fB{}\\fR\n{}\n", escape_roff(item.first), escape_roff(item.second));
+  });
 }
 
-std::string option_items(const Subcommand& subcommand) {
-  std::string out;
-  for (const Option& option : subcommand.options) {
-    std::string term = option.is_positional() ? italic(option.name) : bold(option.name);
-    if (!option.is_positional() && !option.value_name.empty()) {
-      term += " " + italic(option.value_name);
-    }
-    const std::string& fallback = option.default_text;
-    out += item(term, option.help + prefixed("; as it stands: ", fallback));
-  }
+std::string roff_subsection(const Subcommand* subcommand) {
+  return ".SS " + escape_roff(synopsis(*subcommand)) + "\n" +
+         escape_roff(introduction(*subcommand)) + roff_list(option_definitions(*subcommand)) +
+         ".PP\n.EX\n" + escape_roff(example_lines(*subcommand, "")) + ".EE\n";
+}
+
+std::string markdown_list(const Definitions& items) {
+  std::string out = items.empty() ? "" : "\n";
+  for (const auto& [term, meaning] : items) out += fmt::format("- `{}`: {}\n", term, meaning);
   return out;
 }
 
-std::string synopsis(const Subcommand& subcommand) {
-  std::string options, arguments;
-  for (const Option& option : subcommand.options) {
-    if (option.is_positional()) {
-      const std::string value = italic(option.name) + (option.is_repeated() ? "..." : "");
-      arguments += option.required ? " " + value : " [" + value + "]";
-    } else {
-      options = " [" + italic("OPTION") + "]...";
-    }
-  }
-  return bold("agentctl " + std::string(subcommand.info.name)) + options + arguments;
+std::string markdown_body(const Subcommand& subcommand) {
+  return fmt::format("`{}`\n\n{}{}\n```sh\n{}```\n", synopsis(subcommand), introduction(subcommand),
+                     markdown_list(option_definitions(subcommand)), example_lines(subcommand, ""));
 }
 
-// Returns one subsection for each subcommand in a group and its nested groups.
-std::string subsections(const Subcommand& group) {
+// Escapes the characters that would end a table cell or start an HTML tag.
+std::string markdown_cell(std::string_view text) {
   std::string out;
-  for (const Subcommand& member : group.subcommands) {
-    if (member.subcommands.empty()) {
-      out += ".SS " + synopsis(member) + "\n" + escape_roff(member.info.help) + ".\n" +
-             option_items(member);
-    }
-    out += subsections(member);
+  for (const char c : text) {
+    if (c == '|' || c == '<') out += '\\';
+    out += c;
   }
   return out;
 }
 
 }  // namespace
 
+std::string command_name(const Subcommand& subcommand) {
+  return subcommand.info.name.empty() ? "agentctl"
+                                      : "agentctl " + std::string(subcommand.info.name);
+}
+
+std::string help_text(const Subcommand& subcommand) {
+  const bool is_program = subcommand.info.name.empty();
+  std::string out = "Usage: " + synopsis(subcommand) + "\n\n" + introduction(subcommand);
+  Definitions members;
+  for (const Subcommand& member : subcommand.subcommands)
+    members.emplace_back(member.name(), member.info.summary);
+  out += is_program ? help_overview(subcommand) : help_section("Subcommands", members);
+  out += help_section(is_program ? "Global options" : "Arguments and options",
+                      option_definitions(subcommand));
+  if (!subcommand.info.examples.empty()) out += "\nExamples:\n" + example_lines(subcommand, "  ");
+  if (!is_program) return out + "\nGlobal options and exit codes: agentctl --help\n";
+  return out + help_section("Exit codes", exit_codes) +
+         "\nHelp for a subcommand: agentctl SUBCOMMAND --help\n";
+}
+
 std::string manual_page(const Subcommand& table, const std::string& version) {
-  return ".TH AGENTCTL 1 \"\" \"Cierzo " + version + "\" \"Cierzo\"\n" +
-         ".SH NAME\nagentctl \\- control a Cierzo cluster through the agent of this host\n" +
-         ".SH SYNOPSIS\n.B agentctl\n[\\fIOPTION\\fR]... \\fIVERB\\fR [\\fIARGUMENT\\fR]...\n" +
-         ".SH OPTIONS\nThese stand before the verb or behind it.\n" + option_items(table) +
-         ".SH VERBS\n" + subsections(table) + ".SH NOTES\n.nf\n" + escape_roff(table.info.example) +
-         "\n.fi\n.SH FILES\n" +
-         item("\\fI/run/cierzo/agent.sock\\fR", "the agent's control socket") +
+  std::string out = fmt::format(
+      ".TH AGENTCTL 1 \"\" \"Cierzo {}\" \"Cierzo\"\n.SH NAME\nagentctl \\- {}\n.SH "
+      "SYNOPSIS\n{}\n.SH DESCRIPTION{}.SH OPTIONS\n{}",
+      version, escape_roff(table.info.summary), synopsis(table),
+      escape_roff(table.info.description), roff_list(option_definitions(table)));
+  for (const auto& [category, leaves] : by_category(table)) {
+    out += fmt::format(".SH {}\n{}", category_title(category),
+                       manifests::join(leaves, "", roff_subsection));
+  }
+  return out + ".SH EXIT STATUS\n" + roff_list(exit_codes) + ".SH FILES\n" +
+         roff_list({{default_socket, "Control socket of the agent"}}) +
          ".SH SEE ALSO\n.BR agentd (8),\n.BR agentd.yaml (5),\n.BR cierzo\\-manifest (5)\n";
+}
+
+std::string subcommand_reference(const Subcommand& table) {
+  std::string index = "\n| Task | Subcommands |\n|---|---|\n", sections;
+  const auto link = [](const Subcommand* leaf) {
+    std::string anchor(leaf->info.name);
+    std::ranges::replace(anchor, ' ', '-');
+    return fmt::format("[{}](#{})", leaf->info.name, anchor);
+  };
+  for (const auto& [category, leaves] : by_category(table)) {
+    index +=
+        fmt::format("| {} | {} |\n", category_title(category), manifests::join(leaves, ", ", link));
+    sections += fmt::format("\n## {}\n", category_title(category));
+    for (const Subcommand* leaf : leaves)
+      sections += fmt::format("\n### {}\n\n{}", leaf->info.name, markdown_body(*leaf));
+  }
+  return "# agentctl reference\n\n" + fmt::format(generated_notice, "agent/ctl") + index +
+         "\n## Usage\n\n" + markdown_body(table) + sections + "\n## Exit codes\n" +
+         markdown_list(exit_codes);
+}
+
+std::string configuration_reference() {
+  std::string out =
+      "# Configuration reference\n\n" + fmt::format(generated_notice, "agent/config/keys.cpp") + R"(
+Each host has its own `/etc/cierzo/agentd.yaml`, which `agentctl cluster init` or
+`agentctl host join` creates. After a change, run `agentd --check` and `systemctl restart agentd`.
+Restarting the agent does not affect running VMs.
+
+The host list and the `timing` keys apply only to the first start. After that the cluster stores
+them; change them with `agentctl host` and `agentctl cluster timing`.
+
+A dot separates a section from its key, and `[]` marks the entries of a list. A required key must be
+present whenever its section is. Unknown keys are errors.
+
+| Key | Default | Description |
+|---|---|---|
+)";
+  for (const config::Key& key : config::keys()) {
+    out += fmt::format("| `{}` | {} | {} |\n", key.path,
+                       key.fallback.empty() ? "required" : markdown_cell(key.fallback),
+                       markdown_cell(key.meaning));
+  }
+  return out;
 }
 
 }  // namespace cierzo::ctl

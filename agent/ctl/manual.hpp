@@ -1,4 +1,5 @@
-// Generates the manual page agentctl(1).
+// Generates --help, the man page and the reference pages from the tables of subcommands and
+// configuration keys. Pure.
 #pragma once
 
 #include <string>
@@ -7,7 +8,17 @@
 
 namespace cierzo::ctl {
 
-// Returns the page in man(7) format. `table` is the result of command_table().
+// Returns "agentctl host join", or "agentctl" for the whole program.
+[[nodiscard]] std::string command_name(const Subcommand& subcommand);
+
+// Returns the output of --help for a subcommand, a group or the whole program.
+[[nodiscard]] std::string help_text(const Subcommand& subcommand);
+
+// Returns agentctl(1) in man(7) format. `table` is the result of command_table().
 [[nodiscard]] std::string manual_page(const Subcommand& table, const std::string& version);
+
+// These return docs/reference/agentctl.md and docs/reference/configuration.md.
+[[nodiscard]] std::string subcommand_reference(const Subcommand& table);
+[[nodiscard]] std::string configuration_reference();
 
 }  // namespace cierzo::ctl

@@ -23,10 +23,11 @@ namespace fs = std::filesystem;
 
 constexpr const char* usual_listen = "tcp://*:7400";
 constexpr const char* start_command = "systemctl enable --now cierzo-guard agentd";
-constexpr const char* heads = R"(# The agent of this host. man agentd.yaml explains every key.
+constexpr const char* heads =
+    R"(# Configuration of the Cierzo agent on this host. See man agentd.yaml.
 #
-# `hosts` names whom to ask at the first start, and `timing` is what a new cluster begins with: later
-# the cluster itself keeps both (agentctl hosts, agentctl cluster timing). After a change of the rest:
+# `hosts` and `timing` apply only to the first start. After that the cluster stores them (see
+# agentctl hosts and agentctl cluster timing). After changing any other key, run:
 # agentd --check && systemctl restart agentd
 )";
 
@@ -63,15 +64,15 @@ std::string sections(const std::vector<api::SettingRow>& settings) {
 }  // namespace
 
 std::vector<Option> declare_setup_options(SetupOptions& options) {
-  return {Option("--name NAME", &options.name, "of this host; its host name unless given"),
+  return {Option("--name NAME", &options.name, "Name of this host (default: its hostname)"),
           Option("--address ADDRESS[:PORT]", &options.address,
-                 "where other hosts reach this one; found out unless given"),
-          Option("--bridge BRIDGE", &options.bridge, "of this host, for guests"),
-          Option("--config FILE", &options.config, "the file to make").show_default(options.config),
-          Option("--key-file FILE", &options.key_file,
-                 "this host's secret key; made where there is none")
+                 "Address at which other hosts reach this host (default: detected)"),
+          Option("--bridge BRIDGE", &options.bridge, "Bridge for VMs on this host"),
+          Option("--config FILE", &options.config, "Configuration file to create")
+              .show_default(options.config),
+          Option("--key-file FILE", &options.key_file, "Secret key, created if missing")
               .show_default(options.key_file),
-          Option("--no-start", &options.no_start, "do not start the guard and the agent")};
+          Option("--no-start", &options.no_start, "Do not start the guard and the agent")};
 }
 
 std::string config_text(const ConfigFile& file) {
@@ -104,7 +105,7 @@ KeyPair load_or_create_keys(const std::string& file) {
     write_secret_key(file, made);
     return made;
   } catch (const KeyError& error) {
-    throw Refusal{exit_failed, error.what(), ::geteuid() == 0 ? "" : "run this as root"};
+    throw Refusal{exit_failed, error.what(), ::geteuid() == 0 ? "" : "run this command as root"};
   }
 }
 
@@ -113,8 +114,8 @@ void write_config(const std::string& path, const std::string& text) {
   if (!read.config) {
     std::string all;
     for (const auto& diagnostic : read.diagnostics) all += to_string(diagnostic) + "\n";
-    throw Refusal{exit_failed, "no good configuration can be made of this:\n" + all,
-                  "correct what is given; see --help"};
+    throw Refusal{exit_failed, "the resulting configuration would be invalid:\n" + all,
+                  "correct the options; see --help"};
   }
   std::error_code ignored;
   fs::create_directories(fs::path(path).parent_path(), ignored);
@@ -127,38 +128,38 @@ void write_config(const std::string& path, const std::string& text) {
   const std::string why = created ? "" : std::strerror(errno);
   ::unlink(draft.c_str());
   if (!why.empty())
-    throw Refusal{exit_failed, path + " cannot be made: " + why, "run this as root"};
+    throw Refusal{exit_failed, "cannot create " + path + ": " + why, "run this command as root"};
 }
 
 bool start_units(const SetupOptions& setup, Warnings& warnings) {
   const std::string usual = default_config_file;
   if (setup.no_start) return false;
   if (setup.config != usual) {
-    warnings.Add("the units read " + usual + ": start the agent yourself: agentd --config " +
-                 quote_argument(setup.config));
+    warnings.Add("the systemd units read only " + usual +
+                 "; start the agent with: agentd --config " + quote_argument(setup.config));
     return false;
   }
   std::error_code ignored;
   if (!fs::is_directory("/run/systemd/system", ignored)) {
-    warnings.Add(std::string("systemd does not run here: start cierzo-guard and agentd "
-                             "yourself; elsewhere: ") +
+    warnings.Add(std::string("systemd is not running, so start cierzo-guard and agentd manually; "
+                             "with systemd, run: ") +
                  start_command);
     return false;
   }
   // The command contains no outside input.
   if (std::system((std::string(start_command) + " >&2").c_str()) == 0) return true;
   warnings.Add(
-      "the agent was not started; see: systemctl status agentd; journalctl -u "
+      "the agent failed to start; see: systemctl status agentd; journalctl -u "
       "agentd");
   return false;
 }
 
 void print_setup(Context& context, const api::SetupView& view) {
   print_warnings(context, view.warnings());
-  print(
-      context, view,
-      fmt::format("{} {}: this host is {} ({}) at {}{}\n", view.file(), view.change(), view.name(),
-                  view.id(), view.address(), view.started() ? "; its agent runs" : ""));
+  print(context, view,
+        fmt::format("{} {}: this host is {} (id {}) at {}{}\n", view.file(), view.change(),
+                    view.name(), view.id(), view.address(),
+                    view.started() ? "; its agent is running" : ""));
 }
 
 bool path_exists(const std::string& path) {

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <map>
+#include <tuple>
 
 namespace cierzo::ctl {
 namespace {
@@ -14,9 +15,10 @@ std::vector<std::function<Subcommand()>>& registry() {
 
 // Returns the members of a group in help order. The top level has the empty prefix.
 std::vector<Subcommand> members_of(const std::string& prefix, const std::vector<Subcommand>& all) {
-  std::map<std::pair<int, std::string_view>, const Subcommand*> ordered;
+  std::map<std::tuple<Category, int, std::string_view>, const Subcommand*> ordered;
   for (const Subcommand& one : all) {
-    if (one.info.name == prefix + one.name()) ordered[{one.info.position, one.info.name}] = &one;
+    if (one.info.name == prefix + one.name())
+      ordered[{one.info.category, one.info.position, one.info.name}] = &one;
   }
   std::vector<Subcommand> members;
   for (const auto& [order, member] : ordered) {
@@ -69,6 +71,18 @@ void Registration::add(std::function<Subcommand()> factory) {
   registry().push_back(std::move(factory));
 }
 
+std::vector<const Subcommand*> Subcommand::leaves() const {
+  std::vector<const Subcommand*> found;
+  for (const Subcommand& member : subcommands) {
+    if (member.subcommands.empty()) found.push_back(&member);
+    std::ranges::copy(member.leaves(), std::back_inserter(found));
+  }
+  std::ranges::stable_sort(found, {}, [](const Subcommand* leaf) {
+    return std::pair(leaf->info.category, leaf->info.position);
+  });
+  return found;
+}
+
 std::vector<Subcommand> registered_subcommands() {
   std::vector<Subcommand> all;
   for (const auto& factory : registry()) all.push_back(factory());
@@ -80,9 +94,13 @@ Option resource_argument(std::string& name, std::string help) {
 }
 
 Option instance_argument(std::string& name) {
-  return Option("INSTANCE", &name, "as agentctl status names it").require();
+  return Option("INSTANCE", &name, "Instance name").require();
 }
 
-Option yes_option(bool& yes) { return {"--yes", &yes, "do not ask"}; }
+Option dry_run_option(bool& dry_run) {
+  return {"--dry-run", &dry_run, "Show the effects and change nothing"};
+}
+
+Option yes_option(bool& yes) { return {"--yes", &yes, "Do not ask for confirmation"}; }
 
 }  // namespace cierzo::ctl

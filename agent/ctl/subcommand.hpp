@@ -1,5 +1,5 @@
-// How a subcommand of agentctl declares itself. The parser, --help, shell completion and the manual
-// page are all generated from these declarations.
+// How a subcommand of agentctl declares itself. The parser, --help, shell completion, the man page
+// and docs/reference/agentctl.md are all generated from these declarations.
 //
 // A file in agent/ctl/commands defines one static Registration per subcommand. No other file names
 // the subcommand. commands/images.cpp is the smallest example and commands/logs.cpp has options.
@@ -80,14 +80,29 @@ struct Option {
   }
 };
 
-// The fixed properties of a subcommand.
+// The headings of `agentctl --help`, in order.
+enum class Category {
+  manifests,
+  resources,
+  monitoring,
+  vms,
+  maintenance,
+  cluster,
+  recovery,
+  other
+};
+
+// The fixed properties of a subcommand. A group needs only `name` and `summary`.
 struct SubcommandInfo {
-  int position = 0;       // Help lists the subcommands of a group in ascending order.
   std::string_view name;  // "apply", or "host join" for a member of the group "host".
-  std::string_view help;
-  std::string_view example;
-  std::string_view failure_name{};  // Replaces `name` in "SUBCOMMAND failed: ".
-  bool accepts_dot = false;         // It accepts --output dot.
+  Category category = Category::other;
+  int position = 0;          // Help lists the subcommands of a category in ascending order.
+  std::string_view summary;  // One line without a period.
+  // The details and the effect on data. It starts and ends with a newline, and its lines have at
+  // most 80 characters.
+  std::string_view description{};
+  std::vector<std::string_view> examples{};
+  bool accepts_dot = false;  // It accepts --output dot.
 };
 
 // A subcommand that is ready for parsing, or a group of subcommands.
@@ -100,6 +115,8 @@ struct Subcommand {
 
   // Returns the last word of the name: "join".
   [[nodiscard]] std::string name() const;
+  // Returns the runnable subcommands of a group and its nested groups, in help order.
+  [[nodiscard]] std::vector<const Subcommand*> leaves() const;
   // These return null if there is no such member or option.
   [[nodiscard]] const Subcommand* find_subcommand(std::string_view word) const;
   [[nodiscard]] const Option* find_option(std::string_view word) const;
@@ -131,8 +148,9 @@ class Registration {
 [[nodiscard]] std::vector<Subcommand> registered_subcommands();
 
 // Options that many subcommands share.
-[[nodiscard]] Option resource_argument(std::string& name, std::string help = "of the resource");
+[[nodiscard]] Option resource_argument(std::string& name, std::string help = "Resource name");
 [[nodiscard]] Option instance_argument(std::string& name);
+[[nodiscard]] Option dry_run_option(bool& dry_run);
 [[nodiscard]] Option yes_option(bool& yes);
 
 }  // namespace cierzo::ctl

@@ -25,7 +25,7 @@ Outcome wait_for(Context& context, const WaitOptions& options, Progress& progres
     if (const auto* refusal = std::get_if<Refusal>(&answer)) {
       waiting.report_problem(refusal->message + "; waiting");
     } else if (const auto& view = std::get<api::StatusView>(answer); view.local_view()) {
-      waiting.report_problem("no leader now, waiting: " + view.no_leader());
+      waiting.report_problem("waiting for a leader: " + view.no_leader());
     } else {
       waiting.report_problem({});
       for (const std::string& line : progress.update(view, waiting.elapsed()))
@@ -46,11 +46,11 @@ const char* reached_text(Ensure goal) {
 }  // namespace
 
 Option no_wait_option(WaitOptions& options) {
-  return {"--no-wait", &options.no_wait, "return as soon as it is stored"};
+  return {"--no-wait", &options.no_wait, "Return once the change is stored"};
 }
 
 Option timeout_option(WaitOptions& options) {
-  return Option("--timeout TIME", &options.timeout, "how long to wait, with s, m or h; 0: for ever")
+  return Option("--timeout TIME", &options.timeout, "Time to wait, or 0 for no limit")
       .accept_time("smh")
       .accept_range(0, INT_MAX)
       .show_default("10m");
@@ -102,8 +102,9 @@ int finish_change(Context& context, const WaitOptions& options, api::ApplyAnswer
   if (!shown) context.messages() << show_changes(answer) << std::flush;
   if (options.no_wait) {
     print(context, answer,
-          changes_nothing(answer.changes()) ? "stored before; look with: agentctl status\n"
-                                            : "stored; look with: agentctl status\n");
+          changes_nothing(answer.changes())
+              ? "already stored; to see the progress, run: agentctl status\n"
+              : "stored; to see the progress, run: agentctl status\n");
     return exit_done;
   }
   Progress progress(goals);
@@ -125,13 +126,14 @@ int finish_change(Context& context, const WaitOptions& options, api::ApplyAnswer
   context.err
       << context.subcommand << " failed: "
       << (outcome == Outcome::failed
-              ? "it does not come up"
-              : "not reached within " + std::to_string(options.timeout.count()) + " s")
-      << "; it is stored, and the cluster goes on trying, but for what an open breaker has ended\n"
-      << "look with: agentctl status\n";
+              ? "a resource has been in the failed state for a minute"
+              : "not converged within " + std::to_string(options.timeout.count()) + " s")
+      << "; the change is stored, and the cluster keeps retrying unless a circuit breaker is open\n"
+      << "see: agentctl status\n";
   for (const api::ChangeRow& row : answer.changes()) {
     if (row.change() != api::ChangeKind::changed || row.details().empty()) continue;
-    context.err << "to have it as it was: agentctl rollback " << quote_argument(row.name()) << "\n";
+    context.err << "to undo the change, run: agentctl rollback " << quote_argument(row.name())
+                << "\n";
   }
   print(context, answer, {});
   return exit_failed;

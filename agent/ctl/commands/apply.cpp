@@ -27,12 +27,12 @@ int apply_plan(Context& context, const ApplyOptions& options) {
   if (error.empty()) request = read_declarations(plan, error);
   if (!request) {
     throw Refusal{exit_failed, options.plan_file + ": " + error + "; nothing was changed",
-                  "make such a file with: agentctl plan --out FILE MANIFEST"};
+                  "create a plan file with: agentctl plan --out FILE MANIFEST"};
   }
 
   if (request->resources.empty() || request->planned.empty()) {
-    throw Refusal{exit_failed, options.plan_file + ": is no plan; nothing was changed",
-                  "make one with: agentctl plan --out FILE MANIFEST"};
+    throw Refusal{exit_failed, options.plan_file + ": not a plan file; nothing was changed",
+                  "create a plan file with: agentctl plan --out FILE MANIFEST"};
   }
   return apply_declarations(context, options, std::move(*request));
 }
@@ -49,19 +49,31 @@ int run_apply(Context& context, const ApplyOptions& options) {
 std::vector<Option> declare_apply(ApplyOptions& options) {
   const auto has_no_input = [&] { return options.files.empty() && options.plan_file.empty(); };
   return {manifests_argument(options.files).require_if(has_no_input),
-          Option("--dry-run", &options.dry_run, "print what would be done, and do nothing"),
+          dry_run_option(options.dry_run),
           Option("--plan FILE", &options.plan_file,
-                 "do what plan --out has kept there, or nothing where that has changed since")
+                 "Apply a saved plan, unless its resources have changed since")
               .exclude({"FILE", "--dry-run"}),
-          Option("--yes", &options.yes, "do not ask on a terminal"),
+          yes_option(options.yes),
           new_disks_option(options.new_disks),
           no_wait_option(options),
           timeout_option(options)};
 }
 
-const Registration apply_subcommand({10, "apply",
-                                     "make the cluster as the manifests say, and wait until it is",
-                                     "agentctl apply --timeout 5m web.yaml"},
+const Registration apply_subcommand({.name = "apply",
+                                     .category = Category::manifests,
+                                     .position = 10,
+                                     .summary = "Create or update resources from manifests",
+                                     .description = R"(
+Stores all manifests as one atomic change and waits until the resources have
+converged. On a terminal it shows the changes and asks first. Without a terminal
+it never asks, even for `ensure: absent`, which deletes disks.
+
+A change of memory, CPUs or image restarts the VMs one at a time (rolling
+update), unless the manifest sets `update: manual`. A new image means a new
+disk; the old disk is retained.
+)",
+                                     .examples = {"agentctl apply --timeout 5m web.yaml",
+                                                  "agentctl apply --plan web.plan"}},
                                     declare_apply, run_apply);
 
 }  // namespace

@@ -33,8 +33,7 @@ void report_hosts(Context& context, const api::CatalogExport& view, const api::S
   for (const api::HostRow& host : now.hosts()) known.insert(host.name());
   for (const api::HostChange& host : view.hosts()) {
     if (known.contains(host.name())) continue;
-    context.err << host.name()
-                << ": was a host of that cluster and is none of this one; to add it: "
+    context.err << host.name() << ": host is in the file but not in this cluster; to add it, run: "
                 << "agentctl host add " << quote_argument(host.name()) << " --id " << host.id()
                 << " --address " << quote_argument(host.address()) << " --key "
                 << quote_argument(host.key()) << "\n";
@@ -47,7 +46,7 @@ void report_other_resources(Context& context, const Declarations& declared,
   for (const Resource& one : declared.resources) named.insert(one.name.value);
   for (const api::ResourceRow& resource : now.resources()) {
     if (named.contains(resource.name())) continue;
-    context.err << resource.name() << ": is not in the backup, and stays as it is\n";
+    context.err << resource.name() << ": resource is not in the file and stays unchanged\n";
   }
 }
 
@@ -88,15 +87,15 @@ int run_backup(Context& context, const BackupOptions& options) {
   const std::string text = api::to_json(view) + "\n";
   if (options.file.empty() || options.file == "-") {
     if (context.live) {
-      throw Refusal{exit_usage, "it has all secrets in clear, and would be shown on this terminal",
-                    "name a file: agentctl catalog export FILE"};
+      throw Refusal{exit_usage, "the catalog contains secrets and is not printed to a terminal",
+                    "write it to a file with: agentctl catalog export FILE"};
     }
     context.out << text;
     return exit_done;
   }
   write_private(options.file, text);
   context.err << options.file << ": " << held_in(view)
-              << "; nothing of the disks of VMs. Whoever can read it has all secrets\n";
+              << "; VM disks are not included. Keep the file private.\n";
   return exit_done;
 }
 
@@ -108,17 +107,17 @@ int run_restore(Context& context, const BackupOptions& options) {
   if (text) error = api::parse_json(*text, view).value_or(api::JsonError{}).text;
   if (error.empty()) declared = read_declarations(view.declared(), error);
   if (declared && view.format() != api::catalog_export_format)
-    error = "is no backup that this version knows";
+    error = "not a catalog export that this version can read";
   if (!error.empty()) {
     throw Refusal{exit_failed, options.file + ": " + error + "; nothing was changed",
-                  "such a file is made by: agentctl catalog export FILE"};
+                  "create the file with: agentctl catalog export FILE"};
   }
   if (declared->resources.empty()) {
-    context.err << options.file << ": declares no resource; there is nothing to restore\n";
+    context.err << options.file << ": contains no resources; nothing to import\n";
     return exit_done;
   }
   const auto status = api_get<api::StatusView>(context, "/v1/status");
-  context.err << options.file << ": of " << view.time() << ": " << held_in(view) << "\n";
+  context.err << options.file << ": exported at " << view.time() << ": " << held_in(view) << "\n";
   report_hosts(context, view, status);
   report_other_resources(context, *declared, status);
   // All parts are stored before waiting, so that a VM that cannot start does not block the others.
@@ -142,7 +141,7 @@ int run_restore(Context& context, const BackupOptions& options) {
       if (parts.size() > 1) {
         context.err
             << "part " << i + 1
-            << " and what comes after it was not restored; the same command goes on there\n";
+            << " and later parts were not imported; run the same command again to continue\n";
       }
       throw;
     }
@@ -151,26 +150,42 @@ int run_restore(Context& context, const BackupOptions& options) {
 }
 
 std::vector<Option> declare_backup(BackupOptions& options) {
-  return {Option("FILE", &options.file, "of mode 0600; without it standard output")};
+  return {
+      Option("FILE", &options.file, "File to write, with mode 0600 (default: standard output)")};
 }
 
-const Registration catalog_group({210, "catalog", "export or import the catalog",
-                                  "agentctl catalog export catalog.json"});
+const Registration catalog_group({.name = "catalog", .summary = "Export or import the catalog"});
 
-const Registration backup_subcommand(
-    {10, "catalog export", "as root: save all that is declared, secrets included, in a file",
-     "agentctl catalog export /root/cluster.backup"},
+const Registration catalog_export_subcommand(
+    {.name = "catalog export",
+     .category = Category::recovery,
+     .position = 50,
+     .summary = "Export resources, types and the host list",
+     .description = R"(
+The file contains all secrets in clear text. It does not contain VM disks. Needs
+root.
+)",
+     .examples = {"agentctl catalog export /root/catalog.json"}},
     declare_backup, run_backup);
 
 std::vector<Option> declare_restore(BackupOptions& options) {
-  return {Option("FILE", &options.file, "made by backup, or -").require(), yes_option(options.yes),
-          new_disks_option(options.new_disks), no_wait_option(options), timeout_option(options)};
+  return {Option("FILE", &options.file, "Exported catalog, or - for standard input").require(),
+          yes_option(options.yes), new_disks_option(options.new_disks), no_wait_option(options),
+          timeout_option(options)};
 }
 
-const Registration restore_subcommand({20, "catalog import",
-                                       "declare again what a backup has; other resources stay",
-                                       "agentctl catalog import /root/cluster.backup"},
-                                      declare_restore, run_restore);
+const Registration catalog_import_subcommand(
+    {.name = "catalog import",
+     .category = Category::recovery,
+     .position = 60,
+     .summary = "Apply the resources of an exported catalog",
+     .description = R"(
+Other resources and the host list are unchanged. In a new cluster, VMs start
+with empty disks. Up to 4 MiB is one atomic change; larger files are imported in
+parts. Needs confirmation.
+)",
+     .examples = {"agentctl catalog import /root/catalog.json"}},
+    declare_restore, run_restore);
 
 }  // namespace
 }  // namespace cierzo::ctl

@@ -13,7 +13,7 @@ struct InitOptions : SetupOptions {
 };
 
 constexpr const char* invite_next =
-    "for each further host, here: agentctl host invite; there: agentctl host join\n";
+    "to add a host, run here: agentctl host invite; then on the new host: agentctl host join\n";
 
 api::SetupView view_of(const Config& config, const std::string& file) {
   api::SetupView view;
@@ -35,7 +35,7 @@ std::vector<std::string> differences(const InitOptions& options, const Config& c
   std::vector<std::string> found;
   const auto compare = [&](const char* what, const std::string& given, const std::string& there) {
     if (!given.empty() && given != there) {
-      found.push_back(std::string(what) + " is '" + there + "' there, not '" + given + "'");
+      found.push_back(std::string(what) + " is '" + there + "' in the file, not '" + given + "'");
     }
   };
   compare("name", options.name, view.name());
@@ -56,13 +56,13 @@ int check_existing_config(Context& context, const InitOptions& options) {
     for (const auto& problem : read.diagnostics) {
       refusal.details.push_back(to_string(problem));
     }
-    refusal.next = "mend it, or move it away";
+    refusal.next = "fix the errors, or move the file away";
     throw refusal;
   }
   api::SetupView view = view_of(*read.config, options.config);
   refusal.details = differences(options, *read.config, view);
   if (!refusal.details.empty()) {
-    refusal.next = "edit it, then: agentd --check && systemctl restart agentd";
+    refusal.next = "edit the file, then run: agentd --check && systemctl restart agentd";
     throw refusal;
   }
   view.set_started(start_units(options, *view.mutable_warnings()));
@@ -87,8 +87,8 @@ ConfigFile filled(const InitOptions& options, Warnings& warnings) {
   }
   if (file.address.empty()) {
     throw Refusal{exit_failed,
-                  "where other hosts reach this one is not clear: it has no default route",
-                  "say it: agentctl cluster init --address ADDRESS"};
+                  "cannot detect the address of this host, because it has no default route",
+                  "specify it with: agentctl cluster init --address ADDRESS"};
   }
   api::NetworkRow network;
   network.set_name("guests");
@@ -99,17 +99,17 @@ ConfigFile filled(const InitOptions& options, Warnings& warnings) {
   if (!network.bridge().empty() && !network.cidr().empty()) {
     file.networks.push_back(network);
     if (!has_interface(network.bridge())) {
-      warnings.Add("there is no bridge " + network.bridge() + " here yet");
+      warnings.Add("bridge " + network.bridge() + " does not exist on this host yet");
     }
   } else if (!options.bridge.empty() || !options.network.empty()) {
-    throw Refusal{exit_failed, "guests need a bridge and its network",
-                  "say both: agentctl cluster init --bridge br0 --network 10.77.0.0/16"};
+    throw Refusal{exit_failed, "the VM network needs both a bridge and an address range",
+                  "specify both with: agentctl cluster init --bridge br0 --network 10.77.0.0/16"};
   } else {
     warnings.Add(
-        "no bridge that guests could use was found: VMs have no network before networks: in " +
+        "no bridge for VMs was found, so VMs have no network; add one under networks: in " +
         options.config +
-        " names one and agentd is restarted. For a cluster of one host libvirt's own will do: "
-        "/usr/share/doc/cierzo/docs/howto.md, \"On one machine\"");
+        " and restart agentd. A single host can use libvirt's bridge; see "
+        "/usr/share/doc/cierzo/docs/guides/small-clusters.md");
   }
   return file;
 }
@@ -132,7 +132,7 @@ int run_cluster_init(Context& context, const InitOptions& options) {
   view.set_name(file.name);
   view.set_address(file.address);
   for (const api::NetworkRow& network : file.networks) {
-    context.err << "guests: " << network.cidr() << " on " << network.bridge()
+    context.err << "VM network: " << network.cidr() << " on " << network.bridge()
                 << (network.gateway().empty() ? ", no gateway" : ", gateway " + network.gateway())
                 << "\n";
   }
@@ -143,24 +143,31 @@ int run_cluster_init(Context& context, const InitOptions& options) {
   return exit_done;
 }
 
-const Registration cluster_group({140, "cluster",
-                                  "make a cluster, or make it anew where its voters are lost",
-                                  "agentctl cluster init"});
+const Registration cluster_group({.name = "cluster",
+                                  .summary = "Create, tune or recover a cluster"});
 
 std::vector<Option> declare_cluster_init(InitOptions& options) {
   std::vector<Option> all = declare_setup_options(options);
-  all.insert(all.end(),
-             {Option("--network CIDR", &options.network, "of the guests on that bridge"),
-              Option("--gateway ADDRESS", &options.gateway, "of the guests"),
-              Option("--timing PROFILE", &options.timing,
-                     "fast, for a quiet network: replaces a lost host's VMs sooner; or default")
-                  .accept({"default", "fast"})});
+  all.insert(
+      all.end(),
+      {Option("--network CIDR", &options.network, "VM network on the bridge (default: detected)"),
+       Option("--gateway ADDRESS", &options.gateway, "Gateway of the VM network"),
+       Option("--timing PROFILE", &options.timing,
+              "Timing profile: default, or fast for quicker failover on a reliable network")
+           .accept({"default", "fast"})});
   return all;
 }
 
 const Registration cluster_init_subcommand(
-    {10, "cluster init", "as root: make a cluster of this host, which others then join",
-     "agentctl cluster init --bridge br0 --network 10.77.0.0/16"},
+    {.name = "cluster init",
+     .category = Category::cluster,
+     .position = 10,
+     .summary = "Create a cluster on this host",
+     .description = R"(
+Writes the configuration and the host key, then starts the guard and the agent.
+It never overwrites a file. Needs root.
+)",
+     .examples = {"agentctl cluster init --bridge br0 --network 10.77.0.0/16"}},
     declare_cluster_init, run_cluster_init);
 
 }  // namespace

@@ -18,33 +18,31 @@ struct RecoverOptions {
 };
 
 constexpr const char* recover_warning =
-    "If one of the lost hosts still runs, its VMs run twice and may destroy their data; before it "
-    "is switched on again rm /var/lib/cierzo/state.db* on it (in the folder that its configuration "
-    "calls state), while its agent is stopped. Changes that only the others had stored are gone. "
-    "Recover on one host only: two recoveries make two clusters that run the same.";
+    "If a lost host is still running, its VMs will run twice and can corrupt their data. Before "
+    "the agent of a lost host starts again, run rm /var/lib/cierzo/state.db* there (the directory "
+    "is `state` in its configuration). Changes that only other hosts had stored are lost. Recover "
+    "on one host only: two recoveries create two clusters that run the same VMs.";
 
 constexpr const char* compare_advice =
-    "This was a dry run: nothing was changed. Try it on every voter that is left, and recover on "
-    "the one that keeps the newest: the higher term, and in one term the higher change.\n";
+    "Dry run: nothing was changed. Repeat it on every remaining voter, and recover on the one with "
+    "the newest catalog: the highest term, then the highest change number.\n";
 
 // Returns the next steps for the administrator, in order.
 std::string next_steps(const api::RecoverView& view) {
   std::string out = "Next:\n";
   if (!view.others().empty()) {
     out +=
-        "  agentctl hosts                       until the others are alive: they join by "
-        "themselves\n"
-        "  agentctl host set NAME --voter yes   for one after the other: now " +
-        view.host() + " votes alone\n";
+        "  agentctl hosts                       wait until the other hosts are online\n"
+        "  agentctl host set NAME --voter yes   restore their votes, one host at a time\n";
   }
   if (!view.lost().empty()) {
     out +=
-        "  agentctl host replace NAME --key K   what is lost gets a new machine, or\n"
-        "  agentctl host remove NAME            is given up\n";
+        "  agentctl host replace NAME --key K   replace a lost host, or\n"
+        "  agentctl host remove NAME            remove it\n";
   }
   return out +
-         "  agentctl plan                        names what is kept though nothing declares "
-         "it: apply or delete its resource\n";
+         "  agentctl plan                        list undeclared VMs, then apply or delete their "
+         "resources\n";
 }
 
 Refusal needs_yes(const Context& context, const RecoverOptions& options,
@@ -53,13 +51,13 @@ Refusal needs_yes(const Context& context, const RecoverOptions& options,
   for (const std::string& host : options.lost) command += " --lost " + quote_argument(host);
   for (const std::string& text : options.addresses) command += " --address " + quote_argument(text);
   return {exit_failed,
-          "it makes the cluster anew, and there is no terminal to ask on",
-          std::string(recover_warning) + " To do it without a question: " + command,
+          "confirmation is required to rebuild the cluster, but there is no terminal",
+          std::string(recover_warning) + " To confirm, run: " + command,
           {show_recovery(view)}};
 }
 
 void require_typed(Context& context, const std::string& name) {
-  context.err << "Type the name of this host (" << name << ") to go on: " << std::flush;
+  context.err << "Type the name of this host (" << name << ") to continue: " << std::flush;
   std::string answer;
   std::getline(context.in, answer);
   if (answer != name) throw Declined{};
@@ -83,24 +81,28 @@ int run_cluster_recover(Context& context, const RecoverOptions& options) {
 }
 
 std::vector<Option> declare_cluster_recover(RecoverOptions& options) {
-  return {
-      Option("--lost HOST", &options.lost, "a host that is gone for good, or has lost its state"),
-      Option("--address HOST=ADDRESS", &options.addresses, "where a host really is"),
-      Option("--dry-run", &options.dry_run,
-             "say what is kept, and what becomes of every host; change nothing"),
-      yes_option(options.yes)};
+  return {Option("--lost HOST", &options.lost,
+                 "Host that is permanently off or has lost its state (repeatable)"),
+          Option("--address HOST=ADDRESS", &options.addresses,
+                 "Corrected address of a host (repeatable)"),
+          dry_run_option(options.dry_run), yes_option(options.yes)};
 }
 
 const Registration cluster_recover_subcommand(
-    {.position = 30,
-     .name = "cluster recover",
-     .help = "as root, on a voter that has its state, where no majority is left: it votes alone "
-             "from then on. Not while the others may come back, not where somebody still leads, "
-             "not on two hosts, not where a newer host was added: then VMs run twice",
-     .example = "agentctl cluster recover --lost node2 --lost node3 --dry-run\n"
-                "  agentctl cluster recover --lost node2 --lost node3\n"
-                "  agentctl cluster recover --address node2=192.0.2.12",
-     .failure_name = "cluster"},
+    {.name = "cluster recover",
+     .category = Category::recovery,
+     .position = 80,
+     .summary = "Rebuild the cluster after a permanent loss of quorum",
+     .description = R"(
+Makes this host the only voter. Changes that only other hosts had stored are
+lost. Run it with `--dry-run` on each remaining voter, and recover on the one
+with the newest catalog. Needs root and confirmation.
+
+Never recover on two hosts, while a leader exists, while the lost hosts may
+return, or on a host that does not know all current hosts: VMs would run twice.
+)",
+     .examples = {"agentctl cluster recover --lost node2 --lost node3 --dry-run",
+                  "agentctl cluster recover --address node2=192.0.2.12"}},
     declare_cluster_recover, run_cluster_recover);
 
 }  // namespace

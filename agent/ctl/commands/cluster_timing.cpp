@@ -23,7 +23,7 @@ int run_cluster_timing(Context& context, const std::vector<std::string>& setting
   for (const std::string& word : settings) {
     const std::size_t equals = word.find('=');
     if (equals == word.npos) {
-      throw Refusal{exit_usage, "'" + word + "': must be KEY=VALUE, as host_lease=4s"};
+      throw Refusal{exit_usage, "'" + word + "': must be KEY=VALUE, such as host_lease=4s"};
     }
     api::SettingRow& setting = *request.add_settings();
     setting.set_key(word.substr(0, equals));
@@ -34,14 +34,20 @@ int run_cluster_timing(Context& context, const std::vector<std::string>& setting
 }
 
 std::vector<Option> declare_cluster_timing(std::vector<std::string>& settings) {
-  return {Option("KEY=VALUE", &settings, "as in timing: of agentd.yaml")};
+  return {Option("KEY=VALUE", &settings, "Settings to change")};
 }
 
 const Registration cluster_timing_subcommand(
-    {20, "cluster timing", "show how long is waited for whom, or change it while the cluster runs",
-     "agentctl cluster timing\n"
-     "  agentctl cluster timing host_lease=4s leader_lease=1s\n"
-     "  agentctl cluster timing profile=fast"},
+    {.name = "cluster timing",
+     .category = Category::cluster,
+     .position = 80,
+     .summary = "Show or change heartbeat and lease times",
+     .description = R"(
+Changes take effect without a restart. The keys are those of `timing` in
+agentd.yaml.
+)",
+     .examples = {"agentctl cluster timing host_lease=4s leader_lease=1s",
+                  "agentctl cluster timing profile=fast"}},
     declare_cluster_timing, run_cluster_timing);
 
 }  // namespace

@@ -17,12 +17,12 @@ struct ConfirmLostOptions {
 };
 
 constexpr const char* confirm_lost_warning =
-    "If one of them still runs, these VMs run twice and may destroy their data.";
+    "If a host is still running, its VMs will run twice and can corrupt their data.";
 
 std::string starts(const api::ConfirmView& view) {
   std::string out;
   for (const api::ActionRow& action : view.actions()) out += "  " + action.text() + "\n";
-  return out.empty() ? "  nothing that could be started elsewhere now\n" : out;
+  return out.empty() ? "  no VM can be failed over now\n" : out;
 }
 
 Refusal needs_yes(const Context& context, const ConfirmLostOptions& options,
@@ -31,10 +31,8 @@ Refusal needs_yes(const Context& context, const ConfirmLostOptions& options,
   for (const std::string& host : options.hosts) command += " " + quote_argument(host);
   std::vector<std::string> details(view.warnings().begin(), view.warnings().end());
   for (const api::ActionRow& action : view.actions()) details.push_back("would " + action.text());
-  return {exit_failed,
-          "it has VMs started that must run nowhere else, and there is no terminal to ask on",
-          std::string(confirm_lost_warning) + " To do it without a question: " + command,
-          std::move(details)};
+  return {exit_failed, "confirmation is required to fail over VMs, but there is no terminal",
+          std::string(confirm_lost_warning) + " To confirm, run: " + command, std::move(details)};
 }
 
 int run_confirm_lost(Context& context, const ConfirmLostOptions& options) {
@@ -48,7 +46,7 @@ int run_confirm_lost(Context& context, const ConfirmLostOptions& options) {
     const std::string names = join(options.hosts, ", ");
     context.err << "confirm-lost " << names << ":\n"
                 << starts(view) << confirm_lost_warning << "\n";
-    require_confirmation(context, "Is the power of " + names + " off?");
+    require_confirmation(context, "Have you checked that the power of " + names + " is off?");
     request.set_dry_run(false);
     view = api_post<api::ConfirmView>(context, "/v1/confirm-lost", request);
   }
@@ -56,13 +54,20 @@ int run_confirm_lost(Context& context, const ConfirmLostOptions& options) {
 }
 
 std::vector<Option> declare_confirm_lost(ConfirmLostOptions& options) {
-  return {Option("HOST", &options.hosts, "names of hosts").require(), yes_option(options.yes)};
+  return {Option("HOST", &options.hosts, "Host names").require(), yes_option(options.yes)};
 }
 
-const Registration confirm_lost_subcommand(
-    {250, "confirm-lost", "say that hosts are really down: all that they ran is started elsewhere",
-     "agentctl confirm-lost node2 node3"},
-    declare_confirm_lost, run_confirm_lost);
+const Registration confirm_lost_subcommand({.name = "confirm-lost",
+                                            .category = Category::recovery,
+                                            .position = 70,
+                                            .summary = "Confirm that hosts are powered off",
+                                            .description = R"(
+Fails over VMs that wait for fencing or for mass-failure protection. Stateful
+VMs still wait for their local disks. Check the power first: if a host still
+runs, its VMs run twice and can corrupt data. Needs confirmation.
+)",
+                                            .examples = {"agentctl confirm-lost node2 node3"}},
+                                           declare_confirm_lost, run_confirm_lost);
 
 }  // namespace
 }  // namespace cierzo::ctl

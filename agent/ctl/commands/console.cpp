@@ -70,8 +70,8 @@ class Session {
     request.set_force(options_.take);
     const auto view = api_post<api::ConsoleView>(context_, path_, request);
     session_ = view.session();
-    context_.err << options_.name << " on " << view.host()
-                 << "; Ctrl-] ends this, Enter may show a prompt\n";
+    context_.err << "connected to " << options_.name << " on " << view.host()
+                 << "; press Enter for a prompt, Ctrl-] to disconnect\n";
   }
 
   // Relays input and output until Ctrl-] is pressed or a request fails permanently.
@@ -122,9 +122,9 @@ class Session {
 
 int run_console(Context& context, const ConsoleOptions& options) {
   if (!context.interactive || !context.live) {
-    throw Refusal{exit_failed, "it needs a terminal",
-                  "what it has written: agentctl logs " + quote_argument(options.name) +
-                      "; a command in it: agentctl exec " + quote_argument(options.name) +
+    throw Refusal{exit_failed, "the console needs a terminal",
+                  "to read its output, run: agentctl logs " + quote_argument(options.name) +
+                      "; to run a command: agentctl exec " + quote_argument(options.name) +
                       " -- CMD"};
   }
   Session session(context, options);
@@ -136,12 +136,17 @@ int run_console(Context& context, const ConsoleOptions& options) {
 
 std::vector<Option> declare_console(ConsoleOptions& options) {
   return {instance_argument(options.name),
-          Option("--force", &options.take, "whoever has it now loses it")};
+          Option("--force", &options.take, "Disconnect the current user")};
 }
 
-const Registration console_subcommand({300, "console",
-                                       "type on the serial console of a machine; Ctrl-] ends it",
-                                       "agentctl console myweb-server-1"},
+const Registration console_subcommand({.name = "console",
+                                       .category = Category::vms,
+                                       .position = 30,
+                                       .summary = "Connect to a VM's serial console",
+                                       .description = R"(
+Press Ctrl-] to disconnect. Only one user can be connected.
+)",
+                                       .examples = {"agentctl console myweb-server-1"}},
                                       declare_console, run_console);
 
 }  // namespace

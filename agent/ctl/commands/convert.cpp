@@ -32,7 +32,7 @@ int run_convert(Context& context, const ConvertOptions& options) {
     }
   }
   if (!parsed.ok()) {
-    const std::string count = counted(errors.size(), "mistake");
+    const std::string count = counted(errors.size(), "error");
     throw Refusal{exit_failed, count + " in " + file, {}, errors};
   }
   for (const manifests::Declaration& declaration : parsed.declarations) {
@@ -40,7 +40,7 @@ int run_convert(Context& context, const ConvertOptions& options) {
       if (!manifests::is_secret_name(entry.key)) continue;
       context.err << to_string(manifests::warning(
                          entry.at, declaration.type + "." + declaration.title + "." + entry.key,
-                         "is a secret in clear text, also in what is printed: keep it private"))
+                         "is a secret in clear text; keep the output private"))
                   << "\n";
     }
   }
@@ -55,14 +55,23 @@ int run_convert(Context& context, const ConvertOptions& options) {
 }
 
 std::vector<Option> declare_convert(ConvertOptions& options) {
-  return {Option("FILE TEXT", &options.file, "a manifest, or -").require(),
-          Option("--to SYNTAX", &options.to, "puppet or yaml; as it stands: the other one")
-              .accept({"puppet", "yaml"})};
+  return {
+      Option("FILE", &options.file, "Manifest, or - for standard input").require(),
+      Option("--to SYNTAX", &options.to, "Target syntax: puppet or yaml (default: the other one)")
+          .accept({"puppet", "yaml"})};
 }
 
-const Registration convert_subcommand({340, "convert", "print a manifest in the other syntax",
-                                       "agentctl convert web.pp --to yaml"},
-                                      declare_convert, run_convert);
+const Registration convert_subcommand(
+    {.name = "convert",
+     .category = Category::manifests,
+     .position = 40,
+     .summary = "Convert a manifest between Puppet and YAML syntax",
+     .description = R"(
+Prints to standard output. Variables and defaults are expanded, and comments are
+lost.
+)",
+     .examples = {"agentctl convert web.pp --to yaml"}},
+    declare_convert, run_convert);
 
 }  // namespace
 }  // namespace cierzo::ctl

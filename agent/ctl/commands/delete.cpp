@@ -15,14 +15,14 @@ int run_delete(Context& context, const DeleteOptions& options) {
   if (!options.yes && !context.interactive) {
     const std::string command =
         command_hint(context, "delete --yes " + quote_argument(options.name));
-    throw Refusal{
-        exit_failed,
-        "it removes the disks of " + options.name + ", and there is no terminal to ask on",
-        "to do it without a question: " + command};
+    throw Refusal{exit_failed,
+                  "confirmation is required to delete " + options.name +
+                      " and its disks, but there is no terminal",
+                  "to confirm, run: " + command};
   }
   if (!options.yes) {
-    const std::string question = "delete " + options.name +
-                                 ": its VMs are stopped and their disks removed for good. Delete?";
+    const std::string question =
+        "Stop the VMs of " + options.name + " and delete their disks permanently?";
     require_confirmation(context, question);
   }
   return change_resource(context, options, "DELETE", "", Ensure::absent);
@@ -33,9 +33,14 @@ std::vector<Option> declare_delete(DeleteOptions& options) {
           no_wait_option(options), timeout_option(options)};
 }
 
-const Registration delete_subcommand({240, "delete",
-                                      "stop a resource, remove its disks and forget it",
-                                      "agentctl delete --yes myweb"},
+const Registration delete_subcommand({.name = "delete",
+                                      .category = Category::resources,
+                                      .position = 70,
+                                      .summary = "Delete a resource and its disks",
+                                      .description = R"(
+Stops the VMs and permanently deletes their disks. Needs confirmation.
+)",
+                                      .examples = {"agentctl delete --yes myweb"}},
                                      declare_delete, run_delete);
 
 }  // namespace

@@ -26,7 +26,7 @@ std::string show_host(const api::HostRow& host, bool itself, const Style& style)
            style);
   if (!itself) return out;
   out += line("address", host.address(), style);
-  out += line("part", host.witness() ? "witness" : host.voter() ? "votes" : "does not vote", style);
+  out += line("role", host.witness() ? "witness" : host.voter() ? "voter" : "non-voter", style);
   if (host.memory_total_kib() == 0) return out;
   const auto mib = [](double kib) { return api::to_integer(kib) / 1024; };
   out += line("free",
@@ -34,8 +34,7 @@ std::string show_host(const api::HostRow& host, bool itself, const Style& style)
                           mib(host.memory_total_kib()), host.cpus_free(), host.cpus_total()),
               style);
   if (host.memory_reserved_kib() == 0) return out;
-  return out + line("kept",
-                    fmt::format("{} MiB for the host itself", mib(host.memory_reserved_kib())),
+  return out + line("reserved", fmt::format("{} MiB for the host", mib(host.memory_reserved_kib())),
                     style);
 }
 
@@ -106,9 +105,9 @@ std::string show_described(const api::DescribeView& view, const Style& style) {
         out += show_host(one, false, style);
     }
   }
-  if (!view.hints().empty()) out += "\nwhat to do\n";
+  if (!view.hints().empty()) out += "\nsuggested actions\n";
   for (const std::string& next : view.hints()) out += wrap_text("  ", next, style.columns);
-  if (!view.events().empty()) out += "\nlast events\n";
+  if (!view.events().empty()) out += "\nrecent events\n";
   for (const api::EventRow& event : view.events()) {
     out += wrap_text("  " + event.time() + "  ", event.message(), style.columns);
   }
@@ -123,14 +122,18 @@ int run_describe(Context& context, const std::string& name) {
 }
 
 std::vector<Option> declare_describe(std::string& name) {
-  return {resource_argument(name, "of a resource, an instance or a host").require()};
+  return {resource_argument(name, "Resource, instance or host").require()};
 }
 
-const Registration describe_subcommand(
-    {260, "describe",
-     "show all that is known of a resource, an instance or a host, and the last events about it",
-     "agentctl describe myweb-server-1"},
-    declare_describe, run_describe);
+const Registration describe_subcommand({.name = "describe",
+                                        .category = Category::monitoring,
+                                        .position = 30,
+                                        .summary = "Show details of a resource, instance or host",
+                                        .description = R"(
+Includes recent events and suggested fixes.
+)",
+                                        .examples = {"agentctl describe myweb-server-1"}},
+                                       declare_describe, run_describe);
 
 }  // namespace
 }  // namespace cierzo::ctl

@@ -89,7 +89,7 @@ void confirm(Context& context, const DiskOptions& options, const api::ApplyAnswe
              const std::string& question) {
   if (options.yes) return;
   if (!context.interactive) {
-    throw Refusal{exit_failed, "it needs confirmation, and there is no terminal to ask on",
+    throw Refusal{exit_failed, "confirmation is required, but there is no terminal",
                   "to confirm, run it again with --yes", effects_of(preview)};
   }
   for (const std::string& effect : effects_of(preview)) context.err << effect << "\n";
@@ -126,7 +126,9 @@ void await_restore(Context& context, const DiskOptions& options, const api::Disk
       throw Refusal{exit_failed, "disk " + disk.id() + " could not be restored", see};
     }
   } while (waiting.again());
-  throw Refusal{exit_failed, "disk " + disk.id() + " is not restored yet; that goes on", see};
+  throw Refusal{
+      exit_failed,
+      "disk " + disk.id() + " is not restored yet; the restore continues in the background", see};
 }
 
 // The resource of the instance if it is to run; otherwise empty.
@@ -189,7 +191,7 @@ int run_disk_restore(Context& context, const DiskOptions& options) {
 
 int run_disk_purge(Context& context, const DiskOptions& options) {
   if (options.instance.empty() && !options.all) {
-    throw Refusal{exit_usage, "name an instance, or give --all", "see: agentctl disk list"};
+    throw Refusal{exit_usage, "specify an instance or --all", "see: agentctl disk list"};
   }
   const api::DisksView view = select_disks(context, options);
   print_warnings(context, view.warnings());
@@ -213,7 +215,7 @@ int run_disk_purge(Context& context, const DiskOptions& options) {
     throw Refusal{exit_failed,
                   std::to_string(errors.size()) + " of " + counted(view.disks().size(), "disk") +
                       " could not be deleted",
-                  "see what is left: agentctl disk list", errors};
+                  "see: agentctl disk list", errors};
   }
   return print_effects(context, options, purge_answer(view, "was deleted"));
 }
@@ -224,66 +226,76 @@ int run_disk_abandon(Context& context, const DiskOptions& options) {
   return print_effects(context, options, result);
 }
 
-Option confirm_option(DiskOptions& options) {
-  return {"--yes", &options.yes, "do not ask for confirmation"};
-}
-
-Option preview_option(DiskOptions& options) {
-  return {"--dry-run", &options.dry_run, "show what would happen, and change nothing"};
-}
-
-const Registration disk_group({130, "disk",
-                               "list, restore and purge retained disks, or abandon a lost one",
-                               "agentctl disk list"});
+const Registration disk_group({.name = "disk", .summary = "Manage retained and unavailable disks"});
 
 std::vector<Option> declare_disk_list(DiskOptions& options) {
-  return {Option("INSTANCE", &options.instance, "list the disks of this instance only")};
+  return {Option("INSTANCE", &options.instance, "List only the disks of this instance")};
 }
 
-const Registration disk_list_subcommand({10, "disk list",
-                                         "list the superseded disks that hosts retain",
-                                         "agentctl disk list myweb-database-1"},
+const Registration disk_list_subcommand({.name = "disk list",
+                                         .category = Category::recovery,
+                                         .position = 10,
+                                         .summary = "List retained disks",
+                                         .description = R"(
+A disk is retained for a limited time after its VM gets a new disk or is scaled
+in.
+)",
+                                         .examples = {"agentctl disk list myweb-database-1"}},
                                         declare_disk_list, run_disk_list);
 
 std::vector<Option> declare_disk_restore(DiskOptions& options) {
-  return {Option("INSTANCE", &options.instance, "the instance whose disk to restore").require(),
-          Option("--id ID", &options.id, "the disk to restore (default: the newest)"),
-          confirm_option(options),
-          preview_option(options),
+  return {instance_argument(options.instance),
+          Option("--id ID", &options.id, "Disk to restore (default: the newest)"),
+          yes_option(options.yes),
+          dry_run_option(options.dry_run),
           no_wait_option(options),
           timeout_option(options)};
 }
 
-const Registration disk_restore_subcommand(
-    {20, "disk restore", "restart a VM on a retained disk; its current disk is retained in turn",
-     "agentctl disk restore myweb-database-1"},
-    declare_disk_restore, run_disk_restore);
+const Registration disk_restore_subcommand({.name = "disk restore",
+                                            .category = Category::recovery,
+                                            .position = 20,
+                                            .summary = "Restart a VM on a retained disk",
+                                            .description = R"(
+The current disk is retained in turn. Needs confirmation.
+)",
+                                            .examples = {"agentctl disk restore myweb-database-1"}},
+                                           declare_disk_restore, run_disk_restore);
 
 std::vector<Option> declare_disk_purge(DiskOptions& options) {
-  return {Option("INSTANCE", &options.instance, "delete all retained disks of this instance"),
-          Option("--id ID", &options.id, "delete this disk only").need("INSTANCE"),
-          Option("--all", &options.all, "delete the retained disks of all instances")
+  return {Option("INSTANCE", &options.instance, "Delete all retained disks of this instance"),
+          Option("--id ID", &options.id, "Delete only this disk").need("INSTANCE"),
+          Option("--all", &options.all, "Delete the retained disks of all instances")
               .exclude({"INSTANCE"}),
-          confirm_option(options), preview_option(options)};
+          yes_option(options.yes), dry_run_option(options.dry_run)};
 }
 
-const Registration disk_purge_subcommand({30, "disk purge", "delete retained disks permanently",
-                                          "agentctl disk purge myweb-database-1 --id 3fa9c1d2"},
-                                         declare_disk_purge, run_disk_purge);
+const Registration disk_purge_subcommand(
+    {.name = "disk purge",
+     .category = Category::recovery,
+     .position = 30,
+     .summary = "Delete retained disks permanently",
+     .description = R"(
+Needs confirmation.
+)",
+     .examples = {"agentctl disk purge myweb-database-1 --id 3fa9c1d2"}},
+    declare_disk_purge, run_disk_purge);
 
 std::vector<Option> declare_disk_abandon(DiskOptions& options) {
-  return {
-      Option("INSTANCE", &options.instance,
-             "the instance whose disk to give up; if its host returns, the disk is retained there")
-          .require(),
-      confirm_option(options), preview_option(options)};
+  return {instance_argument(options.instance), yes_option(options.yes),
+          dry_run_option(options.dry_run)};
 }
 
-const Registration disk_abandon_subcommand(
-    {40, "disk abandon",
-     "give up the disk that a VM waits for, so that it starts without that data",
-     "agentctl disk abandon myweb-database-1"},
-    declare_disk_abandon, run_disk_abandon);
+const Registration disk_abandon_subcommand({.name = "disk abandon",
+                                            .category = Category::recovery,
+                                            .position = 40,
+                                            .summary = "Give up an unavailable disk",
+                                            .description = R"(
+A stateful VM that waits for this disk starts without its data. If the disk
+returns, it is retained. Needs confirmation.
+)",
+                                            .examples = {"agentctl disk abandon myweb-database-1"}},
+                                           declare_disk_abandon, run_disk_abandon);
 
 }  // namespace
 }  // namespace cierzo::ctl

@@ -45,9 +45,10 @@ Refusal needs_yes(const Context& context, const DrainOptions& options, const api
       details.push_back(row.instance() +
                         ": would restart on an empty disk; its old disk would be retained");
   }
-  return {exit_failed, "VMs would lose their disks, and there is no terminal to ask on",
-          "To do it without a question: " + command +
-              " --yes; to leave these where they are: " + command + " --keep-disks",
+  return {exit_failed,
+          "confirmation is required because VMs would lose their disks, but there is no terminal",
+          "to confirm, run: " + command + " --yes; to leave these VMs in place, run: " + command +
+              " --keep-disks",
           std::move(details)};
 }
 
@@ -73,11 +74,11 @@ int end(Context& context, const api::DrainView& view, const std::string& why) {
   const bool stuck = std::ranges::all_of(
       view.instances(), [](const auto& row) { return stays(row) || !is_on_host(row); });
   context.err << "drain failed: " << why << "; " << view.host()
-              << " stays drained, and gets nothing new\n"
-              << (stuck ? "to switch it off all the same stop the resources of these first: their "
-                          "disks wait there; or make room elsewhere\n"
-                        : "it goes on by itself; look with: agentctl drain " + view.host() +
-                              " --dry-run\n");
+              << " stays drained and accepts no new VMs\n"
+              << (stuck ? "free capacity on other hosts, or stop the resources of these VMs before "
+                          "you shut down the host; their disks stay on it\n"
+                        : "the evacuation continues; to see the progress, run: agentctl drain " +
+                              view.host() + " --dry-run\n");
   print(context, view, {});
   return exit_failed;
 }
@@ -101,10 +102,11 @@ int wait_until_empty(Context& context, const DrainOptions& options, api::DrainVi
     const auto leaves = [](const auto& row) { return is_on_host(row) && !stays(row); };
     if (std::ranges::any_of(rows, leaves)) moved = waiting.elapsed();
     if (waiting.elapsed() - moved >= stuck_timeout) {
-      return end(context, view, "some VMs cannot leave " + view.host());
+      return end(context, view, "some VMs cannot be evacuated from " + view.host());
     }
   } while (waiting.again());
-  return end(context, view, "not empty within " + std::to_string(options.timeout.count()) + " s");
+  return end(context, view,
+             "the host is not empty after " + std::to_string(options.timeout.count()) + " s");
 }
 
 int run_drain(Context& context, const DrainOptions& wanted) {
@@ -135,26 +137,42 @@ int run_undrain(Context& context, const DrainOptions& options) {
 }
 
 std::vector<Option> declare_drain(DrainOptions& options) {
-  return {Option("HOST", &options.host, "its name").require(),
+  return {Option("HOST", &options.host, "Host name").require(),
           Option("--keep-disks", &options.keep_disks,
-                 "leave VMs there that would lose their disks by it"),
-          Option("--dry-run", &options.dry_run, "say what becomes of each VM, and change nothing"),
+                 "Leave VMs in place if they would lose their disks"),
+          dry_run_option(options.dry_run),
           yes_option(options.yes),
           no_wait_option(options),
           timeout_option(options)};
 }
 
-const Registration drain_subcommand({80, "drain",
-                                     "move away what runs on a host, until it can be switched off",
-                                     "agentctl drain node2"},
+const Registration drain_subcommand({.name = "drain",
+                                     .category = Category::maintenance,
+                                     .position = 10,
+                                     .summary = "Evacuate a host so that it can be shut down",
+                                     .description = R"(
+VMs are live-migrated together with their local disks. The host takes no new VMs
+until `agentctl undrain`.
+
+A VM that cannot be live-migrated is restarted on another host. A stateless VM
+with a local disk then gets an empty disk, and its old disk is retained; this
+needs confirmation. A stateful VM with a local disk stays, and the drain fails.
+)",
+                                     .examples = {"agentctl drain node2"}},
                                     declare_drain, run_drain);
 
 std::vector<Option> declare_undrain(DrainOptions& options) {
-  return {Option("HOST", &options.host, "its name").require()};
+  return {Option("HOST", &options.host, "Host name").require()};
 }
 
-const Registration undrain_subcommand({90, "undrain", "let a drained host take VMs again",
-                                       "agentctl undrain node2"},
+const Registration undrain_subcommand({.name = "undrain",
+                                       .category = Category::maintenance,
+                                       .position = 20,
+                                       .summary = "Let a drained host run VMs again",
+                                       .description = R"(
+Evacuated VMs do not return until `agentctl rebalance`.
+)",
+                                       .examples = {"agentctl undrain node2"}},
                                       declare_undrain, run_undrain);
 
 }  // namespace

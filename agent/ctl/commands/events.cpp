@@ -92,8 +92,8 @@ int run_events(Context& context, const EventsOptions& options) {
     const auto now = std::chrono::floor<std::chrono::seconds>(std::chrono::system_clock::now());
     since = read_since(options.since, now);
     if (!since) {
-      throw Refusal{exit_usage, "--since " + options.since + ": is no time",
-                    "it wants 90s, 10m, 2h, 3d, or 2024-05-01T10:00"};
+      throw Refusal{exit_usage, "--since " + options.since + ": invalid time",
+                    "use an age such as 90s, 10m, 2h or 3d, or a time such as 2024-05-01T10:00"};
     }
   }
   const EventFilter filter{options.name, since};
@@ -106,15 +106,22 @@ int run_events(Context& context, const EventsOptions& options) {
 }
 
 std::vector<Option> declare_events(EventsOptions& options) {
-  return {resource_argument(options.name, "of a resource, an instance or a host"),
-          Option("--since TIME", &options.since, "later than 10m ago, or than 2024-05-01T10:00"),
-          Option("--tail N", &options.lines, "the last so many"),
-          Option("--follow", &options.follow, "go on until interrupted"),
-          Option("--after UINT", &options.after, "only those with a higher sequence number")};
+  return {resource_argument(options.name, "Resource, instance or host"),
+          Option("--since TIME", &options.since,
+                 "Start at an age (10m, 3d) or a local time (2024-05-01T10:00)"),
+          Option("--tail N", &options.lines, "Show only the last N events"),
+          Option("--follow", &options.follow, "Keep printing new events"),
+          Option("--after N", &options.after, "Start after this sequence number")};
 }
 
-const Registration events_subcommand({310, "events", "show what happened, oldest first",
-                                      "agentctl events --since 10m myweb"},
+const Registration events_subcommand({.name = "events",
+                                      .category = Category::monitoring,
+                                      .position = 40,
+                                      .summary = "Show the event log",
+                                      .description = R"(
+Prints the oldest event first. Each voter keeps the last 10,000 events.
+)",
+                                      .examples = {"agentctl events --since 10m myweb"}},
                                      declare_events, run_events);
 
 }  // namespace

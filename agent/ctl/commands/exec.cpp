@@ -40,8 +40,8 @@ int run_exec(Context& context, const ExecOptions& options) {
   if (options.input) {
     request.mutable_input()->assign(std::istreambuf_iterator<char>(context.in), {});
     if (request.input().size() > input_max) {
-      return refuse({exit_failed, "the standard input is longer than 100 KiB",
-                     "have the command fetch it over the network"});
+      return refuse({exit_failed, "standard input is longer than 100 KiB",
+                     "let the command download the data instead"});
     }
   }
   const std::string wait = std::to_string(options.timeout.count());
@@ -55,30 +55,38 @@ int run_exec(Context& context, const ExecOptions& options) {
   if (context.output == Output::table) context.err << view.errors();
   const auto report_truncation = [&context](bool cut, const char* what) {
     if (!cut) return;
-    context.err << "exec: its " << what
-                << " was longer than 256 KiB, and the rest is gone: have it written to a file\n";
+    context.err << "exec: the " << what
+                << " was truncated at 256 KiB; redirect it to a file in the VM\n";
   };
   report_truncation(view.output_truncated(), "output");
   report_truncation(view.errors_truncated(), "error output");
   if (!view.timed_out()) return view.exit_code();
-  context.err << "exec: it was ended after " << wait << " s; --timeout gives it more\n";
+  context.err << "exec: the command was killed after " << wait
+              << " s; use --timeout to allow more time\n";
   return exit_timed_out;
 }
 
 std::vector<Option> declare_exec(ExecOptions& options) {
   return {instance_argument(options.name),
-          Option("CMD", &options.command, "the program and its arguments, behind --").require(),
+          Option("CMD", &options.command, "Program and arguments, after --").require(),
           Option("--timeout TIME", &options.timeout,
-                 "after which it is ended, up to 10m; as it stands: 60s")
+                 "Kill the command after this time, at most 10m (default: 60s)")
               .accept_time("sm")
               .accept_range(1, 600),
-          Option("--stdin", &options.input, "pass on the standard input, up to 100 KiB")};
+          Option("--stdin", &options.input, "Pass up to 100 KiB of standard input to the command")};
 }
 
-const Registration exec_subcommand({290, "exec",
-                                    "run a command in a guest, as root; ends with its exit code",
-                                    "agentctl exec myweb-server-1 -- systemctl status apache2"},
-                                   declare_exec, run_exec);
+const Registration exec_subcommand(
+    {.name = "exec",
+     .category = Category::vms,
+     .position = 20,
+     .summary = "Run a command in a VM",
+     .description = R"(
+Runs the command as root, without a shell or terminal. Up to 256 KiB of each
+output stream is printed when it ends.
+)",
+     .examples = {"agentctl exec myweb-server-1 -- systemctl status apache2"}},
+    declare_exec, run_exec);
 
 }  // namespace
 }  // namespace cierzo::ctl

@@ -12,7 +12,7 @@ int run_graph(Context& context, const std::string& name) {
   if (view.kind() != "resource") {
     throw Refusal{
         exit_failed,
-        name + " is no resource but " + (view.kind() == "host" ? "a " : "an ") + view.kind(),
+        name + (view.kind() == "host" ? " is a host" : " is an instance") + ", not a resource",
         "see: agentctl describe " + quote_argument(name)};
   }
   print(context, view,
@@ -24,10 +24,14 @@ int run_graph(Context& context, const std::string& name) {
 std::vector<Option> declare_graph(std::string& name) { return {resource_argument(name).require()}; }
 
 const Registration graph_subcommand(
-    {.position = 270,
-     .name = "graph",
-     .help = "draw a resource: its roles in order, its instances and how they are",
-     .example = "agentctl graph myweb --output dot | dot -Tsvg >myweb.svg",
+    {.name = "graph",
+     .category = Category::monitoring,
+     .position = 50,
+     .summary = "Draw the roles of a resource in start order",
+     .description = R"(
+`--output dot` prints the graph for Graphviz.
+)",
+     .examples = {"agentctl graph myweb --output dot | dot -Tsvg >myweb.svg"},
      .accepts_dot = true},
     declare_graph, run_graph);
 

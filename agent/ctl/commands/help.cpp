@@ -10,13 +10,14 @@ int run_help(Context& context, const std::vector<std::string>& words) {
 }
 
 std::vector<Option> declare_help(std::vector<std::string>& words) {
-  return {Option("VERB", &words, "what to explain, as 'apply' or 'host join'")};
+  return {Option("SUBCOMMAND", &words, "Subcommand name")};
 }
 
-const Registration help_subcommand({.position = 1000,
-                                    .name = "help",
-                                    .help = "explain a verb",
-                                    .example = "agentctl help apply",
+const Registration help_subcommand({.name = "help",
+                                    .category = Category::other,
+                                    .position = 20,
+                                    .summary = "Show the help of a subcommand",
+                                    .examples = {"agentctl help host join"},
                                     .accepts_dot = true},
                                    declare_help, run_help);
 

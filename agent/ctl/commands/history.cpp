@@ -12,7 +12,7 @@ std::string show_history(const api::HistoryView& view) {
     rows.push_back({{std::to_string(one.revision())}, {one.time()}, {one.user()}, {one.change()}});
     for (const std::string& detail : one.details()) rows.push_back({{detail}});
   }
-  return table({{"REVISION"}, {"TIME"}, {"WHO"}, {"WHAT"}}, rows, false);
+  return table({{"REVISION"}, {"TIME"}, {"USER"}, {"CHANGE"}}, rows, false);
 }
 
 int run_history(Context& context, const std::string& name) {
@@ -24,8 +24,14 @@ std::vector<Option> declare_history(std::string& name) {
   return {resource_argument(name).require()};
 }
 
-const Registration history_subcommand({190, "history", "show who changed a resource, when and how",
-                                       "agentctl history myweb"},
+const Registration history_subcommand({.name = "history",
+                                       .category = Category::resources,
+                                       .position = 50,
+                                       .summary = "List the revisions of a resource",
+                                       .description = R"(
+Shows the time, user and changes of the last ten revisions.
+)",
+                                       .examples = {"agentctl history myweb"}},
                                       declare_history, run_history);
 
 }  // namespace

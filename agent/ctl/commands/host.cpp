@@ -18,10 +18,9 @@ struct HostOptions {
 int run_host_change(Context& context, const HostOptions& options) {
   const bool takes_out = options.action == "remove" || options.action == "replace";
   if (takes_out && !options.yes && context.interactive) {
-    require_confirmation(context,
-                         options.action == "remove"
-                             ? "Take " + options.name + " out of the cluster?"
-                             : "Take " + options.name + " out and put a new machine there?");
+    require_confirmation(context, options.action == "remove"
+                                      ? "Remove " + options.name + " from the cluster?"
+                                      : "Replace " + options.name + " with a new host?");
   }
   api::HostChange change;
   change.set_action(options.action);
@@ -38,65 +37,76 @@ int run_host_change(Context& context, const HostOptions& options) {
 }
 
 Option host_name_argument(HostOptions& options) {
-  return Option("NAME", &options.name, "of the host").complete(Completion::host).require();
+  return Option("NAME", &options.name, "Host name").complete(Completion::host).require();
 }
 
 Option force_removal_option(HostOptions& options) {
   return {"--force", &options.force,
-          "the host is lost and powered off permanently; stateful VMs still wait for their disks "
-          "until `disk abandon`"};
+          "Confirm that the lost host is permanently off; stateful VMs still wait for `agentctl "
+          "disk abandon`"};
 }
 
-const Registration host_group({70, "host", "add, change, replace or remove a host of the cluster",
-                               "agentctl host add node4 --id 4 --address 10.77.0.14 --key 'KEY'"});
+const Registration host_group({.name = "host", .summary = "Add, change or remove hosts"});
 
 std::vector<Option> declare_host_add(HostOptions& options) {
   options.action = "add";
-  return {host_name_argument(options), Option("--id N", &options.id, "its number").require(),
-          Option("--address ADDRESS", &options.address, "where its agent listens").require(),
-          Option("--key KEY", &options.key, "its public key").require()};
+  return {host_name_argument(options), Option("--id N", &options.id, "Unique host ID").require(),
+          Option("--address ADDRESS", &options.address, "Address of its agent").require(),
+          Option("--key KEY", &options.key, "Public key of the host").require()};
 }
 
 const Registration host_add_subcommand(
-    {.position = 10,
-     .name = "host add",
-     .help = "let a new host in: then start its agent, and give it a vote by: host set NAME "
-             "--voter yes",
-     .example = "agentctl host add node4 --id 4 --address 10.77.0.14 --key 'KEY'",
-     .failure_name = "host"},
+    {.name = "host add",
+     .category = Category::cluster,
+     .position = 40,
+     .summary = "Add a manually configured host",
+     .description = R"(
+The host has no vote at first. Start its agent with a configuration that lists
+itself and at least one voter.
+)",
+     .examples = {"agentctl host add node4 --id 4 --address 10.77.0.14 --key 'KEY'"}},
     declare_host_add, run_host_change);
 
 std::vector<Option> declare_host_set(HostOptions& options) {
   options.action = "set";
   return {host_name_argument(options),
-          Option("--voter YES-OR-NO", &options.voter, "yes or no").accept({"yes", "no"}),
-          Option("--witness", &options.witness, "it votes and runs no VMs; must have none"),
-          Option("--force", &options.force, "it has no hypervisor, which could say so")
+          Option("--voter yes|no", &options.voter, "Whether the host votes").accept({"yes", "no"}),
+          Option("--witness", &options.witness,
+                 "Make an empty host a witness, which votes but runs no VMs"),
+          Option("--force", &options.force,
+                 "Confirm that the witness runs no VMs, if it has no hypervisor")
               .need("--witness"),
-          Option("--address ADDRESS", &options.address, "where its agent listens")};
+          Option("--address ADDRESS", &options.address, "Address of its agent")};
 }
 
-const Registration host_set_subcommand({.position = 20,
-                                        .name = "host set",
-                                        .help = "change whether a host votes, or its address",
-                                        .example = "agentctl host set node4 --voter yes",
-                                        .failure_name = "host"},
+const Registration host_set_subcommand({.name = "host set",
+                                        .category = Category::cluster,
+                                        .position = 50,
+                                        .summary = "Change a host's vote or address",
+                                        .description = R"(
+It does not check that a new address is reachable.
+)",
+                                        .examples = {"agentctl host set node4 --voter yes"}},
                                        declare_host_set, run_host_change);
 
 std::vector<Option> declare_host_replace(HostOptions& options) {
   options.action = "replace";
   return {host_name_argument(options),
-          Option("--key KEY", &options.key, "the public key of the new machine").require(),
-          Option("--address ADDRESS", &options.address, "where its agent listens"),
+          Option("--key KEY", &options.key, "Public key of the new host").require(),
+          Option("--address ADDRESS", &options.address, "Address of its agent"),
           force_removal_option(options), yes_option(options.yes)};
 }
 
 const Registration host_replace_subcommand(
-    {.position = 30,
-     .name = "host replace",
-     .help = "put a new machine in the place of a host, under its number and name",
-     .example = "agentctl host replace node2 --key 'KEY'",
-     .failure_name = "host"},
+    {.name = "host replace",
+     .category = Category::cluster,
+     .position = 60,
+     .summary = "Replace a host with new hardware",
+     .description = R"(
+The new host takes over the ID and name. The conditions of
+`agentctl host remove` apply.
+)",
+     .examples = {"agentctl host replace node2 --key 'KEY'"}},
     declare_host_replace, run_host_change);
 
 std::vector<Option> declare_host_remove(HostOptions& options) {
@@ -104,13 +114,16 @@ std::vector<Option> declare_host_remove(HostOptions& options) {
   return {host_name_argument(options), force_removal_option(options), yes_option(options.yes)};
 }
 
-const Registration host_remove_subcommand(
-    {.position = 40,
-     .name = "host remove",
-     .help = "take a host out of the cluster: one that runs nothing, or is lost",
-     .example = "agentctl host remove node4",
-     .failure_name = "host"},
-    declare_host_remove, run_host_change);
+const Registration host_remove_subcommand({.name = "host remove",
+                                           .category = Category::cluster,
+                                           .position = 70,
+                                           .summary = "Remove a host from the cluster",
+                                           .description = R"(
+The host must be empty or lost. A lost host must have no unfenced VM and no disk
+that a stateful VM waits for. On a terminal it asks first.
+)",
+                                           .examples = {"agentctl host remove node4"}},
+                                          declare_host_remove, run_host_change);
 
 }  // namespace
 }  // namespace cierzo::ctl

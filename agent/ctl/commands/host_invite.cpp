@@ -21,8 +21,8 @@ int revoke_tokens(Context& context, const InviteOptions& options) {
   request.set_revoke(true);
   const auto view = api_post<api::InviteView>(context, "/v1/cluster/invite", request);
   std::string text;
-  for (const std::string& one : view.revoked()) text += "taken back: a token " + one + "\n";
-  print(context, view, text.empty() ? "no token was open\n" : text);
+  for (const std::string& one : view.revoked()) text += "revoked a token " + one + "\n";
+  print(context, view, text.empty() ? "there are no unused tokens\n" : text);
   return exit_done;
 }
 
@@ -42,25 +42,29 @@ int run_host_invite(Context& context, const InviteOptions& options) {
   printed.set_token(encode_token(token));
   printed.set_expires(view.expires());
   print(context, printed, printed.token() + "\n");
-  context.err << "Good for one host until " << view.expires()
-              << ", and a secret until then. There, as root: agentctl host join\n";
+  context.err << "The token is valid for one host until " << view.expires()
+              << ". Keep it secret. On the new host, run as root: agentctl host join\n";
   return exit_done;
 }
 
 std::vector<Option> declare_host_invite(InviteOptions& options) {
-  return {Option("NAME", &options.name, "that the machine must have"),
-          Option("--ttl TIME", &options.validity, "how long it is good for, with s, m or h")
+  return {Option("NAME", &options.name, "Restrict the token to this host name"),
+          Option("--ttl TIME", &options.validity, "Lifetime of the token")
               .accept_time("smh")
               .accept_range(1, 7 * 24 * 3600)
               .show_default("1h"),
-          Option("--revoke", &options.revoke,
-                 "take back tokens that no machine has used; with NAME only those for it")};
+          Option("--revoke", &options.revoke, "Revoke all unused tokens, or those for NAME")};
 }
 
-const Registration host_invite_subcommand(
-    {50, "host invite", "print a token with which one machine can join the cluster",
-     "agentctl host invite node2 --ttl 15m"},
-    declare_host_invite, run_host_invite);
+const Registration host_invite_subcommand({.name = "host invite",
+                                           .category = Category::cluster,
+                                           .position = 20,
+                                           .summary = "Create a join token for one new host",
+                                           .description = R"(
+Keep the token secret: anyone who has it can add a host to the cluster.
+)",
+                                           .examples = {"agentctl host invite node2 --ttl 15m"}},
+                                          declare_host_invite, run_host_invite);
 
 }  // namespace
 }  // namespace cierzo::ctl

@@ -51,12 +51,12 @@ std::string read_token(Context& context, const JoinOptions& options) {
     return line;
   }
   if (!context.interactive) {
-    throw Refusal{exit_failed, "no token, and there is no terminal to ask on",
-                  "agentctl host join - < FILE, with what agentctl host invite has printed"};
+    throw Refusal{exit_failed, "no token was given, and there is no terminal",
+                  "pass the output of agentctl host invite with: agentctl host join - < FILE"};
   }
   {
     const EchoOff hidden;  // This discards pending input, so it precedes the prompt.
-    context.err << "The token, from agentctl host invite: " << std::flush;
+    context.err << "Join token from agentctl host invite: " << std::flush;
     std::getline(context.in, line);
   }
   context.err << "\n";
@@ -71,7 +71,7 @@ std::string way_out(const std::string& config) {
   const std::string state = read.config ? read.config->state : "/var/lib/cierzo";
   const std::string clear = "systemctl stop agentd && rm " + quote_argument(config) + " " +
                             quote_argument(state) + "/*.db*";
-  return "see: agentctl hosts. If it is alone there and runs nothing: " + clear +
+  return "see: agentctl hosts. If it is the only host and runs no VMs, run: " + clear +
          "; then join again. Otherwise stop its agent, and move " + config + " and all of " +
          state + " away";
 }
@@ -82,7 +82,8 @@ api::JoinView read_join_response(const api::ApiResponse& response) {
     return view;
   if (api::ErrorView error; response.status != 200 && !api::parse_json(response.body, error))
     throw to_refusal(exit, error);
-  throw Refusal{exit, "the cluster's answer is not understood", "are all of one version?"};
+  throw Refusal{exit, "cannot parse the cluster's response",
+                "check that all hosts run the same version"};
 }
 
 // Adapts the cluster's networks to the bridge of this host.
@@ -90,8 +91,9 @@ void fit_networks(const SetupOptions& options, ConfigFile& file, Warnings& warni
   for (api::NetworkRow& network : file.networks) {
     if (!options.bridge.empty()) network.set_bridge(options.bridge);
     if (!has_interface(network.bridge())) {
-      warnings.Add("there is no bridge " + network.bridge() + " here: make it, or name " +
-                   "another in " + options.config + "; guests of " + network.name() + " need it");
+      warnings.Add("bridge " + network.bridge() + " of network " + network.name() +
+                   " does not exist on this host; create it, or set another bridge in " +
+                   options.config);
     }
   }
 }
@@ -108,15 +110,16 @@ void wait_until_online(Context& context, api::SetupView& view) {
     }
   } while (waiting.again());
   view.add_warnings(
-      "the cluster has not heard the agent of this host yet; see: agentctl hosts; "
+      "this host is not online yet; see: agentctl hosts; "
       "journalctl -u agentd");
 }
 
 // Explains how many hosts will vote.
 std::string about_votes(std::size_t hosts) {
   const std::size_t wanted = recommended_voters(hosts);
-  return std::to_string(hosts) + " hosts now, " + std::to_string(wanted) +
-         (wanted == 1 ? " votes: with a third one three will" : " vote, as soon as they answer") +
+  return "the cluster now has " + std::to_string(hosts) + " hosts and " +
+         (wanted == 1 ? "1 voter; with a third host, all three vote"
+                      : std::to_string(wanted) + " voters, once they are online") +
          "; see: agentctl hosts\n";
 }
 
@@ -124,15 +127,16 @@ int run_host_join(Context& context, const JoinOptions& options) {
   api::SetupView view;
   view.set_file(options.config);
   if (path_exists(options.config)) {
-    throw Refusal{exit_failed,
-                  options.config + " exists: this host belongs to a cluster; nothing was changed",
-                  way_out(options.config)};
+    throw Refusal{
+        exit_failed,
+        options.config + " exists: this host already belongs to a cluster; nothing was changed",
+        way_out(options.config)};
   }
   api::JoinView cluster;
   try {
     std::string error;
     const auto token = decode_token(read_token(context, options), error);
-    if (!token) throw Refusal{exit_failed, "the token cannot be used: " + error, ""};
+    if (!token) throw Refusal{exit_failed, "invalid token: " + error, ""};
     const std::string first = endpoint_of(token->members(0).address()).value_or("");
     view.set_name(!options.name.empty()    ? options.name
                   : !token->name().empty() ? token->name()
@@ -140,8 +144,8 @@ int run_host_join(Context& context, const JoinOptions& options) {
     view.set_address(options.address.empty() ? address_towards(first) : options.address);
     const auto endpoint = endpoint_of(view.address());
     if (!endpoint) {
-      throw Refusal{exit_failed, "where other hosts reach this one is not clear",
-                    "say it: agentctl host join --address ADDRESS"};
+      throw Refusal{exit_failed, "cannot detect the address of this host",
+                    "specify it with: agentctl host join --address ADDRESS"};
     }
     const KeyPair keys = load_or_create_keys(options.key_file);
     view.set_key(keys.public_key);
@@ -178,17 +182,25 @@ int run_host_join(Context& context, const JoinOptions& options) {
 
 std::vector<Option> declare_host_join(JoinOptions& options) {
   std::vector<Option> all = declare_setup_options(options);
-  all.insert(all.begin(),
-             Option("TOKEN", &options.token,
-                    "what agentctl host invite has printed; -: on standard input; none: it is "
-                    "asked for. As an argument every user of the machine can read it"));
+  all.insert(
+      all.begin(),
+      Option(
+          "TOKEN", &options.token,
+          "Join token, or - for standard input (default: prompt). Other users can see arguments"));
   return all;
 }
 
 const Registration host_join_subcommand(
-    {60, "host join", "as root, on a new machine: make it a host of the cluster of the token",
-     "agentctl host join\n"
-     "  ssh node1 agentctl host invite | agentctl host join -"},
+    {.name = "host join",
+     .category = Category::cluster,
+     .position = 30,
+     .summary = "Join this host to a cluster",
+     .description = R"(
+Writes the configuration and the host key, then starts the guard and the agent.
+The leader assigns votes automatically, to an odd number of hosts up to seven.
+After an interruption, run it again with the same token. Needs root.
+)",
+     .examples = {"agentctl host join", "ssh node1 agentctl host invite | agentctl host join -"}},
     declare_host_join, run_host_join);
 
 }  // namespace

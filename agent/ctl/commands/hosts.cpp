@@ -12,9 +12,18 @@ int run_hosts(Context& context) {
   return view.local_view() ? exit_no_leader : exit_done;
 }
 
-const Registration hosts_subcommand({50, "hosts", "show the hosts of the cluster",
-                                     "agentctl hosts"},
-                                    run_hosts);
+const Registration hosts_subcommand(
+    {.name = "hosts",
+     .category = Category::monitoring,
+     .position = 20,
+     .summary = "Show the state, vote and free capacity of each host",
+     .description = R"(
+A host is online, unreachable (no heartbeat), lost (its lease has expired),
+stopped (its agent was stopped, but its VMs still run) or unjoined (not seen
+since a cluster recovery).
+)",
+     .examples = {"agentctl hosts"}},
+    run_hosts);
 
 }  // namespace
 }  // namespace cierzo::ctl

@@ -11,9 +11,15 @@ int run_images(Context& context) {
   return print_answer(context, answer, show_images);
 }
 
-const Registration images_subcommand({60, "images",
-                                      "show which host has which image, and what is copied",
-                                      "agentctl images"},
+const Registration images_subcommand({.name = "images",
+                                      .category = Category::monitoring,
+                                      .position = 70,
+                                      .summary = "List the guest images on each host",
+                                      .description = R"(
+Shows sizes, checksums and copies in progress. Cierzo copies an image to other
+hosts when they need it.
+)",
+                                      .examples = {"agentctl images"}},
                                      run_images);
 
 }  // namespace

@@ -17,8 +17,8 @@ int run_keygen(Context& context, const KeygenOptions& options) {
   const bool exists = path_exists(file);
   if (exists && !options.force) {
     throw Refusal{exit_failed,
-                  file + " exists, and a lost key is a lost identity; nothing was changed",
-                  "to make this host another one: agentctl keygen --force " + file};
+                  file + " already exists and identifies this host; nothing was changed",
+                  "to replace the key, run: agentctl keygen --force " + file};
   }
   const KeyPair keys = generate_keys();
   // The new key is renamed into place, so that a full disk cannot destroy the old one.
@@ -29,7 +29,7 @@ int run_keygen(Context& context, const KeygenOptions& options) {
     throw Refusal{exit_failed, error.what()};
   }
   if (target != file && std::rename(target.c_str(), file.c_str()) != 0) {
-    throw Refusal{exit_failed, file + " cannot be replaced"};
+    throw Refusal{exit_failed, "cannot replace " + file};
   }
   api::KeyView view;
   view.set_file(file);
@@ -39,14 +39,19 @@ int run_keygen(Context& context, const KeygenOptions& options) {
 }
 
 std::vector<Option> declare_keygen(KeygenOptions& options) {
-  return {
-      Option("FILE TEXT", &options.file, "for the secret key").show_default(default_key_file),
-      Option("--force", &options.force, "replace an existing key: the host becomes another one")};
+  return {Option("FILE", &options.file, "Secret key file").show_default(default_key_file),
+          Option("--force", &options.force,
+                 "Replace an existing key; the cluster will no longer recognize this host")};
 }
 
-const Registration keygen_subcommand({330, "keygen",
-                                      "make a host's key pair; prints the public key",
-                                      "agentctl keygen /etc/cierzo/secret.key"},
+const Registration keygen_subcommand({.name = "keygen",
+                                      .category = Category::cluster,
+                                      .position = 90,
+                                      .summary = "Generate a host's key pair",
+                                      .description = R"(
+Writes the secret key to a file with mode 0600 and prints the public key.
+)",
+                                      .examples = {"agentctl keygen /etc/cierzo/secret.key"}},
                                      declare_keygen, run_keygen);
 
 }  // namespace

@@ -1,5 +1,6 @@
 // agentctl leader handover [HOST]: transfers the leadership to another host and waits until that
 // host leads.
+#include "agent/ctl/output/format.hpp"
 #include "agent/ctl/wait.hpp"
 
 namespace cierzo::ctl {
@@ -21,27 +22,29 @@ int run_leader_handover(Context& context, const std::string& host) {
     leads =
         view != nullptr && !view->local_view() && view->has_leader() ? view->leader().name() : "";
     if (leads == wanted) {
-      print(context, done, wanted + " leads\n");
+      print(context, done, wanted + " is now the leader\n");
       return exit_done;
     }
   } while (waiting.again());
   throw Refusal{exit_failed,
-                wanted + " does not lead" + (leads.empty() ? "" : ": " + leads + " does"),
-                "see who answers with: agentctl hosts"};
+                wanted + " did not become the leader" + prefixed("; the leader is ", leads),
+                "see: agentctl hosts"};
 }
 
-const Registration leader_group({120, "leader", "choose who leads",
-                                 "agentctl leader handover node3"});
+const Registration leader_group({.name = "leader", .summary = "Manage leadership"});
 
 std::vector<Option> declare_leader_handover(std::string& host) {
-  return {Option("HOST", &host, "its name; none: the leader chooses")};
+  return {Option("HOST", &host, "New leader (default: chosen automatically)")};
 }
 
-const Registration leader_handover_subcommand({.position = 10,
-                                               .name = "leader handover",
-                                               .help = "have another host lead",
-                                               .example = "agentctl leader handover node3",
-                                               .failure_name = "leader"},
+const Registration leader_handover_subcommand({.name = "leader handover",
+                                               .category = Category::maintenance,
+                                               .position = 50,
+                                               .summary = "Transfer leadership to another host",
+                                               .description = R"(
+VMs are not affected.
+)",
+                                               .examples = {"agentctl leader handover node3"}},
                                               declare_leader_handover, run_leader_handover);
 
 }  // namespace

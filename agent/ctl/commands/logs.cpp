@@ -60,15 +60,23 @@ int run_logs(Context& context, const LogsOptions& options) {
 }
 
 std::vector<Option> declare_logs(LogsOptions& options) {
-  return {instance_argument(options.name),
-          Option("--follow", &options.follow, "go on until interrupted"),
-          Option("--role ROLE", &options.role, "only of its scripts"),
-          Option("--tail N", &options.lines, "the last so many lines of each; as it stands: 40")};
+  return {
+      instance_argument(options.name),
+      Option("--follow", &options.follow, "Keep printing new output"),
+      Option("--role ROLE", &options.role, "Show only the script logs of this role"),
+      Option("--tail N", &options.lines, "Number of lines to show from each log (default: 40)")};
 }
 
 const Registration logs_subcommand(
-    {280, "logs", "show what a machine wrote on its console, and its scripts in the guest",
-     "agentctl logs myweb-server-1 --role server --follow"},
+    {.name = "logs",
+     .category = Category::vms,
+     .position = 10,
+     .summary = "Show a VM's console output and script logs",
+     .description = R"(
+The console output needs no guest agent, so it also shows why a VM does not
+boot.
+)",
+     .examples = {"agentctl logs myweb-server-1 --role server --follow"}},
     declare_logs, run_logs);
 
 }  // namespace

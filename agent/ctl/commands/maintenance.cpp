@@ -19,24 +19,31 @@ int run_maintenance(Context& context, const MaintenanceOptions& options) {
   request.set_on(options.mode == "on");
   request.set_seconds(api::to_number(options.seconds));
   if (!request.on() && request.seconds() > 0) {
-    throw Refusal{exit_usage, "--for says how long it lasts: it goes with 'on'"};
+    throw Refusal{exit_usage, "--for can be used only with 'on'"};
   }
   const auto answer = api_post(context, "/v1/maintenance", request);
   return print_answer(context, answer, show_changes);
 }
 
 std::vector<Option> declare_maintenance(MaintenanceOptions& options) {
-  return {Option("on|off", &options.mode, "begin or end it").accept({"on", "off"}).require(),
-          Option("HOST", &options.host, "its name; none: the whole cluster"),
-          Option("--for TIME", &options.seconds, "then it ends, with s, m, h or d")
-              .accept_time("smhd")};
+  return {
+      Option("on|off", &options.mode, "Start or end maintenance").accept({"on", "off"}).require(),
+      Option("HOST", &options.host, "Host name (default: the whole cluster)"),
+      Option("--for TIME", &options.seconds, "End maintenance after this time, such as 2h or 1d")
+          .accept_time("smhd")};
 }
 
-const Registration maintenance_subcommand(
-    {110, "maintenance", "watch a host, or the whole cluster, and do nothing there",
-     "agentctl maintenance on node2 --for 2h\n"
-     "  agentctl maintenance off node2"},
-    declare_maintenance, run_maintenance);
+const Registration maintenance_subcommand({.name = "maintenance",
+                                           .category = Category::maintenance,
+                                           .position = 40,
+                                           .summary = "Turn maintenance mode on or off",
+                                           .description = R"(
+Cierzo keeps monitoring, but does not start, stop, repair or fail over VMs
+there. Self-fencing stays active.
+)",
+                                           .examples = {"agentctl maintenance on node2 --for 2h",
+                                                        "agentctl maintenance off node2"}},
+                                          declare_maintenance, run_maintenance);
 
 }  // namespace
 }  // namespace cierzo::ctl

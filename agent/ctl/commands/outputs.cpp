@@ -7,13 +7,13 @@ namespace cierzo::ctl {
 namespace {
 
 std::string show_outputs(const api::OutputsView& view) {
-  if (view.outputs().empty()) return "its roles have said nothing\n";
+  if (view.outputs().empty()) return "the resource has no outputs\n";
   std::vector<Row> rows;
   for (const api::OutputRow& output : view.outputs()) {
     rows.push_back({{output.instance()},
                     {output.role()},
                     {output.key()},
-                    {output.secret() ? "(a secret)" : output.value()}});
+                    {output.secret() ? "(secret)" : output.value()}});
   }
   return table({{"INSTANCE"}, {"ROLE"}, {"KEY"}, {"VALUE"}}, rows, false);
 }
@@ -28,8 +28,14 @@ std::vector<Option> declare_outputs(std::string& name) {
 }
 
 const Registration outputs_subcommand(
-    {230, "outputs", "show what the roles of a resource have said about themselves",
-     "agentctl outputs myweb"},
+    {.name = "outputs",
+     .category = Category::monitoring,
+     .position = 60,
+     .summary = "Show the values that the roles of a resource publish",
+     .description = R"(
+Secret values are hidden.
+)",
+     .examples = {"agentctl outputs myweb"}},
     declare_outputs, run_outputs);
 
 }  // namespace

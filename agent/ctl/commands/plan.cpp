@@ -23,8 +23,8 @@ int run_plan(Context& context, const PlanOptions& options) {
   }
   print(context, view, show_plan(view));
   if (!options.out_file.empty()) {
-    context.err << "to do exactly this: agentctl apply --plan " << quote_argument(options.out_file)
-                << "\n";
+    context.err << "to apply this plan, run: agentctl apply --plan "
+                << quote_argument(options.out_file) << "\n";
   }
   return exit_done;
 }
@@ -34,15 +34,22 @@ namespace {
 std::vector<Option> declare_plan(PlanOptions& options) {
   return {manifests_argument(options.files),
           Option("--out FILE", &options.out_file,
-                 "keep it in a file (mode 0600), to be done by: apply --plan FILE")
+                 "Save the plan for `agentctl apply --plan`, with mode 0600")
               .need("FILE"),
           new_disks_option(options.new_disks)};
 }
 
-const Registration plan_subcommand(
-    {20, "plan", "print what apply would do; without files what is being done now",
-     "agentctl plan web.yaml"},
-    declare_plan, run_plan);
+const Registration plan_subcommand({.name = "plan",
+                                    .category = Category::manifests,
+                                    .position = 20,
+                                    .summary = "Show what apply would change",
+                                    .description = R"(
+Prints the changes, their effect on VMs (`=>`) and the first actions. Without
+manifests it shows what the leader is doing now. It changes nothing.
+)",
+                                    .examples = {"agentctl plan web.yaml",
+                                                 "agentctl plan --out web.plan web.yaml"}},
+                                   declare_plan, run_plan);
 
 }  // namespace
 }  // namespace cierzo::ctl

@@ -26,9 +26,8 @@ std::variant<api::RebalanceView, Refusal> ask(const Context& context, const std:
 Refusal needs_yes(const Context& context, const api::RebalanceView& view) {
   return {exit_failed,
           counted(view.moves().size(), "VM") +
-              " would be stopped and started elsewhere, and there "
-              "is no terminal to ask on",
-          "see which: agentctl rebalance --dry-run; to do it without a question: " +
+              " would be moved; confirmation is required, but there is no terminal",
+          "to list the moves, run: agentctl rebalance --dry-run; to confirm, run: " +
               command_hint(context, "rebalance --yes")};
 }
 
@@ -55,7 +54,7 @@ class Mover {
  private:
   // Returns the exit code when there is nothing more to wait for.
   std::optional<int> handle_poll(const api::RebalanceView& view) {
-    if (view.failed()) return stop(view.current() + " does not get well: " + view.reason());
+    if (view.failed()) return stop(view.current() + " did not become healthy: " + view.reason());
     if (!view.current().empty()) {
       if (!view.reason().empty()) waiting_.report_problem(view.current() + ": " + view.reason());
       return std::nullopt;
@@ -73,17 +72,16 @@ class Mover {
     const auto& begun = std::get<api::RebalanceView>(answer);
     if (begun.current() == next.instance()) {
       approved_.erase(next.instance());
-      waiting_.print_line(next.instance() + " moves from " + next.from() + " to " + next.to());
+      waiting_.print_line(next.instance() + " is moving from " + next.from() + " to " + next.to());
     } else if (!begun.reason().empty()) {
-      waiting_.report_problem(next.instance() + " will move: " + begun.reason());
+      waiting_.report_problem(next.instance() + " is waiting to move: " + begun.reason());
     }
     return std::nullopt;
   }
 
   int stop(const std::string& why) {
-    throw Refusal{exit_failed, why + "; nothing more is moved",
-                  "see agentctl status, then: agentctl "
-                  "rebalance"};
+    throw Refusal{exit_failed, why + "; the remaining moves are canceled",
+                  "see: agentctl status; to continue, run: agentctl rebalance"};
   }
 
   Context& context_;
@@ -105,15 +103,20 @@ int run_rebalance(Context& context, const RebalanceOptions& options) {
 }
 
 std::vector<Option> declare_rebalance(RebalanceOptions& options) {
-  return {Option("--dry-run", &options.dry_run, "say which would move, and why; change nothing"),
-          yes_option(options.yes), timeout_option(options)};
+  return {dry_run_option(options.dry_run), yes_option(options.yes), timeout_option(options)};
 }
 
-const Registration rebalance_subcommand({100, "rebalance",
-                                         "move VMs to where they are better off, one at a time",
-                                         "agentctl rebalance --dry-run\n"
-                                         "  agentctl rebalance"},
-                                        declare_rebalance, run_rebalance);
+const Registration rebalance_subcommand(
+    {.name = "rebalance",
+     .category = Category::maintenance,
+     .position = 30,
+     .summary = "Move VMs to even out load and satisfy affinity rules",
+     .description = R"(
+Moves one VM at a time, in the same way as `agentctl drain`, and stops if a VM
+does not become healthy. Ctrl-C cancels the remaining moves. Needs confirmation.
+)",
+     .examples = {"agentctl rebalance --dry-run"}},
+    declare_rebalance, run_rebalance);
 
 }  // namespace
 }  // namespace cierzo::ctl

@@ -17,14 +17,20 @@ int run_reset(Context& context, const std::string& name) {
 }
 
 std::vector<Option> declare_reset(std::string& name) {
-  return {resource_argument(name, "of the resource; /INSTANCE behind it: of one instance alone")
-              .require()};
+  return {
+      resource_argument(name, "Resource name, or RESOURCE/INSTANCE for one instance").require()};
 }
 
-const Registration reset_subcommand(
-    {180, "retry", "try again what has failed: closes its breakers, ends its waiting",
-     "agentctl retry myweb/myweb-server-1"},
-    declare_reset, run_reset);
+const Registration retry_subcommand({.name = "retry",
+                                     .category = Category::resources,
+                                     .position = 40,
+                                     .summary = "Retry failed services now",
+                                     .description = R"(
+Closes their circuit breakers and resets the backoff. The restart policy begins
+again at its first step.
+)",
+                                     .examples = {"agentctl retry myweb/myweb-server-1"}},
+                                    declare_reset, run_reset);
 
 }  // namespace
 }  // namespace cierzo::ctl

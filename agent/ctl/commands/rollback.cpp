@@ -21,19 +21,25 @@ int run_rollback(Context& context, const RollbackOptions& options) {
 }
 
 std::vector<Option> declare_rollback(RollbackOptions& options) {
-  return {
-      resource_argument(options.name).require(),
-      Option("--to N", &options.revision, "a revision, as history shows them").accept_positive(),
-      yes_option(options.yes),
-      new_disks_option(options.new_disks),
-      no_wait_option(options),
-      timeout_option(options)};
+  return {resource_argument(options.name).require(),
+          Option("--to N", &options.revision, "Revision number (default: the previous revision)")
+              .accept_positive(),
+          yes_option(options.yes),
+          new_disks_option(options.new_disks),
+          no_wait_option(options),
+          timeout_option(options)};
 }
 
-const Registration rollback_subcommand(
-    {200, "rollback", "have a resource as it was before its last change, or earlier",
-     "agentctl rollback myweb --to 3"},
-    declare_rollback, run_rollback);
+const Registration rollback_subcommand({.name = "rollback",
+                                        .category = Category::resources,
+                                        .position = 60,
+                                        .summary = "Return a resource to an earlier revision",
+                                        .description = R"(
+Applies that revision with the current secrets. It does not roll back data, and
+a deleted resource returns with empty disks. Needs confirmation.
+)",
+                                        .examples = {"agentctl rollback myweb --to 3"}},
+                                       declare_rollback, run_rollback);
 
 }  // namespace
 }  // namespace cierzo::ctl

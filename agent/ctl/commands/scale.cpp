@@ -48,7 +48,7 @@ int run_scale(Context& context, const ScaleOptions& options) {
   for (const std::string& word : options.counts) {
     const auto count = count_of(word);
     if (!count) {
-      errors.push_back("'" + word + "': must be ROLE=N, N being 0 or more");
+      errors.push_back("'" + word + "': must be ROLE=N, where N is 0 or more");
     } else if (!request.mutable_roles()->insert({count->first, count->second}).second) {
       errors.push_back("'" + word + "': " + count->first + " is given twice");
     }
@@ -60,7 +60,7 @@ int run_scale(Context& context, const ScaleOptions& options) {
     const std::string less =
         shrinks(api_get<api::StatusView>(context, "/v1/status"), options.name, request);
     const std::string question =
-        less + ": the surplus VMs are stopped and their disks retained. Scale?";
+        less + ": surplus VMs will be stopped and their disks retained. Scale in?";
     if (!less.empty()) require_confirmation(context, question);
   }
   const auto accepted = api_post(context, resource_path(options.name) + "/scale", request);
@@ -69,14 +69,20 @@ int run_scale(Context& context, const ScaleOptions& options) {
 
 std::vector<Option> declare_scale(ScaleOptions& options) {
   return {resource_argument(options.name).require(),
-          Option("ROLE=N", &options.counts, "roles, and how many of their addresses are in use")
-              .require(),
+          Option("ROLE=N", &options.counts, "Role and its number of instances").require(),
           yes_option(options.yes), no_wait_option(options), timeout_option(options)};
 }
 
-const Registration scale_subcommand({170, "scale",
-                                     "change how many instances a role has, while it runs",
-                                     "agentctl scale myweb server=4"},
+const Registration scale_subcommand({.name = "scale",
+                                     .category = Category::resources,
+                                     .position = 30,
+                                     .summary = "Change the number of instances of a role",
+                                     .description = R"(
+The maximum is the number of addresses of the role. Surplus VMs are drained and
+stopped, and their disks are retained; on a terminal this asks first. The number
+overrides the manifest until its `count` changes.
+)",
+                                     .examples = {"agentctl scale myweb server=4"}},
                                     declare_scale, run_scale);
 
 }  // namespace

@@ -8,8 +8,14 @@ int run_start(Context& context, const ResourceOptions& options) {
   return change_resource(context, options, "POST", "/start", Ensure::running);
 }
 
-const Registration start_subcommand({160, "start", "start a stopped resource",
-                                     "agentctl start myweb"},
+const Registration start_subcommand({.name = "start",
+                                     .category = Category::resources,
+                                     .position = 10,
+                                     .summary = "Start a stopped resource",
+                                     .description = R"(
+The VMs start on their existing disks.
+)",
+                                     .examples = {"agentctl start myweb"}},
                                     declare_resource_options, run_start);
 
 }  // namespace

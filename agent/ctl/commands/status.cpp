@@ -28,7 +28,7 @@ Refusal unknown_name(const std::string& name, const api::StatusView& view) {
   for (const api::ResourceRow& resource : view.resources()) known.push_back(resource.name());
   const auto near = manifests::nearest(name, known);
   return {exit_failed, "no resource '" + name + "'",
-          near ? "did you mean '" + *near + "'?" : "see all with: agentctl status"};
+          near ? "did you mean '" + *near + "'?" : "to list all resources, run: agentctl status"};
 }
 
 std::variant<api::StatusView, Refusal> fetch_status(const Context& context,
@@ -118,13 +118,20 @@ int run_status(Context& context, const StatusOptions& options) {
 }
 
 std::vector<Option> declare_status(StatusOptions& options) {
-  return {resource_argument(options.name, "of one resource"),
-          Option("--watch", &options.watch, "go on until interrupted, with progress")};
+  return {resource_argument(options.name, "Show only this resource"),
+          Option("--watch", &options.watch, "Keep showing changes and progress")};
 }
 
-const Registration status_subcommand({40, "status",
-                                      "show resources, their instances, and who leads",
-                                      "agentctl status myweb --output json"},
+const Registration status_subcommand({.name = "status",
+                                      .category = Category::monitoring,
+                                      .position = 10,
+                                      .summary = "Show the leader, problems and resources",
+                                      .description = R"(
+Lists each problem with a suggested fix. With more than 20 instances, healthy
+ones are listed only if NAME is given.
+)",
+                                      .examples = {"agentctl status",
+                                                   "agentctl status myweb --output json"}},
                                      declare_status, run_status);
 
 }  // namespace

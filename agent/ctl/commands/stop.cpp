@@ -8,8 +8,14 @@ int run_stop(Context& context, const ResourceOptions& options) {
   return change_resource(context, options, "POST", "/stop", Ensure::stopped);
 }
 
-const Registration stop_subcommand({150, "stop", "stop a resource; its disks stay",
-                                    "agentctl stop myweb"},
+const Registration stop_subcommand({.name = "stop",
+                                    .category = Category::resources,
+                                    .position = 20,
+                                    .summary = "Stop a resource",
+                                    .description = R"(
+Shuts down the VMs, dependent roles first. Their disks are kept.
+)",
+                                    .examples = {"agentctl stop myweb"}},
                                    declare_resource_options, run_stop);
 
 }  // namespace

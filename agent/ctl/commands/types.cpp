@@ -29,16 +29,22 @@ int run_types(Context& context) {
   auto answer = ask_view<api::TypesView>(context, "GET", "/v1/types");
   if (const auto* refusal = std::get_if<Refusal>(&answer)) {
     if (refusal->exit != exit_unreachable) throw *refusal;
-    context.err << refusal->message << "; these are the types of this machine\n";
+    context.err << refusal->message << "; showing the types installed on this host\n";
     answer = types_view(type_roots(context));
   }
   return print_answer(context, value_or_throw(answer), show_types);
 }
 
-const Registration types_subcommand(
-    {320, "types", "show the types that the cluster knows; without an agent those of this machine",
-     "agentctl types"},
-    run_types);
+const Registration types_subcommand({.name = "types",
+                                     .category = Category::manifests,
+                                     .position = 50,
+                                     .summary = "List the resource types",
+                                     .description = R"(
+Shows the roles and attributes of each type. Without an agent it lists the types
+installed on this host.
+)",
+                                     .examples = {"agentctl types"}},
+                                    run_types);
 
 }  // namespace
 }  // namespace cierzo::ctl

@@ -19,11 +19,11 @@ int run_validate(Context& context, const std::vector<std::string>& files) {
   for (const std::string& line : view.warnings()) context.err << line << "\n";
   for (const std::string& line : view.errors()) context.err << line << "\n";
   if (!view.valid()) {
-    context.err << "validate failed: " << counted(view.errors().size(), "mistake") << " in "
+    context.err << "validate failed: " << counted(view.errors().size(), "error") << " in "
                 << named(declared.files) << "\n";
   }
   print(context, view,
-        view.valid() ? named(declared.files) + ": good: " + join(view.resources(), ", ") + "\n"
+        view.valid() ? named(declared.files) + ": valid: " + join(view.resources(), ", ") + "\n"
                      : std::string());
   return view.valid() ? exit_done : exit_failed;
 }
@@ -32,8 +32,14 @@ std::vector<Option> declare_validate(std::vector<std::string>& files) {
   return {manifests_argument(files).require()};
 }
 
-const Registration validate_subcommand({30, "validate", "check manifests; needs no agent",
-                                        "agentctl validate web.pp"},
+const Registration validate_subcommand({.name = "validate",
+                                        .category = Category::manifests,
+                                        .position = 30,
+                                        .summary = "Check manifests for errors",
+                                        .description = R"(
+Reports all errors at once. It needs no agent.
+)",
+                                        .examples = {"agentctl validate web.pp"}},
                                        declare_validate, run_validate);
 
 }  // namespace

@@ -22,9 +22,11 @@ int run_version(Context& context) {
   return exit_done;
 }
 
-const Registration version_subcommand({350, "version",
-                                       "show the versions of agentctl and of the agent",
-                                       "agentctl version"},
+const Registration version_subcommand({.name = "version",
+                                       .category = Category::other,
+                                       .position = 10,
+                                       .summary = "Show the versions of agentctl and the agent",
+                                       .examples = {"agentctl version"}},
                                       run_version);
 
 }  // namespace

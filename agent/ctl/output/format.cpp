@@ -12,6 +12,7 @@
 
 #include "agent/ctl/output/table.hpp"
 #include "resources/model/image.hpp"
+#include "resources/model/reason.hpp"
 
 namespace cierzo::ctl {
 namespace {
@@ -85,6 +86,13 @@ Cell state_cell(api::InstanceHealth::Value health) {
                                                        : Paint::busy};
 }
 
+std::string notable_reason(const api::InstanceRow& instance) {
+  const ReasonCode code = parse_reason_code(instance.reason_code());
+  const bool routine = code == ReasonCode::action_planned ||
+                       code == ReasonCode::action_in_progress || code == ReasonCode::guest_booting;
+  return routine ? std::string() : instance.reason();
+}
+
 bool is_unhealthy(const api::InstanceRow& instance) {
   return instance.health() == api::InstanceHealth::failing ||
          instance.health() == api::InstanceHealth::flapping;
@@ -102,7 +110,7 @@ std::string show_hosts(const api::StatusView& view, bool color) {
   for (const api::HostRow& host : view.hosts()) {
     if (!host.version().empty()) versions.insert(host.version());
   }
-  Row heads = {{"ID"}, {"HOST"}, {"STATE"}, {"PART"}, {"ADDRESS"}, {"MEMORY FREE"}, {"CPUS FREE"}};
+  Row heads = {{"ID"}, {"HOST"}, {"STATE"}, {"ROLE"}, {"ADDRESS"}, {"MEMORY FREE"}, {"CPUS FREE"}};
   if (versions.size() > 1) heads.push_back({"VERSION"});
   std::vector<Row> rows;
   for (const api::HostRow& host : view.hosts()) {
@@ -130,7 +138,7 @@ std::string show_plan(const api::PlanView& view) {
   if (!view.changes().empty()) out += "\n";
   for (const api::ActionRow& action : view.actions()) out += action.text() + "\n";
   for (const api::BlockedRow& blocked : view.blocked()) {
-    out += (blocked.waiting() ? "wait " : "blocked ") + blocked.instance() + ": " +
+    out += (blocked.waiting() ? "waiting " : "blocked ") + blocked.instance() + ": " +
            blocked.reason() + "\n";
   }
   return out + view.summary() + "\n";
@@ -140,36 +148,32 @@ std::string show_confirmed(const api::ConfirmView& view) {
   std::string out;
   for (const api::ChangeRow& host : view.hosts()) {
     out += host.name() +
-           (host.change() == api::ChangeKind::unchanged ? ": was confirmed lost before"
+           (host.change() == api::ChangeKind::unchanged ? ": already confirmed lost"
                                                         : ": confirmed lost") +
            "\n";
   }
   out += warning_lines(view.warnings());
-  if (view.actions().empty()) out += "nothing of them can be started elsewhere now\n";
+  if (view.actions().empty()) out += "no VM can be failed over now\n";
   for (const api::ActionRow& action : view.actions()) out += action.text() + "\n";
   return out;
 }
 
 std::string show_recovery(const api::RecoverView& view) {
-  std::string out = view.host() +
-                    ": votes alone, so only its disk keeps what is declared; when others " +
-                    "have joined give them votes, one at a time: agentctl host set NAME --voter " +
-                    "yes\n" + "kept: what " + view.host() + " has stored, " + view.catalog() +
-                    "; what was changed after that is gone\n";
+  std::string out = view.host() + ": becomes the only voter\ncatalog: " + view.catalog() +
+                    ", as stored on " + view.host() + "; later changes are lost\n";
   for (const std::string& name : view.lost()) {
-    out += name + ": confirmed lost: what it ran is started elsewhere\n";
+    out += name + ": confirmed lost; its VMs are failed over\n";
   }
   for (const std::string& name : view.others()) {
-    out +=
-        name + ": joins by itself when it is reached; until then what it may run is left alone\n";
+    out += name + ": rejoins when it is reachable; its VMs are not touched until then\n";
   }
-  return out + "hosts that are not named here are not known to " + view.host() +
-         ": if there are any, do not recover on it\n";
+  return out + "do not recover on " + view.host() +
+         " if the cluster has hosts that are not listed here\n";
 }
 
 // The table abbreviates the digests. --output json has them in full.
 std::string show_images(const api::ImagesView& view) {
-  if (view.images().empty()) return "no host has an image in its images folder\n";
+  if (view.images().empty()) return "no host has an image in its image directory\n";
   std::vector<Row> rows;
   for (const api::ImageRow& image : view.images()) {
     rows.push_back({{image.image()},
@@ -209,16 +213,16 @@ std::string show_disks(const api::DisksView& view) {
 bool is_on_host(const api::EvacuationRow& row) { return row.state() != api::Evacuation::disk_only; }
 
 std::string describe_evacuation(const api::EvacuationRow& row) {
-  if (row.state() == api::Evacuation::blocked) return "stays: " + row.reason();
+  if (row.state() == api::Evacuation::blocked) return "cannot be evacuated: " + row.reason();
   if (row.state() == api::Evacuation::disk_only) return row.reason();
-  const std::string how = row.loses_disk() ? ", and begins on a fresh disk elsewhere" : "";
-  return (row.state() == api::Evacuation::waiting ? "will leave" : "leaves") + how +
+  const std::string how = row.loses_disk() ? " (restarts on an empty disk)" : "";
+  return (row.state() == api::Evacuation::waiting ? "is waiting to move" : "is moving") + how +
          prefixed(": ", row.reason());
 }
 
 std::string show_drain(const api::DrainView& view) {
   if (view.drain() == api::DrainMode::no) {
-    return view.host() + ": takes VMs again; what has left does not come back by itself\n";
+    return view.host() + " accepts VMs again; to move VMs back, run: agentctl rebalance\n";
   }
   std::string out, disks;
   for (const api::EvacuationRow& row : view.instances()) {
@@ -226,13 +230,13 @@ std::string show_drain(const api::DrainView& view) {
         "  " + row.instance() + " " + describe_evacuation(row) + "\n";
   }
   if (!out.empty()) return view.host() + ":\n" + out + disks;
-  return view.host() + " runs nothing: it can be switched off\n" + disks;
+  return view.host() + " runs no VMs and can be shut down\n" + disks;
 }
 
 std::string show_rebalance(const api::RebalanceView& view) {
   std::string out;
   if (!view.current().empty()) {
-    out = view.current() + " is on its way" + prefixed(": ", view.reason()) + "\n";
+    out = view.current() + " is moving" + prefixed(": ", view.reason()) + "\n";
   }
   for (const std::string& line : view.pinned()) out += line + "\n";
   if (view.moves().empty() && !view.current().empty()) return out;
@@ -242,17 +246,17 @@ std::string show_rebalance(const api::RebalanceView& view) {
   bool loses = false, stops = false;
   for (const api::MoveRow& row : view.moves()) {
     out += "  " + row.instance() + " from " + row.from() + " to " + row.to() +
-           (row.live()         ? " while it runs: "
-            : row.loses_disk() ? ", on a fresh disk: "
-                               : ": ") +
+           (row.live()         ? " (live migration): "
+            : row.loses_disk() ? " (restart on an empty disk): "
+                               : " (restart): ") +
            row.reason() + "\n";
     loses = loses || row.loses_disk();
     stops = stops || !row.live();
   }
-  if (!stops) return out + "They move one after the other.\n";
+  if (!stops) return out + "VMs move one at a time.\n";
   out +=
-      "One that does not move while it runs is stopped and started once. They move one after the "
-      "other; what holds data stays where it would have to be stopped.";
+      "VMs move one at a time. A restart causes downtime, so stateful VMs that would need one stay "
+      "in place.";
   return out + (loses ? " The old disks are retained (agentctl disk list).\n" : "\n");
 }
 

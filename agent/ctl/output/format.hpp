@@ -37,6 +37,9 @@ struct Style {
 [[nodiscard]] Cell state_cell(api::InstanceState::Value state);
 [[nodiscard]] Cell state_cell(api::InstanceHealth::Value health);
 
+// Returns the reason of an instance, or an empty string if it would only repeat the state.
+[[nodiscard]] std::string notable_reason(const api::InstanceRow& instance);
+
 // Returns true if the health checks of the instance are failing or flapping.
 [[nodiscard]] bool is_unhealthy(const api::InstanceRow& instance);
 

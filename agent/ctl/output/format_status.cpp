@@ -18,11 +18,12 @@ namespace {
 constexpr int instances_shown_max = 20;
 
 std::string hosts_line(const api::StatusView& view) {
-  std::map<std::string, std::size_t> count;
-  for (const api::HostRow& host : view.hosts()) ++count[api::word(host.state())];
+  std::map<api::HostState::Value, std::size_t> count;
+  for (const api::HostRow& host : view.hosts()) ++count[host.state()];
   std::vector<std::string> parts;
-  for (const auto& [state, number] : count) parts.push_back(std::to_string(number) + " " + state);
-  return "hosts:  " + (parts.empty() ? "not known" : join(parts, ", ")) + "\n";
+  for (const auto& [state, number] : count)
+    parts.push_back(std::to_string(number) + " " + api::word(state));
+  return "hosts:  " + (parts.empty() ? "unknown" : join(parts, ", ")) + "\n";
 }
 
 // Shows the intended conditions of hosts, such as maintenance.
@@ -39,11 +40,7 @@ std::string wanted_lines(const api::StatusView& view, const Style& style) {
 std::string show_problems(const std::vector<Problem>& found, const Style& style) {
   if (found.empty()) return {};
   std::string out =
-      "\n" +
-      painted({counted(found.size(), "thing") + (found.size() == 1 ? " is" : " are") + " wrong:",
-               Paint::bad},
-              style.color) +
-      "\n";
+      "\n" + painted({counted(found.size(), "problem") + ":", Paint::bad}, style.color) + "\n";
   for (const Problem& problem : found) {
     out += wrap_text("- ", problem.what, style.columns);
     if (!problem.next.empty()) out += wrap_text("    => ", problem.next, style.columns);
@@ -61,8 +58,10 @@ std::string scaled(const api::ResourceRow& resource) {
   for (const api::ScaleRow& scale : resource.scale()) {
     if (scale.desired() == scale.addresses()) continue;
     const bool declared = scale.desired() == scale.declared();
-    out += fmt::format("{}: {} of {}", scale.role(), scale.desired(), scale.addresses()) +
-           (declared ? "" : ", scaled; declared: " + std::to_string(scale.declared())) + "\n";
+    out += fmt::format("role {}: {} of at most {} instances", scale.role(), scale.desired(),
+                       scale.addresses()) +
+           (declared ? "" : fmt::format(" (scaled; the manifest declares {})", scale.declared())) +
+           "\n";
   }
   return out;
 }
@@ -89,9 +88,9 @@ std::string show_resource(const api::ResourceRow& resource, bool whole, const St
                     painted(state_cell(resource.state()), style.color);
   if (resource.ensure() != api::DesiredState::running &&
       api::word(resource.ensure()) != api::word(resource.state()))
-    out += ", to be " + api::word(resource.ensure());
+    out += " (desired: " + api::word(resource.ensure()) + ")";
   if (!resource.instances().empty()) {
-    out += fmt::format(", {} of {} run", running, resource.instances().size());
+    out += fmt::format(", {} of {} running", running, resource.instances().size());
   }
   out += "\n" + scaled(resource);
   std::vector<Row> rows;
@@ -119,7 +118,8 @@ std::string show_resource(const api::ResourceRow& resource, bool whole, const St
   }
   if (!rows.empty()) out += fitting(rows, style);
   if (skipped > 0 && !rows.empty()) {
-    out += fmt::format("and {} that run: agentctl status {}\n", skipped, resource.name());
+    out += fmt::format("{} healthy instances are not shown; see: agentctl status {}\n", skipped,
+                       resource.name());
   }
   return out;
 }
@@ -128,7 +128,8 @@ std::string show_resource(const api::ResourceRow& resource, bool whole, const St
 
 std::string leader_line(const api::StatusView& view) {
   if (!view.has_leader()) {
-    return "no leader: " + view.no_leader() + "\nthis is what the asked host knows by itself\n";
+    return "no leader: " + view.no_leader() +
+           "\nshowing this host's local view, which may be out of date\n";
   }
   return fmt::format("leader: {} (id {}, term {})\n", view.leader().name(), view.leader().id(),
                      api::to_integer(view.leader().term()));
@@ -146,7 +147,7 @@ std::string show_status(const api::StatusView& view, const Style& style) {
   std::string out = banner(view) + leader_line(view) + hosts_line(view) +
                     wanted_lines(view, style) + show_problems(find_problems(view), style);
   if (view.resources().empty()) {
-    return out + "\nno resources; declare one with: agentctl apply FILE\n";
+    return out + "\nno resources; create one with: agentctl apply FILE\n";
   }
   int instances = 0;
   for (const api::ResourceRow& resource : view.resources())

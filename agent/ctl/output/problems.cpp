@@ -26,16 +26,16 @@ std::string host_advice(const api::HostRow& host) {
   // run them twice. (status_view.cpp, rival_cluster)
   if (host.reason_code() == api::HostReason::rival_cluster) return {};
   if (host.state() == api::HostState::stopped) {
-    return "start its agent there: systemctl start agentd; or if it is off for good: agentctl "
+    return "run systemctl start agentd on that host; if it is powered off, run: agentctl "
            "confirm-lost " +
            host.name();
   }
   if (host.state() != api::HostState::lost) return {};
   if (host.fencing_status() == api::Fencing::confirmed ||
       host.fencing_status() == api::Fencing::fenced) {
-    return "mend it, or take it out of the cluster: agentctl host remove " + host.name();
+    return "repair the host, or remove it with: agentctl host remove " + host.name();
   }
-  return "look at the machine; if it is off for good: agentctl confirm-lost " + host.name();
+  return "check the host; if it is powered off, run: agentctl confirm-lost " + host.name();
 }
 
 void add_hosts(const api::StatusView& view, std::vector<Problem>& found) {
@@ -52,7 +52,7 @@ void add_hosts(const api::StatusView& view, std::vector<Problem>& found) {
       std::vector<std::string> names;
       for (const api::HostRow* host : hosts) names.push_back(host->name());
       found.push_back({counted(hosts.size(), "host") + " are " + state + ": " + some_of(names),
-                       "see why: agentctl hosts"});
+                       "see: agentctl hosts"});
       continue;
     }
     for (const api::HostRow* host : hosts) {
@@ -78,14 +78,15 @@ std::string is(const api::InstanceRow& instance, bool many) {
 std::string placement_advice(const std::string& reason_code) {
   switch (parse_reason_code(reason_code)) {
     case ReasonCode::unknown_pool_host:
-      return "correct its pool in the manifest, or leave it out: then any host may take it";
+      return "correct the pool in the manifest, or remove it to allow any host";
     case ReasonCode::affinity_unsatisfied:
-      return "add a host or memory, or loosen the rule in its manifest: anti_affinity, affinity";
+      return "add a host or memory, or relax affinity or anti_affinity in the manifest";
     case ReasonCode::image_path_missing:
-      return "put it there on each host that is to run it: others fetch only what is in "
-             "/var/lib/cierzo/images";
+      return "copy the image to that path on each host; only images in /var/lib/cierzo/images are "
+             "distributed automatically";
     case ReasonCode::image_missing:
-      return "put it into /var/lib/cierzo/images on one host: others fetch it from there";
+      return "copy the image to /var/lib/cierzo/images on one host; Cierzo distributes it from "
+             "there";
     default:
       return {};
   }
@@ -109,16 +110,17 @@ Problem instance_problem(const std::string& resource,
   problem.next = placement_advice(first.reason_code());
   if (!problem.next.empty()) return problem;
   const bool runs = !first.host().empty() && first.state() != api::InstanceState::absent;
-  problem.next = std::string(runs ? "what it says: agentctl logs " : "more: agentctl describe ") +
-                 first.name();
+  problem.next =
+      std::string(runs ? "see: agentctl logs " : "see: agentctl describe ") + first.name();
   return problem;
 }
 
 // More memory helps only if nothing else prevents the placement.
 std::string failover_capacity_advice(const std::string& reason_code) {
-  const std::string without = "; to do without: recovery.failover_capacity: 0 in agentd.yaml";
+  const std::string without =
+      "; to disable this check, set recovery.failover_capacity to 0 in agentd.yaml";
   const std::string other = placement_advice(reason_code);
-  return (other.empty() ? "add a host or memory, or declare less" : other) + without;
+  return (other.empty() ? "add a host or memory, or run fewer VMs" : other) + without;
 }
 
 }  // namespace

@@ -21,9 +21,13 @@ bool there(const api::InstanceRow& instance, Ensure goal) {
   return instance.state() == api::InstanceState::running && !is_unhealthy(instance);
 }
 
-std::string described(const api::InstanceRow& instance) {
-  const std::string host = instance.host().empty() ? "" : " (" + instance.host() + ")";
-  return api::word(instance.state()) + host + prefixed(": ", instance.reason());
+// Returns "myweb-server-1: booting on node2". For an instance without a VM, the reason alone says
+// more than the word "absent".
+std::string progress_line(const api::InstanceRow& instance, const std::string& reason) {
+  if (instance.state() == api::InstanceState::absent && !reason.empty())
+    return instance.name() + ": " + reason;
+  return instance.name() + ": " + api::word(instance.state()) + prefixed(" on ", instance.host()) +
+         prefixed(": ", reason);
 }
 
 }  // namespace
@@ -33,10 +37,12 @@ void Progress::update_resource(const api::ResourceRow& resource, Duration elapse
   const Ensure goal = goals_.at(resource.name());
   for (const api::InstanceRow& instance : resource.instances()) {
     std::string& last = states_[instance.name()];
-    if (last != api::word(instance.state()) && !(last.empty() && there(instance, goal))) {
-      lines.push_back(instance.name() + ": " + (last.empty() ? "" : last + " => ") +
-                      described(instance));
-    }
+    const std::string reason = notable_reason(instance);
+    // The first state is no transition if it is the goal, or if the VM is just about to be started.
+    const bool unremarkable =
+        there(instance, goal) || (instance.state() == api::InstanceState::absent && reason.empty());
+    if (last != api::word(instance.state()) && !(last.empty() && unremarkable))
+      lines.push_back(progress_line(instance, reason));
     last = api::word(instance.state());
     ++all_;
     there_ += there(instance, goal) ? 1 : 0;
@@ -70,11 +76,11 @@ std::vector<std::string> Progress::update(const api::StatusView& status, Duratio
 }
 
 std::string Progress::summary() const {
-  std::string out = std::to_string(there_) + " of " + std::to_string(all_) + " there";
+  std::string out = std::to_string(there_) + " of " + std::to_string(all_) + " done";
   for (const auto& [name, pending] : open_) {
     for (const api::InstanceRow& instance : pending.instances) {
       if (there(instance, goals_.at(name))) continue;
-      return out + "; " + instance.name() + ": " + described(instance);
+      return out + "; " + progress_line(instance, notable_reason(instance));
     }
     out += "; " + name + ": " + pending.state;
   }
@@ -87,7 +93,7 @@ std::vector<std::string> Progress::open() const {
     const std::size_t before = out.size();
     for (const api::InstanceRow& instance : pending.instances) {
       if (!there(instance, goals_.at(name))) {
-        out.push_back(instance.name() + ": " + described(instance));
+        out.push_back(progress_line(instance, instance.reason()));
       }
     }
     if (out.size() == before) out.push_back(name + ": " + pending.state);

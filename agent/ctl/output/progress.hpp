@@ -23,13 +23,13 @@ class Progress {
   explicit Progress(Goals goals) : goals_(std::move(goals)) {}
 
   // Returns one line for each instance whose state has changed since the last call:
-  // "myweb-server-1: booting => running (node2)". `elapsed` is the time since waiting began.
+  // "myweb-server-1: running on node2". `elapsed` is the time since waiting began.
   [[nodiscard]] std::vector<std::string> update(const api::StatusView& status, Duration elapsed);
 
   [[nodiscard]] bool reached() const { return open_.empty(); }
   // Returns true if a resource has been failed for failure_timeout.
   [[nodiscard]] bool failed() const { return failed_; }
-  // Returns the progress in one line: "3 of 4 there; myweb-server-2: booting".
+  // Returns the progress in one line: "3 of 4 done; myweb-server-2: booting".
   [[nodiscard]] std::string summary() const;
   // Returns one line for each instance or resource that has not reached its goal.
   [[nodiscard]] std::vector<std::string> open() const;

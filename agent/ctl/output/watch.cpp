@@ -68,14 +68,13 @@ std::vector<std::string> Watch::update(const api::StatusView& view, Duration ela
       there.insert(one.name());
       note(one.name(),
            api::word(one.state()) + (is_unhealthy(one) ? ", " + api::word(one.health()) : ""),
-           (one.host().empty() ? "" : " (" + one.host() + ")") + prefixed(": ", one.reason()),
-           lines);
+           prefixed(" on ", one.host()) + prefixed(": ", notable_reason(one)), lines);
     }
     there.insert(resource.type() + " " + resource.name());
     note(resource.type() + " " + resource.name(), api::word(resource.state()), "", lines);
   }
   for (const auto& [name, seen] : seen_) {
-    if (!there.contains(name)) lines.push_back(name + ": gone");
+    if (!there.contains(name)) lines.push_back(name + ": removed");
   }
   std::erase_if(seen_, [&](const auto& entry) { return !there.contains(entry.first); });
   first_ = false;
@@ -94,7 +93,7 @@ std::string Watch::progress(const api::StatusView& view, const Style& style) con
     if (!on_its_way) continue;
     out += painted({bar(done, all, bar_characters), Paint::busy}, style.color) + " " +
            resource.name() + ": " + std::to_string(done) + " of " + std::to_string(all) +
-           (resource.ensure() == api::DesiredState::running ? " run" : " stopped") + "\n";
+           (resource.ensure() == api::DesiredState::running ? " running" : " stopped") + "\n";
     std::size_t shown = 0;
     for (const api::InstanceRow& one : resource.instances()) {
       if (!moves(one) || ++shown > moving_shown_max) continue;
@@ -104,8 +103,8 @@ std::string Watch::progress(const api::StatusView& view, const Style& style) con
         text += (seen->second.from_begin ? " for more than " : " for ") +
                 seconds(now_ - seen->second.since);
       }
-      text += prefixed(" on ", one.host()) + prefixed(", busy: ", one.load()) +
-              prefixed(": ", one.reason());
+      text += prefixed(" on ", one.host()) + prefixed(", load: ", one.load()) +
+              prefixed(": ", notable_reason(one));
       out += wrap_text("  " + one.name() + " ", text, style.columns);
     }
     if (shown > moving_shown_max)

@@ -4,10 +4,11 @@
 
 namespace cierzo::ctl {
 
-std::string wrap_text(std::string_view first, std::string_view text, std::size_t columns) {
+std::string wrap_text(std::string_view first, std::string_view text, std::size_t columns,
+                      std::size_t hang) {
   std::string out(first);
   if (columns == 0) return out + std::string(text) + "\n";
-  const std::string indent(width(first) + 2, ' ');
+  const std::string indent(width(first) + hang, ' ');
   std::size_t used = width(first);
   bool begins = true;  // A line: no space before its first word.
   while (!text.empty()) {

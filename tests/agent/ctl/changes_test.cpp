@@ -68,7 +68,7 @@ TEST_F(CtlChanging, ApplyShowsWhatChangesAndAsksOnATerminal) {
   EXPECT_EQ(apply("n\n", true), exit_failed);
   EXPECT_EQ(out_,
             "mine: changed\n  vm_ncpu: 1 -> 2\n  => started anew: mine-one-1\n\nnothing to do\n");
-  EXPECT_EQ(err_, "change this? [y/N] nothing was changed\n");
+  EXPECT_EQ(err_, "Apply these changes? [y/N] nothing was changed\n");
   EXPECT_EQ(requests(), "POST /v1/plan\n");
   EXPECT_EQ(apply("y\n", true), exit_done);
   EXPECT_EQ(out_.find("mine: changed"), out_.rfind("mine: changed")) << "said once";
@@ -80,7 +80,7 @@ TEST_F(CtlChanging, ApplyAsksNobodyInAScriptNorWhereNothingChanges) {
   EXPECT_EQ(apply("", false), exit_done);
   EXPECT_EQ(out_,
             "mine: changed\n  vm_ncpu: 1 -> 2\n  => started anew: mine-one-1\n"
-            "stored; look with: agentctl status\n");
+            "stored; to see the progress, run: agentctl status\n");
   EXPECT_EQ(apply("", true, {"--yes"}), exit_done);
   EXPECT_EQ(requests(), "POST /v1/apply\nPOST /v1/apply\n");
   api::PlanView same;
@@ -96,13 +96,14 @@ TEST_F(CtlChanging, DisksThatGoAreNamedInTheQuestion) {
   view.mutable_changes(0)->set_removes_disks(true);
   script("POST /v1/plan", view);
   EXPECT_EQ(apply("\n", true), exit_failed);
-  EXPECT_EQ(err_, "disks are removed for good. Change this? [y/N] nothing was changed\n");
+  EXPECT_EQ(err_,
+            "Disks will be deleted permanently. Apply these changes? [y/N] nothing was changed\n");
 }
 
 TEST_F(CtlChanging, APlanIsKeptAndDoneAsItWas) {
   const std::string kept = folder_.path + "/kept";
   EXPECT_EQ(run({"plan", "--types", types(), "--out", kept, file("m.yaml", manifest)}), exit_done);
-  EXPECT_EQ(err_, "to do exactly this: agentctl apply --plan " + kept + "\n");
+  EXPECT_EQ(err_, "to apply this plan, run: agentctl apply --plan " + kept + "\n");
   struct stat status {};
   ASSERT_EQ(stat(kept.c_str(), &status), 0);
   EXPECT_EQ(status.st_mode & 0777U, 0600U) << "it may have secrets";
@@ -110,7 +111,7 @@ TEST_F(CtlChanging, APlanIsKeptAndDoneAsItWas) {
   EXPECT_EQ(sent().planned.at("mine"), "7");
   EXPECT_EQ(sent().resources.at(0).slots.at({"one"}).at(0).address, "10.77.1.11");
   EXPECT_EQ(run({"apply", "--plan", file("other", "{}")}), exit_failed);
-  EXPECT_NE(err_.find("is no plan; nothing was changed"), std::string::npos) << err_;
+  EXPECT_NE(err_.find("not a plan file; nothing was changed"), std::string::npos) << err_;
   EXPECT_EQ(run({"apply", "--plan", kept, "m.yaml"}), exit_usage);
 }
 
@@ -141,7 +142,7 @@ TEST_F(CtlChanging, HistoryIsATable) {
   script("GET /v1/resources/mine/history", view);
   EXPECT_EQ(run({"history", "mine"}), exit_done);
   EXPECT_EQ(out_,
-            "REVISION  TIME                      WHO             WHAT\n"
+            "REVISION  TIME                      USER            CHANGE\n"
             "2         2024-05-01T10:00:00.000Z  bob on node2    changed\n"
             "  vm_ncpu: 1 -> 2\n"
             "1         2024-05-01T09:00:00.000Z  alice on node1  created\n");
@@ -160,7 +161,7 @@ TEST_F(CtlChanging, ScalingDownAsksOnATerminal) {
   script("POST /v1/resources/mine/scale", api::ApplyAnswer{});
   EXPECT_EQ(run({"scale", "mine", "one=2", "--no-wait"}, "n\n", true), exit_failed);
   EXPECT_EQ(err_,
-            "one: 4 -> 2: the surplus VMs are stopped and their disks retained. Scale? [y/N] "
+            "one: 4 -> 2: surplus VMs will be stopped and their disks retained. Scale in? [y/N] "
             "nothing was changed\n");
   EXPECT_EQ(run({"scale", "mine", "one=5", "--no-wait"}, "", true), exit_done) << "nothing goes";
   EXPECT_EQ(run({"scale", "mine", "one=2", "--no-wait"}), exit_done) << "a script has said it";
@@ -197,11 +198,12 @@ TEST_F(CtlChanging, ABackupIsPrivateAndIsRestoredAsAWhole) {
   EXPECT_NE(err_.find("agentctl host add node9 --id 9 --address 192.0.2.9 --key 'its key'\n"),
             std::string::npos)
       << err_;
-  EXPECT_NE(err_.find("other: is not in the backup, and stays as it is\n"), std::string::npos);
+  EXPECT_NE(err_.find("other: resource is not in the file and stays unchanged\n"),
+            std::string::npos);
   EXPECT_EQ(sent().resources.size(), 1U);
   EXPECT_EQ(run({"catalog", "import", file("torn", "{\"format\":\"cierzo backup 9\"}")}),
             exit_failed);
-  EXPECT_NE(err_.find("is no backup that this version knows; nothing was changed"),
+  EXPECT_NE(err_.find("not a catalog export that this version can read; nothing was changed"),
             std::string::npos)
       << err_;
 }
@@ -221,7 +223,8 @@ TEST_F(CtlChanging, ALargeBackupIsRestoredInParts) {
   EXPECT_TRUE(requests().substr(before).starts_with(
       "GET /v1/status\nPOST /v1/apply\nPOST /v1/apply\nGET /v1/status\n"))
       << requests();
-  EXPECT_NE(err_.find("it is stored, and the cluster goes on trying"), std::string::npos) << err_;
+  EXPECT_NE(err_.find("the change is stored, and the cluster keeps retrying"), std::string::npos)
+      << err_;
 }
 
 TEST_F(CtlChanging, ARefusedPartOfABackupIsNamed) {
@@ -229,7 +232,7 @@ TEST_F(CtlChanging, ARefusedPartOfABackupIsNamed) {
   script("POST /v1/apply", {ApiResponse{200, api::to_json(api::ApplyAnswer{})},
                             api::refused("nothing was changed", {"third: no such address"})});
   EXPECT_EQ(run({"catalog", "import", kept, "--yes", "--timeout", "1s"}), exit_failed);
-  EXPECT_NE(err_.find("part 2 and what comes after it was not restored; the same command goes on"),
+  EXPECT_NE(err_.find("part 2 and later parts were not imported; run the same command again"),
             std::string::npos)
       << err_;
 }

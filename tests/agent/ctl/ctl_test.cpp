@@ -5,6 +5,7 @@
 #include <sys/stat.h>
 
 #include "agent/config/host_keys.hpp"
+#include "agent/ctl/output/progress.hpp"
 #include "manifests/parse.hpp"
 #include "tests/agent/ctl/fixture.hpp"
 
@@ -62,13 +63,13 @@ TEST_F(Ctl, StatusShowsWhatIsWrongAndWhy) {
             "leader: node1 (id 1, term 3)\n"
             "hosts:  1 online, 1 lost\n"
             "\n"
-            "2 things are wrong:\n"
+            "2 problems:\n"
             "- node2 is lost: no report for 12 s\n"
-            "    => look at the machine; if it is off for good: agentctl confirm-lost node2\n"
+            "    => check the host; if it is powered off, run: agentctl confirm-lost node2\n"
             "- mine-other-1 is absent: no host can take it: node1 full\n"
-            "    => more: agentctl describe mine-other-1\n"
+            "    => see: agentctl describe mine-other-1\n"
             "\n"
-            "pair mine: degraded, 1 of 2 run\n"
+            "pair mine: degraded, 1 of 2 running\n"
             "INSTANCE      ROLES        ADDRESS     HOST   STATE    HEALTH\n"
             "mine-one-1    one          10.77.1.11  node1  running  passing\n"
             "mine-other-1  other,spare  10.77.1.12  -      absent   unknown\n");
@@ -121,9 +122,9 @@ TEST_F(Ctl, HostsShowsPartsAndWhatIsFree) {
   script("GET /v1/hosts", cluster("running", "running", "running"));
   EXPECT_EQ(run({"hosts"}), exit_done);
   EXPECT_EQ(out_,
-            "ID  HOST   STATE  PART    ADDRESS     MEMORY FREE         CPUS FREE\n"
+            "ID  HOST   STATE   ROLE    ADDRESS     MEMORY FREE         CPUS FREE\n"
             "1   node1  online  leader  10.77.0.11  3.0 GiB of 4.0 GiB  2 of 4\n"
-            "2   node2  lost   voter   10.77.0.12  -                   -\n"
+            "2   node2  lost    voter   10.77.0.12  -                   -\n"
             "  no report for 12 s\n");
 }
 
@@ -137,9 +138,9 @@ TEST_F(Ctl, HostsShowsVersionsWhileTheyDiffer) {
   script("GET /v1/hosts", view);
   EXPECT_EQ(run({"hosts"}), exit_done);
   EXPECT_TRUE(out_.starts_with(
-      "ID  HOST   STATE  PART    ADDRESS     MEMORY FREE         CPUS FREE  VERSION\n"
+      "ID  HOST   STATE   ROLE    ADDRESS     MEMORY FREE         CPUS FREE  VERSION\n"
       "1   node1  online  leader  10.77.0.11  3.0 GiB of 4.0 GiB  2 of 4     0.2.0\n"
-      "2   node2  lost   voter   10.77.0.12  -                   -          0.1.0\n"))
+      "2   node2  lost    voter   10.77.0.12  -                   -          0.1.0\n"))
       << out_;
 }
 
@@ -159,16 +160,26 @@ TEST_F(Ctl, ApplySendsEverythingAndWaitsThroughALeaderChange) {
   EXPECT_EQ(run({"apply", file("m.yaml", manifest), "--types", types()}), exit_done) << err_;
   EXPECT_EQ(out_,
             "mine: created\n"
-            "   0 s  mine-one-1: booting (node1)\n"
-            "   0 s  mine-other-1: absent: waits for one\n"
-            "   0 s  no leader now, waiting: missing: node2\n"
+            "   0 s  mine-one-1: booting on node1\n"
+            "   0 s  mine-other-1: waits for one\n"
+            "   0 s  waiting for a leader: missing: node2\n"
             "   0 s  the leader changed; the request may or may not have taken effect; waiting\n"
-            "   0 s  mine-one-1: booting => running (node1)\n"
-            "   0 s  mine-other-1: absent => starting\n"
-            "   0 s  mine-other-1: starting => running\n"
+            "   0 s  mine-one-1: running on node1\n"
+            "   0 s  mine-other-1: starting\n"
+            "   0 s  mine-other-1: running\n"
             "mine: running\n"
             "done in 0 s\n");
   EXPECT_EQ(requests().rfind("POST /v1/apply\nGET /v1/status\n", 0), 0u);
+}
+
+TEST(ProgressTest, LinesDoNotRepeatTheState) {
+  Progress progress({{"mine", Ensure::running}});
+  api::StatusView view = cluster("converging", "starting", "absent", "declared");
+  auto& instances = *view.mutable_resources(0)->mutable_instances();
+  merge(instances[0], "reason: 'start is in progress' reason_code: 'action_in_progress'");
+  instances[1].set_reason_code("action_planned");
+  EXPECT_EQ(progress.update(view, {}), std::vector<std::string>{"mine-one-1: starting on node1"});
+  EXPECT_TRUE(progress.update(view, {}).empty());
 }
 
 TEST_F(Ctl, WithoutWaitingItSaysWhetherAnythingWasStored) {
@@ -176,12 +187,12 @@ TEST_F(Ctl, WithoutWaitingItSaysWhetherAnythingWasStored) {
          message<api::ApplyAnswer>(R"pb(changes { name: "mine" change: changed }
                                         outcome: accepted)pb"));
   EXPECT_EQ(run({"stop", "--no-wait", "mine"}), exit_done);
-  EXPECT_EQ(out_, "mine: changed\nstored; look with: agentctl status\n");
+  EXPECT_EQ(out_, "mine: changed\nstored; to see the progress, run: agentctl status\n");
   script("POST /v1/resources/mine/stop",
          message<api::ApplyAnswer>(R"pb(changes { name: "mine" change: unchanged }
                                         outcome: accepted)pb"));
   EXPECT_EQ(run({"stop", "--no-wait", "mine"}), exit_done);
-  EXPECT_EQ(out_, "mine: unchanged\nstored before; look with: agentctl status\n");
+  EXPECT_EQ(out_, "mine: unchanged\nalready stored; to see the progress, run: agentctl status\n");
 }
 
 TEST_F(Ctl, ApplySendsResourcesWithTheTypesTheyUse) {
@@ -239,9 +250,9 @@ TEST_F(Ctl, ApplyGivesUpInTime) {
   EXPECT_EQ(run({"apply", "--timeout", "1s", "--types", types(), "--output", "json",
                  file("m.yaml", manifest)}),
             exit_failed);
-  EXPECT_NE(err_.find("mine-other-1: absent: no host can take it\n"
-                      "apply failed: not reached within 1 s; it is stored, and the cluster goes on "
-                      "trying, but for what an open breaker has ended\n"),
+  EXPECT_NE(err_.find("mine-other-1: no host can take it\n"
+                      "apply failed: not converged within 1 s; the change is stored, and the "
+                      "cluster keeps retrying unless a circuit breaker is open\n"),
             std::string::npos)
       << err_;
   EXPECT_EQ(out_.rfind("{\"changes\":[],\"warnings\":[],\"outcome\":\"timed_out\",", 0), 0u)
@@ -262,7 +273,7 @@ TEST_F(Ctl, PlanPrintsActionsInOrderAndWhatWaits) {
   view.set_summary("1 action now");
   script("POST /v1/plan", view);
   const std::string expected =
-      "start mine-one-1 on node1: declared\nwait mine-other-1: waits for one\n"
+      "start mine-one-1 on node1: declared\nwaiting mine-other-1: waits for one\n"
       "blocked x-1: no image\n1 action now\n";
   EXPECT_EQ(run({"plan"}), exit_done);
   EXPECT_EQ(out_, expected);
@@ -285,7 +296,7 @@ TEST_F(Ctl, DeleteAsksOrRefuses) {
                             {200, api::to_json(api::StatusView{})}});
   EXPECT_EQ(run({"delete", "mine"}, "y\n", true), exit_done);
   EXPECT_EQ(out_,
-            "mine: removed\n   0 s  mine-one-1: stopping (node1)\n"
+            "mine: removed\n   0 s  mine-one-1: stopping on node1\n"
             "mine: deleted\ndone in 0 s\n");
 }
 
@@ -298,7 +309,7 @@ TEST_F(Ctl, DeleteSaysWhomItWaitsFor) {
          {{200, api::to_json(cluster("stopped", "absent", "absent", "waits for node3"))},
           {200, api::to_json(api::StatusView{})}});
   EXPECT_EQ(run({"delete", "--yes", "mine"}), exit_done);
-  EXPECT_NE(out_.find("mine-other-1: absent: waits for node3\n"), out_.npos) << out_;
+  EXPECT_NE(out_.find("mine-other-1: waits for node3\n"), out_.npos) << out_;
 }
 
 TEST_F(Ctl, TheBrakeStandsFirst) {
@@ -320,7 +331,7 @@ TEST_F(Ctl, StatusWarnsOfTheNextLoss) {
       "no room for the loss of node2: 1 instance (mine-one-1) would not fit elsewhere");
   script("GET /v1/status", view);
   EXPECT_EQ(run({"status"}), exit_done) << "it is no failure";
-  EXPECT_NE(out_.find("1 thing is wrong:\n- no room for the loss of node2"), out_.npos) << out_;
+  EXPECT_NE(out_.find("1 problem:\n- no room for the loss of node2"), out_.npos) << out_;
   EXPECT_NE(out_.find("recovery.failover_capacity: 0"), out_.npos) << out_;
 }
 
@@ -331,18 +342,18 @@ TEST_F(Ctl, StopAndStartWaitForTheirOwnEnd) {
   script("GET /v1/status", {{200, api::to_json(cluster("running", "running", "running"))},
                             {200, api::to_json(cluster("stopped", "absent", "absent"))}});
   EXPECT_EQ(run({"stop", "mine"}), exit_done);
-  EXPECT_NE(out_.find("mine-one-1: running => absent"), std::string::npos) << out_;
+  EXPECT_NE(out_.find("mine-one-1: absent"), std::string::npos) << out_;
   script("GET /v1/status", {{200, api::to_json(cluster("stopped", "absent", "absent"))},
                             {200, api::to_json(cluster("running", "running", "running"))}});
   EXPECT_EQ(run({"start", "mine"}), exit_done);
-  EXPECT_NE(out_.find("mine-one-1: absent => running"), std::string::npos) << out_;
+  EXPECT_NE(out_.find("mine-one-1: running"), std::string::npos) << out_;
   EXPECT_EQ(run({"stop", "my web"}), exit_failed);
   EXPECT_EQ(last_request().target, "/v1/resources/my%20web/stop");
 }
 
 TEST_F(Ctl, ScaleSendsNumbersAndSaysWhatIsNone) {
   EXPECT_EQ(run({"scale", "mine", "other", "one=-1", "two=3x", "other=1", "other=2"}), exit_usage);
-  EXPECT_NE(err_.find("'other': must be ROLE=N, N being 0 or more"), std::string::npos) << err_;
+  EXPECT_NE(err_.find("'other': must be ROLE=N, where N is 0 or more"), std::string::npos) << err_;
   EXPECT_NE(err_.find("'one=-1'"), std::string::npos);
   EXPECT_NE(err_.find("'two=3x'"), std::string::npos);
   EXPECT_NE(err_.find("'other=2': other is given twice"), std::string::npos);
@@ -361,7 +372,7 @@ TEST_F(Ctl, OutputsAreATable) {
              R"pb(outputs { instance: "mine-one-1" role: "one" key: "port" value: "80" }
                   outputs { instance: "mine-one-1" role: "one" key: "token" secret: true })pb"));
   EXPECT_EQ(run({"outputs", "mine"}), exit_done);
-  EXPECT_NE(out_.find("one   port   80\nmine-one-1  one   token  (a secret)\n"), out_.npos) << out_;
+  EXPECT_NE(out_.find("one   port   80\nmine-one-1  one   token  (secret)\n"), out_.npos) << out_;
 }
 
 TEST_F(Ctl, StatusShowsWhatIsScaled) {
@@ -372,7 +383,9 @@ TEST_F(Ctl, StatusShowsWhatIsScaled) {
              scale { role: "full" desired: 2 declared: 2 addresses: 2 })pb");
   script("GET /v1/status", view);
   EXPECT_EQ(run({"status"}), exit_done);
-  EXPECT_NE(out_.find("other: 1 of 4, scaled; declared: 3\nspare: 2 of 3\n"), std::string::npos)
+  EXPECT_NE(out_.find("role other: 1 of at most 4 instances (scaled; the manifest declares "
+                      "3)\nrole spare: 2 of at most 3 instances\n"),
+            std::string::npos)
       << out_;
   EXPECT_EQ(out_.find("full:"), std::string::npos);
 }
@@ -451,10 +464,10 @@ TEST_F(Ctl, WithoutAnAgent) {
 TEST_F(Ctl, ValidateNeedsNoAgent) {
   const std::string good = file("m.yaml", manifest);
   EXPECT_EQ(run_bare({"agentctl", "validate", good, "--types", types()}), exit_done) << err_;
-  EXPECT_EQ(out_, good + ": good: pair mine\n");
+  EXPECT_EQ(out_, good + ": valid: pair mine\n");
   EXPECT_EQ(run_bare({"agentctl", "validate", folder_.path + "/none.yaml"}), exit_failed);
   EXPECT_EQ(err_, folder_.path + "/none.yaml: cannot be read: No such file or directory\n" +
-                      "validate failed: 1 mistake in " + folder_.path + "/none.yaml\n");
+                      "validate failed: 1 error in " + folder_.path + "/none.yaml\n");
   EXPECT_EQ(run_bare({"agentctl", "validate", "-", "--output", "json", "--types", types()},
                      "pair:\n  mine: {}\n"),
             exit_failed);
@@ -467,7 +480,7 @@ TEST_F(Ctl, ConvertKeepsTheMeaning) {
   EXPECT_EQ(manifests::parse(out_, "m.pp").declarations,
             manifests::parse(manifest, "m.yaml").declarations);
   EXPECT_EQ(run_bare({"agentctl", "convert", "-", "--to", "yaml"}, "pair { "), exit_failed);
-  EXPECT_NE(err_.find("convert failed: 1 mistake in -\n"), std::string::npos) << err_;
+  EXPECT_NE(err_.find("convert failed: 1 error in -\n"), std::string::npos) << err_;
 }
 
 TEST_F(Ctl, ConvertGoesToTheOtherSyntaxAndSaysWhatItCarries) {
@@ -500,7 +513,7 @@ TEST_F(Ctl, VersionAndHelpAreWhereOneLooksForThem) {
   EXPECT_NE(out_.find("agentctl apply --timeout 5m web.yaml"), std::string::npos) << out_;
   EXPECT_NE(out_.find("--dry-run"), std::string::npos) << out_;
   EXPECT_EQ(run_bare({"agentctl", "help", "aply"}), exit_usage);
-  EXPECT_EQ(err_, "agentctl: unknown verb 'aply'; did you mean 'apply'?\n");
+  EXPECT_EQ(err_, "agentctl: unknown subcommand 'aply'; did you mean 'apply'?\n");
   EXPECT_EQ(requests(), "");
 }
 
@@ -509,7 +522,7 @@ TEST_F(Ctl, TypesWithoutAnAgentAreThoseOfThisMachine) {
             exit_done);
   EXPECT_NE(out_.find("pair      Two of something\n"), std::string::npos) << out_;
   EXPECT_NE(out_.find("web "), std::string::npos) << out_;
-  EXPECT_NE(err_.find("these are the types of this machine\n"), std::string::npos) << err_;
+  EXPECT_NE(err_.find("showing the types installed on this host\n"), std::string::npos) << err_;
 }
 
 // Both places where both are known; all mistakes at once, also of resources that have others.
@@ -528,7 +541,7 @@ TEST_F(Ctl, ConflictsHaveTheirPlaces) {
                       "(accepted: running, stopped, absent)\n" +
                       b + ":5:18: pair.yours.other: /nowhere: No such file or directory\n" + b +
                       ":8:11: 10.77.1.12: used by mine-other-1 (" + a +
-                      ":5:17) and by third-one-1\nvalidate failed: 3 mistakes in 2 files\n");
+                      ":5:17) and by third-one-1\nvalidate failed: 3 errors in 2 files\n");
 }
 
 TEST_F(Ctl, FilesThatAreNoneAreRefusedAllAtOnce) {
@@ -543,10 +556,10 @@ TEST_F(Ctl, FilesThatAreNoneAreRefusedAllAtOnce) {
   EXPECT_EQ(err_, binary +
                       ":1:5: pair.a.other: a NUL byte: only text can be read; one entry a "
                       "line\n" +
-                      path + ":4:16: pair.a.one: " + folder + ": is a folder\n" + path +
+                      path + ":4:16: pair.a.one: " + folder + ": is a directory\n" + path +
                       ":6:16: pair.a.vm_domain: " + folder +
-                      "/none.xml: No such file or directory\nvalidate failed: 3 mistakes in " +
-                      path + "\n");
+                      "/none.xml: No such file or directory\nvalidate failed: 3 errors in " + path +
+                      "\n");
 }
 
 TEST_F(Ctl, ABrokenTypeStopsOnlyThoseWhoUseIt) {
@@ -557,9 +570,9 @@ TEST_F(Ctl, ABrokenTypeStopsOnlyThoseWhoUseIt) {
   EXPECT_NE(err_.find(broken + ":2:20: warning: roles.a.count"), std::string::npos) << err_;
   const std::string web = file("w.yaml", "web:\n  w:\n    ensure: running\n");
   EXPECT_EQ(run_bare({"agentctl", "validate", web, "--types", folder}), exit_failed);
-  EXPECT_EQ(err_, web + ":2:3: web: this type cannot be used: see its own mistakes\n" + broken +
+  EXPECT_EQ(err_, web + ":2:3: web: the type definition has errors\n" + broken +
                       ":2:20: roles.a.count: must be a number, '0..1' or '1..', got 'many'\n"
-                      "validate failed: 2 mistakes in " +
+                      "validate failed: 2 errors in " +
                       web + "\n");
 }
 
@@ -579,7 +592,15 @@ TEST_F(Ctl, KeygenMakesAnIdentityAndKeepsIt) {
 
 TEST_F(Ctl, UsageIsOne) {
   EXPECT_EQ(run({"aply"}), exit_usage);
-  EXPECT_EQ(err_, "agentctl: unknown verb 'aply'; did you mean 'apply'?\n");
+  EXPECT_EQ(err_, "agentctl: unknown subcommand 'aply'; did you mean 'apply'?\n");
+  EXPECT_EQ(run({"join"}), exit_usage);
+  EXPECT_EQ(err_, "agentctl: unknown subcommand 'join'; did you mean 'host join'?\n");
+  EXPECT_EQ(run({"sta"}), exit_usage);
+  EXPECT_EQ(err_, "agentctl: unknown subcommand 'sta'; did you mean 'start' or 'status'?\n");
+  EXPECT_EQ(run({"host", "jion"}), exit_usage);
+  EXPECT_EQ(err_, "agentctl host: unknown subcommand 'jion'; did you mean 'host join'?\n");
+  EXPECT_EQ(run({"frobnicate"}), exit_usage);
+  EXPECT_EQ(err_, "agentctl: unknown subcommand 'frobnicate'; see: agentctl --help\n");
   EXPECT_EQ(run({"apply"}), exit_usage);
   EXPECT_NE(err_.find("see: agentctl apply --help\n"), std::string::npos) << err_;
   EXPECT_EQ(run({}), exit_usage);
@@ -587,6 +608,7 @@ TEST_F(Ctl, UsageIsOne) {
   EXPECT_EQ(run({"apply", "x", "--timeout", "-1"}), exit_usage);
   EXPECT_EQ(run({"--help"}), exit_done);
   EXPECT_NE(out_.find("Examples:"), std::string::npos);
+  EXPECT_NE(out_.find("\nMaintain hosts:\n  drain "), std::string::npos) << out_;
   EXPECT_EQ(run({"apply", "--help"}), exit_done);
   EXPECT_NE(out_.find("agentctl apply --timeout 5m web.yaml"), std::string::npos);
 }

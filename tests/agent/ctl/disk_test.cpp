@@ -84,7 +84,7 @@ TEST_F(Ctl, DiskRestoreFailsWhenTheLeaderHasGivenItUp) {
 TEST_F(Ctl, DiskRestoreIsNotDoneWhileItsHostIsOffline) {
   const auto offline = message<api::DisksView>("offline_hosts: 'node1'");
   script("GET /v1/disks", {{200, api::to_json(two_disks())}, {200, api::to_json(offline)}});
-  script("POST /v1/disks/restore", message<api::ApplyAnswer>("changes { change: 'restored' }"));
+  script("POST /v1/disks/restore", message<api::ApplyAnswer>("changes { change: restored }"));
   EXPECT_EQ(run({"disk", "restore", "db-data-1", "--yes", "--timeout", "1s"}), exit_failed);
   EXPECT_NE(err_.find("disk aaaaaaaa is not restored yet"), std::string::npos) << err_;
 }

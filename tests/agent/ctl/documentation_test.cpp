@@ -1,11 +1,11 @@
-// The documentation against the program: no page names a verb, an option, a section or a file that
-// there is not, no example of a manifest is wrong, and the reference lacks no verb and no option.
-// What its commands do is tried by the tests of systems; tests/debian/test_getting_started.py types
-// all of docs/getting-started.md.
+// Checks every Markdown file of the repository against the program: subcommands, options, links
+// and paths must exist, manifests must be valid, and generated pages must be up to date.
+// tests/debian/test_getting_started.py also runs the commands of docs/getting-started.md.
 #include <gtest/gtest.h>
 
 #include <algorithm>
 #include <cctype>
+#include <cstdlib>
 #include <filesystem>
 #include <fstream>
 #include <regex>
@@ -13,6 +13,8 @@
 #include <sstream>
 
 #include "agent/ctl/command_line.hpp"
+#include "agent/ctl/manual.hpp"
+#include "manifests/join.hpp"
 #include "resources/model/attribute_table.hpp"
 #include "tests/agent/api/api_server.hpp"
 
@@ -24,7 +26,7 @@ namespace fs = std::filesystem;
 const fs::path root = CIERZO_SOURCE_DIR;
 
 struct Document {
-  std::string path;  // In the repository.
+  std::string path;  // Relative to the root of the repository.
   std::string text;
 };
 
@@ -34,41 +36,74 @@ std::string text_of(const fs::path& path) {
   return text.str();
 }
 
-// What administrators read. docs/design is for developers, and cites what others wrote.
+// Returns the files of the repository, without hidden directories and build output.
+std::vector<std::string> repository_files() {
+  std::vector<std::string> found;
+  for (fs::recursive_directory_iterator entry(root), end; entry != end; ++entry) {
+    const std::string name = entry->path().filename().string();
+    if (name.starts_with('.') || name == "__pycache__" ||
+        (entry.depth() == 0 && name.starts_with("build"))) {
+      entry.disable_recursion_pending();
+    } else if (entry->is_regular_file()) {
+      found.push_back(entry->path().lexically_relative(root).string());
+    }
+  }
+  return found;
+}
+
 const std::vector<Document>& documents() {
   static const std::vector<Document> all = [] {
     std::vector<Document> found;
-    for (const char* name : {"README.md", "CHANGELOG.md", "CONTRIBUTING.md"}) {
-      found.push_back({name, text_of(root / name)});
-    }
-    for (const char* folder : {"docs", "agent/package/man"}) {
-      for (const auto& entry : fs::directory_iterator(root / folder)) {
-        if (entry.path().extension() != ".md") continue;
-        found.push_back({fs::relative(entry.path(), root).string(), text_of(entry.path())});
-      }
+    for (const std::string& path : repository_files()) {
+      if (path.ends_with(".md")) found.push_back({path, text_of(root / path)});
     }
     return found;
   }();
   return all;
 }
 
-// Code, without its indentation: what stands four columns in, up to a line that does not.
-std::vector<std::string> blocks(const std::string& text) {
-  std::vector<std::string> found(1);
+struct Markdown {
+  std::vector<std::string> blocks;  // Fenced and indented code blocks, without their indentation.
+  std::string prose;                // All lines outside the fenced blocks.
+};
+
+Markdown split_markdown(const std::string& text) {
+  Markdown page{{""}, {}};
+  std::optional<std::size_t> fence;  // The indentation of the open fence.
   std::istringstream lines(text);
   for (std::string line; std::getline(lines, line);) {
-    if (line.starts_with("    ")) {
-      found.back() += line.substr(4) + "\n";
-    } else if (line.empty() && !found.back().empty()) {
-      found.back() += "\n";
-    } else if (!found.back().empty()) {
-      found.emplace_back();
+    const std::size_t indent = std::min(line.find_first_not_of(' '), line.size());
+    if (line.substr(indent).starts_with("```")) {
+      fence = fence ? std::nullopt : std::optional(indent);
+      page.blocks.emplace_back();
+      continue;
+    }
+    if (fence) {
+      page.blocks.back() += line.substr(std::min(indent, *fence)) + "\n";
+      continue;
+    }
+    page.prose += line + "\n";
+    if (indent >= 4) {
+      page.blocks.back() += line.substr(4) + "\n";
+    } else if (line.empty() && !page.blocks.back().empty()) {
+      page.blocks.back() += "\n";
+    } else if (!page.blocks.back().empty()) {
+      page.blocks.emplace_back();
     }
   }
-  return found;
+  std::erase(page.blocks, "");
+  return page;
 }
 
-// The words of one command, as a shell takes them apart; what ends it ends them.
+// Returns the text outside fenced blocks on a single line.
+std::string flat_prose(const Document& document) {
+  std::istringstream words(split_markdown(document.text).prose);
+  std::string text;
+  for (std::string word; words >> word;) text += word + " ";
+  return text;
+}
+
+// Splits the command that starts at `at` into words as a shell would, up to the end of the command.
 std::vector<std::string> words_at(const std::string& line, std::size_t at) {
   std::vector<std::string> words;
   std::string word;
@@ -87,7 +122,7 @@ std::vector<std::string> words_at(const std::string& line, std::size_t at) {
     } else if (c == ' ') {
       done();
     } else if (c == ':' && (at + 1 == line.size() || line[at + 1] == ' ')) {
-      break;  // A sentence goes on.
+      break;  // The rest of the line is a message.
     } else if (std::string("|&;<>)").find(c) != std::string::npos || (c == '#' && word.empty())) {
       break;
     } else {
@@ -98,8 +133,8 @@ std::vector<std::string> words_at(const std::string& line, std::size_t at) {
   return words;
 }
 
-// Every command of agentctl in a piece of code, also behind `ssh node1` and in what programs
-// advise.
+// Returns the agentctl commands in a code block, including those after a prompt, after `ssh node1`
+// and in hints.
 std::vector<std::vector<std::string>> commands(const std::string& code) {
   std::vector<std::vector<std::string>> found;
   static const std::regex continued("\\\\\n *");
@@ -110,7 +145,7 @@ std::vector<std::vector<std::string>> commands(const std::string& code) {
       auto words = words_at(line, at);
       const bool synopsis = std::any_of(words.begin(), words.end(),
                                         [](const auto& word) { return word.starts_with("["); });
-      // Not the box "agentctl" of a drawing either.
+      // Skip synopses, and the word "agentctl" in a diagram.
       if (words.size() > 1 && std::isgraph(static_cast<unsigned char>(words[1][0])) && !synopsis) {
         found.push_back(std::move(words));
       }
@@ -119,16 +154,20 @@ std::vector<std::vector<std::string>> commands(const std::string& code) {
   return found;
 }
 
-std::string joined_words(const std::vector<std::string>& words) {
-  std::string all;
-  for (const std::string& word : words) all += (all.empty() ? "" : " ") + word;
-  return all;
+TEST(Documents, FencedAndIndentedBlocksAreFound) {
+  const Markdown page = split_markdown(
+      "# Title\n\n    agentctl hosts\ntext\n  ```console\n  # agentctl drain node2\n  done\n  "
+      "```\n");
+  ASSERT_EQ(page.blocks,
+            (std::vector<std::string>{"agentctl hosts\n", "# agentctl drain node2\ndone\n"}));
+  EXPECT_EQ(manifests::join(commands(page.blocks[1]).at(0), " "), "agentctl drain node2");
+  EXPECT_EQ(page.prose.find("drain"), std::string::npos);
 }
 
-TEST(Documents, commands_are_understood) {
+TEST(Documents, CommandsInCodeBlocksParse) {
   std::size_t tried = 0;
   for (const Document& document : documents()) {
-    for (const std::string& block : blocks(document.text)) {
+    for (const std::string& block : split_markdown(document.text).blocks) {
       for (const auto& words : commands(block)) {
         std::vector<const char*> argv;
         for (const std::string& word : words) argv.push_back(word.c_str());
@@ -139,19 +178,18 @@ TEST(Documents, commands_are_understood) {
             parse_command_line(static_cast<int>(argv.size()), argv.data(), terminal);
         const int* code = std::get_if<int>(&parsed);
         EXPECT_EQ(code ? *code : exit_done, exit_done)
-            << document.path << ": " << joined_words(words) << "\n"
+            << document.path << ": " << manifests::join(words, " ") << "\n"
             << err.str();
         ++tried;
       }
     }
   }
-  EXPECT_GT(tried, 50U) << "where are they?";
+  EXPECT_GT(tried, 50U) << "too few commands were found";
 }
 
-// ---- What is only named: `agentctl plan --out FILE` in a sentence
-
-// Says what is not there of "host set NAME --voter yes"; empty: all is.
-std::string lacking(const std::string& text) {
+// Returns the first subcommand or option in "host set NAME --voter yes" that does not exist, or an
+// empty string.
+std::string find_unknown_word(const std::string& text) {
   static const Subcommand table = command_table();
   static const std::regex option("--[a-z][a-z-]*");
   std::istringstream words(text);
@@ -159,8 +197,11 @@ std::string lacking(const std::string& text) {
   words >> name;
   const Subcommand* subcommand = name.starts_with("-") ? &table : table.find_subcommand(name);
   if (subcommand == nullptr) return name;
-  if (words >> name; !subcommand->subcommands.empty() && subcommand->find_subcommand(name))
+  if (subcommand != &table && !subcommand->subcommands.empty() && words >> name &&
+      std::ranges::all_of(name, [](char c) { return c >= 'a' && c <= 'z'; })) {
     subcommand = subcommand->find_subcommand(name);
+    if (subcommand == nullptr) return name;
+  }
   for (std::sregex_iterator at(text.begin(), text.end(), option), end; at != end; ++at) {
     if (at->str() == "--help") continue;  // Every subcommand has it.
     if (!subcommand->find_option(at->str()) && !table.find_option(at->str())) return at->str();
@@ -168,76 +209,73 @@ std::string lacking(const std::string& text) {
   return {};
 }
 
-TEST(Documents, what_sentences_name_exists) {
+TEST(Documents, CommandsInSentencesExist) {
   static const std::regex span("`agentctl ([^`]+)`");
-  static const std::regex space("\\s+");
+
   for (const Document& document : documents()) {
-    const std::string text = std::regex_replace(document.text, space, " ");
+    const std::string text = flat_prose(document);
     for (std::sregex_iterator at(text.begin(), text.end(), span), end; at != end; ++at) {
       const std::string named = (*at)[1];
-      if (!std::islower(named[0]) && named[0] != '-') continue;  // `agentctl VERB --help`
-      EXPECT_EQ(lacking(named), "") << document.path << ": agentctl " << named;
+      if (!std::islower(named[0]) && named[0] != '-') continue;  // `agentctl SUBCOMMAND --help`
+      EXPECT_EQ(find_unknown_word(named), "") << document.path << ": agentctl " << named;
     }
   }
 }
 
-void expect_documented(const Subcommand& subcommand, const std::string& name,
-                       const std::string& page) {
-  if (subcommand.subcommands.empty()) {
-    EXPECT_TRUE(std::regex_search(page, std::regex("`" + name + "[ `]"))) << name;
-  }
-  for (const Option& option : subcommand.options) {
-    if (option.is_positional()) continue;
-    EXPECT_NE(page.find(option.name), page.npos) << name << " " << option.name;
-  }
-  for (const Subcommand& one : subcommand.subcommands) {
-    expect_documented(one, std::string(one.info.name), page);
+void expect_up_to_date(const std::string& path, const std::string& generated) {
+  if (std::getenv("CIERZO_REWRITE") != nullptr) std::ofstream(root / path) << generated;
+  EXPECT_EQ(text_of(root / path), generated)
+      << path << " is out of date; run this test with CIERZO_REWRITE=1";
+}
+
+TEST(Documents, GeneratedPagesAreUpToDate) {
+  expect_up_to_date("docs/reference/agentctl.md", subcommand_reference(command_table()));
+  expect_up_to_date("docs/reference/configuration.md", configuration_reference());
+}
+
+TEST(Documents, TheReferenceHasEverySubcommandAndOption) {
+  const Subcommand table = command_table();
+  const std::string page = subcommand_reference(table);
+  ASSERT_GT(table.leaves().size(), 20U);
+  for (const Option& option : table.options)
+    EXPECT_NE(page.find("- `" + option.name), page.npos) << option.name;
+  for (const Subcommand* subcommand : table.leaves()) {
+    const std::string name(subcommand->info.name);
+    const std::size_t start = page.find("\n### " + name + "\n");
+    ASSERT_NE(start, page.npos) << name;
+    const std::string section = page.substr(start, page.find("\n##", start + 1) - start);
+    EXPECT_FALSE(subcommand->info.summary.empty()) << name;
+    EXPECT_FALSE(subcommand->info.examples.empty()) << name;
+    for (const Option& option : subcommand->options) {
+      EXPECT_NE(section.find("- `" + option.name), section.npos) << name << " " << option.name;
+    }
   }
 }
 
-TEST(Documents, the_reference_is_whole) {
-  const std::string page = text_of(root / "docs/agentctl.md");
-  Subcommand table = command_table();
-  expect_documented(table, "", page);
-  std::istringstream lines(page);
-  std::size_t rows = 0;
-  for (std::string line; std::getline(lines, line);) {
-    if (!line.starts_with("| `")) continue;
-    std::string cell = line.substr(0, line.find(" | "));
-    std::replace(cell.begin(), cell.end(), '`', ' ');
-    if (!table.find_subcommand(cell.substr(3, cell.find(' ', 3) - 3))) continue;
-    EXPECT_EQ(lacking(cell.substr(3)), "") << cell;
-    ++rows;
-  }
-  EXPECT_GT(rows, 20U);
-}
-
-// ---- Manifests
-
-TEST(Documents, every_common_attribute_is_explained) {
-  const std::string page = text_of(root / "docs/manifests.md");
+TEST(Documents, EveryCommonAttributeIsDocumented) {
+  const std::string page = text_of(root / "docs/reference/manifests.md");
   for (const BuiltInAttribute& attribute : built_in_attributes()) {
     const std::string name(attribute.name);
     EXPECT_TRUE(std::regex_search(page, std::regex("\n\\|[^|\n]*`" + name + "`"))) << name;
   }
 }
 
-TEST(Documents, manifests_are_good) {
-  test::ScratchFolder folder;
-  const std::string key = folder.path + "/id.pub";
+TEST(Documents, ManifestsAreValid) {
+  test::ScratchFolder directory;
+  const std::string key = directory.path + "/id.pub";
   std::ofstream(key)
       << "ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAIJ2vJ2vJ2vJ2vJ2vJ2vJ2vJ2vJ2vJ2vJ2vJ2 a\n";
-  static const std::regex yaml("^(#[^\n]*\n)*(\\w+):\n +[\\w-]+:\n");
-  static const std::regex puppet("^(\\w+) \\{ '");
+  static const std::regex yaml(R"(^(#.*\n|\n)*(\w+): *(#.*)?\n( *#.*\n)* +[\w-]+: *(#.*)?\n)");
+  static const std::regex puppet(R"(^([#$].*\n|\n)*(\w+) \{ ')");
   static const std::regex keys("/root/\\.ssh/[\\w.]+");
   std::set<std::string> forms;
   for (const Document& document : documents()) {
-    for (const std::string& block : blocks(document.text)) {
+    for (const std::string& block : split_markdown(document.text).blocks) {
       std::smatch found;
       const bool is_yaml = std::regex_search(block, found, yaml);
       if (!is_yaml && !std::regex_search(block, found, puppet)) continue;
-      if (!fs::exists(root / "resources/types" / found[is_yaml ? 2 : 1].str())) continue;
-      const std::string path = folder.path + (is_yaml ? "/m.yaml" : "/m.pp");
+      if (!fs::exists(root / "resources/types" / found[2].str())) continue;
+      const std::string path = directory.path + (is_yaml ? "/m.yaml" : "/m.pp");
       std::ofstream(path) << std::regex_replace(block, keys, key);
       const char* argv[] = {"agentctl", "validate", path.c_str()};
       std::istringstream in;
@@ -247,16 +285,14 @@ TEST(Documents, manifests_are_good) {
       forms.insert(document.path + (is_yaml ? " yaml" : " puppet"));
     }
   }
-  EXPECT_TRUE(forms.contains("docs/manifests.md yaml"));
-  EXPECT_TRUE(forms.contains("docs/manifests.md puppet"));
+  EXPECT_TRUE(forms.contains("docs/reference/manifests.md yaml"));
+  EXPECT_TRUE(forms.contains("docs/reference/manifests.md puppet"));
   EXPECT_TRUE(forms.contains("README.md yaml"));
 }
 
-// ---- References
-
 std::set<std::string> headings(const std::string& path) {
   std::set<std::string> found;
-  std::istringstream lines(text_of(root / path));
+  std::istringstream lines(split_markdown(text_of(root / path)).prose);
   for (std::string line; std::getline(lines, line);) {
     const std::size_t begin = line.find_first_not_of('#');
     if (begin > 0 && begin != line.npos && line[begin] == ' ') found.insert(line.substr(begin + 1));
@@ -264,14 +300,14 @@ std::set<std::string> headings(const std::string& path) {
   return found;
 }
 
-// As Markdown's readers call a heading: "#work-on-a-host".
+// Returns the anchors that GitHub derives from the headings: "#live-migration".
 std::set<std::string> anchors(const std::string& path) {
   std::set<std::string> found;
   for (const std::string& heading : headings(path)) {
     std::string made = "#";
     for (const char letter : heading) {
       const auto c = static_cast<unsigned char>(letter);
-      if (std::isalnum(c) || c == '-') made += static_cast<char>(std::tolower(c));
+      if (std::isalnum(c) || c == '-' || c == '_') made += static_cast<char>(std::tolower(c));
       if (c == ' ') made += '-';
     }
     found.insert(made);
@@ -279,18 +315,20 @@ std::set<std::string> anchors(const std::string& path) {
   return found;
 }
 
-TEST(Documents, references_lead_somewhere) {
-  static const std::regex link("\\]\\(([^)#:]+)(#[^)]*)?\\)");
+TEST(Documents, LinksAndPathsResolve) {
+  static const std::regex link("\\]\\(([^)#:]*)(#[^)]*)?\\)");
   static const std::regex file(
       "`((?:agent|docs|election|manifests|monitor|resources|tests)/[\\w./-]+)[^`]*`"
       "(?:, \"([^\"]+)\")?");
-  static const std::regex space("\\s+");
+
   std::size_t seen = 0;
   for (const Document& document : documents()) {
-    const std::string text = std::regex_replace(document.text, space, " ");
-    const fs::path folder = fs::path(document.path).parent_path();
+    const std::string text = flat_prose(document);
+    const fs::path directory = fs::path(document.path).parent_path();
     for (std::sregex_iterator at(text.begin(), text.end(), link), end; at != end; ++at, ++seen) {
-      const std::string path = (folder / (*at)[1].str()).lexically_normal().string();
+      const std::string path = (*at)[1].length() == 0
+                                   ? document.path
+                                   : (directory / (*at)[1].str()).lexically_normal().string();
       EXPECT_TRUE(fs::exists(root / path)) << document.path << ": " << at->str();
       if ((*at)[2].matched) {
         EXPECT_TRUE(anchors(path).contains((*at)[2])) << document.path << ": " << at->str();
@@ -298,6 +336,9 @@ TEST(Documents, references_lead_somewhere) {
     }
     for (std::sregex_iterator at(text.begin(), text.end(), file), end; at != end; ++at, ++seen) {
       const std::string path = (*at)[1];
+      // Skip placeholders, wildcards and sample diagnostics such as `manifests/web.yaml:14:9: ...`.
+      const char after = *(*at)[1].second;
+      if (path.find("NAME") != path.npos || after == '*' || after == ':') continue;
       EXPECT_TRUE(fs::exists(root / path)) << document.path << ": " << at->str();
       if ((*at)[2].matched) {
         EXPECT_TRUE(headings(path).contains((*at)[2])) << document.path << ": " << at->str();
@@ -305,6 +346,28 @@ TEST(Documents, references_lead_somewhere) {
     }
   }
   EXPECT_GT(seen, 60U);
+}
+
+// Messages and comments refer to the manual by path, optionally followed by an anchor or a heading.
+TEST(Documents, PagesNamedInSourceCodeExist) {
+  static const std::regex page(
+      R"re(^(docs/[\w/-]+\.(?:md|json|yaml|png))(?:(#[\w-]+)|, "([^"]+)")?)re");
+  std::size_t seen = 0;
+  for (const std::string& path : repository_files()) {
+    if (path.ends_with(".md")) continue;
+    const std::string text = text_of(root / path);
+    for (std::size_t at = 0; (at = text.find("docs/", at)) != text.npos; ++at) {
+      const std::string rest = text.substr(at, text.find('\n', at) - at);
+      std::smatch found;
+      if (!std::regex_search(rest, found, page)) continue;
+      ++seen;
+      EXPECT_TRUE(fs::exists(root / found.str(1)) &&
+                  (!found[2].matched || anchors(found[1]).contains(found[2])) &&
+                  (!found[3].matched || headings(found[1]).contains(found[3])))
+          << path << ": " << found.str();
+    }
+  }
+  EXPECT_GT(seen, 10U);
 }
 
 }  // namespace

@@ -36,7 +36,7 @@ TEST_F(Ctl, ConfirmLostAsksOrRefuses) {
   EXPECT_FALSE(dry_run());
   EXPECT_NE(err_.find("warning: node2 is held"), std::string::npos) << err_;
   EXPECT_EQ(out_,
-            "node2: confirmed lost\nnode3: was confirmed lost before\nwarning: node2 is held\n"
+            "node2: confirmed lost\nnode3: already confirmed lost\nwarning: node2 is held\n"
             "start mine-one-1 on node1: host node2 lost\n");
   EXPECT_EQ(run({"confirm-lost", "--yes", "node2", "--output", "json"}), exit_done);
   EXPECT_FALSE(dry_run());
@@ -60,7 +60,7 @@ TEST_F(Ctl, ClusterRecoverAsksForTheNameOrRefuses) {
   EXPECT_TRUE(sent().dry_run());
   EXPECT_EQ(run({"cluster", "recover", "--lost", "node2"}, "yes\n", true), exit_failed);
   EXPECT_TRUE(sent().dry_run());
-  EXPECT_NE(err_.find("what was changed after that is gone"), std::string::npos) << err_;
+  EXPECT_NE(err_.find("later changes are lost"), std::string::npos) << err_;
   EXPECT_EQ(run({"cluster", "recover", "--lost", "node2", "--lost", "node4", "--address",
                  "node3=10.0.0.3"},
                 "node1\n", true),
@@ -73,11 +73,11 @@ TEST_F(Ctl, ClusterRecoverAsksForTheNameOrRefuses) {
   EXPECT_FALSE(sent().dry_run());
   EXPECT_EQ(run({"cluster", "recover", "--yes", "--dry-run"}), exit_done) << "needs no terminal";
   EXPECT_TRUE(sent().dry_run());
-  EXPECT_NE(out_.find("kept: what node1 has stored, change 7 of term 3"), std::string::npos);
+  EXPECT_NE(out_.find("catalog: change 7 of term 3"), std::string::npos);
   EXPECT_NE(out_.find("nothing was changed"), std::string::npos) << out_;
   EXPECT_EQ(out_.find("Next:"), std::string::npos) << out_;
   EXPECT_EQ(run({"cluster", "recover", "--help"}), exit_done);
-  EXPECT_NE(out_.find("then VMs run twice"), std::string::npos) << out_;
+  EXPECT_NE(out_.find("run twice"), std::string::npos) << out_;
   EXPECT_EQ(run({"cluster"}), exit_usage);
 }
 
@@ -124,9 +124,9 @@ TEST_F(Ctl, DrainWaitsUntilTheHostIsEmpty) {
                                   {200, api::to_json(draining({}))}});
   EXPECT_EQ(run({"drain", "node2"}), exit_done) << err_;
   EXPECT_EQ(out_,
-            "   0 s  web-1 leaves\n   0 s  web-2 will leave: its turn\n"
+            "   0 s  web-1 is moving\n   0 s  web-2 is waiting to move: its turn\n"
             "   0 s  no leader: missing: node3; waiting\n   0 s  web-1 has left node2\n"
-            "   0 s  web-2 has left node2\nnode2 runs nothing: it can be switched off\n");
+            "   0 s  web-2 has left node2\nnode2 runs no VMs and can be shut down\n");
 }
 
 TEST_F(Ctl, DrainSaysWhoseTimeWasOver) {
@@ -135,7 +135,7 @@ TEST_F(Ctl, DrainSaysWhoseTimeWasOver) {
                                                                    state: in_progress)pb")}))};
   script("POST /v1/hosts/drain", {first, first, api::no_leader("missing: node3")});
   EXPECT_EQ(run({"drain", "node2", "--timeout", "1s"}), exit_failed);
-  EXPECT_NE(err_.find("not empty within 1 s; node2 stays drained"), std::string::npos) << err_;
+  EXPECT_NE(err_.find("not empty after 1 s; node2 stays drained"), std::string::npos) << err_;
   EXPECT_NE(err_.find("agentctl drain node2 --dry-run"), std::string::npos) << err_;
 }
 
@@ -157,7 +157,7 @@ TEST_F(Ctl, RebalanceMovesWhatWasAgreedToAndNoMore) {
                                 view({}, "web-1", "it boots"), view({other}, "", "")});
   EXPECT_EQ(run({"rebalance", "--yes"}), exit_done) << err_;
   EXPECT_TRUE(
-      out_.starts_with("   0 s  web-1 moves from node1 to node2\n   0 s  web-1: it boots\n"
+      out_.starts_with("   0 s  web-1 is moving from node1 to node2\n   0 s  web-1: it boots\n"
                        "   0 s  no leader: missing: node3; waiting\n"
                        "   0 s  web-1: it boots\n  web-2 from node1 to node3"))
       << out_;
@@ -174,7 +174,7 @@ TEST_F(Ctl, HandoverWaitsUntilThatHostLeads) {
   script("GET /v1/hosts",
          {{200, api::to_json(before)}, {200, api::to_json(between)}, {200, api::to_json(after)}});
   EXPECT_EQ(run({"leader", "handover"}), exit_done) << err_;
-  EXPECT_EQ(out_, "node3 leads\n");
+  EXPECT_EQ(out_, "node3 is now the leader\n");
 }
 
 TEST_F(Ctl, TimingIsShownAndChanged) {
@@ -182,7 +182,7 @@ TEST_F(Ctl, TimingIsShownAndChanged) {
          message<api::TimingView>(R"pb(settings { key: "host_lease" value: "2s" }
                                        settings { key: "leader_lease" value: "500ms" })pb"));
   EXPECT_EQ(run({"cluster", "timing"}), exit_done) << err_;
-  EXPECT_EQ(out_, "KEY     VALUE\npermit  2s\nlease   500ms\n");
+  EXPECT_EQ(out_, "KEY           VALUE\nhost_lease    2s\nleader_lease  500ms\n");
   script("POST /v1/cluster/timing",
          message<api::ApplyAnswer>(
              R"pb(changes { name: "host_lease" change: updated details: "2s => 4s" })pb"));

@@ -65,17 +65,19 @@ TEST(Status, AnswersAtAGlanceHoweverLargeTheCluster) {
             "leader: node1 (id 1, term 12)\n"
             "hosts:  3 online, 1 lost\n"
             "\n"
-            "3 things are wrong:\n"
+            "3 problems:\n"
             "- node4 is lost: not heard for 42 s; its permit has ended: what runs on its own\n"
             "    disk is paused there\n"
-            "    => look at the machine; if it is off for good: agentctl confirm-lost node4\n"
+            "    => check the host; if it is powered off, run: agentctl confirm-lost node4\n"
             "- myweb-server-7 has failed on node1: start of server failed 4 times: exit\n"
             "    status 1: port 80 is in use\n"
-            "    => what it says: agentctl logs myweb-server-7\n"
+            "    => see: agentctl logs myweb-server-7\n"
             "- 8 instances of myweb are unknown: host node4 is suspect (myweb-server-33,\n"
             "    myweb-server-34, myweb-server-35, myweb-server-36, myweb-server-37 and 3\n"
             "    more)\n");
-  EXPECT_NE(text.find("\nand 31 that run: agentctl status myweb\n"), std::string::npos) << text;
+  EXPECT_NE(text.find("\n31 healthy instances are not shown; see: agentctl status myweb\n"),
+            std::string::npos)
+      << text;
   std::istringstream lines(text);
   std::size_t count = 0;
   for (std::string line; std::getline(lines, line); ++count) EXPECT_LE(line.size(), 80U) << line;
@@ -98,13 +100,14 @@ TEST(Status, WhatIsUnderWayIsNotWrong) {
   unplaced.set_reason("no host can take it: node1 has no image web.qcow2");
   unplaced.set_reason_code("image_missing");
   ASSERT_EQ(find_problems(view).size(), 1U);
-  EXPECT_EQ(find_problems(view)[0].next,
-            "put it into /var/lib/cierzo/images on one host: others fetch it from there");
+  EXPECT_EQ(
+      find_problems(view)[0].next,
+      "copy the image to /var/lib/cierzo/images on one host; Cierzo distributes it from there");
   unplaced.set_reason(
       "no host can take it: node9 is in its pool but no host of this cluster; node1 is not in its "
       "pool");
   unplaced.set_reason_code("unknown_pool_host");
-  EXPECT_NE(find_problems(view)[0].next.find("correct its pool"), std::string::npos);
+  EXPECT_NE(find_problems(view)[0].next.find("correct the pool"), std::string::npos);
   unplaced.set_reason_has_advice(true);
   EXPECT_EQ(find_problems(view).at(0).next, "");
   unplaced.set_reason_code("waiting_for_dependency");
@@ -151,9 +154,9 @@ TEST(WatchTest, TellsChangesAndHowFarItIs) {
   Watch watch;
   EXPECT_TRUE(watch.update(view, 0s).empty()) << "the first look changes nothing";
   *view.mutable_resources(0)->mutable_instances(2) = instance("a-3", "booting");
-  EXPECT_EQ(watch.update(view, 3s), std::vector<std::string>{"a-3: absent => booting (node1)"});
+  EXPECT_EQ(watch.update(view, 3s), std::vector<std::string>{"a-3: absent => booting on node1"});
   EXPECT_EQ(watch.progress(view, {}),
-            "[========>               ] myweb: 1 of 3 run\n"
+            "[========>               ] myweb: 1 of 3 running\n"
             "  a-2 booting for more than 3 s on node1\n"
             "  a-3 booting for 0 s on node1\n");
   view.mutable_resources(0)->set_state(api::ResourceState::running);
@@ -198,7 +201,7 @@ TEST_F(Ctl, EventsAreOfOneThingAndTheLastFew) {
   EXPECT_EQ(run({"events", "node2", "--tail", "1"}), exit_done) << err_;
   EXPECT_EQ(out_, "T3  node1  it\n");
   EXPECT_EQ(run({"events", "--since", "noon"}), exit_usage);
-  EXPECT_NE(err_.find("it wants 90s, 10m"), std::string::npos) << err_;
+  EXPECT_NE(err_.find("use an age such as 90s, 10m"), std::string::npos) << err_;
 }
 
 // Nobody waits for what a restart of the agent does not bring: a permission, a socket elsewhere.
@@ -221,7 +224,7 @@ TEST_F(Ctl, ExecPassesStreamsAndItsExitCode) {
   script("POST /v1/instances/web-1/exec?wait=60", view);
   EXPECT_EQ(run({"exec", "web-1", "--stdin", "--", "ls", "-l", "--help"}, "typed"), 7) << err_;
   EXPECT_EQ(out_, "out\n");
-  EXPECT_TRUE(err_.starts_with("err\nexec: its error output was longer than 256 KiB")) << err_;
+  EXPECT_TRUE(err_.starts_with("err\nexec: the error output was truncated at 256 KiB")) << err_;
   EXPECT_EQ(last_request().body, api::to_json(message<api::ExecRequest>(R"pb(command: "ls"
                                                                              command: "-l"
                                                                              command: "--help"
@@ -283,8 +286,8 @@ TEST_F(Ctl, DescribeAndGraphShowAResource) {
   for (const char* part :
        {"resource myweb\n",
         "\nmyweb-server-1 server\n  breaker:        open: start failed 10 times\n",
-        "\nwhat to do\n  when the cause is mended: agentctl retry myweb/myweb-server-1\n",
-        "\nlast events\n  T1  it failed\n"}) {
+        "\nsuggested actions\n  when the cause is mended: agentctl retry myweb/myweb-server-1\n",
+        "\nrecent events\n  T1  it failed\n"}) {
     EXPECT_NE(out_.find(part), std::string::npos) << part << out_;
   }
   EXPECT_EQ(run({"graph", "myweb"}), exit_done);

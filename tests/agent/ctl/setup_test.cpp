@@ -78,7 +78,7 @@ TEST_F(CtlSetup, a_cluster_is_made_of_one_host_and_not_made_twice) {
   EXPECT_EQ(run(init()), exit_done) << "once more it changes nothing";
   EXPECT_NE(out_.find("unchanged"), std::string::npos);
   EXPECT_EQ(run({"cluster", "init", "--config", config_, "--name", "other"}), exit_failed);
-  EXPECT_NE(err_.find("name is 'node1' there, not 'other'"), std::string::npos) << err_;
+  EXPECT_NE(err_.find("name is 'node1' in the file, not 'other'"), std::string::npos) << err_;
 }
 
 TEST_F(CtlSetup, a_cluster_begins_with_the_timing_that_was_asked_for) {
@@ -86,7 +86,7 @@ TEST_F(CtlSetup, a_cluster_begins_with_the_timing_that_was_asked_for) {
   EXPECT_EQ(load_config(config_).config->timing, election::fast_timing());
   EXPECT_EQ(run(init({"--timing", "fast"})), exit_done) << err_;
   EXPECT_EQ(run(init({"--timing", "default"})), exit_failed);
-  EXPECT_NE(err_.find("timing is 'fast' there"), std::string::npos) << err_;
+  EXPECT_NE(err_.find("timing is 'fast' in the file"), std::string::npos) << err_;
 }
 
 TEST_F(CtlSetup, nothing_is_half_made) {
@@ -190,7 +190,7 @@ TEST(ManualTest, has_every_verb_and_option) {
   for (const Subcommand& subcommand : table.subcommands) {
     EXPECT_NE(page.find(escaped("agentctl " + subcommand.name())), std::string::npos)
         << subcommand.name();
-    EXPECT_FALSE(subcommand.info.help.empty()) << subcommand.name();
+    EXPECT_FALSE(subcommand.info.summary.empty()) << subcommand.name();
   }
   EXPECT_NE(page.find(escaped("--no-wait")), std::string::npos);
   EXPECT_NE(page.find(escaped("agentctl host join")), std::string::npos);

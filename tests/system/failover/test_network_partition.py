@@ -45,7 +45,7 @@ def check_no_quorum(cluster, alone, missing):
     text = expect_failure(cluster, alone, "status")
     assert text.status == NO_LEADER
     assert text.output.startswith("no leader: 1 of 3 voters reachable, 2 needed")
-    assert "this is what the asked host knows by itself" in text.output
+    assert "showing this host's local view" in text.output
     view = cluster.status(alone)
     assert view["local_view"] and view.get("leader") is None
     rows = {row["name"]: row for row in resource(cluster, "old", alone)["instances"]}

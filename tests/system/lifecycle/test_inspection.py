@@ -47,7 +47,7 @@ def test_exec_passes_arguments_streams_and_exit_code(cluster, elsewhere):
     code, output, errors = ran(cluster, elsewhere, "--timeout", "2s", NAME, "--", "sh", "-c",
                                "echo begun; sleep 60")
     assert (code, output) == (124, "begun\n"), errors
-    assert "--timeout gives it more" in errors
+    assert "--timeout to allow more time" in errors
 
 
 def test_logs_shows_the_console_and_the_script_output(cluster, elsewhere):
@@ -74,7 +74,7 @@ def test_the_console_is_interactive_from_another_host(cluster, elsewhere):
                     seen += os.read(master, 4096)
             assert text in seen, seen
 
-        until(b"Ctrl-] ends this")
+        until(b"Ctrl-] to disconnect")
         reader = "read -r line </dev/ttyS0; echo \"got $line\" >/dev/console"
         with subprocess.Popen(cluster.agentctl_command(elsewhere, "exec", NAME, "--", "sh", "-c",
                                                        reader)):

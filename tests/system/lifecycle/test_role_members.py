@@ -60,7 +60,7 @@ def test_the_outputs_of_the_head_reach_its_nodes_and_secrets_stay_hidden(cluster
     assert inside(cluster, NODES[1]).shell("cat /data/given")[1].split() == [url, ticket]
     shown = cluster.agentctl(cluster.host(2), "outputs", "farm")
     rows = [line.split(maxsplit=3) for line in shown.splitlines()[1:]]
-    assert sorted(rows) == [[HEAD, "head", "ticket", "(a secret)"], [HEAD, "head", "url", url]]
+    assert sorted(rows) == [[HEAD, "head", "ticket", "(secret)"], [HEAD, "head", "url", url]]
     whole = cluster.agentctl(cluster.host(2), "--output", "json", "status", "farm")
     whole += json.dumps(cluster.events(cluster.leader()))
     assert ticket not in whole and ticket[3:] not in whole

@@ -38,12 +38,12 @@ def drain(cluster, *options):
 
 def test_drain_evacuates_every_vm_except_the_pinned_one(running):
     status, output = drain(running, "--dry-run")
-    assert status == 0 and "while it runs" in output and "fresh disk" not in output
+    assert status == 0 and "while it runs" in output and "empty disk" not in output
     assert set(qemu_pids()) == NAMES | {"safe-store-1"}, "a dry run must change nothing"
     with VmWatcher() as watch:
         status, output = drain(running, "--yes")
         assert watch.duplicates == []
-    assert status == 2 and "safe-store-1 stays" in output
+    assert status == 2 and "safe-store-1 cannot be evacuated" in output
     assert set(qemu_pids_on(running.host(1))) == {"safe-store-1"}
     assert set(qemu_pids()) == NAMES | {"safe-store-1"}
     running.wait_until(lambda: all(has_run(pid) for pid in qemu_pids().values()), 20,
@@ -53,7 +53,7 @@ def test_drain_evacuates_every_vm_except_the_pinned_one(running):
 def test_rebooting_a_drained_host_affects_no_vm(running):
     running.agentctl(running.host(2), "stop", "safe", seconds=60)
     status, output = drain(running)
-    assert status == 0 and "node1 runs nothing: it can be switched off" in output
+    assert status == 0 and "node1 runs no VMs and can be shut down" in output
     with pytest.raises(CommandFailed, match="undrain node1"):
         running.agentctl(running.host(2), "start", "safe")
     running.agentctl(running.host(1), "leader", "handover", "node2")
@@ -83,7 +83,7 @@ def test_rebalance_migrates_a_vm_back(running):
     def rebalance(*options):
         return running.agentctl(running.host(2), "rebalance", *options, seconds=150)
     assert {row["host"] for row in instances(running, "idle").values()} == {"node2", "node3"}
-    assert "to node1 while it runs" in rebalance("--dry-run")
+    assert "to node1 (live migration)" in rebalance("--dry-run")
     with VmWatcher() as watch:
         output = rebalance("--yes")
         assert watch.duplicates == []
