@@ -45,8 +45,8 @@ Diagnostic warning(Position at, std::string what, std::string expected) {
 }
 
 Diagnostic name_too_long(Position at, std::string_view kind, std::string_view name) {
-  return error_at(std::move(at), fmt::format("a {} of {} bytes", kind, name.size()),
-                  fmt::format("at most {}", name_max));
+  return error_at(std::move(at), fmt::format("{} is too long", kind),
+                  fmt::format("at most {} bytes, got {}", name_max, name.size()));
 }
 
 Diagnostic unknown_name(Position at, std::string what, std::string_view name,
@@ -55,7 +55,7 @@ Diagnostic unknown_name(Position at, std::string what, std::string_view name,
   result.nearest = nearest(name, known).value_or("");
   const std::size_t colon = name.find(':');
   if (colon != name.npos && name.substr(colon, 2) != "::") {
-    result.expected += "; a blank is missing after ':'";
+    result.expected += "; add a space after ':'";
   }
   if (known.size() <= accepted_shown_max) result.accepted = std::move(known);
   return result;
@@ -78,7 +78,7 @@ void sort_and_truncate(std::vector<Diagnostic>& diagnostics) {
   const bool errors = has_errors(diagnostics);
   const Position at = diagnostics[diagnostics_max].at;
   diagnostics.resize(diagnostics_max);
-  diagnostics.push_back(error_at(at, fmt::format("and {} more from here on", cut)));
+  diagnostics.push_back(error_at(at, fmt::format("{} more problems are not shown", cut)));
   if (!errors) diagnostics.back().severity = Severity::warning;
 }
 

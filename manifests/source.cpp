@@ -53,25 +53,25 @@ Position Source::at(std::size_t offset) const {
 
 std::optional<Diagnostic> Source::defect() const {
   if (text_.size() > text_max) {
-    return error_at(whole_file(), "too long",
+    return error_at(whole_file(), "file too large",
                     fmt::format("at most {} bytes, got {}", text_max, text_.size()));
   }
   const std::size_t invalid = find_invalid_utf8(text_), nul = text_.find('\0');
-  if (nul < invalid) return error_at(at(nul), "a NUL byte", "only text can be read");
+  if (nul < invalid) return error_at(at(nul), "NUL byte", "the file must be text");
   if (invalid == text_.npos) return std::nullopt;
-  return error_at(at(invalid), "not UTF-8", "save the file in that encoding");
+  return error_at(at(invalid), "invalid UTF-8", "save the file as UTF-8");
 }
 
 std::string token_shown(std::string_view rest) {
-  if (rest.empty()) return "end of the file";
+  if (rest.empty()) return "end of file";
   for (const std::string_view pair : {"=>", "->", "~>", "+>", "==", "<|", "@@", "/*"}) {
     if (rest.substr(0, 2) == pair) return "'" + std::string(pair) + "'";
   }
   std::size_t end = 0;
   while (end < rest.size() && end < token_shown_max && is_word_character(rest[end])) ++end;
   if (end == 0) end = std::max<std::size_t>(1, utf8_length(rest));
-  if (rest[0] == '\n' || rest[0] == '\r') return "end of the line";
-  if (is_control(rest[0])) return rest[0] == '\t' ? "a tab" : "a control character";
+  if (rest[0] == '\n' || rest[0] == '\r') return "end of line";
+  if (is_control(rest[0])) return rest[0] == '\t' ? "tab" : "control character";
   if (rest[0] == '\'') return "\"'\"";
   return "'" + std::string(rest.substr(0, end)) + "'";
 }

@@ -14,7 +14,7 @@ namespace cierzo::manifests {
 namespace {
 
 constexpr std::string_view attribute_name_rule =
-    "an attribute's name is a lower-case letter, then letters, digits and _";
+    "an attribute name must start with a lowercase letter, followed by letters, digits and _";
 
 class ManifestReader {
  public:
@@ -24,8 +24,8 @@ class ManifestReader {
 
   Parsed read(const YamlNode& root) {
     if (root.kind != YamlNode::Kind::null && root.kind != YamlNode::Kind::mapping) {
-      refuse(root.at, "a manifest",
-             "maps types to titles: 'torque: {mytorque: {ensure: running}}'");
+      refuse(root.at, "invalid manifest",
+             "expected types with titles, as in 'torque: {mytorque: {ensure: running}}'");
     }
     for (const YamlEntry& type : root.entries) {
       if (!type.key.starts_with("x-")) read_type(type);  // There for its anchors.
@@ -48,20 +48,20 @@ class ManifestReader {
 
   void read_type(const YamlEntry& type) {
     if (!is_type_name(type.key)) {
-      refuse(
-          type.at, "'" + type.key + "'",
-          "a type's name is a lower-case letter, then letters, digits and _, and no reserved word");
+      refuse(type.at, "'" + type.key + "'",
+             "a type name must start with a lowercase letter, followed by letters, digits and _, "
+             "and must not be a reserved word");
     }
     if (type.value.kind != YamlNode::Kind::mapping) {
       refuse(type.value.kind == YamlNode::Kind::null ? type.at : type.value.at, type.key,
-             "expected titles, each with its attributes below it");
+             "expected a mapping of titles to attributes");
     }
     // Each of its attributes would be taken for a title, and be wrong in its own way.
     const YamlNode* ensure = type.value.find("ensure");
     if (ensure != nullptr && ensure->kind == YamlNode::Kind::scalar) {
-      return refuse(
-          type.at, type.key,
-          "the title is missing: " + type.key + ": {TITLE: {ensure: " + ensure->text + ", ...}}");
+      return refuse(type.at, type.key,
+                    "the title is missing; write " + type.key +
+                        ": {TITLE: {ensure: " + ensure->text + ", ...}}");
     }
     for (const YamlEntry& title : type.value.entries) read_title(type, title);
   }
@@ -72,7 +72,7 @@ class ManifestReader {
     const bool none = title.value.kind == YamlNode::Kind::null;  // `mytorque:`, no attributes
     if (!none && title.value.kind != YamlNode::Kind::mapping) {
       refuse(title.value.at, type + "." + title.key,
-             "expected the attributes of '" + title.key + "', one 'name: value' a line");
+             "expected the attributes of '" + title.key + "', one 'name: value' per line");
     }
     Declaration declaration{type, title.key, {}, title.at, true, of.at};
     for (const YamlEntry& attribute : title.value.entries) {
@@ -142,7 +142,7 @@ Scalar refused(std::string_view text, const std::string& why) {
 
 Scalar integer(std::string_view text, std::string_view digits, int base, bool negative) {
   const std::optional<std::int64_t> value = parse_integer(digits, base, negative);
-  if (!value) return refused(text, "does not fit in 64 bits; in quotes it is a string");
+  if (!value) return refused(text, "does not fit in 64 bits; quote it to make it a string");
   return Scalar{Value{*value}, {}};
 }
 
@@ -158,7 +158,7 @@ Scalar read_plain_scalar(std::string_view text) {
   if (is_one_of(text, {"false", "False", "FALSE"})) return Scalar{Value{false}, {}};
   const auto [negative, digits] = split_sign(text);
   if (is_one_of(digits, {".inf", ".Inf", ".INF", ".nan", ".NaN", ".NAN"})) {
-    return refused(text, "is no number here; in quotes it is a string");
+    return refused(text, "infinity and NaN are not supported; quote it to make it a string");
   }
   if (text.starts_with("0x") && consists_of(text.substr(2), hex_digits)) {
     return integer(text, text.substr(2), 16, false);
@@ -168,15 +168,13 @@ Scalar read_plain_scalar(std::string_view text) {
   }
   if (all_digits(digits)) {
     if (digits.size() > 1 && digits[0] == '0') {
-      return refused(text,
-                     "a leading zero means octal to some readers and nothing to others; write the "
-                     "number without it, or quote it");
+      return refused(text, "a leading zero is ambiguous in YAML; remove it, or quote the value");
     }
     return integer(text, digits, 10, negative);
   }
   if (!is_decimal(digits)) return Scalar{Value{std::string(text)}, {}};
   const std::optional<double> value = parse_double(digits);
-  if (!value) return refused(text, "is too large or too small for a number");
+  if (!value) return refused(text, "number out of range");
   return Scalar{Value{negative ? -*value : *value}, {}};
 }
 

@@ -73,7 +73,7 @@ class TreeBuilder : public YAML::EventHandler {
 
   void OnDocumentStart(const YAML::Mark& mark) override {
     if (std::exchange(begun_, true)) {
-      report(place(mark), "a second document ('---')", "one file holds one document");
+      report(place(mark), "second document ('---')", "a file must contain only one document");
       throw Stop{};
     }
   }
@@ -88,15 +88,15 @@ class TreeBuilder : public YAML::EventHandler {
   void OnAlias(const YAML::Mark& mark, YAML::anchor_t anchor) override {
     const auto found = anchors_.find(anchor);
     if (found == anchors_.end()) {
-      report(place(mark), "an alias (*)", "stands within what it means");
+      report(place(mark), "alias (*)", "refers to a node that contains it");
       return add(node(YamlNode::Kind::null, mark));
     }
     const Extent extent = extent_of(found->second);
     check_depth(open_.size() + extent.levels, place(mark));
     aliased_ += extent.nodes;
     if (aliased_ > aliased_max) {
-      report(place(mark), "an alias (*)",
-             fmt::format("all of them stand for more than {} values", aliased_max));
+      report(place(mark), "alias (*)",
+             fmt::format("aliases expand to more than {} values in total", aliased_max));
       throw Stop{};
     }
     add(found->second);
@@ -110,7 +110,7 @@ class TreeBuilder : public YAML::EventHandler {
     scalar.text = with_latin_escapes_fixed(value);
     if (scalar.quoted) check_quotes(mark);
     if (value.find('\0') != std::string::npos) {
-      report(scalar.at, "a NUL in a string", "no value can hold one");
+      report(scalar.at, "NUL character", "not allowed in a string");
       scalar.text.clear();
     }
     if (anchor != YAML::NullAnchor) anchors_[anchor] = scalar;
@@ -159,7 +159,7 @@ class TreeBuilder : public YAML::EventHandler {
 
   void check_tag(const YAML::Mark& mark, const std::string& tag) {
     if (!tag.empty() && tag != "?" && tag != "!") {
-      report(place(mark), "the tag '" + tag + "'", "leave it out: the value says what it is");
+      report(place(mark), "tag '" + tag + "'", "tags are not supported; remove it");
     }
   }
 
@@ -168,7 +168,7 @@ class TreeBuilder : public YAML::EventHandler {
     const std::string_view rest = source_.text().substr(
         std::min(source_.text().size(), static_cast<std::size_t>(std::max(0, mark.pos))));
     const char quote = rest.empty() ? '\0' : rest[0];
-    if (quote == '!') report(place(mark), "the tag '!'", "leave it out");
+    if (quote == '!') report(place(mark), "tag '!'", "tags are not supported; remove it");
     if (quote != '"' && quote != '\'') return;
     for (std::size_t i = 1; i < rest.size(); ++i) {
       if (quote == '"' && rest[i] == '\\') {
@@ -178,12 +178,12 @@ class TreeBuilder : public YAML::EventHandler {
         ++i;  // '' is a quote inside single quotes
       }
     }
-    report(place(mark), "a string", "its closing quote is missing");
+    report(place(mark), "unterminated string", "add the closing quote");
   }
 
   void check_depth(std::size_t levels, const Position& at) {
     if (levels <= static_cast<std::size_t>(nesting_max)) return;
-    report(at, "nested too deep", fmt::format("at most {} levels", nesting_max));
+    report(at, "nested too deeply", fmt::format("at most {} levels", nesting_max));
     throw Stop{};
   }
 
@@ -210,7 +210,7 @@ class TreeBuilder : public YAML::EventHandler {
     } else if (from.kind == YamlNode::Kind::mapping) {
       std::move(from.entries.begin(), from.entries.end(), std::back_inserter(parent.merged));
     } else {
-      report(from.at, "'<<'", "takes in a mapping that has an anchor: '<<: *name'");
+      report(from.at, "'<<'", "expected an alias of a mapping, as in '<<: *name'");
     }
   }
 
@@ -238,13 +238,13 @@ class TreeBuilder : public YAML::EventHandler {
     parent.key_refused = true;
     if (cut_off_) return;
     if (key.kind != YamlNode::Kind::scalar) {
-      report(key.at, "a key that is no text", "write a name, or quote it");
+      report(key.at, "invalid key", "a key must be a name or a quoted string");
     } else if (key.text.size() > name_max) {
       diagnostics_.push_back(name_too_long(key.at, "key", key.text));
     } else if (!parent.keys.insert(key.text).second) {
       const Position first = first_place(parent.node, key.text);
       report(key.at, "'" + key.text + "'",
-             "given twice, first in line " + std::to_string(first.line));
+             "duplicate key, first on line " + std::to_string(first.line));
     } else if (key.text == "<<" && !key.quoted) {
       parent.merges = true;
     } else {
@@ -276,8 +276,7 @@ std::optional<Diagnostic> unprintable(const Source& source) {
   const std::string_view text = source.text();
   for (std::size_t i = 0; i < text.size(); ++i) {
     if (is_control(text[i]) && text[i] != '\t' && text[i] != '\n' && text[i] != '\r') {
-      return error_at(source.at(i), "a control character",
-                      "write it as an escape in double quotes");
+      return error_at(source.at(i), "control character", "write it as an escape in double quotes");
     }
   }
   return std::nullopt;
@@ -292,11 +291,11 @@ Diagnostic syntax_error(const Source& source, Position at, const YAML::Exception
     const std::size_t line = before == std::string_view::npos ? 0 : before + 1;
     const std::size_t indent = text.find_first_not_of(" \t", line);
     if (text.substr(line, indent - line).find('\t') != std::string_view::npos) {
-      return error_at(std::move(at), "a tab", "lines are indented with spaces only");
+      return error_at(std::move(at), "tab in indentation", "indent with spaces");
     }
   }
-  return error_at(std::move(at), "YAML syntax",
-                  error.msg + "; look at the indentation, brackets and quotes up to here");
+  return error_at(std::move(at), "YAML syntax error",
+                  error.msg + "; check the indentation, brackets and quotes before this point");
 }
 
 }  // namespace

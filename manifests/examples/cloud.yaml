@@ -1,6 +1,6 @@
 # Two web servers on an ordinary cloud image, such as Debian's own (debian-12-generic-amd64.qcow2), put
 # into each host's images folder under this name. They install nginx from a mirror that they reach
-# through the network's gateway. docs/manifests.md, "An ordinary cloud image".
+# through the network's gateway. docs/reference/manifests.md, "An ordinary cloud image".
 generic:
   www:
     ensure: running

@@ -8,20 +8,20 @@ namespace cierzo::manifests {
 namespace {
 
 constexpr std::string_view no_classes =
-    "classes are not read; declare the resources themselves, outside of any class";
+    "classes are not supported; declare resources at the top level";
 constexpr std::string_view no_includes =
-    "nothing is included; declare the resource in this file, or apply several files at once";
+    "includes are not supported; declare the resource in this file, or apply several files";
 constexpr std::string_view no_conditions =
-    "conditions are not read; write one manifest for each case, or assign a $variable";
+    "conditionals are not supported; write one manifest for each case, or assign a $variable";
 constexpr std::string_view no_functions =
-    "functions are not called; write the value or the resource itself";
+    "functions are not supported; write the value or the resource directly";
 constexpr std::string_view no_types =
-    "types are not defined here; a type is a folder with a type.yaml and its scripts";
+    "defined types are not supported; create a directory with a type.yaml instead";
 constexpr std::string_view no_nodes =
-    "nodes are not read; the attribute 'pool' of a resource names the hosts that may run it";
-constexpr std::string_view no_expressions = "expressions are not computed; write the value itself";
+    "node definitions are not supported; select hosts with the attribute 'pool'";
+constexpr std::string_view no_expressions = "expressions are not supported; write a literal value";
 constexpr std::string_view no_overrides =
-    "references and overrides are not read; write the attributes in the resource itself";
+    "references and overrides are not supported; set the attributes in the resource";
 
 constexpr std::pair<std::string_view, std::string_view> keywords[] = {
     {"class", no_classes},       {"inherits", no_classes},   {"define", no_types},
@@ -50,21 +50,21 @@ std::string_view keyword_advice(std::string_view word) {
 std::string_view statement_advice(std::string_view rest) {
   if (rest.starts_with("(")) return no_functions;
   if (rest.starts_with("[")) return no_overrides;
-  if (rest.starts_with(":")) return "this looks like YAML: call the file .yaml";
+  if (rest.starts_with(":")) return "this looks like YAML; give the file the extension .yaml";
   if (rest.starts_with("<|") || rest.starts_with("<<|")) {
-    return "collectors are not read; write the attributes in the resource itself";
+    return "collectors are not supported; set the attributes in the resource";
   }
   return {};
 }
 
 std::string_view operator_advice(std::string_view rest) {
-  if (rest.starts_with("?")) return "selectors are not read; write the value itself";
+  if (rest.starts_with("?")) return "selectors are not supported; write a literal value";
   if (rest.starts_with("(") || rest.starts_with(".")) return no_functions;
   if (rest.size() > 1 && rest[0] == '=' &&
       std::string_view(">=~").find(rest[1]) == std::string_view::npos) {
-    return "one value is given to one name at a time";
+    return "chained assignments are not supported";
   }
-  if (rest.starts_with("[")) return "elements are not taken out of values; write the value itself";
+  if (rest.starts_with("[")) return "indexing is not supported; write a literal value";
   for (const std::string_view symbol :
        {"==", "!=", "=~", "!~", "<", ">", "+", "-", "*", "/", "%"}) {
     if (rest.starts_with(symbol)) return no_expressions;
@@ -73,32 +73,32 @@ std::string_view operator_advice(std::string_view rest) {
 }
 
 std::string_view value_advice(std::string_view rest) {
-  if (rest.starts_with("@(")) return "heredocs are not read; write the text in quotes";
+  if (rest.starts_with("@(")) return "heredocs are not supported; use a quoted string";
   if (rest.starts_with("(") || rest.starts_with("!") || rest.starts_with("-") ||
       rest.starts_with("*")) {
     return no_expressions;
   }
   if (rest.starts_with("/")) {
-    return "regular expressions are not read; a path is written in quotes";
+    return "regular expressions are not supported; put a path in quotes";
   }
   return {};
 }
 
 std::string_view name_advice(std::string_view rest) {
   if (rest.starts_with("'") || rest.starts_with("\"")) {
-    return "an attribute's name has no quotes";
+    return "an attribute name must not be quoted";
   }
   if (!rest.empty() && (is_upper(rest[0]) || rest[0] == '_')) {
-    return "an attribute's name begins with a lower-case letter";
+    return "an attribute name must start with a lowercase letter";
   }
   return {};
 }
 
 std::string_view arrow_advice(std::string_view rest) {
-  if (rest.starts_with("+>")) return "values are not appended to; write the whole value with =>";
+  if (rest.starts_with("+>")) return "appending is not supported; set the whole value with =>";
   if (rest.starts_with("-") && !rest.starts_with("->"))
-    return "names have no hyphens; _ joins words, and => stands behind";
-  if (rest.starts_with(":")) return "in Puppet it is 'name => value'; in YAML 'name: value'";
+    return "expected '=>'; use '_' instead of '-' in a name";
+  if (rest.starts_with(":")) return "Puppet syntax is 'name => value', not 'name: value'";
   return {};
 }
 

@@ -19,8 +19,8 @@ struct need : sor<Rule, tao::pegtl::raise<Rule>> {};
 
 struct line_comment : seq<one<'#'>, until<eolf>> {};
 struct closed_comment : seq<string<'/', '*'>, until<string<'*', '/'>>> {
-  static constexpr const char* what = "a comment";
-  static constexpr const char* expected = "its end (*/) is missing";
+  static constexpr const char* what = "unterminated comment";
+  static constexpr const char* expected = "add the closing */";
 };
 struct block_comment : seq<at<string<'/', '*'>>, need<closed_comment>> {};
 // Not Puppet's, but many hands write it: one mistake, and the line is a comment all the same.
@@ -38,18 +38,18 @@ struct number
           star<sor<identifier_other, seq<one<'.', '-', '/', ':'>, at<identifier_other>>>>> {};
 struct reference : upper {
   static constexpr const char* expected =
-      "references and names of types are no values here; in quotes it is a string";
+      "references and type names are not supported as values; quote it to make it a string";
 };
 struct no_reference : seq<at<upper>, tao::pegtl::raise<reference>> {};
 struct variable_name : seq<opt<two<':'>>, list<plus<identifier_other>, two<':'>>> {
-  static constexpr const char* expected = "expected a variable's name after '$'";
+  static constexpr const char* expected = "expected a variable name after '$'";
 };
 struct variable : seq<one<'$'>, need<variable_name>> {};
 
 struct single_text : star<sor<seq<one<'\\'>, any>, not_one<'\'', '\\'>>> {};
 struct single_closed : seq<one<'\''>, single_text, one<'\''>> {
-  static constexpr const char* what = "a string";
-  static constexpr const char* expected = "its closing quote (') is missing";
+  static constexpr const char* what = "unterminated string";
+  static constexpr const char* expected = "add the closing quote (')";
 };
 struct single_quoted : seq<at<one<'\''>>, need<single_closed>> {};
 
@@ -68,8 +68,8 @@ struct double_closed
           star<sor<plain_text, escaped_unicode, escaped_code_point, escaped, braced_variable,
                    braced_expression, bare_variable, lone_dollar>>,
           one<'"'>> {
-  static constexpr const char* what = "a string";
-  static constexpr const char* expected = "its closing quote (\") is missing";
+  static constexpr const char* what = "unterminated string";
+  static constexpr const char* expected = "add the closing quote (\")";
 };
 struct double_quoted : seq<at<one<'"'>>, need<double_closed>> {};
 
@@ -105,7 +105,7 @@ template <typename Rule, Part part>
 struct recovering;
 
 struct attribute_name : sor<seq<lower, star<identifier_other>>, one<'*'>> {
-  static constexpr const char* expected = "expected an attribute's name";
+  static constexpr const char* expected = "expected an attribute name";
   static constexpr auto advice = name_advice;
 };
 struct attribute_end : at<one<',', ';', '}'>> {
@@ -144,14 +144,14 @@ struct resource_close : one<'}'> {
 struct unchained
     : not_at<sor<string<'-', '>'>, string<'~', '>'>, string<'<', '-'>, string<'<', '~'>>> {
   static constexpr const char* expected =
-      "resources are not chained; the order follows from the roles of their type";
+      "chaining is not supported; the roles of a type define the start order";
 };
 struct resource : seq<resource_type, gap, need<resource_open>, gap, bodies, opt<semicolon>,
                       need<resource_close>, gap, need<unchained>> {};
 struct defaults_type : seq<upper, star<sor<identifier_other, two<':'>>>> {};
 struct untitled : not_at<one<'\'', '"'>> {
   static constexpr const char* expected =
-      "defaults have no title; in a resource the type is written in lower case";
+      "defaults have no title; to declare a resource, write the type in lowercase";
 };
 struct defaults : seq<defaults_type, gap, need<resource_open>, gap, need<untitled>, attributes,
                       need<resource_close>, gap, need<unchained>> {};
@@ -169,7 +169,7 @@ struct assignment : seq<one<'$'>, need<assigned_name>, gap, need<equals>, gap, n
 
 struct plain_resource : not_at<one<'@'>> {
   static constexpr const char* expected =
-      "virtual and exported resources are not read; write the resource without '@'";
+      "virtual and exported resources are not supported; remove the '@'";
 };
 struct statement
     : seq<need<plain_resource>, sor<assignment, resource, defaults, tao::pegtl::raise<statement>>> {

@@ -46,7 +46,7 @@ std::string interpolate(const Value& value) {
   return to_line(value, {"", " => ", verbatim, verbatim});
 }
 
-std::string in_line(int line) { return "first in line " + std::to_string(line); }
+std::string in_line(int line) { return "first on line " + std::to_string(line); }
 
 }  // namespace
 
@@ -90,7 +90,7 @@ void PuppetModel::close_hash() {
     if (text.size() > name_max) report(name_too_long(key.at, "key", text));
     const auto [first, added] = line_of.emplace(text, key.at.line);
     if (!added) {
-      report(error_at(key.at, "'" + text + "'", "given twice, " + in_line(first->second)));
+      report(error_at(key.at, "'" + text + "'", "duplicate key, " + in_line(first->second)));
       continue;
     }
     hash.push_back(Entry{std::move(text), std::move(values_[i + 1]), key.at});
@@ -110,12 +110,11 @@ const PuppetModel::Variable* PuppetModel::find_variable(std::string_view name, s
   }
   const std::string shown_name = in_secret() ? "a variable" : "$" + std::string(name);
   const bool is_for_shell = !name.empty() && is_upper(name[0]);
-  Diagnostic unknown = unknown_name(
-      source_.at(offset), shown_name, shown_name, std::move(known),
-      is_for_shell
-          ? "no variable of Puppet begins with a capital; for the guest's shell write \\$, "
-            "or the text in single quotes"
-          : "not assigned in this file");
+  Diagnostic unknown =
+      unknown_name(source_.at(offset), shown_name, shown_name, std::move(known),
+                   is_for_shell ? "Puppet variables start with a lowercase letter; for a shell "
+                                  "variable, write \\$ or use single quotes"
+                                : "undefined variable");
   unknown.accepted.clear();
   undefined_.push_back({parsed_.diagnostics.size(), std::string(name)});
   report(std::move(unknown));
@@ -132,7 +131,7 @@ void PuppetModel::push_variable(std::string_view name, std::size_t offset) {
   const int depth = static_cast<int>(collections_.size()) + variable->depth;
   if (depth > value_nesting_max) {
     report(error_at(at, "$" + std::string(name),
-                    fmt::format("nested too deep: at most {} levels", value_nesting_max)));
+                    fmt::format("nested too deeply: at most {} levels", value_nesting_max)));
     push(Value{{}, at});
     return;
   }
@@ -156,7 +155,7 @@ bool PuppetModel::charge(std::size_t weight, const Position& at) {
   if (copied_ <= copied_max) return true;
   copied_too_much_ = true;
   report(error_at(at, "variables, defaults and lists of titles",
-                  fmt::format("together they expand to more than {} bytes", copied_max)));
+                  fmt::format("expand to more than {} bytes in total", copied_max)));
   return false;
 }
 
@@ -168,7 +167,8 @@ void PuppetModel::begin_assignment(std::string_view name, std::size_t offset) {
   const bool begins_well = name[0] == '_' || is_lower(name[0]);
   if (!begins_well || name.find(':') != std::string_view::npos) {
     report(error_at(variable_at_, "$" + variable_,
-                    "a variable's name is a lower-case letter or _, then letters, digits and _"));
+                    "a variable name must start with a lowercase letter or _, followed by letters, "
+                    "digits and _"));
   }
 }
 
@@ -243,7 +243,7 @@ void PuppetModel::end_attribute() {
       entry.at = attribute_at_;
       add_attribute(std::move(entry));
     } else {
-      report(error_at(entry.at, "'" + entry.key + "'", "is no attribute's name"));
+      report(error_at(entry.at, "'" + entry.key + "'", "invalid attribute name"));
     }
   }
 }
@@ -258,7 +258,7 @@ void PuppetModel::add_attribute(Entry attribute) {
   if (added) {
     list.entries.push_back(std::move(attribute));
   } else {
-    report(error_at(attribute.at, attribute.key, "given twice, " + in_line(first->second)));
+    report(error_at(attribute.at, attribute.key, "duplicate attribute, " + in_line(first->second)));
   }
 }
 
@@ -278,8 +278,7 @@ void PuppetModel::end_defaults() {
     if (added) {
       defaults.entries.push_back(std::move(entry));
     } else {
-      report(
-          error_at(entry.at, entry.key, "this default is given twice, " + in_line(first->second)));
+      report(error_at(entry.at, entry.key, "duplicate default, " + in_line(first->second)));
     }
   }
   body_ = Body{};
@@ -359,7 +358,7 @@ void PuppetModel::warn_of_idle_defaults() {
     const Hash& entries = defaults.second.entries;
     if (entries.empty() || std::ranges::any_of(all, is_of_type)) continue;
     report(warning(entries.front().at, "defaults of " + defaults.first,
-                   "this file has no resource of that type, so they do nothing"));
+                   "unused, because this file has no resource of that type"));
   }
 }
 
@@ -369,7 +368,7 @@ Parsed PuppetModel::finish() {
     if (assigned == variables_.end()) continue;
     Diagnostic& diagnostic = parsed_.diagnostics[use.diagnostic];
     diagnostic.expected =
-        "used before line " + std::to_string(assigned->second.line) + " assigns it";
+        "used before its assignment on line " + std::to_string(assigned->second.line);
     diagnostic.nearest.clear();
   }
   // A default holds for the whole file, also for resources above it.

@@ -71,10 +71,11 @@ struct Reader {
     const std::string_view between = source.text().substr(string_end, offset - string_end);
     if (between.find_first_not_of(" \t\r\n") != std::string_view::npos) return;
     const std::size_t begin = std::exchange(string_at, nowhere);
-    throw Stop{begin, "a string",
-               fmt::format("its closing quote ({}) seems to be missing: it goes on to line {}",
-                           source.text()[begin], source.at(string_end).line),
-               source.text().find('\n', begin)};
+    throw Stop{
+        begin, "unterminated string",
+        fmt::format("the closing quote ({}) is probably missing; the string continues to line {}",
+                    source.text()[begin], source.at(string_end).line),
+        source.text().find('\n', begin)};
   }
 
   void remember_string(std::size_t begin, std::size_t size) {
@@ -99,7 +100,8 @@ struct Control : normal<Rule> {
       if (const std::string_view better = Rule::advice(rest); !better.empty()) expected = better;
     }
     if constexpr (std::is_same_v<Rule, resource_close>) {
-      expected += " in line " + std::to_string(reader.source.at(reader.resource_at).line);
+      expected +=
+          " that starts on line " + std::to_string(reader.source.at(reader.resource_at).line);
     }
     const bool is_yaml = std::is_same_v<Rule, resource_open> && rest.substr(0, 1) == ":";
     throw Stop{offset, std::move(what), std::move(expected), nowhere, is_yaml};
@@ -269,7 +271,7 @@ void check(const Scalar& scalar, std::string_view text, std::size_t offset, Read
 }
 
 void on_slash_comment(std::string_view, std::size_t offset, Reader& reader) {
-  reader.report({offset, "'//'", "a comment begins with #, or stands between /* and */"});
+  reader.report({offset, "'//'", "write comments with # or /* */"});
 }
 
 void on_number(std::string_view text, std::size_t offset, Reader& reader) {
@@ -313,8 +315,9 @@ void on_escaped(std::string_view text, std::size_t offset, Reader& reader) {
     reader.model.append_text(text.substr(1));
   } else if (text.back() != '\n') {  // an escaped end of line is nothing at all
     reader.model.append_text(text);
-    const std::string why = letter == 'u' ? "expected four hexadecimal digits, or {digits}"
-                                          : "is no escape and stays as it is; a backslash is \\\\";
+    const std::string why =
+        letter == 'u' ? "expected four hexadecimal digits, or {digits}"
+                      : "unknown escape sequence, kept literally; write \\\\ for a backslash";
     const std::string_view shown_letter =
         static_cast<unsigned char>(letter) < 0x80 ? text : text.substr(0, 1);
     reader.model.report(
@@ -329,7 +332,7 @@ void on_code_point(std::string_view text, std::size_t offset, Reader& reader) {
   const std::optional<std::int64_t> code_point = parse_integer(digits, 16, false);
   if (!append_utf8(character, static_cast<unsigned long>(code_point.value_or(0)))) {
     reader.model.report(error_at(reader.source.at(offset), "'" + std::string(text) + "'",
-                                 "is no character that a text can hold"));
+                                 "invalid Unicode code point"));
   }
   reader.model.append_text(character);
 }
@@ -342,7 +345,7 @@ void on_text_variable(std::string_view text, std::size_t offset, Reader& reader)
 
 void on_braced_expression(std::string_view text, std::size_t offset, Reader& reader) {
   reader.model.report(error_at(reader.source.at(offset), quoted_text(text.substr(0, 40), reader),
-                               "expected a variable's name in ${}, nothing is computed there"));
+                               "expected a variable name in ${}; expressions are not supported"));
 }
 
 void on_variable(std::string_view text, std::size_t offset, Reader& reader) {
@@ -351,7 +354,7 @@ void on_variable(std::string_view text, std::size_t offset, Reader& reader) {
 
 void on_collection_open(std::string_view text, std::size_t offset, Reader& reader) {
   if (!reader.model.open_collection(offset)) {
-    throw Stop{offset, "nested too deep", fmt::format("at most {} levels", value_nesting_max)};
+    throw Stop{offset, "nested too deeply", fmt::format("at most {} levels", value_nesting_max)};
   }
   reader.brackets += text;
 }
@@ -376,10 +379,10 @@ void on_type(std::string_view text, std::size_t offset, Reader& reader) {
   if (const std::string_view advice = keyword_advice(name); !is_type && !advice.empty()) {
     throw Stop{offset, what, std::string(advice)};
   }
-  if (!is_type_name(name)) throw Stop{offset, what, "is no name of a type"};
+  if (!is_type_name(name)) throw Stop{offset, what, "invalid type name"};
   if (name.size() > name_max) {
-    throw Stop{offset, fmt::format("a type of {} bytes", name.size()),
-               "at most " + std::to_string(name_max)};
+    throw Stop{offset, "type name is too long",
+               fmt::format("at most {} bytes, got {}", name_max, name.size())};
   }
   reader.model.begin_resource(name, offset);
 }

@@ -12,7 +12,7 @@ Scalar refused(std::string why) { return Scalar{Value{}, std::move(why)}; }
 
 Scalar integer(std::string_view text, int base, bool negative) {
   const std::optional<std::int64_t> value = parse_integer(text, base, negative);
-  if (!value) return refused("does not fit in 64 bits; in quotes it is a string");
+  if (!value) return refused("does not fit in 64 bits; quote it to make it a string");
   return Scalar{Value{*value}, {}};
 }
 
@@ -62,19 +62,19 @@ Scalar read_puppet_number(std::string_view text) {
   if (negative) text.remove_prefix(std::min(text.find_first_of(decimal_digits), text.size()));
   const std::string_view behind = text.substr(std::min<std::size_t>(2, text.size()));
   if (text.substr(0, 2) == "0x" || text.substr(0, 2) == "0X") {
-    if (!consists_of(behind, hex_digits)) return refused("is no hexadecimal number");
+    if (!consists_of(behind, hex_digits)) return refused("invalid hexadecimal number");
     return integer(behind, 16, negative);
   }
   if (consists_of(text, decimal_digits)) {
     if (text.size() == 1 || text[0] != '0') return integer(text, 10, negative);
     if (!consists_of(text, octal_digits)) {
-      return refused("a leading zero means octal; write the number without it, or quote it");
+      return refused("invalid octal number; remove the leading zero, or quote the value");
     }
     return integer(text, 8, negative);
   }
-  if (!is_float(text)) return refused("is no number; in quotes it is a string");
+  if (!is_float(text)) return refused("invalid number; quote it to make it a string");
   const std::optional<double> value = parse_double(text);
-  if (!value) return refused("is too large or too small for a number; in quotes it is a string");
+  if (!value) return refused("number out of range; quote it to make it a string");
   return Scalar{Value{negative ? -*value : *value}, {}};
 }
 
@@ -82,8 +82,8 @@ Scalar read_puppet_word(std::string_view text) {
   if (text == "true") return Scalar{Value{true}, {}};
   if (text == "false") return Scalar{Value{false}, {}};
   if (text == "undef") return Scalar{};
-  if (is_reserved(text)) return refused("is a reserved word; in quotes it is a string");
-  if (!is_bare_word(text)) return refused("is no bare word; in quotes it is a string");
+  if (is_reserved(text)) return refused("reserved word; quote it to make it a string");
+  if (!is_bare_word(text)) return refused("invalid bare word; quote it to make it a string");
   return Scalar{Value{std::string(text)}, {}};
 }
 

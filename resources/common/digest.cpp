@@ -19,7 +19,7 @@ EVP_MD* algorithm() {
 // A program without digests would take every change for none.
 void require(bool works) {
   if (works) return;
-  std::fputs("digest: libcrypto has no SHA-256\n", stderr);
+  std::fputs("cannot compute digests: libcrypto does not provide SHA-256\n", stderr);
   std::abort();
 }
 

@@ -66,11 +66,11 @@ std::string print_ipv4(std::uint32_t address) {
 
 std::string_view unusable_address(std::uint32_t address) {
   const std::uint32_t first = address >> 24U;
-  if (first == 0) return "is no address of a machine: it begins with 0";
+  if (first == 0) return "is not a valid VM address, because it starts with 0";
   if (first == 127) return "is a loopback address";
   if (address >> 16U == 0xa9feU) return "is a link-local address";
   if (first >= 224 && first < 240) return "is a multicast address";
-  if (address == 0xffffffffU) return "is the broadcast address of every network";
+  if (address == 0xffffffffU) return "is the limited broadcast address";
   if (first >= 240) return "is a reserved address";
   return {};
 }
@@ -93,7 +93,7 @@ std::string_view range_error(std::string_view text) {
   static_assert(range_max == 4096);
   if (ends) return "a range must have at most 4096 addresses";
   if (trimmed(text).find_first_of(" \t\n") != text.npos) {
-    return "must be one address or range, without blanks; several are a list: [10.0.0.11, "
+    return "must be one address or range without spaces, or a list such as [10.0.0.11, "
            "10.0.0.18]";
   }
   return "must be an IPv4 address or a range such as 10.0.0.11-18";

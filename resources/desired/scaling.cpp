@@ -38,18 +38,19 @@ std::string error_of(const Resource& resource, const Type& type, const RoleName&
       if (!declared.empty()) names.push_back(name.value);
     }
     const auto near = manifests::nearest(role.value, names);
-    return what + ": no role that is declared" +
+    return what + ": the resource has no such role" +
            (near ? "; did you mean '" + *near + "'?"
                  : " (declared: " + manifests::join(names, ", ") + ")");
   }
   if (wanted > slots) {
     return fmt::format(
-        "{}: {} wanted, but {} {} declared; add addresses to its manifest and apply it", what,
+        "{}: cannot scale to {}, because only {} {} declared; add addresses to the manifest", what,
         wanted, slots, slots == 1 ? "address is" : "addresses are");
   }
   if (wanted >= known->min_instances) return {};
-  return fmt::format("{}: never below {}, got {}; to stop the whole: agentctl stop {}", what,
-                     known->min_instances, wanted, resource.name.value);
+  return fmt::format(
+      "{}: needs at least {} instance(s), got {}; to stop the resource, run: agentctl stop {}",
+      what, known->min_instances, wanted, resource.name.value);
 }
 
 // Has the role `number` of its machines in use from now on: of those that are, the emptiest go.
@@ -125,7 +126,7 @@ std::vector<std::string> scale(Resource& resource, const Type& type,
       scaled.scaled[role] = number;
     }
   }
-  if (wanted.empty()) errors.push_back(resource.name.value + ": no ROLE=N is given");
+  if (wanted.empty()) errors.push_back(resource.name.value + ": specify at least one ROLE=N");
   if (errors.empty()) resource = std::move(scaled);
   return errors;
 }
@@ -150,18 +151,19 @@ std::vector<std::string> carry_over_scaling(const Resource& before, Resource& de
     const bool same = count == declared_count(before, role);
     const bool fits = error_of(declared, type, role, number).empty();
     const std::string manifest =
-        count ? fmt::format("its manifest says {}", as_declared)
-              : fmt::format("its manifest has {} address{}", slots, slots == 1 ? "" : "es");
+        count ? fmt::format("the manifest has count: {}", as_declared)
+              : fmt::format("the manifest has {} address{}", slots, slots == 1 ? "" : "es");
     if (number == as_declared) continue;  // Nothing becomes of it: that many are declared now.
     if (same && fits) {
       declared.scaled[role] = number;
       said.push_back(
-          fmt::format("{}: stays scaled to {}, though {}; to have these: agentctl scale {} {}={}",
+          fmt::format("{}: stays scaled to {}, although {}; to match the manifest, run: agentctl "
+                      "scale {} {}={}",
                       what, number, manifest, declared.name.value, role.value, as_declared));
     } else {
-      said.push_back(fmt::format("{}: was scaled to {}, and becomes {}: {}{}", what, number,
-                                 as_declared, manifest,
-                                 fits ? fmt::format("; to keep it: count: {} there", number) : ""));
+      said.push_back(fmt::format(
+          "{}: was scaled to {} and changes to {}, because {}{}", what, number, as_declared,
+          manifest, fits ? fmt::format("; to prevent this, set count: {}", number) : ""));
     }
   }
   return said;

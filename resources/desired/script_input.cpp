@@ -152,7 +152,7 @@ std::string input_digest(const std::string& role_digest, const Instance& instanc
 }
 
 std::string changed_inputs(const std::string& before, const std::string& now) {
-  constexpr const char* what[] = {"its start", "an attribute", "what it reads"};
+  constexpr const char* what[] = {"the start script", "an attribute", "a subscribed role"};
   std::string changed;
   int parts = 0;
   std::size_t old_from = 0, new_from = 0;

@@ -78,7 +78,7 @@ ValueError parse_vm_ncpu(VmSettings& to, const std::string& text) {
 
 ValueError parse_first_mac(Resource& to, const std::string& text) {
   const auto mac = parse_mac(text);
-  if (!mac) return "must be the MAC of one interface, as 52:54:00:01:00:00";
+  if (!mac) return "must be a unicast MAC address such as 52:54:00:01:00:00";
   to.first_mac = print_mac(*mac);
   return {};
 }
@@ -87,7 +87,7 @@ ValueError parse_priority(Resource& to, const std::string& text) {
   const bool negative = text.starts_with('-');
   const auto number = manifests::parse_integer(text.substr(negative ? 1 : 0), 10, negative);
   if (!number || *number < -1000 || *number > 1000) {
-    return "must be a whole number from -1000 to 1000";
+    return "must be an integer from -1000 to 1000";
   }
   to.priority = static_cast<int>(*number);
   return {};
@@ -105,63 +105,69 @@ std::string print_channel(const VmSettings& from) {
 const std::vector<BuiltInAttribute>& built_in_attributes() {
   // clang-format off
   static const std::vector<BuiltInAttribute> table = {
-      {.name = "ensure",
+      {.name = "ensure", .summary = "`running`, `stopped` or `absent`",
+       .default_note = "required",
        .resource = choice_of(&Resource::ensure, {{"running", Ensure::running},
                                                  {"stopped", Ensure::stopped},
                                                  {"absent", Ensure::absent}}),
        .reserved = true},
-      {.name = "name", .resource = {.parse = parse_resource_name}, .reserved = true},
-      {.name = "vm_mem",
+      {.name = "name", .summary = "Resource name, unique in the cluster",
+       .default_note = "the title",
+       .resource = {.parse = parse_resource_name}, .reserved = true},
+      {.name = "vm_mem", .summary = "Memory: `512M`, `2 GiB`, or a number of KiB",
        .vm = {[](const VmSettings& vm) { return print_memory(vm.memory_kib); }, parse_vm_mem},
        .reserved = true, .restart_key = "memory"},
-      {.name = "vm_ncpu",
+      {.name = "vm_ncpu", .summary = "Number of vCPUs",
        .vm = {[](const VmSettings& vm) { return std::to_string(vm.vcpus); }, parse_vm_ncpu},
        .reserved = true, .restart_key = "vcpus"},
-      {.name = "vm_domain",
+      {.name = "vm_domain", .summary = "Absolute path of a domain XML template",
        .vm = any_text([](auto& vm) -> auto& { return vm.domain_template; }),
        .reserved = true, .shown_as = ShownAs::changed, .if_empty = "built-in",
        .restart_key = "template"},
-      {.name = "pool",
+      {.name = "pool", .summary = "Allowed hosts, in order of preference",
        .vm = any_list([](auto& vm) -> auto& { return vm.pool; }),
        .reserved = true, .shown_as = ShownAs::list, .if_empty = "all hosts"},
-      {.name = "disk",
+      {.name = "disk", .summary = "`local` or `shared`",
        .vm = choice_of(&VmSettings::disk, disk_words()),
        .reserved = true, .restart_key = "disk"},
-      {.name = "on_isolation",
+      {.name = "on_isolation", .summary = "`pause` or `ignore`",
        .vm = choice_of(&VmSettings::on_isolation, {{"pause", OnIsolation::pause},
                                                    {"ignore", OnIsolation::ignore}}),
        .reserved = true},
-      {.name = "starting_mac_address",
+      {.name = "starting_mac_address", .summary = "MAC address of the first VM",
+       .default_note = "from the IP address",
        .resource = {[](const Resource& resource) { return resource.first_mac; }, parse_first_mac},
        .reserved = true, .if_empty = "derived"},
-      {.name = "network",
+      {.name = "network", .summary = "`agent`, `cloud-init` or `image`",
        .vm = choice_of(&VmSettings::network, {{"agent", NetworkBy::agent},
                                               {"cloud-init", NetworkBy::cloud_init},
                                               {"image", NetworkBy::image}}),
        .restart_key = "network"},
-      {.name = "user_data",
+      {.name = "user_data", .summary = "File for cloud-init",
        .vm = any_text([](auto& vm) -> auto& { return vm.cloud_init.user_data; }),
        .secret = true},
-      {.name = "ssh_authorized_keys",
+      {.name = "ssh_authorized_keys", .summary = "Public keys for cloud-init",
        .vm = any_list([](auto& vm) -> auto& { return vm.cloud_init.ssh_keys; }),
        .shown_as = ShownAs::changed},
-      {.name = "vm_user", .reserved = true},
-      {.name = "pm_user", .reserved = true},
-      {.name = "pm_password", .reserved = true},
-      {.name = "root_password", .reserved = true},
-      {.name = "update",
+      {.name = "vm_user", .summary = "Ignored", .reserved = true},
+      {.name = "pm_user", .summary = "Ignored", .reserved = true},
+      {.name = "pm_password", .summary = "Ignored", .reserved = true},
+      {.name = "root_password", .summary = "Ignored", .reserved = true},
+      {.name = "update", .summary = "`rolling` or `manual`",
        .resource = choice_of(&Resource::update, {{"rolling", Update::rolling},
                                                  {"manual", Update::manual}})},
-      {.name = "priority",
+      {.name = "priority", .summary = "From -1000 to 1000; higher starts first",
        .resource = {[](const Resource& resource) { return std::to_string(resource.priority); },
                     parse_priority}},
-      {.name = "channel",
+      {.name = "channel", .summary = "`agent` (QEMU guest agent) or `ssh`",
        .vm = {.print = print_channel, .choices = {"agent", "ssh"}},
        .restart_key = "channel"},
-      {.name = "ssh_user",
+      {.name = "ssh_user", .summary = "User for `channel: ssh`",
+       .default_note = "`root`",
        .vm = any_text([](auto& vm) -> auto& { return vm.ssh.user; }),
        .shown_as = ShownAs::nothing},
-      {.name = "ssh_key",
+      {.name = "ssh_key", .summary = "Private key file for `channel: ssh`",
+       .default_note = "the host's key",
        .vm = any_text([](auto& vm) -> auto& { return vm.ssh.key; }),
        .secret = true},
   };

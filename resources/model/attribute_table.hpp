@@ -1,6 +1,6 @@
 // The table of built-in attributes, which every type has. It drives the manifest parser, the role
-// overrides, the diff of `plan`, the spec digest and the removal of secrets. docs/manifests.md
-// explains each attribute, and a test checks that. Pure.
+// overrides, the diff of `plan`, the spec digest and the removal of secrets.
+// docs/reference/manifests.md explains each attribute, and a test checks that. Pure.
 #pragma once
 
 #include <functional>
@@ -36,6 +36,8 @@ enum class ShownAs {
 
 struct BuiltInAttribute {
   std::string_view name;
+  std::string_view summary;         // For the manual, in Markdown.
+  std::string_view default_note{};  // For the manual, if `print` does not show the default.
   // The scope is the one of these two that is set. An attribute with neither is ignored.
   AttributeAccess<VmSettings> vm{};      // A resource sets it, and a role can override it.
   AttributeAccess<Resource> resource{};  // Only a resource sets it.

@@ -151,17 +151,19 @@ std::vector<std::string> details_of(const DesiredResource& from, const DesiredRe
       return found == one.rules.end() ? RoleRules{} : found->second;
     };
     const RoleRules old = rules(before), now = rules(after);
-    const auto apart = [](const RoleRules& one) {
-      return one.one_per_host ? "required" : "preferred";
+    const auto avoided = [&](const RoleRules& one) {
+      if (one.anti_affinity.empty())
+        return std::string(one.one_per_host ? "required" : "preferred");
+      std::set<std::string> names = one.anti_affinity;
+      if (one.one_per_host) names.insert(role.value);
+      return listed(names);
     };
-    details.compare(role.value + ".anti_affinity", apart(old), apart(now));
+    details.compare(role.value + ".anti_affinity", avoided(old), avoided(now));
     const auto with = [](const RoleRules& one) {
       std::set<std::string> names;
       for (const RoleName& other : one.affinity) names.insert(other.value);
       return listed(names);
     };
-    details.compare(role.value + ".anti_affinity", listed(old.anti_affinity),
-                    listed(now.anti_affinity));
     details.compare(role.value + ".affinity", with(old), with(now));
   }
   for (const BuiltInAttribute& attribute : built_in_attributes()) {

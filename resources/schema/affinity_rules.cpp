@@ -96,19 +96,20 @@ void check_rules(const ResourceContext& context) {
         for (const RoleType& one : type.roles) known.push_back(one.name.value);
         diagnostics.push_back(manifests::unknown_name(
             role_at.at(role), prefix + role.value + ".affinity", other.value, std::move(known),
-            "no role '" + other.value + "'"));
+            "unknown role '" + other.value + "'"));
       } else if (is_apart(resource, role, other) || is_apart(resource, other, role)) {
         context.error(role, "",
-                      "is to be with " + other.value + " and apart from it: say one of the two");
+                      "has both affinity and anti-affinity with " + other.value +
+                          "; remove one of the rules");
       } else if (machines && !role_at.contains(other) && !has_vms(*machines, other)) {
-        context.error(
-            role, ".affinity",
-            "there is no " + other.value + " in this resource: declare one, or leave this out");
+        context.error(role, ".affinity",
+                      "this resource has no VM with the role " + other.value +
+                          "; declare one, or remove the rule");
       }
     }
     if (goes_round(resource, role)) {
       context.error(role, ".affinity",
-                    "comes back to " + role.value + ": one of them must be placed first");
+                    "the affinity rules of " + role.value + " form a cycle; remove one of them");
     }
   }
 }

@@ -15,7 +15,7 @@ std::string expected_of(const AttributeType& attribute) {
       if (attribute.choices.empty()) return "a string";
       return "one of " + manifests::join(attribute.choices, ", ");
     case AttributeKind::integer: {
-      std::string text = "a whole number";
+      std::string text = "an integer";
       if (attribute.least) text += " from " + std::to_string(*attribute.least);
       if (attribute.most) text += " to " + std::to_string(*attribute.most);
       return text;

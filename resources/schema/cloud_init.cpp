@@ -43,13 +43,13 @@ std::optional<std::string> read_text(const std::string& path, const Position& at
 // keys begins with its length, which Base64 writes as AAAA.
 std::string_view key_error(std::string_view line) {
   if (line.find("PRIVATE KEY") != line.npos) {
-    return "is a private key: it stays where it is; give the public one (.pub)";
+    return "is a private key; use the public key (.pub) instead";
   }
   const bool printable = std::ranges::none_of(
       line, [](char c) { return static_cast<unsigned char>(c) < 0x20 && c != '\t'; });
   if (!printable || line.size() > key_max || line.find(" AAAA") == line.npos) {
-    return "must be a public key as OpenSSH writes it (ssh-ed25519 AAAA...), or the absolute path "
-           "of a file of them";
+    return "must be an OpenSSH public key (ssh-ed25519 AAAA...), or the absolute path of a file of "
+           "keys";
   }
   return {};
 }
@@ -62,7 +62,7 @@ class KeyReader {
 
   void read(const Value& value) {
     const auto* text = value.get<std::string>();
-    if (!text) return error(value.at, "must be a public key, a file of them, or a list of both");
+    if (!text) return error(value.at, "must be a public key, a file of keys, or a list of these");
     if (!text->starts_with('/')) return add(*text, value.at);
     const auto lines = read_text(*text, value.at, where_, read_file_, diagnostics_);
     if (lines) read_lines(*lines, *text);
@@ -88,14 +88,14 @@ class KeyReader {
       begin = end + 1;
     }
     if (diagnostics_.size() == wrong && keys.size() == before) {
-      error(source.whole_file(), "names no key");
+      error(source.whole_file(), "the file contains no key");
     }
   }
 
   void add(const std::string& key, const Position& at) {
     if (const auto why = key_error(key); !why.empty()) return error(at, std::string(why));
     if (keys.size() == keys_max) {
-      return error(at, "has more than 64 keys from here on");
+      return error(at, "at most 64 keys are allowed");
     }
     keys.push_back(key);
   }
@@ -120,13 +120,12 @@ std::string read_user_data(const Value& value, const std::string& where,
   auto text = read_text(*path, value.at, where, read_file, diagnostics);
   if (!text) return {};
   if (text->size() > user_data_max) {
-    return refuse(value.at, *path + ": is longer than 64 KiB; let it `#include` the rest");
+    return refuse(value.at, *path + ": larger than 64 KiB; use `#include` to load the rest");
   }
   if (std::ranges::none_of(user_data_forms, [&](auto form) { return text->starts_with(form); })) {
-    return refuse(
-        {*path, 1, 1},
-        "its first line must say what it is, such as #cloud-config or #!/bin/sh: cloud-init "
-        "ignores anything else");
+    return refuse({*path, 1, 1},
+                  "the first line must name the format, such as #cloud-config or #!/bin/sh, or "
+                  "cloud-init ignores the file");
   }
   return *std::move(text);
 }
@@ -145,10 +144,10 @@ std::string read_private_key(const Value& value, const std::string& where,
   auto text = read_text(*path, value.at, where, read_file, diagnostics);
   if (!text) return {};
   if (!text->starts_with(open_key) || text->size() > key_max) {
-    diagnostics.push_back(manifests::error_at(
-        value.at, where,
-        *path +
-            ": must be a private key without a passphrase, as `ssh-keygen -t ed25519` makes it"));
+    diagnostics.push_back(
+        manifests::error_at(value.at, where,
+                            *path + ": must be an OpenSSH private key without a passphrase; create "
+                                    "one with `ssh-keygen -t ed25519`"));
     return {};
   }
   return *std::move(text);

@@ -28,10 +28,11 @@ void warn_of_shared_addresses(const ResourceContext& context) {
   for (const auto& [roles, addresses] : shared) {
     const std::string more =
         addresses.size() > 1 ? fmt::format(" and {} more", addresses.size() - 1) : "";
-    context.warn(
-        roles.first, "",
-        *addresses.begin() + more + " is in the role " + roles.second.value +
-            ", too: one machine does both; if that is not meant, give each its own address");
+    context.warn(roles.first, "",
+                 *addresses.begin() + more +
+                     (more.empty() ? " also has the role " : " also have the role ") +
+                     roles.second.value +
+                     ", so both roles share a VM; if this is unintended, use separate addresses");
   }
 }
 
@@ -42,7 +43,7 @@ void warn_of_images(const ResourceContext& context) {
     if (image == slot.image) return;
     context.warn(
         role, "",
-        slot.address + " has other roles with the image " + image + ": " + slot.image + " is used");
+        slot.address + " has another role with the image " + image + "; using " + slot.image);
     image = slot.image;
   });
 }
@@ -55,8 +56,8 @@ void warn_of_overrides(const ResourceContext& context, const BuiltInAttribute& a
     auto& earlier = known.try_emplace(slot.address, role, *text).first->second;
     if (earlier.second == *text) return;
     context.warn(role, "." + std::string(attribute.name),
-                 slot.address + " has the role " + earlier.first.value +
-                     ", too, which says otherwise: what " + role.value + " says is used");
+                 slot.address + " has a different value in the role " + earlier.first.value +
+                     "; using the value of " + role.value);
     earlier = {role, *text};
   });
 }
@@ -75,8 +76,8 @@ void check_exclusive_roles(const ResourceContext& context) {
       const RoleName& first = first_role.emplace(slot.address, role).first->second;
       if (first == role) return;
       context.error(role, "",
-                    slot.address + " is in the role " + first.value +
-                        ", too: a machine has only one of {" + names_of(exclusive) + "}");
+                    slot.address + " also has the role " + first.value +
+                        ", but a VM can have only one of {" + names_of(exclusive) + "}");
     });
   }
 }

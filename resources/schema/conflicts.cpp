@@ -40,7 +40,7 @@ class Uses {
   static std::string shown(const User& user) {
     if (!user.place.empty()) return user.name + " (" + user.place + ")";
     if (user.goes) return user.name + ", which is being deleted and may still run,";
-    return user.name + (user.is_new ? "" : ", which the cluster has already,");
+    return user.name + (user.is_new ? "" : ", which already exists,");
   }
 
   std::map<std::string, User> users_;
@@ -88,8 +88,8 @@ std::vector<std::string> conflicts(const std::vector<ConflictCandidate>& claiman
                      places ? places->title : std::string(), places != nullptr, goes};
     if (!uses.claim("the name " + resource.name.value, owner)) continue;
     for (const auto& [role, slots] : resource.slots) {
-      uses.claim("machines named " + names_of(resource, role) + "1, ...", owner,
-                 ": call one of them, or its role, otherwise");
+      uses.claim("the VM names " + names_of(resource, role) + "1, ...", owner,
+                 "; rename one of the resources or roles");
     }
     const auto first_mac = parse_mac(resource.first_mac);
     std::uint64_t slot = 0;
@@ -104,8 +104,9 @@ std::vector<std::string> conflicts(const std::vector<ConflictCandidate>& claiman
             {owner.name, places ? places->first_mac : std::string(), places != nullptr, goes});
       } else {
         const std::uint64_t mac = 0x525400000000ULL | (parse_ipv4(address).value_or(0) & 0xffffffU);
-        uses.claim("the MAC " + print_mac(mac), user,
-                   "; it is made of the address: give one of them a starting_mac_address");
+        uses.claim(
+            "the MAC " + print_mac(mac), user,
+            "; MACs are derived from addresses, so set starting_mac_address in one resource");
       }
     }
   }

@@ -195,7 +195,7 @@ class Opener {
     const Value* text = hash ? manifests::find(*hash, "run") : &field.value;
     const auto* command = text ? text->get<std::string>() : nullptr;
     if (!command || command->find_first_not_of(" \t\r\n") == std::string::npos) {
-      return error(text ? text->at : field.at, where, "must be a command for the guest's shell");
+      return error(text ? text->at : field.at, where, "must be a shell command");
     }
     files_[file] = *command + (command->ends_with('\n') ? "" : "\n");
     Hash options{make_entry("run", file)};
@@ -254,7 +254,7 @@ class Opener {
 
   Entry scalar(const Entry& field, const std::string& where) {
     const auto text = scalar_text(field.value);
-    if (!text) error(field.value.at, where, "must be one value, got " + shown(field.value));
+    if (!text) error(field.value.at, where, "must be a single value, got " + shown(field.value));
     return make_entry(field.key, text.value_or(""));
   }
 

@@ -17,6 +17,7 @@
 #include "resources/schema/colocated_roles.hpp"
 #include "resources/schema/inline_roles.hpp"
 #include "resources/schema/role_addresses.hpp"
+#include "resources/schema/type_fields.hpp"
 
 namespace cierzo {
 namespace {
@@ -130,17 +131,17 @@ class ResourceReader {
       read_built_in(entry);
     } else if (entry.key == stateful_field) {
       error(entry.at, prefix_ + entry.key,
-            "is a setting of a role; write it beside the ip and the image of that role");
+            "is a field of a role; put it next to the role's ip and image");
     } else {
       std::vector<std::string> known;
       for (const RoleType& other : type_.roles) known.push_back(other.name.value);
       for (const auto& [name, attribute] : type_.attributes) known.push_back(name);
       for (const BuiltInAttribute& other : built_in_attributes()) known.emplace_back(other.name);
-      diagnostics_.push_back(
-          manifests::unknown_name(entry.at, prefix_ + entry.key, entry.key, std::move(known),
-                                  type_.roles_in_manifest ? "no attribute, and no role: that is "
-                                                            "{ip: ADDRESS, image: IMAGE, ...}"
-                                                          : "unknown attribute"));
+      diagnostics_.push_back(unknown_field(
+          entry.at, prefix_ + entry.key, entry.key, known,
+          type_.roles_in_manifest
+              ? "unknown attribute; to declare a role, write {ip: ADDRESS, image: IMAGE, ...}"
+              : "unknown attribute"));
     }
   }
 
@@ -154,7 +155,7 @@ class ResourceReader {
       return error(entry.value.at, prefix_ + entry.key, invalid_value(entry.value, attribute));
     if (attribute.secret) {
       diagnostics_.push_back(manifests::warning(
-          entry.at, prefix_ + entry.key, "is a secret in clear text: keep this file private"));
+          entry.at, prefix_ + entry.key, "is a secret in plain text; keep this file private"));
     }
     store(entry.key, attribute, std::move(*text));
   }
@@ -171,7 +172,7 @@ class ResourceReader {
         error(entry.value.at, prefix_ + key, "must be a string");
       else if (!text->empty()) {
         diagnostics_.push_back(manifests::warning(
-            entry.at, prefix_ + key, "is not needed and not kept: take it out of this file"));
+            entry.at, prefix_ + key, "is ignored; remove the password from this file"));
       }
       return;
     }
@@ -198,7 +199,7 @@ class ResourceReader {
     resource_.pool.clear();
     if (array && array->empty()) {
       return error(entry.value.at, prefix_ + "pool",
-                   "names no host; leave it out where any host may run it");
+                   "must not be empty; omit it to allow all hosts");
     }
     for (const Value& element : as_list(entry.value)) {
       const auto* text = element.get<std::string>();
@@ -207,10 +208,10 @@ class ResourceReader {
               "must be names or addresses of hosts, got " + manifests::shown(element));
       } else if (text->find_first_of(", \t\n*/") != std::string::npos) {
         error(element.at, prefix_ + "pool",
-              "no host has such a name; several are a list: [node1, node2]; got " +
+              "must be a host name or a list such as [node1, node2], got " +
                   manifests::shown(element));
       } else if (std::count(resource_.pool.begin(), resource_.pool.end(), *text) > 0) {
-        error(element.at, prefix_ + "pool", "names '" + *text + "' twice");
+        error(element.at, prefix_ + "pool", "duplicate host '" + *text + "'");
       } else {
         resource_.pool.push_back(*text);
       }
@@ -273,8 +274,7 @@ class ResourceReader {
     resource_.cloud_init = {};
     for (const Entry* entry : for_cloud_init_) {
       if (is_wanted) continue;
-      error(entry->at, prefix_ + entry->key,
-            "is for the image's cloud-init: it needs `network: cloud-init` beside it");
+      error(entry->at, prefix_ + entry->key, "requires `network: cloud-init`");
     }
   }
 
@@ -291,7 +291,7 @@ class ResourceReader {
     } else if (is_user_name(text)) {
       resource_.ssh.user = text;
     } else {
-      refuse(entry, "must be the name of a user in the image");
+      refuse(entry, "must be a valid user name");
     }
   }
 
@@ -300,7 +300,7 @@ class ResourceReader {
       resource_.ssh = {};
       for (const Entry* entry : for_ssh_) {
         if (is_wanted) continue;
-        error(entry->at, prefix_ + entry->key, "needs `channel: ssh` beside it");
+        error(entry->at, prefix_ + entry->key, "requires `channel: ssh`");
       }
       return;
     }
@@ -308,13 +308,14 @@ class ResourceReader {
     const std::string what = prefix_ + channel_->key;
     if (resource_.network == NetworkBy::agent) {
       error(channel_->at, what,
-            "a guest without an address cannot be reached by ssh: say `network: cloud-init` beside "
-            "it, or `network: image` where the image has its own");
+            "ssh requires `network: cloud-init` or `network: image`, because the guest must get "
+            "its address without the guest agent");
     } else if (resource_.network == NetworkBy::image && resource_.ssh.key.empty() &&
                std::ranges::none_of(for_ssh_,
                                     [](const Entry* entry) { return entry->key == "ssh_key"; })) {
       error(channel_->at, what,
-            "needs `ssh_key` beside it: with `network: image` nothing brings a key into the guest");
+            "ssh with `network: image` requires `ssh_key`, because no key can be installed in the "
+            "guest");
     }
   }
 
@@ -329,9 +330,10 @@ class ResourceReader {
             rule + (given ? ", got " + manifests::shown(*given) : std::string()));
     };
     if (name.empty() || name.size() > name_max || !std::ranges::all_of(name, good)) {
-      refuse_name(fmt::format("a name is at most {} letters, digits and hyphens", name_max));
+      refuse_name(
+          fmt::format("a name must consist of at most {} letters, digits and hyphens", name_max));
     } else if (name.front() == '-') {
-      refuse_name("a name does not begin with a hyphen");
+      refuse_name("a name must not start with a hyphen");
     }
   }
 
@@ -395,7 +397,7 @@ class ResourceReader {
       if (std::stoll(given->second) <= count) continue;
       const Value* said = manifests::find(declaration_.attributes, name);
       error(said ? said->at : declaration_.at, prefix_ + name,
-            fmt::format("at most {}, as many as there are machines in the role {}, got {}", count,
+            fmt::format("must be at most {}, the number of VMs with the role {}, got {}", count,
                         counted.value, given->second));
     }
   }
@@ -417,9 +419,10 @@ class ResourceReader {
 
   void check_cardinality() {
     if (resource_.ensure == Ensure::absent && role_at_.empty()) {
-      return missing(declaration_.at, "ensure",
-                     "an absent resource has its roles as before; without them: agentctl delete " +
-                         resource_.name.value);
+      return missing(
+          declaration_.at, "ensure",
+          "an absent resource must still declare its roles; otherwise run: agentctl delete " +
+              resource_.name.value);
     }
     for (const RoleType& role : type_.roles) {
       const auto declared = role_at_.find(role.name);
@@ -433,7 +436,7 @@ class ResourceReader {
       const int slots = static_cast<int>(resource_.slots.at(role.name).size());
       if (role.most && slots > *role.most) {
         error(declared->second, what,
-              *role.most == 0 ? "cannot be declared: other roles bring it along"
+              *role.most == 0 ? "cannot be declared, because it is part of other roles"
                               : fmt::format("at most {} address{}, got {}", *role.most,
                                             *role.most == 1 ? "" : "es", slots));
       }
@@ -441,7 +444,8 @@ class ResourceReader {
       const int wanted = wanted_count(resource_, role.name);
       const int least = slots < role.least ? role.least : role.min_instances;
       if (slots > 0 && wanted < least) {
-        error(declared->second, what, fmt::format("at least {}, got {}", least, wanted));
+        error(declared->second, what,
+              fmt::format("needs at least {} instance(s), got {}", least, wanted));
       }
     }
   }

@@ -69,8 +69,9 @@ class Reader {
   void check_count() {
     const int slots = static_cast<int>(values.slots.size());
     if (values.count && slots > 0 && *values.count > slots) {
-      error(count_at_, where_ + ".count",
-            fmt::format("is {} but there are {} addresses", *values.count, slots));
+      error(
+          count_at_, where_ + ".count",
+          fmt::format("must be at most {}, the number of addresses, got {}", slots, *values.count));
     }
   }
 
@@ -149,7 +150,7 @@ class Reader {
     const auto number = attribute_text(entry.value, whole);
     if (!number) {
       error(entry.value.at, where_ + ".count",
-            "must be a number from 0, got " + manifests::shown(entry.value));
+            "must be an integer from 0 to 4096, got " + manifests::shown(entry.value));
       return;
     }
     values.count = values.count.value_or(0) + std::stoi(*number);
@@ -173,7 +174,7 @@ class Reader {
   void keep_override(const Entry& entry) {
     if (manifests::find_entry(values.vm, entry.key)) {
       return error(entry.at, where_ + "." + entry.key,
-                   "is said twice: it is for all machines of the role");
+                   "is set twice; it applies to all VMs of the role");
     }
     values.vm.push_back(entry);
   }
@@ -187,10 +188,9 @@ class Reader {
       for (const auto& [name, attribute] : role_.attributes) accepted.push_back(name);
       std::vector<std::string> all = accepted;
       for (const std::string& name : vm_attribute_names()) all.push_back(name);
-      Diagnostic unknown =
-          manifests::unknown_name(entry.at, at, entry.key, std::move(all), "unknown field");
+      Diagnostic unknown = manifests::unknown_name(entry.at, at, entry.key, all, "unknown field");
       accepted.emplace_back("vm_mem, ...");
-      unknown.accepted = std::move(accepted);
+      unknown.accepted = unknown.nearest.empty() ? all : accepted;
       diagnostics_.push_back(std::move(unknown));
       return;
     }
@@ -215,7 +215,8 @@ class Reader {
     }
     const manifests::Source source(*text, path.text);
     if (const auto defect = source.defect()) {
-      error(defect->at, where_, defect->what + ": " + defect->expected + "; one entry a line");
+      error(defect->at, where_,
+            defect->what + ": " + defect->expected + ", with one entry per line");
       return lines;
     }
     const std::string_view all = source.text();
@@ -229,7 +230,7 @@ class Reader {
       }
       begin = end + 1;
     }
-    if (lines.empty()) error(path.at, where_, path.text + ": names nothing");
+    if (lines.empty()) error(path.at, where_, path.text + ": the file has no entries");
     return lines;
   }
 
@@ -249,8 +250,7 @@ class Reader {
         break;
       }
       if (addresses.size() + range->size() > addresses_max) {
-        error(word.at, where_,
-              fmt::format("has more than {} addresses from here on", addresses_max));
+        error(word.at, where_, fmt::format("has more than {} addresses", addresses_max));
         return addresses;
       }
       for (const std::string& address : *range) addresses.push_back({address, word.at});
@@ -270,12 +270,12 @@ class Reader {
     const std::string counts = "has " + counted(addresses.size(), "address", "es") + " but " +
                                counted(images.size(), "image", "s");
     if (images.size() != 1 && images.size() < addresses.size()) {
-      error(images_at, where_, counts + ": must be one for all, or one for each");
+      error(images_at, where_, counts + "; specify one image for all addresses, or one for each");
       return;
     }
     if (images.size() > addresses.size()) {  // legal in the original: matched by position
       diagnostics_.push_back(
-          manifests::warning(images_at, where_, counts + ": the last ones are not used"));
+          manifests::warning(images_at, where_, counts + "; the extra images are ignored"));
     }
     const Word* said = nullptr;  // of a range that overlaps another one only the first is named
     for (std::size_t i = 0; i < addresses.size(); ++i) {
@@ -283,7 +283,7 @@ class Reader {
       const auto [first, added] = values.places.emplace(address.text, address.at);
       if (!added && (!said || to_string(said->at) != to_string(address.at))) {
         error(address.at, where_,
-              "has the address " + address.text + " twice, first at " + to_string(first->second));
+              "duplicate address " + address.text + ", first at " + to_string(first->second));
         said = &address;
       }
       const Word& image = images.size() == 1 ? images[0] : images[i];

@@ -40,13 +40,12 @@ void TypeFields::unknown(const Position& at, const std::string& what, const std:
   diagnostics.push_back(manifests::unknown_name(at, what, name, known, expected));
 }
 
-manifests::Diagnostic unknown_field(const manifests::Position& at, const std::string& what,
-                                    const std::string& key, const std::vector<std::string>& known) {
-  const bool means_stateful = (key == "holds_data" || key == "on_host_lost") &&
-                              std::find(known.begin(), known.end(), "stateful") != known.end();
-  if (!means_stateful) return manifests::unknown_name(at, what, key, known, "unknown field");
-  return manifests::error_at(at, what,
-                             "unknown field; to protect the role's data, write stateful: true");
+manifests::Diagnostic unknown_field(const Position& at, const std::string& what,
+                                    const std::string& key, const std::vector<std::string>& known,
+                                    const std::string& text) {
+  manifests::Diagnostic unknown = manifests::unknown_name(at, what, key, known, text);
+  if (unknown.nearest.empty()) unknown.accepted = known;
+  return unknown;
 }
 
 void TypeFields::known_keys(const YamlNode& node, const std::string& where,
@@ -109,7 +108,9 @@ std::vector<RoleName> TypeFields::roles(const YamlNode& node, const std::string&
 
 bool TypeFields::has_script(const std::string& name, const Position& at, const std::string& where) {
   if (!name.empty() && name != "type.yaml" && files_.count(name) != 0) return true;
-  error(at, where, name.empty() ? "names no script" : "there is no script '" + name + "'");
+  error(at, where,
+        name.empty() ? "a script name is required"
+                     : "the type's directory has no script '" + name + "'");
   return false;
 }
 

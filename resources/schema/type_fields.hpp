@@ -13,10 +13,11 @@
 
 namespace cierzo {
 
-// The error for a key that is not among `known`, with a suggestion where there is one.
+// The error for a key that is not among `known`, with the nearest key or else all valid keys.
 [[nodiscard]] manifests::Diagnostic unknown_field(const manifests::Position& at,
                                                   const std::string& what, const std::string& key,
-                                                  const std::vector<std::string>& known);
+                                                  const std::vector<std::string>& known,
+                                                  const std::string& text = "unknown field");
 
 // 0 to 9999, as decimal digits; none otherwise.
 [[nodiscard]] std::optional<int> small_number(const std::string& text);

@@ -43,7 +43,8 @@ void read_range(const YamlNode& node, const std::string& where, AttributeType& a
     const auto read = manifests::yaml_value(*found, fields.diagnostics);
     const auto* number = read.get<std::int64_t>();
     if (!number || attribute.kind != AttributeKind::integer) {
-      fields.error(found->at, where + "." + key, "must be a whole number, of a kind that is one");
+      fields.error(found->at, where + "." + key,
+                   "must be an integer, and requires kind: integer or port");
       return;
     }
     value = *number;
@@ -51,13 +52,13 @@ void read_range(const YamlNode& node, const std::string& where, AttributeType& a
   bound("min", attribute.least);
   bound("max", attribute.most);
   if (attribute.least && attribute.most && *attribute.least > *attribute.most) {
-    fields.error(node.at, where, "has a min above its max");
+    fields.error(node.at, where, "min is greater than max");
   }
   if (const YamlNode* role = node.find("max_from_role")) {
     attribute.max_from_role = RoleName{role->text};
     if (attribute.kind != AttributeKind::integer || !where.starts_with("attributes.")) {
       fields.error(role->at, where + ".max_from_role",
-                   "must be of an attribute of the type, of a kind that is a whole number");
+                   "is only allowed for an integer attribute of the type");
     }
   }
   const YamlNode* choices = node.find("choices");
@@ -66,7 +67,8 @@ void read_range(const YamlNode& node, const std::string& where, AttributeType& a
     if (!choice.text.empty()) attribute.choices.push_back(choice.text);
   }
   if (attribute.choices.empty() || attribute.kind != AttributeKind::string) {
-    fields.error(choices->at, where + ".choices", "must be a list of strings, of the kind string");
+    fields.error(choices->at, where + ".choices",
+                 "must be a list of strings, and requires kind: string");
   }
 }
 
@@ -77,7 +79,7 @@ std::map<std::string, AttributeType> read_attributes(const YamlNode& node, const
     const std::string at = where + "." + entry.key;
     AttributeType attribute;
     if (!manifests::is_attribute_name(entry.key) || is_reserved(entry.key)) {
-      fields.error(entry.at, at, "is not a free attribute name");
+      fields.error(entry.at, at, "invalid or reserved attribute name");
     }
     fields.known_keys(entry.value, at,
                       {"kind", "min", "max", "max_from_role", "choices", "default", "required",
@@ -99,8 +101,9 @@ std::map<std::string, AttributeType> read_attributes(const YamlNode& node, const
       attribute.secret = attribute.generate = true;
       const bool given = attribute.fallback || attribute.required || !attribute.choices.empty();
       if (generate->text != "secret" || attribute.kind != AttributeKind::string || given) {
-        fields.error(generate->at, at + ".generate",
-                     "must be secret, of a string without default, required or choices");
+        fields.error(
+            generate->at, at + ".generate",
+            "must be 'secret', and requires a string without default, required or choices");
       }
     }
     if (const YamlNode* summary = entry.value.find("summary")) attribute.summary = summary->text;
@@ -183,10 +186,9 @@ void read_min_instances(const YamlNode& node, const std::string& where, RoleType
                         TypeFields& fields) {
   const auto number = small_number(node.text);
   if (!number || *number > role.least) {
-    fields.error(
-        node.at, where + ".min_instances",
-        fmt::format("must be a number of at most {}, as many as count wants at least, got '{}'",
-                    role.least, node.text));
+    fields.error(node.at, where + ".min_instances",
+                 fmt::format("must be an integer from 0 to {}, the minimum of count, got '{}'",
+                             role.least, node.text));
     return;
   }
   role.min_instances = *number;
@@ -198,7 +200,7 @@ std::map<std::string, bool> read_outputs(const YamlNode& node, const std::string
   std::map<std::string, bool> outputs;
   for (const YamlEntry& entry : fields.entries(node, where)) {
     const std::string at = where + "." + entry.key;
-    if (!manifests::is_attribute_name(entry.key)) fields.error(entry.at, at, "is no name of a key");
+    if (!manifests::is_attribute_name(entry.key)) fields.error(entry.at, at, "invalid output name");
     fields.known_keys(entry.value, at, {"secret", "summary"});
     outputs[entry.key] = fields.boolean(entry.value, at, "secret");
   }
@@ -211,7 +213,7 @@ RoleType read_role(const YamlEntry& entry, TypeFields& fields) {
   RoleType role;
   role.name = RoleName{entry.key};
   if (!manifests::is_attribute_name(entry.key) || is_reserved(entry.key)) {
-    fields.error(entry.at, where, "is not a free role name");
+    fields.error(entry.at, where, "invalid or reserved role name");
   }
   fields.known_keys(node, where,
                     {"count", "min_instances", "after", "subscribe", "attributes", "start", "stop",
@@ -235,7 +237,9 @@ RoleType read_role(const YamlEntry& entry, TypeFields& fields) {
   }
   if (const YamlNode* outputs = node.find("outputs")) {
     role.outputs = read_outputs(*outputs, where + ".outputs", fields);
-    if (!role.start) fields.error(outputs->at, where + ".outputs", "needs a start that says them");
+    if (!role.start)
+      fields.error(outputs->at, where + ".outputs",
+                   "requires a start script that writes the outputs");
   }
   if (const YamlNode* attributes = node.find("attributes")) {
     role.attributes = read_attributes(*attributes, where + ".attributes", fields);
@@ -284,7 +288,7 @@ void read_relations(const YamlNode& root, Type& type, TypeFields& fields) {
       RoleType* role = find_role(type, fields.role(entry.key, entry.at, "composites"));
       for (const RoleName& part : fields.roles(*composites, "composites", entry.key)) {
         if (role && part == role->name) {
-          fields.error(entry.at, "composites." + entry.key, "is composed of itself");
+          fields.error(entry.at, "composites." + entry.key, "a role cannot contain itself");
         }
         if (role) role->composed_of.push_back(part);
       }
@@ -326,7 +330,7 @@ void refuse_cycles(const Type& type, const YamlNode& roles, TypeFields& fields) 
     if (role && cyclic(*role)) {
       const std::string chain = manifests::join(path, " after ", &RoleName::value);
       const auto first = std::ranges::find(roles.entries, path.front().value, &YamlEntry::key);
-      fields.error(first->at, "roles." + first->key + ".after", "waits for itself: " + chain);
+      fields.error(first->at, "roles." + first->key + ".after", "dependency cycle: " + chain);
       return;
     }
   }
@@ -364,7 +368,7 @@ TypeRead read_type(const std::map<std::string, std::string>& files, const std::s
                      "composites", "fallback_roles", "shared_vms", "roles_in_manifest"});
   if (const YamlNode* name = root.find("type")) type.name = name->text;
   if (!manifests::is_type_name(type.name)) {
-    fields.error(root.at, "type", "required: the name of the type, in lower case");
+    fields.error(root.at, "type", "required (a lowercase type name)");
   }
   if (const YamlNode* summary = root.find("summary")) type.summary = summary->text;
   if (const YamlNode* attributes = root.find("attributes")) {
@@ -376,7 +380,7 @@ TypeRead read_type(const std::map<std::string, std::string>& files, const std::s
   const YamlNode* roles = root.find("roles");
   manifests::YamlTree own_roles;  // those that came from a manifest
   if (type.roles_in_manifest) {
-    if (roles) fields.error(roles->at, "roles", "not beside roles_in_manifest");
+    if (roles) fields.error(roles->at, "roles", "cannot be combined with roles_in_manifest");
     roles = nullptr;
     if (const auto own = files.find(roles_file); own != files.end()) {
       own_roles = manifests::parse_yaml_tree(own->second, origin + "/" + roles_file);
@@ -386,13 +390,14 @@ TypeRead read_type(const std::map<std::string, std::string>& files, const std::s
   if (type.roles_in_manifest && !roles) {
     // Nothing can be of it as it stands: a manifest adds the roles.
   } else if (!roles || roles->entries.empty()) {
-    fields.error(root.at, "roles", "required: at least one role");
+    fields.error(root.at, "roles", "at least one role is required");
   } else {
     for (const YamlEntry& entry : roles->entries) fields.add_role(entry.key);
     for (const YamlEntry& entry : roles->entries) type.roles.push_back(read_role(entry, fields));
     for (const YamlEntry& entry : roles->entries) {
       if (type.attributes.count(entry.key) != 0) {
-        fields.error(entry.at, "roles." + entry.key, "is an attribute of the type already");
+        fields.error(entry.at, "roles." + entry.key,
+                     "has the same name as an attribute of the type");
       }
     }
     read_relations(root, type, fields);

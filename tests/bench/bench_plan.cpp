@@ -34,7 +34,8 @@ type: shop
 roles:
   database: {count: 1, start: go, stop: halt, health_check: {run: look}}
   server: {count: 1.., after: [database], start: go, stop: halt, health_check: {run: look}}
-  balancer: {count: 1, after: [server], subscribe: [server], start: go, stop: halt, health_check: {run: look}}
+  balancer: {count: 1, after: [server], subscribe: [server],
+             start: go, stop: halt, health_check: {run: look}}
 )"},
                              {"go", "start"},
                              {"halt", "stop"},

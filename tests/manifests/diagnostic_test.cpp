@@ -46,7 +46,7 @@ TEST(Diagnostic, AreOrderedAndNotWithoutEnd) {
   sort_and_truncate(all);
   ASSERT_EQ(all.size(), diagnostics_max + 1);
   EXPECT_EQ(all.front().at.line, 1);
-  EXPECT_EQ(to_string(all.back()), "f:101:1: and 151 more from here on");
+  EXPECT_EQ(to_string(all.back()), "f:101:1: 151 more problems are not shown");
   EXPECT_TRUE(has_errors(all)) << "an error that was cut must still refuse the file";
 }
 

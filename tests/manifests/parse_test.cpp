@@ -77,7 +77,7 @@ TEST(Parse, ChoosesTheSyntaxByNameThenByLook) {
 TEST(Parse, TooLongATextIsRefusedUnread) {
   const std::string text(text_max + 1, '#');
   EXPECT_EQ(to_string(parse(text, "a.pp").diagnostics.at(0)),
-            "a.pp: too long: at most 1048576 bytes, got 1048577");
+            "a.pp: file too large: at most 1048576 bytes, got 1048577");
   EXPECT_FALSE(parse(text, "a.yaml").ok());
   EXPECT_TRUE(parse(text.substr(1), "a.pp").ok());
 }
@@ -106,7 +106,7 @@ TEST(Parse, CostlyTextsAreAnsweredSoon) {
 TEST(Parse, ALargeManifestIsReadWhole) {
   std::string puppet = "$pool = ['node1', 'node2']\n";
   for (int i = 0; i < 5000; ++i) {
-    puppet += "web { 'cluster" + std::to_string(i) + "': ensure => running, pool => $pool }\n";
+    puppet += "web { 'shop" + std::to_string(i) + "': ensure => running, pool => $pool }\n";
   }
   const Parsed parsed = parse(puppet, "a.pp");
   EXPECT_TRUE(parsed.ok());

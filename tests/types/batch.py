@@ -84,7 +84,7 @@ class BatchCluster(Deployment):
     def is_draining(self):
         """True while status reports that the second node is draining and waits for its jobs."""
         row = instances(self.cluster, self.name).get(f"{self.name}-compute-2")
-        return row and row["state"] == "draining" and "its jobs have not ended" in row["reason"]
+        return row and row["state"] == "draining" and "waiting for running jobs" in row["reason"]
 
     def process(self, job_name, number):
         """Returns the pid of a running job on a compute node, or ""."""

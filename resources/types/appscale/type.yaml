@@ -2,15 +2,15 @@
 # tools of 2012, simple or advanced, and that of its last ones (2020). `start` writes ips.yaml for the
 # former and AppScalefile for the latter, whichever the image has.
 type: appscale
-summary: AppScale platform - a controller with servers, or a master with roles of their own
+summary: "AppScale platform: a controller with servers, or a master with separate roles"
 attributes:
   # The original's manifests leave these out: its type had an address and a password as defaults,
   # the same for everybody. Here `start` makes them up and keeps them in the controller's (or
   # master's) /root/cierzo/administrator, for root alone. A password has 6 characters or more.
-  app_email: {kind: string, default: "", summary: e-mail address of the first administrator}
-  app_password: {kind: string, default: "", secret: true, summary: its password}
+  app_email: {kind: string, default: "", summary: "email address of the administrator"}
+  app_password: {kind: string, default: "", secret: true, summary: "password of the administrator"}
   # AppScale's own default: as many as there are databases, 3 of more than 3.
-  replication: {kind: integer, min: 1, max_from_role: database, summary: databases that keep each datum}
+  replication: {kind: integer, min: 1, max_from_role: database, summary: "number of copies of the data"}
 roles:
   controller:
     count: 1

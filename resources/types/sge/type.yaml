@@ -3,9 +3,9 @@
 # The head keeps queue and configuration in /var/spool/gridengine and /var/lib/gridengine, so it is
 # stateful.
 type: sge
-summary: Grid Engine batch system - a head that queues and schedules jobs, compute nodes that run them
+summary: "Grid Engine batch cluster: a head and compute nodes"
 attributes:
-  node_slots: {kind: integer, min: 1, max: 1024, default: 1, summary: jobs that one compute node runs at once}
+  node_slots: {kind: integer, min: 1, max: 1024, default: 1, summary: "concurrent jobs per compute node"}
 roles:
   head:
     count: 1

@@ -3,10 +3,10 @@
 # The head keeps the queue in /var/lib/slurm/slurmctld, so it is stateful. Every VM has the same
 # munge key, with which the daemons authenticate one another.
 type: slurm
-summary: Slurm batch system - a head that queues and schedules jobs, compute nodes that run them
+summary: "Slurm batch cluster: a head and compute nodes"
 attributes:
-  munge_key: {generate: secret, summary: "what all machines of the cluster share, 32 characters or more"}
-  node_cpus: {kind: integer, min: 1, max: 1024, default: 1, summary: jobs that one compute node runs at once}
+  munge_key: {generate: secret, summary: "shared authentication key, at least 32 characters"}
+  node_cpus: {kind: integer, min: 1, max: 1024, default: 1, summary: "concurrent jobs per compute node"}
 roles:
   head:
     count: 1

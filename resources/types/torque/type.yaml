@@ -1,9 +1,9 @@
 type: torque
-summary: TORQUE batch system - a head that queues and schedules jobs, compute nodes that run them
+summary: "TORQUE batch cluster: a head and compute nodes"
 attributes:
-  torque_home: {kind: string, default: /var/spool/torque, summary: where TORQUE keeps its state}
+  torque_home: {kind: string, default: /var/spool/torque, summary: "state directory of TORQUE"}
   scheduler: {kind: string, choices: [pbs_sched, maui], default: pbs_sched}
-  node_slots: {kind: integer, min: 1, max: 1024, default: 1, summary: jobs one node runs at once}
+  node_slots: {kind: integer, min: 1, max: 1024, default: 1, summary: "concurrent jobs per compute node"}
 roles:
   head:
     count: 1

@@ -6,11 +6,11 @@
 type: web
 summary: "Three-tier web site: balancer, application servers, database"
 attributes:
-  port: {default: 80, kind: port, summary: of the balancer}
-  application: {kind: string, default: "", summary: "shell command that runs your application on a server; without one a page that counts visits is served"}
-  application_port: {kind: port, default: 8080, summary: where it listens}
-  application_check: {kind: string, default: /alive, summary: "page that it answers with a status of 2xx while it is well"}
-  database_password: {generate: secret, summary: "of the MariaDB user web, who may do all in the database web"}
+  port: {default: 80, kind: port, summary: "port of the balancer"}
+  application: {kind: string, default: "", summary: "shell command that runs your application on each server (default: a visit counter)"}
+  application_port: {kind: port, default: 8080, summary: "port of the application"}
+  application_check: {kind: string, default: /alive, summary: "URL path that returns a 2xx status while the application is healthy"}
+  database_password: {generate: secret, summary: "password of the MariaDB user web, who owns the database web"}
 roles:
   database:
     count: 1

@@ -152,7 +152,7 @@ TEST_F(RouterTest, ScaleOverridesTheCountOfTheManifest) {
   Declarations other = request;
   other.resources[0].count[RoleName{"app"}] = 2;
   const auto plan = ask("POST", "/v1/plan", test::json(other));
-  EXPECT_NE(plan->body.find("was scaled to 0, and becomes 2"), std::string::npos) << plan->body;
+  EXPECT_NE(plan->body.find("was scaled to 0 and changes to 2"), std::string::npos) << plan->body;
   ASSERT_EQ(ask("POST", "/v1/apply", test::json(other))->status, 200);
   ASSERT_EQ(written_.size(), 2U);
   for (const election::CatalogChange& change : written_[1]) {
@@ -402,8 +402,8 @@ TEST_F(RouterTest, NamesTheInstanceThatHasTheAddress) {
   const auto view = api::from_json<api::ErrorView>(refused->body);
   EXPECT_EQ(
       test::texts(std::get<api::ErrorView>(view).errors()),
-      (std::vector<std::string>{"m.yaml:4:9: 10.0.0.1: used by old-app-1, which the cluster has "
-                                "already, and by new-app-1"}));
+      (std::vector<std::string>{
+          "m.yaml:4:9: 10.0.0.1: used by old-app-1, which already exists, and by new-app-1"}));
 }
 
 // Either all named hosts are recorded as lost, or none. (rule 14)

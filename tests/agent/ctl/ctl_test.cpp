@@ -494,7 +494,7 @@ TEST_F(Ctl, ConvertGoesToTheOtherSyntaxAndSaysWhatItCarries) {
             "    root_password: hunter2\n  b:\n    ensure: running\n    text: \"it's $5\"\n"
             "    pool: [node1]\n    root_password: hunter2\n");
   EXPECT_EQ(err_.find("hunter2"), std::string::npos) << err_;
-  EXPECT_NE(err_.find(path + ":3:26: warning: web.a.root_password: is a secret in clear text"),
+  EXPECT_NE(err_.find(path + ":3:26: warning: web.a.root_password: is a secret in plain text"),
             std::string::npos)
       << err_;
   const std::string yaml = out_;
@@ -553,13 +553,12 @@ TEST_F(Ctl, FilesThatAreNoneAreRefusedAllAtOnce) {
                          ", image: i}\n    other: {ips: " + ips + ", images: " + binary +
                          "}\n    vm_domain: " + folder + "/none.xml\n");
   EXPECT_EQ(run_bare({"agentctl", "validate", path, "--types", types()}), exit_failed);
-  EXPECT_EQ(err_, binary +
-                      ":1:5: pair.a.other: a NUL byte: only text can be read; one entry a "
-                      "line\n" +
-                      path + ":4:16: pair.a.one: " + folder + ": is a directory\n" + path +
-                      ":6:16: pair.a.vm_domain: " + folder +
-                      "/none.xml: No such file or directory\nvalidate failed: 3 errors in " + path +
-                      "\n");
+  EXPECT_EQ(
+      err_,
+      binary + ":1:5: pair.a.other: NUL byte: the file must be text, with one entry per line\n" +
+          path + ":4:16: pair.a.one: " + folder + ": is a directory\n" + path +
+          ":6:16: pair.a.vm_domain: " + folder +
+          "/none.xml: No such file or directory\nvalidate failed: 3 errors in " + path + "\n");
 }
 
 TEST_F(Ctl, ABrokenTypeStopsOnlyThoseWhoUseIt) {

@@ -68,13 +68,12 @@ TEST(VmsOfARole, AreReachedAsTheySay) {
   EXPECT_EQ(instance(others, "balancer").cloud_init, CloudInit{});
   EXPECT_EQ(instance(others, "server").ssh.user, "root");
 
-  EXPECT_EQ(read(", channel: ssh, network: cloud-init", ", network: agent").said,
-            (Lines{"m.yaml:1:28: web.a.balancer.channel: a guest without an address cannot be "
-                   "reached by ssh: say `network: cloud-init` beside it, or `network: image` where "
-                   "the image has its own"}));
+  EXPECT_EQ(
+      read(", channel: ssh, network: cloud-init", ", network: agent").said,
+      (Lines{"m.yaml:1:28: web.a.balancer.channel: ssh requires `network: cloud-init` or `network: "
+             "image`, because the guest must get its address without the guest agent"}));
   EXPECT_EQ(read("", ", user_data: /data").said,
-            (Lines{"m.yaml:2:36: web.a.balancer.user_data: is for the image's cloud-init: it needs "
-                   "`network: cloud-init` beside it"}));
+            (Lines{"m.yaml:2:36: web.a.balancer.user_data: requires `network: cloud-init`"}));
   EXPECT_EQ(read("", ", vm_mem: much").said,
             (Lines{"m.yaml:2:44: web.a.balancer.vm_mem: must be memory such as 1048576 (KiB), 160 "
                    "MiB or 1 GiB, got 'much'"}));
@@ -104,8 +103,9 @@ TEST(VmsOfARole, AreAlikeInAllItsParts) {
       "server: [{ip: 10.0.0.4, image: a, vm_mem: 1 GiB}, {ip: 10.0.0.5, image: a, vm_mem: 2 GiB}]"
       "}}\n",
       "m.yaml");
-  EXPECT_EQ(read.said, (Lines{"m.yaml:2:76: web.a.server.vm_mem: is said twice: it is for all "
-                              "machines of the role"}));
+  EXPECT_EQ(
+      read.said,
+      (Lines{"m.yaml:2:76: web.a.server.vm_mem: is set twice; it applies to all VMs of the role"}));
 }
 
 // One address with several roles is one VM.
@@ -117,8 +117,8 @@ TEST(VmsOfARole, OfOneMachineWithSeveralRolesTheLastOneSaysIt) {
       "m.yaml");
   ASSERT_EQ(read.said.size(), 2U) << "the other one: that it is one machine";
   EXPECT_EQ(read.said[1],
-            "m.yaml:3:1: warning: generic.a.back.vm_mem: 10.0.0.1 has the role front, too, which "
-            "says otherwise: what back says is used");
+            "m.yaml:3:1: warning: generic.a.back.vm_mem: 10.0.0.1 has a different value in the role front; using the "
+            "value of back");
   EXPECT_EQ(instance(read, "front").memory_kib, 3U * 1024 * 1024);
   EXPECT_EQ(instance(read, "other").memory_kib, 1024U * 1024);
 }

@@ -32,7 +32,8 @@ roles:
   database: {count: 1, start: go, stop: halt, health_check: {run: look, failure_threshold: 3}}
   server:   {count: 0.., after: [database], start: go, stop: halt, health_check: {run: look}}
   balancer:
-    {count: 0..1, after: [server], subscribe: [server], start: go, stop: halt, health_check: {run: look}}
+    {count: 0..1, after: [server], subscribe: [server],
+     start: go, stop: halt, health_check: {run: look}}
 )"},
                                  {"go", "start"},
                                  {"halt", "stop"},

@@ -23,10 +23,9 @@ TEST(Seed, WhatCloudInitIsGivenHasLimits) {
   for (int i = 0; i < 65; ++i) keys += "ssh-ed25519 AAAAC3Nza one\n";
   const Read read = read_manifest(
       manifest, "m.yaml", {{"/long", "#!/bin/sh\n" + std::string(65536, '#')}, {"/many", keys}});
-  EXPECT_EQ(read.said, (Lines{"/many:65:1: web.a.ssh_authorized_keys: has more than 64 keys from "
-                              "here on",
-                              "m.yaml:5:16: web.a.user_data: /long: is longer than 64 KiB; let it "
-                              "`#include` the rest"}));
+  EXPECT_EQ(read.said, (Lines{"/many:65:1: web.a.ssh_authorized_keys: at most 64 keys are allowed",
+                              "m.yaml:5:16: web.a.user_data: /long: larger than 64 KiB; use "
+                              "`#include` to load the rest"}));
 }
 
 TEST(Seed, UserDataIsOfAnyFormThatCloudInitTakes) {
@@ -121,16 +120,15 @@ TEST(Ssh, IsForGuestsThatHaveAnAddressAndAKey) {
   EXPECT_EQ(own.resource->ssh, (Ssh{"admin", open_key}));
 
   EXPECT_EQ(read_with("channel: ssh").said,
-            (Lines{"m.yaml:2:1: web.a.channel: a guest without an address cannot be reached by "
-                   "ssh: say `network: cloud-init` beside it, or `network: image` where the image "
-                   "has its own"}));
+            (Lines{"m.yaml:2:1: web.a.channel: ssh requires `network: cloud-init` or `network: "
+                   "image`, because the guest must get its address without the guest agent"}));
   EXPECT_EQ(read_with("channel: ssh, network: image").said,
-            (Lines{"m.yaml:2:1: web.a.channel: needs `ssh_key` beside it: with `network: image` "
-                   "nothing brings a key into the guest"}));
+            (Lines{"m.yaml:2:1: web.a.channel: ssh with `network: image` requires `ssh_key`, "
+                   "because no key can be installed in the guest"}));
   EXPECT_EQ(read_with("ssh_user: admin").said,
-            (Lines{"m.yaml:2:1: web.a.ssh_user: needs `channel: ssh` beside it"}));
+            (Lines{"m.yaml:2:1: web.a.ssh_user: requires `channel: ssh`"}));
   EXPECT_EQ(read_with("channel: ssh, network: cloud-init, ssh_user: -oProxyCommand=x").said,
-            (Lines{"m.yaml:2:46: web.a.ssh_user: must be the name of a user in the image, got "
+            (Lines{"m.yaml:2:46: web.a.ssh_user: must be a valid user name, got "
                    "'-oProxyCommand=x'"}));
 }
 
@@ -141,8 +139,8 @@ TEST(Ssh, AKeyIsInNoMessage) {
             (Lines{"m.yaml:2:40: web.a.ssh_key: must be the absolute path of a file with a private "
                    "key"}));
   EXPECT_EQ(read_with(manifest + "/closed").said,
-            (Lines{"m.yaml:2:40: web.a.ssh_key: /closed: must be a private key without a "
-                   "passphrase, as `ssh-keygen -t ed25519` makes it"}));
+            (Lines{"m.yaml:2:40: web.a.ssh_key: /closed: must be an OpenSSH private key without a "
+                   "passphrase; create one with `ssh-keygen -t ed25519`"}));
 }
 
 TEST(Ssh, TheSeedLetsTheHostIn) {

@@ -98,6 +98,8 @@ std::string all_golden() {
       if (entry.path().extension() == ".expected") text += text_of(entry.path());
     }
   }
+  text += text_of(fs::path(CIERZO_SOURCE_DIR) /
+                  "docs/reference/manifests.md");  // The attributes' summaries.
   // What needs a cluster, a folder or a text of a megabyte.
   for (const char* test :
        {"tests/resources/schema/resource_test.cpp", "tests/resources/schema/type_test.cpp",
@@ -125,6 +127,7 @@ TEST(Messages, OfReadingAreAllInGoldenFiles) {
                            "manifests/yaml.cpp",
                            "manifests/yaml_tree.cpp",
                            "resources/common/ipv4.cpp",
+                           "resources/schema/affinity_rules.cpp",
                            "resources/schema/attributes.cpp",
                            "resources/schema/cloud_init.cpp",
                            "resources/schema/conflicts.cpp",

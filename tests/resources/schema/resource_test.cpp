@@ -78,8 +78,8 @@ generic:
         redis-server "$1"
         # €
     front: {ips: 10.0.0.6-7, image: web.qcow2, after: store, subscribe: [store],
-            health_check: {run: postfix status, interval: 2s, failure_threshold: 5}, stop: postfix stop,
-            stateful: true}
+            health_check: {run: postfix status, interval: 2s, failure_threshold: 5},
+            stop: postfix stop, stateful: true}
 )";
 
 // What is written in the manifest is a type of its own: like any other from there on.
@@ -205,6 +205,20 @@ TEST(Resource, RangesListsAndCounts) {
   EXPECT_EQ(names(instances), (Lines{"w-database-1 10.0.0.1 d.img", "w-server-1 10.0.0.11 a",
                                      "w-server-2 10.0.0.12 b", "w-server-3 10.0.0.13 c",
                                      "w-balancer-1 10.0.0.3 b.img"}));
+}
+
+TEST(Resource, AntiAffinityTakesAKeywordOrNames) {
+  const auto rules = [](const std::string& value) {
+    Resource resource = web(std::string(good) +
+                            "server: {ips: 10.0.0.11-12, image: a, anti_affinity: " + value + "}")
+                            .resource.value();
+    return resource.rules[RoleName{"server"}];
+  };
+  EXPECT_EQ(rules("preferred"), RoleRules{});
+  EXPECT_EQ(rules("required"), (RoleRules{true, {}, {}}));
+  EXPECT_EQ(rules("database"), (RoleRules{false, {"database"}, {}}));
+  EXPECT_EQ(rules("[server, mail.store]"), (RoleRules{true, {"mail.store"}, {}}));
+  EXPECT_EQ(rules("[retired]"), (RoleRules{false, {"retired"}, {}}));
 }
 
 TEST(Resource, ScalingShiftsNothing) {
@@ -362,10 +376,10 @@ TEST(Resource, OneAddressWithSeveralRolesIsOneVmWithTheLastImage) {
       web("ensure: running\ndatabase: [10.0.0.1, d.img]\nserver: [10.0.0.1, s.img]\n"
           "balancer: [10.0.0.3, b.img]");
   EXPECT_EQ(read.said,
-            (Lines{"w.yaml:5:5: warning: web.w.server: 10.0.0.1 is in the role database, too: one "
-                   "machine does both; if that is not meant, give each its own address",
-                   "w.yaml:5:5: warning: web.w.server: 10.0.0.1 has other roles with the image "
-                   "d.img: s.img is used"}));
+            (Lines{"w.yaml:5:5: warning: web.w.server: 10.0.0.1 also has the role database, so "
+                   "both roles share a VM; if this is unintended, use separate addresses",
+                   "w.yaml:5:5: warning: web.w.server: 10.0.0.1 has another role with the image "
+                   "d.img; using s.img"}));
   const auto instances = expand(read.resource.value(), built_in("web"));
   EXPECT_EQ(names(instances),
             (Lines{"w-database-1 10.0.0.1 s.img", "w-balancer-1 10.0.0.3 b.img"}));
@@ -392,11 +406,11 @@ TEST(Resource, EveryMistakeIsReportedAtOnce) {
              "w.yaml:7:13: web.w.vm_mem: must be memory such as 1048576 (KiB), 160 MiB or 1 "
              "GiB, got '3 gigs'",
              "w.yaml:8:14: web.w.vm_ncpu: must be from 1 to 512, got 0",
-             "w.yaml:9:16: web.w.pool: names 'n1' twice",
-             "w.yaml:10:27: web.w.starting_mac_address: must be the MAC of one interface, as "
+             "w.yaml:9:16: web.w.pool: duplicate host 'n1'",
+             "w.yaml:10:27: web.w.starting_mac_address: must be a unicast MAC address such as "
              "52:54:00:01:00:00, got '01:00:5e:00:00:01'",
 
-             "w.yaml:12:11: web.w.port: must be a whole number from 1 to 65535, got 'many'"}));
+             "w.yaml:12:11: web.w.port: must be an integer from 1 to 65535, got 'many'"}));
 }
 
 TEST(Resource, APriorityIsAWholeNumber) {
@@ -408,7 +422,7 @@ TEST(Resource, APriorityIsAWholeNumber) {
   for (const char* wrong : {"high", "1001", "1.5"}) {
     const Read read = web(machines + "priority: " + wrong);
     ASSERT_EQ(read.said.size(), 1U) << wrong;
-    EXPECT_NE(read.said[0].find("web.w.priority: must be a whole number from -1000 to 1000, got"),
+    EXPECT_NE(read.said[0].find("web.w.priority: must be an integer from -1000 to 1000, got"),
               std::string::npos)
         << read.said[0];
   }
@@ -421,12 +435,12 @@ TEST(Resource, RolesSayWhatIsWrongWithThem) {
     return read.said.empty() ? "" : read.said.front();
   };
   EXPECT_EQ(said("{ips: 10.0.0.11-13, images: [a, b]}"),
-            "w.yaml:6:41: web.w.server: has 3 addresses but 2 images: must be one for all, or one "
-            "for each");
+            "w.yaml:6:41: web.w.server: has 3 addresses but 2 images; specify one image for all "
+            "addresses, or one for each");
   EXPECT_EQ(said("{ips: [10.0.0.11, 10.0.0.11], image: a}"),
-            "w.yaml:6:31: web.w.server: has the address 10.0.0.11 twice, first at w.yaml:6:20");
+            "w.yaml:6:31: web.w.server: duplicate address 10.0.0.11, first at w.yaml:6:20");
   EXPECT_EQ(said("{ips: 10.0.0.11-12, image: a, count: 3}"),
-            "w.yaml:6:50: web.w.server.count: is 3 but there are 2 addresses");
+            "w.yaml:6:50: web.w.server.count: must be at most 2, the number of addresses, got 3");
   EXPECT_EQ(said("{ips: 10.0.0.11, image: a, cuont: 3}"),
             "w.yaml:6:40: web.w.server.cuont: unknown field; did you mean 'count'? (accepted: ip, "
             "ips, image, images, count, stateful, anti_affinity, affinity, vm_mem, ...)");
@@ -520,10 +534,10 @@ TEST(Resource, ConflictsNameBoth) {
                    "10.0.0.11: used by w-server-1 and by v-server-1",
                    "10.0.0.3: used by w-balancer-1 (a.yaml:5:5) and by v-balancer-1"}));
   EXPECT_EQ(conflicts({{&one, nullptr}, {&other, &in_b}}).front(),
-            "b.yaml:8:5: 10.0.0.1: used by w-database-1, which the cluster has already, and by "
+            "b.yaml:8:5: 10.0.0.1: used by w-database-1, which already exists, and by "
             "v-database-1");
   EXPECT_EQ(conflicts({{&one, &in_a}, {&other, nullptr}}).front(),
-            "a.yaml:4:5: 10.0.0.1: used by v-database-1, which the cluster has already, and by "
+            "a.yaml:4:5: 10.0.0.1: used by v-database-1, which already exists, and by "
             "w-database-1");
   EXPECT_EQ(conflicts({{&one, nullptr}, {&other, nullptr}}), Lines{}) << "not caused by this";
   Resource going = one;
@@ -540,8 +554,8 @@ TEST(Resource, ConflictsNameBoth) {
     for (Slot& slot : slots) slot.address = "11" + slot.address.substr(2);
   }
   EXPECT_EQ(conflicts({{&one, &in_a}, {&far, &in_b}}).front(),
-            "the MAC 52:54:00:00:00:01: used by w-database-1 (a.yaml:4:5) and by f-database-1; it "
-            "is made of the address: give one of them a starting_mac_address");
+            "the MAC 52:54:00:00:00:01: used by w-database-1 (a.yaml:4:5) and by f-database-1; "
+            "MACs are derived from addresses, so set starting_mac_address in one resource");
 }
 
 TEST(ClusterAddresses, AreForGuestsOnly) {

@@ -52,27 +52,25 @@ TEST(Type, EveryMistakeIsReportedAtOnce) {
       "roles_in_manifest)\n"
       "t/type.yaml:4:14: roles.a.count: must be a number, '0..1' or '1..', got 'many'\n"
       "t/type.yaml:4:28: roles.a.after: unknown role 'b'; did you mean 'a'? (accepted: a, c)\n"
-      "t/type.yaml:4:39: roles.a.start: there is no script 'go'\n"
-      "t/type.yaml:5:7: roles.c.helth_check: unknown field; did you mean 'check'? (accepted: "
-      "count, "
-      "min_instances, after, reads, attributes, start, stop, drain, metrics, check, tries, edges, "
-      "outputs, stateful, allow_partial)\n"
-      "t/type.yaml:5:23: roles.c.check: there is no script 'go'\n"
-      "t/type.yaml:5:40: roles.c.health_check.interval: must be a duration such as 500ms, 5s or "
-      "2m, got "
-      "'5'\n"
+      "t/type.yaml:4:39: roles.a.start: the type's directory has no script 'go'\n"
+      "t/type.yaml:5:7: roles.c.helth_check: unknown field; did you mean 'health_check'? "
+      "(accepted: count, min_instances, after, subscribe, attributes, start, stop, drain, metrics, "
+      "health_check, max_attempts, member_of, outputs, stateful, allow_partial)\n"
+      "t/type.yaml:5:37: roles.c.health_check: the type's directory has no script 'go'\n"
+      "t/type.yaml:5:57: roles.c.health_check.interval: must be a duration such as 500ms, 5s or "
+      "2m, got '5'\n"
       "t/type.yaml:6:15: layouts: unknown role 'd'; did you mean 'a'? (accepted: a, c)\n");
 }
 
 TEST(Type, RolesThatWaitForThemselvesAreRefused) {
   EXPECT_EQ(said("type: t\nroles:\n  a: {after: [b]}\n  b: {after: [c]}\n  c: {after: [a]}\n"),
-            "t/type.yaml:3:3: roles.a.after: waits for itself: a after b after c after a\n");
+            "t/type.yaml:3:3: roles.a.after: dependency cycle: a after b after c after a\n");
 }
 
 TEST(Type, CommonAttributesAreNotFree) {
   EXPECT_EQ(said("type: t\nattributes: {pool: {}}\nroles: {ensure: {}}\n"),
-            "t/type.yaml:2:14: attributes.pool: is not a free attribute name\n"
-            "t/type.yaml:3:9: roles.ensure: is not a free role name\n");
+            "t/type.yaml:2:14: attributes.pool: invalid or reserved attribute name\n"
+            "t/type.yaml:3:9: roles.ensure: invalid or reserved role name\n");
 }
 
 // Every leader must be able to read what is stored: types had these names before they were common.

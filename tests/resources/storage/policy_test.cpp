@@ -104,11 +104,19 @@ TEST(Stateful, a_manifest_sets_it_on_any_role) {
                "m.yaml:1:53: generic.r.a.stateful: must be true or false"));
 }
 
-TEST(Stateful, the_error_for_a_removed_key_points_to_stateful) {
+TEST(Stateful, an_unknown_key_is_an_error_that_lists_stateful) {
   for (const std::string key : {"holds_data: true", "on_host_lost: wait"}) {
     const std::string role = "a: {ip: 10.0.0.1, image: i, " + key + "}";
-    EXPECT_TRUE(contains(read("generic: {r: {" + role + "}}").diagnostics,
-                         "unknown field; to protect the role's data, write stateful: true"));
+    for (const std::string& manifest :
+         {"generic: {r: {" + role + "}}",
+          "web: {r: {server: {ip: 10.0.0.1, image: i, " + key + "}}}"}) {
+      const auto errors = read(manifest).diagnostics;
+      EXPECT_TRUE(
+          contains(errors, ": unknown field (accepted: ip, ips, image, images, count, stateful, "))
+          << manifest;
+    }
+    EXPECT_TRUE(contains(read("generic: {r: {a: [10.0.0.1, i], " + key + "}}").diagnostics,
+                         ": unknown attribute"));
   }
 }
 

@@ -144,7 +144,7 @@ bare:
 """)
     failed = expect_failure(lacking, lacking.host(1), "--types", TYPES, "apply", one)
     assert failed.status == 2
-    assert f"{one}:4:30: bare.twice.node: has the address 10.77.6.50 twice" in failed.errors
+    assert f"{one}:4:30: bare.twice.node: duplicate address 10.77.6.50," in failed.errors
     assert f"{one}:7:17: bare.missing.node: /nowhere/ips.txt: No such file" in failed.errors
     assert f"{wrong_template}:1:20: bare.template.vm_domain: is not valid XML" in failed.errors
     assert "3 errors" in failed.errors and "nothing was changed" in failed.errors

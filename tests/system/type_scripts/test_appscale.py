@@ -251,7 +251,7 @@ def test_a_vm_with_only_a_newer_role_requires_the_last_tools(master, role):
     assert master.appscalefile()[0][D] == {role}
     master.install(["appscale-run-instances"])
     status, output = master.script("controller-start", **roles)
-    assert status == 1 and "of AppScale's last tools, and this image has older ones" in output
+    assert status == 1 and "AppScale's 2020 tools, but this image has older tools" in output
 
 
 def test_the_admin_credentials_reach_the_tools_unchanged(master):
@@ -279,7 +279,7 @@ def test_features_that_the_installed_tools_lack_are_reported(master):
     assert status == 1 and "a replication above 1 needs" in output
     assert master.script("controller-start", replication="1", **roles) == (0, "")
     status, output = master.script("controller-start", search=B, **THESIS)
-    assert status == 1 and "search and search2 are roles of AppScale's last tools" in output
+    assert status == 1 and "the roles search and search2 need AppScale's 2020 tools" in output
     master.install([])
     status, output = master.script("controller-start", **THESIS)
     assert (status, output) == (1,

@@ -85,8 +85,8 @@ def test_drain_does_not_mark_a_node_that_an_administrator_disabled(drain, states
 
 
 def test_drain_returns_at_once_and_lists_running_and_suspended_jobs(drain):
-    assert drain("", JOBS) == (1, "its jobs have not ended: 7 9\n", MARKED)
-    assert drain("d", JOBS) == (1, "its jobs have not ended: 7 9\n", [])
+    assert drain("", JOBS) == (1, "waiting for running jobs: 7 9\n", MARKED)
+    assert drain("d", JOBS) == (1, "waiting for running jobs: 7 9\n", [])
     assert drain("d") == (0, "", [])
 
 

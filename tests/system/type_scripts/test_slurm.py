@@ -136,7 +136,7 @@ def test_leave_requeues_the_jobs_of_a_node_before_removing_it(slurm):
     slurm.jobs("7 RUNNING\n")
     leaves = {"CIERZO_MEMBER_NAME": "q-compute-2", **ONE}
     status, output, calls = slurm.run("start", "head", fail="update", **leaves)
-    assert (status, calls) == (1, []) and "cannot take the jobs from q-compute-2" in output
+    assert (status, calls) == (1, []) and "cannot requeue the jobs of q-compute-2" in output
     assert configured() == ["1", "2"]
     assert slurm.run("start", "head", **leaves) == (
         0, "", ["update nodename=q-compute-2 state=down reason=cierzo: has left", "slurmctld"])
@@ -159,7 +159,7 @@ def test_drain_returns_at_once_and_lists_the_jobs(slurm):
     slurm.node("q-compute-1")
     slurm.jobs("12 RUNNING\n9 SUSPENDED\n3 COMPLETED\n")
     drained = ["update nodename=q-compute-1 state=drain reason=cierzo: leaves the cluster"]
-    assert slurm.run("compute-drain") == (1, "its jobs have not ended: 9 12\n", drained)
+    assert slurm.run("compute-drain") == (1, "waiting for running jobs: 9 12\n", drained)
     slurm.node("q-compute-1", "MIXED+DRAIN", "cierzo: leaves the cluster [root@now]")
     slurm.jobs("12 COMPLETED\n9 CANCELLED\n")
     assert slurm.run("compute-drain") == (0, "", [])

@@ -336,7 +336,7 @@ def test_drain_returns_at_once_and_succeeds_when_no_job_is_left(head):
     with job_on(head, "q-compute-1") as (job,):
         for _ in range(2):
             assert head.script("compute-drain", CIERZO_NAME="q-compute-1") == (
-                1, f"its jobs have not ended: {job}.q-head-1\n")
+                1, f"waiting for running jobs: {job}.q-head-1\n")
         assert head.offline() == {"q-compute-1"}
     assert head.script("compute-drain", CIERZO_NAME="q-compute-1") == (0, "")
     assert head.script("head-start") == (0, ""), "a start must cancel the drain"
@@ -466,7 +466,7 @@ def test_a_node_unknown_to_the_head_is_drained_when_it_has_no_local_job(head):
     none = "{ echo 'Server has no node list' >&2; exit 1; }"
     for output in (others, none):
         assert drain(output) == (0, "")
-    assert drain("echo") == (1, "pbsnodes -x does not say which nodes the head has: \n")
+    assert drain("echo") == (1, "pbsnodes -x returned no node list: \n")
     assert drain("{ echo 'cannot connect' >&2; exit 1; }") == (1, "pbsnodes: cannot connect\n")
     job = f"{HOME}/mom_priv/jobs/7.q-head-1.JB"
     head.run(f"touch {job}")
@@ -481,7 +481,7 @@ def test_start_fails_and_keeps_the_nodes_if_the_head_does_not_list_them(head, an
     before = head.nodes()
     with broken(head, "pbsnodes", f"[ $1 != -x ] || {{ {answer}; }}; exec $real \"$@\""):
         status, output = head.script("head-start", CIERZO_NAMES_COMPUTE="q-compute-2")
-    assert status == 1 and "pbsnodes -x does not say which nodes there are" in output
+    assert status == 1 and "pbsnodes -x returned no node list" in output
     assert head.nodes() == before
 
 

@@ -18,3 +18,13 @@ web:
     database: {ip: 10.0.2.1, image: a, anti_affinity: all}
     server: {ip: 10.0.2.2, image: a, affinity: database}
     balancer: {ip: 10.0.2.3, image: a, affinity: databse}
+  forms:
+    ensure: running
+    database: {ip: 10.0.3.1, image: a, anti_affinity: requierd}
+    server: {ip: 10.0.3.2, image: a, anti_affinity: [preferred, database], affinity: 5}
+    balancer: {ip: 10.0.3.3, image: a, anti_affinity: true}
+  cycle:
+    ensure: running
+    database: {ip: 10.0.4.1, image: a, affinity: server}
+    server: {ip: 10.0.4.2, image: a, affinity: database}
+    balancer: {ip: 10.0.4.3, image: a}

@@ -16,3 +16,8 @@ appscale:
     master: [10.0.2.1, a]
     appengine: [10.0.2.1, a]
     database: [10.0.2.1, b]
+generic:
+  g:
+    ensure: running
+    front: {ips: 10.0.9.1-3, image: a}
+    back: {ips: 10.0.9.2-3, image: a}
