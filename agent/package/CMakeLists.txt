@@ -36,7 +36,7 @@ install(FILES ${pages}/changelog.gz DESTINATION ${doc})
 install(DIRECTORY ${pages}/man DESTINATION /usr/share)
 install(DIRECTORY ${CMAKE_SOURCE_DIR}/manifests/examples ${CMAKE_SOURCE_DIR}/docs DESTINATION ${doc})
 install(DIRECTORY ${CMAKE_SOURCE_DIR}/resources/types ${CMAKE_SOURCE_DIR}/resources/images
-  DESTINATION /usr/share/cierzo USE_SOURCE_PERMISSIONS PATTERN README.md EXCLUDE)
+  DESTINATION /usr/share/cierzo USE_SOURCE_PERMISSIONS)
 install(DIRECTORY DESTINATION /etc/cierzo/hooks.d)
 
 set(CPACK_GENERATOR DEB)

@@ -3,6 +3,9 @@
 
 #include <gtest/gtest.h>
 
+#include <cstdlib>
+#include <fstream>
+#include <iterator>
 #include <memory>
 
 #include "resources/common/digest.hpp"
@@ -100,6 +103,36 @@ TEST(AttributeTable, CopiesAllSecretsAndNothingElse) {
   EXPECT_EQ(copy, bare);
   copy_secrets(full, copy);
   EXPECT_EQ(copy, full);
+}
+
+std::string markdown_table() {
+  std::string table = "| Attribute | Meaning | Default | Notes |\n|---|---|---|---|\n";
+  for (const BuiltInAttribute& attribute : built_in_attributes()) {
+    const std::string value = attribute.print(Resource{});
+    std::string fallback(attribute.default_note);
+    if (fallback.empty()) fallback = attribute.if_empty;
+    if (fallback.empty() && !value.empty()) fallback = "`" + value + "`";
+    std::string notes = attribute.is_vm_attribute() ? "Per role" : "";
+    if (!attribute.restart_key.empty()) notes += ", restart";
+    table += "| `" + std::string(attribute.name) + "` | " + std::string(attribute.summary) + " | " +
+             fallback + " | " + notes + " |\n";
+  }
+  return table;
+}
+
+TEST(AttributeTable, MatchesTheManual) {
+  const std::string path = CIERZO_SOURCE_DIR "/docs/reference/manifests.md";
+  std::ifstream file(path);
+  std::string page(std::istreambuf_iterator<char>(file), {});
+  const std::size_t begin = page.find("\n| Attribute |");
+  ASSERT_NE(begin, page.npos) << path;
+  const std::size_t length = page.find("\n\n", begin) - begin;
+  if (std::getenv("CIERZO_REWRITE")) {
+    std::ofstream(path) << page.replace(begin + 1, length, markdown_table());
+    return;
+  }
+  EXPECT_EQ(page.substr(begin + 1, length), markdown_table())
+      << "run this test with CIERZO_REWRITE=1 to update " << path;
 }
 
 }  // namespace
