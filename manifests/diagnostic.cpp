@@ -12,7 +12,7 @@ namespace cierzo::manifests {
 
 namespace {
 
-constexpr std::size_t accepted_shown_max = 16;  // more names than that help nobody
+constexpr std::size_t accepted_shown_max = 16;  // A longer list is not shown.
 
 }  // namespace
 
@@ -73,7 +73,7 @@ void sort_and_truncate(std::vector<Diagnostic>& diagnostics) {
                             std::tie(b.at.file, b.at.line, b.at.column);
                    });
   if (diagnostics.size() <= diagnostics_max) return;
-  // Errors must not hide behind a hundred warnings: when one is cut, the notice itself is an error.
+  // The notice is an error if any diagnostic is, so that warnings cannot hide a dropped error.
   const std::size_t cut = diagnostics.size() - diagnostics_max;
   const bool errors = has_errors(diagnostics);
   const Position at = diagnostics[diagnostics_max].at;

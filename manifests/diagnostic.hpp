@@ -1,6 +1,5 @@
-// What is wrong with what an operator wrote. Diagnostics are values: whoever finds mistakes
-// collects all of them and returns the list, nobody throws at the first. Used for manifests, types,
-// image sidecars and the agent's configuration alike.
+// Errors and warnings about manifests, types, image sidecars and the agent's configuration. Parsers
+// collect all diagnostics and return them instead of throwing at the first one.
 #pragma once
 
 #include <string>
@@ -11,23 +10,22 @@
 
 namespace cierzo::manifests {
 
-enum class Severity { error, warning };  // a warning refuses nothing
+enum class Severity { error, warning };  // A warning does not reject the input.
 
 struct Diagnostic {
   Position at{};
-  std::string what{};      // the thing or the offending text: "web.app.replicas", "unexpected '='"
-  std::string expected{};  // "must be at least 1, got 0"; may be empty
-  std::string nearest{};   // the known name that was probably meant; empty: none is near
-  std::vector<std::string>
-      accepted{};  // all that would have been accepted, where that is a short list
+  std::string what{};                   // The subject: "web.app.replicas", "unexpected '='".
+  std::string expected{};               // The explanation, if any: "must be at least 1, got 0".
+  std::string nearest{};                // The known name that was probably meant, or empty.
+  std::vector<std::string> accepted{};  // The valid names, if they are shown.
   Severity severity{Severity::error};
 };
 
-// file:line:column; the file alone for line 0.
+// Returns "file:line:column", or only the file if the line is 0.
 [[nodiscard]] std::string to_string(const Position& at);
 
+// Returns one line without a newline, and omits the parts that are empty:
 // file:line:column: [warning: ]what[: expected][; did you mean 'nearest'?][ (accepted: a, b)]
-// Parts that are empty are left out with their punctuation. One line, without a newline at its end.
 [[nodiscard]] std::string to_string(const Diagnostic& diagnostic);
 
 [[nodiscard]] Diagnostic error_at(Position at, std::string what, std::string expected = {});
@@ -36,17 +34,16 @@ struct Diagnostic {
 // The error for a name of more than name_max bytes. `kind` is a noun such as "title".
 [[nodiscard]] Diagnostic name_too_long(Position at, std::string_view kind, std::string_view name);
 
-// A name that is none of `known`: names the nearest and, while they fit on a line, all of them.
-// unknown_name(at, "web.db.flavour", "flavour", {"image", "flavor"}, "unknown field")
+// The error for a name that is not in `known`. It suggests the nearest name, and lists all of them
+// if there are few.
 [[nodiscard]] Diagnostic unknown_name(Position at, std::string what, std::string_view name,
                                       std::vector<std::string> known, std::string expected);
 
-// True when one of them is an error, not just a warning.
+// True if any diagnostic is an error.
 [[nodiscard]] bool has_errors(const std::vector<Diagnostic>& diagnostics);
 
-// Orders them by line and column (stable, so by file first) and keeps the first diagnostics_max: a
-// file of rubbish must not answer with a megabyte of complaints. The last one then says how many
-// were cut.
+// Sorts by file, line and column, and keeps the first diagnostics_max, so that a garbage file
+// cannot flood the output. A final notice gives the number of dropped diagnostics.
 inline constexpr std::size_t diagnostics_max = 100;
 void sort_and_truncate(std::vector<Diagnostic>& diagnostics);
 

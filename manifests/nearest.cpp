@@ -8,13 +8,13 @@ namespace cierzo::manifests {
 
 namespace {
 
-// Longer names are nobody's typing error, and comparing them costs the product of the lengths.
-constexpr std::size_t typed_max = 64;
+// Longer names are skipped, because the cost of a comparison is the product of the lengths.
+constexpr std::size_t compared_length_max = 64;
 
 }  // namespace
 
 std::size_t edit_distance(std::string_view a, std::string_view b) {
-  // Three rows of the classic table: a swap looks two rows back.
+  // Only three rows of the distance matrix are kept. A swap looks two rows back.
   std::vector<std::size_t> before(b.size() + 1), last(b.size() + 1), row(b.size() + 1);
   for (std::size_t j = 0; j <= b.size(); ++j) row[j] = j;
   for (std::size_t i = 1; i <= a.size(); ++i) {
@@ -32,12 +32,12 @@ std::size_t edit_distance(std::string_view a, std::string_view b) {
 }
 
 std::optional<std::string> nearest(std::string_view name, const std::vector<std::string>& known) {
-  if (name.empty() || name.size() > typed_max) return std::nullopt;
+  if (name.empty() || name.size() > compared_length_max) return std::nullopt;
   const std::string wanted = to_lowercase(std::string(name));
   std::size_t least = std::max<std::size_t>(1, name.size() / 3) + 1;
   std::optional<std::string> best;
   for (const std::string& candidate : known) {
-    if (candidate.size() > typed_max) continue;
+    if (candidate.size() > compared_length_max) continue;
     const std::size_t distance = edit_distance(wanted, to_lowercase(candidate));
     if (distance < least) {
       least = distance;

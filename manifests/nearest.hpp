@@ -1,4 +1,4 @@
-// "Did you mean": the known name nearest to one that is not known.
+// Finds the suggestion for "did you mean" messages.
 #pragma once
 
 #include <cstddef>
@@ -9,14 +9,12 @@
 
 namespace cierzo::manifests {
 
-// Edits between two words: insert, delete, replace, or swap two neighbours (optimal string
-// alignment). Bytes, not characters: the names we compare are ASCII. Costs a.size() * b.size()
-// steps.
+// Counts the insertions, deletions, replacements and adjacent swaps between two words (optimal
+// string alignment). It compares bytes and takes a.size() * b.size() steps.
 [[nodiscard]] std::size_t edit_distance(std::string_view a, std::string_view b);
 
-// The one of `known` with the fewest edits, first in order among equals; none when even that one
-// would need more than a third of the name rewritten (at least one edit is always forgiven). Letter
-// case is forgiven altogether.
+// Returns the first of the closest names in `known`, ignoring case. Returns none if that needs more
+// than one edit and more than a third of the name's length.
 [[nodiscard]] std::optional<std::string> nearest(std::string_view name,
                                                  const std::vector<std::string>& known);
 

@@ -1,4 +1,4 @@
-// Numbers as text, the same in both syntaxes and independent of the locale.
+// Parses and prints numbers for both syntaxes, independent of the locale.
 #pragma once
 
 #include <charconv>
@@ -10,7 +10,7 @@
 
 namespace cierzo::manifests {
 
-// All of `text` as digits of that base (2 to 16), with a sign applied; none when it does not fit.
+// Parses all of `text` as digits of a base from 2 to 16. Returns none on overflow or a bad digit.
 [[nodiscard]] inline std::optional<std::int64_t> parse_integer(std::string_view text, int base,
                                                                bool negative) {
   std::uint64_t magnitude = 0;
@@ -22,7 +22,7 @@ namespace cierzo::manifests {
   return static_cast<std::int64_t>(negative ? 0 - magnitude : magnitude);
 }
 
-// All of `text` as a finite decimal number without a sign in front; none otherwise.
+// Parses all of `text` as a finite, unsigned decimal number.
 [[nodiscard]] inline std::optional<double> parse_double(std::string_view text) {
   double value = 0;
   const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), value);
@@ -31,8 +31,8 @@ namespace cierzo::manifests {
   return value;
 }
 
-// The shortest text that reads back as exactly this number, never looking like an integer, and
-// without a plus in its exponent: Puppet has none.
+// Returns the shortest text that parses back to the same number. It never looks like an integer,
+// and its exponent has no plus sign, which Puppet rejects.
 [[nodiscard]] inline std::string print_double(double value) {
   char buffer[64];
   const auto [end, error] = std::to_chars(buffer, buffer + sizeof buffer, value);

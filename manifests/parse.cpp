@@ -6,7 +6,7 @@ namespace cierzo::manifests {
 
 namespace {
 
-// From the first line that says something on; empty when none does.
+// Skips leading white space and comment lines.
 std::string_view skip_comments(std::string_view text) {
   for (;;) {
     const std::size_t first = text.find_first_not_of(" \t\r\n");

@@ -1,11 +1,9 @@
-// From the text of a manifest to declarations. Pure: reads no file (the caller has the text), knows
-// no type (resources/ checks against types), throws nothing: every mistake of the file is in the
-// result, in the order of the text. Reading goes on after a mistake at the next attribute or
-// resource.
+// Parses the text of a manifest into declarations. It reads no files, knows no types and does not
+// throw. After an error it continues at the next attribute or resource, and it returns all errors
+// in text order. Pure.
 //
-// Mistakes of both syntaxes: text that is not UTF-8, holds a NUL or exceeds text_max; nesting
-// beyond value_nesting_max; an attribute, a key or a (type, title) given twice; a name that is no
-// name.
+// Both syntaxes reject invalid UTF-8, NUL, more than text_max bytes, nesting beyond
+// value_nesting_max, invalid names, and duplicate attributes, keys or resources.
 #pragma once
 
 #include <string>
@@ -18,7 +16,7 @@
 namespace cierzo::manifests {
 
 struct Parsed {
-  std::vector<Declaration> declarations{};  // those that could be read; use them only when ok()
+  std::vector<Declaration> declarations{};  // Partial unless ok() is true.
   std::vector<Diagnostic> diagnostics{};
 
   [[nodiscard]] bool ok() const { return !has_errors(diagnostics); }
@@ -26,10 +24,10 @@ struct Parsed {
 
 enum class Syntax { puppet, yaml };
 
-// By the extension (.pp; .yaml, .yml); without one of these, by what the text looks like.
+// Decides by the extension (.pp, .yaml, .yml), or else by the text.
 [[nodiscard]] Syntax syntax_of(std::string_view text, std::string_view file_name);
 
-// `file_name` is what diagnostics and positions show.
+// `file_name` is only used in positions and diagnostics.
 [[nodiscard]] Parsed parse(std::string_view text, std::string file_name);
 [[nodiscard]] Parsed parse_puppet(std::string_view text, std::string file_name);
 [[nodiscard]] Parsed parse_yaml(std::string_view text, std::string file_name);

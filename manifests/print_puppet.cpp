@@ -9,9 +9,9 @@ namespace cierzo::manifests {
 
 namespace {
 
-constexpr std::size_t line_width_max = 90;  // an array or hash on one line up to here
+constexpr std::size_t line_width_max = 90;  // A longer array or hash is split into lines.
 
-// Attribute values such as `running` are written bare, as everybody writes them in Puppet.
+// Values such as `running` are printed as bare words, as is usual in Puppet.
 bool needs_no_quotes(std::string_view text) {
   return is_attribute_name(text) && is_type_name(text);
 }
@@ -42,8 +42,7 @@ std::string double_quoted(std::string_view text) {
   return out + "\"";
 }
 
-// Single quotes keep everything as it is; only control characters need the escapes of double
-// quotes.
+// Uses single quotes unless a control character needs an escape.
 std::string puppet_string(const std::string& text) {
   return std::ranges::any_of(text, is_control) ? double_quoted(text) : single_quoted(text);
 }

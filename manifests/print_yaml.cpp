@@ -11,15 +11,15 @@ namespace cierzo::manifests {
 
 namespace {
 
-constexpr std::size_t flow_width_max = 80;  // [a, b] and {a: b} up to here, one item a line beyond
+constexpr std::size_t flow_width_max = 80;  // A longer collection is printed in block style.
 
-// Characters that are safe in every place of a YAML text. A string of these alone can still look
-// like a number, a boolean or a date to somebody.
-bool is_tame(char c) {
+// True for characters that need no quotes anywhere in YAML. A string of them can still look like a
+// number, a boolean or a date.
+bool is_safe_character(char c) {
   return is_alnum(c) || std::string_view("_-./@+").find(c) != std::string_view::npos;
 }
 
-bool is_boolean_to_somebody(const std::string& text) {
+bool looks_like_boolean(const std::string& text) {
   const std::string lower = to_lowercase(text);
   for (const std::string_view word : {"y", "n", "yes", "no", "on", "off", "true", "false"}) {
     if (lower == word) return true;
@@ -28,13 +28,13 @@ bool is_boolean_to_somebody(const std::string& text) {
 }
 
 bool is_plain(const std::string& text) {
-  if (text.empty() || !std::ranges::all_of(text, is_tame)) return false;
+  if (text.empty() || !std::ranges::all_of(text, is_safe_character)) return false;
   const char first = text.front();
-  // An address has dots enough to be no number to anybody; 1_000 and 2012-06-14 have not.
+  // An IP address has too many dots to be a number, but 1_000 and 2012-06-14 need quotes.
   if (is_digit(first) && std::count(text.begin(), text.end(), '.') < 2) return false;
   if (!is_alnum(first) && first != '/' && first != '_') return false;
   const Scalar read = read_plain_scalar(text);
-  return !is_boolean_to_somebody(text) && std::holds_alternative<std::string>(read.value.data);
+  return !looks_like_boolean(text) && std::holds_alternative<std::string>(read.value.data);
 }
 
 std::string yaml_escape(std::string_view character) {
@@ -66,12 +66,12 @@ std::string string_text(const std::string& text) {
   return is_plain(text) ? text : yaml_string(text);
 }
 
-// The value on one line.
+// Prints a value on one line.
 std::string flow(const Value& value) {
   return to_line(value, {"null", ": ", string_text, string_text});
 }
 
-// Small enough for one line: at most one level, so that what is nested stays readable.
+// True for a scalar, and for a short collection that contains no other collection.
 bool fits_on_line(const Value& value) {
   const auto* array = value.get<Array>();
   const auto* hash = value.get<Hash>();
@@ -82,7 +82,7 @@ bool fits_on_line(const Value& value) {
 
 void append_block(std::string& out, const Value& value, std::size_t indent);
 
-// Behind "key:" or "-": on the same line if it fits, else as a block below, deeper.
+// Appends the value that follows "key:" or "-", on the same line or as an indented block.
 void append_below(std::string& out, const Value& value, std::size_t indent) {
   if (fits_on_line(value)) {
     out += ' ' + flow(value) + '\n';
@@ -117,7 +117,7 @@ std::string to_yaml(const Value& value) {
 }
 
 std::string print_yaml(const std::vector<Declaration>& declarations) {
-  std::vector<std::string> types;  // in order of their first declaration
+  std::vector<std::string> types;  // In order of first declaration.
   for (const Declaration& declaration : declarations) {
     if (std::find(types.begin(), types.end(), declaration.type) == types.end()) {
       types.push_back(declaration.type);

@@ -1,4 +1,4 @@
-// What one unquoted scalar says, in either syntax.
+// Parses one unquoted scalar of either syntax.
 #pragma once
 
 #include <string>
@@ -10,18 +10,18 @@ namespace cierzo::manifests {
 
 struct Scalar {
   Value value{};
-  std::string error{};  // why it is refused; empty: it is not
+  std::string error{};  // Empty if the scalar is valid.
 };
 
-// YAML, any plain scalar: the rules are at yaml_value (yaml_tree.hpp).
+// Parses a plain YAML scalar. yaml_value() in yaml_tree.hpp describes the rules.
 [[nodiscard]] Scalar read_plain_scalar(std::string_view text);
 
-// Puppet, what begins with a digit, a minus in front applied: 12, 0x1f, 017 (octal), 1.5, 1e-3.
-// Anything else that a digit begins (10.0.0.1) is refused.
+// Parses a Puppet number with an optional minus: 12, 0x1f, 017 (octal), 1.5, 1e-3. Other text that
+// starts with a digit, such as 10.0.0.1, is an error.
 [[nodiscard]] Scalar read_puppet_number(std::string_view text);
 
-// Puppet, what begins with a letter: true, false, undef, or a bare word, which is a string. Words
-// that Puppet reserves, and what is no word of Puppet (node1.example.org), are refused.
+// Parses true, false, undef or a bare word, which is a string. Reserved words and invalid bare
+// words, such as node1.example.org, are errors.
 [[nodiscard]] Scalar read_puppet_word(std::string_view text);
 
 }  // namespace cierzo::manifests

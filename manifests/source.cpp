@@ -21,7 +21,7 @@ bool continues_character(char c) { return (static_cast<unsigned char>(c) & 0xc0)
 
 Source::Source(std::string_view text, std::string file) : text_(text), file_(std::move(file)) {
   if (text_.starts_with(byte_order_mark)) text_.remove_prefix(byte_order_mark.size());
-  if (text_.size() > text_max) return;  // a defect: nobody will ask for places in it
+  if (text_.size() > text_max) return;  // defect() rejects it, so it needs no index.
   lines_.push_back(0);
   std::size_t characters = 0;
   for (std::size_t i = 0; i < text_.size(); ++i) {
@@ -33,7 +33,7 @@ Source::Source(std::string_view text, std::string file) : text_(text), file_(std
 
 std::size_t Source::characters_before(std::size_t offset) const {
   const std::size_t block = offset / block_size;
-  if (block >= characters_.size()) {  // just behind a last, full block, or an empty text
+  if (block >= characters_.size()) {  // The end of a full last block, or an empty text.
     return characters_.empty() ? 0 : characters_before(offset - 1) + 1;
   }
   const auto begin = text_.begin() + static_cast<std::ptrdiff_t>(block * block_size);

@@ -1,4 +1,4 @@
-// The text of one file: whether it can be read at all, and where its bytes stand.
+// Validates the text of a file, and converts byte offsets to lines and columns.
 #pragma once
 
 #include <cstddef>
@@ -11,20 +11,19 @@
 
 namespace cierzo::manifests {
 
-// Keeps a view: the text must outlive it.
+// The text must outlive the Source.
 class Source {
  public:
   Source(std::string_view text, std::string file);
 
-  // Without the byte order mark that some editors put first.
+  // Returns the text without a leading byte order mark.
   [[nodiscard]] std::string_view text() const { return text_; }
 
-  // Line and column of a byte; an offset beyond the end is the end. Costs a bounded number of
-  // steps, also when the whole file is one line.
+  // Returns the position of a byte, clamped to the end. It is fast even if the file is one line.
   [[nodiscard]] Position at(std::size_t offset) const;
   [[nodiscard]] Position whole_file() const { return Position{file_, 0, 0}; }
 
-  // What makes it unreadable in any syntax: too long, not UTF-8, a NUL.
+  // Returns an error if the text is too long, is not UTF-8 or contains NUL.
   [[nodiscard]] std::optional<Diagnostic> defect() const;
 
  private:
@@ -32,11 +31,11 @@ class Source {
 
   std::string_view text_;
   std::string file_;
-  std::vector<std::size_t> lines_{};       // offset of each line's first byte
-  std::vector<std::size_t> characters_{};  // characters before each block of block_size bytes
+  std::vector<std::size_t> lines_{};       // The offset of each line's first byte.
+  std::vector<std::size_t> characters_{};  // The number of characters before each block.
 };
 
-// What a message says stands at the beginning of `rest`: "'head'", "'}'", "end of the file".
+// Describes the first token of `rest` for a message: "'head'", "'}'", "end of file".
 [[nodiscard]] std::string token_shown(std::string_view rest);
 
 }  // namespace cierzo::manifests

@@ -11,9 +11,9 @@ namespace cierzo::manifests {
 
 namespace {
 
-constexpr std::size_t shown_max = 60;  // characters of a value in a message
+constexpr std::size_t shown_max = 60;  // Bytes of a value that a message shows.
 
-// Puppet's reserved words: none of them can name a type.
+// Puppet's reserved words, which cannot name a type.
 constexpr std::array<std::string_view, 27> reserved{
     "and",      "application", "attr",     "case",        "class", "consumes", "default",
     "define",   "else",        "elsif",    "environment", "false", "function", "if",
@@ -74,7 +74,7 @@ std::string shown(const Value& value) {
   if (text.size() <= shown_max) return text;
   std::size_t end = shown_max;
   while (end > 0 && (static_cast<unsigned char>(text[end]) & 0xc0) == 0x80)
-    --end;  // whole characters
+    --end;  // Do not split a UTF-8 character.
   return text.substr(0, end) + "…";
 }
 

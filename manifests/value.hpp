@@ -1,6 +1,5 @@
-// What a manifest says, before anybody asks whether it makes sense: values with the place each was
-// written at. Pure data: nothing here knows types, reads files or fails. Both syntaxes (puppet/,
-// yaml.cpp) end in these structures, so nothing behind them can tell which one an operator chose.
+// The parsed but unvalidated content of a manifest: values with their positions. Both syntaxes
+// produce these structures, so later code does not depend on the syntax. Pure.
 #pragma once
 
 #include <cstdint>
@@ -12,8 +11,8 @@
 
 namespace cierzo::manifests {
 
-// A place in a text. Lines and columns count from 1; a column is a character (a Unicode code
-// point), not a byte. Line 0 means: the file as a whole.
+// A position in a file. Lines and columns count from 1, and columns count Unicode code points. Line
+// 0 means the whole file.
 struct Position {
   std::string file{};
   int line{0};
@@ -23,16 +22,15 @@ struct Position {
 struct Value;
 struct Entry;
 using Array = std::vector<Value>;
-using Hash = std::vector<Entry>;  // in the order written; no key occurs twice
+using Hash = std::vector<Entry>;  // In text order, with unique keys.
 
 struct Value {
-  // monostate is Puppet's `undef` and YAML's null: given, and saying "nothing". Strings are valid
-  // UTF-8 without NUL; doubles are finite; nesting is at most
-  // value_nesting_max deep.
+  // monostate is Puppet's `undef` and YAML's null. Strings are valid UTF-8 without NUL, doubles are
+  // finite, and the nesting depth is at most value_nesting_max.
   std::variant<std::monostate, bool, std::int64_t, double, std::string, Array, Hash> data;
   Position at{};
 
-  // Equality is of meaning: where something was written does not count, the order of keys does.
+  // Equality ignores positions, but not the order of keys.
   friend bool operator==(const Value& a, const Value& b);
 
   template <class T>
@@ -46,35 +44,34 @@ struct Value {
 struct Entry {
   std::string key{};
   Value value{};
-  Position at{};  // of the key; the value has its own
+  Position at{};  // The key's position. The value has its own.
 
   friend bool operator==(const Entry& a, const Entry& b);
 };
 
 struct Declaration {
-  std::string type{};   // lower case: torque, web; see is_type_name
-  std::string title{};  // never empty
+  std::string type{};   // Such as "web"; see is_type_name().
+  std::string title{};  // Never empty.
   Hash attributes{};
-  Position at{};  // of the title
-  // False: a mistake was found in it, so that what seems to be missing may well be written there.
+  Position at{};  // The title's position.
+  // False if the declaration has a syntax error, which may have hidden some of its attributes.
   bool complete{true};
-  Position type_at{};  // of the type's name
+  Position type_at{};  // The type name's position.
 
   friend bool operator==(const Declaration& a, const Declaration& b);
 };
 
-inline constexpr std::size_t text_max = 1024 * 1024;  // bytes of one file
-inline constexpr std::size_t name_max = 128;  // bytes of a title, an attribute's name, a key
-inline constexpr int nesting_max = 32;        // mappings and sequences of a YAML text
-// Arrays and hashes of one attribute, in either syntax: YAML spends three levels above it.
+inline constexpr std::size_t text_max = 1024 * 1024;  // Bytes of one file.
+inline constexpr std::size_t name_max = 128;          // Bytes of a title, attribute name or key.
+inline constexpr int nesting_max = 32;                // Nesting depth of a YAML file.
+// Nesting depth of one attribute's value in either syntax. YAML uses three levels above it.
 inline constexpr int value_nesting_max = nesting_max - 3;
 
-// The value under a key, or nullptr.
+// These return null if the key is missing.
 [[nodiscard]] const Value* find(const Hash& hash, std::string_view key);
 [[nodiscard]] const Entry* find_entry(const Hash& hash, std::string_view key);
 
-// What a value is, for a message: "undef", "a boolean", "a number", "a string", "an array", "a
-// hash".
+// Names the kind of a value for a message: "undef", "a number", "a hash".
 [[nodiscard]] std::string_view kind_name(const Value& value);
 
 // The parts of a one-line notation that differ between YAML, Puppet and messages.
@@ -90,16 +87,15 @@ struct Notation {
 // Returns the elements of an array. Any other value counts as a list of one.
 [[nodiscard]] Array as_list(const Value& value);
 
-// The value as a message quotes it: one line, cut to a readable length, strings in single quotes.
+// Formats a value for a message: one truncated line, with strings in single quotes.
 [[nodiscard]] std::string shown(const Value& value);
 
-// Names of types and attributes that both syntaxes can write: [a-z][A-Za-z0-9_]*, for types also
-// with
-// `::` between such parts and none of Puppet's reserved words.
+// A name matches [a-z][A-Za-z0-9_]*. A type name can join several with "::", and must not be one of
+// Puppet's reserved words.
 [[nodiscard]] bool is_type_name(std::string_view text);
 [[nodiscard]] bool is_attribute_name(std::string_view text);
 
-// Does an attribute of this name hold what no message may repeat: a password, a secret, a token?
+// True if the name suggests a password, secret or token, whose value no message may quote.
 [[nodiscard]] bool is_secret_name(std::string_view name);
 
 }  // namespace cierzo::manifests

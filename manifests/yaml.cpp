@@ -1,4 +1,4 @@
-// A YAML manifest: type -> title -> attributes, from the tree that yaml_tree.cpp reads.
+// Converts a YAML tree of types, titles and attributes into declarations.
 #include <algorithm>
 #include <iterator>
 #include <utility>
@@ -24,15 +24,15 @@ class ManifestReader {
 
   Parsed read(const YamlNode& root) {
     if (root.kind != YamlNode::Kind::null && root.kind != YamlNode::Kind::mapping) {
-      refuse(root.at, "invalid manifest",
+      reject(root.at, "invalid manifest",
              "expected types with titles, as in 'torque: {mytorque: {ensure: running}}'");
     }
     for (const YamlEntry& type : root.entries) {
-      if (!type.key.starts_with("x-")) read_type(type);  // There for its anchors.
+      if (!type.key.starts_with("x-")) read_type(type);  // An x- key only holds anchors.
     }
     mark_incomplete();
     sort_and_truncate(parsed_.diagnostics);
-    // What is wrong behind an anchor is so for each that takes it in.
+    // An error in an anchored node is found once per alias, so remove the duplicates.
     const auto same = [](const Diagnostic& a, const Diagnostic& b) {
       return to_string(a) == to_string(b);
     };
@@ -42,24 +42,24 @@ class ManifestReader {
   }
 
  private:
-  void refuse(const Position& at, std::string what, std::string expected) {
+  void reject(const Position& at, std::string what, std::string expected) {
     parsed_.diagnostics.push_back(error_at(at, std::move(what), std::move(expected)));
   }
 
   void read_type(const YamlEntry& type) {
     if (!is_type_name(type.key)) {
-      refuse(type.at, "'" + type.key + "'",
+      reject(type.at, "'" + type.key + "'",
              "a type name must start with a lowercase letter, followed by letters, digits and _, "
              "and must not be a reserved word");
     }
     if (type.value.kind != YamlNode::Kind::mapping) {
-      refuse(type.value.kind == YamlNode::Kind::null ? type.at : type.value.at, type.key,
+      reject(type.value.kind == YamlNode::Kind::null ? type.at : type.value.at, type.key,
              "expected a mapping of titles to attributes");
     }
-    // Each of its attributes would be taken for a title, and be wrong in its own way.
+    // Report a missing title once, instead of one error for each attribute.
     const YamlNode* ensure = type.value.find("ensure");
     if (ensure != nullptr && ensure->kind == YamlNode::Kind::scalar) {
-      return refuse(type.at, type.key,
+      return reject(type.at, type.key,
                     "the title is missing; write " + type.key +
                         ": {TITLE: {ensure: " + ensure->text + ", ...}}");
     }
@@ -68,20 +68,20 @@ class ManifestReader {
 
   void read_title(const YamlEntry& of, const YamlEntry& title) {
     const std::string& type = of.key;
-    if (title.key.empty()) refuse(title.at, type, "a title must not be empty");
-    const bool none = title.value.kind == YamlNode::Kind::null;  // `mytorque:`, no attributes
+    if (title.key.empty()) reject(title.at, type, "a title must not be empty");
+    const bool none = title.value.kind == YamlNode::Kind::null;  // A title without attributes.
     if (!none && title.value.kind != YamlNode::Kind::mapping) {
-      refuse(title.value.at, type + "." + title.key,
+      reject(title.value.at, type + "." + title.key,
              "expected the attributes of '" + title.key + "', one 'name: value' per line");
     }
     Declaration declaration{type, title.key, {}, title.at, true, of.at};
     for (const YamlEntry& attribute : title.value.entries) {
       if (!is_attribute_name(attribute.key)) {
-        refuse(attribute.at, "'" + attribute.key + "'", std::string(attribute_name_rule));
+        reject(attribute.at, "'" + attribute.key + "'", std::string(attribute_name_rule));
       }
       const std::size_t before = parsed_.diagnostics.size();
       Value value = yaml_value(attribute.value, parsed_.diagnostics);
-      if (is_secret_name(attribute.key)) {  // What is wrong with a secret does not repeat it.
+      if (is_secret_name(attribute.key)) {  // The errors must not quote a secret.
         for (std::size_t i = before; i < parsed_.diagnostics.size(); ++i) {
           parsed_.diagnostics[i].what = attribute.key;
         }
@@ -91,23 +91,23 @@ class ManifestReader {
     parsed_.declarations.push_back(std::move(declaration));
   }
 
-  // Those that a mistake stands in: the last one that begins before it. They are in the order of
-  // the text.
+  // Marks the declarations that contain an error. An error belongs to the last declaration that
+  // starts before it.
   void mark_incomplete() {
     const auto place = [](const Position& at) { return std::pair(at.line, at.column); };
     for (const Diagnostic& diagnostic : parsed_.diagnostics) {
       if (diagnostic.severity != Severity::error) continue;
-      const auto behind = std::upper_bound(
+      const auto following = std::upper_bound(
           parsed_.declarations.begin(), parsed_.declarations.end(), place(diagnostic.at),
           [&](const auto& at, const Declaration& each) { return at < place(each.at); });
-      if (behind != parsed_.declarations.begin()) std::prev(behind)->complete = false;
+      if (following != parsed_.declarations.begin()) std::prev(following)->complete = false;
     }
   }
 
   Parsed parsed_{};
 };
 
-// [digits] of a number without sign, as YAML 1.2's core schema has them.
+// A number of the YAML 1.2 core schema, split into its sign and digits.
 struct Number {
   bool negative{false};
   std::string_view digits{};
@@ -136,13 +136,13 @@ bool is_decimal(std::string_view text) {
   return (whole.empty() || all_digits(whole)) && (fraction.empty() || all_digits(fraction));
 }
 
-Scalar refused(std::string_view text, const std::string& why) {
+Scalar invalid(std::string_view text, const std::string& why) {
   return Scalar{Value{std::string(text)}, why};
 }
 
 Scalar integer(std::string_view text, std::string_view digits, int base, bool negative) {
   const std::optional<std::int64_t> value = parse_integer(digits, base, negative);
-  if (!value) return refused(text, "does not fit in 64 bits; quote it to make it a string");
+  if (!value) return invalid(text, "does not fit in 64 bits; quote it to make it a string");
   return Scalar{Value{*value}, {}};
 }
 
@@ -158,7 +158,7 @@ Scalar read_plain_scalar(std::string_view text) {
   if (is_one_of(text, {"false", "False", "FALSE"})) return Scalar{Value{false}, {}};
   const auto [negative, digits] = split_sign(text);
   if (is_one_of(digits, {".inf", ".Inf", ".INF", ".nan", ".NaN", ".NAN"})) {
-    return refused(text, "infinity and NaN are not supported; quote it to make it a string");
+    return invalid(text, "infinity and NaN are not supported; quote it to make it a string");
   }
   if (text.starts_with("0x") && consists_of(text.substr(2), hex_digits)) {
     return integer(text, text.substr(2), 16, false);
@@ -168,13 +168,13 @@ Scalar read_plain_scalar(std::string_view text) {
   }
   if (all_digits(digits)) {
     if (digits.size() > 1 && digits[0] == '0') {
-      return refused(text, "a leading zero is ambiguous in YAML; remove it, or quote the value");
+      return invalid(text, "a leading zero is ambiguous in YAML; remove it, or quote the value");
     }
     return integer(text, digits, 10, negative);
   }
   if (!is_decimal(digits)) return Scalar{Value{std::string(text)}, {}};
   const std::optional<double> value = parse_double(digits);
-  if (!value) return refused(text, "number out of range");
+  if (!value) return invalid(text, "number out of range");
   return Scalar{Value{negative ? -*value : *value}, {}};
 }
 

@@ -20,8 +20,8 @@ namespace cierzo::manifests {
 
 namespace {
 
-// yaml-cpp gives one byte for the escapes \_ (U+00A0) and \N (U+0085), which is no UTF-8. All else
-// in a scalar is, so such a byte can be nothing else.
+// yaml-cpp decodes the escapes \_ (U+00A0) and \N (U+0085) as single bytes. This converts them to
+// UTF-8. They are the only invalid bytes that a scalar can contain.
 std::string with_latin_escapes_fixed(std::string_view text) {
   std::string fixed;
   while (!text.empty()) {
@@ -33,11 +33,11 @@ std::string with_latin_escapes_fixed(std::string_view text) {
   return fixed;
 }
 
-// A few lines of aliases of aliases could stand for more than a machine can hold.
+// Limits alias expansion, because a few lines of nested aliases could exhaust the memory.
 constexpr std::size_t aliased_max = 100'000;
 
 struct Extent {
-  std::size_t nodes = 1, levels = 0;  // collections in one another
+  std::size_t nodes = 1, levels = 0;  // `levels` is the nesting depth.
 };
 
 Extent extent_of(const YamlNode& node) {
@@ -55,24 +55,24 @@ Extent extent_of(const YamlNode& node) {
   return all;
 }
 
-struct Stop {};  // leaves yaml-cpp's recursion; never leaves this file
+struct Stop {};  // Unwinds yaml-cpp's recursion. It is caught in this file.
 
-// Builds the tree from yaml-cpp's events. It sees what yaml-cpp's Node hides: tags, every key. An
-// alias becomes what it stands for, with the places where that is written.
+// Builds the tree from yaml-cpp's events, which show the tags and duplicate keys that its Node
+// hides. An alias becomes a copy of the anchored node, with that node's positions.
 class TreeBuilder : public YAML::EventHandler {
  public:
   TreeBuilder(const Source& source, std::vector<Diagnostic>& diagnostics)
       : source_(source), diagnostics_(diagnostics) {}
 
-  // What stands in the tree so far; open collections are closed where they are.
+  // Closes all open collections and returns the tree.
   [[nodiscard]] YamlNode take() {
-    cut_off_ = true;
+    ended_ = true;
     while (!open_.empty()) close();
     return std::move(root_);
   }
 
   void OnDocumentStart(const YAML::Mark& mark) override {
-    if (std::exchange(begun_, true)) {
+    if (std::exchange(document_seen_, true)) {
       report(place(mark), "second document ('---')", "a file must contain only one document");
       throw Stop{};
     }
@@ -106,7 +106,7 @@ class TreeBuilder : public YAML::EventHandler {
                 const std::string& value) override {
     check_tag(mark, tag);
     YamlNode scalar = node(YamlNode::Kind::scalar, mark);
-    scalar.quoted = tag == "!";  // yaml-cpp's mark of a quoted or block scalar; a plain one has "?"
+    scalar.quoted = tag == "!";  // yaml-cpp tags a quoted or block scalar "!", and a plain one "?".
     scalar.text = with_latin_escapes_fixed(value);
     if (scalar.quoted) check_quotes(mark);
     if (value.find('\0') != std::string::npos) {
@@ -132,7 +132,7 @@ class TreeBuilder : public YAML::EventHandler {
   void OnMapEnd() override { close(); }
 
   [[nodiscard]] Position place(const YAML::Mark& mark) const {
-    // yaml-cpp counts columns in bytes; its byte offset is all that is taken from it.
+    // Only the byte offset is used, because yaml-cpp counts columns in bytes.
     return mark.is_null() ? source_.whole_file() : source_.at(static_cast<std::size_t>(mark.pos));
   }
 
@@ -140,10 +140,10 @@ class TreeBuilder : public YAML::EventHandler {
   struct Open {
     YamlNode node;
     YAML::anchor_t anchor{YAML::NullAnchor};
-    std::set<std::string> keys{};  // of a mapping, to find duplicates
-    bool key_read{false};          // the next event is that key's value
-    bool key_refused{false};       // ... which is dropped
-    bool merges{false};            // ... or, of `<<`, taken in where it has what this has not
+    std::set<std::string> keys{};  // A mapping's keys, to find duplicates.
+    bool key_read{false};          // The next event is the value of `key`.
+    bool key_rejected{false};      // That value is dropped.
+    bool merges{false};            // That value is merged, because the key is `<<`.
     std::vector<YamlEntry> merged{};
     std::string key{};
     Position key_at{};
@@ -163,7 +163,7 @@ class TreeBuilder : public YAML::EventHandler {
     }
   }
 
-  // yaml-cpp takes the end of the file for a closing quote, and a lone ! for quotes.
+  // yaml-cpp accepts a string without a closing quote, and reports a lone ! tag as quotes.
   void check_quotes(const YAML::Mark& mark) {
     const std::string_view rest = source_.text().substr(
         std::min(source_.text().size(), static_cast<std::size_t>(std::max(0, mark.pos))));
@@ -175,7 +175,7 @@ class TreeBuilder : public YAML::EventHandler {
         ++i;
       } else if (rest[i] == quote) {
         if (quote == '"' || i + 1 >= rest.size() || rest[i + 1] != quote) return;
-        ++i;  // '' is a quote inside single quotes
+        ++i;  // '' is an escaped quote.
       }
     }
     report(place(mark), "unterminated string", "add the closing quote");
@@ -203,7 +203,7 @@ class TreeBuilder : public YAML::EventHandler {
     add(std::move(done));
   }
 
-  // `<<: *name`, or `<<: [*one, *other]`: of several the first that has a key.
+  // Handles `<<: *name` and `<<: [*one, *other]`. The first mapping that has a key wins.
   void merge(Open& parent, YamlNode from) {
     if (from.kind == YamlNode::Kind::sequence) {
       for (YamlNode& one : from.children) merge(parent, std::move(one));
@@ -227,7 +227,7 @@ class TreeBuilder : public YAML::EventHandler {
     } else {
       parent.key_read = false;
       if (std::exchange(parent.merges, false)) return merge(parent, std::move(child));
-      if (parent.key_refused) return;
+      if (parent.key_rejected) return;
       parent.node.entries.push_back(
           YamlEntry{std::move(parent.key), std::move(parent.key_at), std::move(child)});
     }
@@ -235,8 +235,8 @@ class TreeBuilder : public YAML::EventHandler {
 
   void add_key(Open& parent, YamlNode key) {
     parent.key_read = true;
-    parent.key_refused = true;
-    if (cut_off_) return;
+    parent.key_rejected = true;
+    if (ended_) return;
     if (key.kind != YamlNode::Kind::scalar) {
       report(key.at, "invalid key", "a key must be a name or a quoted string");
     } else if (key.text.size() > name_max) {
@@ -248,7 +248,7 @@ class TreeBuilder : public YAML::EventHandler {
     } else if (key.text == "<<" && !key.quoted) {
       parent.merges = true;
     } else {
-      parent.key_refused = false;
+      parent.key_rejected = false;
       parent.key = std::move(key.text);
       parent.key_at = std::move(key.at);
     }
@@ -265,13 +265,13 @@ class TreeBuilder : public YAML::EventHandler {
   std::vector<Diagnostic>& diagnostics_;
   std::vector<Open> open_{};
   YamlNode root_{};
-  bool begun_{false};
-  std::map<YAML::anchor_t, YamlNode> anchors_{};  // those that are closed
-  std::size_t aliased_{0};                        // nodes that aliases stand for
-  bool cut_off_{false};  // a syntax error ended the events: what is open is no mistake of its own
+  bool document_seen_{false};
+  std::map<YAML::anchor_t, YamlNode> anchors_{};  // Only complete nodes.
+  std::size_t aliased_{0};                        // The number of nodes that aliases have added.
+  bool ended_{false};  // The events have ended, so unfinished keys are not reported.
 };
 
-// YAML's own rule; yaml-cpp does not enforce it and takes U+0004 for the end of the file.
+// Rejects control characters as YAML requires. yaml-cpp does not, and stops reading at U+0004.
 std::optional<Diagnostic> unprintable(const Source& source) {
   const std::string_view text = source.text();
   for (std::size_t i = 0; i < text.size(); ++i) {
@@ -282,7 +282,7 @@ std::optional<Diagnostic> unprintable(const Source& source) {
   return std::nullopt;
 }
 
-// yaml-cpp's own words, or the cause where it is plain to see.
+// Converts yaml-cpp's error, with a clearer message for a tab in the indentation.
 Diagnostic syntax_error(const Source& source, Position at, const YAML::Exception& error) {
   const std::string_view text = source.text();
   if (!error.mark.is_null()) {

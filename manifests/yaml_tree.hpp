@@ -1,11 +1,10 @@
-// YAML as this project reads it: a strict subset, in an immutable tree of our own with positions.
-// The only door to yaml-cpp, used by manifests, types (type.yaml), image sidecars and the agent's
-// configuration.
+// Parses a strict subset of YAML into a tree with positions, for manifests, types, image sidecars
+// and the agent's configuration. No other code uses yaml-cpp.
 //
-// yaml-cpp's own Node hides what people get wrong: of duplicate keys the first wins silently, `010`
-// is 8, a quoted '3' becomes a number, aliases share state. So the tree is built from events, and
-// refuses: duplicate keys, tags, several documents, keys that are not text, nesting beyond
-// nesting_max, more than text_max bytes, NUL, what is not UTF-8. An alias is what it stands for.
+// yaml-cpp's Node hides common errors: it ignores duplicate keys, reads `010` as 8 and a quoted '3'
+// as a number, and shares state between aliases. This parser uses its events instead. It rejects
+// duplicate or non-scalar keys, tags, several documents, nesting beyond nesting_max, more than
+// text_max bytes, NUL and invalid UTF-8. It expands aliases.
 #pragma once
 
 #include <string>
@@ -23,36 +22,35 @@ struct YamlNode {
   enum class Kind { null, scalar, sequence, mapping };
 
   Kind kind{Kind::null};
-  std::string text{};  // of a scalar, escapes resolved
-  bool quoted{false};  // in quotes or a block (| >): a string whatever it looks like
+  std::string text{};  // A scalar's text, with escapes resolved.
+  bool quoted{false};  // A quoted or block scalar, which is always a string.
   Position at{};
-  std::vector<YamlNode> children;  // of a sequence
-  std::vector<YamlEntry> entries;  // of a mapping, in the order written
+  std::vector<YamlNode> children;  // A sequence's items.
+  std::vector<YamlEntry> entries;  // A mapping's entries, in text order.
 
-  // The value under a key of a mapping, or nullptr (also when this is no mapping).
+  // Returns null if the key is missing or this is not a mapping.
   [[nodiscard]] const YamlNode* find(std::string_view key) const;
 };
 
 struct YamlEntry {
   std::string key{};
-  Position at{};  // of the key
+  Position at{};  // The key's position.
   YamlNode value{};
 };
 
 struct YamlTree {
-  YamlNode root{};  // null for an empty text
+  YamlNode root{};  // Null for an empty text.
   std::vector<Diagnostic> diagnostics{};
 
   [[nodiscard]] bool ok() const { return !has_errors(diagnostics); }
 };
 
-// Throws nothing. With errors the root holds what came before the first syntax error.
+// Does not throw. After a syntax error, the root holds what was parsed before it.
 [[nodiscard]] YamlTree parse_yaml_tree(std::string_view text, std::string file_name);
 
-// The tree as a Value. A quoted scalar is a string. A plain one is a boolean (true, false), a
-// number (decimal, 0x.., 0o.., 1.5, 1e3), or else a string: `yes`, `on`, `10.0.0.1`, `5s` are
-// strings. Mistakes, added to `diagnostics`: a leading zero (010 is 8 to one reader and 10 to
-// another), a number that does not fit, .inf and .nan.
+// Converts a node to a Value. A plain scalar is a boolean (true, false), a number (decimal, 0x1f,
+// 0o17, 1.5, 1e3) or else a string, such as `yes`, `10.0.0.1` and `5s`. An ambiguous leading zero,
+// a number out of range, .inf and .nan add an error to `diagnostics`.
 [[nodiscard]] Value yaml_value(const YamlNode& node, std::vector<Diagnostic>& diagnostics);
 
 }  // namespace cierzo::manifests

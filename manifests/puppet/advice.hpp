@@ -1,27 +1,27 @@
-// What to write instead of the parts of Puppet that are not read. Each function answers with an
-// advice, or with nothing when the text is none of its business.
+// Error texts for unsupported Puppet syntax. Each function looks at the text where parsing failed,
+// and returns advice or an empty string.
 #pragma once
 
 #include <string_view>
 
 namespace cierzo::manifests {
 
-// A word that begins a statement: class, node, include, if, notice ...
+// For the word that starts a statement: class, node, include, if, notice.
 [[nodiscard]] std::string_view keyword_advice(std::string_view word);
 
-// What stands behind the name that begins a statement: f(, T[, T <|
+// For the text after the name that starts a statement: f(, T[, T <|
 [[nodiscard]] std::string_view statement_advice(std::string_view rest);
 
-// What stands behind a complete value: an operator, a selector, an access, a call.
+// For the text after a complete value: an operator, selector, index or call.
 [[nodiscard]] std::string_view operator_advice(std::string_view rest);
 
-// What stands where a value should: a heredoc, a parenthesis, a regular expression.
+// For the text in place of a value: a heredoc, parenthesis or regular expression.
 [[nodiscard]] std::string_view value_advice(std::string_view rest);
 
-// What stands where '=>' should: a colon, a hyphen in a name, +>.
+// For the text in place of '=>': a colon, a hyphen in a name, or +>.
 [[nodiscard]] std::string_view arrow_advice(std::string_view rest);
 
-// What stands where an attribute's name should: a quoted one, one that begins with a capital.
+// For the text in place of an attribute name: a quoted or capitalized name.
 [[nodiscard]] std::string_view name_advice(std::string_view rest);
 
 }  // namespace cierzo::manifests

@@ -1,9 +1,7 @@
-// The grammar of the Puppet subset, in PEGTL. Included by parser.cpp alone, which says what the
-// rules do; no other file includes PEGTL.
+// The PEGTL grammar of the Puppet subset. Only parser.cpp includes it.
 //
-// A rule that
-// somebody needs has `expected`: what a message says should have stood there. `advice` may know
-// better, from what stands there instead.
+// A rule that is used with `need` has an `expected` text for its error message. It can also have an
+// `advice` function, which returns a more specific text based on the input.
 #pragma once
 
 #include <tao/pegtl.hpp>
@@ -23,13 +21,13 @@ struct closed_comment : seq<string<'/', '*'>, until<string<'*', '/'>>> {
   static constexpr const char* expected = "add the closing */";
 };
 struct block_comment : seq<at<string<'/', '*'>>, need<closed_comment>> {};
-// Not Puppet's, but many hands write it: one mistake, and the line is a comment all the same.
+// Puppet has no // comments. They are reported once and then skipped like other comments.
 struct slash_comment : seq<two<'/'>, until<eolf>> {};
 struct gap : star<sor<plus<space>, line_comment, slash_comment, block_comment>> {};
 struct comma : seq<one<','>, gap> {};
 
-// A word or number takes in more than Puppet's have: an unquoted node1.example.org or 10.0.0.1 is
-// one mistake, not four.
+// Words and numbers match more than in Puppet, so that an unquoted node1.example.org or 10.0.0.1
+// causes one error instead of four.
 struct word : seq<opt<two<':'>>, sor<lower, one<'_'>>,
                   star<sor<identifier_other, seq<two<':'>, at<identifier_other>>,
                            seq<plus<one<'-', '.', '/'>>, at<identifier_other>>>>> {};
@@ -99,7 +97,7 @@ struct hash_close : one<'}'> {
 struct pair : seq<element, need<arrow>, gap, need<value>, gap> {};
 struct hash : seq<hash_open, gap, opt<list<pair, comma>>, opt<comma>, need<hash_close>> {};
 
-// Each of these may fail without taking its neighbours with it.
+// The units of error recovery: an error in one does not affect the next.
 enum class Part { attribute, body, statement };
 template <typename Rule, Part part>
 struct recovering;
@@ -114,7 +112,7 @@ struct attribute_end : at<one<',', ';', '}'>> {
 };
 struct attribute
     : seq<need<attribute_name>, gap, need<arrow>, gap, need<value>, gap, need<attribute_end>> {};
-// Another resource where one is not finished: the '}' before it is missing.
+// Matches the start of the next resource, to detect a missing '}'.
 struct resource_type : seq<opt<two<':'>>, lower, star<sor<identifier_other, two<':'>>>> {};
 struct next_resource : seq<resource_type, gap, one<'{'>, gap,
                            sor<one<'['>, seq<sor<single_closed, double_closed>, gap, one<':'>>>> {};

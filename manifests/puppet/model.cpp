@@ -10,11 +10,11 @@ namespace cierzo::manifests {
 
 namespace {
 
-// What variables, defaults and lists of titles may add by copying: forty lines that each double a
-// variable would otherwise fill the memory.
+// Limits the bytes that variables, defaults and title lists add by copying. Otherwise forty lines
+// that each double a variable would exhaust the memory.
 constexpr std::size_t copied_max = 4 * text_max;
 
-constexpr std::size_t compared_max = 200;  // variables that a misspelt one is compared with
+constexpr std::size_t compared_max = 200;  // Limits the candidates for "did you mean".
 
 std::size_t weight_of(const Value& value) {
   std::size_t weight = 16;
@@ -41,7 +41,7 @@ int depth_of(const Value& value) {
   return depth;
 }
 
-// A value inside a string, as Puppet writes it there: undef is nothing, strings have no quotes.
+// Formats a value for string interpolation as Puppet does: undef is empty, and there are no quotes.
 std::string interpolate(const Value& value) {
   return to_line(value, {"", " => ", verbatim, verbatim});
 }
@@ -80,7 +80,7 @@ void PuppetModel::close_hash() {
   std::map<std::string, int> line_of;
   for (std::size_t i = collection.first; i + 1 < values_.size(); i += 2) {
     const Value& key = values_[i];
-    // Keys of ours are strings; Puppet's numbers and booleans as keys become their text.
+    // Keys are strings, so numbers and booleans are converted to text.
     if (key.is_collection() || key.is_null()) {
       report(error_at(key.at, shown(key),
                       "a key must be a string, got " + std::string(kind_name(key))));
@@ -100,7 +100,7 @@ void PuppetModel::close_hash() {
 }
 
 const PuppetModel::Variable* PuppetModel::find_variable(std::string_view name, std::size_t offset) {
-  if (name.substr(0, 2) == "::") name.remove_prefix(2);  // top scope, the only one there is
+  if (name.substr(0, 2) == "::") name.remove_prefix(2);  // There is only the top scope.
   const auto found = variables_.find(name);
   if (found != variables_.end()) return &found->second;
   std::vector<std::string> known;
@@ -150,10 +150,10 @@ void PuppetModel::push_text(std::size_t offset) {
 }
 
 bool PuppetModel::charge(std::size_t weight, const Position& at) {
-  if (copied_too_much_) return false;
+  if (copy_limit_exceeded_) return false;
   copied_ += weight;
   if (copied_ <= copied_max) return true;
-  copied_too_much_ = true;
+  copy_limit_exceeded_ = true;
   report(error_at(at, "variables, defaults and lists of titles",
                   fmt::format("expand to more than {} bytes in total", copied_max)));
   return false;
@@ -164,8 +164,8 @@ bool PuppetModel::charge(std::size_t weight, const Position& at) {
 void PuppetModel::begin_assignment(std::string_view name, std::size_t offset) {
   variable_ = std::string(name);
   variable_at_ = source_.at(offset);
-  const bool begins_well = name[0] == '_' || is_lower(name[0]);
-  if (!begins_well || name.find(':') != std::string_view::npos) {
+  const bool starts_correctly = name[0] == '_' || is_lower(name[0]);
+  if (!starts_correctly || name.find(':') != std::string_view::npos) {
     report(error_at(variable_at_, "$" + variable_,
                     "a variable name must start with a lowercase letter or _, followed by letters, "
                     "digits and _"));
@@ -202,7 +202,7 @@ void PuppetModel::begin_defaults(std::string_view type) {
 
 void PuppetModel::end_title() { add_title(pop()); }
 
-// Of a list each element, also of a list in it, is a title; an empty one declares nothing.
+// Adds a title, or each title of a possibly nested list. An empty list declares nothing.
 void PuppetModel::add_title(const Value& title) {
   if (const auto* titles = title.get<Array>()) {
     for (const Value& each : *titles) add_title(each);
@@ -233,7 +233,7 @@ void PuppetModel::end_attribute() {
     add_attribute(Entry{name, std::move(value), attribute_at_});
     return;
   }
-  auto* hash = std::get_if<Hash>(&value.data);  // `* => $hash`: each key is an attribute
+  auto* hash = std::get_if<Hash>(&value.data);  // `* => $hash` sets one attribute per key.
   if (hash == nullptr) {
     report(error_at(value.at, "* =>", "expected a hash, got " + std::string(kind_name(value))));
     return;
@@ -308,8 +308,7 @@ void PuppetModel::declare(const std::string& title, const Position& at, const Ha
   }
 }
 
-// Appends the defaults whose names are not there. An explicit `undef` counts as there, as in
-// Puppet.
+// Appends the defaults that are not set. As in Puppet, an explicit `undef` counts as set.
 void PuppetModel::add_missing(Hash& attributes, const AttributeList& defaults) {
   if (defaults.entries.empty()) return;
   std::set<std::string, std::less<>> present;
@@ -321,12 +320,12 @@ void PuppetModel::add_missing(Hash& attributes, const AttributeList& defaults) {
   }
 }
 
-// --- mistakes ---
+// --- errors ---
 
 void PuppetModel::report(Diagnostic diagnostic) {
   if (diagnostic.severity == Severity::error) {
     ++errors_;
-    // What a default or a variable should have said is missing wherever it is used.
+    // An error in a default or a variable can affect every resource.
     if (in_defaults_ || !variable_.empty()) shared_errors_ = true;
   }
   parsed_.diagnostics.push_back(std::move(diagnostic));
@@ -350,8 +349,8 @@ void PuppetModel::abandon_body() {
   body_is_default_ = false;
 }
 
-// Mostly the name of the type is misspelt.
-void PuppetModel::warn_of_idle_defaults() {
+// Unused defaults usually mean that the type name is misspelled.
+void PuppetModel::warn_of_unused_defaults() {
   for (const auto& defaults : defaults_) {
     const auto is_of_type = [&](const Declaration& each) { return each.type == defaults.first; };
     const auto& all = parsed_.declarations;
@@ -371,13 +370,13 @@ Parsed PuppetModel::finish() {
         "used before its assignment on line " + std::to_string(assigned->second.line);
     diagnostic.nearest.clear();
   }
-  // A default holds for the whole file, also for resources above it.
+  // A default applies to the whole file, including the resources above it.
   for (Declaration& declaration : parsed_.declarations) {
     const auto defaults = defaults_.find(declaration.type);
     if (defaults != defaults_.end()) add_missing(declaration.attributes, defaults->second);
     if (shared_errors_) declaration.complete = false;
   }
-  if (!has_errors(parsed_.diagnostics)) warn_of_idle_defaults();
+  if (!has_errors(parsed_.diagnostics)) warn_of_unused_defaults();
   sort_and_truncate(parsed_.diagnostics);
   return std::move(parsed_);
 }

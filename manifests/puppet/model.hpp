@@ -1,9 +1,8 @@
-// What a Puppet text means: variables, defaults, bodies with several titles. The grammar
-// (parser.cpp) calls it in the order of the text and knows nothing of meaning; this knows nothing
-// of PEGTL.
+// Evaluates a Puppet manifest: variables, defaults and bodies with several titles. parser.cpp calls
+// it in text order. It does not depend on PEGTL.
 //
-// Values under construction stand on a stack; `Mark` remembers its height, so that a piece of text
-// with a syntax error leaves nothing behind.
+// Values under construction are on a stack. A `Mark` records the stack's height, so that the
+// partial values can be dropped after a syntax error.
 #pragma once
 
 #include <cstddef>
@@ -19,7 +18,7 @@
 
 namespace cierzo::manifests {
 
-// Attributes in the order written, with their names once more for looking up.
+// Attributes in text order, with an index by name.
 struct AttributeList {
   Hash entries{};
   std::map<std::string, int, std::less<>> line_of{};
@@ -31,13 +30,13 @@ class PuppetModel {
 
   // --- values ---
   void push(Value value) { values_.push_back(std::move(value)); }
-  // False: nested too deep; nothing was opened.
+  // Returns false, and opens nothing, if the nesting is too deep.
   [[nodiscard]] bool open_collection(std::size_t offset);
   void close_array();
-  void close_hash();  // keys and values stand alternately on the stack
+  void close_hash();  // Keys and values alternate on the stack.
   void push_variable(std::string_view name, std::size_t offset);
 
-  // A double-quoted string, piece by piece.
+  // These build a double-quoted string piece by piece.
   void begin_text() { text_.clear(); }
   void append_text(std::string_view piece) { text_ += piece; }
   void append_variable(std::string_view name, std::size_t offset);
@@ -59,18 +58,18 @@ class PuppetModel {
   void end_body();
   void end_resource();
 
-  // --- mistakes ---
+  // --- errors ---
   void report(Diagnostic diagnostic);
   struct Mark {
     std::size_t values, collections;
   };
   [[nodiscard]] Mark mark() const { return {values_.size(), collections_.size()}; }
   void drop_after(const Mark& mark);
-  // What is being read is the value of a password or the like: no message repeats it.
+  // True while the value of a secret is parsed. Messages must not quote it.
   [[nodiscard]] bool in_secret() const {
     return is_secret_name(attribute_) || is_secret_name(variable_);
   }
-  // A variable whose value could not be read counts as assigned: its uses are no mistakes.
+  // Treats a variable whose value has an error as assigned, so that its uses cause no more errors.
   void abandon_statement();
   void abandon_body();
   [[nodiscard]] bool too_many_errors() const {
@@ -87,7 +86,7 @@ class PuppetModel {
     int line{0};
   };
   struct Collection {
-    std::size_t first;  // index in values_ of its first element
+    std::size_t first;  // Index of its first element in values_.
     Position at;
   };
   struct Body {
@@ -105,9 +104,9 @@ class PuppetModel {
   void add_attribute(Entry attribute);
   void add_missing(Hash& attributes, const AttributeList& defaults);
   const Variable* find_variable(std::string_view name, std::size_t offset);
-  // Counts what copying adds to the text's own size. False, with one mistake, when it is too much.
+  // Accounts for copied bytes. Beyond the limit it reports one error and returns false.
   [[nodiscard]] bool charge(std::size_t weight, const Position& at);
-  void warn_of_idle_defaults();
+  void warn_of_unused_defaults();
   void declare(const std::string& title, const Position& at, const Hash& attributes, bool complete);
 
   const Source& source_;
@@ -117,15 +116,15 @@ class PuppetModel {
   std::string text_{};
   std::map<std::string, Variable, std::less<>> variables_{};
   std::vector<UndefinedUse> undefined_{};
-  std::map<std::string, AttributeList> defaults_{};  // by type
+  std::map<std::string, AttributeList> defaults_{};  // By type.
   std::map<std::pair<std::string, std::string>, int> line_of_title_{};
-  std::size_t errors_{0};         // reported so far
-  std::size_t errors_before_{0};  // ... when the resource being read began
-  bool shared_errors_{false};     // one in a default or an assignment, which concerns all resources
+  std::size_t errors_{0};         // The number of errors so far.
+  std::size_t errors_before_{0};  // The number when the current resource started.
+  bool shared_errors_{false};     // A default or an assignment has an error.
   std::size_t copied_{0};
-  bool copied_too_much_{false};
+  bool copy_limit_exceeded_{false};
 
-  // of the statement being read
+  // State of the current statement.
   std::string variable_{};
   Position variable_at_{};
   std::string type_{};

@@ -1,9 +1,7 @@
-// Reads Puppet: what the rules of the grammar do, and how reading goes on after a mistake. What the
-// text means is in puppet_model.
+// The actions and the error recovery of the Puppet grammar. PuppetModel evaluates the text.
 //
-// Where a rule must match and does not, `need` throws a Stop, which the innermost `recovering` rule
-// around it catches: of an attribute, a body or a statement. That one reports it and skips to its
-// own end.
+// If a required rule does not match, `need` throws a Stop. The innermost `recovering` rule catches
+// it, reports it, and skips to the end of its attribute, body or statement.
 #include <fmt/core.h>
 
 #include <algorithm>
@@ -25,29 +23,29 @@ namespace grammar {
 
 namespace {
 
-// --- mistakes ---
+// --- errors ---
 
 constexpr std::size_t nowhere = std::string::npos;
 
-// On its way from where something is wrong to the `recovering` rule around it.
+// A syntax error, thrown to the enclosing `recovering` rule.
 struct Stop {
   std::size_t offset;
   std::string what;
   std::string expected;
-  std::size_t resume = nowhere;  // where reading goes on, if not at `offset`
-  bool last = false;             // what follows is not Puppet: nothing more is said
+  std::size_t resume = nowhere;  // Where parsing resumes, if not at `offset`.
+  bool last = false;             // The rest is not Puppet, so parsing ends.
 };
 
-// What the rules work on.
+// The state that all rules share.
 struct Reader {
   const Source& source;
   PuppetModel& model;
-  std::string brackets{};           // open where we are
-  std::size_t resource_at{0};       // where the resource being read begins
-  std::size_t string_at = nowhere;  // the last string that goes over several lines
-  std::size_t string_end{0};        // ... and the first byte behind it
+  std::string brackets{};           // The brackets that are currently open.
+  std::size_t resource_at{0};       // Start of the current resource.
+  std::size_t string_at = nowhere;  // Start of the last multi-line string.
+  std::size_t string_end{0};        // The first byte after that string.
   std::set<std::size_t> error_offsets{};
-  bool rest_is_lost{false};  // a comment without an end, or too many mistakes
+  bool aborted{false};  // Parsing has ended early, and nothing more is reported.
 
   [[nodiscard]] std::size_t offset(const char* place) const {
     return static_cast<std::size_t>(place - source.text().data());
@@ -57,16 +55,16 @@ struct Reader {
   }
 
   void report(const Stop& stop) {
-    // A second complaint about the same place says nothing new.
-    if (rest_is_lost || !error_offsets.insert(stop.offset).second) return;
+    // Only the first error at each offset is reported.
+    if (aborted || !error_offsets.insert(stop.offset).second) return;
     model.report(error_at(source.at(stop.offset), stop.what, stop.expected));
-    rest_is_lost = stop.last || model.too_many_errors() || rest(stop.offset).substr(0, 2) == "/*";
+    aborted = stop.last || model.too_many_errors() || rest(stop.offset).substr(0, 2) == "/*";
   }
 
-  // Where something unexpected follows a string of several lines, that string has swallowed what
-  // was meant to stand behind it: its first line is where the quote is missing. Once only: reading
-  // goes back to there, and may come to this place again.
-  void blame_string(std::size_t offset) {
+  // A syntax error directly after a multi-line string probably means that the string's first line
+  // lacks a quote, so this reports the string instead. It does so only once, because parsing
+  // resumes at that line and can reach this offset again.
+  void report_runaway_string(std::size_t offset) {
     if (string_at == nowhere || offset < string_end) return;
     const std::string_view between = source.text().substr(string_end, offset - string_end);
     if (between.find_first_not_of(" \t\r\n") != std::string_view::npos) return;
@@ -91,7 +89,7 @@ struct Control : normal<Rule> {
   [[noreturn]] static void raise(const ParseInput& in, Reader& reader) {
     const std::size_t offset = reader.offset(in.current());
     const std::string_view rest = reader.rest(offset);
-    reader.blame_string(offset);
+    reader.report_runaway_string(offset);
     std::string what = "unexpected " + token_shown(rest);
     if (reader.model.in_secret()) what = "unexpected text";
     if constexpr (requires { Rule::what; }) what = Rule::what;
@@ -108,9 +106,9 @@ struct Control : normal<Rule> {
   }
 };
 
-// --- going on after a mistake ---
+// --- error recovery ---
 
-// Skipped whole, so that brackets and commas inside strings and comments do not count.
+// One token to skip. Brackets and commas inside strings and comments do not count.
 struct skipped : sor<plus<space>, line_comment, slash_comment, block_comment, seq<one<'\\'>, any>,
                      single_closed, double_closed, plus<identifier_other>, any> {};
 struct at_attribute : at<attribute_name, gap, arrow> {};
@@ -127,8 +125,8 @@ bool matches(Input& in, Reader& reader) {
                                        Control>(in, reader);
 }
 
-// The brackets open where skipping stands. Counts them by kind: looking through them at every token
-// would make a megabyte of '[' cost an hour.
+// Tracks the open brackets during error recovery. It counts them by kind, because a search at every
+// token would take quadratic time.
 class Brackets {
  public:
   explicit Brackets(std::string_view open) {
@@ -138,8 +136,8 @@ class Brackets {
   [[nodiscard]] bool none() const { return open_.empty(); }
   [[nodiscard]] bool in_braces() const { return count_[index('{')] > 0; }
 
-  // Reads one character. False: it closes what was not opened. What was opened after its partner
-  // and never closed goes with it.
+  // Consumes one character. Returns false for a closing bracket without an opening one. A closing
+  // bracket also closes all unclosed brackets inside its pair.
   bool take(char c) {
     constexpr std::string_view opening = "[{(";
     constexpr std::string_view closing = "]})";
@@ -164,22 +162,22 @@ class Brackets {
   std::array<std::size_t, 3> count_{};
 };
 
-// To the ',' ';' '}' or next name behind an attribute, or to the ';' or '}' behind a body; not over
-// it.
+// Skips to, but not past, the end of an attribute (',', ';', '}' or the next name) or of a body
+// (';' or '}').
 template <Part part, typename Input>
 void skip_inside_resource(Input& in, Reader& reader, Brackets open) {
   while (!in.empty()) {
     const char next = in.peek_char();
     if (open.none() && (next == ';' || next == '}')) return;
     if (part == Part::attribute && open.none() && next == ',') return;
-    // Only a hash holds `name =>` itself: inside an array it shows that a ']' is missing.
+    // `name =>` is valid inside a hash. Inside an array it shows that a ']' is missing.
     if (part == Part::attribute && !open.in_braces() && matches<at_attribute>(in, reader)) return;
     if (!open.take(next) && next == '}') return;
     (void)matches<skipped>(in, reader);
   }
 }
 
-// Over at least one token, to behind a block, or to a line that begins like a statement.
+// Skips at least one token, and stops after a block or at a line that starts a statement.
 template <typename Input>
 void skip_statement(Input& in, Reader& reader, Brackets open) {
   while (!in.empty()) {
@@ -188,7 +186,7 @@ void skip_statement(Input& in, Reader& reader, Brackets open) {
     (void)open.take(next);
     (void)matches<skipped>(in, reader);
     if (next == '}' && !open.in_braces() && !matches<at_continuation>(in, reader)) {
-      // f('x', {}) goes on; [1, 2 { ... } with a new statement behind it lacks a bracket.
+      // f('x', {}) continues. In [1, 2 { ... } followed by a statement, a bracket is missing.
       if (open.none() || matches<at_next_statement>(in, reader)) return;
     }
     if (next == ';' && open.none()) return;
@@ -203,7 +201,7 @@ void skip_statement(Input& in, Reader& reader, Brackets open) {
 
 }  // namespace
 
-// Declared in the grammar, and therefore not in the unnamed namespace.
+// The grammar declares this template, so it cannot be in the unnamed namespace.
 template <typename Rule, Part part>
 struct recovering {
   using rule_t = recovering;
@@ -216,24 +214,24 @@ struct recovering {
     const std::size_t brackets = reader.brackets.size();
     try {
       try {
-        auto start = in.template mark<rewind_mode::required>();  // back there on a Stop
+        auto start = in.template mark<rewind_mode::required>();  // Rewinds on a Stop.
         return start(
             Control<Rule>::template match<A, rewind_mode::active, Action, Control>(in, reader));
       } catch (const Stop& stop) {
         reader.report(stop);
         const std::size_t start_at = reader.offset(in.current());
         const bool later = stop.resume != nowhere && stop.resume > start_at;
-        // What is wrong may lie before this part: never back, or the same would be read for ever.
+        // The error can be before this part. Moving back to it would cause an endless loop.
         in.bump((later ? stop.resume : std::max(stop.offset, start_at)) - start_at);
         reader.model.drop_after(mark);
         const Brackets open(std::string_view(reader.brackets).substr(brackets));
         reader.brackets.resize(brackets);
         skip(in, reader, open, reader.offset(in.current()) > start_at);
       }
-    } catch (const Stop& stop) {  // skipping met a comment that does not end
+    } catch (const Stop& stop) {  // Skipping found an unterminated comment.
       reader.report(stop);
     }
-    if (reader.rest_is_lost) in.bump(in.size());
+    if (reader.aborted) in.bump(in.size());
     return true;
   }
 
@@ -253,11 +251,11 @@ struct recovering {
 
 namespace {
 
-// --- what the rules do ---
+// --- actions ---
 
-// Functions of the text that a rule matched and of the offset where it begins.
+// Each action receives the matched text and its offset.
 
-// The text as a message shows it.
+// Quotes the text for a message, unless it is a secret.
 std::string quoted_text(std::string_view text, const Reader& reader) {
   return reader.model.in_secret() ? "this value" : "'" + std::string(text) + "'";
 }
@@ -286,7 +284,8 @@ void on_single_text(std::string_view text, std::size_t offset, Reader& reader) {
   std::string value;
   for (std::size_t i = 0; i < text.size(); ++i) {
     const bool escape = text[i] == '\\' && i + 1 < text.size();
-    if (escape && (text[i + 1] == '\\' || text[i + 1] == '\'')) ++i;  // any other backslash is one
+    // Other backslashes are literal.
+    if (escape && (text[i + 1] == '\\' || text[i + 1] == '\'')) ++i;
     value += text[i];
   }
   reader.remember_string(offset - 1, text.size() + 2);
@@ -313,7 +312,7 @@ void on_escaped(std::string_view text, std::size_t offset, Reader& reader) {
     reader.model.append_text(meanings.substr(known, 1));
   } else if (letter == '\\' || letter == '$' || letter == '"' || letter == '\'') {
     reader.model.append_text(text.substr(1));
-  } else if (text.back() != '\n') {  // an escaped end of line is nothing at all
+  } else if (text.back() != '\n') {  // An escaped newline joins two lines.
     reader.model.append_text(text);
     const std::string why =
         letter == 'u' ? "expected four hexadecimal digits, or {digits}"
@@ -372,10 +371,10 @@ void on_hash_close(std::string_view, std::size_t, Reader& reader) {
 void on_type(std::string_view text, std::size_t offset, Reader& reader) {
   const std::string_view name = text.substr(0, 2) == "::" ? text.substr(2) : text;
   const std::string what = "'" + std::string(text) + "'";
-  // The name of a function is none that is reserved: a type may have it, and is then followed by {.
-  std::string_view behind = reader.rest(offset + text.size());
-  behind.remove_prefix(std::min(behind.find_first_not_of(" \t\r\n"), behind.size()));
-  const bool is_type = is_type_name(name) && behind.substr(0, 1) == "{";
+  // Function names are not reserved. Such a name is a type if '{' follows it.
+  std::string_view following = reader.rest(offset + text.size());
+  following.remove_prefix(std::min(following.find_first_not_of(" \t\r\n"), following.size()));
+  const bool is_type = is_type_name(name) && following.substr(0, 1) == "{";
   if (const std::string_view advice = keyword_advice(name); !is_type && !advice.empty()) {
     throw Stop{offset, what, std::string(advice)};
   }
@@ -408,53 +407,53 @@ void on_assigned_name(std::string_view text, std::size_t offset, Reader& reader)
 }
 
 template <void (*act)(std::string_view, std::size_t, Reader&)>
-struct Does {
+struct WithText {
   template <typename ActionInput>
   static void apply(const ActionInput& in, Reader& reader) {
     act(in.string_view(), reader.offset(in.begin()), reader);
   }
 };
 
-// A rule whose end is all that counts.
+// An action that does not need the matched text.
 template <void (PuppetModel::*act)()>
-struct Ends {
+struct WithoutText {
   static void apply0(Reader& reader) { (reader.model.*act)(); }
 };
 
 // clang-format off
 template <typename Rule> struct Action : nothing<Rule> {};
-template <> struct Action<slash_comment> : Does<on_slash_comment> {};
-template <> struct Action<number> : Does<on_number> {};
-template <> struct Action<word> : Does<on_word> {};
-template <> struct Action<variable> : Does<on_variable> {};
-template <> struct Action<single_text> : Does<on_single_text> {};
-template <> struct Action<double_begin> : Does<on_double_begin> {};
-template <> struct Action<double_closed> : Does<on_double_closed> {};
-template <> struct Action<plain_text> : Does<on_plain_text> {};
-template <> struct Action<lone_dollar> : Does<on_plain_text> {};
-template <> struct Action<escaped> : Does<on_escaped> {};
-template <> struct Action<escaped_unicode> : Does<on_code_point> {};
-template <> struct Action<escaped_code_point> : Does<on_code_point> {};
-template <> struct Action<braced_variable> : Does<on_text_variable> {};
-template <> struct Action<bare_variable> : Does<on_text_variable> {};
-template <> struct Action<braced_expression> : Does<on_braced_expression> {};
-template <> struct Action<array_open> : Does<on_collection_open> {};
-template <> struct Action<array_close> : Does<on_array_close> {};
-template <> struct Action<hash_open> : Does<on_collection_open> {};
-template <> struct Action<hash_close> : Does<on_hash_close> {};
-template <> struct Action<resource_type> : Does<on_type> {};
-template <> struct Action<defaults_type> : Does<on_defaults_type> {};
-template <> struct Action<resource_open> : Does<on_resource_open> {};
-template <> struct Action<resource_close> : Does<on_resource_close> {};
-template <> struct Action<attribute_name> : Does<on_attribute_name> {};
-template <> struct Action<assigned_name> : Does<on_assigned_name> {};
-template <> struct Action<default_title> : Ends<&PuppetModel::title_is_default> {};
-template <> struct Action<plain_title> : Ends<&PuppetModel::end_title> {};
-template <> struct Action<attribute> : Ends<&PuppetModel::end_attribute> {};
-template <> struct Action<body> : Ends<&PuppetModel::end_body> {};
-template <> struct Action<resource> : Ends<&PuppetModel::end_resource> {};
-template <> struct Action<defaults> : Ends<&PuppetModel::end_defaults> {};
-template <> struct Action<assignment> : Ends<&PuppetModel::end_assignment> {};
+template <> struct Action<slash_comment> : WithText<on_slash_comment> {};
+template <> struct Action<number> : WithText<on_number> {};
+template <> struct Action<word> : WithText<on_word> {};
+template <> struct Action<variable> : WithText<on_variable> {};
+template <> struct Action<single_text> : WithText<on_single_text> {};
+template <> struct Action<double_begin> : WithText<on_double_begin> {};
+template <> struct Action<double_closed> : WithText<on_double_closed> {};
+template <> struct Action<plain_text> : WithText<on_plain_text> {};
+template <> struct Action<lone_dollar> : WithText<on_plain_text> {};
+template <> struct Action<escaped> : WithText<on_escaped> {};
+template <> struct Action<escaped_unicode> : WithText<on_code_point> {};
+template <> struct Action<escaped_code_point> : WithText<on_code_point> {};
+template <> struct Action<braced_variable> : WithText<on_text_variable> {};
+template <> struct Action<bare_variable> : WithText<on_text_variable> {};
+template <> struct Action<braced_expression> : WithText<on_braced_expression> {};
+template <> struct Action<array_open> : WithText<on_collection_open> {};
+template <> struct Action<array_close> : WithText<on_array_close> {};
+template <> struct Action<hash_open> : WithText<on_collection_open> {};
+template <> struct Action<hash_close> : WithText<on_hash_close> {};
+template <> struct Action<resource_type> : WithText<on_type> {};
+template <> struct Action<defaults_type> : WithText<on_defaults_type> {};
+template <> struct Action<resource_open> : WithText<on_resource_open> {};
+template <> struct Action<resource_close> : WithText<on_resource_close> {};
+template <> struct Action<attribute_name> : WithText<on_attribute_name> {};
+template <> struct Action<assigned_name> : WithText<on_assigned_name> {};
+template <> struct Action<default_title> : WithoutText<&PuppetModel::title_is_default> {};
+template <> struct Action<plain_title> : WithoutText<&PuppetModel::end_title> {};
+template <> struct Action<attribute> : WithoutText<&PuppetModel::end_attribute> {};
+template <> struct Action<body> : WithoutText<&PuppetModel::end_body> {};
+template <> struct Action<resource> : WithoutText<&PuppetModel::end_resource> {};
+template <> struct Action<defaults> : WithoutText<&PuppetModel::end_defaults> {};
+template <> struct Action<assignment> : WithoutText<&PuppetModel::end_assignment> {};
 // clang-format on
 
 Parsed read(const Source& source) {
@@ -469,7 +468,7 @@ Parsed read(const Source& source) {
                                                                   text.data() + text.size(), "");
   try {
     (void)tao::pegtl::parse<program, Action, Control>(in, reader);
-  } catch (const Stop& stop) {  // between statements: a comment that does not end
+  } catch (const Stop& stop) {  // An unterminated comment between statements.
     reader.report(stop);
   }
   return model.finish();

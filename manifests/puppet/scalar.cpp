@@ -8,11 +8,11 @@ namespace cierzo::manifests {
 
 namespace {
 
-Scalar refused(std::string why) { return Scalar{Value{}, std::move(why)}; }
+Scalar invalid(std::string why) { return Scalar{Value{}, std::move(why)}; }
 
 Scalar integer(std::string_view text, int base, bool negative) {
   const std::optional<std::int64_t> value = parse_integer(text, base, negative);
-  if (!value) return refused("does not fit in 64 bits; quote it to make it a string");
+  if (!value) return invalid("does not fit in 64 bits; quote it to make it a string");
   return Scalar{Value{*value}, {}};
 }
 
@@ -31,7 +31,7 @@ bool is_float(std::string_view text) {
   return consists_of(mantissa.substr(0, point), decimal_digits);
 }
 
-// Puppet's WORD: parts joined by ::, each of letters, digits, _ and, not at its end, -.
+// Matches Puppet's WORD: parts joined by "::", each of letters, digits, '_' and inner hyphens.
 bool is_bare_word(std::string_view text) {
   if (text.substr(0, 2) == "::") text.remove_prefix(2);
   for (;;) {
@@ -46,7 +46,7 @@ bool is_bare_word(std::string_view text) {
   }
 }
 
-// Names of types exclude the reserved words; what a value may be as well is left over.
+// True for a reserved word that cannot be a bare string. A few are reserved only as type names.
 bool is_reserved(std::string_view text) {
   constexpr std::string_view also_values[] = {"environment", "site",     "application",
                                               "plan",        "attr",     "private",
@@ -60,21 +60,21 @@ bool is_reserved(std::string_view text) {
 Scalar read_puppet_number(std::string_view text) {
   const bool negative = !text.empty() && text[0] == '-';
   if (negative) text.remove_prefix(std::min(text.find_first_of(decimal_digits), text.size()));
-  const std::string_view behind = text.substr(std::min<std::size_t>(2, text.size()));
+  const std::string_view following = text.substr(std::min<std::size_t>(2, text.size()));
   if (text.substr(0, 2) == "0x" || text.substr(0, 2) == "0X") {
-    if (!consists_of(behind, hex_digits)) return refused("invalid hexadecimal number");
-    return integer(behind, 16, negative);
+    if (!consists_of(following, hex_digits)) return invalid("invalid hexadecimal number");
+    return integer(following, 16, negative);
   }
   if (consists_of(text, decimal_digits)) {
     if (text.size() == 1 || text[0] != '0') return integer(text, 10, negative);
     if (!consists_of(text, octal_digits)) {
-      return refused("invalid octal number; remove the leading zero, or quote the value");
+      return invalid("invalid octal number; remove the leading zero, or quote the value");
     }
     return integer(text, 8, negative);
   }
-  if (!is_float(text)) return refused("invalid number; quote it to make it a string");
+  if (!is_float(text)) return invalid("invalid number; quote it to make it a string");
   const std::optional<double> value = parse_double(text);
-  if (!value) return refused("number out of range; quote it to make it a string");
+  if (!value) return invalid("number out of range; quote it to make it a string");
   return Scalar{Value{negative ? -*value : *value}, {}};
 }
 
@@ -82,8 +82,8 @@ Scalar read_puppet_word(std::string_view text) {
   if (text == "true") return Scalar{Value{true}, {}};
   if (text == "false") return Scalar{Value{false}, {}};
   if (text == "undef") return Scalar{};
-  if (is_reserved(text)) return refused("reserved word; quote it to make it a string");
-  if (!is_bare_word(text)) return refused("invalid bare word; quote it to make it a string");
+  if (is_reserved(text)) return invalid("reserved word; quote it to make it a string");
+  if (!is_bare_word(text)) return invalid("invalid bare word; quote it to make it a string");
   return Scalar{Value{std::string(text)}, {}};
 }
 

@@ -10,13 +10,13 @@ namespace cierzo {
 
 namespace {
 
-// Looked up once: EVP_sha256() would be looked up again by every digest.
+// Fetches the algorithm once. EVP_sha256() would repeat the lookup for every digest.
 EVP_MD* algorithm() {
   static EVP_MD* const found = EVP_MD_fetch(nullptr, "SHA256", nullptr);
   return found;
 }
 
-// A program without digests would take every change for none.
+// Aborts on failure, because without digests every change would go undetected.
 void require(bool works) {
   if (works) return;
   std::fputs("cannot compute digests: libcrypto does not provide SHA-256\n", stderr);

@@ -1,5 +1,4 @@
-// Digests: how two texts are known to be the same without sending them. The only door to libcrypto
-// in this library.
+// SHA-256 digests, which let hosts compare texts without sending them.
 #pragma once
 
 #include <initializer_list>
@@ -11,10 +10,10 @@ struct evp_md_ctx_st;
 
 namespace cierzo {
 
-// SHA-256 of the bytes, as 64 lower-case hexadecimal digits.
+// Returns 64 lowercase hexadecimal digits.
 [[nodiscard]] std::string sha256(std::string_view bytes);
 
-// The same of bytes that come one after the other.
+// Computes the same digest incrementally.
 class Sha256 {
  public:
   Sha256();
@@ -25,16 +24,16 @@ class Sha256 {
     return *this;
   }
   void add(std::string_view bytes);
-  [[nodiscard]] std::string end();  // Once.
+  [[nodiscard]] std::string end();  // Call it only once.
 
  private:
-  evp_md_ctx_st* context_;  // libcrypto's.
+  evp_md_ctx_st* context_;
 };
 
-// Of several texts, each with its length in front: {"ab", "c"} and {"a", "bc"} differ.
+// Hashes each part with a length prefix, so that {"ab", "c"} and {"a", "bc"} differ.
 [[nodiscard]] std::string sha256_of(std::initializer_list<std::string_view> parts);
 
-// Appends one part in that form, for lists whose length is not known when the code is written.
+// Appends one part with its length prefix, for lists of variable length.
 void append_part(std::string& bytes, std::string_view part);
 
 }  // namespace cierzo

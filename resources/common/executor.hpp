@@ -1,5 +1,5 @@
-// Where blocking calls and timers go: the seam between the worker's decisions and threads. The
-// agent's executor is an io_context with a small pool; tests use one with virtual time.
+// The interface through which the worker runs timers and blocking calls. The agent implements it
+// with an io_context and thread pools. Tests use virtual time.
 #pragma once
 #include <functional>
 #include <memory>
@@ -11,11 +11,11 @@
 
 namespace cierzo {
 
-// A strand's name says which threads run its calls, so that what may hang holds up only its like:
-// the survey, by which the whole host is judged, guests that do not answer, guests that do, fence
-// programs, hooks ("hook ..."), files of images ("images ..."), external disks ("storage ..."), and
-// (every other name) the hypervisor.
-inline constexpr const char* poll_strand = "survey";
+// A strand's name selects its thread pool, so that a hanging call only blocks calls of its own
+// kind. There are pools for the hypervisor poll, responsive guests, unresponsive guests, fence
+// agents, hooks ("hook ..."), images ("images ...") and external disks ("storage ..."). Any other
+// name selects the pool for hypervisor calls.
+inline constexpr const char* poll_strand = "poll";
 [[nodiscard]] inline std::string guest_strand(const InstanceName& name) {
   return "guest " + name.value;
 }
@@ -30,28 +30,28 @@ class Executor {
   Executor& operator=(const Executor&) = delete;
   virtual ~Executor() = default;
 
-  // The clock of LEADERSHIP.md ("Words"), read now.
+  // Reads the monotonic clock; see Time.
   [[nodiscard]] virtual Time now() const = 0;
 
-  // `then` on the main loop, soon, after what was posted before. From any thread.
+  // Runs `then` on the main loop, after everything that was posted earlier. Thread-safe.
   virtual void post(std::function<void()> then) = 0;
 
-  // `then` on the main loop, not before `delay` has passed.
+  // Runs `then` on the main loop after at least `delay`.
   virtual void after(Duration delay, std::function<void()> then) = 0;
 
-  // `call` on the threads of its strand, after every earlier call of the same strand has returned;
-  // then exactly one of done(true) when it returned, or done(false) when `deadline` passed first,
-  // on the main loop. A call whose deadline passes before it begins never begins. A late call is
-  // left to end by itself and still holds up its strand: what it was about is unknown until then.
+  // Runs `call` in a thread pool after the earlier calls of its strand. Then calls `done` once on
+  // the main loop: with true if the call returned, or false if `deadline` passed first. A call that
+  // has not started by its deadline never starts. An overdue call keeps running and blocks its
+  // strand, and the state of its subject is unknown until it returns.
   virtual void offload(const std::string& strand, Duration deadline, std::function<void()> call,
                        std::function<void(bool in_time)> done) = 0;
 };
 
-// The same for a call with a result; none: the deadline passed.
+// Offloads a call that has a result. `done` receives none if the deadline passed.
 template <class Result, class Call>
 void offload(Executor& executor, const std::string& strand, Duration deadline, Call call,
              std::function<void(std::optional<Result>)> done) {
-  // Shared, because a late call still writes its result after `done` was told that there is none.
+  // Shared, because an overdue call still writes its result after `done` has run.
   auto slot = std::make_shared<std::optional<Result>>();
   executor.offload(
       strand, deadline, [slot, call = std::move(call)]() mutable { *slot = call(); },

@@ -1,5 +1,4 @@
-// The small values that every folder shares: time, identities, terms and stamps. Plain data, no
-// behaviour.
+// Basic value types that all libraries share: time, IDs, terms and stamps.
 //
 // This is the only header of resources/ that election/ includes.
 #pragma once
@@ -10,13 +9,13 @@
 
 namespace cierzo {
 
-// A reading of the clock that LEADERSHIP.md describes under "Words": it counts suspend and no
-// daemon slews it. Only differences on one host and one boot mean anything. Nanoseconds; always an
-// argument, never read by a core.
+// A reading of the monotonic clock of LEADERSHIP.md, which counts suspended time and is never
+// slewed. Only differences within one boot of one host are meaningful. Pure code receives the time
+// as an argument.
 using Time = std::chrono::nanoseconds;
 using Duration = std::chrono::nanoseconds;
 
-// A name of one kind cannot be passed for a name of another.
+// A strongly typed ID, so that IDs of different kinds cannot be mixed up.
 template <class Tag, class T = std::string>
 struct Id {
   T value{};
@@ -25,30 +24,30 @@ struct Id {
 
 using HostId =
     Id<struct HostTag,
-       std::uint32_t>;  // Unique in the cluster, 1 or more; the lowest wins. 0 is nobody.
+       std::uint32_t>;  // Unique in the cluster. The lowest wins elections. 0 means no host.
 using ResourceName = Id<struct ResourceTag>;  // The title in the manifest: "myweb".
 using RoleName = Id<struct RoleTag>;          // "server"
 using InstanceName = Id<struct InstanceTag>;  // "myweb-server-1"
 
-// Terms are owned: two candidates never hold the same one, and only the owner's messages carry it.
+// A term includes its owner, so two candidates never hold the same term. Only the owner's messages
+// carry it.
 struct Term {
   std::uint64_t counter = 0;
   HostId owner;
   auto operator<=>(const Term&) const = default;
 };
 
-// When something was written or started: orders catalog entries, commands and incarnations. (rules
-// 16, 17, 20)
+// Orders catalog entries, commands and incarnations. (rules 16, 17, 20)
 struct Stamp {
   Term term;
   std::uint64_t sequence = 0;
   auto operator<=>(const Stamp&) const = default;
 };
 
-// Numbers one start of an instance's domain; of two copies the higher one is right. (rule 16)
+// Identifies one start of an instance's VM. If two VMs exist, the higher one is valid. (rule 16)
 using Incarnation = Stamp;
 
-// A time that leaves its host: after a reboot the old times mean nothing. (LEADERSHIP.md, "Words")
+// A time with its boot ID, for use on other hosts. Times of different boots are not comparable.
 struct BootTime {
   std::string boot;  // /proc/sys/kernel/random/boot_id
   Time at{};

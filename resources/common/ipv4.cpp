@@ -7,7 +7,7 @@
 namespace cierzo {
 namespace {
 
-// All of the text as a number in that base; none where anything else is in it.
+// Parses all of `text` as an unsigned number.
 std::optional<std::uint64_t> whole_number(std::string_view text, int base) {
   std::uint64_t value = 0;
   const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), value, base);

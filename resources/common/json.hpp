@@ -1,11 +1,11 @@
-// Text inside JSON, which is YAML as well.
+// Quotes strings for JSON. The result is also valid YAML.
 #pragma once
 #include <string>
 #include <string_view>
 
 namespace cierzo {
 
-// A string of JSON with its quotes. Precondition: UTF-8.
+// Returns the quoted and escaped string. `text` must be UTF-8.
 [[nodiscard]] std::string json_string(std::string_view text);
 
 }  // namespace cierzo

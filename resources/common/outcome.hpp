@@ -1,5 +1,4 @@
-// How a call to what the agent stands on has ended, as a value: the world's refusals are no
-// exceptions.
+// The result of a driver call. External failures are returned as values, not thrown.
 #pragma once
 #include <string>
 
@@ -17,7 +16,7 @@ enum class FailureKind {
 
 struct Outcome {
   FailureKind kind = FailureKind::none;
-  std::string text;  // For people. Never branch on it.
+  std::string text;  // For display only. Code must branch on `kind`.
   [[nodiscard]] bool ok() const { return kind == FailureKind::none; }
 };
 

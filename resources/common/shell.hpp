@@ -1,12 +1,11 @@
-// Texts for /bin/sh. Pure.
+// Quoting for /bin/sh. Pure.
 #pragma once
 #include <string>
 #include <string_view>
 
 namespace cierzo {
 
-// The same text as one word of the shell. Inside single quotes everything but the quote itself
-// stands for itself.
+// Quotes the text as one shell word. Inside single quotes, only the quote needs an escape.
 [[nodiscard]] inline std::string shell_quote(std::string_view text) {
   std::string out = "'";
   for (const char c : text) {

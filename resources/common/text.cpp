@@ -8,7 +8,7 @@ namespace {
 std::string cut(std::string_view line) {
   if (line.size() <= brief_line_bytes) return std::string(line);
   std::size_t end = brief_line_bytes;
-  // Not in the middle of a character of UTF-8.
+  // Do not split a UTF-8 character.
   while (end > 0 && (static_cast<unsigned char>(line[end]) & 0xc0) == 0x80) --end;
   return std::string(line.substr(0, end)) + "...";
 }
@@ -16,7 +16,7 @@ std::string cut(std::string_view line) {
 }  // namespace
 
 std::string brief(std::string_view text) {
-  std::vector<std::string_view> lines;  // The last one first.
+  std::vector<std::string_view> lines;  // In reverse order.
   while (!text.empty() && lines.size() < brief_lines) {
     const std::size_t end = text.find_last_not_of("\n\r\t ");
     if (end == std::string_view::npos) break;

@@ -1,4 +1,4 @@
-// Long texts in one line, and durations in words: what reasons are made of. Pure.
+// Formats script output, durations and counts for messages. Pure.
 #pragma once
 #include <string>
 #include <string_view>
@@ -9,12 +9,11 @@ namespace cierzo {
 
 inline constexpr std::size_t brief_lines = 3, brief_line_bytes = 160;
 
-// The last lines that say anything, "line one | line two"; long ones are cut, between characters.
-// Of a script that prints without end this is all that leaves its host.
+// Joins the last non-blank lines as "line one | line two", and truncates long ones. This bounds how
+// much of a script's output leaves its host.
 [[nodiscard]] std::string brief(std::string_view text);
 
-// "0 s", "12 s", "3 min", "2 h"; what is begun counts in full, so that no wait is called shorter
-// than it is.
+// Returns "12 s", "3 min" or "2 h". It rounds up, so that a wait is never understated.
 [[nodiscard]] std::string format_duration(Duration duration);
 
 // "1 time", "3 times".

@@ -12,8 +12,8 @@
 namespace cierzo {
 namespace {
 
-std::map<InstanceName, Instance> idle_instances(Resource resource, const Type& type,
-                                                const std::vector<Instance>& wanted) {
+std::map<InstanceName, Instance> surplus_instances(Resource resource, const Type& type,
+                                                   const std::vector<Instance>& wanted) {
   resource.count.clear();
   resource.scaled.clear();
   resource.spared.clear();
@@ -27,8 +27,8 @@ std::map<InstanceName, Instance> idle_instances(Resource resource, const Type& t
   return idle;
 }
 
-// Of all that are declared: a name that is asked for while its machine goes, or comes, is known,
-// and scaling touches no guest that it is not about.
+// The hosts file lists all declared instances, including surplus ones. Their names therefore
+// resolve during scaling, and scaling does not reconfigure the other guests.
 std::string hosts_file_of(const DesiredResource& desired) {
   std::vector<Instance> all = desired.instances;
   std::set<std::string> addresses;
@@ -39,7 +39,7 @@ std::string hosts_file_of(const DesiredResource& desired) {
   return hosts_file(all);
 }
 
-// Whom `join` of this instance tells, and with what.
+// Returns the digest of each `join` for this instance, by its role and the role that runs it.
 std::map<std::pair<RoleName, RoleName>, std::string> join_digests(const Type& type,
                                                                   const Instance& instance) {
   std::map<std::pair<RoleName, RoleName>, std::string> digests;
@@ -101,7 +101,7 @@ DesiredResource make_desired(std::shared_ptr<const Resource> resource,
   DesiredResource desired;
   desired.outputs = std::move(outputs);
   desired.instances = expand(*resource, *type);
-  desired.surplus = idle_instances(*resource, *type, desired.instances);
+  desired.surplus = surplus_instances(*resource, *type, desired.instances);
   desired.hosts_file = hosts_file_of(desired);
   std::map<RoleName, std::string> role_digests;
   for (const RoleType& role : type->roles) {
@@ -125,21 +125,17 @@ DesiredResource make_desired(std::shared_ptr<const Resource> resource,
 }
 
 Configure make_configure(const DesiredResource& desired, std::size_t which,
-                         const Incarnation& copy) {
+                         const Incarnation& incarnation) {
   const Instance& instance = desired.instances[which];
-  return {copy,
-          instance.address,
-          instance.mac,
-          instance.name.value,
-          desired.hosts_file,
-          desired.wanted[which].network_digest,
+  return {incarnation,         instance.address,   instance.mac,
+          instance.name.value, desired.hosts_file, desired.wanted[which].network_digest,
           instance.network};
 }
 
 SetHealthChecks make_set_health_checks(const DesiredResource& desired, std::size_t which,
-                                       const Incarnation& copy) {
+                                       const Incarnation& incarnation) {
   const Instance& instance = desired.instances[which];
-  SetHealthChecks attend{copy, {}, desired.wanted[which].checks_digest, {}};
+  SetHealthChecks action{incarnation, {}, desired.wanted[which].checks_digest, {}};
   for (const RoleName& name : instance.roles) {
     const RoleType* role = desired.type->role(name);
     if (!role || (!role->check && !role->metrics)) continue;
@@ -147,22 +143,22 @@ SetHealthChecks make_set_health_checks(const DesiredResource& desired, std::size
                                            instance, name, desired.outputs);
     const auto& scripts = desired.type->scripts;
     if (const auto& check = role->check) {
-      attend.checks.push_back({name, scripts.at(check->script), input, check->every, check->timeout,
+      action.checks.push_back({name, scripts.at(check->script), input, check->every, check->timeout,
                                check->failures, !role->start});
     }
     if (const auto& metrics = role->metrics) {
-      attend.metrics.push_back({name, scripts.at(metrics->script), input, metrics->every,
+      action.metrics.push_back({name, scripts.at(metrics->script), input, metrics->every,
                                 metrics->timeout, 1, !role->start});
     }
   }
-  return attend;
+  return action;
 }
 
 RunScript make_run_script(const DesiredResource& desired, const Instance& instance,
-                          const RoleName& role, ScriptKind kind, const Incarnation& copy) {
+                          const RoleName& role, ScriptKind kind, const Incarnation& incarnation) {
   const RoleType& type = *desired.type->role(role);
   RunScript run;
-  run.incarnation = copy;
+  run.incarnation = incarnation;
   run.role = role;
   run.kind = kind;
   run.input = script_input(*desired.resource, *desired.type, desired.instances, instance, role,
@@ -178,17 +174,17 @@ RunScript make_run_script(const DesiredResource& desired, const Instance& instan
   return run;
 }
 
-RunScript make_member_hook(const DesiredResource& desired, const Instance& told, const RoleName& on,
-                           ScriptKind kind, const Member& member, const Incarnation& copy,
-                           std::string digest) {
+RunScript make_member_hook(const DesiredResource& desired, const Instance& target,
+                           const RoleName& on, ScriptKind kind, const Member& member,
+                           const Incarnation& incarnation, std::string digest) {
   RunScript run;
-  run.incarnation = copy;
+  run.incarnation = incarnation;
   run.role = on;
   run.kind = kind;
   run.timeout = Program{}.timeout;
   run.member = member;
-  run.input =
-      script_input(*desired.resource, *desired.type, desired.instances, told, on, desired.outputs);
+  run.input = script_input(*desired.resource, *desired.type, desired.instances, target, on,
+                           desired.outputs);
   add_member(run.input, member, std::move(digest));
   const RoleType* role = desired.type->role(member.role);
   for (const Edge& edge : role ? role->member_of : std::vector<Edge>{}) {

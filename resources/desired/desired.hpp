@@ -1,4 +1,4 @@
-// A resource prepared for planning, and the actions that are made from it. Pure.
+// Prepares a resource for planning, and builds the actions for its instances. Pure.
 #pragma once
 
 #include <memory>
@@ -9,42 +9,44 @@
 
 namespace cierzo {
 
-// Expands, and computes once every digest that plan() compares with what hosts report.
+// Expands the resource, and precomputes the digests that plan() compares with the hosts' reports.
 // Precondition: the resource came from read_resource with this type.
 [[nodiscard]] DesiredResource make_desired(std::shared_ptr<const Resource> resource,
                                            std::shared_ptr<const Type> type,
                                            std::map<RoleKey, Outputs> outputs = {});
 
-// The commands for one instance of a prepared resource, inputs and digests filled in; incarnations
-// are those of the copy that is meant. `which` indexes `desired.instances`.
+// These build the actions for one VM, which the incarnation identifies. `which` is an index into
+// `desired.instances`.
 [[nodiscard]] Configure make_configure(const DesiredResource& desired, std::size_t which,
-                                       const Incarnation& copy);
+                                       const Incarnation& incarnation);
 [[nodiscard]] SetHealthChecks make_set_health_checks(const DesiredResource& desired,
-                                                     std::size_t which, const Incarnation& copy);
-// start, stop or drain, in an instance that is wanted or idle. Precondition: the role has it.
+                                                     std::size_t which,
+                                                     const Incarnation& incarnation);
+// Runs start, stop or drain in a desired or surplus instance. Precondition: the role has the
+// script.
 [[nodiscard]] RunScript make_run_script(const DesiredResource& desired, const Instance& instance,
                                         const RoleName& role, ScriptKind kind,
-                                        const Incarnation& copy);
-// join or leave, in an instance that is told of a member. A type that has no such program any more
-// gives one that does nothing but have the guest forget the member.
-[[nodiscard]] RunScript make_member_hook(const DesiredResource& desired, const Instance& told,
+                                        const Incarnation& incarnation);
+// Runs join or leave for `member` in `target`. If the type no longer has the script, the action
+// only removes the guest's record of the member.
+[[nodiscard]] RunScript make_member_hook(const DesiredResource& desired, const Instance& target,
                                          const RoleName& on, ScriptKind kind, const Member& member,
-                                         const Incarnation& copy, std::string digest);
+                                         const Incarnation& incarnation, std::string digest);
 
-// The instances of a role, by their position in it.
+// Returns the instances of a role, ordered by position.
 [[nodiscard]] std::vector<const Instance*> members(const std::vector<Instance>& all,
                                                    const RoleName& role);
-[[nodiscard]] int position_in(const Instance& instance, const RoleName& role);  // 0: it has it not.
+// 0 if it lacks the role.
+[[nodiscard]] int position_in(const Instance& instance, const RoleName& role);
 
-// The part of ScriptInput::digest that all instances of a role share, and the digest of one of
-// them made from it: script_input(...).digest without making its texts.
+// These compute ScriptInput::digest without building the input: first the part that all instances
+// of a role share, then from that the digest of one instance.
 [[nodiscard]] std::string role_inputs_digest(const Resource& resource, const Type& type,
                                              const std::vector<Instance>& all, const RoleName& role,
                                              const std::map<RoleKey, Outputs>& outputs);
 [[nodiscard]] std::string input_digest(const std::string& role_digest, const Instance& instance,
                                        const RoleName& role);
-// Which of its parts differ, of two of them: "its start has changed", "an attribute and what it
-// reads have changed".
+// Describes the difference between two input digests: "the start script has changed".
 [[nodiscard]] std::string changed_inputs(const std::string& before, const std::string& now);
 
 }  // namespace cierzo

@@ -30,17 +30,17 @@ bool is_role_override(const Type& type, std::string_view key) {
 
 bool is_stateful(const std::vector<RoleName>& declared, const std::vector<RoleName>& roles,
                  const Resource& resource, const Type& type) {
-  const auto says = [&](const RoleName& role, const char* value) {
+  const auto is_set_to = [&](const RoleName& role, const char* value) {
     const auto found = resource.attributes.find(role.value + "." + stateful_field);
     return found != resource.attributes.end() && is_role_override(type, found->first) &&
            found->second == value;
   };
-  const auto says_true = [&](const RoleName& role) { return says(role, "true"); };
-  const auto says_false = [&](const RoleName& role) { return says(role, "false"); };
-  if (std::any_of(declared.begin(), declared.end(), says_true)) return true;
-  if (std::all_of(declared.begin(), declared.end(), says_false)) return false;
+  const auto is_true = [&](const RoleName& role) { return is_set_to(role, "true"); };
+  const auto is_false = [&](const RoleName& role) { return is_set_to(role, "false"); };
+  if (std::any_of(declared.begin(), declared.end(), is_true)) return true;
+  if (std::all_of(declared.begin(), declared.end(), is_false)) return false;
   return std::any_of(roles.begin(), roles.end(), [&](const RoleName& role) {
-    return type.role(role)->stateful && !says_false(role);
+    return type.role(role)->stateful && !is_false(role);
   });
 }
 

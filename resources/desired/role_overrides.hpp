@@ -17,8 +17,8 @@ namespace cierzo {
 inline constexpr const char* stateful_field = "stateful";
 
 // Whether a VM is stateful. `declared` are the roles that have its address in the manifest; `roles`
-// also has the roles that these bring along. One `stateful: true` decides. `stateful: false` must
-// stand on every declared role to overrule the type for the roles that they bring along.
+// also has the implied roles. One `stateful: true` decides. To override the type for the implied
+// roles, every declared role must have `stateful: false`.
 [[nodiscard]] bool is_stateful(const std::vector<RoleName>& declared,
                                const std::vector<RoleName>& roles, const Resource& resource,
                                const Type& type);

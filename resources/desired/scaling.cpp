@@ -20,14 +20,14 @@ int slots_of(const Resource& resource, const RoleName& role) {
   return slots == resource.slots.end() ? 0 : static_cast<int>(slots->second.size());
 }
 
-// What the manifest wants of it; none: it does not say, so all.
+// Returns the manifest's `count`, or none if it uses all addresses.
 std::optional<int> declared_count(const Resource& resource, const RoleName& role) {
   const auto count = resource.count.find(role);
   if (count == resource.count.end()) return std::nullopt;
   return count->second;
 }
 
-// Why this role of the resource cannot have so many instances; empty: it can.
+// Returns why the role cannot have this many instances, or an empty string.
 std::string error_of(const Resource& resource, const Type& type, const RoleName& role, int wanted) {
   const std::string what = resource.name.value + "." + role.value;
   const int slots = slots_of(resource, role);
@@ -53,16 +53,16 @@ std::string error_of(const Resource& resource, const Type& type, const RoleName&
       what, known->min_instances, wanted, resource.name.value);
 }
 
-// Has the role `number` of its machines in use from now on: of those that are, the emptiest go.
-void choose(Resource& resource, const RoleName& role, int number, const Loads& loads) {
+// Chooses the `number` slots that stay in use. A scale-in removes the least loaded ones.
+void choose_slots(Resource& resource, const RoleName& role, int number, const Loads& loads) {
   const std::set<int> before = wanted_positions(resource, role);
   const auto known = loads.find(role);
   const auto load = [&](const Slot& slot) {
     if (known == loads.end()) return 0;
-    const auto said = known->second.find(slot.address);
-    return said == known->second.end() ? std::numeric_limits<int>::max() : said->second;
+    const auto reported = known->second.find(slot.address);
+    return reported == known->second.end() ? std::numeric_limits<int>::max() : reported->second;
   };
-  // Those that stay first: in use, the busiest of them, then by position.
+  // The slots to keep sort first: those in use, then by descending load, then by position.
   std::vector<std::tuple<bool, int, int, std::string>> order;
   for (const Slot& slot : resource.slots.at(role)) {
     const bool used = before.contains(slot.position);
@@ -70,7 +70,7 @@ void choose(Resource& resource, const RoleName& role, int number, const Loads& l
   }
   std::sort(order.begin(), order.end());
   std::set<std::string> spared;
-  bool tail = true;  // Are they the last ones, as without any that are spared?
+  bool tail = true;  // The unused slots are the last ones, which is the default.
   for (std::size_t i = static_cast<std::size_t>(number); i < order.size(); ++i) {
     spared.insert(std::get<3>(order[i]));
     tail = tail && std::get<2>(order[i]) > number;
@@ -94,11 +94,11 @@ Loads loads_of(const ClusterState& cluster, const ResourceName& resource) {
         const Instance& instance = desired.instances[which];
         if (position_in(instance, role.name) == 0) continue;
         const Copies copies = index.copies(i, which);
-        const Observed* copy = copies.right();
-        if (!copy && copies.unknown.empty()) known[instance.address] = load_of_absent;
-        if (!copy) continue;
-        const auto seen = copy->roles.find(role.name);
-        const auto load = seen == copy->roles.end() ? std::nullopt : seen->second.load;
+        const Observed* vm = copies.right();
+        if (!vm && copies.unknown.empty()) known[instance.address] = load_of_absent;
+        if (!vm) continue;
+        const auto seen = vm->roles.find(role.name);
+        const auto load = seen == vm->roles.end() ? std::nullopt : seen->second.load;
         if (load) known[instance.address] = *load;
       }
     }
@@ -117,7 +117,7 @@ std::vector<std::string> scale(Resource& resource, const Type& type,
       errors.push_back(std::move(error));
       continue;
     }
-    choose(scaled, role, number, loads);
+    choose_slots(scaled, role, number, loads);
     const bool as_declared =
         number == declared_count(resource, role).value_or(slots_of(resource, role));
     if (as_declared) {
@@ -133,7 +133,7 @@ std::vector<std::string> scale(Resource& resource, const Type& type,
 
 std::vector<std::string> carry_over_scaling(const Resource& before, Resource& declared,
                                             const Type& type) {
-  std::vector<std::string> said;
+  std::vector<std::string> notices;
   declared.scaled.clear();
   declared.spared.clear();
   for (const auto& [role, spared] : before.spared) {
@@ -153,20 +153,20 @@ std::vector<std::string> carry_over_scaling(const Resource& before, Resource& de
     const std::string manifest =
         count ? fmt::format("the manifest has count: {}", as_declared)
               : fmt::format("the manifest has {} address{}", slots, slots == 1 ? "" : "es");
-    if (number == as_declared) continue;  // Nothing becomes of it: that many are declared now.
+    if (number == as_declared) continue;  // The manifest now declares this number.
     if (same && fits) {
       declared.scaled[role] = number;
-      said.push_back(
+      notices.push_back(
           fmt::format("{}: stays scaled to {}, although {}; to match the manifest, run: agentctl "
                       "scale {} {}={}",
                       what, number, manifest, declared.name.value, role.value, as_declared));
     } else {
-      said.push_back(fmt::format(
+      notices.push_back(fmt::format(
           "{}: was scaled to {} and changes to {}, because {}{}", what, number, as_declared,
           manifest, fits ? fmt::format("; to prevent this, set count: {}", number) : ""));
     }
   }
-  return said;
+  return notices;
 }
 
 void carry_over_leaving_slots(const Resource& before, Resource& declared, const Type& type,
@@ -185,7 +185,7 @@ void carry_over_leaving_slots(const Resource& before, Resource& declared, const 
 
 bool prune_leaving_slots(Resource& resource, const std::map<InstanceName, Instance>& idle,
                          const std::set<InstanceName>& left) {
-  std::set<std::string> addresses;  // of which something is left
+  std::set<std::string> addresses;  // Those with a remaining instance.
   for (const auto& [name, instance] : idle) {
     if (left.contains(name)) addresses.insert(instance.address);
   }

@@ -1,14 +1,11 @@
-// How many instances a role has, and which, as an operator changes it while it runs (agentctl
-// scale). Pure.
+// Implements `agentctl scale`: how many instances a role has, and which ones. Pure.
 //
-// Of a role that says how busy its machines are (`metrics`) the emptiest go; of any other, and of
-// those that are equally busy, the ones at the highest positions. Which ones went is kept
-// (Resource::spared): a choice is made once, and not again while they drain or under another
-// leader. What comes back is what has the lowest positions.
+// A scale-in removes the instances with the lowest load, and among equals those with the highest
+// positions. Resource::spared stores the choice, so that it does not change while they drain or
+// after a leader change. A scale-out fills the lowest positions first.
 //
-// The number is kept beside what the manifest declares. Applying a manifest that says of a role
-// what it said before leaves the number alone: it was changed for another reason than that. One
-// that says something else about it, or has no room for it, takes its place. Either way it is said.
+// The scaled number is stored separately from the manifest's count. It survives an apply unless the
+// role's count changes or there are too few addresses. The apply reports either outcome.
 #pragma once
 
 #include <map>
@@ -21,33 +18,31 @@
 
 namespace cierzo {
 
-// How busy the machines of each role are, by address. Who is not there is not known, and is taken
-// for busier than all others; an instance that is absent is emptier than all.
+// The load of each role's VMs, by address. A missing entry means unknown and ranks highest. An
+// absent instance ranks lowest.
 using Loads = std::map<RoleName, std::map<std::string, int>>;
 inline constexpr int load_of_absent = -1;
 [[nodiscard]] Loads loads_of(const ClusterState& cluster, const ResourceName& resource);
 
-// Takes `wanted` into `resource`. What cannot be is returned, all of it, and then nothing is
-// changed: a role that is none of its, more than it has addresses, fewer than its type allows.
-// `type` is the resource's.
+// Scales roles to the numbers in `wanted`. For unknown roles, too few addresses or numbers below
+// the type's minimum, it returns all errors and changes nothing.
 [[nodiscard]] std::vector<std::string> scale(Resource& resource, const Type& type,
                                              const std::map<std::string, int>& wanted,
                                              const Loads& loads);
 
-// `declared` is about to take the place of `before`: it takes over what was scaled, where it says
-// the same of that role as `before` did, and which addresses are spared. One text for every role
-// that was scaled: what becomes of its number, and how to have it otherwise.
+// Copies the unused addresses and the scaled numbers from `before` to its replacement `declared`. A
+// number is kept only if the role's count is unchanged. Returns a notice for each role whose scaled
+// number differs from the manifest.
 [[nodiscard]] std::vector<std::string> carry_over_scaling(const Resource& before,
                                                           Resource& declared, const Type& type);
 
-// `declared` takes over what `before` declared beyond it, and what was leaving already: an address
-// that nobody has from now on (`taken` are those that somebody has), at a position that its role
-// does not have either, since names go by these. Only of roles that its type still has: of others
-// nobody knows any more how they drain and stop.
+// Adds to `declared.leaving` the slots of `before`, including its leaving ones, that the new
+// manifest drops. It skips a slot if its address is `taken`, if its position and thus its name is
+// still declared, or if the type no longer has its role and thus its scripts.
 void carry_over_leaving_slots(const Resource& before, Resource& declared, const Type& type,
                               const std::set<std::string>& taken);
 
-// Takes out of `leaving` those of whose instances nothing is left. False: there is none.
+// Removes the leaving slots that have no instance in `left`. Returns true if it removed any.
 [[nodiscard]] bool prune_leaving_slots(Resource& resource,
                                        const std::map<InstanceName, Instance>& idle,
                                        const std::set<InstanceName>& left);

@@ -16,7 +16,7 @@
 namespace cierzo {
 namespace {
 
-// The part of an environment variable's name: letters and digits in upper case, else underscores.
+// Converts a name for an environment variable: uppercase letters, digits and underscores.
 std::string variable(std::string_view name) {
   std::string text;
   for (const char c : name) {
@@ -26,8 +26,8 @@ std::string variable(std::string_view name) {
   return text;
 }
 
-// Enough of a digest to know one from another. Three of them, and points between, are an input
-// digest: so that it can be said which of them has changed.
+// Returns a shortened digest. An input digest joins three of them with dots, so that
+// changed_inputs() can name the part that differs.
 std::string part_of(std::string_view bytes) { return sha256(bytes).substr(0, 20); }
 
 void append(std::string& list, const std::string& word) {
@@ -57,11 +57,11 @@ std::string json_text(const Resource& resource, const Type& type, const std::vec
   for (const RoleType& other : type.roles) {
     const std::string list =
         manifests::join(members(all, other.name), ", ", [&](const Instance* member) {
-          const auto said = outputs.find({member->name, other.name});
+          const auto reported = outputs.find({member->name, other.name});
           return fmt::format(
               R"({{"name": {}, "address": {}, "index": {}{}}})", json_string(member->name.value),
               json_string(member->address), position_in(*member, other.name),
-              said == outputs.end() ? "" : ", \"outputs\": " + json_object(said->second));
+              reported == outputs.end() ? "" : ", \"outputs\": " + json_object(reported->second));
         });
     if (!list.empty()) roles.push_back(json_string(other.name.value) + ": [" + list + "]");
   }
@@ -132,9 +132,9 @@ std::string role_inputs_digest(const Resource& resource, const Type& type,
     for (const Instance* member : members(all, read)) {
       append_part(bytes, member->name.value);
       append_part(bytes, member->address);
-      const auto said = outputs.find({member->name, read});
-      if (said == outputs.end()) continue;
-      for (const auto& [key, value] : said->second) {
+      const auto reported = outputs.find({member->name, read});
+      if (reported == outputs.end()) continue;
+      for (const auto& [key, value] : reported->second) {
         append_part(bytes, key);
         append_part(bytes, value);
       }
@@ -183,9 +183,9 @@ ScriptInput script_input(const Resource& resource, const Type& type,
     for (const Instance* member : members(all, other.name)) {
       append(addresses, member->address);
       append(names, member->name.value);
-      const auto said = outputs.find({member->name, other.name});
-      if (said == outputs.end()) continue;
-      for (const auto& [key, value] : said->second) {
+      const auto reported = outputs.find({member->name, other.name});
+      if (reported == outputs.end()) continue;
+      for (const auto& [key, value] : reported->second) {
         environment.emplace("CIERZO_OUTPUT_" + variable(other.name.value) + "_" + variable(key),
                             value);
       }

@@ -8,18 +8,17 @@
 
 namespace cierzo {
 
-// `instance` need not be one of `all`, which are those that are wanted.
+// `all` are the desired instances. `instance` need not be among them.
 [[nodiscard]] ScriptInput script_input(const Resource& resource, const Type& type,
                                        const std::vector<Instance>& all, const Instance& instance,
                                        const RoleName& role,
                                        const std::map<RoleKey, Outputs>& outputs = {});
 
-// For a script that is about another machine (`join`, `leave`): _MEMBER_NAME, _MEMBER_ROLE,
-// _MEMBER_ADDRESS, _MEMBER_INDEX as well, "member" in the JSON; the digest is set to `digest`.
+// Adds the CIERZO_MEMBER_* variables and the JSON key "member" for a `join` or `leave` script, and
+// replaces the input's digest.
 void add_member(ScriptInput& input, const Member& member, std::string digest);
 
-// The lines of /etc/hosts in every guest of the resource: localhost, then all instances, by
-// address.
+// Returns /etc/hosts for the resource's guests: localhost, then all instances ordered by address.
 [[nodiscard]] std::string hosts_file(const std::vector<Instance>& all);
 
 }  // namespace cierzo

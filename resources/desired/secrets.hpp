@@ -1,6 +1,5 @@
-// Secrets that nobody has to think of: a type says `generate: secret` of an attribute, and each of
-// its resources gets one of its own when it is first applied. From then on it is stored with the
-// resource like any other secret. Pure: whoever applies brings the randomness.
+// Generates the values of attributes with `generate: secret` when a resource is first applied. They
+// are then stored like other secrets. Pure: the caller supplies the randomness.
 #pragma once
 
 #include <functional>
@@ -10,8 +9,8 @@
 
 namespace cierzo {
 
-// Fills in those that `declared` does not have: as the catalog has them where it knows the resource
-// (`before`, or nullptr), made by `make` otherwise.
+// Fills in the generated secrets that `declared` lacks. It reuses those of the stored resource
+// `before`, which can be null, and calls `make` for the rest.
 void fill_secrets(Resource& declared, const Type& type, const Resource* before,
                   const std::function<std::string()>& make);
 

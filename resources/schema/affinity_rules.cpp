@@ -13,8 +13,8 @@ namespace {
 using manifests::Diagnostic;
 using manifests::Value;
 
-// Does `role` lead back to itself by `affinity`?
-bool goes_round(const Resource& resource, const RoleName& role) {
+// True if the `affinity` rules lead from `role` back to itself.
+bool has_affinity_cycle(const Resource& resource, const RoleName& role) {
   std::set<RoleName> seen;
   std::vector<RoleName> open{role};
   while (!open.empty()) {
@@ -30,8 +30,8 @@ bool goes_round(const Resource& resource, const RoleName& role) {
   return false;
 }
 
-// Does a rule of `role` keep its machines apart from those of `other`, of the same resource?
-bool is_apart(const Resource& resource, const RoleName& role, const RoleName& other) {
+// True if `role` has anti-affinity with `other`, a role of the same resource.
+bool has_anti_affinity(const Resource& resource, const RoleName& role, const RoleName& other) {
   const auto found = resource.rules.find(role);
   if (found == resource.rules.end()) return false;
   const std::set<std::string>& names = found->second.anti_affinity;
@@ -40,9 +40,9 @@ bool is_apart(const Resource& resource, const RoleName& role, const RoleName& ot
          names.contains(own + "." + other.value);
 }
 
-// Has any machine this role: declared, or brought along by one that is?
-bool has_vms(const std::vector<Instance>& machines, const RoleName& role) {
-  return std::ranges::any_of(machines, [&](const Instance& one) {
+// True if any VM has the role, declared or implied.
+bool has_vms(const std::vector<Instance>& vms, const RoleName& role) {
+  return std::ranges::any_of(vms, [&](const Instance& one) {
     return std::find(one.roles.begin(), one.roles.end(), role) != one.roles.end();
   });
 }
@@ -58,24 +58,24 @@ void read_rule(const manifests::Entry& entry, const RoleName& role, const std::s
   const std::vector<std::string> keywords{"required", "preferred"};
   const bool is_list = entry.value.get<manifests::Array>() != nullptr;
   for (const Value& name : as_list(entry.value)) {
-    const auto refuse = [&](const std::string& expected) {
+    const auto reject = [&](const std::string& expected) {
       diagnostics.push_back(
           manifests::error_at(name.at, where + "." + entry.key, expected + ", got " + shown(name)));
     };
     const auto* text = name.get<std::string>();
     if (!text || text->empty()) {
-      refuse(entry.key == "affinity" ? "must be a role or a list of roles"
+      reject(entry.key == "affinity" ? "must be a role or a list of roles"
                                      : "must be required, preferred, a name or a list of names");
     } else if (entry.key == "affinity") {
       rules.affinity.insert(RoleName{*text});
     } else if (*text == role.value) {
       rules.one_per_host = true;
     } else if (std::ranges::count(keywords, *text) > 0) {
-      if (is_list) refuse("a list has only names (the role's own name means required)");
+      if (is_list) reject("a list has only names (the role's own name means required)");
       rules.one_per_host = *text == "required";
     } else if (!is_list && manifests::nearest(*text, keywords)) {
       // A misspelled keyword must not pass as a name, or the rule would have no effect.
-      refuse("must be required or preferred (write a similar name as a list)");
+      reject("must be required or preferred (write a similar name as a list)");
     } else {
       rules.anti_affinity.insert(*text);
     }
@@ -85,9 +85,9 @@ void read_rule(const manifests::Entry& entry, const RoleName& role, const std::s
 void check_rules(const ResourceContext& context) {
   const auto& [resource, type, role_at, prefix, diagnostics] = context;
   // The VMs are unknown if the resource has other errors.
-  std::optional<std::vector<Instance>> machines;
+  std::optional<std::vector<Instance>> vms;
   if (!resource.rules.empty() && !manifests::has_errors(diagnostics)) {
-    machines = expand(resource, type);
+    vms = expand(resource, type);
   }
   for (const auto& [role, rules] : resource.rules) {
     for (const RoleName& other : rules.affinity) {
@@ -97,17 +97,18 @@ void check_rules(const ResourceContext& context) {
         diagnostics.push_back(manifests::unknown_name(
             role_at.at(role), prefix + role.value + ".affinity", other.value, std::move(known),
             "unknown role '" + other.value + "'"));
-      } else if (is_apart(resource, role, other) || is_apart(resource, other, role)) {
+      } else if (has_anti_affinity(resource, role, other) ||
+                 has_anti_affinity(resource, other, role)) {
         context.error(role, "",
                       "has both affinity and anti-affinity with " + other.value +
                           "; remove one of the rules");
-      } else if (machines && !role_at.contains(other) && !has_vms(*machines, other)) {
+      } else if (vms && !role_at.contains(other) && !has_vms(*vms, other)) {
         context.error(role, ".affinity",
                       "this resource has no VM with the role " + other.value +
                           "; declare one, or remove the rule");
       }
     }
-    if (goes_round(resource, role)) {
+    if (has_affinity_cycle(resource, role)) {
       context.error(role, ".affinity",
                     "the affinity rules of " + role.value + " form a cycle; remove one of them");
     }

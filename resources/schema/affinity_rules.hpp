@@ -1,8 +1,7 @@
-// The fields of a role that say which machines may share a host with its own (RoleRules):
-//   anti_affinity: required | preferred    no two of the role on one host; or rather not, as
-//   without it anti_affinity: NAME | [NAME, ...] never beside one of these: ROLE, RESOURCE or
-//   RESOURCE.ROLE with: ROLE | [ROLE, ...]       only where one of each of these is
-// Used by role_addresses.cpp, inline_roles.cpp and resource.cpp.
+// Parses and validates the placement rules of a role (RoleRules):
+// - `anti_affinity: required | preferred` spreads the role's own VMs.
+// - `anti_affinity: NAME | [NAME, ...]` avoids the hosts of a ROLE, RESOURCE or RESOURCE.ROLE.
+// - `affinity: ROLE | [ROLE, ...]` requires a host that has a VM of each role.
 #pragma once
 
 #include <array>
@@ -18,12 +17,12 @@ namespace cierzo {
 inline constexpr std::array<std::string_view, 2> rule_fields = {"anti_affinity", "affinity"};
 [[nodiscard]] bool is_rule_field(std::string_view name);
 
-// Precondition: the entry is one of these. `where` names the role: "web.myweb.server".
+// Precondition: is_rule_field(entry.key). `where` is the role's path: "web.myweb.server".
 void read_rule(const manifests::Entry& entry, const RoleName& role, const std::string& where,
                RoleRules& rules, std::vector<manifests::Diagnostic>& diagnostics);
 
-// Rules that cannot hold: `affinity` a role that the type does not have or no machine has, or in a
-// circle; apart from what it is to be with, or that from it.
+// Reports rules that cannot be met: affinity with an unknown role or one without VMs, affinity
+// cycles, and both affinity and anti-affinity between two roles.
 void check_rules(const ResourceContext& context);
 
 }  // namespace cierzo

@@ -37,7 +37,7 @@ std::optional<std::string> attribute_text(const Value& value, const AttributeTyp
   const AttributeKind kind = attribute.kind;
   if (kind == AttributeKind::strings) {
     const auto* array = value.get<manifests::Array>();
-    if (!array) return scalar_text(value);  // one string is a list of one
+    if (!array) return scalar_text(value);  // A scalar counts as a list of one.
     std::string text;
     for (const Value& element : *array) {
       const auto line = scalar_text(element);

@@ -9,14 +9,14 @@
 
 namespace cierzo {
 
-// What a value must be, for messages: "a string", "a whole number from 1 to 65535".
+// Describes the valid values for a message: "a string", "an integer from 1 to 65535".
 [[nodiscard]] std::string expected_of(const AttributeType& attribute);
 
-// A scalar as text: "80", "true"; strings as they are. None for arrays, hashes and undef.
+// Converts a scalar to text. Returns none for arrays, hashes and undef.
 [[nodiscard]] std::optional<std::string> scalar_text(const manifests::Value& value);
 
-// A value as the text of that attribute; a list has one element a line. None where the value is of
-// another kind or out of its range. "80" in quotes is a number too, as in Puppet.
+// Converts a value to the attribute's text, with one line per list element. Returns none if the
+// kind or range is wrong. As in Puppet, a quoted "80" counts as a number.
 [[nodiscard]] std::optional<std::string> attribute_text(const manifests::Value& value,
                                                         const AttributeType& attribute);
 

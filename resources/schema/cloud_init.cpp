@@ -13,11 +13,11 @@ using manifests::Diagnostic;
 using manifests::Position;
 using manifests::Value;
 
-// Travels with every start of a machine. Whoever needs more has it included by `#include`.
+// User data is sent with every VM start, so its size is limited. `#include` can load more.
 constexpr std::size_t user_data_max = 64 * 1024;
 constexpr std::size_t keys_max = 64, key_max = 16 * 1024;
 
-// How the forms begin that cloud-init tells apart ("User data formats" in its documentation).
+// The prefixes by which cloud-init recognizes a format ("User data formats" in its documentation).
 constexpr std::string_view user_data_forms[] = {
     "#cloud-config", "#!",           "#include",      "#cloud-boothook",
     "#part-handler", "## template:", "Content-Type:", "MIME-Version:"};
@@ -39,8 +39,8 @@ std::optional<std::string> read_text(const std::string& path, const Position& at
   return text;
 }
 
-// Why this is no public key; empty: it is one. Options may stand before it. Every one of OpenSSH's
-// keys begins with its length, which Base64 writes as AAAA.
+// Returns why the line is not a public key, or an empty string. Options can precede the key. Every
+// OpenSSH key starts with a length field, which is AAAA in Base64.
 std::string_view key_error(std::string_view line) {
   if (line.find("PRIVATE KEY") != line.npos) {
     return "is a private key; use the public key (.pub) instead";
@@ -75,7 +75,7 @@ class KeyReader {
     diagnostics_.push_back(manifests::error_at(at, where_, expected));
   }
 
-  // A private key has many lines: only the first that is wrong is named.
+  // Stops at the first bad line, so that a private key file causes only one error.
   void read_lines(const std::string& text, const std::string& path) {
     const manifests::Source source(text, path);
     const std::size_t wrong = diagnostics_.size();
@@ -109,21 +109,21 @@ class KeyReader {
 
 std::string read_user_data(const Value& value, const std::string& where,
                            const FileReader& read_file, std::vector<Diagnostic>& diagnostics) {
-  const auto refuse = [&](const Position& at, const std::string& text) {
+  const auto reject = [&](const Position& at, const std::string& text) {
     diagnostics.push_back(manifests::error_at(at, where, text));
     return std::string();
   };
   const auto* path = value.get<std::string>();
   // The value may be the user data itself, with passwords, so the message does not quote it.
   if (!path || !path->starts_with('/'))
-    return refuse(value.at, "must be the absolute path of a file");
+    return reject(value.at, "must be the absolute path of a file");
   auto text = read_text(*path, value.at, where, read_file, diagnostics);
   if (!text) return {};
   if (text->size() > user_data_max) {
-    return refuse(value.at, *path + ": larger than 64 KiB; use `#include` to load the rest");
+    return reject(value.at, *path + ": larger than 64 KiB; use `#include` to load the rest");
   }
   if (std::ranges::none_of(user_data_forms, [&](auto form) { return text->starts_with(form); })) {
-    return refuse({*path, 1, 1},
+    return reject({*path, 1, 1},
                   "the first line must name the format, such as #cloud-config or #!/bin/sh, or "
                   "cloud-init ignores the file");
   }
@@ -132,18 +132,18 @@ std::string read_user_data(const Value& value, const std::string& where,
 
 std::string read_private_key(const Value& value, const std::string& where,
                              const FileReader& read_file, std::vector<Diagnostic>& diagnostics) {
-  // A file of OpenSSH begins with this, its magic, where no passphrase is needed to read it.
-  constexpr std::string_view open_key =
+  // Every OpenSSH private key without a passphrase starts with this text.
+  constexpr std::string_view unencrypted_prefix =
       "-----BEGIN OPENSSH PRIVATE KEY-----\nb3BlbnNzaC1rZXktdjEAAAAABG5vbmU";
   const auto* path = value.get<std::string>();
-  if (!path || !path->starts_with('/')) {  // It may be the key itself: it is not quoted.
+  if (!path || !path->starts_with('/')) {  // The value may be the key itself, so do not quote it.
     diagnostics.push_back(manifests::error_at(
         value.at, where, "must be the absolute path of a file with a private key"));
     return {};
   }
   auto text = read_text(*path, value.at, where, read_file, diagnostics);
   if (!text) return {};
-  if (!text->starts_with(open_key) || text->size() > key_max) {
+  if (!text->starts_with(unencrypted_prefix) || text->size() > key_max) {
     diagnostics.push_back(
         manifests::error_at(value.at, where,
                             *path + ": must be an OpenSSH private key without a passphrase; create "

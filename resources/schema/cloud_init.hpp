@@ -1,4 +1,4 @@
-// What a manifest says for the image's cloud-init and its sshd. Used by resource.cpp alone.
+// Parses the attributes for cloud-init and SSH, and reads the files that they name.
 #pragma once
 
 #include <string>
@@ -10,19 +10,18 @@
 
 namespace cierzo {
 
-// The text of the file that `user_data` names, of at most 64 KiB: one that cloud-init would ignore,
-// since it does not begin as any of its forms does, is a mistake. `where` names the attribute in
-// messages. Its text is in none of them.
+// Reads the file that `user_data` names. It is an error if the file exceeds 64 KiB or has no format
+// that cloud-init recognizes. `where` is the attribute's path. Messages never quote the content.
 [[nodiscard]] std::string read_user_data(const manifests::Value& value, const std::string& where,
                                          const FileReader& read_file,
                                          std::vector<manifests::Diagnostic>& diagnostics);
 
-// `ssh_authorized_keys`: a public key, a file of them, or a list of both.
+// Parses `ssh_authorized_keys`: a public key, a file of keys, or a list of these.
 [[nodiscard]] std::vector<std::string> read_ssh_keys(
     const manifests::Value& value, const std::string& where, const FileReader& read_file,
     std::vector<manifests::Diagnostic>& diagnostics);
 
-// `ssh_key`: the text of a file with a private key. It is in no message.
+// Reads the private key file that `ssh_key` names. Messages never quote the content.
 [[nodiscard]] std::string read_private_key(const manifests::Value& value, const std::string& where,
                                            const FileReader& read_file,
                                            std::vector<manifests::Diagnostic>& diagnostics);

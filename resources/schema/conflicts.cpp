@@ -15,20 +15,20 @@ struct User {
   std::string name;
   std::string place;
   bool is_new = false;
-  bool goes = false;  // It is being deleted.
+  bool being_deleted = false;
 };
 
-// Who uses what, over the whole catalog; the second user is a conflict.
+// Records the first user of each name, address and MAC. A second user is a conflict.
 class Uses {
  public:
-  // False: somebody else has it.
+  // Returns false if another user has it.
   bool claim(const std::string& what, User by, const std::string& advice = {}) {
     const auto [found, added] = users_.emplace(what, by);
     if (added) return true;
     User first = found->second;
     if (first.name == by.name && first.place == by.place) return true;
     if (first.is_new || by.is_new) {
-      if (!by.is_new) std::swap(first, by);  // the place in front is one that can be changed now
+      if (!by.is_new) std::swap(first, by);  // Report at the position that the client can edit.
       texts.push_back((by.place.empty() ? "" : by.place + ": ") + what + ": used by " +
                       shown(first) + " and by " + by.name + advice);
     }
@@ -39,53 +39,53 @@ class Uses {
  private:
   static std::string shown(const User& user) {
     if (!user.place.empty()) return user.name + " (" + user.place + ")";
-    if (user.goes) return user.name + ", which is being deleted and may still run,";
+    if (user.being_deleted) return user.name + ", which is being deleted and may still run,";
     return user.name + (user.is_new ? "" : ", which already exists,");
   }
 
   std::map<std::string, User> users_;
 };
 
-// "mail-front-end-", of which each machine has one with its number.
+// Returns the prefix of a role's VM names: "mail-front-end-".
 std::string names_of(const Resource& resource, const RoleName& role) {
   return resource.name.value + "-" + host_part(role) + "-";
 }
 
-struct Machine {
+struct NamedVm {
   std::string name;
   std::string place;
 };
 
-std::map<std::string, Machine> vms_of(const ConflictCandidate& claimant) {
-  const Resource& resource = *claimant.resource;
-  std::map<std::string, Machine> machines;  // by address
+std::map<std::string, NamedVm> vms_of(const ConflictCandidate& candidate) {
+  const Resource& resource = *candidate.resource;
+  std::map<std::string, NamedVm> vms;  // By address.
   auto all = resource.slots;
   for (const auto& [role, leaving] : resource.leaving) {
     all[role].insert(all[role].end(), leaving.begin(), leaving.end());
   }
   for (const auto& [role, slots] : all) {
     for (const Slot& slot : slots) {
-      Machine machine{names_of(resource, role) + std::to_string(slot.position), {}};
-      if (claimant.places) {
-        const auto place = claimant.places->addresses.find(slot.address);
-        if (place != claimant.places->addresses.end()) machine.place = place->second;
+      NamedVm vm{names_of(resource, role) + std::to_string(slot.position), {}};
+      if (candidate.places) {
+        const auto place = candidate.places->addresses.find(slot.address);
+        if (place != candidate.places->addresses.end()) vm.place = place->second;
       }
-      machines.emplace(slot.address, std::move(machine));
+      vms.emplace(slot.address, std::move(vm));
     }
   }
-  return machines;
+  return vms;
 }
 
 }  // namespace
 
-std::vector<std::string> conflicts(const std::vector<ConflictCandidate>& claimants) {
+std::vector<std::string> conflicts(const std::vector<ConflictCandidate>& candidates) {
   Uses uses;
-  for (const ConflictCandidate& claimant : claimants) {
-    const Resource& resource = *claimant.resource;
-    const Places* places = claimant.places;
-    const bool goes = resource.ensure == Ensure::absent && places == nullptr;
+  for (const ConflictCandidate& candidate : candidates) {
+    const Resource& resource = *candidate.resource;
+    const Places* places = candidate.places;
+    const bool being_deleted = resource.ensure == Ensure::absent && places == nullptr;
     const User owner{"the " + resource.type + " '" + resource.name.value + "'",
-                     places ? places->title : std::string(), places != nullptr, goes};
+                     places ? places->title : std::string(), places != nullptr, being_deleted};
     if (!uses.claim("the name " + resource.name.value, owner)) continue;
     for (const auto& [role, slots] : resource.slots) {
       uses.claim("the VM names " + names_of(resource, role) + "1, ...", owner,
@@ -93,15 +93,15 @@ std::vector<std::string> conflicts(const std::vector<ConflictCandidate>& claiman
     }
     const auto first_mac = parse_mac(resource.first_mac);
     std::uint64_t slot = 0;
-    for (const auto& [address, machine] : vms_of(claimant)) {
-      const User user{machine.name, machine.place, places != nullptr, goes};
-      // Two machines of one address would have one MAC, too: that says nothing new.
+    for (const auto& [address, vm] : vms_of(candidate)) {
+      const User user{vm.name, vm.place, places != nullptr, being_deleted};
+      // A duplicate address implies a duplicate derived MAC, which is not reported again.
       if (!uses.claim(address, user) && !first_mac) continue;
-      // Which machine has which MAC of a declared range does not matter here: all of it is used.
+      // The whole declared MAC range is in use, so the order of the VMs does not matter.
       if (first_mac) {
-        uses.claim(
-            "the MAC " + print_mac(*first_mac + slot++),
-            {owner.name, places ? places->first_mac : std::string(), places != nullptr, goes});
+        uses.claim("the MAC " + print_mac(*first_mac + slot++),
+                   {owner.name, places ? places->first_mac : std::string(), places != nullptr,
+                    being_deleted});
       } else {
         const std::uint64_t mac = 0x525400000000ULL | (parse_ipv4(address).value_or(0) & 0xffffffU);
         uses.claim(

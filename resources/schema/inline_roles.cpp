@@ -50,7 +50,7 @@ const RoleFields& role_fields() {
   return table;
 }
 
-// A YAML scalar in double quotes, whatever the text is.
+// Returns any text as a double-quoted YAML scalar.
 std::string yaml_quote(const std::string& text) {
   std::string out = "\"";
   for (const char c : text) {
@@ -67,16 +67,16 @@ Entry make_entry(std::string key, decltype(Value::data) data) {
 // Returns no entries if the value is not a hash.
 Hash entries_of(const Value& value) { return value.get<Hash>() ? *value.get<Hash>() : Hash{}; }
 
-class Opener {
+class InlineRoleReader {
  public:
-  Opener(const manifests::Declaration& declaration, const Type& type)
+  InlineRoleReader(const manifests::Declaration& declaration, const Type& type)
       : declaration_(declaration), type_(type), files_(type.files) {
     prefix_ = declaration.type + "." + declaration.title + ".";
   }
 
-  OpenedRoles open() {
-    OpenedRoles opened{type_, declaration_, {}};
-    opened.declaration.attributes.clear();
+  InlineRoles extract() {
+    InlineRoles extracted{type_, declaration_, {}};
+    extracted.declaration.attributes.clear();
     for (const Entry& entry : declaration_.attributes) {
       if (is_bare_address(entry)) {
         error(entry.value.at, prefix_ + entry.key,
@@ -86,19 +86,19 @@ class Opener {
         continue;
       }
       if (!is_role(entry)) {
-        opened.declaration.attributes.push_back(entry);
+        extracted.declaration.attributes.push_back(entry);
         continue;
       }
-      if (!manifests::is_attribute_name(entry.key)) continue;  // said already
-      opened.declaration.attributes.push_back(read_role(entry));
+      if (!manifests::is_attribute_name(entry.key)) continue;  // Already reported.
+      extracted.declaration.attributes.push_back(read_role(entry));
     }
     if (yaml_.empty() && declaration_.complete) {
       error(declaration_.at, declaration_.type + "." + declaration_.title,
             "at least one role is required: NAME: {ip: ADDRESS, image: IMAGE, start: COMMAND}");
     }
-    if (!yaml_.empty()) make_type(opened.type);
-    opened.diagnostics = std::move(diagnostics_);
-    return opened;
+    if (!yaml_.empty()) make_type(extracted.type);
+    extracted.diagnostics = std::move(diagnostics_);
+    return extracted;
   }
 
  private:
@@ -106,15 +106,14 @@ class Opener {
     diagnostics_.push_back(manifests::error_at(at, what, expected));
   }
 
-  // "store: 10.0.0.5": a role, as somebody might think it is written.
+  // Detects "store: 10.0.0.5", a likely attempt to declare a role.
   [[nodiscard]] bool is_bare_address(const Entry& entry) const {
     if (find_built_in(entry.key) || type_.attributes.count(entry.key) != 0) return false;
     const auto text = scalar_text(entry.value);
     return text && parse_range(*text).has_value();
   }
 
-  // A role may have the name of a common attribute that is not reserved: its value has a form then
-  // that the attribute never has.
+  // A role can have the name of an unreserved common attribute. The form of the value then decides.
   [[nodiscard]] bool is_role(const Entry& entry) const {
     if (is_reserved(entry.key) || type_.attributes.count(entry.key) != 0) return false;
     if (const auto* hash = entry.value.get<Hash>()) {
@@ -124,11 +123,11 @@ class Opener {
     return std::holds_alternative<Array>(entry.value.data) && entry.key != "ssh_authorized_keys";
   }
 
-  // With mistakes in them the roles are known all the same, so that nothing is said of them twice.
+  // If the roles have errors, the type still gets their names, to avoid follow-up errors.
   void make_type(Type& type) {
     files_[roles_file] = yaml_;
     TypeRead read = read_type(files_, declaration_.type);
-    for (const Diagnostic& each : read.diagnostics) take(each);
+    for (const Diagnostic& each : read.diagnostics) add_type_diagnostic(each);
     if (read.type) {
       type = std::move(*read.type);
       return;
@@ -142,7 +141,7 @@ class Opener {
     }
   }
 
-  // The entry without what makes the role, which is added to the roles.
+  // Adds the role's definition to yaml_, and returns the entry with the remaining fields.
   Entry read_role(const Entry& entry) {
     Entry rest{entry.key, {Hash{}, entry.value.at}, entry.at};
     const auto* hash = entry.value.get<Hash>();
@@ -258,42 +257,41 @@ class Opener {
     return make_entry(field.key, text.value_or(""));
   }
 
-  // What read_type() says of "roles.store.health_check.interval" stands in the manifest, as far as
-  // it can be followed there. Of what it says of the files of the type nothing is the manifest's
-  // fault.
-  void take(const Diagnostic& said) {
+  // Adds a diagnostic of read_type(). A path such as "roles.store.health_check.interval" is moved
+  // to the closest matching position in the manifest. Others get the position of the title.
+  void add_type_diagnostic(const Diagnostic& original) {
     constexpr std::string_view roles = "roles.";
-    Diagnostic mine = said;
-    mine.at = declaration_.at;
-    if (said.what.starts_with(roles)) {
-      std::string path = said.what.substr(roles.size());
-      mine.what = prefix_ + path;
+    Diagnostic moved = original;
+    moved.at = declaration_.at;
+    if (original.what.starts_with(roles)) {
+      std::string path = original.what.substr(roles.size());
+      moved.what = prefix_ + path;
       const Hash* hash = &declaration_.attributes;
       while (hash && !path.empty()) {
         const std::string key = path.substr(0, path.find('.'));
         path.erase(0, key.size() + 1);
         const Entry* entry = manifests::find_entry(*hash, key);
         if (!entry) break;
-        mine.at = path.empty() ? entry->value.at : entry->at;
+        moved.at = path.empty() ? entry->value.at : entry->at;
         hash = entry->value.get<Hash>();
       }
     }
-    diagnostics_.push_back(std::move(mine));
+    diagnostics_.push_back(std::move(moved));
   }
 
   const manifests::Declaration& declaration_;
   const Type& type_;
   std::string prefix_;
-  std::string yaml_;                // roles_file
-  std::vector<std::string> names_;  // of its roles
+  std::string yaml_;                // The content of roles_file.
+  std::vector<std::string> names_;  // The role names.
   std::map<std::string, std::string> files_;
   std::vector<Diagnostic> diagnostics_;
 };
 
 }  // namespace
 
-OpenedRoles open_roles(const manifests::Declaration& declaration, const Type& type) {
-  return Opener(declaration, type).open();
+InlineRoles extract_inline_roles(const manifests::Declaration& declaration, const Type& type) {
+  return InlineRoleReader(declaration, type).extract();
 }
 
 }  // namespace cierzo

@@ -1,13 +1,7 @@
-// Types whose roles are written in the manifest itself (resources/types/generic): what needs no
-// folder of scripts. Used by resource.cpp alone.
+// Supports types such as `generic`, whose roles and commands are written in the manifest.
 //
-//   store: {ip: 10.0.0.5, image: web.qcow2, start: redis-server --daemonize yes, health_check:
-//   redis-cli ping} front: {ips: 10.0.0.6-7, image: web.qcow2, after: store, subscribe: store,
-//   start: ..., stop:
-//   ...}
-//
-// Such a resource gets a type of its own: the files of its type, one more with its roles
-// (roles_file), and one for each command. From there on nothing knows that it came from a manifest.
+// Each such resource gets a type of its own, which consists of the original type's files, a
+// generated roles_file, and one script per command. Later code treats it like any other type.
 #pragma once
 
 #include <vector>
@@ -18,18 +12,18 @@
 
 namespace cierzo {
 
-struct OpenedRoles {
-  // With the roles that could be read; good to go on with where there are mistakes, for the others.
+struct InlineRoles {
+  // After errors it still has the role names, so that parsing can continue.
   Type type;
-  manifests::Declaration declaration;  // What is left: addresses, images, counts, attributes.
-  std::vector<manifests::Diagnostic> diagnostics;  // Each at the place in the manifest.
+  manifests::Declaration declaration;              // Without the fields that define the roles.
+  std::vector<manifests::Diagnostic> diagnostics;  // With positions in the manifest.
 };
 
-// A role is every attribute that is an array or a hash and neither an attribute of all types nor
-// one of this type. Of a hash these fields make the role: start, check, stop, drain, metrics (text
-// for a shell, or a hash as in a type.yaml with the text under `run`), after, reads, tries,
-// allow_partial, edges (with commands likewise), outputs. What they may say
-// is what read_type() accepts. Precondition: type.roles_in_manifest.
-[[nodiscard]] OpenedRoles open_roles(const manifests::Declaration& declaration, const Type& type);
+// Moves the role definitions from a declaration into a type. Every array or hash is a role, unless
+// it is a common attribute or an attribute of the type. A role has the fields of type.yaml, with
+// shell text in place of script names, and read_type() validates them. Precondition:
+// type.roles_in_manifest.
+[[nodiscard]] InlineRoles extract_inline_roles(const manifests::Declaration& declaration,
+                                               const Type& type);
 
 }  // namespace cierzo

@@ -27,7 +27,7 @@ using manifests::Entry;
 using manifests::Position;
 using manifests::Value;
 
-constexpr std::size_t name_max = 40;  // with role and position a host name of at most 63
+constexpr std::size_t name_max = 40;  // Leaves space for role and position in a 63-byte host name.
 
 bool holds_undef(const Value& value) {
   if (const auto* array = value.get<manifests::Array>()) {
@@ -39,7 +39,7 @@ bool holds_undef(const Value& value) {
   return value.is_null();
 }
 
-// One that `useradd` takes, and that no shell or ssh could take for something else.
+// True for a name that `useradd` accepts and that is safe as an argument of a shell or ssh.
 bool is_user_name(std::string_view text) {
   return manifests::consists_of(text, "abcdefghijklmnopqrstuvwxyz_0123456789-") &&
          text.size() <= 32 && !manifests::is_digit(text[0]) && text[0] != '-';
@@ -59,8 +59,7 @@ class ResourceReader {
     resource_.name = ResourceName{declaration_.title};
     for (const Entry& entry : declaration_.attributes) {
       if (entry.value.is_null() && is_known(entry.key)) continue;
-      // In what could not be read whole an undef may stand for what is wrong, which is said
-      // already.
+      // After a syntax error, undef can be the placeholder for a value that is already reported.
       if (!declaration_.complete && holds_undef(entry.value)) continue;
       read_entry(entry);
     }
@@ -92,11 +91,11 @@ class ResourceReader {
   void error(const Position& at, const std::string& what, const std::string& expected) {
     diagnostics_.push_back(manifests::error_at(at, what, expected));
   }
-  // Not held against a declaration that could not be read whole.
+  // Reports a missing attribute, unless a syntax error may have hidden it.
   void missing(const Position& at, const std::string& name, const std::string& expected) {
     if (declaration_.complete) error(at, prefix_ + name, expected);
   }
-  void refuse(const Entry& entry, const std::string& expected) {
+  void reject(const Entry& entry, const std::string& expected) {
     error(entry.value.at, prefix_ + entry.key, expected + ", got " + manifests::shown(entry.value));
   }
 
@@ -176,11 +175,11 @@ class ResourceReader {
       }
       return;
     }
-    if (!text) return refuse(entry, "must be a string");
+    if (!text) return reject(entry, "must be a string");
     if (key == "vm_domain") return read_template(entry, *text);
     if (!check_choice(entry, *text)) return;
     if (const ValueError expected = find_built_in(key)->parse(resource_, *text)) {
-      return refuse(entry, *expected);
+      return reject(entry, *expected);
     }
     if (key == "starting_mac_address") places_.first_mac = to_string(entry.value.at);
   }
@@ -219,7 +218,7 @@ class ResourceReader {
   }
 
   void read_template(const Entry& entry, const std::string& path) {
-    if (!path.starts_with('/')) return refuse(entry, "must be the absolute path of a file");
+    if (!path.starts_with('/')) return reject(entry, "must be the absolute path of a file");
     std::string reason;
     const auto text = read_file_(path, reason);
     if (!text) return error(entry.value.at, prefix_ + "vm_domain", path + ": " + reason);
@@ -241,7 +240,7 @@ class ResourceReader {
   // Reads each role's overrides into a copy of the resource, so that the same checks apply to them.
   void read_overrides() {
     std::map<RoleName, ResourceReader> readers;
-    bool cloud_init = false, ssh = false;  // Does a role ask for it?
+    bool cloud_init = false, ssh = false;  // Whether any role uses these.
     for (const auto& [role, entries] : overrides_) {
       ResourceReader& own =
           readers.emplace(role, ResourceReader(declaration_, type_, read_file_)).first->second;
@@ -256,24 +255,24 @@ class ResourceReader {
       diagnostics_.insert(diagnostics_.end(), own.diagnostics_.begin(), own.diagnostics_.end());
     }
     check_cloud_init(cloud_init);
-    const bool none_is_so = std::ranges::all_of(role_at_, [&](const auto& role) {
+    const bool all_override_network = std::ranges::all_of(role_at_, [&](const auto& role) {
       const auto own = overrides_.find(role.first);
       return own != overrides_.end() && manifests::find(own->second, "network");
     });
-    if (!channel_ || !none_is_so) check_channel(ssh);
+    if (!channel_ || !all_override_network) check_channel(ssh);
     for (const auto& [role, own] : readers) {
-      std::set<std::string> said;
-      for (const Entry& entry : overrides_.at(role)) said.insert(entry.key);
-      store_role_overrides(role, own.resource_, said, resource_);
+      std::set<std::string> given;
+      for (const Entry& entry : overrides_.at(role)) given.insert(entry.key);
+      store_role_overrides(role, own.resource_, given, resource_);
     }
   }
 
-  // `is_wanted`: by a role.
-  void check_cloud_init(bool is_wanted) {
+  // Rejects cloud-init attributes without `network: cloud-init`, unless a role uses them.
+  void check_cloud_init(bool used_by_role) {
     if (resource_.network == NetworkBy::cloud_init) return;
     resource_.cloud_init = {};
     for (const Entry* entry : for_cloud_init_) {
-      if (is_wanted) continue;
+      if (used_by_role) continue;
       error(entry->at, prefix_ + entry->key, "requires `network: cloud-init`");
     }
   }
@@ -291,15 +290,15 @@ class ResourceReader {
     } else if (is_user_name(text)) {
       resource_.ssh.user = text;
     } else {
-      refuse(entry, "must be a valid user name");
+      reject(entry, "must be a valid user name");
     }
   }
 
-  void check_channel(bool is_wanted) {
+  void check_channel(bool used_by_role) {
     if (!channel_) {
       resource_.ssh = {};
       for (const Entry* entry : for_ssh_) {
-        if (is_wanted) continue;
+        if (used_by_role) continue;
         error(entry->at, prefix_ + entry->key, "requires `channel: ssh`");
       }
       return;
@@ -319,21 +318,21 @@ class ResourceReader {
     }
   }
 
-  // Instances are named after the resource, and guests after them: it must do as a host name.
+  // The name must be valid in a host name, because instances and guests are named after it.
   void check_name() {
     const std::string& name = resource_.name.value;
     const auto good = [](char c) { return manifests::is_alnum(c) || c == '-'; };
     const Value* given = manifests::find(declaration_.attributes, "name");
     if (given && given->is_null()) given = nullptr;
-    const auto refuse_name = [&](const std::string& rule) {
+    const auto reject_name = [&](const std::string& rule) {
       error(given ? given->at : declaration_.at, declaration_.type + "." + declaration_.title,
             rule + (given ? ", got " + manifests::shown(*given) : std::string()));
     };
     if (name.empty() || name.size() > name_max || !std::ranges::all_of(name, good)) {
-      refuse_name(
+      reject_name(
           fmt::format("a name must consist of at most {} letters, digits and hyphens", name_max));
     } else if (name.front() == '-') {
-      refuse_name("a name must not start with a hyphen");
+      reject_name("a name must not start with a hyphen");
     }
   }
 
@@ -342,7 +341,8 @@ class ResourceReader {
     if (attribute.fallback) {
       store(name, attribute, *attribute.fallback);
     } else if (attribute.required &&
-               !manifests::find(declaration_.attributes, name)) {  // else: wrong, said already
+               // An invalid value is already reported.
+               !manifests::find(declaration_.attributes, name)) {
       missing(at, name, "required");
     }
   }
@@ -358,8 +358,8 @@ class ResourceReader {
     }
   }
 
-  // The layout is the one with most of the declared roles, the first of those that have as many;
-  // each declared role that only others have is a mistake.
+  // Chooses the first layout with the most declared roles, and reports each declared role that
+  // belongs only to other layouts.
   void check_layout() {
     if (type_.layouts.empty()) return;
     const auto declared_of = [&](const std::set<RoleName>& layout) {
@@ -383,20 +383,20 @@ class ResourceReader {
     }
   }
 
-  // Attributes that count machines of a role. Not held against one that is wrong otherwise.
+  // Checks the attributes that a role's VM count limits. This needs a resource without errors.
   void check_max_from_role() {
     if (manifests::has_errors(diagnostics_)) return;
     for (const auto& [name, attribute] : type_.attributes) {
       const auto given = resource_.attributes.find(name);
       if (!attribute.max_from_role || given == resource_.attributes.end()) continue;
       const RoleName& counted = *attribute.max_from_role;
-      const auto machines = expand(resource_, type_);
-      const auto count = std::count_if(machines.begin(), machines.end(), [&](const Instance& one) {
+      const auto vms = expand(resource_, type_);
+      const auto count = std::count_if(vms.begin(), vms.end(), [&](const Instance& one) {
         return std::find(one.roles.begin(), one.roles.end(), counted) != one.roles.end();
       });
       if (std::stoll(given->second) <= count) continue;
-      const Value* said = manifests::find(declaration_.attributes, name);
-      error(said ? said->at : declaration_.at, prefix_ + name,
+      const Value* given_value = manifests::find(declaration_.attributes, name);
+      error(given_value ? given_value->at : declaration_.at, prefix_ + name,
             fmt::format("must be at most {}, the number of VMs with the role {}, got {}", count,
                         counted.value, given->second));
     }
@@ -408,8 +408,8 @@ class ResourceReader {
                                 [&](const auto& layout) { return layout.count(role.name) != 0; });
   }
 
-  // Does another declared role bring this one along?
-  [[nodiscard]] bool brought_along(const RoleType& role) const {
+  // True if a declared role implies this one, as a composite or as its fallback.
+  [[nodiscard]] bool is_implied(const RoleType& role) const {
     if (role.fallback_role && role_at_.count(*role.fallback_role) != 0) return true;
     return std::ranges::any_of(role_at_, [&](const auto& declared) {
       const auto& parts = type_.role(declared.first)->composed_of;
@@ -428,7 +428,7 @@ class ResourceReader {
       const auto declared = role_at_.find(role.name);
       const std::string what = prefix_ + role.name.value;
       if (declared == role_at_.end()) {
-        if (role.least > 0 && in_use(role) && !brought_along(role)) {
+        if (role.least > 0 && in_use(role) && !is_implied(role)) {
           missing(declaration_.at, role.name.value, "required");
         }
         continue;
@@ -440,7 +440,7 @@ class ResourceReader {
                               : fmt::format("at most {} address{}, got {}", *role.most,
                                             *role.most == 1 ? "" : "es", slots));
       }
-      // Of those that are declared some, or all, may be idle.
+      // `least` applies to the declared addresses, and min_instances to those in use.
       const int wanted = wanted_count(resource_, role.name);
       const int least = slots < role.least ? role.least : role.min_instances;
       if (slots > 0 && wanted < least) {
@@ -459,9 +459,9 @@ class ResourceReader {
   std::map<RoleName, Position> role_at_;
   Places places_;
   const std::set<RoleName>* layout_ = nullptr;
-  // Of the declaration:
+  // These point into the declaration.
   std::vector<const Entry*> for_cloud_init_, for_ssh_;
-  const Entry* channel_ = nullptr;  // where it says ssh
+  const Entry* channel_ = nullptr;  // Set only for `channel: ssh`.
   std::map<RoleName, std::vector<Entry>> overrides_;
 };
 
@@ -470,13 +470,13 @@ class ResourceReader {
 ResourceRead read_resource(const manifests::Declaration& declaration, const Type& type,
                            const FileReader& read_file) {
   if (!type.roles_in_manifest) return ResourceReader(declaration, type, read_file).read();
-  OpenedRoles opened = open_roles(declaration, type);
-  ResourceRead read = ResourceReader(opened.declaration, opened.type, read_file).read();
-  read.diagnostics.insert(read.diagnostics.end(), opened.diagnostics.begin(),
-                          opened.diagnostics.end());
+  InlineRoles extracted = extract_inline_roles(declaration, type);
+  ResourceRead read = ResourceReader(extracted.declaration, extracted.type, read_file).read();
+  read.diagnostics.insert(read.diagnostics.end(), extracted.diagnostics.begin(),
+                          extracted.diagnostics.end());
   manifests::sort_and_truncate(read.diagnostics);
   if (manifests::has_errors(read.diagnostics)) read.resource.reset();
-  read.own_type = std::move(opened.type);
+  read.own_type = std::move(extracted.type);
   return read;
 }
 

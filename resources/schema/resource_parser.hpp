@@ -9,18 +9,17 @@
 namespace cierzo {
 
 struct ResourceRead {
-  std::optional<Resource> resource;  // Only where there is no error among the diagnostics.
+  std::optional<Resource> resource;  // Set only if there are no errors.
   std::vector<manifests::Diagnostic> diagnostics;
-  Resource draft;  // What could be read in any case: to be compared with others, never to be used.
+  Resource draft;  // The possibly invalid result. Use it only to find conflicts.
   Places places;
-  // The type that it is of, where its roles are written in the manifest (Type::roles_in_manifest):
-  // of this resource alone. None: the one that it was read against.
+  // The resource's own type, if its roles are written in the manifest (Type::roles_in_manifest).
   std::optional<Type> own_type;
 };
 
-// Checks a declaration against its type (the one it names), reads its files, fills in defaults.
-// Everything that is wrong in the manifest by itself is found here, all at once, with positions.
-// What is missing in a declaration that is not complete is no mistake.
+// Validates a declaration against its type, reads its files and fills in defaults. It reports all
+// errors that do not depend on the cluster. For an incomplete declaration it does not report
+// missing attributes.
 [[nodiscard]] ResourceRead read_resource(const manifests::Declaration& declaration,
                                          const Type& type, const FileReader& read_file);
 

@@ -21,7 +21,7 @@ using manifests::Hash;
 using manifests::Position;
 using manifests::Value;
 
-constexpr std::size_t addresses_max = range_max;  // of one role
+constexpr std::size_t addresses_max = range_max;  // Per role.
 
 constexpr const char* forms =
     "must be [ip, image], [file of ips, file of images], a list of these, or {ip, image} or "
@@ -127,7 +127,7 @@ class Reader {
            field == stateful_field || role_.attributes.contains(field);
   }
 
-  // One string; where several are allowed also a list of them, or a file with one a line.
+  // Reads one string. With `several`, it also accepts a list or a file with one entry per line.
   std::vector<Word> words_of(const Value& value, bool several) {
     const auto* path = value.get<std::string>();
     if (several && path && path->starts_with('/')) return lines_of({*path, value.at});
@@ -242,7 +242,7 @@ class Reader {
         error(word.at, where_, std::string(range_error(word.text)) + ", got " + shown(word));
         continue;
       }
-      // Of a range only the first that cannot be used is named.
+      // Only the first unusable address of a range is reported.
       for (const std::string& address : *range) {
         const std::string_view why = unusable_address(parse_ipv4(address).value_or(0));
         if (why.empty()) continue;
@@ -266,25 +266,25 @@ class Reader {
               "an image must be an absolute path or the name of a file, got " + shown(image));
       }
     }
-    if (addresses.empty() || images.empty()) return;  // said already
+    if (addresses.empty() || images.empty()) return;  // Already reported.
     const std::string counts = "has " + counted(addresses.size(), "address", "es") + " but " +
                                counted(images.size(), "image", "s");
     if (images.size() != 1 && images.size() < addresses.size()) {
       error(images_at, where_, counts + "; specify one image for all addresses, or one for each");
       return;
     }
-    if (images.size() > addresses.size()) {  // legal in the original: matched by position
+    if (images.size() > addresses.size()) {  // The thesis' manifests may do this.
       diagnostics_.push_back(
           manifests::warning(images_at, where_, counts + "; the extra images are ignored"));
     }
-    const Word* said = nullptr;  // of a range that overlaps another one only the first is named
+    const Word* reported = nullptr;  // Only the first duplicate of each range is reported.
     for (std::size_t i = 0; i < addresses.size(); ++i) {
       const Word& address = addresses[i];
       const auto [first, added] = values.places.emplace(address.text, address.at);
-      if (!added && (!said || to_string(said->at) != to_string(address.at))) {
+      if (!added && (!reported || to_string(reported->at) != to_string(address.at))) {
         error(address.at, where_,
               "duplicate address " + address.text + ", first at " + to_string(first->second));
-        said = &address;
+        reported = &address;
       }
       const Word& image = images.size() == 1 ? images[0] : images[i];
       const int position = static_cast<int>(values.slots.size()) + 1;

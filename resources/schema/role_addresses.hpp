@@ -1,5 +1,4 @@
-// The value of a role in a manifest: which addresses, with which images. All the forms that the
-// original had, and those of YAML, end in slots. Used by resource.cpp alone.
+// Parses the value of a role in a manifest into slots, each with an address and an image.
 #pragma once
 
 #include <map>
@@ -13,26 +12,26 @@
 namespace cierzo {
 
 struct RoleValues {
-  std::vector<Slot> slots;                            // positions from 1, in the order written
-  std::map<std::string, manifests::Position> places;  // of each address, where it is written
+  std::vector<Slot> slots;                            // In text order, with positions from 1.
+  std::map<std::string, manifests::Position> places;  // Where each address is written.
   std::optional<int> count;
-  std::map<std::string, std::string> attributes;  // of the role itself
+  std::map<std::string, std::string> attributes;  // The role's own attributes.
   RoleRules rules;
   std::optional<bool> stateful;
   std::vector<manifests::Entry> vm;  // Its overrides of VM attributes, not yet parsed.
 };
 
-// The forms:
-//   [ip, image]                     one VM; also [range, image]
-//   [file of ips, file of images]   absolute paths; one a line, matched by position; blank lines
-//                                   and lines that begin with # do not count
-//   [form, form, ...]               all of them, one after the other
-//   {ip: , image: }                 one VM
-//   {ips: , image: | images: , count: }   ips: a range, a list of addresses and ranges, or a file;
-//                                   images: a list or a file; count: how many of them are wanted
-// A hash may have the fields of affinity_rules.hpp and role_overrides.hpp, too.
-// A file is text of at most text_max bytes; a mistake in one is reported with its own name and
-// line. `where` names the role in messages: "web.myweb.server".
+// Accepts these forms:
+// - [ip or range, image]
+// - [file of ips, file of images]: absolute paths. Lines are matched by position. Blank lines and
+//   lines that start with # are skipped.
+// - {ip, image}
+// - {ips, image or images, count}: `ips` is a range, a list or a file, and `images` a list or a
+//   file. `count` is the number of addresses in use.
+// - A list of these forms.
+// A hash can also have the fields of affinity_rules.hpp and role_overrides.hpp. A file has at most
+// text_max bytes, and its errors have its own name and line. `where` is the role's path:
+// "web.myweb.server".
 [[nodiscard]] RoleValues read_role_values(const manifests::Value& value, const RoleType& role,
                                           const std::string& where, const FileReader& read_file,
                                           std::vector<manifests::Diagnostic>& diagnostics);

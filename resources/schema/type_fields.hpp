@@ -1,5 +1,4 @@
-// What reading a type.yaml needs again and again: fields, names of roles and scripts, durations,
-// each complaint with its place. Used by type.cpp alone.
+// Helpers that read and validate the fields of a type.yaml, and collect the diagnostics.
 #pragma once
 
 #include <map>
@@ -19,7 +18,7 @@ namespace cierzo {
                                                   const std::vector<std::string>& known,
                                                   const std::string& text = "unknown field");
 
-// 0 to 9999, as decimal digits; none otherwise.
+// Parses a decimal number from 0 to 9999.
 [[nodiscard]] std::optional<int> small_number(const std::string& text);
 
 class TypeFields {
@@ -32,25 +31,25 @@ class TypeFields {
   void unknown(const manifests::Position& at, const std::string& what, const std::string& name,
                const std::vector<std::string>& known, const std::string& expected);
 
-  // A mapping with these keys and no others.
+  // Checks that the node is a mapping and has no other keys.
   void known_keys(const manifests::YamlNode& node, const std::string& where,
                   const std::vector<std::string>& keys);
-  // The entries of a mapping; none, with a complaint, where it is something else.
+  // Returns the entries of a mapping. For another node it reports an error and returns none.
   const std::vector<manifests::YamlEntry>& entries(const manifests::YamlNode& node,
                                                    const std::string& where);
   bool boolean(const manifests::YamlNode& node, const std::string& where, const std::string& key);
-  // Leaves `value` as it is where the key is missing.
+  // Leaves `value` unchanged if the key is missing.
   void duration(const manifests::YamlNode& node, const std::string& where, const std::string& key,
                 Duration& value);
 
-  // A role is known once it was added: all names first, then what refers to them.
+  // Add all role names before reading any reference to a role.
   void add_role(const std::string& name) { roles_.push_back(name); }
   RoleName role(const std::string& name, const manifests::Position& at, const std::string& where);
-  // The list of roles under a key; empty where the key is missing.
+  // Returns the list of roles under a key, which is empty if the key is missing.
   std::vector<RoleName> roles(const manifests::YamlNode& node, const std::string& where,
                               const std::string& key);
 
-  // Is there a file of that name in the folder?
+  // Reports an error and returns false if the type has no such script.
   bool has_script(const std::string& name, const manifests::Position& at, const std::string& where);
 
   std::vector<manifests::Diagnostic> diagnostics;

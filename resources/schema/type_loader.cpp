@@ -12,19 +12,19 @@
 namespace cierzo {
 namespace fs = std::filesystem;
 
-std::map<std::string, std::string> read_type_directory(const std::string& folder,
+std::map<std::string, std::string> read_type_directory(const std::string& directory,
                                                        std::string& error) {
   std::map<std::string, std::string> files;
   std::size_t bytes = 0;
   std::error_code failed;
-  fs::directory_iterator entries(folder, failed);
+  fs::directory_iterator entries(directory, failed);
   for (; !failed && entries != fs::directory_iterator{}; entries.increment(failed)) {
     const std::string name = entries->path().filename().string();
     if (name.starts_with('.') || !entries->is_regular_file(failed)) continue;
     bytes += static_cast<std::size_t>(entries->file_size(failed));
     if (failed) break;
     if (files.size() == type_files_max || bytes > type_bytes_max) {
-      error = fmt::format("{}: more than {} files or {} KiB", folder, type_files_max,
+      error = fmt::format("{}: more than {} files or {} KiB", directory, type_files_max,
                           type_bytes_max / 1024);
       return {};
     }
@@ -36,7 +36,7 @@ std::map<std::string, std::string> read_type_directory(const std::string& folder
     }
   }
   if (failed) {
-    error = folder + ": " + failed.message();
+    error = directory + ": " + failed.message();
     return {};
   }
   return files;
@@ -45,23 +45,23 @@ std::map<std::string, std::string> read_type_directory(const std::string& folder
 TypesRead load_types(const std::vector<std::string>& roots) {
   TypesRead read;
   for (const std::string& root : roots) {
-    std::set<std::string> folders;  // in the order of their names, whatever the disk's order is
+    std::set<std::string> directories;  // Sorted, so that the result is deterministic.
     std::error_code failed;
-    // A type's own folder stands for itself.
+    // A root can also be the directory of one type.
     if (fs::exists(fs::path(root) / "type.yaml", failed)) {
-      const fs::path folder = fs::path(root).lexically_normal();
-      folders.insert((folder.has_filename() ? folder : folder.parent_path()).string());
+      const fs::path directory = fs::path(root).lexically_normal();
+      directories.insert((directory.has_filename() ? directory : directory.parent_path()).string());
     }
     fs::directory_iterator entries(root, failed);
     for (; !failed && entries != fs::directory_iterator{}; entries.increment(failed)) {
-      if (fs::exists(entries->path() / "type.yaml")) folders.insert(entries->path().string());
+      if (fs::exists(entries->path() / "type.yaml")) directories.insert(entries->path().string());
     }
-    for (const std::string& folder : folders) {
+    for (const std::string& directory : directories) {
       std::string error;
-      const auto files = read_type_directory(folder, error);
-      TypeRead one = error.empty()
-                         ? read_type(files, folder)
-                         : TypeRead{{}, {}, {manifests::error_at({folder, 0, 0}, "type", error)}};
+      const auto files = read_type_directory(directory, error);
+      TypeRead one =
+          error.empty() ? read_type(files, directory)
+                        : TypeRead{{}, {}, {manifests::error_at({directory, 0, 0}, "type", error)}};
       read.diagnostics.insert(read.diagnostics.end(), one.diagnostics.begin(),
                               one.diagnostics.end());
       if (one.type) {
@@ -69,7 +69,8 @@ TypesRead load_types(const std::vector<std::string>& roots) {
         read.types[one.name] = std::move(*one.type);
         continue;
       }
-      const std::string name = one.name.empty() ? fs::path(folder).filename().string() : one.name;
+      const std::string name =
+          one.name.empty() ? fs::path(directory).filename().string() : one.name;
       read.unusable[name] = std::move(one.diagnostics);
       read.types.erase(name);
     }

@@ -1,4 +1,4 @@
-// Types as they lie on a disk: one folder each. The only part of this library that reads files.
+// Loads types from their directories. This is the only part of the library that reads files.
 #pragma once
 
 #include <cstddef>
@@ -10,25 +10,24 @@
 
 namespace cierzo {
 
-inline constexpr std::size_t type_files_max = 64;          // of one folder
-inline constexpr std::size_t type_bytes_max = 256 * 1024;  // of all of them: they travel
+inline constexpr std::size_t type_files_max = 64;          // Per type.
+inline constexpr std::size_t type_bytes_max = 256 * 1024;  // Per type, which is sent to hosts.
 
-// The files of a folder, by name. Folders within it, hidden files and what is no regular file are
-// left out. Empty, with the reason in `error`, where it cannot be read or is too large.
-[[nodiscard]] std::map<std::string, std::string> read_type_directory(const std::string& folder,
+// Returns the regular, non-hidden files of a directory by name. If it is unreadable or too large,
+// the result is empty and `error` has the reason.
+[[nodiscard]] std::map<std::string, std::string> read_type_directory(const std::string& directory,
                                                                      std::string& error);
 
 struct TypesRead {
-  std::map<std::string, Type> types;  // By name; only those without mistakes.
+  std::map<std::string, Type> types;  // The valid types, by name.
   std::vector<manifests::Diagnostic> diagnostics;
-  // The mistakes of those that cannot be used, by name: of the type, else of its folder. Such a one
-  // hides a type of the same name in an earlier root: it was to be used instead.
+  // The errors of invalid types, by type name or else directory name. An invalid type still hides a
+  // type of the same name in an earlier root, because it was meant to replace it.
   std::map<std::string, std::vector<manifests::Diagnostic>> unusable;
 };
 
-// Every folder with a type.yaml below each of `roots`. A type of a later root replaces one of the
-// same name of an earlier root (an administrator's own version wins over the built-in one). A root
-// that does not exist has no types.
+// Loads each directory with a type.yaml in `roots`. A type of a later root replaces one of the same
+// name, so an administrator can override a built-in type. Missing roots are ignored.
 [[nodiscard]] TypesRead load_types(const std::vector<std::string>& roots);
 
 }  // namespace cierzo

@@ -19,7 +19,7 @@ using manifests::YamlEntry;
 using manifests::YamlNode;
 using Kind = YamlNode::Kind;
 
-// A port is an integer with the range that ports have.
+// The kind `port` is an integer from 1 to 65535.
 void read_kind(const YamlNode& node, const std::string& where, AttributeType& attribute,
                TypeFields& fields) {
   const std::vector<std::string> kinds{"string", "integer", "port", "boolean", "strings"};
@@ -220,7 +220,7 @@ RoleType read_role(const YamlEntry& entry, TypeFields& fields) {
                      "drain", "metrics", "health_check", "max_attempts", "member_of", "outputs",
                      "stateful", "allow_partial"});
   if (const YamlNode* count = node.find("count")) read_count(*count, where, role, fields);
-  // What there is one of, always, is not scaled away.
+  // A role with exactly one address cannot be scaled to zero.
   if (role.least == 1 && role.most == 1) role.min_instances = 1;
   if (const YamlNode* below = node.find("min_instances"))
     read_min_instances(*below, where, role, fields);
@@ -256,7 +256,7 @@ RoleType* find_role(Type& type, const RoleName& name) {
   return nullptr;
 }
 
-// The list of sets of roles under a key.
+// Reads a list of role sets, such as `layouts`.
 std::vector<std::set<RoleName>> read_role_sets(const YamlNode& root, const char* key,
                                                TypeFields& fields) {
   std::vector<std::set<RoleName>> sets;
@@ -273,8 +273,7 @@ std::vector<std::set<RoleName>> read_role_sets(const YamlNode& root, const char*
   return sets;
 }
 
-// What is said about several roles at once: layouts, exclusive_roles, composites, fallback_roles,
-// and max_from_role.
+// Reads the fields that relate roles to each other, and checks the roles of max_from_role.
 void read_relations(const YamlNode& root, Type& type, TypeFields& fields) {
   type.layouts = read_role_sets(root, "layouts", fields);
   type.exclusive_roles = read_role_sets(root, "exclusive_roles", fields);
@@ -304,15 +303,15 @@ void read_relations(const YamlNode& root, Type& type, TypeFields& fields) {
   }
 }
 
-// A role that waits for itself, over any number of others, would never start.
-void refuse_cycles(const Type& type, const YamlNode& roles, TypeFields& fields) {
+// Reports the first cycle of `after`, whose roles would never start.
+void reject_cycles(const Type& type, const YamlNode& roles, TypeFields& fields) {
   std::set<RoleName> done;
-  std::vector<RoleName> path;  // Each comes after the next one.
+  std::vector<RoleName> path;  // Each role starts after the next one.
   const std::function<bool(const RoleType&)> cyclic = [&](const RoleType& role) {
     if (done.contains(role.name)) return false;
     const auto known = std::find(path.begin(), path.end(), role.name);
     if (known != path.end()) {
-      path.erase(path.begin(), known);  // Those that only lead to it.
+      path.erase(path.begin(), known);  // Drop the roles that only lead to the cycle.
       path.push_back(role.name);
       return true;
     }
@@ -378,7 +377,7 @@ TypeRead read_type(const std::map<std::string, std::string>& files, const std::s
   read.name = type.name;
   type.roles_in_manifest = fields.boolean(root, "", "roles_in_manifest");
   const YamlNode* roles = root.find("roles");
-  manifests::YamlTree own_roles;  // those that came from a manifest
+  manifests::YamlTree own_roles;  // The roles that came from a manifest.
   if (type.roles_in_manifest) {
     if (roles) fields.error(roles->at, "roles", "cannot be combined with roles_in_manifest");
     roles = nullptr;
@@ -388,7 +387,7 @@ TypeRead read_type(const std::map<std::string, std::string>& files, const std::s
     }
   }
   if (type.roles_in_manifest && !roles) {
-    // Nothing can be of it as it stands: a manifest adds the roles.
+    // This is valid: each manifest adds its own roles.
   } else if (!roles || roles->entries.empty()) {
     fields.error(root.at, "roles", "at least one role is required");
   } else {
@@ -401,7 +400,7 @@ TypeRead read_type(const std::map<std::string, std::string>& files, const std::s
       }
     }
     read_relations(root, type, fields);
-    refuse_cycles(type, *roles, fields);
+    reject_cycles(type, *roles, fields);
   }
   read.diagnostics = std::move(fields.diagnostics);
   manifests::sort_and_truncate(read.diagnostics);

@@ -11,13 +11,13 @@
 namespace cierzo {
 
 struct TypeRead {
-  std::string name;  // What it calls itself, also where it cannot be used; empty: nothing readable.
-  std::optional<Type> type;  // Only where there is no error among the diagnostics.
+  std::string name;          // Also set for an invalid type, if the name is readable.
+  std::optional<Type> type;  // Set only if there are no errors.
   std::vector<manifests::Diagnostic> diagnostics;
 };
 
-// Reads a type from its files. `origin` is the folder, for messages. Unknown keys, unknown roles,
-// cycles of `after` and missing scripts are mistakes, all reported at once.
+// Parses and validates a type, and reports all errors at once. `origin` is its directory, for
+// messages.
 [[nodiscard]] TypeRead read_type(const std::map<std::string, std::string>& files,
                                  const std::string& origin);
 
