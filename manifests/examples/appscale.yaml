@@ -1,4 +1,4 @@
-# The same resource as appscale.pp: one machine with four roles, and open ones beside it.
+# The same resource as appscale.pp: one VM with four roles, and additional VMs with the role `open`.
 appscale:
   myappscale:
     master: [155.210.155.73, /var/tmp/lucid-app1.img]

@@ -1,6 +1,5 @@
-# Two web servers on an ordinary cloud image, such as Debian's own (debian-12-generic-amd64.qcow2), put
-# into each host's images folder under this name. They install nginx from a mirror that they reach
-# through the network's gateway. docs/reference/manifests.md, "An ordinary cloud image".
+# Two web servers on a standard cloud image. Copy debian-12-generic-amd64.qcow2 to each host's image directory as
+# debian-12.qcow2. The VMs install nginx, so they need a route to a Debian mirror. See docs/guides/guest-images.md.
 generic:
   www:
     ensure: running

@@ -1,9 +1,8 @@
-# A TORQUE cluster on three hosts: a head that queues jobs and two machines that run them.
+# A TORQUE batch cluster on three hosts: a head and two compute nodes.
 #
-# Needs an image, torque.qcow2, in the images folder of every host: a system with the QEMU guest
-# agent and TORQUE 4 or later in /usr/local or /usr, nothing of it configured or started at boot
-# (pbs_server, pbs_sched, trqauthd, qmgr and qterm for the head, pbs_mom for the others; one image
-# with all of them serves both). The users who submit jobs must exist in all machines.
+# Every host needs torque.qcow2 in its image directory. The image needs the QEMU guest agent, the users who submit jobs,
+# and TORQUE 4 or later in /usr/local or /usr. TORQUE must not be configured or start at boot. See
+# docs/reference/types.md.
 torque:
   mycluster:
     ensure: running

@@ -1,5 +1,5 @@
-# What needs no type of its own: roles of any name, their commands straight in the manifest. The
-# image is one that resources/images/build makes; it has redis and busybox.
+# A generic resource: roles of any name, with their commands in the manifest. resources/images/build creates the image,
+# which has Redis and BusyBox.
 generic:
   notes:
     ensure: running

@@ -1,12 +1,10 @@
 # An AppScale platform on three hosts: a controller and two servers.
 #
-# Needs an image, appscale.qcow2, in the images folder of every host: a system with the QEMU guest
-# agent, AppScale (of 2012, or its last) with its tools, and a key pair made with
-# appscale-add-keypair in the system that the image was taken from, so that root of one machine
-# reaches root of the others by ssh.
+# Every host needs appscale.qcow2 in its image directory. The image needs the QEMU guest agent, AppScale (2012 or 2020)
+# with its tools, and a key pair from appscale-add-keypair, with which root logs in to the other VMs.
 #
-# The administrator's address and password are made up when the platform starts, and are in the
-# controller's /root/cierzo/administrator; `app_email` and `app_password` set them.
+# The administrator's email address and password are generated and stored in /root/cierzo/administrator on the
+# controller. `app_email` and `app_password` override them.
 appscale:
   myplatform:
     ensure: running

@@ -1,7 +1,7 @@
-# A Slurm cluster on three hosts: a head that queues jobs and two machines that run them.
+# A Slurm batch cluster on three hosts: a head and two compute nodes.
 #
-# The image is built by `resources/images/build FOLDER slurm`. An image of yours needs Debian's
-# slurmctld (head), slurmd (compute), slurm-client and munge, and the users who send jobs.
+# `resources/images/build DIRECTORY slurm` creates the image. Your own image needs Debian's slurmctld (head), slurmd
+# (compute), slurm-client and munge, and the users who submit jobs.
 slurm:
   mycluster:
     ensure: running

@@ -1,5 +1,4 @@
-# What needs no type of its own: roles of any name, with their commands straight in the manifest.
-# docs/reference/manifests.md, "Commands in the manifest", has the fields.
+# Roles of any name, with their commands in the manifest. docs/reference/manifests.md lists the fields.
 type: generic
 summary: VMs with any roles, whose commands are in the manifest
 roles_in_manifest: true

@@ -1,7 +1,6 @@
-# A Grid Engine cluster, of Debian's packages gridengine-master, gridengine-exec, gridengine-client.
+# A Grid Engine batch cluster that uses Debian's gridengine-master, gridengine-exec and gridengine-client.
 #
-# The head keeps queue and configuration in /var/spool/gridengine and /var/lib/gridengine, so it is
-# stateful.
+# The head is stateful: it keeps the queue and the configuration in /var/spool/gridengine and /var/lib/gridengine.
 type: sge
 summary: "Grid Engine batch cluster: a head and compute nodes"
 attributes:
@@ -9,7 +8,7 @@ attributes:
 roles:
   head:
     count: 1
-    subscribe: [compute]          # its hosts: `start` adds those it does not have
+    subscribe: [compute]          # `start` adds missing nodes
     start: {run: head-start, timeout: 180s}
     health_check: {run: check, interval: 5s, timeout: 15s, failure_threshold: 3}
     stop: {run: stop, timeout: 60s}

@@ -1,7 +1,7 @@
-# A Slurm cluster, of Debian's packages slurmctld, slurmd, slurm-client and munge.
+# A Slurm batch cluster that uses Debian's slurmctld, slurmd, slurm-client and munge.
 #
-# The head keeps the queue in /var/lib/slurm/slurmctld, so it is stateful. Every VM has the same
-# munge key, with which the daemons authenticate one another.
+# The head is stateful: it keeps the queue in /var/lib/slurm/slurmctld. The daemons authenticate with a shared munge
+# key.
 type: slurm
 summary: "Slurm batch cluster: a head and compute nodes"
 attributes:

@@ -8,8 +8,8 @@ roles:
   head:
     count: 1
     stateful: true
-    subscribe: [compute]          # its nodes: `start` creates those it does not have
-    start: {run: head-start, timeout: 600s}  # A few commands for each node, of which there may be many.
+    subscribe: [compute]          # `start` creates missing nodes
+    start: {run: head-start, timeout: 600s}  # It runs several commands per node.
     health_check: {run: head-check, interval: 5s, timeout: 10s, failure_threshold: 3}
     stop: {run: head-stop, timeout: 120s}
     metrics: head-metrics

@@ -1,8 +1,7 @@
-# A three-tier web site. Cierzo starts the database first, then the servers, then the balancer, and
-# runs the balancer's start again whenever the set of servers changes.
+# A three-tier web site. Cierzo starts the database, then the servers, then the balancer. It runs the balancer's `start`
+# again whenever the servers change.
 #
-# The scripts work in any guest that has, by role: redis or MariaDB (database), busybox (server),
-# nginx (balancer), with systemd or without.
+# The guests need Redis or MariaDB (database), BusyBox (server) and nginx (balancer). systemd is optional.
 type: web
 summary: "Three-tier web site: balancer, application servers, database"
 attributes:
@@ -15,14 +14,14 @@ roles:
   database:
     count: 1
     stateful: true
-    start: {run: database-start, timeout: 900s}  # After a power cut a large one takes its time.
+    start: {run: database-start, timeout: 900s}  # Recovery after a power failure can be slow.
     health_check: {run: database-check, interval: 5s, timeout: 3s, failure_threshold: 3}
     stop: database-stop
   server:
     count: 1..
     after: [database]
     subscribe: [database]
-    allow_partial: true  # One that cannot be had must not keep the balancer from the others.
+    allow_partial: true  # The balancer does not wait for a server that cannot start.
     start: server-start
     health_check: {run: server-check, interval: 2s, timeout: 5s, failure_threshold: 3}
     stop: server-stop
