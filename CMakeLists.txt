@@ -14,7 +14,7 @@ set(CMAKE_RUNTIME_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR}/bin)
 
 find_program(CCACHE ccache)
 if(CCACHE)
-  # No object says which folder it was built in, so what one clone has compiled serves the next.
+  # Keep the build directory out of the object files, so that clones can share a compiler cache.
   set(CMAKE_CXX_COMPILER_LAUNCHER env CCACHE_BASEDIR=${CMAKE_SOURCE_DIR} ${CCACHE})
   add_compile_options(-fdebug-prefix-map=${CMAKE_SOURCE_DIR}=.)
 endif()
@@ -74,7 +74,7 @@ endfunction()
 find_package(Threads REQUIRED)
 find_package(PkgConfig REQUIRED)
 
-# The order is the order of dependence: manifests <- resources <- monitor <- agent, election <- agent.
+# In dependency order: manifests <- resources <- monitor <- agent, election <- agent.
 add_subdirectory(manifests)
 add_subdirectory(resources)
 add_subdirectory(election)

@@ -17,7 +17,7 @@ find_package(OpenSSL REQUIRED)
 find_package(SQLiteCpp REQUIRED)
 find_package(spdlog REQUIRED)
 
-# The guard links the clock and nothing else, so that little can keep it from its work.
+# The guard links only the clock, so that few things can delay or crash it.
 add_library(cierzo_clock STATIC runtime/clock.cpp)
 target_link_libraries(cierzo_clock PUBLIC cierzo_options)
 cierzo_library(guard guard DEPENDS clock EXCEPT guard/main.cpp)
@@ -50,12 +50,12 @@ cierzo_library(ctl ctl DEPENDS ctl_output http LINKS CLI11::CLI11 EXCEPT ctl/mai
 cierzo_library(ctl_commands ctl/commands OBJECT DEPENDS ctl net)
 add_executable(agentctl ctl/main.cpp)
 target_link_libraries(agentctl PRIVATE cierzo_ctl_commands)
-# It starts for every command, so it does not load the agent's libraries that it does not use.
+# agentctl starts for every command, so it does not load shared libraries that it does not use.
 target_link_options(agentctl PRIVATE -Wl,--as-needed)
 
 foreach(program agentd agentctl cierzo-guard)
   target_compile_options(${program} PRIVATE ${cierzo_light_optimization})
-  # They run as root and one of them listens, so function addresses are fixed before they start.
+  # The programs run as root and agentd listens on the network, so resolve all symbols at startup.
   target_link_options(${program} PRIVATE -Wl,-z,relro,-z,now)
 endforeach()
 

@@ -1,4 +1,4 @@
-# The page is written as three files and served as one, out of the program.
+# The web page is written as three files, and embedded in agentd as one.
 set(page_files page.html page.css page.js)
 foreach(file ${page_files})
   set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS ${file})

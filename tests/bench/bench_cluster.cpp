@@ -1,8 +1,8 @@
-// What leading a large cluster costs: messages and CPU of the leader per second, on a simulated
-// cluster whose agents are those of agentd. The CPU is that of everything the leader's agent does
-// (election, permits, reports, plan) and of the wire format; sockets and encryption are not in it.
+// Measures the leader's messages and CPU time per second in a large simulated cluster of production
+// agents. It includes the election, leases, reports, planning and serialization, but not sockets or
+// encryption.
 //
-//     build/bin/bench_cluster [--hosts 1000] [--voters 5] [--instances 1000] [--output json]
+// Usage: build/bin/bench_cluster [--hosts 1000] [--voters 5] [--instances 1000] [--output json]
 #include <time.h>
 
 #include <chrono>
@@ -23,12 +23,12 @@ using namespace cierzo::simulation;
 using namespace std::chrono_literals;
 
 constexpr Duration measured = 10s;
-constexpr unsigned instances_each = 200;  // Of a resource.
+constexpr unsigned instances_each = 200;  // Per resource.
 
 struct Measured {
-  double sent = 0, received = 0;  // Messages of the leader per second.
+  double sent = 0, received = 0;  // The leader's messages per second.
   double bytes_sent = 0, bytes_received = 0;
-  double decide_ms = 0, wire_ms = 0;  // CPU of the leader per second.
+  double decide_ms = 0, wire_ms = 0;  // The leader's CPU time per second.
 };
 
 std::chrono::nanoseconds cpu_now() {
@@ -85,8 +85,8 @@ class Bench {
     return made;
   }
 
-  // Its own time does not count as the leader's, but for what the leader does of it: writing what
-  // it sends, reading what it receives.
+  // Charges the leader only for encoding what it sends and decoding what it receives, not for the
+  // rest of this function.
   void count(HostId from, HostId to, const PeerMessage& message) {
     if (counted_.value == 0 || from == to || (from != counted_ && to != counted_)) return;
     const auto began = cpu_now();
@@ -142,7 +142,7 @@ int main(int argc, char** argv) {
       json ? "{\"hosts\": %u, \"voters\": %u, \"instances\": %u, \"sent_per_s\": %.0f, "
              "\"received_per_s\": %.0f, \"sent_kib_per_s\": %.0f, \"received_kib_per_s\": %.0f, "
              "\"cpu_decide_ms_per_s\": %.1f, \"cpu_wire_ms_per_s\": %.1f}\n"
-           : "%u hosts, %u voters, %u instances, nothing happens; the leader, per second:\n"
+           : "%u hosts, %u voters, %u instances, idle; the leader, per second:\n"
              "  messages  %.0f sent, %.0f received\n"
              "  bytes     %.0f KiB sent, %.0f KiB received\n"
              "  CPU       %.1f ms deciding, %.1f ms for the wire format\n";

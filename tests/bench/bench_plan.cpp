@@ -1,10 +1,7 @@
-// What the leader pays to look at a cluster that is as it should be: make_desired once for each
-// change of a resource, plan and status again and again.
+// Measures make_desired, plan, status and rebalance on a converged cluster, which is the leader's
+// usual state. The cluster has 1,000 hosts and resources of 100 healthy instances each.
 //
-//     build/bin/bench_plan [--benchmark_filter=plan]
-//
-// The cluster: 1,000 hosts, resources of 100 instances each, all running and healthy. A converged
-// cluster is the one that a leader looks at for most of its life.
+// Usage: build/bin/bench_plan [--benchmark_filter=plan]
 #include <benchmark/benchmark.h>
 
 #include <cstdio>
@@ -23,7 +20,7 @@ constexpr int host_count = 1000;
 constexpr int instances_of_a_resource = 100;
 constexpr Time now = std::chrono::hours(1);
 
-[[noreturn]] void give_up(const std::string& why) {
+[[noreturn]] void fail(const std::string& why) {
   std::fprintf(stderr, "bench_plan: %s\n", why.c_str());
   std::abort();
 }
@@ -41,7 +38,7 @@ roles:
                              {"halt", "stop"},
                              {"look", "check"}},
                             "bench");
-  for (const auto& diagnostic : read.diagnostics) give_up(to_string(diagnostic));
+  for (const auto& diagnostic : read.diagnostics) fail(to_string(diagnostic));
   return std::make_shared<const Type>(std::move(read.type.value()));
 }
 
@@ -78,7 +75,7 @@ HostView host(std::uint32_t number) {
   return host;
 }
 
-// As a host reports it when everything that was wanted has been done.
+// Returns a host's report of a fully converged VM.
 Observed running(const DesiredResource& desired, std::size_t which, HostId on) {
   const Instance& instance = desired.instances[which];
   const DesiredDigests& wanted = desired.wanted[which];
@@ -115,12 +112,12 @@ ClusterState converged_cluster(int instance_count) {
       cluster.observed.push_back(running(desired, which, HostId{next++ % host_count + 1}));
     }
   }
-  // Otherwise something else would be measured than what is written above.
+  // The measurement is only valid if the cluster is converged.
   const Plan nothing = plan(cluster);
   if (cluster.observed.size() != static_cast<std::size_t>(instance_count) ||
       !nothing.actions.empty() || !nothing.blocked.empty()) {
-    give_up("the cluster is not converged: " + std::to_string(nothing.actions.size()) +
-            " actions, " + std::to_string(nothing.blocked.size()) + " blocked");
+    fail("the cluster is not converged: " + std::to_string(nothing.actions.size()) + " actions, " +
+         std::to_string(nothing.blocked.size()) + " blocked");
   }
   return cluster;
 }
@@ -140,7 +137,7 @@ void status_converged(benchmark::State& state) {
 }
 BENCHMARK(status_converged)->Arg(1'000)->Arg(10'000)->Arg(100'000)->Unit(benchmark::kMillisecond);
 
-// Twenty hosts have come back empty. A leader that does this hears nobody meanwhile.
+// Twenty hosts are empty. The run time matters because it blocks the leader's main loop.
 void rebalance_uneven(benchmark::State& state) {
   ClusterState cluster = converged_cluster(static_cast<int>(state.range(0)));
   for (Observed& seen : cluster.observed) {
@@ -151,7 +148,7 @@ void rebalance_uneven(benchmark::State& state) {
   }
   std::size_t moves = 0;
   for (auto _ : state) moves = rebalance(cluster).size();
-  if (moves == 0) give_up("nothing would move");
+  if (moves == 0) fail("nothing would move");
   state.counters["moves"] = static_cast<double>(moves);
 }
 BENCHMARK(rebalance_uneven)->Arg(1'000)->Arg(10'000)->Unit(benchmark::kMillisecond);

@@ -1,5 +1,4 @@
-// The repository keeps to its own rules: they are run over every file, and over samples that they
-// must catch.
+// Runs the lint rules on every file of the repository, and on samples of good and bad code.
 #include <gtest/gtest.h>
 
 #include <algorithm>
@@ -17,12 +16,13 @@ namespace fs = std::filesystem;
 
 const std::string root = CIERZO_SOURCE_DIR;
 
-// Every source of the project, by path.
+// All files of the source directories, sorted by path.
 const std::vector<File>& files() {
   static const std::vector<File> all = [] {
     std::vector<File> found;
-    for (const char* folder : {"agent", "election", "manifests", "monitor", "resources", "tests"}) {
-      for (const auto& entry : fs::recursive_directory_iterator(root + "/" + folder)) {
+    for (const char* directory :
+         {"agent", "election", "manifests", "monitor", "resources", "tests"}) {
+      for (const auto& entry : fs::recursive_directory_iterator(root + "/" + directory)) {
         const std::string path = fs::relative(entry.path(), root).string();
         if (!entry.is_regular_file() || entry.file_size() > 1024 * 1024) continue;
         if (path.find("__pycache__") != std::string::npos) continue;
@@ -38,28 +38,28 @@ const std::vector<File>& files() {
   return all;
 }
 
-void expect_kept(std::vector<std::string> (*rule)(const File&)) {
-  std::size_t looked_at = 0;
+void expect_no_violations(std::vector<std::string> (*rule)(const File&)) {
+  std::size_t checked = 0;
   for (const File& file : files()) {
     if (!is_cpp(file.path)) continue;
-    ++looked_at;
-    for (const std::string& breach : rule(file)) ADD_FAILURE() << breach;
+    ++checked;
+    for (const std::string& violation : rule(file)) ADD_FAILURE() << violation;
   }
-  EXPECT_GT(looked_at, 100U) << "the sources were not found under " << root;
+  EXPECT_GT(checked, 100U) << "the sources were not found under " << root;
 }
 
-TEST(Lint, folders_depend_one_way) { expect_kept(dependencies); }
-TEST(Lint, libraries_stay_behind_their_gates) { expect_kept(gates); }
-TEST(Lint, pure_libraries_are_pure) { expect_kept(purity); }
-TEST(Lint, known_traps_are_avoided) { expect_kept(traps); }
-TEST(Lint, form) { expect_kept(form); }
+TEST(Lint, libraries_depend_one_way) { expect_no_violations(dependencies); }
+TEST(Lint, third_party_headers_are_confined) { expect_no_violations(gates); }
+TEST(Lint, pure_libraries_are_pure) { expect_no_violations(purity); }
+TEST(Lint, known_traps_are_avoided) { expect_no_violations(traps); }
+TEST(Lint, form) { expect_no_violations(form); }
 
 TEST(Lint, a_class_is_defined_in_one_source_file) {
-  for (const std::string& breach : split_classes(files())) ADD_FAILURE() << breach;
+  for (const std::string& violation : split_classes(files())) ADD_FAILURE() << violation;
 }
 
 TEST(Lint, no_directory_has_too_many_files) {
-  for (const std::string& breach : crowded_directories(files())) ADD_FAILURE() << breach;
+  for (const std::string& violation : crowded_directories(files())) ADD_FAILURE() << violation;
 }
 
 TEST(Lint, scripts_pass_shellcheck) {
@@ -73,7 +73,7 @@ TEST(Lint, scripts_pass_shellcheck) {
   EXPECT_EQ(std::system(("shellcheck --severity=style" + scripts).c_str()), 0);
 }
 
-TEST(LintRules, catch_what_they_are_for) {
+TEST(LintRules, catch_violations) {
   const auto one = [](const std::vector<std::string>& found) { return found.size() == 1; };
   EXPECT_TRUE(
       one(dependencies({"election/node.cpp", "#include \"resources/model/cluster_state.hpp\"\n"})));
@@ -98,7 +98,7 @@ TEST(LintRules, catch_what_they_are_for) {
   EXPECT_TRUE(one(form({"agent/a.cpp", "// TODO: more\n"})));
 }
 
-TEST(LintRules, let_the_right_thing_pass) {
+TEST(LintRules, accept_valid_code) {
   EXPECT_TRUE(
       dependencies({"election/node.hpp", "#include \"resources/common/ids.hpp\"\n"}).empty());
   EXPECT_TRUE(gates({"agent/net/peer_connection.hpp", "#include <zmq.hpp>\n"}).empty());
@@ -107,7 +107,7 @@ TEST(LintRules, let_the_right_thing_pass) {
   EXPECT_TRUE(traps({"agent/a.cpp", "co_await work(list[0]);\n"}).empty());
 }
 
-// The number of breaches when the text is in a second file beside one that defines Link::send().
+// Counts the violations if `text` is in a second file, and the first one defines Link::send().
 std::size_t splits(const std::string& path, const std::string& text) {
   return split_classes({{"agent/api/link.cpp", "void Link::send() {\n}\n"}, {path, text}}).size();
 }
@@ -149,20 +149,20 @@ TEST(LintRules, let_the_use_of_a_class_in_another_file_pass) {
 }
 
 TEST(LintRules, count_the_files_of_production_directories) {
-  const auto breaches = [](const std::string& directory, int count, const std::string& suffix) {
+  const auto violations = [](const std::string& directory, int count, const std::string& suffix) {
     std::vector<File> all;
     for (int i = 0; i < count; ++i) {
       all.push_back({directory + "/" + std::to_string(i) + suffix, ""});
     }
     return crowded_directories(all).size();
   };
-  EXPECT_EQ(breaches("agent/net", 27, ".cpp"), 1U);
-  EXPECT_EQ(breaches("agent/net", 27, ".hpp"), 1U);
-  EXPECT_EQ(breaches("agent/net", 26, ".cpp"), 0U);
-  EXPECT_EQ(breaches("agent/net", 27, ".md"), 0U);
-  EXPECT_EQ(breaches("agent/ctl/commands", 27, ".cpp"), 0U);
-  EXPECT_EQ(breaches("resources/reconciler/steps", 27, ".cpp"), 0U);
-  EXPECT_EQ(breaches("tests/agent", 27, ".cpp"), 0U);
+  EXPECT_EQ(violations("agent/net", 27, ".cpp"), 1U);
+  EXPECT_EQ(violations("agent/net", 27, ".hpp"), 1U);
+  EXPECT_EQ(violations("agent/net", 26, ".cpp"), 0U);
+  EXPECT_EQ(violations("agent/net", 27, ".md"), 0U);
+  EXPECT_EQ(violations("agent/ctl/commands", 27, ".cpp"), 0U);
+  EXPECT_EQ(violations("resources/reconciler/steps", 27, ".cpp"), 0U);
+  EXPECT_EQ(violations("tests/agent", 27, ".cpp"), 0U);
 }
 
 }  // namespace

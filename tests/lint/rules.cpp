@@ -81,7 +81,7 @@ const Library* library_of(const std::string& path) {
   return nullptr;
 }
 
-// The election and the rest of the pure code know nothing of each other, except for the IDs.
+// The election shares only the IDs with the other pure libraries.
 bool crosses_election(const std::string& path, const std::string& header) {
   const bool to_election = header.starts_with("election/");
   if (path.starts_with("election/")) return !to_election && header != "resources/common/ids.hpp";
@@ -89,11 +89,11 @@ bool crosses_election(const std::string& path, const std::string& header) {
 }
 
 struct Gate {
-  const char* headers;  // Regular expressions, over the whole of what is included and of the path.
+  const char* headers;  // Both are regular expressions that match a whole path.
   const char* files;
 };
 
-// Tests may go around the product where they play a stranger, or look at what it wrote.
+// Some tests use a library directly, to act as a foreign peer or to inspect the product's output.
 constexpr Gate gate_table[] = {
     {"(zmq.*)",
      "agent/net/(endpoint|peer_connection)\\.hpp|agent/config/host_keys\\.cpp|tests/agent/net/.*"},
@@ -136,7 +136,7 @@ std::string at(const File& file, std::size_t line, const std::string& what) {
   return file.path + ":" + std::to_string(line) + ": " + what;
 }
 
-// Characters, not bytes.
+// Counts characters, not bytes.
 std::size_t width(const std::string& text) {
   return static_cast<std::size_t>(std::count_if(text.begin(), text.end(), [](char c) {
     return (static_cast<unsigned char>(c) & 0xc0) != 0x80;
@@ -150,7 +150,7 @@ bool is_pure(const std::string& path) {
 
 struct Include {
   std::size_t line;
-  bool ours;  // In quotes.
+  bool ours;  // A project header, in quotes.
   std::string header;
 };
 
@@ -166,7 +166,7 @@ std::vector<Include> includes_of(const File& file) {
   return found;
 }
 
-// The pattern as a regular expression, wherever it stands outside of // comments.
+// Reports each line that matches the regular expression outside of // comments.
 void ban(const File& file, const char* pattern, const char* why, std::vector<std::string>& found) {
   const std::regex banned(pattern);
   for (const Line& line : lines_of(file.text)) {
@@ -224,8 +224,8 @@ std::vector<std::string> gates(const File& file) {
     for (const Gate& gate : gate_table) {
       if (!std::regex_match(include.header, std::regex(gate.headers))) continue;
       if (std::regex_match(file.path, std::regex(gate.files))) continue;
-      found.push_back(at(file, include.line,
-                         include.header + " is included by its gate files only: " + gate.files));
+      found.push_back(
+          at(file, include.line, include.header + " may only be included by: " + gate.files));
     }
   }
   return found;
@@ -235,8 +235,9 @@ std::vector<std::string> purity(const File& file) {
   std::vector<std::string> found;
   if (!is_pure(file.path) || !is_cpp(file.path)) return found;
   ban(file, R"(_clock::now|clock_gettime|(^|[^.\w])time\(|gettimeofday)",
-      "reads a clock: time is an argument", found);
-  ban(file, R"(random_device|\brand\(|getrandom)", "global chance: it is an argument", found);
+      "pure code must not read a clock; pass the time as an argument", found);
+  ban(file, R"(random_device|\brand\(|getrandom)",
+      "pure code must not use global randomness; pass it as an argument", found);
   ban(file,
       R"(#\s*include\s*<(thread|mutex|atomic|condition_variable|future|iostream|sys/socket\.h)>)",
       "threads, sockets and output belong to agent/", found);
@@ -249,7 +250,7 @@ std::vector<std::string> traps(const File& file) {
   ban(file, R"(zmq::buffer\(")", "zmq::buffer of a literal counts its NUL: use zmq::str_buffer",
       found);
   ban(file, R"(asio::detached)", "asio::detached swallows exceptions", found);
-  // Up to the end of the statement, which may be lines away.
+  // The statement can span several lines.
   for (std::size_t from = file.text.find("co_await"); from != std::string::npos;
        from = file.text.find("co_await", from + 1)) {
     const std::string statement = file.text.substr(from, file.text.find(';', from) - from);
@@ -257,8 +258,9 @@ std::vector<std::string> traps(const File& file) {
     if (std::regex_search(statement, lambda)) {
       const auto line = std::count(file.text.begin(),
                                    file.text.begin() + static_cast<std::ptrdiff_t>(from), '\n');
-      found.push_back(at(file, static_cast<std::size_t>(line) + 1,
-                         "a lambda inside co_await is destroyed twice by g++ 12: name it before"));
+      found.push_back(
+          at(file, static_cast<std::size_t>(line) + 1,
+             "a lambda inside co_await is destroyed twice by g++ 12; store it in a variable"));
     }
   }
   return found;
@@ -280,7 +282,8 @@ std::vector<std::string> form(const File& file) {
   static const std::regex unfinished(R"(\b(TODO|FIXME|XXX)\b)");
   for (const Line& line : lines) {
     if (!file.path.starts_with("tests/lint/") && std::regex_search(line.text, unfinished)) {
-      found.push_back(at(file, line.number, "a note of what is to be done belongs into an issue"));
+      found.push_back(
+          at(file, line.number, "unfinished work belongs in an issue, not in a comment"));
     }
   }
   return found;

@@ -1,6 +1,4 @@
-// What the repository promises about itself, as functions over the text of one file. Each returns
-// sentences, one for each breach; lint_test.cpp runs them over the tree, and over samples that must
-// be caught.
+// The lint rules of the repository. Each returns one message per violation.
 #pragma once
 #include <string>
 #include <string_view>
@@ -9,27 +7,26 @@
 namespace cierzo::lint {
 
 struct File {
-  std::string path;  // From the repository's root: "agent/main.cpp".
+  std::string path;  // Relative to the repository's root: "agent/main.cpp".
   std::string text;
 };
 
-// The dependency table: manifests <- resources <- monitor <- agent, election <- agent, and
-// resources/common/ids.hpp is the only thing that election shares. Ours are included by their path
-// from the root.
+// A file includes only headers of its own and of lower libraries, by their path from the root.
+// election/ includes only resources/common/ids.hpp from outside.
 [[nodiscard]] std::vector<std::string> dependencies(const File& file);
 
-// Each library is included by its gate files only, so that its types cannot leave them.
+// Only the listed files include each third-party library, so that its types do not spread.
 [[nodiscard]] std::vector<std::string> gates(const File& file);
 
-// Decisions have no clock, thread or chance of their own: time and chance are arguments.
+// Pure libraries use no clock, threads or random source. They receive time and randomness as
+// arguments.
 [[nodiscard]] std::vector<std::string> purity(const File& file);
 
-// Known to go wrong on this toolchain: zmq::buffer of a literal sends its NUL (TRAPS Z8); g++ 12
-// destroys a lambda inside a co_await expression twice (T1); asio::detached swallows exceptions
-// (T6).
+// Bans known toolchain traps: zmq::buffer of a literal sends its NUL (TRAPS Z8), g++ 12 destroys a
+// lambda inside a co_await expression twice (T1), and asio::detached swallows exceptions (T6).
 [[nodiscard]] std::vector<std::string> traps(const File& file);
 
-// Lengths, headers, and notes of what is still to be done.
+// Checks the line length and #pragma once, and bans notes of unfinished work.
 [[nodiscard]] std::vector<std::string> form(const File& file);
 
 // The following rules look at all files together, and only at production code.
@@ -42,6 +39,6 @@ struct File {
 [[nodiscard]] std::vector<std::string> crowded_directories(const std::vector<File>& files);
 
 [[nodiscard]] bool is_cpp(std::string_view path);
-[[nodiscard]] bool is_shell(const File& file);  // By its first line.
+[[nodiscard]] bool is_shell(const File& file);  // Decides by the shebang line.
 
 }  // namespace cierzo::lint

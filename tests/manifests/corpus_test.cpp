@@ -1,6 +1,6 @@
-// The corpus: every file of corpus/good must be read without a word and give what stands beside it,
-// printed as YAML; every file of corpus/bad must give exactly the diagnostics beside it.
-// CIERZO_REWRITE=1 writes what stands beside them; the diff is what a reviewer reads.
+// Each file in corpus/good must parse without diagnostics, and print as the YAML in its .expected
+// file. Each file in corpus/bad must cause exactly the diagnostics in its .expected file.
+// CIERZO_REWRITE=1 updates these files.
 #include <gtest/gtest.h>
 
 #include <algorithm>
@@ -24,13 +24,13 @@ std::string read(const fs::path& path) {
   return text.str();
 }
 
-fs::path corpus(const std::string& folder) {
-  return fs::path(CIERZO_SOURCE_DIR) / "tests/manifests/corpus" / folder;
+fs::path corpus(const std::string& directory) {
+  return fs::path(CIERZO_SOURCE_DIR) / "tests/manifests/corpus" / directory;
 }
 
-std::vector<std::string> manifests_in(const std::string& folder) {
+std::vector<std::string> manifests_in(const std::string& directory) {
   std::vector<std::string> names;
-  for (const auto& entry : fs::directory_iterator(corpus(folder))) {
+  for (const auto& entry : fs::directory_iterator(corpus(directory))) {
     const fs::path extension = entry.path().extension();
     if (extension == ".pp" || extension == ".yaml") names.push_back(entry.path().filename());
   }
@@ -55,14 +55,14 @@ std::string lines(const std::vector<Diagnostic>& diagnostics) {
 class Good : public testing::TestWithParam<std::string> {};
 class Bad : public testing::TestWithParam<std::string> {};
 
-TEST_P(Good, IsReadWithoutAWord) {
+TEST_P(Good, ParsesWithoutDiagnostics) {
   const fs::path path = corpus("good") / GetParam();
   const Parsed parsed = parse(read(path), GetParam());
   EXPECT_EQ(lines(parsed.diagnostics), "");
   compare(path.string() + ".expected", print_yaml(parsed.declarations));
 }
 
-TEST_P(Bad, IsRefusedWithTheseWords) {
+TEST_P(Bad, HasTheExpectedDiagnostics) {
   const fs::path path = corpus("bad") / GetParam();
   const Parsed parsed = parse(read(path), GetParam());
   EXPECT_FALSE(parsed.diagnostics.empty());

@@ -21,7 +21,7 @@ std::string example(const std::string& name) {
 
 class ThesisManifest : public testing::TestWithParam<const char*> {};
 
-TEST_P(ThesisManifest, IsReadAsItStandsAndEqualsItsYaml) {
+TEST_P(ThesisManifest, ParsesUnchangedAndEqualsItsYaml) {
   const std::string name = GetParam();
   const Parsed puppet = parse(example(name + ".pp"), name + ".pp");
   const Parsed yaml = parse(example(name + ".yaml"), name + ".yaml");
@@ -34,7 +34,7 @@ TEST_P(ThesisManifest, IsReadAsItStandsAndEqualsItsYaml) {
 INSTANTIATE_TEST_SUITE_P(Examples, ThesisManifest,
                          testing::Values("torque", "web-thesis", "appscale"));
 
-TEST(Parse, TheThesisManifestMeansWhatItSays) {
+TEST(Parse, TheThesisManifestHasTheExpectedValues) {
   const Parsed parsed = parse(example("torque.pp"), "torque.pp");
   ASSERT_EQ(parsed.declarations.size(), 1u);
   const Declaration& torque = parsed.declarations[0];
@@ -60,7 +60,7 @@ TEST(Parse, ColumnsCountCharacters) {
   EXPECT_EQ(yaml.diagnostics[0].at.column, 25);
 }
 
-TEST(Parse, ChoosesTheSyntaxByNameThenByLook) {
+TEST(Parse, ChoosesTheSyntaxByExtensionThenByContent) {
   EXPECT_EQ(syntax_of("web:", "a.pp"), Syntax::puppet);
   EXPECT_EQ(syntax_of("web {", "a.yaml"), Syntax::yaml);
   EXPECT_EQ(syntax_of("web {", "a.yml"), Syntax::yaml);
@@ -74,7 +74,7 @@ TEST(Parse, ChoosesTheSyntaxByNameThenByLook) {
   }
 }
 
-TEST(Parse, TooLongATextIsRefusedUnread) {
+TEST(Parse, RejectsAnOversizedFile) {
   const std::string text(text_max + 1, '#');
   EXPECT_EQ(to_string(parse(text, "a.pp").diagnostics.at(0)),
             "a.pp: file too large: at most 1048576 bytes, got 1048577");
@@ -82,10 +82,9 @@ TEST(Parse, TooLongATextIsRefusedUnread) {
   EXPECT_TRUE(parse(text.substr(1), "a.pp").ok());
 }
 
-// Texts made to cost: each must be answered soon. The bound is generous, for sanitizers and slow
-// machines; a reader with quadratic cost takes minutes. It is of processor time: how long this test
-// waits for a processor says nothing of the reader.
-TEST(Parse, CostlyTextsAreAnsweredSoon) {
+// Worst-case inputs must not take quadratic time, which would be minutes. The limit is generous for
+// sanitizers, and it counts CPU time so that a busy host does not matter.
+TEST(Parse, WorstCaseInputsAreNotQuadratic) {
   const auto times = [](const std::string& piece) {
     std::string text;
     while (text.size() + piece.size() <= text_max) text += piece;
@@ -103,7 +102,7 @@ TEST(Parse, CostlyTextsAreAnsweredSoon) {
   EXPECT_LT((std::clock() - begun) / CLOCKS_PER_SEC, 120) << "seconds";
 }
 
-TEST(Parse, ALargeManifestIsReadWhole) {
+TEST(Parse, ParsesALargeManifest) {
   std::string puppet = "$pool = ['node1', 'node2']\n";
   for (int i = 0; i < 5000; ++i) {
     puppet += "web { 'shop" + std::to_string(i) + "': ensure => running, pool => $pool }\n";
@@ -122,13 +121,13 @@ TEST(Value, IsShownOnOneShortLine) {
   EXPECT_EQ(kind_name(Value{Hash{}}), "a hash");
 }
 
-TEST(Value, EqualityIgnoresPlacesAndNothingElse) {
+TEST(Value, EqualityIgnoresOnlyPositions) {
   EXPECT_EQ((Value{"a", {"f", 1, 2}}), (Value{"a", {"g", 3, 4}}));
   EXPECT_NE(Value{"3"}, Value{std::int64_t{3}});
   EXPECT_NE(Value{3.0}, Value{std::int64_t{3}});
 }
 
-TEST(YamlTree, HasKindsQuotesAndPlaces) {
+TEST(YamlTree, HasKindsQuotesAndPositions) {
   const YamlTree tree = parse_yaml_tree("a: 'x'\nb:\n  - y\n  - ~\n", "f.yaml");
   ASSERT_TRUE(tree.ok());
   ASSERT_EQ(tree.root.kind, YamlNode::Kind::mapping);

@@ -1,5 +1,5 @@
-// Print -> parse is the identity, for both syntaxes and for every value that a manifest can hold.
-// This is what `agentctl convert` stands on.
+// Printing and then parsing returns the same declarations in both syntaxes. `agentctl convert`
+// relies on this.
 #include <gtest/gtest.h>
 #include <rapidcheck.h>
 #include <rapidcheck/gtest.h>
@@ -13,7 +13,7 @@
 namespace cierzo::manifests {
 namespace {
 
-// Pieces that break careless printers, joined at random.
+// Joins random pieces that need quotes or escapes.
 std::string nasty_string() {
   static const std::vector<std::string> pieces{"",
                                                "a",
@@ -89,7 +89,7 @@ std::string nasty_string() {
   return text;
 }
 
-// Titles and keys have a limit; cutting must not cut a character in two.
+// Truncates to name_max without splitting a character.
 std::string nasty_name() {
   std::string text = nasty_string();
   while (text.size() > name_max ||
@@ -140,7 +140,7 @@ std::string name() {
 
 std::vector<Declaration> any_declarations() {
   std::vector<Declaration> declarations;
-  // Types in order: YAML has each type once.
+  // Grouped by type, as print_yaml would group them.
   for (const std::string type : {"appscale", "a::b", "torque", "web"}) {
     const int size = *rc::gen::inRange(0, 3);
     std::vector<std::string> titles;
@@ -192,9 +192,8 @@ RC_GTEST_PROP(Roundtrip, AnyValueIsAYamlDocument, ()) {
   RC_ASSERT(diagnostics.empty());
 }
 
-// No text, however cut or mixed, makes a reader throw, hang or answer nothing: what is not read
-// without a word is refused with one.
-RC_GTEST_PROP(Roundtrip, PiecesOfTextNeverBreakTheReaders, ()) {
+// Random text never makes a parser throw or hang, and text that parses also round-trips.
+RC_GTEST_PROP(Roundtrip, RandomTextNeverBreaksTheParsers, ()) {
   static const std::vector<std::string> pieces{
       "web", " ", "{",  "'a'", ":", "x",  "=>", "[",   "]", "}",  "\n", ",", ";", "$v", "=",
       "\"",  "'", "/*", "*/",  "#", "  ", "- ", "Web", "@", "if", "1",  "-", "&", "\\", "${"};

@@ -1,4 +1,4 @@
-// Helpers of the tests in this folder that read manifests against the real types.
+// Test helpers that parse manifests against the built-in types.
 #pragma once
 
 #include <map>
@@ -12,13 +12,13 @@ namespace cierzo::test {
 // A built-in type, from resources/types.
 const Type& built_in(const std::string& name);
 
-// What became of the single declaration in a manifest's text.
+// The result of parsing a manifest with one declaration.
 struct Read {
   std::optional<Resource> resource;
-  std::vector<std::string> said;  // diagnostics as people see them
+  std::vector<std::string> said;  // The formatted diagnostics.
   std::optional<Type> own_type;
 };
-// `files` are those that the manifest may name.
+// `files` has the content of the files that the manifest names.
 Read read_manifest(const std::string& text, const std::string& file_name,
                    const std::map<std::string, std::string>& files = {});
 

@@ -14,7 +14,7 @@ target_compile_definitions(cierzo_cluster_simulation PRIVATE CIERZO_SOURCE_DIR="
 add_executable(cluster_simulation cluster/main.cpp)
 target_compile_options(cluster_simulation PRIVATE ${cierzo_light_optimization})
 target_link_libraries(cluster_simulation PRIVATE cierzo_cluster_simulation cierzo_election_simulation)
-# A fifth of its time would be spent in the other malloc. Only the library is installed, not its headers.
+# glibc's malloc would take a fifth of the run time. Only the library is installed, not its headers.
 find_library(CIERZO_TCMALLOC NAMES libtcmalloc_minimal.so.4)
 if(CIERZO_TCMALLOC AND NOT CIERZO_SANITIZE)
   target_link_libraries(cluster_simulation PRIVATE ${CIERZO_TCMALLOC})

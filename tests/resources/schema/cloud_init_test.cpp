@@ -1,5 +1,5 @@
-// What a cloud-init is told: what a manifest may say for it, and the texts of a seed. That a real
-// one understands them is shown by tests/types/test_cloud.py.
+// The cloud-init and SSH attributes of a manifest, and the files of a seed.
+// tests/types/test_cloud.py tests them with the real cloud-init.
 #include "resources/guest/nocloud_seed.hpp"
 
 #include <gtest/gtest.h>
@@ -13,8 +13,8 @@ namespace {
 
 using Lines = std::vector<std::string>;
 
-// It travels with every start of a machine.
-TEST(Seed, WhatCloudInitIsGivenHasLimits) {
+// The limits exist because this data is sent with every VM start.
+TEST(Seed, UserDataAndKeysHaveSizeLimits) {
   const std::string manifest =
       "web:\n  a:\n    ensure: running\n    network: cloud-init\n    user_data: /long\n"
       "    ssh_authorized_keys: /many\n    balancer: [10.0.0.1, a]\n    server: [10.0.0.2, a]\n"
@@ -28,7 +28,7 @@ TEST(Seed, WhatCloudInitIsGivenHasLimits) {
                               "`#include` to load the rest"}));
 }
 
-TEST(Seed, UserDataIsOfAnyFormThatCloudInitTakes) {
+TEST(Seed, AcceptsEveryUserDataFormat) {
   const std::string manifest =
       "web:\n  a:\n    ensure: running\n    network: cloud-init\n    user_data: /data\n"
       "    balancer: [10.0.0.1, a]\n    server: [10.0.0.2, a]\n    database: [10.0.0.3, a]\n";
@@ -40,7 +40,7 @@ TEST(Seed, UserDataIsOfAnyFormThatCloudInitTakes) {
   }
 }
 
-TEST(Seed, AHostSaysWhichNetworkItLacks) {
+TEST(Seed, AMissingNetworkIsReported) {
   EXPECT_EQ(no_network("10.9.0.1"),
             "no network of this host holds 10.9.0.1; add it to `networks:` of its configuration");
 }
@@ -54,7 +54,7 @@ Instance server() {
   return instance;
 }
 
-TEST(Seed, NamesTheMachineAndTheInterfaceWithItsMac) {
+TEST(Seed, SetsTheHostNameAndMatchesTheInterfaceByMac) {
   const auto files =
       seed_files(server(), {16, "10.77.0.1", {"10.77.0.2", "10.77.0.3"}}, "shop-server-1-5f");
   EXPECT_EQ(files.at("meta-data"),
@@ -71,14 +71,14 @@ ethernets:
   EXPECT_EQ(files.at("user-data"), "#cloud-config\n{}\n");
 }
 
-TEST(Seed, LeavesOutWhatTheNetworkDoesNotHave) {
+TEST(Seed, OmitsAMissingGatewayAndNameServers) {
   const std::string text = seed_files(server(), {24, "", {}}, "x").at("network-config");
   EXPECT_EQ(text.find("routes"), text.npos);
   EXPECT_EQ(text.find("nameservers"), text.npos);
 }
 
-// Neither can user data change what the host says, nor a key become more than one.
-TEST(Seed, PassesOnWhatTheManifestSaysAsItIs) {
+// User data cannot override the host's settings, and a key cannot inject another key.
+TEST(Seed, PassesUserDataAndKeysUnchanged) {
   Instance instance = server();
   instance.cloud_init.user_data = "#!/bin/sh\necho \"$HOME\" 'x' \\\n";
   instance.cloud_init.ssh_keys = {"ssh-ed25519 AAAA one \"two\"", "command=\"a\" ssh-rsa AAAA"};
@@ -106,7 +106,7 @@ Read read_with(const std::string& attributes) {
        {"/closed", "-----BEGIN OPENSSH PRIVATE KEY-----\nb3BlbnNzaC1rZXktdjEAAAAACmFlczI1\n"}});
 }
 
-TEST(Ssh, IsForGuestsThatHaveAnAddressAndAKey) {
+TEST(Ssh, RequiresAnAddressAndAKey) {
   const Read plain = read_with("channel: ssh, network: cloud-init");
   EXPECT_EQ(plain.said, Lines{});
   ASSERT_TRUE(plain.resource);
@@ -132,8 +132,8 @@ TEST(Ssh, IsForGuestsThatHaveAnAddressAndAKey) {
                    "'-oProxyCommand=x'"}));
 }
 
-// What stands in the place of the path may be the key itself.
-TEST(Ssh, AKeyIsInNoMessage) {
+// The value may be the key itself instead of its path.
+TEST(Ssh, MessagesNeverQuoteTheKey) {
   const std::string manifest = "channel: ssh, network: image, ssh_key: ";
   EXPECT_EQ(read_with(manifest + "'MIIEpAIBA'").said,
             (Lines{"m.yaml:2:40: web.a.ssh_key: must be the absolute path of a file with a private "
@@ -143,7 +143,7 @@ TEST(Ssh, AKeyIsInNoMessage) {
                    "passphrase; create one with `ssh-keygen -t ed25519`"}));
 }
 
-TEST(Ssh, TheSeedLetsTheHostIn) {
+TEST(Ssh, TheSeedAuthorizesTheHostKey) {
   Instance instance = server();
   instance.ssh.user = "root";
   const std::string key = "ssh-ed25519 AAAA host's";

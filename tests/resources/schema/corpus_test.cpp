@@ -1,7 +1,6 @@
-// The corpora: manifests against the built-in types (corpus/good, corpus/bad), with the files they
-// name behind them in the same text ("== /path" begins one), and types (corpus/types). What is said
-// of each, and what a good one means, must be exactly what stands beside it. CIERZO_REWRITE=1
-// writes that; the diff is what a reviewer reads.
+// Parses the manifests in corpus/good and corpus/bad against the built-in types, and the types in
+// corpus/types. The diagnostics or instances must match each .expected file, which CIERZO_REWRITE=1
+// updates. In a manifest, a line "== /path" starts the content of a file that it names.
 #include <gtest/gtest.h>
 
 #include <algorithm>
@@ -28,13 +27,13 @@ std::string text_of(const fs::path& path) {
   return {std::istreambuf_iterator<char>(file), {}};
 }
 
-fs::path corpus(const std::string& folder) {
-  return fs::path(CIERZO_SOURCE_DIR) / "tests/resources/corpus" / folder;
+fs::path corpus(const std::string& directory) {
+  return fs::path(CIERZO_SOURCE_DIR) / "tests/resources/corpus" / directory;
 }
 
-std::vector<std::string> inputs_in(const std::string& folder) {
+std::vector<std::string> inputs_in(const std::string& directory) {
   std::vector<std::string> names;
-  for (const auto& entry : fs::directory_iterator(corpus(folder))) {
+  for (const auto& entry : fs::directory_iterator(corpus(directory))) {
     if (entry.path().extension() != ".expected") names.push_back(entry.path().filename());
   }
   std::sort(names.begin(), names.end());
@@ -47,7 +46,7 @@ void compare(const fs::path& golden, const std::string& actual) {
   EXPECT_EQ(actual, text_of(golden));
 }
 
-// The manifest, and the files behind it.
+// Splits a corpus file into the manifest (key "") and the files that follow it.
 std::map<std::string, std::string> split(const std::string& text) {
   std::map<std::string, std::string> parts;
   std::string* part = &parts[""];
@@ -64,9 +63,9 @@ std::map<std::string, std::string> split(const std::string& text) {
   return parts;
 }
 
-// What is said of a corpus file, then what its good resources are: one line for each machine.
+// The diagnostics of a corpus file, and one line for each VM of its valid resources.
 struct Outcome {
-  std::string said, means;
+  std::string said, instances;
 };
 
 Outcome outcome_of(const std::string& text, const std::string& name) {
@@ -88,15 +87,15 @@ Outcome outcome_of(const std::string& text, const std::string& name) {
     if (!all.back().resource) continue;
     const Type& own = all.back().own_type ? *all.back().own_type : type;
     for (const Instance& i : expand(*all.back().resource, own)) {
-      outcome.means += i.name.value + " " + i.address + " " + i.mac + " " + i.image + " " +
-                       std::to_string(i.memory_kib) + " KiB\n";
+      outcome.instances += i.name.value + " " + i.address + " " + i.mac + " " + i.image + " " +
+                           std::to_string(i.memory_kib) + " KiB\n";
     }
   }
-  std::vector<ConflictCandidate> claimants;
+  std::vector<ConflictCandidate> candidates;
   for (const ResourceRead& each : all) {
-    if (each.draft.ensure != Ensure::absent) claimants.push_back({&each.draft, &each.places});
+    if (each.draft.ensure != Ensure::absent) candidates.push_back({&each.draft, &each.places});
   }
-  for (const std::string& conflict : conflicts(claimants)) outcome.said += conflict + "\n";
+  for (const std::string& conflict : conflicts(candidates)) outcome.said += conflict + "\n";
   return outcome;
 }
 
@@ -104,22 +103,22 @@ class Good : public testing::TestWithParam<std::string> {};
 class Bad : public testing::TestWithParam<std::string> {};
 class TypeFile : public testing::TestWithParam<std::string> {};
 
-TEST_P(Good, MeansThis) {
+TEST_P(Good, HasTheExpectedInstances) {
   const fs::path path = corpus("good") / GetParam();
   const Outcome outcome = outcome_of(text_of(path), GetParam());
   EXPECT_EQ(outcome.said, "");
-  compare(path.string() + ".expected", outcome.means);
+  compare(path.string() + ".expected", outcome.instances);
 }
 
-TEST_P(Bad, IsAnsweredWithTheseWords) {
+TEST_P(Bad, HasTheExpectedDiagnostics) {
   const fs::path path = corpus("bad") / GetParam();
   const Outcome outcome = outcome_of(text_of(path), GetParam());
   EXPECT_NE(outcome.said, "");
-  EXPECT_EQ(outcome.said.find("hunter2"), std::string::npos) << "a password is repeated";
+  EXPECT_EQ(outcome.said.find("hunter2"), std::string::npos) << "a message quotes a password";
   compare(path.string() + ".expected", outcome.said);
 }
 
-TEST_P(TypeFile, IsAnsweredWithTheseWords) {
+TEST_P(TypeFile, HasTheExpectedDiagnostics) {
   const fs::path path = corpus("types") / GetParam();
   const TypeRead read = read_type({{"type.yaml", text_of(path)}, {"go", "#!/bin/sh\n"}}, "t");
   std::string said;

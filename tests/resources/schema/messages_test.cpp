@@ -1,6 +1,5 @@
-// Every message that reading a manifest, a type or a template can answer with is in a golden file:
-// each string of the reading code that looks like words must occur in what the corpora expect, or
-// in a test of the few things that no text can provoke.
+// Checks that every message of the manifest, type and template parsers is tested. Each string
+// literal that looks like prose must occur in a corpus' expected output or in a unit test.
 #include <gtest/gtest.h>
 
 #include <filesystem>
@@ -24,10 +23,10 @@ std::string text_of(const fs::path& path) {
 // Stands for a `{}` of a format string.
 constexpr char placeholder = '\x01';
 
-// The string literals of C++, neighbours joined, comments and #include left out.
+// Extracts the string literals of C++ code and joins adjacent ones. Skips comments and #include.
 std::vector<std::string> literals_of(std::string_view code) {
   std::vector<std::string> found;
-  bool joins = false;  // nothing but blanks since the last literal
+  bool joins = false;  // Only white space follows the last literal.
   bool is_format = false;
   for (std::size_t i = 0; i < code.size(); ++i) {
     const std::string_view rest = code.substr(i);
@@ -68,7 +67,7 @@ std::vector<std::string> literals_of(std::string_view code) {
   return found;
 }
 
-bool looks_like_words(std::string_view text) {
+bool looks_like_prose(std::string_view text) {
   const std::size_t blank = text.find(' ');
   if (blank == std::string_view::npos || text.size() < 6) return false;
   return text.find_first_of("abcdefghijklmnopqrstuvwxyz") != std::string_view::npos;
@@ -92,15 +91,15 @@ bool occurs_in(const std::string& golden, const std::string& literal) {
 
 std::string all_golden() {
   std::string text;
-  for (const char* folder : {"tests/manifests/corpus", "tests/resources/corpus"}) {
+  for (const char* directory : {"tests/manifests/corpus", "tests/resources/corpus"}) {
     for (const auto& entry :
-         fs::recursive_directory_iterator(fs::path(CIERZO_SOURCE_DIR) / folder)) {
+         fs::recursive_directory_iterator(fs::path(CIERZO_SOURCE_DIR) / directory)) {
       if (entry.path().extension() == ".expected") text += text_of(entry.path());
     }
   }
   text += text_of(fs::path(CIERZO_SOURCE_DIR) /
                   "docs/reference/manifests.md");  // The attributes' summaries.
-  // What needs a cluster, a folder or a text of a megabyte.
+  // These test the messages that need a cluster, a directory or a huge input.
   for (const char* test :
        {"tests/resources/schema/resource_test.cpp", "tests/resources/schema/type_test.cpp",
         "tests/resources/schema/cloud_init_test.cpp", "tests/manifests/parse_test.cpp",
@@ -112,7 +111,7 @@ std::string all_golden() {
   return text;
 }
 
-TEST(Messages, OfReadingAreAllInGoldenFiles) {
+TEST(Messages, OfTheParsersAreAllTested) {
   const std::string golden = all_golden();
   std::size_t messages = 0;
   for (const char* file : {"manifests/diagnostic.cpp",
@@ -144,18 +143,18 @@ TEST(Messages, OfReadingAreAllInGoldenFiles) {
     const std::string code = text_of(fs::path(CIERZO_SOURCE_DIR) / file);
     ASSERT_FALSE(code.empty()) << file;
     for (const std::string& literal : literals_of(code)) {
-      // A file that root cannot read is not to be had in a test; a key's first line is no message.
-      if (!looks_like_words(literal) || literal == ": cannot be read" ||
+      // Tests run as root, who can read every file. A key's first line is not a message.
+      if (!looks_like_prose(literal) || literal == ": cannot be read" ||
           literal.starts_with("-----BEGIN")) {
         continue;
       }
-      // `plan` shows these two values of attributes; they are no messages of the parser.
+      // These are attribute values that `plan` shows, not messages.
       if (literal == "all hosts" || literal == "ssh as ") continue;
       ++messages;
       EXPECT_TRUE(occurs_in(golden, literal)) << file << ": no golden file has: " << literal;
     }
   }
-  EXPECT_GT(messages, 150U) << "the search finds less than there is";
+  EXPECT_GT(messages, 150U) << "too few messages were found";
 }
 
 }  // namespace

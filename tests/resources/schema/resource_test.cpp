@@ -1,4 +1,4 @@
-// From a manifest to a resource: the thesis' manifests, every form of a role, every mistake.
+// Parsing manifests into resources: the thesis' examples, the forms of a role, scaling and errors.
 #include "resources/model/resource.hpp"
 
 #include <gtest/gtest.h>
@@ -82,8 +82,7 @@ generic:
             stop: postfix stop, stateful: true}
 )";
 
-// What is written in the manifest is a type of its own: like any other from there on.
-TEST(Resource, RolesWithCommandsInTheManifestMakeATypeOfTheirOwn) {
+TEST(Resource, InlineRolesBecomeAType) {
   const Read read = read_manifest(generic_in_puppet, "mail.pp");
   EXPECT_EQ(read.said, Lines{});
   ASSERT_TRUE(read.resource && read.own_type);
@@ -105,7 +104,7 @@ TEST(Resource, RolesWithCommandsInTheManifestMakeATypeOfTheirOwn) {
   EXPECT_TRUE(expand(*read.resource, own).back().stateful);
   EXPECT_FALSE(front.start);
 
-  // It travels and is stored as files, and the same ones from either syntax.
+  // The type can be rebuilt from its files, which are the same for both syntaxes.
   const TypeRead again = read_type(own.files, "catalog");
   ASSERT_TRUE(again.type);
   EXPECT_EQ(again.type->digest, own.digest);
@@ -115,7 +114,7 @@ TEST(Resource, RolesWithCommandsInTheManifestMakeATypeOfTheirOwn) {
   EXPECT_EQ(yaml.own_type->files, own.files);
 }
 
-TEST(Resource, AnotherCommandInTheManifestIsAnotherTypeAndAnotherInput) {
+TEST(Resource, AChangedInlineCommandChangesTheTypeDigest) {
   const std::string manifest = generic_in_yaml;
   std::string changed = manifest;
   changed.replace(changed.find("postfix stop"), 12, "postfix halt");
@@ -149,7 +148,7 @@ TEST(Resource, ThesisAppscaleIsOneMasterWithManyRolesAndTwoOpen) {
             "master appengine database login zookeeper memcache rabbitmq load_balancer shadow ");
 }
 
-TEST(Resource, BothSyntaxesGiveTheSame) {
+TEST(Resource, BothSyntaxesGiveTheSameResource) {
   for (const char* name : {"torque", "appscale", "web-thesis"}) {
     const std::string base = name;
     const Read pp = read_manifest(example(base + ".pp"), base + ".pp", thesis_files());
@@ -160,8 +159,8 @@ TEST(Resource, BothSyntaxesGiveTheSame) {
   }
 }
 
-// These need nothing but images: no file of anybody's machines, and addresses of README's cluster.
-TEST(Resource, ExamplesForAnyClusterAreGoodAndTheirAddressesDoNotClash) {
+// These examples need only images, and use the network of the README.
+TEST(Resource, PortableExamplesAreValidAndDoNotConflict) {
   std::vector<Resource> resources;
   for (const char* name : {"web.yaml", "cluster.yaml", "platform.yaml"}) {
     const Read read = read_manifest(example(name), name, {});
@@ -173,9 +172,9 @@ TEST(Resource, ExamplesForAnyClusterAreGoodAndTheirAddressesDoNotClash) {
     resources.push_back(*read.resource);
   }
   const Places places;
-  std::vector<ConflictCandidate> claimants;
-  for (const Resource& resource : resources) claimants.push_back({&resource, &places});
-  EXPECT_EQ(conflicts(claimants), Lines{});
+  std::vector<ConflictCandidate> candidates;
+  for (const Resource& resource : resources) candidates.push_back({&resource, &places});
+  EXPECT_EQ(conflicts(candidates), Lines{});
 }
 
 Read web(const std::string& lines) {
@@ -221,7 +220,7 @@ TEST(Resource, AntiAffinityTakesAKeywordOrNames) {
   EXPECT_EQ(rules("[retired]"), (RoleRules{false, {"retired"}, {}}));
 }
 
-TEST(Resource, ScalingShiftsNothing) {
+TEST(Resource, ScalingKeepsMacAddresses) {
   const std::string mac = "starting_mac_address: '52:54:00:01:00:00'\n";
   const auto macs = [&](const std::string& count) {
     const Read read = web(std::string(good) + mac +
@@ -238,8 +237,8 @@ TEST(Resource, ScalingShiftsNothing) {
   for (const auto& [name, mac_of_few] : few) EXPECT_EQ(many.at(name), mac_of_few) << name;
 }
 
-// In a manifest's own roles, too: `ip` is one of it, always, and `ips` are some, or none.
-TEST(Resource, WhatHasOneAddressIsNotScaledAway) {
+// An inline role with `ip` always has one instance. One with `ips` can have none.
+TEST(Resource, ARoleWithOneAddressCannotScaleToZero) {
   const Read read = read_manifest(
       "generic:\n  g:\n    ensure: running\n"
       "    store: {ip: 10.0.0.5, image: s.img}\n"
@@ -251,8 +250,7 @@ TEST(Resource, WhatHasOneAddressIsNotScaledAway) {
   EXPECT_EQ(scale(resource, *read.own_type, {{"front", 0}}, {}), Lines{});
 }
 
-// What a role of a manifest may say is what one of a type may.
-TEST(Resource, RolesOfAManifestComeAndGoAsThoseOfATypeDo) {
+TEST(Resource, InlineRolesSupportDrainMetricsMembersAndOutputs) {
   const Read read = read_manifest(
       "generic:\n  g:\n    ensure: running\n"
       "    head: {ip: 10.0.0.5, image: a, start: serve, outputs: [url, port]}\n"
@@ -282,7 +280,7 @@ TEST(Resource, RolesOfAManifestComeAndGoAsThoseOfATypeDo) {
   EXPECT_EQ(node.member_of[0].leave->timeout, std::chrono::seconds(5));
 }
 
-TEST(Resource, NothingIsSaidOfAScaleThatTheManifestHasCaughtUpWith) {
+TEST(Resource, NoNoticeIfTheManifestMatchesTheScaledNumber) {
   const auto declared = [](const std::string& count) {
     return web(std::string(good) + "server: {ips: 10.0.0.11-18, image: a" + count + "}")
         .resource.value();
@@ -298,8 +296,8 @@ TEST(Resource, NothingIsSaidOfAScaleThatTheManifestHasCaughtUpWith) {
   EXPECT_EQ(wanted_count(four, RoleName{"server"}), 4);
 }
 
-// Which ones went is kept: other loads change nothing of it, and names stay what they are.
-TEST(Resource, TheEmptiestAreScaledAwayFirst) {
+// The choice is stored, so later loads do not change it, and the remaining VMs keep their names.
+TEST(Resource, ScaleInRemovesTheLeastLoadedFirst) {
   const RoleName server{"server"};
   Resource resource =
       web(std::string(good) + "server: {ips: 10.0.0.11-15, image: a}").resource.value();
@@ -309,12 +307,12 @@ TEST(Resource, TheEmptiestAreScaledAwayFirst) {
     EXPECT_EQ(scale(resource, type, {{"server", number}}, loads), Lines{});
     return wanted_positions(resource, server);
   };
-  // 10.0.0.15 has not said anything: it may be the busiest.
+  // The load of 10.0.0.15 is unknown, so it counts as the busiest.
   const Loads loads = {
       {server,
        {{"10.0.0.11", 4}, {"10.0.0.12", 0}, {"10.0.0.13", 7}, {"10.0.0.14", load_of_absent}}}};
   EXPECT_EQ(used(3, loads), (std::set<int>{1, 3, 5}));
-  EXPECT_EQ(used(3, {{server, {{"10.0.0.11", 0}}}}), (std::set<int>{1, 3, 5})) << "as it is";
+  EXPECT_EQ(used(3, {{server, {{"10.0.0.11", 0}}}}), (std::set<int>{1, 3, 5})) << "unchanged";
   EXPECT_EQ(
       names(expand(resource, type)),
       (Lines{"w-database-1 10.0.0.1 d.img", "w-server-1 10.0.0.11 a", "w-server-3 10.0.0.13 a",
@@ -324,17 +322,18 @@ TEST(Resource, TheEmptiestAreScaledAwayFirst) {
   EXPECT_EQ(applied, resource);
   fewer.slots[server].erase(fewer.slots[server].begin() + 3, fewer.slots[server].end());
   (void)carry_over_scaling(resource, fewer, type);
-  EXPECT_EQ(wanted_positions(fewer, server), (std::set<int>{1, 2, 3})) << "spared, but needed";
+  EXPECT_EQ(wanted_positions(fewer, server), (std::set<int>{1, 2, 3}))
+      << "a spared address is used if needed";
   EXPECT_EQ(used(4, loads), (std::set<int>{1, 2, 3, 5}));
   EXPECT_EQ(used(5, loads), (std::set<int>{1, 2, 3, 4, 5}));
   EXPECT_EQ(resource, declared);
-  EXPECT_EQ(used(3, {}), (std::set<int>{1, 2, 3})) << "where nobody says: those declared last";
+  EXPECT_EQ(used(3, {}), (std::set<int>{1, 2, 3})) << "without loads, the last ones are removed";
   EXPECT_TRUE(resource.spared.empty());
   EXPECT_EQ(used(0, loads), std::set<int>{});
 }
 
-// Removed from the manifest: it leaves, until nothing of it is left or it is declared again.
-TEST(Resource, WhatAManifestRemovesLeaves) {
+// A removed slot is leaving until its instance is gone or it is declared again.
+TEST(Resource, RemovedSlotsAreLeaving) {
   const RoleName server{"server"};
   const Type& type = built_in("web");
   const auto declared = [](const std::string& ips) {
@@ -352,13 +351,13 @@ TEST(Resource, WhatAManifestRemovesLeaves) {
   const Resource before = declared("10.0.0.11-14");
   Resource fewer = declared("10.0.0.11-12");
   carry_over_leaving_slots(before, fewer, type, {"10.0.0.14"});
-  EXPECT_EQ(leaving(fewer), Lines{"server 3 10.0.0.13"}) << "14 is somebody else's from now on";
+  EXPECT_EQ(leaving(fewer), Lines{"server 3 10.0.0.13"}) << "another resource has taken 10.0.0.14";
   Resource same = declared("10.0.0.11-12");
   carry_over_leaving_slots(fewer, same, type, {});
   EXPECT_EQ(same, fewer);
   Resource moved = declared("10.0.0.12-14");
   carry_over_leaving_slots(before, moved, type, {"10.0.0.12", "10.0.0.13", "10.0.0.14"});
-  EXPECT_EQ(leaving(moved), Lines{}) << "names go by positions: the last one's address is in use";
+  EXPECT_EQ(leaving(moved), Lines{}) << "the address of the last position is still in use";
   Resource back = declared("10.0.0.11-13");
   carry_over_leaving_slots(fewer, back, type, {"10.0.0.13"});
   EXPECT_EQ(leaving(back), Lines{});
@@ -387,7 +386,7 @@ TEST(Resource, OneAddressWithSeveralRolesIsOneVmWithTheLastImage) {
   EXPECT_EQ(instances[0].mac, "52:54:00:00:00:01");
 }
 
-TEST(Resource, EveryMistakeIsReportedAtOnce) {
+TEST(Resource, AllErrorsAreReportedAtOnce) {
   const Read read =
       web("ensure: runing\ndatabase: [[10.0.0.1, a], [10.0.0.2, a]]\nserver: [/ips, /imgs]\n"
           "balacer: [10.0.0.3, b]\nvm_mem: 3 gigs\nvm_ncpu: 0\npool: [n1, n1]\n"
@@ -413,14 +412,14 @@ TEST(Resource, EveryMistakeIsReportedAtOnce) {
              "w.yaml:12:11: web.w.port: must be an integer from 1 to 65535, got 'many'"}));
 }
 
-TEST(Resource, APriorityIsAWholeNumber) {
-  const std::string machines =
+TEST(Resource, PriorityIsAnInteger) {
+  const std::string vms =
       "ensure: running\ndatabase: [10.0.0.1, a.img]\nserver: [10.0.0.2, a.img]\n"
       "balancer: [10.0.0.3, a.img]\n";
-  EXPECT_EQ(web(machines).resource.value().priority, 0);
-  EXPECT_EQ(web(machines + "priority: -5").resource.value().priority, -5);
+  EXPECT_EQ(web(vms).resource.value().priority, 0);
+  EXPECT_EQ(web(vms + "priority: -5").resource.value().priority, -5);
   for (const char* wrong : {"high", "1001", "1.5"}) {
-    const Read read = web(machines + "priority: " + wrong);
+    const Read read = web(vms + "priority: " + wrong);
     ASSERT_EQ(read.said.size(), 1U) << wrong;
     EXPECT_NE(read.said[0].find("web.w.priority: must be an integer from -1000 to 1000, got"),
               std::string::npos)
@@ -428,29 +427,29 @@ TEST(Resource, APriorityIsAWholeNumber) {
   }
 }
 
-TEST(Resource, RolesSayWhatIsWrongWithThem) {
-  const auto said = [](const std::string& server) {
+TEST(Resource, InvalidRolesAreReported) {
+  const auto errors_of = [](const std::string& server) {
     const Read read = web(std::string(good) + "server: " + server);
     EXPECT_FALSE(read.resource) << server;
     return read.said.empty() ? "" : read.said.front();
   };
-  EXPECT_EQ(said("{ips: 10.0.0.11-13, images: [a, b]}"),
+  EXPECT_EQ(errors_of("{ips: 10.0.0.11-13, images: [a, b]}"),
             "w.yaml:6:41: web.w.server: has 3 addresses but 2 images; specify one image for all "
             "addresses, or one for each");
-  EXPECT_EQ(said("{ips: [10.0.0.11, 10.0.0.11], image: a}"),
+  EXPECT_EQ(errors_of("{ips: [10.0.0.11, 10.0.0.11], image: a}"),
             "w.yaml:6:31: web.w.server: duplicate address 10.0.0.11, first at w.yaml:6:20");
-  EXPECT_EQ(said("{ips: 10.0.0.11-12, image: a, count: 3}"),
+  EXPECT_EQ(errors_of("{ips: 10.0.0.11-12, image: a, count: 3}"),
             "w.yaml:6:50: web.w.server.count: must be at most 2, the number of addresses, got 3");
-  EXPECT_EQ(said("{ips: 10.0.0.11, image: a, cuont: 3}"),
+  EXPECT_EQ(errors_of("{ips: 10.0.0.11, image: a, cuont: 3}"),
             "w.yaml:6:40: web.w.server.cuont: unknown field; did you mean 'count'? (accepted: ip, "
             "ips, image, images, count, stateful, anti_affinity, affinity, vm_mem, ...)");
-  EXPECT_EQ(said("[10.0.0.11, a/b]"),
+  EXPECT_EQ(errors_of("[10.0.0.11, a/b]"),
             "w.yaml:6:25: web.w.server: an image must be an absolute path or the name of a file, "
             "got 'a/b'");
-  EXPECT_EQ(said("[/nowhere, /imgs]"), "w.yaml:6:14: web.w.server: /nowhere: no such file");
+  EXPECT_EQ(errors_of("[/nowhere, /imgs]"), "w.yaml:6:14: web.w.server: /nowhere: no such file");
 }
 
-TEST(Resource, SecretsAreKeptApartAndNeverShown) {
+TEST(Resource, SecretsAreStoredSeparatelyAndNeverShown) {
   const std::string text =
       "appscale:\n  a:\n    ensure: running\n    controller: [10.0.0.1, i]\n"
       "    servers: [10.0.0.2, i]\n    app_email: me@x\n    app_password: s3cret\n"
@@ -468,33 +467,34 @@ TEST(Resource, SecretsAreKeptApartAndNeverShown) {
 }
 
 TEST(Resource, AppscaleLayoutsDoNotMix) {
-  const auto said = [](const std::string& roles) {
+  const auto errors_of = [](const std::string& roles) {
     const Read read = read_manifest("appscale:\n  a:\n    ensure: running\n" + roles, "a.yaml");
     std::string all;
     for (const std::string& line : read.said) all += line + "\n";
     return all;
   };
-  EXPECT_NE(said("    controller: [10.0.0.1, i]\n    master: [10.0.0.2, i]\n")
+  EXPECT_NE(errors_of("    controller: [10.0.0.1, i]\n    master: [10.0.0.2, i]\n")
                 .find("appscale.a.master: cannot be mixed with controller"),
             std::string::npos);
-  EXPECT_EQ(said("    controller: [10.0.0.1, i]\n"), "");
-  EXPECT_EQ(said("    servers: [10.0.0.1, i]\n"), "a.yaml:2:3: appscale.a.controller: required\n");
-  EXPECT_EQ(said("    master: [10.0.0.1, i]\n    appengine: [10.0.0.2, i]\n"),
+  EXPECT_EQ(errors_of("    controller: [10.0.0.1, i]\n"), "");
+  EXPECT_EQ(errors_of("    servers: [10.0.0.1, i]\n"),
+            "a.yaml:2:3: appscale.a.controller: required\n");
+  EXPECT_EQ(errors_of("    master: [10.0.0.1, i]\n    appengine: [10.0.0.2, i]\n"),
             "a.yaml:2:3: appscale.a.database: required\n");
-  EXPECT_NE(said("    controller: [10.0.0.1, i]\n    servers: [10.0.0.2, i]\n"
-                 "    shadow: [10.0.0.3, i]\n")
+  EXPECT_NE(errors_of("    controller: [10.0.0.1, i]\n    servers: [10.0.0.2, i]\n"
+                      "    shadow: [10.0.0.3, i]\n")
                 .find("appscale.a.shadow: cannot be declared"),
             std::string::npos);
   const std::string two = "    login: {ips: 10.0.0.3-4, image: i}\n";
-  EXPECT_NE(said("    master: [10.0.0.1, i]\n    appengine: [10.0.0.2, i]\n"
-                 "    database: [10.0.0.2, i]\n" +
-                 two)
+  EXPECT_NE(errors_of("    master: [10.0.0.1, i]\n    appengine: [10.0.0.2, i]\n"
+                      "    database: [10.0.0.2, i]\n" +
+                      two)
                 .find("appscale.a.login: at most 1 address, got 2"),
             std::string::npos);
 }
 
-// As AppScale's tools of 2012 expand them, and give to others what nobody was given.
-TEST(Resource, AppscaleMachinesHaveTheRolesThatAppscaleGivesThem) {
+// The expected roles are those that AppScale's 2012 tools assign.
+TEST(Resource, AppscaleVmsGetTheirImpliedRoles) {
   const auto roles_of = [](const std::string& text) {
     const Read read = read_manifest("appscale:\n  a:\n    ensure: running\n" + text, "a.yaml");
     std::string all;
@@ -523,7 +523,7 @@ TEST(Resource, AppscaleMachinesHaveTheRolesThatAppscaleGivesThem) {
             "a-zookeeper-1: zookeeper rabbitmq\n");
 }
 
-TEST(Resource, ConflictsNameBoth) {
+TEST(Resource, ConflictsNameBothUsers) {
   const Resource one = web(std::string(good) + "server: [10.0.0.11, a]").resource.value();
   Resource other = one;
   other.name.value = "v";
@@ -539,7 +539,8 @@ TEST(Resource, ConflictsNameBoth) {
   EXPECT_EQ(conflicts({{&one, &in_a}, {&other, nullptr}}).front(),
             "a.yaml:4:5: 10.0.0.1: used by v-database-1, which already exists, and by "
             "w-database-1");
-  EXPECT_EQ(conflicts({{&one, nullptr}, {&other, nullptr}}), Lines{}) << "not caused by this";
+  EXPECT_EQ(conflicts({{&one, nullptr}, {&other, nullptr}}), Lines{})
+      << "both are already in the catalog";
   Resource going = one;
   going.ensure = Ensure::absent;
   EXPECT_EQ(conflicts({{&going, nullptr}, {&other, &in_b}}).front(),
@@ -548,7 +549,7 @@ TEST(Resource, ConflictsNameBoth) {
   EXPECT_EQ(conflicts({{&one, &in_a}}), Lines{});
   EXPECT_EQ(conflicts({{&one, &in_a}, {&one, &in_b}}),
             (Lines{"b.yaml:2:3: the name w: used by the web 'w' (a.yaml:2:3) and by the web 'w'"}));
-  Resource far = one;  // the same last three bytes
+  Resource far = one;  // Its addresses end in the same three bytes.
   far.name.value = "f";
   for (auto& [role, slots] : far.slots) {
     for (Slot& slot : slots) slot.address = "11" + slot.address.substr(2);
@@ -573,7 +574,7 @@ TEST(ClusterAddresses, AreForGuestsOnly) {
   EXPECT_EQ(address_error(cluster, "10.1.0.1"), "") << "a /31 has no broadcast address";
   EXPECT_EQ(address_error(cluster, "10.2.0.1"),
             "is in no network of this cluster (lab 10.0.0.0/16, link 10.1.0.0/31)");
-  cluster.cidrs = {"10.2.0.0/24"};  // which another host reports
+  cluster.cidrs = {"10.2.0.0/24"};  // Another host reports this network.
   EXPECT_EQ(address_error(cluster, "10.2.0.1"), "");
 }
 

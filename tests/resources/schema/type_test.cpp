@@ -1,4 +1,4 @@
-// Types: the built-in ones load, and what is wrong with one is said all at once.
+// Parsing and loading types, and the parsers for addresses, sizes and digests.
 #include "resources/model/type.hpp"
 
 #include <gtest/gtest.h>
@@ -15,7 +15,7 @@
 namespace cierzo::test {
 namespace {
 
-std::string said(const std::string& yaml, std::map<std::string, std::string> files = {}) {
+std::string errors_of(const std::string& yaml, std::map<std::string, std::string> files = {}) {
   files["type.yaml"] = yaml;
   std::string text;
   const TypeRead read = read_type(files, "t");
@@ -24,7 +24,7 @@ std::string said(const std::string& yaml, std::map<std::string, std::string> fil
   return text;
 }
 
-TEST(Type, BuiltInOnesLoad) {
+TEST(Type, BuiltInTypesLoad) {
   for (const char* name : {"web", "torque", "appscale"}) {
     EXPECT_EQ(built_in(name).name, name);
     EXPECT_EQ(built_in(name).digest.size(), 64U);
@@ -43,10 +43,10 @@ TEST(Type, ChangesItsDigestWithAnyFile) {
   EXPECT_NE(digest("one"), digest("two"));
 }
 
-TEST(Type, EveryMistakeIsReportedAtOnce) {
+TEST(Type, AllErrorsAreReportedAtOnce) {
   EXPECT_EQ(
-      said("type: t\nrols: {}\nroles:\n  a: {count: many, after: [b], start: go}\n"
-           "  c: {helth_check: x, health_check: {run: go, interval: 5}}\nlayouts: [[a, d]]\n"),
+      errors_of("type: t\nrols: {}\nroles:\n  a: {count: many, after: [b], start: go}\n"
+                "  c: {helth_check: x, health_check: {run: go, interval: 5}}\nlayouts: [[a, d]]\n"),
       "t/type.yaml:2:1: rols: unknown field; did you mean 'roles'? (accepted: type, summary, "
       "attributes, roles, layouts, exclusive_roles, composites, fallback_roles, shared_vms, "
       "roles_in_manifest)\n"
@@ -62,26 +62,27 @@ TEST(Type, EveryMistakeIsReportedAtOnce) {
       "t/type.yaml:6:15: layouts: unknown role 'd'; did you mean 'a'? (accepted: a, c)\n");
 }
 
-TEST(Type, RolesThatWaitForThemselvesAreRefused) {
-  EXPECT_EQ(said("type: t\nroles:\n  a: {after: [b]}\n  b: {after: [c]}\n  c: {after: [a]}\n"),
+TEST(Type, DependencyCyclesAreRejected) {
+  EXPECT_EQ(errors_of("type: t\nroles:\n  a: {after: [b]}\n  b: {after: [c]}\n  c: {after: [a]}\n"),
             "t/type.yaml:3:3: roles.a.after: dependency cycle: a after b after c after a\n");
 }
 
-TEST(Type, CommonAttributesAreNotFree) {
-  EXPECT_EQ(said("type: t\nattributes: {pool: {}}\nroles: {ensure: {}}\n"),
+TEST(Type, ReservedNamesAreRejected) {
+  EXPECT_EQ(errors_of("type: t\nattributes: {pool: {}}\nroles: {ensure: {}}\n"),
             "t/type.yaml:2:14: attributes.pool: invalid or reserved attribute name\n"
             "t/type.yaml:3:9: roles.ensure: invalid or reserved role name\n");
 }
 
-// Every leader must be able to read what is stored: types had these names before they were common.
-TEST(Type, CommonAttributesOfLaterReleasesAreFree) {
-  EXPECT_EQ(said("type: t\nattributes: {network: {}, user_data: {}, ssh_authorized_keys: {}, "
-                 "ssh_user: {}, ssh_key: {}}\nroles: {update: {}, priority: {}, channel: {}}\n"),
-            "");
+// A stored type must stay valid when a release adds a common attribute with one of its names.
+TEST(Type, UnreservedCommonNamesAreAllowed) {
+  EXPECT_EQ(
+      errors_of("type: t\nattributes: {network: {}, user_data: {}, ssh_authorized_keys: {}, "
+                "ssh_user: {}, ssh_key: {}}\nroles: {update: {}, priority: {}, channel: {}}\n"),
+      "");
 }
 
 // The same holds for roles with their commands in the manifest.
-TEST(Type, ARoleInTheManifestMayBeNamedAsAYoungerCommonAttribute) {
+TEST(Type, AnInlineRoleMayHaveAnUnreservedCommonName) {
   using Lines = std::vector<std::string>;
   const std::string yaml = "generic:\n  g:\n    ensure: running\n    priority: 3\n";
   const Read roles = read_manifest(
@@ -100,10 +101,10 @@ TEST(Type, ARoleInTheManifestMayBeNamedAsAYoungerCommonAttribute) {
             Lines{"g.yaml:8:16: generic.g.user_data: must be the absolute path of a file"});
 }
 
-// A type of an administrator's own that is broken is not replaced by the built-in one in silence.
-TEST(TypeFolder, SaysWhichTypesCannotBeUsed) {
+// A broken custom type must not silently fall back to the built-in type of the same name.
+TEST(TypeLoader, ReportsInvalidTypes) {
   namespace fs = std::filesystem;
-  const fs::path root = fs::path(testing::TempDir()) / "type-folders";
+  const fs::path root = fs::path(testing::TempDir()) / "type-directories";
   fs::remove_all(root);
   const auto file = [&](const std::string& name, const std::string& text) {
     fs::create_directories((root / name).parent_path());
@@ -126,7 +127,7 @@ TEST(TypeFolder, SaysWhichTypesCannotBeUsed) {
             large + ": type: " + large + ": more than 64 files or 256 KiB");
 }
 
-TEST(Address, OnlyWhatIsWellFormed) {
+TEST(Address, RejectsMalformedInput) {
   EXPECT_EQ(print_ipv4(parse_ipv4("10.0.200.11").value()), "10.0.200.11");
   for (const char* wrong : {"", "10.0.0", "10.0.0.1.2", "10.0.0.256", "010.0.0.1", "10.0.0.1 ",
                             "10..0.1", "a.b.c.d", "-1.0.0.0"}) {
@@ -160,7 +161,7 @@ TEST(Address, MacsAndMemory) {
   }
 }
 
-TEST(Digest, IsTheStandardOne) {
+TEST(Digest, IsSha256) {
   EXPECT_EQ(sha256("abc"), "ba7816bf8f01cfea414140de5dae2223b00361a396177a9cb410ff61f20015ad");
   EXPECT_NE(sha256_of({"ab", "c"}), sha256_of({"a", "bc"}));
 }

@@ -1,4 +1,4 @@
-# Every mistake is found in one run: nothing hides behind another.
+# One run finds all errors.
 web { 'a':
   ensure = running,
   pool   -> ['node1'],

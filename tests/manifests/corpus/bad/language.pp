@@ -1,4 +1,4 @@
-# What is not read of Puppet, each with what to write instead.
+# Unsupported Puppet syntax, for which each error names an alternative.
 class foo ($x = 1) inherits bar {
   web { 'inside': ensure => running }
 }

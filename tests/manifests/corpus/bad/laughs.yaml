@@ -1,4 +1,4 @@
-# A few lines that stand for gigabytes.
+# Nested aliases that would expand to gigabytes.
 x-0: &a0 [1, 2, 3, 4, 5, 6, 7, 8, 9]
 x-1: &a1 [*a0, *a0, *a0, *a0, *a0, *a0, *a0, *a0, *a0]
 x-2: &a2 [*a1, *a1, *a1, *a1, *a1, *a1, *a1, *a1, *a1]

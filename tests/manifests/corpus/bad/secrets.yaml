@@ -1,4 +1,4 @@
-# What is wrong with a secret is said without the secret.
+# An error in a secret does not quote it.
 web:
   a:
     app_password: 0123456

@@ -1,4 +1,4 @@
-# What several have in common, written once.
+# Shared attributes in an anchor.
 x-common: &common
   ensure: running
   pool: &hosts [node1, node2]

@@ -1,4 +1,4 @@
-# Of what a resource says, what its 'default' body says and what the defaults of the file say, the first is used.
+# Precedence: the resource, then its 'default' body, then the file's defaults.
 Web { pool => ['file'], vm_ncpu => 1, port => 1 }
 Torque { pool => ['torque'] }
 web {

@@ -1,4 +1,4 @@
-# Defaults hold for resources above and below them; what a resource says itself comes first.
+# Defaults apply to the whole file. A resource's own attributes take precedence.
 torque { 'above': ensure => running }
 Torque {
   pool    => ['node1', 'node2'],

@@ -1,4 +1,4 @@
-# Every escape of both quotes, and what is none of them.
+# The escapes of both kinds of quotes, and backslashes that are literal.
 $x = 'X'
 web { 'e':
   double    => "\\ \n \t \r \s \$x \" \' \u0041 \u{41} \u{1F32C}",

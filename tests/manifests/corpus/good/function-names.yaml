@@ -1,4 +1,4 @@
-# Names of Puppet's functions are no reserved words: a type may have one, in either syntax.
+# Puppet's function names are not reserved, so a type can have one.
 tag:
   shelves: {ensure: running}
 include:

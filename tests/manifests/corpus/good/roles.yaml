@@ -1,5 +1,5 @@
 ---
-# The things that arrays say badly.
+# Roles as mappings.
 torque:
   mytorque:
     ensure: running

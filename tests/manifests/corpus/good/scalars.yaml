@@ -1,4 +1,4 @@
-# What stays a string and what does not. `yes` and `on` are strings here, as in YAML 1.2 and in Puppet.
+# The types of plain scalars. `yes` and `on` are strings, as in YAML 1.2 and Puppet.
 web:
   scalars:
     string: [running, 'yes', yes, on, off, 10.0.0.1, 10.0.0.11-10.0.0.18, 5s, 1:30, 1_000, 2012-06-14, 0x, +, -, .]

@@ -1,4 +1,4 @@
-# A list of titles may be empty or nested; a body may have nothing in it; ';' and ',' may end what they end.
+# Empty and nested title lists, empty bodies, and trailing ';' and ','.
 web { []: ensure => running }
 web { [['a'], [['b', "c"]]]: ensure => running, ; }
 web { ['d',]: ensure => running; ['e', 'f',]: ; }

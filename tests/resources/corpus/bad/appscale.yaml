@@ -1,4 +1,4 @@
-# What AppScale's own tools would refuse, and what of theirs cannot be told from a mistake.
+# Layouts that AppScale's tools reject, or that are probably errors.
 appscale:
   no-controller: {ensure: running, servers: [10.0.1.2, a]}
   two-controllers: {ensure: running, controller: {ips: 10.0.2.1-2, image: a}, servers: [10.0.2.3, a]}

@@ -1,4 +1,4 @@
-# The mistake in 'a' excuses what is missing there, and not what is missing in 'b'.
+# The syntax error in 'a' suppresses its missing attributes, but not those of 'b'.
 web { 'a':
   ensure   => running,
   server   => ['10.0.0.2', 'a'],

@@ -1,4 +1,4 @@
-# What is missing because a mistake swallowed it is not missing.
+# An attribute that a syntax error hides is not reported as missing.
 $image = $imgae
 Web { balancer => ['10.0.0.3' 'a'] }
 web { 'a':

@@ -1,4 +1,4 @@
-# What a cloud-init would ignore, or an administrator regret.
+# Invalid or unsafe cloud-init attributes.
 web:
   a:
     ensure: running

@@ -1,4 +1,4 @@
-# Between resources: both places.
+# Conflicts between resources name both positions.
 web:
   one:
     ensure: running

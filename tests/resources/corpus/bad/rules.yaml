@@ -1,6 +1,6 @@
-# Rules about who shares a host that can never hold.
+# Invalid affinity and anti-affinity rules.
 appscale:
-  nobody:  # A login is brought along by the master; nobody is open.
+  nobody:  # The master implies login, but no VM has the role open.
     ensure: running
     master: [10.0.0.1, a]
     appengine: {ip: 10.0.0.2, image: a, affinity: [login, open]}

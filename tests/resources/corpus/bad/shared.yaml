@@ -1,4 +1,4 @@
-# One machine in several roles: meant or a mistake? Said, where the type does not take it for granted.
+# A VM with several roles causes a warning, unless the type has shared_vms.
 web:
   w:
     ensure: running

@@ -1,4 +1,4 @@
-# Guests that nobody could reach by ssh.
+# Guests that would be unreachable by SSH.
 web:
   a:
     ensure: running

@@ -1,4 +1,4 @@
-# Templates that are none: the place is one in the template.
+# Invalid templates. The positions refer to the template.
 web:
   text:     {ensure: running, database: [10.0.0.1, a], server: [10.0.0.2, a], balancer: [10.0.0.3, a], vm_domain: /text.xml}
   empty:    {ensure: running, database: [10.0.1.1, a], server: [10.0.1.2, a], balancer: [10.0.1.3, a], vm_domain: /empty.xml}

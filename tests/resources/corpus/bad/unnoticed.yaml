@@ -1,4 +1,4 @@
-# What nobody notices before it is too late: names without a value, words that run together.
+# Errors that are easy to overlook: keys without a value, and missing spaces after ':'.
 generic:
   db:
     ensure: running

@@ -1,4 +1,4 @@
-# What a role says of its own machines.
+# Invalid per-role VM attributes.
 generic:
   a:
     ensure: running

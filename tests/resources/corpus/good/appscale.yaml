@@ -1,4 +1,4 @@
-# What AppScale's own tools accept; which roles each machine has then is as they say it.
+# Layouts that AppScale's tools accept.
 appscale:
   single: {ensure: running, controller: [10.1.1.1, a], replication: 1}
   simple: {ensure: running, controller: [10.1.2.1, a], servers: {ips: 10.1.2.2-3, image: a}, replication: 3}

@@ -1,4 +1,4 @@
-# An ordinary cloud image. What it is given is a file's; keys stand here, in files, or both.
+# A cloud image, with user data from a file and keys both inline and from files.
 web:
   a:
     ensure: running

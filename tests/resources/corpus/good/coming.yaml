@@ -1,4 +1,4 @@
-# Roles of a manifest that come and go as those of a type do: drain, metrics, edges and outputs.
+# Inline roles with drain, metrics, member_of and outputs.
 generic:
   farm:
     ensure: running
